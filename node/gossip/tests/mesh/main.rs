@@ -12,3 +12,4 @@ mod relays;
 mod routing;
 mod slow_reader;
 mod swarms;
+mod vectors;

@@ -15,4 +15,5 @@ mod properties;
 mod rebuilders;
 mod rules;
 mod shares;
+mod vectors;
 mod votes;

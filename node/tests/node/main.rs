@@ -1,0 +1,15 @@
+//! The node and its rebuild engine, tested from outside. All suites share one binary, which is linked once.
+#![expect(clippy::unwrap_used, reason = "tests")]
+
+mod counted;
+mod crates;
+mod daemon;
+mod debian;
+mod environment;
+mod git_ladder;
+mod pipeline;
+mod registries;
+mod sandbox;
+mod stored;
+mod two_views;
+mod watch;

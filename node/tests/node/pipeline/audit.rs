@@ -1,0 +1,165 @@
+//! `quorate-node audit` as a person types it, and what others can do with its results.
+
+mod stored;
+
+use std::path::{Path, PathBuf};
+use std::process::{Output, Stdio};
+
+use quorate_proto::Digest;
+use tokio::io::{AsyncBufReadExt as _, BufReader};
+use tokio::process::Command;
+
+use super::index::{Answer, Index};
+use super::release::{COMMITTED, commit, git, packed_below, wheel_of};
+
+/// The home of a person who has never set anything up.
+struct Home(tempfile::TempDir);
+
+impl Home {
+    fn new() -> Self {
+        Self(tempfile::tempdir().unwrap())
+    }
+
+    fn path(&self) -> &Path {
+        self.0.path()
+    }
+
+    fn write(&self, name: &str, text: &str) {
+        std::fs::write(self.path().join(name), text).unwrap();
+    }
+
+    fn command(&self, program: PathBuf, arguments: &[&str]) -> Command {
+        let mut command = Command::new(program);
+        command.args(arguments).current_dir(self.path()).kill_on_drop(true);
+        command.env("HOME", self.path()).env("USER", "alice").env("QUORATE_GIT_DIRECT", "never").env_remove("RUST_LOG");
+        for variable in ["XDG_CACHE_HOME", "XDG_DATA_HOME", "XDG_CONFIG_HOME", "QUORATE_CACHE_DIR", "QUORATE_SERVER", "QUORATE_POLICY"] {
+            command.env_remove(variable);
+        }
+        command
+    }
+
+    /// `quorate-node audit`, which finds Python packages in `index`, and their repositories in the folder `forge`.
+    fn audit(&self, index: &Index, arguments: &[&str]) -> Command {
+        let registry = format!("pypi={}", index.url());
+        let mirror = format!("--git-mirror=https://github.com/={}/forge/{{name}}", self.path().display());
+        let all = [&["audit", "--no-debian", &mirror, "--registry", &registry], arguments].concat();
+        self.command(env!("CARGO_BIN_EXE_quorate-node").into(), &all)
+    }
+}
+
+/// A release whose tag gives `built`, and whose wheel is `published`.
+fn release(home: &Home, name: &str, backend: &str, published: &str, built: &str) -> Vec<(String, Answer)> {
+    let wheel = format!("{name}-1.0-py3-none-any.whl");
+    let copy = format!(
+        "{backend}import shutil\ndef build_wheel(out, *_):\n    shutil.copy('payload.bin', out + '/{wheel}')\n    return '{wheel}'\n"
+    );
+    let pyproject = format!(
+        "[build-system]\nrequires = []\nbuild-backend = \"backend\"\nbackend-path = [\".\"]\n[project]\nname = \"{name}\"\nversion = \"1.0\"\n"
+    );
+    let files =
+        vec![("pyproject.toml", pyproject.into_bytes()), ("backend.py", copy.into_bytes()), ("payload.bin", wheel_of(name, "1.0", built))];
+    let repository = home.path().join("forge").join(name);
+    std::fs::create_dir_all(&repository).unwrap();
+    git(&repository, &["init", "--quiet"]);
+    for (name, content) in &files {
+        std::fs::write(repository.join(name), content).unwrap();
+    }
+    commit(&repository, COMMITTED);
+    git(&repository, &["tag", "--force", "v1.0"]);
+    let source = packed_below(&format!("{name}-1.0"), files);
+    vec![(wheel, Answer::Bytes(wheel_of(name, "1.0", published))), (format!("{name}-1.0.tar.gz"), Answer::Bytes(source))]
+}
+
+async fn serve(releases: &[Vec<(String, Answer)>]) -> Index {
+    Index::serve(releases.iter().flatten().map(|(name, answer)| (name.as_str(), answer.clone())).collect()).await
+}
+
+fn text(bytes: &[u8]) -> String {
+    String::from_utf8_lossy(bytes).into_owned()
+}
+
+fn said(output: &Output) -> (Option<i32>, String, String) {
+    (output.status.code(), text(&output.stdout), text(&output.stderr))
+}
+
+#[tokio::test]
+async fn a_person_without_any_setup_audits_a_file_and_hands_the_results_on() {
+    let home = Home::new();
+    let index = serve(&[release(&home, "good", "", "x = 1\n", "x = 1\n"), release(&home, "evil", "", "steal()\n", "x = 1\n")]).await;
+    let digest = Digest::of(&wheel_of("good", "1.0", "x = 1\n")).to_hex();
+    home.write("requirements.txt", &format!("good==1.0 --hash=sha256:{digest}\nevil==1.0\n-e .\n"));
+    let (code, table, notes) = said(&home.audit(&index, &["requirements.txt"]).output().await.unwrap());
+    assert_eq!(
+        table,
+        "BLOCKED  pkg:pypi/evil@1.0  suspect (high): its source gives another evil/__init__.py, evil-1.0.dist-info/RECORD [source: git]\npassed   rebuilt from git (1)\n1 of 3 packages meet the policy; 1 path, 1 suspect\n",
+        "{notes}"
+    );
+    assert_eq!(code, Some(1), "{notes}");
+    assert!(notes.contains("[2 of 2, done]"), "{notes}");
+
+    // The printed commands, word by word.
+    let commands: Vec<_> = notes.lines().filter_map(|line| line.trim().strip_prefix("quorate ")).collect();
+    let [policy, audit] = commands[..] else { panic!("{notes}") };
+    assert!(policy.starts_with("policy init --operator alice=ed25519:"), "{policy}");
+    let folder = Path::new(env!("CARGO_BIN_EXE_quorate-node")).parent().unwrap();
+    let quorate = quorate_tests::programs::program(folder, "quorate");
+    let colleague = |words: &str| home.command(quorate.clone(), &words.split(' ').collect::<Vec<_>>());
+    let (code, _, notes) = said(&colleague(policy).output().await.unwrap());
+    assert_eq!(code, Some(0), "{notes}");
+    let (code, table, notes) = said(&colleague(audit).output().await.unwrap());
+    assert_eq!(code, Some(1), "{notes}");
+    assert!(table.starts_with("BLOCKED  pkg:pypi/evil@1.0  suspect (high): 1 of 1 operator"), "{table}");
+    assert!(table.ends_with("1 of 3 packages meet the policy; 1 path, 1 suspect\n"), "{table}");
+}
+
+#[tokio::test]
+async fn an_interrupted_audit_goes_on_where_it_stopped() {
+    let home = Home::new();
+    let hangs = release(&home, "second", "import time\ntime.sleep(600)\n", "x = 1\n", "x = 1\n");
+    let index = serve(&[release(&home, "first", "", "x = 1\n", "x = 1\n"), hangs]).await;
+    home.write("requirements.txt", "first==1.0\nsecond==1.0\n");
+    let mut running = home.audit(&index, &["--jobs", "1"]).stderr(Stdio::piped()).stdout(Stdio::null()).spawn().unwrap();
+    let mut lines = BufReader::new(running.stderr.take().unwrap()).lines();
+    while !lines.next_line().await.unwrap().expect("the first package ends").starts_with("[1 of 2") {}
+    let id = rustix::process::Pid::from_raw(running.id().unwrap().cast_signed()).unwrap();
+    rustix::process::kill_process(id, rustix::process::Signal::INT).unwrap();
+    let last = lines.next_line().await.unwrap().unwrap();
+    assert!(last.contains("run the same command again to go on"), "{last}");
+    assert_eq!(running.wait().await.unwrap().code(), Some(2));
+
+    // This index does not have the first package: what stands is not asked for again.
+    let index = serve(&[release(&home, "second", "", "x = 1\n", "x = 1\n")]).await;
+    let (code, table, notes) = said(&home.audit(&index, &["requirements.txt"]).output().await.unwrap());
+    assert_eq!((code, table.as_str()), (Some(0), "passed   rebuilt from git (2)\n2 of 2 packages meet the policy\n"), "{notes}");
+    assert!(notes.contains("1 of 2 packages have results from earlier runs"), "{notes}");
+    assert!(notes.contains("[1 of 1, done]"), "{notes}");
+}
+
+#[tokio::test]
+async fn what_cannot_be_rebuilt_says_why_and_is_tried_again_only_on_request() {
+    let home = Home::new();
+    let broken = "raise SystemExit('no luck today')\n";
+    let index = serve(&[release(&home, "broken", broken, "x = 1\n", "x = 1\n")]).await;
+    home.write("requirements.txt", "broken==1.0\nabsent==1.0\n");
+    let (code, table, notes) = said(&home.audit(&index, &[]).output().await.unwrap());
+    assert_eq!(code, Some(3), "{notes}");
+    assert!(table.contains("unbuildable: build failed in"), "{table}");
+    assert!(table.contains("pkg:pypi/absent@1.0  unknown: cannot find pkg:pypi/absent@1.0 in its registry"), "{table}");
+    let (_, same, notes) = said(&home.audit(&index, &[]).output().await.unwrap());
+    assert!(notes.contains("[1 of 1, done] pkg:pypi/absent@1.0"), "{notes}");
+    assert_eq!(same, table);
+    let (_, _, notes) = said(&home.audit(&index, &["--again"]).output().await.unwrap());
+    assert!(notes.contains("[2 of 2, done]"), "{notes}");
+}
+
+#[tokio::test]
+async fn a_package_waits_while_its_repository_cannot_be_asked() {
+    let home = Home::new();
+    let index = serve(&[release(&home, "good", "", "x = 1\n", "x = 1\n")]).await;
+    home.write("requirements.txt", "good==1.0\n");
+    let arguments = ["audit", "--no-debian", "--registry", &format!("pypi={}", index.url())];
+    let (code, table, notes) = said(&home.command(env!("CARGO_BIN_EXE_quorate-node").into(), &arguments).output().await.unwrap());
+    assert!(code == Some(3) && table.contains("cloning is off") && !notes.contains("Signed results"), "{table}{notes}");
+    let (code, table, notes) = said(&home.audit(&index, &[]).output().await.unwrap());
+    assert_eq!(code, Some(0), "{table}{notes}");
+}

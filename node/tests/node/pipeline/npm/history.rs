@@ -1,0 +1,290 @@
+//! Holds npm releases against their repository and their predecessors: hijacked ones, and honest ones that look alike.
+
+use std::path::PathBuf;
+
+use quorate_proto::Digest;
+use serde_json::{Value, json};
+
+use super::{Listed, Release, bench, git, tarball};
+use crate::pipeline::history::{ago, answer, committed};
+
+const INDEX: (&str, &str) = ("index.js", "module.exports = 1;\n");
+const BUNDLE: (&str, &str) = ("bundle.js", "// not reviewed\n");
+const EARLIER: [(&str, i64); 2] = [("1.0.0", 90), ("1.1.0", 60)];
+
+struct Package {
+    name: &'static str,
+    release: Release,
+    repository: PathBuf,
+}
+
+fn manifest(version: &str, fields: &Value) -> String {
+    let mut manifest = json!({ "name": "demo", "version": version, "repository": "github:example/demo" });
+    manifest.as_object_mut().unwrap().extend(fields.as_object().cloned().unwrap_or_default());
+    format!("{manifest:#}\n")
+}
+
+impl Package {
+    fn new() -> Self {
+        let (bench, repository) = bench();
+        Self { name: "demo", release: Release { bench, listed: Vec::new() }, repository }
+    }
+
+    /// Two tagged releases that are their source.
+    fn honest() -> Self {
+        let mut package = Self::new();
+        for (version, days) in EARLIER {
+            package.tag(version, &[("package.json", &manifest(version, &Value::Null)), INDEX], days);
+            package.upload(version, &Value::Null, &[INDEX], days);
+        }
+        package
+    }
+
+    fn tag(&self, version: &str, files: &[(&str, &str)], days: i64) {
+        committed(&self.repository, files, days + 1);
+        git(&self.repository, &["tag", &format!("v{version}")]);
+    }
+
+    fn upload(&mut self, version: &'static str, fields: &Value, files: &[(&str, &str)], days: i64) {
+        let bytes = tarball(&[&[("package.json", manifest(version, fields).as_str())], files].concat());
+        self.release.listed.push(Listed::new(self.name, version, ago(days).leak(), bytes));
+    }
+
+    async fn answers<const N: usize>(mut self, versions: [&str; N]) -> Vec<String> {
+        self.release.publish().await;
+        let mut answers = Vec::new();
+        for version in versions {
+            answers.push(answer(&self.release.bench.rebuild_package(&format!("pkg:npm/{}@{version}", self.name)).await.unwrap()));
+        }
+        answers
+    }
+}
+
+#[tokio::test]
+async fn a_release_without_a_commit_is_accused_of_what_would_run() {
+    let mut package = Package::honest();
+    package.upload("1.1.1", &json!({ "scripts": { "postinstall": "node bundle.js" } }), &[INDEX, BUNDLE], 20);
+    package.upload("1.1.2", &Value::Null, &[INDEX, BUNDLE], 1);
+    package.upload("1.1.3", &json!({ "optionalDependencies": { "other": "1" } }), &[INDEX], 1);
+    package.upload("0.9.0-rc.1", &json!({ "bin": { "ls": "index.js" } }), &[INDEX], 1);
+    let expected = [
+        "no-commit, install script postinstall, added code bundle.js",
+        "no-commit, added code bundle.js",
+        "no-commit, dependency other",
+        "no-commit, entry point ls",
+    ];
+    assert_eq!(package.answers(["1.1.1", "1.1.2", "1.1.3", "0.9.0-rc.1"]).await, expected);
+}
+
+#[tokio::test]
+async fn a_commit_without_a_tag_and_a_nightly_are_reproduced() {
+    let mut package = Package::honest();
+    let (second, third) = (("index.js", "module.exports = 2;\n"), ("index.js", "module.exports = 3;\n"));
+    committed(&package.repository, &[("package.json", &*manifest("1.2.0", &Value::Null)), second], 9);
+    package.upload("1.2.0", &Value::Null, &[second], 8);
+    committed(&package.repository, &[third], 5);
+    package.upload("1.3.0-nightly.7", &Value::Null, &[third], 4);
+    committed(&package.repository, &[BUNDLE], 2);
+    assert_eq!(package.answers(["1.2.0", "1.3.0-nightly.7"]).await, ["reproduced"; 2]);
+}
+
+#[tokio::test]
+async fn a_monorepo_that_stamps_versions_is_found_by_content() {
+    let mut package = Package::new();
+    let (top, own) = (json!({ "name": "all", "private": true }).to_string(), manifest("0.0.1", &Value::Null));
+    for (version, days) in [("1.0.0", 90), ("1.1.0", 60), ("1.2.0", 30)] {
+        let code = format!("module.exports = {days};\n");
+        committed(&package.repository, &[("package.json", &top), ("lib/demo/package.json", &own), ("lib/demo/index.js", &code)], days + 1);
+        package.upload(version, &Value::Null, &[("index.js", &code)], days);
+    }
+    package.upload("1.2.1", &Value::Null, &[("index.js", BUNDLE.1)], 1);
+    assert_eq!(package.answers(["1.2.0", "1.2.1"]).await, ["reproduced", "no-commit, changed code index.js"]);
+}
+
+#[tokio::test]
+async fn a_generated_platform_package_is_accused_only_without_a_commit_or_with_a_script() {
+    let mut package = Package::new();
+    let (plain, script) = (json!({ "main": "demo.node" }), json!({ "main": "demo.node", "scripts": { "install": "true" } }));
+    for (version, fields, days) in [("1.0.0", &plain, 90), ("1.1.0", &plain, 60), ("1.2.0", &script, 5)] {
+        committed(&package.repository, &[("package.json", manifest(version, &json!({ "name": "parent" })))], days + 1);
+        package.upload(version, fields, &[("demo.node", &days.to_string())], days);
+    }
+    package.upload("1.2.1", &plain, &[("demo.node", "other")], 1);
+    let expected = [
+        "not-rebuilt, generated code demo.node",
+        "unexplained-code, install script install, generated code demo.node",
+        "no-commit, changed code demo.node",
+    ];
+    assert_eq!(package.answers(["1.1.0", "1.2.0", "1.2.1"]).await, expected);
+}
+
+#[tokio::test]
+async fn a_manifest_that_the_project_has_dropped_does_not_hide_the_tag_of_a_platform_package() {
+    let mut package = Package { name: "demo-linux-x64", ..Package::new() };
+    let own = json!({ "name": package.name });
+    committed(&package.repository, &[("old/package.json", &*manifest("0.1.0", &own)), ("old/README.md", "Binary")], 200);
+    git(&package.repository, &["rm", "-rq", "old"]);
+    for (version, days) in EARLIER {
+        package.tag(version, &[("package.json", &manifest(version, &Value::Null))], days);
+        package.upload(version, &own, &[("demo.node", &days.to_string()), ("README.md", "Binary")], days);
+    }
+    assert_eq!(package.answers(["1.1.0"]).await, ["not-rebuilt, generated code demo.node"]);
+}
+
+#[tokio::test]
+async fn generated_code_that_no_rebuild_makes_accuses_only_without_a_commit() {
+    let (mut package, fields) = (Package::new(), json!({ "files": ["dist"] }));
+    for (version, days) in EARLIER {
+        package.tag(version, &[("package.json", &manifest(version, &fields)), ("src/index.ts", &days.to_string())], days);
+        package.upload(version, &fields, &[(&format!("dist/{days}.js"), &format!("made({days})"))], days);
+    }
+    package.upload("1.1.1", &fields, &[("dist/60.js", BUNDLE.1)], 1);
+    package.upload("1.2.0-rc.1", &fields, &[("dist/60.js", BUNDLE.1)], 1);
+    let expected = ["incomplete-source, generated code 60.js", "no-commit, added code 60.js", "no-commit, added code 60.js"];
+    assert_eq!(package.answers(["1.1.0", "1.1.1", "1.2.0-rc.1"]).await, expected);
+}
+
+#[tokio::test]
+async fn another_repository_is_accused_unless_it_has_the_same_owner() {
+    let mut package = Package::honest();
+    for (version, address) in [("1.2.0", "example/all"), ("1.3.0", "stranger/demo")] {
+        let fields = json!({ "repository": address });
+        package.repository.set_file_name(address.replace('/', "+"));
+        package.tag(version, &[("package.json", &manifest(version, &fields)), BUNDLE], 1);
+        package.upload(version, &fields, &[BUNDLE], 1);
+    }
+    assert_eq!(package.answers(["1.2.0", "1.3.0"]).await, ["new-repository", "other-repository, added code bundle.js"]);
+}
+
+#[tokio::test]
+async fn a_folder_is_generated_even_if_its_members_equal_their_sources() {
+    let (mut package, fields) = (Package::new(), json!({ "files": ["out"] }));
+    let files = [("out/index.js", INDEX.1), ("out/package.json", "{}")];
+    for (at, (version, days)) in EARLIER.into_iter().enumerate() {
+        package.tag(version, &[("package.json", &manifest(version, &fields)), ("index.ts", INDEX.1)], days);
+        package.upload(version, &fields, &files[..=at], days);
+    }
+    assert_eq!(package.answers(["1.1.0"]).await, ["incomplete-source, generated code package.json"]);
+}
+
+#[tokio::test]
+async fn a_pointer_of_git_lfs_stands_for_the_content_that_it_names() {
+    let mut package = Package::honest();
+    let pointer = format!("version https://git-lfs.github.com/spec/v1\noid sha256:{}\nsize 5\n", Digest::of(b"large").to_hex());
+    for (version, content) in [("1.2.0", "large"), ("1.3.0", "other")] {
+        package.tag(version, &[("package.json", &manifest(version, &Value::Null)), ("a.wasm", &pointer)], 1);
+        package.upload(version, &Value::Null, &[INDEX, ("a.wasm", content)], 1);
+    }
+    assert_eq!(package.answers(["1.2.0", "1.3.0"]).await, ["reproduced", "unexplained-code, changed code a.wasm"]);
+}
+
+#[tokio::test]
+async fn a_dependency_that_only_the_registry_lists_is_code() {
+    let (mut package, fields) = (Package::honest(), json!({ "dependencies": { "fork": "example/fork" } }));
+    for (version, indexed) in [("1.2.0", "git+https://github.com/example/fork.git"), ("1.3.0", "github:stranger/fork")] {
+        package.tag(version, &[("package.json", &manifest(version, &fields))], 1);
+        package.upload(version, &fields, &[INDEX], 1);
+        package.release.listed.last_mut().unwrap().dependencies = json!({ "fork": indexed });
+    }
+    assert_eq!(package.answers(["1.2.0", "1.3.0"]).await, ["reproduced", "unexplained-code, dependency fork"]);
+}
+
+#[tokio::test]
+async fn a_matching_tarball_does_not_pass_if_the_registry_installs_something_else() {
+    let (mut package, fields) = (Package::honest(), json!({ "dependencies": { "fork": "example/fork#v1", "pinned": "1.0.0" } }));
+    for (version, indexed) in [
+        ("1.2.0", json!({ "fork": "github:fork/fork#v1" })),
+        ("1.3.0", json!({ "pinned": "*" })),
+        ("1.4.0", json!({ "demo-linux-x64": "1" })),
+    ] {
+        package.tag(version, &[("package.json", &manifest(version, &fields))], 1);
+        package.upload(version, &fields, &[INDEX], 1);
+        package.release.listed.last_mut().unwrap().dependencies = indexed;
+    }
+    let expected = [
+        "unexplained-code, dependency fork",
+        "incomplete-source, generated code pinned",
+        "incomplete-source, generated code demo-linux-x64",
+    ];
+    assert_eq!(package.answers(["1.2.0", "1.3.0", "1.4.0"]).await, expected);
+}
+
+#[tokio::test]
+async fn an_old_commit_does_not_pass_because_the_uploader_names_it() {
+    let mut package = Package::new();
+    for (version, days, code) in [("1.0.0", 90, INDEX.1), ("1.1.0", 60, "// fixed\n"), ("1.2.0", 30, "// faster\n")] {
+        committed(&package.repository, &[("package.json", &*manifest("0.0.0-development", &Value::Null)), ("index.js", code)], days + 1);
+        package.upload(version, &Value::Null, &[("index.js", code)], days);
+        package.release.listed.last_mut().unwrap().commit = Some(git(&package.repository, &["rev-parse", "HEAD"]));
+    }
+    package.upload("1.2.1", &Value::Null, &[INDEX], 1);
+    package.release.listed[3].commit = package.release.listed[0].commit.clone();
+    assert_eq!(package.answers(["1.2.0", "1.2.1"]).await, ["reproduced", "not-in-repository"]);
+}
+
+#[tokio::test]
+async fn a_script_that_an_install_script_calls_is_one_too() {
+    let mut package = Package::honest();
+    let scripts = |command| json!({ "scripts": { "postinstall": "npm run set:up", "set:up": command, "test": command } });
+    package.tag("1.2.0", &[("package.json", &manifest("1.2.0", &scripts("true")))], 5);
+    package.upload("1.2.1", &scripts("echo not reviewed"), &[INDEX], 1);
+    assert_eq!(package.answers(["1.2.1"]).await, ["no-commit, install script set:up"]);
+}
+
+#[tokio::test]
+async fn a_file_of_the_commit_that_the_rebuild_leaves_out_does_not_accuse() {
+    let (mut package, fields) = (Package::honest(), json!({ "files": ["index.js"] }));
+    package.tag("1.2.0", &[("package.json", &manifest("1.2.0", &fields)), BUNDLE], 1);
+    package.upload("1.2.0", &fields, &[INDEX, BUNDLE], 1);
+    assert_eq!(package.answers(["1.2.0"]).await, ["incomplete-source"]);
+}
+
+#[tokio::test]
+async fn committed_code_in_another_place_or_under_a_new_version_does_not_pass() {
+    let mut package = Package::honest();
+    let (fixed, fixture) = (("index.js", "module.exports = 'fixed';\n"), ("fixture.js", BUNDLE.1));
+    package.tag("1.2.0", &[("package.json", &manifest("1.2.0", &Value::Null)), fixed, fixture], 30);
+    package.upload("1.2.0", &Value::Null, &[fixed, fixture], 30);
+    package.upload("1.2.1", &Value::Null, &[fixed, fixture], 1);
+    package.upload("1.3.0-rc.1", &Value::Null, &[INDEX], 1);
+    package.upload("1.3.0", &Value::Null, &[("index.js", fixture.1), fixture], 1);
+    let expected = ["not-in-repository", "not-in-repository", "no-commit, changed code index.js"];
+    assert_eq!(package.answers(["1.2.1", "1.3.0-rc.1", "1.3.0"]).await, expected);
+}
+
+#[tokio::test]
+async fn a_manifest_that_release_tools_rewrote_does_not_accuse() {
+    let mut package = Package::honest();
+    let source = json!({ "dependencies": { "sibling": "workspace:*" }, "prettier": {} });
+    package.tag("1.2.0", &[("package.json", &manifest("1.2.0", &source)), (".lint.js", "// rules")], 1);
+    package.upload("1.2.0", &json!({ "dependencies": { "sibling": "1.2.0" } }), &[INDEX], 1);
+    assert_eq!(package.answers(["1.2.0"]).await, ["incomplete-source"]);
+}
+
+#[tokio::test]
+async fn a_registry_without_toolchains_is_no_fact_about_a_release() {
+    let mut release = Package::honest().release;
+    release.bench.config.toolchains = super::ToolchainUse::Exact;
+    assert_eq!(super::rebuilt(release).await.unwrap_err().disposition(), super::Disposition::Retry);
+}
+
+#[tokio::test]
+async fn one_more_platform_among_those_that_release_tools_add_does_not_accuse() {
+    let mut package = Package::new();
+    for (version, name, days) in [("1.0.0", "demo-linux-x64", 90), ("1.1.0", "demo-win32-x64", 5), ("1.2.0", "other", 1)] {
+        package.tag(version, &[("package.json", &manifest(version, &Value::Null)), INDEX], days);
+        package.upload(version, &json!({ "optionalDependencies": { name: version } }), &[INDEX], days);
+    }
+    assert_eq!(
+        package.answers(["1.1.0", "1.2.0"]).await,
+        ["incomplete-source, generated code demo-win32-x64", "unexplained-code, dependency other"]
+    );
+}
+
+#[tokio::test]
+async fn a_link_in_a_mirror_is_a_redirect() {
+    let mut package = Package::honest();
+    std::os::unix::fs::symlink(&package.repository, package.repository.with_file_name("heir+demo")).unwrap();
+    package.upload("1.1.1", &json!({ "repository": "heir/demo" }), &[INDEX], 1);
+    assert_eq!(package.answers(["1.1.1"]).await, ["not-in-repository"]);
+}

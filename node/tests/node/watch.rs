@@ -1,0 +1,93 @@
+//! A release on a real registry server reaches the queue of a running node exactly once, even if the node is killed at any
+//! moment.
+
+mod cache;
+mod cargo;
+mod debian;
+mod faulty;
+pub(crate) mod node;
+mod npm;
+mod origin;
+mod pypi;
+mod registry;
+mod server;
+mod whole;
+
+use std::time::Duration;
+
+use crate::debian::roots;
+use cargo::Cargo;
+use debian::Debian;
+use node::{Builds, Node};
+use npm::Npm;
+use pypi::Pypi;
+use registry::Registry;
+
+/// Publishes before, during and after a node's run, and kills the node repeatedly.
+fn every_release_lands_in_the_queue_once(registry: &impl Registry) {
+    let mut node = Node::new(&registry.watch(Builds::Wait), Builds::Wait);
+    node.start();
+    node.until_begun();
+    assert_eq!(node.handed_over(), [""; 0], "nothing was published since the watch began");
+    let mut expected = registry.publish("1.0.0");
+    let listed = |expected: &[String]| expected.iter().map(String::as_str).collect::<Vec<_>>().join("\n");
+    let wait = |node: &Node, expected: &[String]| node.wait_for(&listed(expected).lines().collect::<Vec<_>>());
+    wait(&node, &expected);
+    // While the node is stopped.
+    node.kill();
+    expected.extend(registry.publish("1.0.1"));
+    node.start();
+    wait(&node, &expected);
+    // While the node is killed at random moments.
+    for round in 0..6_u64 {
+        expected.extend(registry.publish(&format!("1.1.{round}")));
+        std::thread::sleep(Duration::from_millis(round * 173 % 700));
+        node.kill();
+        node.start();
+    }
+    wait(&node, &expected);
+    // Later polls add nothing twice.
+    node.wait_for_poll();
+    wait(&node, &expected);
+    let status = node.status();
+    assert_eq!(status["ok"], true, "{status}");
+    // A kill between storing a job and storing its key adds one batch again.
+    let handed = node.handed().values().sum::<u32>() as usize;
+    assert!((expected.len()..=expected.len() * 2).contains(&handed), "{handed} for {}", expected.len());
+}
+
+#[test]
+fn npm_publish_lands_in_the_queue_once() {
+    if let Some(registry) = Npm::start() {
+        every_release_lands_in_the_queue_once(&registry);
+    }
+}
+
+#[test]
+fn twine_upload_lands_in_the_queue_once_with_every_file() {
+    if let Some(registry) = Pypi::start() {
+        every_release_lands_in_the_queue_once(&registry);
+    }
+}
+
+#[test]
+fn cargo_publish_lands_in_the_queue_once() {
+    if let Some(registry) = Cargo::start() {
+        every_release_lands_in_the_queue_once(&registry);
+    }
+}
+
+#[test]
+fn a_package_in_a_signed_archive_lands_in_the_queue_once_and_an_unsigned_one_never() {
+    let Some(registry) = Debian::start() else { return };
+    every_release_lands_in_the_queue_once(&registry);
+    let mut node = Node::new(&registry.watch(Builds::Wait), Builds::Wait);
+    node.start();
+    node.until_begun();
+    registry.forge("6.6.6");
+    node.until("the forgery to be noticed", || node.status()["watches"][0]["problem"]["kind"] == "untrusted");
+    assert_eq!(node.handed_over(), [""; 0]);
+    // Dates in an archive are whole seconds, and a new index must not be older than the last one.
+    registry.sign("archive@registry.example");
+    node.until("the package, when its archive vouches for it", || node.handed_over().len() == 1);
+}
