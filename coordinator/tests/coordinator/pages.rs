@@ -198,8 +198,9 @@ async fn the_pages_say_what_happened_and_what_to_do() {
 
 /// Set `QUORATE_SCREENSHOTS` to a folder to look at the pages yourself.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "foreign: Chromium and axe-core"]
 async fn no_page_scrolls_sideways_or_breaks_a_rule_of_accessibility() {
-    let Some(axe) = axe() else { return };
+    let axe = axe();
     let world = World::start().await;
     let (bad, split) = (artifact("click", "8.2.0", "bad").digest, artifact("twofold", "2.0", "one").digest);
     let paths = [
@@ -230,22 +231,14 @@ async fn no_page_scrolls_sideways_or_breaks_a_rule_of_accessibility() {
     assert!(status.success() && faults == format!("{} views\n", paths.len() * 4), "{faults}{errors}");
 }
 
-/// Returns the accessibility checker's file. `None` where it cannot run.
-fn axe() -> Option<std::path::PathBuf> {
-    let runs = |program: &str| Command::new(program).arg("--version").output().is_ok_and(|output| output.status.success());
-    if let Some(missing) = ["chromium", "node", "npm"].into_iter().find(|program| !runs(program)) {
-        eprintln!("SKIPPED: {missing} is missing (apt-get install {missing})");
-        return None;
-    }
+/// Returns the accessibility checker's file.
+fn axe() -> std::path::PathBuf {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(AXE);
     let file = folder.join("node_modules/axe-core/axe.min.js");
     if !file.exists() {
         let installed =
             Command::new("npm").args(["install", "--no-save", "--ignore-scripts", "--prefix"]).arg(&folder).arg(AXE).output().unwrap();
-        if !installed.status.success() {
-            eprintln!("SKIPPED: npm does not get {AXE}: {}", String::from_utf8_lossy(&installed.stderr));
-            return None;
-        }
+        assert!(installed.status.success(), "npm does not get {AXE}: {}", String::from_utf8_lossy(&installed.stderr));
     }
-    Some(file)
+    file
 }

@@ -65,7 +65,7 @@ fn an_environment_that_was_shown_can_be_found_by_its_digest() {
     let dir = tempfile::tempdir().unwrap();
     let shown = node(&["environment", "show", "--format", "json"], dir.path());
     if shown.status.code() != Some(0) {
-        println!("skipped: this machine cannot build: {}", text(&shown.stderr));
+        println!("SKIPPED: this machine cannot build: {}", text(&shown.stderr));
         return;
     }
     let bytes = shown.stdout.trim_ascii_end();
@@ -91,7 +91,7 @@ async fn bookworm() -> Option<Rootfs> {
     let spec = match RootfsSpec::of_this_machine("bookworm", &today()) {
         Ok(spec) => spec,
         Err(error) => {
-            println!("skipped: {error}");
+            println!("SKIPPED: {error}");
             return None;
         }
     };
@@ -104,7 +104,7 @@ async fn bookworm() -> Option<Rootfs> {
             Some(one)
         }
         (Err(error @ (RootfsError::NoMmdebstrap | RootfsError::Failed { .. })), _) => {
-            println!("skipped: {error}");
+            println!("SKIPPED: {error}");
             None
         }
         (one, other) => panic!("{:?}", [one, other].map(|made| made.map(|rootfs| rootfs.folder))),
@@ -112,6 +112,7 @@ async fn bookworm() -> Option<Rootfs> {
 }
 
 #[tokio::test]
+#[ignore = "foreign: the Debian archive"]
 async fn a_debian_root_is_made_once_inventoried_and_built_in() {
     let Some(rootfs) = Box::pin(bookworm()).await else { return };
     let inventory = Inventory::parse(&rootfs.inventory).unwrap();
@@ -123,7 +124,7 @@ async fn a_debian_root_is_made_once_inventoried_and_built_in() {
         assert!(!rootfs.folder.join(forgotten).exists(), "{forgotten}");
     }
     let config = Config { init_binary: Some(env!("CARGO_BIN_EXE_quorate-node").into()), ..Config::default() };
-    let Ok(sandbox) = Sandbox::detect(&config) else { return println!("skipped: no sandbox") };
+    let Ok(sandbox) = Sandbox::detect(&config) else { return println!("SKIPPED: no sandbox") };
     let out = tempfile::tempdir().unwrap();
     sandbox.prepare_writable(out.path()).unwrap();
     let script = "set -e; printf 'int main(void){return 7;}' > a.c; gcc -o a a.c; ./a || echo code $?; \
@@ -147,15 +148,16 @@ async fn a_debian_root_is_made_once_inventoried_and_built_in() {
 }
 
 #[tokio::test]
+#[ignore = "foreign: the Debian archive"]
 async fn an_archive_that_the_keyring_did_not_sign_is_rejected() {
-    let Ok(mut spec) = RootfsSpec::of_this_machine("bookworm", &today()) else { return println!("skipped: apt knows no archive") };
+    let Ok(mut spec) = RootfsSpec::of_this_machine("bookworm", &today()) else { return println!("SKIPPED: apt knows no archive") };
     let dir = tempfile::tempdir().unwrap();
     let keyring = dir.path().join("nobody.gpg");
     std::fs::write(&keyring, "").unwrap();
     spec.keyring = keyring;
     let cache = Cache::open(dir.path().join("cache")).unwrap();
     match Rootfs::make(&cache, &spec).await {
-        Err(RootfsError::NoMmdebstrap) => println!("skipped: {}", RootfsError::NoMmdebstrap),
+        Err(RootfsError::NoMmdebstrap) => println!("SKIPPED: {}", RootfsError::NoMmdebstrap),
         Err(RootfsError::Failed { message, .. }) => println!("{message}"),
         made => panic!("{:?}", made.map(|rootfs| rootfs.folder)),
     }

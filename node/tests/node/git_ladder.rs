@@ -497,7 +497,7 @@ fn an_openpgp_signature_of_a_commit_is_recorded_and_checked() {
         made.ok().filter(|made| made.status.success()).map(|made| made.stdout)
     };
     if gpg(&["--quick-generate-key", "a@demo.example", "ed25519", "sign"]).is_none() {
-        eprintln!("no gpg on this machine: nothing was checked");
+        eprintln!("SKIPPED: gpg is missing (apt-get install gnupg)");
         return;
     }
     let program = world.dir.path().join("gpg");

@@ -19,8 +19,6 @@ mod isolation;
 mod limits;
 mod observation;
 
-/// The variable that marks the second run of this file.
-const ORDINARY: &str = "QUORATE_TEST_ORDINARY_USER";
 /// A user id that nobody else has, so that limits on it count no other processes.
 const ORDINARY_ID: u32 = 64_123;
 const PYTHON: &str = "/usr/bin/python3";
@@ -57,7 +55,7 @@ async fn sandbox_with(config: &Config) -> Option<Sandbox> {
     let sandbox = match Sandbox::detect(config) {
         Ok(sandbox) => sandbox,
         Err(SandboxError::NoBubblewrap) => {
-            println!("skipped: bubblewrap is not installed (apt-get install bubblewrap)");
+            println!("SKIPPED: bubblewrap is not installed (apt-get install bubblewrap)");
             return None;
         }
         Err(error) => panic!("{error}"),
@@ -65,13 +63,13 @@ async fn sandbox_with(config: &Config) -> Option<Sandbox> {
     match sandbox.run(&shell("exit 0")).await {
         Ok(_) => {}
         Err(SandboxError::Setup { log_tail }) if !log_tail.contains("sandbox ") => {
-            println!("skipped: bubblewrap cannot run here: {log_tail}");
+            println!("SKIPPED: bubblewrap cannot run here: {log_tail}");
             return None;
         }
         Err(error) => panic!("{error}"),
     }
     if !Path::new(PYTHON).exists() {
-        println!("skipped: {PYTHON} is not installed (apt-get install python3)");
+        println!("SKIPPED: {PYTHON} is not installed (apt-get install python3)");
         return None;
     }
     Some(sandbox)
@@ -177,8 +175,8 @@ fn the_doctor_runs_the_sandbox() {
 /// Runs this file again as a user without any privilege.
 #[test]
 fn all_tests_pass_as_an_ordinary_user_too() {
-    if std::env::var_os(ORDINARY).is_some() || !rustix::process::geteuid().is_root() {
-        println!("skipped: this is the ordinary user's run already");
+    if !rustix::process::geteuid().is_root() {
+        println!("SKIPPED: only root can run the sandbox's tests as two users");
         return;
     }
     let scratch = tempfile::tempdir().unwrap();
@@ -187,21 +185,19 @@ fn all_tests_pass_as_an_ordinary_user_too() {
     // The shell leaves a descriptor open, as job servers do. It must not reach any command.
     let mut again = std::process::Command::new("/bin/sh");
     again.args(["-c", "exec 9</dev/zero; exec \"$0\" \"$@\""]).arg(&binary);
-    again.uid(ORDINARY_ID).gid(ORDINARY_ID).env(ORDINARY, "1").env("TMPDIR", scratch.path()).current_dir("/");
-    again.args(["--test-threads=2", "--nocapture", "--skip", "the_sandbox_costs_little"]);
+    again.uid(ORDINARY_ID).gid(ORDINARY_ID).env("TMPDIR", scratch.path()).current_dir("/");
+    again.args(["--test-threads=2", "--nocapture", "sandbox::", "--skip", "all_tests_pass_as_an_ordinary_user_too"]);
     match again.output() {
         // The shell's exit codes for a program that cannot be run or found.
         Ok(output) if matches!(output.status.code(), Some(126 | 127)) => {
-            println!("skipped: an ordinary user cannot reach {}", binary.display());
+            println!("SKIPPED: an ordinary user cannot reach {}", binary.display());
         }
         Ok(output) => {
             let text = String::from_utf8_lossy(&output.stdout);
             assert!(output.status.success(), "{text}\n{}", String::from_utf8_lossy(&output.stderr));
-            println!(
-                "{}",
-                text.lines().filter(|line| line.starts_with("test ") || line.contains("skipped")).collect::<Vec<_>>().join("\n")
-            );
+            assert!(text.contains("test sandbox::"), "no test ran: {text}");
+            println!("{}", text.lines().filter(|line| line.contains("SKIPPED")).collect::<Vec<_>>().join("\n"));
         }
-        Err(error) => println!("skipped: no other user can be had: {error}"),
+        Err(error) => println!("SKIPPED: no other user can be had: {error}"),
     }
 }

@@ -57,6 +57,7 @@ fn every_release_lands_in_the_queue_once(registry: &impl Registry) {
 }
 
 #[test]
+#[ignore = "foreign: verdaccio"]
 fn npm_publish_lands_in_the_queue_once() {
     if let Some(registry) = Npm::start() {
         every_release_lands_in_the_queue_once(&registry);
@@ -64,6 +65,7 @@ fn npm_publish_lands_in_the_queue_once() {
 }
 
 #[test]
+#[ignore = "foreign: devpi"]
 fn twine_upload_lands_in_the_queue_once_with_every_file() {
     if let Some(registry) = Pypi::start() {
         every_release_lands_in_the_queue_once(&registry);
@@ -71,6 +73,7 @@ fn twine_upload_lands_in_the_queue_once_with_every_file() {
 }
 
 #[test]
+#[ignore = "foreign: cargo-http-registry"]
 fn cargo_publish_lands_in_the_queue_once() {
     if let Some(registry) = Cargo::start() {
         every_release_lands_in_the_queue_once(&registry);

@@ -89,7 +89,8 @@ impl Judge {
                 Command::new(python.join("python"))
             }
             Self::SigstoreVerify => Command::new("node"),
-            Self::Sumdb | Self::Formats | Self::Metrics | Self::Board | Self::SigstoreGo | Self::SlsaVerifier => {
+            Self::SlsaVerifier => Command::new(self.name()),
+            Self::Sumdb | Self::Formats | Self::Metrics | Self::Board | Self::SigstoreGo => {
                 Command::new(folder().join("go/bin").join(self.name()))
             }
         };
@@ -155,12 +156,7 @@ fn folder() -> &'static Path {
     })
 }
 
-/// Installs missing judges. Returns one line for each that cannot be installed.
-fn missing() -> &'static str {
-    static MISSING: OnceLock<String> = OnceLock::new();
-    MISSING.get_or_init(|| {
-        let ran = Command::new("bash").arg(assets().join("setup")).arg(folder()).output();
-        assert!(ran.as_ref().is_ok_and(|output| output.status.success()), "tests/judges/setup: {ran:?}");
-        fs::read_to_string(folder().join("missing")).unwrap()
-    })
+/// Returns one line for each judge that could not be installed.
+fn missing() -> String {
+    fs::read_to_string(folder().join("missing")).expect("the judges are not installed: `tests/run foreign` does that")
 }

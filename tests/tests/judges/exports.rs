@@ -6,7 +6,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use crate::bench::{Judge, ask};
+use crate::bench::ask;
 use crate::network::{Network, Release, text};
 use crate::programs::{built, quorate};
 
@@ -56,33 +56,30 @@ func main() {
 }
 "#;
 
-fn go(arguments: &[&str], folder: &Path) -> Option<String> {
-    let output = Command::new("go").args(arguments).current_dir(folder).output().ok()?;
-    let said = String::from_utf8_lossy(&output.stderr);
-    if !output.status.success() {
-        eprintln!("SKIPPED: go {arguments:?}: {said}");
-        return None;
-    }
-    String::from_utf8(output.stdout).ok()
+fn go(arguments: &[&str], folder: &Path) -> String {
+    let output = Command::new("go").args(arguments).current_dir(folder).output().unwrap();
+    assert!(output.status.success(), "go {arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8(output.stdout).unwrap()
 }
 
 /// Builds the reader of `OpenVEX`.
-fn openvex(folder: &Path) -> Option<PathBuf> {
+fn openvex(folder: &Path) -> PathBuf {
     fs::create_dir_all(folder).unwrap();
     fs::write(folder.join("main.go"), GO).unwrap();
     fs::write(folder.join("go.mod"), "module judge\n\ngo 1.25\n\nrequire github.com/openvex/go-vex v0.2.9\n").unwrap();
-    go(&["mod", "tidy"], folder)?;
-    go(&["build", "-o", "judge", "."], folder)?;
-    Some(folder.join("judge"))
+    go(&["mod", "tidy"], folder);
+    go(&["build", "-o", "judge", "."], folder);
+    folder.join("judge")
 }
 
 /// The schema of OSV, from the module with its specification.
-fn osv_schema(folder: &Path) -> Option<PathBuf> {
-    let module: Value = serde_json::from_str(&go(&["mod", "download", "-json", "github.com/ossf/osv-schema@v1.9.0"], folder)?).ok()?;
-    Some(Path::new(module["Dir"].as_str()?).join("validation/schema.json"))
+fn osv_schema(folder: &Path) -> PathBuf {
+    let module: Value = serde_json::from_str(&go(&["mod", "download", "-json", "github.com/ossf/osv-schema@v1.9.0"], folder)).unwrap();
+    Path::new(module["Dir"].as_str().unwrap()).join("validation/schema.json")
 }
 
 #[test]
+#[ignore = "foreign: judges"]
 fn validators_and_readers_accept_every_format_of_an_answer() {
     let mut network = Network::new(3);
     network.start_nodes();
@@ -100,27 +97,18 @@ fn validators_and_readers_accept_every_format_of_an_answer() {
     assert_eq!(code, 0, "{said}");
     let file = |name: &str| text(&folder.join(name)).to_owned();
 
-    // Without any of the judges this installs them.
-    Judge::Securesystemslib.summon();
     let python = built().parent().unwrap().join("judges/python/bin/python");
     let judge = |arguments: &[&str]| ask(Command::new(&python).args(["-c", PYTHON]).args(arguments));
     assert!(judge(&["csv", &file("affected.csv")]).accepts);
-    let has_schemas = Command::new(&python).args(["-c", "import cyclonedx.validation.json, jsonschema"]).output();
-    if has_schemas.is_ok_and(|output| output.status.success()) {
-        let said = judge(&["cyclonedx", &file("affected.cdx.json")]);
-        assert!(said.accepts, "{}", said.words);
-        assert!(!judge(&["cyclonedx", &file("affected.osv.json")]).accepts);
-        if let Some(schema) = osv_schema(&folder) {
-            let said = judge(&["osv", &file("affected.osv.json"), text(&schema)]);
-            assert!(said.accepts, "{}", said.words);
-            assert!(!judge(&["osv", &file("affected.cdx.json"), text(&schema)]).accepts);
-        }
-    } else {
-        eprintln!("SKIPPED: cyclonedx-python-lib[json-validation] is not installed");
-    }
-    if let Some(reader) = openvex(&network.path("openvex")) {
-        let said = ask(Command::new(&reader).args([&file("affected.openvex.json"), "pkg:pypi/plain@1.0"]));
-        assert!(said.accepts, "{}", said.words);
-        assert!(!ask(Command::new(&reader).args([&file("affected.openvex.json"), "pkg:pypi/another@1.0"])).accepts);
-    }
+    let said = judge(&["cyclonedx", &file("affected.cdx.json")]);
+    assert!(said.accepts, "{}", said.words);
+    assert!(!judge(&["cyclonedx", &file("affected.osv.json")]).accepts);
+    let schema = osv_schema(&folder);
+    let said = judge(&["osv", &file("affected.osv.json"), text(&schema)]);
+    assert!(said.accepts, "{}", said.words);
+    assert!(!judge(&["osv", &file("affected.cdx.json"), text(&schema)]).accepts);
+    let reader = openvex(&network.path("openvex"));
+    let said = ask(Command::new(&reader).args([&file("affected.openvex.json"), "pkg:pypi/plain@1.0"]));
+    assert!(said.accepts, "{}", said.words);
+    assert!(!ask(Command::new(&reader).args([&file("affected.openvex.json"), "pkg:pypi/another@1.0"])).accepts);
 }

@@ -51,6 +51,7 @@ fn hashes(golden: &Golden, name: &str, proof: &str) -> String {
 }
 
 #[test]
+#[ignore = "foreign: judges"]
 fn aics_tlog_accepts_the_golden_log_and_refuses_its_mutants() {
     let (Some(judge), golden, told) = (Judge::AicsTlog.summon(), Golden::get(), Told::new()) else { return };
     let (log, old, new) = (golden.path("log"), golden.path("old.checkpoint"), golden.path("new.checkpoint"));
@@ -85,6 +86,7 @@ fn aics_tlog_accepts_the_golden_log_and_refuses_its_mutants() {
 }
 
 #[test]
+#[ignore = "foreign: judges"]
 fn tlog_scales_accepts_the_golden_log_and_refuses_its_mutants() {
     let (Some(judge), golden, told) = (Judge::TlogScales.summon(), Golden::get(), Told::new()) else { return };
     let (log, old, new) = (golden.path("log"), golden.path("old.checkpoint"), golden.path("new.checkpoint"));
@@ -105,6 +107,7 @@ fn tlog_scales_accepts_the_golden_log_and_refuses_its_mutants() {
 }
 
 #[test]
+#[ignore = "foreign: judges"]
 fn gos_checksum_database_accepts_the_golden_log_and_refuses_its_mutants() {
     let (Some(judge), golden, told) = (Judge::Sumdb.summon(), Golden::get(), Told::new()) else { return };
     let (log, old, new) = (golden.path("log"), golden.path("old.checkpoint"), golden.path("new.checkpoint"));
@@ -123,6 +126,7 @@ fn gos_checksum_database_accepts_the_golden_log_and_refuses_its_mutants() {
 }
 
 #[test]
+#[ignore = "foreign: judges"]
 fn transparency_devs_libraries_accept_the_golden_log_and_refuse_its_mutants() {
     let (Some(judge), golden, told) = (Judge::Formats.summon(), Golden::get(), Told::new()) else { return };
     let (policy, old, new) = (golden.path("tlog.policy"), golden.path("old.checkpoint"), golden.path("new.checkpoint"));
@@ -144,6 +148,7 @@ fn transparency_devs_libraries_accept_the_golden_log_and_refuse_its_mutants() {
 }
 
 #[test]
+#[ignore = "foreign: judges"]
 fn judges_can_use_the_policy_that_the_client_exports() {
     let (golden, told) = (Golden::get(), Told::new());
     let exported = format!("{}.exported", golden.path("tlog.policy"));

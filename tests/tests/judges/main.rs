@@ -7,7 +7,7 @@
 //! Prometheus), [`prometheus`] (alarms and board), [`traces`], [`checks`] (nodes that confirm each other's builds) and [`summaries`]
 //! (verdicts for other tools). [`histories`] (known compromises) and [`waiting`] (late tags, faults) run real builds in a [`world`].
 //!
-//! `tests/judges/setup` installs the judges. A test prints `SKIPPED` for a judge that cannot be installed.
+//! `tests/run foreign` installs the judges, and runs the tests that need them. A test prints `SKIPPED` for a judge that cannot be installed.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 mod bench;
@@ -23,6 +23,7 @@ mod programs;
 mod prometheus;
 mod rebuilders;
 mod responders;
+mod runner;
 mod statements;
 mod summaries;
 mod traces;

@@ -5,6 +5,7 @@ use crate::network::Network;
 use crate::programs::http_accepting;
 
 #[test]
+#[ignore = "foreign: judges"]
 fn both_formats_of_metrics_are_read() {
     let mut network = Network::new(1);
     network.nodes[0].more = "[monitoring]\nlisten = \"127.0.0.1:0\"\n".to_owned();

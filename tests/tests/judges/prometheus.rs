@@ -99,6 +99,7 @@ fn figures(expression: &str) -> impl Iterator<Item = &str> {
 }
 
 #[test]
+#[ignore = "foreign: Prometheus and judges"]
 fn alarms_are_raised_when_the_manual_says() {
     if is_installed() {
         for arguments in [["check", "config", "prometheus.yml"], ["test", "rules", "alerts.test.yml"]] {
@@ -109,6 +110,7 @@ fn alarms_are_raised_when_the_manual_says() {
 }
 
 #[test]
+#[ignore = "foreign: Prometheus and judges"]
 fn the_board_follows_the_schema_of_grafana() {
     let Some(judge) = Judge::Board.summon() else { return };
     let board = shipped().join("board.json");
@@ -120,6 +122,7 @@ fn the_board_follows_the_schema_of_grafana() {
 }
 
 #[test]
+#[ignore = "foreign: Prometheus and judges"]
 fn every_question_of_board_and_alarms_has_an_answer() {
     if !is_installed() {
         return;

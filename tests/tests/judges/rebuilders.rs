@@ -12,14 +12,11 @@ use std::process::{Command, Output};
 use quorate_proto::Digest;
 use serde_json::Value;
 
-use crate::bench::Judge;
 use crate::network::{Network, Release, text};
 use crate::programs::{Daemon, built, http, run, until};
 
 /// Returns a command for a tool that `tests/judges/setup` installs. Prints `SKIPPED` if it cannot be installed.
 fn tool(path: &str) -> Option<Command> {
-    // Whichever judge is asked for first, all are installed.
-    let _ = Judge::InToto.summon();
     let program = built().parent().unwrap().join("judges").join(path);
     if !program.exists() {
         eprintln!("SKIPPED: {path} is not installed");
@@ -195,6 +192,7 @@ impl Rebuilt {
 }
 
 #[test]
+#[ignore = "foreign: judges"]
 fn clients_of_rebuilderd_take_a_coordinator_for_a_rebuilder() {
     let tools = ["cargo/bin/debian-repro-status", "cargo/bin/rebuildctl"].map(tool);
     if tools.iter().all(Option::is_none) {
@@ -222,6 +220,7 @@ fn clients_of_rebuilderd_take_a_coordinator_for_a_rebuilder() {
 }
 
 #[test]
+#[ignore = "foreign: judges"]
 fn apt_installs_only_what_enough_coordinators_reproduced() {
     let Some(transport) = tool("cargo/bin/repro-threshold") else { return };
     // `repro-threshold` gives each host one vote.
@@ -251,6 +250,7 @@ fn apt_installs_only_what_enough_coordinators_reproduced() {
 }
 
 #[test]
+#[ignore = "foreign: judges"]
 fn a_tester_that_reads_the_description_finds_no_answer_against_it() {
     let Some(mut schemathesis) = tool("python/bin/schemathesis") else { return };
     let mut network = Network::new(1);

@@ -36,6 +36,7 @@ struct Shell {
 }
 
 #[test]
+#[ignore = "foreign: real registries"]
 fn the_incident_guide_shows_what_its_commands_print() {
     let project = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
     let document = fs::read_to_string(project.join("docs/incident.md")).unwrap();

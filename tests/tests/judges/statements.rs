@@ -59,6 +59,7 @@ fn signed() -> Vec<(&'static str, Vec<u8>, [u8; 32], &'static str)> {
 }
 
 #[test]
+#[ignore = "foreign: judges"]
 fn securesystemslib_accepts_every_envelope_and_refuses_broken_ones() {
     let Some(judge) = Judge::Securesystemslib.summon() else { return };
     let folder = tempfile::tempdir().unwrap();
@@ -81,6 +82,7 @@ fn flipped(envelope: &[u8]) -> Vec<u8> {
 }
 
 #[test]
+#[ignore = "foreign: judges"]
 fn in_toto_attestation_reads_every_statement_and_refuses_broken_ones() {
     let Some(judge) = Judge::InTotoAttestation.summon() else { return };
     let folder = tempfile::tempdir().unwrap();
@@ -135,6 +137,7 @@ impl Consumer {
 }
 
 #[test]
+#[ignore = "foreign: judges"]
 fn in_toto_verify_accepts_a_threshold_of_links_and_refuses_fewer_or_forged_ones() {
     if Judge::InToto.summon().is_none() {
         return;

@@ -9,6 +9,7 @@ use crate::network::{Network, ORIGIN, Release, text};
 use crate::programs::quorate;
 
 #[test]
+#[ignore = "foreign: judges"]
 fn tools_for_slsa_and_sigstore_accept_a_verdict_and_refuse_a_changed_one() {
     let mut network = Network::new(3);
     network.start_nodes();

@@ -23,6 +23,7 @@ fn feed(network: &Network, node: usize) -> String {
 }
 
 #[test]
+#[ignore = "foreign: judges"]
 fn a_monitor_recomputes_every_verdict_and_finds_its_results_and_a_mirror_has_the_same_log() {
     let mut network = Network::new(3);
     network.start_nodes();
@@ -129,6 +130,7 @@ fn a_node_finds_its_submitted_entries_in_the_log() {
 }
 
 #[test]
+#[ignore = "foreign: judges"]
 fn a_node_writes_its_result_as_a_link_that_in_toto_reads() {
     let mut network = Network::new(1);
     network.start_nodes();

@@ -72,6 +72,7 @@ fn serve(config: &str, listen: &str) -> (Child, String) {
 }
 
 #[test]
+#[ignore = "foreign: judges"]
 fn a_foreign_witness_cosigns_our_log_and_our_client_counts_it() {
     if Judge::AicsWitness.summon().is_none() {
         return;

@@ -290,7 +290,7 @@ fn foreign_verifier() -> Option<String> {
 #[test]
 fn standard_tools_accept_our_bundles_and_refuse_forged_ones() {
     let Some(script) = foreign_verifier() else {
-        eprintln!("skipped: jq, openssl and xxd are needed");
+        eprintln!("SKIPPED: jq, openssl and xxd are needed");
         return;
     };
     let world = reproduced();

@@ -1,7 +1,6 @@
 //! The Atom feed, and the database for `osv-scanner`, which the real program reads.
 
 use std::fs;
-use std::path::PathBuf;
 use std::process::Command;
 
 use quorate_tests::{Member, artifact, on_own_registry, policy};
@@ -9,24 +8,6 @@ use serde_json::Value;
 
 use super::decide;
 use crate::harness::Place;
-
-/// The release whose Go code is compiled if the program is not installed.
-const SCANNER: &str = "github.com/google/osv-scanner/v2/cmd/osv-scanner@v2.2.2";
-
-/// Finds `osv-scanner`, or has Go install it beside the test's program.
-fn scanner() -> Option<PathBuf> {
-    if Command::new("osv-scanner").arg("--version").output().is_ok_and(|ran| ran.status.success()) {
-        return Some("osv-scanner".into());
-    }
-    let folder = std::env::current_exe().unwrap().parent().unwrap().join("go");
-    let program = folder.join("osv-scanner");
-    let may_install = std::env::var("QUORATE_NO_INSTALL").as_deref() != Ok("1");
-    if !program.exists() && may_install {
-        // Without Go, or without a way to its modules, the test is skipped.
-        let _ = Command::new("go").args(["install", SCANNER]).env("GOBIN", &folder).output();
-    }
-    program.exists().then_some(program)
-}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn feeds_have_the_alerts_that_their_address_asks_for() {
@@ -60,6 +41,7 @@ async fn feeds_have_the_alerts_that_their_address_asks_for() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "foreign: osv-scanner"]
 async fn osv_scanner_finds_suspect_releases_in_a_lock_file() {
     let mut members = vec![Member::new(1)];
     let never_rebuilt = "[[advisory]]\nid = \"A-1\"\npackage = \"pkg:pypi/squatter\"\nreason = \"a look-alike\"\n";
@@ -74,10 +56,6 @@ async fn osv_scanner_finds_suspect_releases_in_a_lock_file() {
     assert_eq!((status, running.get("/api/v1/osv/Debian/all.zip").await.0), (200, 404));
     running.stop();
 
-    let Some(scanner) = scanner() else {
-        println!("SKIPPED: `osv-scanner` is missing, and Go cannot install it");
-        return;
-    };
     let folder = place.folder.path();
     // Releases of the program differ in the name of this folder.
     for name in ["osv-scanner", "osv-scalibr"] {
@@ -86,7 +64,7 @@ async fn osv_scanner_finds_suspect_releases_in_a_lock_file() {
         fs::write(own.join("all.zip"), &database).unwrap();
     }
     fs::write(folder.join("requirements.txt"), "click==1.3.0\nleft-pad==1.3.0\nprivate==1.3.0\nsquatter==2.0\n").unwrap();
-    let mut command = Command::new(scanner);
+    let mut command = Command::new("osv-scanner");
     command.args(["scan", "source", "--offline", "--format", "json", "--lockfile"]).arg(folder.join("requirements.txt"));
     let ran = command.env("OSV_SCANNER_LOCAL_DB_CACHE_DIRECTORY", folder.join("databases")).output().unwrap();
     let said = String::from_utf8_lossy(&ran.stderr);

@@ -19,7 +19,7 @@ ADDED = b""
 
 def setting(key: str) -> str:
     """Reads a text from `pyproject.toml`. Python 3.10 has no parser for it."""
-    return json.loads(re.findall(f"^{key} = (.*)$", Path("pyproject.toml").read_text(), re.M)[0])
+    return str(json.loads(re.findall(f"^{key} = (.*)$", Path("pyproject.toml").read_text(), re.M)[0]))
 
 
 def metadata() -> bytes:

@@ -52,6 +52,7 @@ async fn of_archive(engine: &Engine, package: &str) -> Option<Finding> {
 }
 
 #[tokio::test]
+#[ignore = "foreign: the Debian archive"]
 async fn five_small_packages_are_rebuilt_to_the_byte() {
     if !can_make_roots() {
         return;
@@ -77,6 +78,7 @@ async fn five_small_packages_are_rebuilt_to_the_byte() {
         assert_eq!(finding.assists[0].name, "suite-as-it-is");
         inventories.insert(package, (finding.published, inventory));
     }
+    assert!(!inventories.is_empty(), "no package was rebuilt");
     if let Some((published, inventory)) = inventories.get(SMALL[0]) {
         let again = rebuild(&engine, &format!("pkg:deb/debian/{}", SMALL[0])).await.unwrap();
         assert_eq!((again.published, again.fetched), (*published, Fetched::default()));
@@ -85,6 +87,7 @@ async fn five_small_packages_are_rebuilt_to_the_byte() {
 }
 
 #[tokio::test]
+#[ignore = "foreign: the Debian archive"]
 async fn a_binary_only_rebuild_has_the_changelog_of_the_published_package() {
     if !can_make_roots() {
         return;
@@ -137,6 +140,7 @@ async fn suites(http: &Http, cache: &Cache) -> Option<OpenSuites> {
 }
 
 #[tokio::test]
+#[ignore = "foreign: the Debian archive"]
 async fn requirements_that_the_suite_cannot_meet_are_a_failed_build_that_names_them() {
     if !can_make_roots() {
         return;

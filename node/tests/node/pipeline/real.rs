@@ -27,6 +27,7 @@ fn level(finding: &Finding) -> Level {
 }
 
 #[tokio::test]
+#[ignore = "foreign: real registries"]
 async fn click_is_rebuilt_to_the_byte_from_the_archive_of_its_tag() {
     let finding = real("pkg:pypi/click@8.1.8", DebianUse::OfThisMachine).await;
     let source = finding.source.as_ref();
@@ -37,6 +38,7 @@ async fn click_is_rebuilt_to_the_byte_from_the_archive_of_its_tag() {
 }
 
 #[tokio::test]
+#[ignore = "foreign: real registries"]
 async fn a_setuptools_wheel_from_its_source_distribution_is_equal_but_not_verified() {
     let finding = real("pkg:pypi/toml@0.10.2", DebianUse::Off).await;
     assert!(level(&finding) < Level::Different && !finding.outcome.reproduces(), "{:?}", finding.outcome);
@@ -45,6 +47,7 @@ async fn a_setuptools_wheel_from_its_source_distribution_is_equal_but_not_verifi
 }
 
 #[tokio::test]
+#[ignore = "foreign: real registries"]
 async fn old_wheels_are_rebuilt_with_the_tools_of_their_time() {
     for (package, assist) in [("pkg:pypi/zope.event@4.5.0", "python-in-name"), ("pkg:pypi/webencodings@0.5.1", "removed-python-names")] {
         let finding = real(package, DebianUse::Off).await;
@@ -72,6 +75,7 @@ const WHEELS: [&str; 12] = [
 const AT_A_TIME: usize = 2;
 
 #[tokio::test]
+#[ignore = "foreign: real registries"]
 async fn wheels_from_their_source_distributions_come_out_at_byte_or_normal() {
     let bench = &bench(DebianUse::Off);
     let one = |package| async move { bench.rebuild_package(package).await.unwrap() };
@@ -91,11 +95,13 @@ async fn from_its_archive(package: &str, commit: &str) {
 }
 
 #[tokio::test]
+#[ignore = "foreign: real registries"]
 async fn ini_is_rebuilt_to_the_byte_from_the_archive_of_its_tag() {
     from_its_archive("pkg:npm/ini@3.0.1", "153678b91f53c1827c1e8e089f721fe7dcc33cd4").await;
 }
 
 #[tokio::test]
+#[ignore = "foreign: real registries"]
 async fn commander_is_rebuilt_to_the_byte_from_the_archive_of_its_tag() {
     from_its_archive("pkg:npm/commander@9.4.1", "0b4198dde02cc8fc571c1265afa5bde447f6fca8").await;
 }

@@ -7,30 +7,30 @@ use std::process::{Command, Stdio};
 use rustix::fs::FlockOperation;
 
 /// The folder for servers, in the user's cache, shared by all runs.
-fn root() -> Option<PathBuf> {
+fn root() -> PathBuf {
     let cache = std::env::var_os("XDG_CACHE_HOME").map(PathBuf::from);
-    let cache = cache.or_else(|| Some(PathBuf::from(std::env::var_os("HOME")?).join(".cache")))?;
+    let cache = cache.unwrap_or_else(|| std::env::home_dir().unwrap().join(".cache"));
     let root = cache.join("quorate-tests");
-    fs::create_dir_all(&root).ok()?;
-    Some(root)
+    fs::create_dir_all(&root).unwrap();
+    root
 }
 
 /// Installs a server if it is missing, and returns its folder. Returns `None` with a printed reason if the registry lacks it
 /// or a tool is missing.
 pub(crate) fn installed(name: &str, install: impl FnOnce(&Path) -> Result<(), String>) -> Option<PathBuf> {
-    let root = root()?;
-    let lock = File::create(root.join(format!("{name}.lock"))).ok()?;
-    rustix::fs::flock(&lock, FlockOperation::LockExclusive).ok()?;
+    let root = root();
+    let lock = File::create(root.join(format!("{name}.lock"))).unwrap();
+    rustix::fs::flock(&lock, FlockOperation::LockExclusive).unwrap();
     let folder = root.join(name);
     if folder.join("installed").exists() {
         return Some(folder);
     }
     let _ = fs::remove_dir_all(&folder);
-    fs::create_dir_all(&folder).ok()?;
+    fs::create_dir_all(&folder).unwrap();
     eprintln!("installing {name} into {}", folder.display());
     match install(&folder) {
         Ok(()) => {
-            fs::write(folder.join("installed"), b"").ok()?;
+            fs::write(folder.join("installed"), b"").unwrap();
             Some(folder)
         }
         Err(reason) => {

@@ -86,6 +86,7 @@ fn releases_are_rebuilt_and_signed<R: Registry>(registry: &R, is_from_its_source
 }
 
 #[test]
+#[ignore = "foreign: verdaccio"]
 fn what_npm_publishes_is_rebuilt_from_its_tag_and_signed() {
     if let Some(registry) = can_build().then(Npm::start).flatten() {
         releases_are_rebuilt_and_signed(&registry, is_from_the_tag);
@@ -93,6 +94,7 @@ fn what_npm_publishes_is_rebuilt_from_its_tag_and_signed() {
 }
 
 #[test]
+#[ignore = "foreign: devpi"]
 fn what_twine_uploads_is_rebuilt_from_its_tag_and_signed() {
     if let Some(registry) = can_build().then(Pypi::start).flatten() {
         releases_are_rebuilt_and_signed(&registry, is_from_the_tag);
@@ -100,6 +102,7 @@ fn what_twine_uploads_is_rebuilt_from_its_tag_and_signed() {
 }
 
 #[test]
+#[ignore = "foreign: cargo-http-registry"]
 fn what_cargo_publishes_is_rebuilt_from_its_commit_and_signed() {
     if let Some(registry) = can_build().then(Cargo::start).flatten() {
         releases_are_rebuilt_and_signed(&registry, is_from_the_tag);
@@ -107,6 +110,7 @@ fn what_cargo_publishes_is_rebuilt_from_its_commit_and_signed() {
 }
 
 #[test]
+#[ignore = "foreign: the Debian archive"]
 fn what_a_signed_archive_publishes_is_rebuilt_from_its_source_package_and_signed() {
     if let Some(registry) = can_build().then(Debian::start_with_sources).flatten() {
         releases_are_rebuilt_and_signed(&registry, |result, _| {

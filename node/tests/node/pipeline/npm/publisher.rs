@@ -170,6 +170,7 @@ async fn registry_and_beyond(listed: Vec<Listed>, beyond: url::Url) -> String {
 }
 
 #[tokio::test]
+#[ignore = "foreign: the npm registry"]
 async fn a_package_with_an_ignore_file_is_packed_by_the_npm_of_its_day() {
     let Ok(beyond) = default_registry(None).await else { return eprintln!("SKIPPED: this machine has no npm") };
     let (mut bench, repository) = bench();
