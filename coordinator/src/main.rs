@@ -15,10 +15,10 @@ use quorate_coordinator::invitations;
 use quorate_coordinator::old_copy::OldCopy;
 use quorate_coordinator::setup;
 use quorate_coordinator::store::files::Paths;
-use tikv_jemallocator::Jemalloc;
 
+#[cfg(feature = "jemalloc")]
 #[global_allocator]
-static ALLOCATOR: Jemalloc = Jemalloc;
+static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 /// Collects signed rebuild results, tallies them under a policy, and publishes verdicts in a log that
 /// cannot be rewritten.
