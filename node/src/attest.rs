@@ -3,85 +3,18 @@
 //! A [`Finding`] holds everything about a result except its position in the feed. It is stored durably before the node uses a
 //! sequence number. Only signing needs the key and the time.
 
-use std::collections::BTreeMap;
-
-use quorate_proto::account::Account;
-use quorate_proto::build_witness::{BuildWitness, Intermediates, Salt};
-use quorate_proto::commitment::{Commitment, Promise, Reveals, Secret, answer_digest};
-use quorate_proto::comparison::Anomaly;
+use quorate_engine::finding::Attest;
+pub use quorate_engine::finding::{Finding, FoundProvenance, builder};
+use quorate_proto::build_witness::{BuildWitness, Salt};
+use quorate_proto::commitment::{Commitment, Promise, Reveals, Secret};
 use quorate_proto::dsse::Envelope;
 use quorate_proto::feed::FeedPosition;
-use quorate_proto::provenance::{BLOB_BYTES_MAX, Provenance};
-use quorate_proto::result::{Assist, Builder, Environment, Outcome, RESULT_ENVELOPE_BYTES_MAX, RebuildResult, RegistryView, Source, Tool};
+use quorate_proto::provenance::BLOB_BYTES_MAX;
+use quorate_proto::result::{Outcome, RESULT_ENVELOPE_BYTES_MAX, RebuildResult};
 use quorate_proto::statement::{Statement, Subject};
-use quorate_proto::{ArtifactId, ArtifactSlot, Digest, FileName, NodeId, OperatorId, Purl, SecretKey, TaskId, Timestamp};
-use quorate_registries::traffic::Fetched;
-use serde::{Deserialize, Serialize};
+use quorate_proto::{ArtifactSlot, Digest, NodeId, OperatorId, SecretKey, TaskId, Timestamp};
 
 mod limit;
-
-/// A result without its feed position, and without the digest of its provenance.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct Finding {
-    /// Name of the published file.
-    pub file: FileName,
-    /// SHA-256 of the published file. If the file is unavailable, the digest in the registry's index.
-    pub published: Digest,
-    /// The release.
-    pub package: Purl,
-    /// The registry's statements about the file.
-    pub registry: RegistryView,
-    /// The source of the rebuild.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub source: Option<Source>,
-    /// The outcome of the comparison, or why there was none.
-    pub outcome: Outcome,
-    /// How the file stands to its repository and to earlier releases.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub account: Option<Box<Account>>,
-    /// Structural faults of the archives.
-    pub anomalies: Vec<Anomaly>,
-    /// Inputs of the rebuild that the source does not contain.
-    pub assists: Vec<Assist>,
-    /// Attempts to escape from the sandbox.
-    pub violations: Vec<String>,
-    /// Build tools, ordered by name.
-    pub toolchain: Vec<Tool>,
-    /// The build environment.
-    pub environment: Environment,
-    /// The intermediates of the build. The result contains only digests of them that are salted with the node's key.
-    #[serde(default, skip_serializing_if = "Option::is_none", with = "secret")]
-    pub intermediates: Option<Intermediates>,
-    /// When the rebuild began.
-    pub started_at: Timestamp,
-    /// When the rebuild ended. The result has the time of its signature instead.
-    pub finished_at: Timestamp,
-    /// The inputs of the rebuilt file, if there is one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub provenance: Option<FoundProvenance>,
-    /// The files that the result names by digest: the inventory of the environment, and the report of the differences.
-    #[serde(with = "texts")]
-    pub blobs: Vec<Vec<u8>>,
-    /// Seconds for each phase. For people, and not part of the result.
-    pub seconds: BTreeMap<String, f64>,
-    /// Downloads of the rebuild. For people, and not part of the result.
-    #[serde(default)]
-    pub fetched: Fetched,
-    /// All attempts in their order, each with its outcome. For people, and not part of the result.
-    #[serde(default)]
-    pub attempts: Vec<serde_json::Value>,
-}
-
-/// A provenance that is not signed yet.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct FoundProvenance {
-    /// The rebuilt files.
-    pub subject: Vec<Subject>,
-    /// Their inputs. The signature adds the builder's id.
-    pub predicate: Provenance,
-}
 
 /// Where and when an entry is signed.
 #[derive(Clone, Debug)]
@@ -114,21 +47,19 @@ impl Signed {
     }
 }
 
-impl Finding {
-    /// The artifact that was rebuilt.
-    pub fn artifact(&self) -> ArtifactId {
-        ArtifactId { slot: ArtifactSlot { package: self.package.clone(), file: self.file.clone() }, digest: self.published }
-    }
+impl Attest for Place {
+    type Key = SecretKey;
+    type Signed = Signed;
 
     /// Signs the finding as a feed entry.
     ///
     /// Publishers decide how long names, addresses and lists are. The node shortens them until result and provenance fit into
     /// their size limits. A report of differences that is too large for peers is left out.
-    pub fn sign(mut self, key: &SecretKey, place: Place) -> Signed {
-        let provenance_envelope = self.provenance.take().and_then(|provenance| sign_provenance(provenance, key));
-        let subject = Subject::new(self.file.as_str(), self.published);
-        let blobs = self.evidence();
-        let mut result = self.result(place, provenance_envelope.as_ref().map(Envelope::digest));
+    fn attest(self, mut finding: Finding, key: &SecretKey) -> Signed {
+        let provenance_envelope = finding.provenance.take().and_then(|provenance| sign_provenance(provenance, key));
+        let subject = Subject::new(finding.file.as_str(), finding.published);
+        let blobs = take_evidence(&mut finding);
+        let mut result = result(finding, self, provenance_envelope.as_ref().map(Envelope::digest));
         limit::lists(&mut result);
         let sign = |result: &RebuildResult| Envelope::sign(Statement::new(vec![subject.clone()], result.clone()).to_payload(), key);
         let mut envelope = sign(&result);
@@ -141,56 +72,51 @@ impl Finding {
         }
         Signed { envelope, provenance_envelope, blobs }
     }
+}
 
-    /// Returns the evidence files. Drops a report that exceeds the size limit; the result still says that the files differ.
-    fn evidence(&mut self) -> Vec<Vec<u8>> {
-        let mut blobs = std::mem::take(&mut self.blobs);
-        if let Outcome::Different { differences, .. } = &mut self.outcome
-            && let Some(report) = differences.report
-            && blobs.iter().any(|blob| blob.len() > BLOB_BYTES_MAX && Digest::of(blob) == report)
-        {
-            differences.report = None;
-            blobs.retain(|blob| blob.len() <= BLOB_BYTES_MAX || Digest::of(blob) != report);
-        }
-        blobs
+/// Returns the evidence files. Drops a report that exceeds the size limit; the result still says that the files differ.
+fn take_evidence(finding: &mut Finding) -> Vec<Vec<u8>> {
+    let mut blobs = std::mem::take(&mut finding.blobs);
+    if let Outcome::Different { differences, .. } = &mut finding.outcome
+        && let Some(report) = differences.report
+        && blobs.iter().any(|blob| blob.len() > BLOB_BYTES_MAX && Digest::of(blob) == report)
+    {
+        differences.report = None;
+        blobs.retain(|blob| blob.len() <= BLOB_BYTES_MAX || Digest::of(blob) != report);
     }
+    blobs
+}
 
-    /// The build witness, if the build succeeded and has intermediates.
-    fn build_witness(&self, node: &NodeId) -> Option<BuildWitness> {
-        let salt = Salt::of(node, &TaskId::of(&self.artifact().slot));
-        let left = self.intermediates.as_ref().filter(|_| self.outcome.rebuilt().is_some())?;
-        Some(left.witness(&salt))
-    }
+/// The build witness, if the build succeeded and has intermediates.
+fn build_witness(finding: &Finding, node: &NodeId) -> Option<BuildWitness> {
+    let salt = Salt::of(node, &TaskId::of(&finding.artifact().slot));
+    let left = finding.intermediates.as_ref().filter(|_| finding.outcome.rebuilt().is_some())?;
+    Some(left.witness(&salt))
+}
 
-    fn result(self, place: Place, provenance: Option<Digest>) -> RebuildResult {
-        let Place { operator, feed, reveals, now } = place;
-        let build_witness = self.build_witness(&feed.node);
-        let finished_at = now.whole_seconds();
-        RebuildResult {
-            package: self.package,
-            operator,
-            registry: self.registry,
-            source: self.source,
-            outcome: self.outcome,
-            account: self.account,
-            anomalies: self.anomalies,
-            assists: self.assists,
-            violations: self.violations,
-            toolchain: self.toolchain,
-            environment: self.environment,
-            build_witness,
-            builder: builder(),
-            started_at: self.started_at.whole_seconds().min(finished_at),
-            finished_at,
-            provenance,
-            reveals,
-            feed,
-        }
-    }
-
-    /// The digest that a commitment to this finding binds.
-    pub fn outcome(&self) -> Digest {
-        answer_digest(self.published, &self.outcome, self.account.as_deref())
+fn result(finding: Finding, place: Place, provenance: Option<Digest>) -> RebuildResult {
+    let Place { operator, feed, reveals, now } = place;
+    let build_witness = build_witness(&finding, &feed.node);
+    let finished_at = now.whole_seconds();
+    RebuildResult {
+        package: finding.package,
+        operator,
+        registry: finding.registry,
+        source: finding.source,
+        outcome: finding.outcome,
+        account: finding.account,
+        anomalies: finding.anomalies,
+        assists: finding.assists,
+        violations: finding.violations,
+        toolchain: finding.toolchain,
+        environment: finding.environment,
+        build_witness,
+        builder: builder(),
+        started_at: finding.started_at.whole_seconds().min(finished_at),
+        finished_at,
+        provenance,
+        reveals,
+        feed,
     }
 }
 
@@ -220,11 +146,6 @@ pub fn commit(binding: Binding, key: &SecretKey, place: &Place) -> Envelope {
     Envelope::sign(commitment.into_statement().to_payload(), key)
 }
 
-/// Name and version of this program.
-pub fn builder() -> Builder {
-    Builder { name: "quorate-node".to_owned(), version: env!("CARGO_PKG_VERSION").to_owned() }
-}
-
 /// Signs a provenance with as many dependencies as fit. Returns `None` if even its subject is too large.
 fn sign_provenance(mut provenance: FoundProvenance, key: &SecretKey) -> Option<Envelope> {
     provenance.predicate.run_details.builder.id = format!("urn:quorate:node:{}", key.node_id());
@@ -241,53 +162,21 @@ fn sign_provenance(mut provenance: FoundProvenance, key: &SecretKey) -> Option<E
     }
 }
 
-/// Stores intermediates as the base64 of their concatenated digests.
-mod secret {
-    use quorate_proto::Digest;
-    use quorate_proto::build_witness::{Intermediate, Intermediates};
-    use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
-
-    #[expect(clippy::ref_option, reason = "what serde hands over")]
-    pub(super) fn serialize<S: Serializer>(left: &Option<Intermediates>, serializer: S) -> Result<S::Ok, S::Error> {
-        let bytes = |left: &Intermediates| left.as_slice().iter().flat_map(|one| *one.digest().as_bytes()).collect::<Vec<u8>>();
-        left.as_ref().map(|left| data_encoding::BASE64.encode(&bytes(left))).serialize(serializer)
-    }
-
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Intermediates>, D::Error> {
-        let Some(text) = Option::<String>::deserialize(deserializer)? else { return Ok(None) };
-        let bytes = data_encoding::BASE64.decode(text.as_bytes()).map_err(de::Error::custom)?;
-        let (digests, rest) = bytes.as_chunks::<32>();
-        if !rest.is_empty() {
-            return Err(de::Error::custom("not whole digests"));
-        }
-        let all = digests.iter().map(|digest| Intermediate::from_digest(Digest::from_bytes(*digest)));
-        Intermediates::new(all).map(Some).map_err(de::Error::custom)
-    }
-}
-
-/// Stores evidence files as base64.
-mod texts {
-    use serde::{Deserialize, Deserializer, Serializer, de};
-
-    pub(super) fn serialize<S: Serializer>(blobs: &[Vec<u8>], serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_seq(blobs.iter().map(|blob| data_encoding::BASE64.encode(blob)))
-    }
-
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Vec<u8>>, D::Error> {
-        let texts = Vec::<String>::deserialize(deserializer)?;
-        texts.iter().map(|text| data_encoding::BASE64.decode(text.as_bytes()).map_err(de::Error::custom)).collect()
-    }
-}
-
 #[cfg(test)]
 mod tests {
     #![expect(clippy::unwrap_used, reason = "tests")]
+    use std::collections::BTreeMap;
+
     use super::*;
+    use quorate_proto::build_witness::Intermediates;
     use quorate_proto::certificate::{NodeCertificate, VerifiedCertificate};
-    use quorate_proto::comparison::{AnomalyKind, Difference, DifferenceClass, Executable, Side};
-    use quorate_proto::provenance::{BuildDefinition, BuildMetadata, ProvenanceBuilder, ResourceDescriptor, RunDetails};
-    use quorate_proto::result::{DifferenceList, EnvironmentClass, FoundBy, Phase, RebuiltFile, SourceKind};
+    use quorate_proto::comparison::{Anomaly, AnomalyKind, Difference, DifferenceClass, Executable, Side};
+    use quorate_proto::provenance::{BuildDefinition, BuildMetadata, Provenance, ProvenanceBuilder, ResourceDescriptor, RunDetails};
+    use quorate_proto::result::{
+        Assist, DifferenceList, Environment, EnvironmentClass, FoundBy, Phase, RebuiltFile, RegistryView, Source, SourceKind, Tool,
+    };
     use quorate_proto::verified::VerifiedStatement;
+    use quorate_registries::traffic::Fetched;
 
     fn source() -> Source {
         Source {

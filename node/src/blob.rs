@@ -59,8 +59,8 @@ impl BlobStore {
 
     fn write(&self, path: &Path, bytes: &[u8]) -> Result<(), BlobError> {
         let failed = |source| BlobError::Io { path: path.to_owned(), source };
-        if let Some(shelf) = path.parent().filter(|shelf| !shelf.exists()) {
-            fs::create_dir_all(shelf).and_then(|()| durable::sync_dir(&self.dir)).map_err(failed)?;
+        if let Some(entry) = path.parent().filter(|entry| !entry.exists()) {
+            fs::create_dir_all(entry).and_then(|()| durable::sync_dir(&self.dir)).map_err(failed)?;
         }
         durable::replace(path, bytes).map_err(failed)
     }

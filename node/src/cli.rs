@@ -175,8 +175,15 @@ fn start_logging(command: &Command) {
         Command::Audit(_) | Command::Setup(_) => "warn",
         _ => "warn,libp2p_kad=error,quorate_node=info,quorate_gossip=info",
     };
-    let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new(usual));
+    let chosen = std::env::var("RUST_LOG").ok().and_then(|filter| EnvFilter::try_new(with_engine(&filter)).ok());
+    let filter = chosen.unwrap_or_else(|| EnvFilter::new(with_engine(usual)));
     tracing_subscriber::fmt().with_env_filter(filter).with_writer(io::stderr).with_ansi(io::stderr().is_terminal()).init();
+}
+
+/// Applies the directives for `quorate_node` to the engine too. Those that name `quorate_engine` come last, and so they win.
+fn with_engine(filter: &str) -> String {
+    let engine = filter.replace("quorate_node", "quorate_engine").replace("::workshop", "::build_dir").replace("::ladder", "::fallback");
+    format!("{engine},{filter}")
 }
 
 /// Replaces control characters. Strangers wrote some of the text in errors, and it could send commands to the terminal.
@@ -196,5 +203,22 @@ mod tests {
     #[test]
     fn the_command_line_is_consistent() {
         super::Cli::command().debug_assert();
+    }
+
+    #[test]
+    fn a_log_filter_for_the_node_covers_the_engine() {
+        for (filter, is_logged) in [
+            ("", false),
+            ("warn", false),
+            ("warn,quorate_node=info", true),
+            ("info,quorate_node=off", false),
+            ("quorate_node::workshop=info", true),
+            ("quorate_node::sandbox=info", false),
+            ("quorate_engine=warn,quorate_node=info", false),
+        ] {
+            let parsed = super::EnvFilter::try_new(super::with_engine(filter)).expect("a valid filter");
+            let _guard = tracing::subscriber::set_default(tracing_subscriber::fmt().with_env_filter(parsed).finish());
+            assert_eq!(tracing::enabled!(target: "quorate_engine::build_dir", tracing::Level::INFO), is_logged, "{filter}");
+        }
     }
 }

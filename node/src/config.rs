@@ -8,6 +8,12 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use quorate_engine::archive::address::ArchiveSettings;
+use quorate_engine::ecosystem::ToolchainUse;
+use quorate_engine::pipeline::{DebianUse, EngineConfig};
+use quorate_engine::release::repository::Forge;
+use quorate_engine::resolve::git::{Direct, GitAccess, Mirror, MirrorEnd, SourceKeys};
+use quorate_engine::sandbox;
 use quorate_gossip::{Multiaddr, Reach};
 use quorate_listen::at_home;
 use quorate_proto::commitment::SEEN_LISTED_MAX;
@@ -15,12 +21,6 @@ use quorate_proto::hold::Terms;
 use quorate_tally::Policy;
 use serde::Deserialize;
 
-use crate::archive::address::ArchiveSettings;
-use crate::ecosystem::ToolchainUse;
-use crate::pipeline::{DebianUse, EngineConfig};
-use crate::release::repository::Forge;
-use crate::resolve::git::{Direct, GitAccess, Mirror, MirrorEnd, SourceKeys};
-use crate::sandbox;
 pub use crate::watch::settings::WatchConfig;
 use crate::watch::source::Places;
 pub use crate::witness::WitnessConfig;
@@ -500,8 +500,10 @@ impl Config {
 
     fn mirrors(&self) -> Result<Vec<Mirror>, ConfigError> {
         let parse = |text: &String| {
-            text.parse()
-                .map_err(|e: crate::resolve::git::MirrorError| ConfigError::Value { key: "source.git_mirrors", reason: e.to_string() })
+            text.parse().map_err(|e: quorate_engine::resolve::git::MirrorError| ConfigError::Value {
+                key: "source.git_mirrors",
+                reason: e.to_string(),
+            })
         };
         self.source.git_mirrors.iter().map(parse).collect()
     }
@@ -536,7 +538,7 @@ impl Config {
                 Toolchains::Exact => ToolchainUse::Exact,
                 Toolchains::Machine => ToolchainUse::Machine,
             },
-            toolchain_wait: Some(crate::toolchain::WAIT),
+            toolchain_wait: Some(quorate_engine::toolchain::WAIT),
             git: GitAccess {
                 mirrors: self.mirrors()?,
                 mirror_ends: self.source.git_mirror_ends.clone(),

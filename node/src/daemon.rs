@@ -22,6 +22,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_engine::pipeline::Job;
 use quorate_gossip::{LimitedAddresses, Mesh, MeshConfig, MeshError, Reach};
 use quorate_proto::NodeId;
 use quorate_tally::{Policy, PolicyError};
@@ -40,7 +41,6 @@ use crate::intermediates::{Kept, KeptError};
 use crate::key::KeyFileError;
 use crate::logs::Logs;
 use crate::mesh::{self, MeshStore};
-use crate::pipeline::Job;
 use crate::queue::{self, Backlog, Counts, Lane, Queue, QueueError};
 use crate::submit::Submitter;
 use crate::submit::logged::{Log, Logged, Subject};

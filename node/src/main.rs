@@ -6,7 +6,7 @@ mod cli;
 
 fn main() -> ExitCode {
     // The sandbox starts this same program for its stages. A stage must stay small and single-threaded, so this comes first.
-    if let Some(code) = quorate_node::sandbox::intercept() {
+    if let Some(code) = quorate_engine::sandbox::intercept() {
         return code;
     }
     cli::main()

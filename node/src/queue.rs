@@ -22,16 +22,16 @@ use std::fs::{self, File, TryLockError};
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
+use quorate_engine::finding::Finding;
+use quorate_engine::pipeline::{Job, KINDS};
 use quorate_proto::format::Format;
-use quorate_proto::order::way::Way;
+use quorate_proto::order::way::BuildOverrides;
 use quorate_proto::{ArtifactId, Digest, Timestamp};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::attest::Finding;
 use crate::durable;
 use crate::migrate;
-use crate::pipeline::{Job, KINDS};
 use crate::stored::{self, StoredError};
 pub use backlog::{Backlog, Counts};
 pub use failures::Retry;
@@ -185,7 +185,7 @@ impl JobId {
     /// Derives the id of a job.
     pub fn of(job: &Job) -> Self {
         let file = job.file.as_ref().map_or("", |file| file.as_str());
-        let Way { without, commit, newest_tools } = &job.way;
+        let BuildOverrides { without, commit, newest_tools } = &job.way;
         let without = without.iter().map(ToString::to_string);
         let commit = commit.iter().map(|commit| format!("commit={commit}"));
         let tools = newest_tools.then(|| "tools=newest".to_owned());
@@ -438,9 +438,10 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let queue = Queue::open(dir.path()).unwrap();
         let without: Vec<_> = vec!["pkg:pypi/b@2".parse().unwrap()];
-        for (members, way) in
-            [(r#""quorate-job/1""#, Way::default()), (r#""quorate-job/2","without":["pkg:pypi/b@2"]"#, Way { without, ..Way::default() })]
-        {
+        for (members, way) in [
+            (r#""quorate-job/1""#, BuildOverrides::default()),
+            (r#""quorate-job/2","without":["pkg:pypi/b@2"]"#, BuildOverrides { without, ..BuildOverrides::default() }),
+        ] {
             let wanted = Job { way, ..job("pkg:pypi/a@1", None) };
             let id = JobId::of(&wanted);
             fs::write(queue.path(id, "job"), format!(r#"{{"format":{members},"package":"pkg:pypi/a@1"}}"#)).unwrap();

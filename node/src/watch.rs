@@ -6,7 +6,7 @@
 //!
 //! Data flows in one direction. [`source`] polls a registry. [`machine`], the pure core, decides what is new and when the
 //! cursor moves. Results go to the queue and to [`store`]. Each ecosystem reads its registry in its own `watch.rs`, with
-//! the types of [`crate::changes`]. Nothing is rebuilt here.
+//! the types of [`quorate_engine::changes`]. Nothing is rebuilt here.
 
 mod actor;
 pub mod backoff;
@@ -19,9 +19,9 @@ pub mod store;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use quorate_engine::changes::wire::Wire;
 use tokio::task::{JoinSet, spawn_blocking};
 
-use crate::changes::wire::Wire;
 use crate::queue::Queue;
 pub use actor::IsSigned;
 use actor::{Actor, now};

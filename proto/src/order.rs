@@ -18,7 +18,7 @@ use crate::dsse::{DsseError, Envelope};
 use crate::statement::{Predicate, Statement, StatementError, Subject, check_line};
 use crate::verified::CLOCK_SKEW_MAX;
 use crate::{Digest, Purl, SecretKey, SignerId, Timestamp};
-use way::Way;
+use way::BuildOverrides;
 
 /// Largest envelope of an order, in bytes.
 pub const ORDER_BYTES_MAX: usize = 64 * 1024;
@@ -49,7 +49,7 @@ pub struct Order {
     pub again: bool,
     /// How the builds differ from the usual ones.
     #[serde(flatten)]
-    pub way: Way,
+    pub way: BuildOverrides,
     /// The reason, for people: one line of 1 to [`REASON_CHARS_MAX`] characters.
     pub reason: String,
 }
@@ -193,7 +193,7 @@ mod tests {
             until: at(3600),
             packages,
             again: false,
-            way: Way::default(),
+            way: BuildOverrides::default(),
             reason: "a backdoor in flit-core".to_owned(),
         }
     }
@@ -202,7 +202,7 @@ mod tests {
     fn a_signed_order_is_read_as_it_was_written() {
         for again in [false, true] {
             let (without, commit) = (vec!["pkg:pypi/flit-core@3.10.1".parse().unwrap()], Some("a".repeat(40)));
-            let way = if again { Way::default() } else { Way { without, commit, newest_tools: true } };
+            let way = if again { BuildOverrides::default() } else { BuildOverrides { without, commit, newest_tools: true } };
             let other = if again { "pkg:deb/debian/hello@2.10-3?arch=amd64&distro=bookworm" } else { "pkg:npm/left-pad@1.3.0" };
             let order = Order { again, way, ..order(&["pkg:pypi/click@8.1.8", other]) };
             let signed = order.clone().sign(&key()).unwrap();

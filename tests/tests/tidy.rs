@@ -1,4 +1,4 @@
-//! The house rules that a compiler does not check: edges between rooms, sizes, names, reasons.
+//! The project rules that a compiler does not check: edges between crates, sizes, names, reasons.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,8 +15,8 @@ const FILE_LINES_MAX: usize = 600;
 const FUZZ_INPUT_BYTES_MAX: u64 = 64 << 10;
 const FUZZ_CORPUS_BYTES_MAX: u64 = 3 << 20;
 
-/// Which rooms a room may use. Development dependencies are free: tests look everywhere.
-const EDGES: [(&str, &[&str]); 21] = [
+/// Which crates a crate may use. Development dependencies are free: tests look everywhere.
+const EDGES: &[(&str, &[&str])] = &[
     ("quorate-proto", &[]),
     ("quorate-lockfile", &["quorate-proto"]),
     ("quorate-normalize", &["quorate-proto"]),
@@ -41,9 +41,11 @@ const EDGES: [(&str, &[&str]); 21] = [
     ),
     ("quorate-registries", &["quorate-proto"]),
     ("quorate-traces", &[]),
+    ("quorate-engine", &["quorate-proto", "quorate-lockfile", "quorate-normalize", "quorate-registries"]),
     (
         "quorate-node",
         &[
+            "quorate-engine",
             "quorate-proto",
             "quorate-lockfile",
             "quorate-report",
@@ -92,24 +94,31 @@ const EDGES: [(&str, &[&str]); 21] = [
     ("quorate-sim", &["quorate-proto", "quorate-tally", "quorate-tlog", "quorate-gossip", "quorate-tests"]),
 ];
 
-/// The floors of `node/src`, from the ground up. A module uses only modules on floors below its own, so no two modules
+/// The layers of `node/engine/src`, from the bottom up. A module uses only modules in layers below its own, so no two modules
 /// depend on each other, and no ecosystem knows another one.
-const NODE_FLOORS: [&[&str]; 12] = [
-    &["definition", "durable", "sandbox", "stored"],
-    &["attest", "blob", "doctor", "intermediates", "key", "logs", "migrate", "release", "source", "toolchain", "workshop"],
-    &["archive", "changes", "compare", "feed", "proxy", "rebuild", "witness"],
-    &["environment", "resolve", "submit"],
-    &["account", "fetch", "mesh"],
+const ENGINE_LAYERS: &[&[&str]] = &[
+    &["changes", "definition", "finding", "sandbox", "source", "toolchain"],
+    &["archive", "build_dir", "doctor", "intermediates", "release"],
+    &["compare", "proxy", "rebuild", "resolve"],
+    &["account", "environment"],
+    &["fetch"],
     &["ecosystem"],
     &["cargo", "deb", "npm", "pypi"],
     &["pipeline"],
-    &["queue"],
-    &["watch"],
-    &["config"],
-    &["daemon"],
 ];
 
-/// What the pure rooms must never reach, at any depth.
+/// The layers of `node/src`, from the bottom up.
+const NODE_LAYERS: &[&[&str]] = &[
+    &["durable", "stored"],
+    &["attest", "blob", "intermediates", "key", "logs", "migrate"],
+    &["feed", "queue", "witness"],
+    &["submit", "watch"],
+    &["config", "mesh"],
+    &["daemon"],
+    &["cli"],
+];
+
+/// What the pure crates must never reach, at any depth.
 const IMPURE: [&str; 6] = ["tokio", "libp2p", "tonic", "reqwest", "axum", "sled"];
 const PURE: [&str; 6] = ["quorate-proto", "quorate-lockfile", "quorate-normalize", "quorate-report", "quorate-tally", "quorate-tlog"];
 
@@ -147,13 +156,13 @@ fn graph() -> BTreeMap<String, BTreeSet<String>> {
 }
 
 #[test]
-fn rooms_use_only_the_rooms_that_they_may() {
+fn crates_use_only_the_crates_that_they_may() {
     let graph = graph();
-    let allowed: BTreeMap<_, BTreeSet<_>> = EDGES.iter().map(|(room, uses)| (*room, uses.iter().copied().collect())).collect();
-    for (room, uses) in graph.iter().filter(|(name, _)| name.starts_with("quorate-")) {
-        let allowed = allowed.get(room.as_str()).unwrap_or_else(|| panic!("room {room} is not in the list of edges"));
+    let allowed: BTreeMap<_, BTreeSet<_>> = EDGES.iter().map(|(user, uses)| (*user, uses.iter().copied().collect())).collect();
+    for (user, uses) in graph.iter().filter(|(name, _)| name.starts_with("quorate-")) {
+        let allowed = allowed.get(user.as_str()).unwrap_or_else(|| panic!("crate {user} is not in the list of edges"));
         for used in uses.iter().filter(|name| name.starts_with("quorate-")) {
-            assert!(allowed.contains(used.as_str()), "{room} must not use {used}");
+            assert!(allowed.contains(used.as_str()), "{user} must not use {used}");
         }
     }
 }
@@ -165,41 +174,67 @@ fn modules_used(text: &str) -> BTreeSet<&str> {
     code.flat_map(|line| line.split("crate::").skip(1).map(move |rest| &rest[..name(rest)])).collect()
 }
 
-#[test]
-fn modules_of_the_node_use_only_floors_below_their_own() {
-    let src = root().join("node/src");
-    let floor = |module: &str| NODE_FLOORS.iter().position(|floor| floor.contains(&module));
-    for path in tracked(".rs").iter().filter(|path| path.starts_with(&src)) {
-        let inner = path.strip_prefix(&src).unwrap().with_extension("");
+/// Checks that each module in the folder `src` uses only modules in layers below its own.
+fn assert_layered(src: &str, layers: &[&[&str]]) {
+    let layer = |module: &str| layers.iter().position(|layer| layer.contains(&module));
+    for path in sources(src) {
+        let inner = path.strip_prefix(root().join(src)).unwrap().with_extension("");
         let module = inner.iter().next().unwrap().to_str().unwrap();
-        if ["lib", "main", "cli"].contains(&module) {
-            continue; // The program `quorate-node` uses the library from outside.
+        if ["lib", "main"].contains(&module) {
+            continue;
         }
-        let own = floor(module).unwrap_or_else(|| panic!("module {module} has no floor: add it to NODE_FLOORS"));
-        let text = fs::read_to_string(path).unwrap();
+        let own = layer(module).unwrap_or_else(|| panic!("add the module {module} to the layers of {src}"));
+        let text = fs::read_to_string(&path).unwrap();
         assert!(!text.contains("use crate::{"), "{}: name each module of the crate in a line of its own", path.display());
         for used in modules_used(&text).into_iter().filter(|used| *used != module) {
-            let below = floor(used).is_some_and(|used| used < own);
-            assert!(below, "{} must not use crate::{used}: it is not on a floor below", path.display());
+            let below = layer(used).is_some_and(|used| used < own);
+            assert!(below, "{} must not use crate::{used}: it is not in a lower layer", path.display());
+        }
+    }
+}
+
+/// The Rust files in a folder, which must have some.
+fn sources(folder: &str) -> Vec<PathBuf> {
+    let files: Vec<_> = tracked(".rs").into_iter().filter(|path| path.starts_with(root().join(folder))).collect();
+    assert!(!files.is_empty(), "{folder} has no Rust files");
+    files
+}
+
+#[test]
+fn modules_use_only_layers_below_their_own() {
+    assert_layered("node/engine/src", ENGINE_LAYERS);
+    assert_layered("node/src", NODE_LAYERS);
+}
+
+/// The dependencies of a crate, at any depth.
+fn reached<'g>(graph: &'g BTreeMap<String, BTreeSet<String>>, name: &'g str) -> BTreeSet<&'g str> {
+    let mut reached = BTreeSet::new();
+    let mut open = vec![name];
+    while let Some(next) = open.pop() {
+        open.extend(graph[next].iter().map(String::as_str).filter(|used| reached.insert(*used)));
+    }
+    reached
+}
+
+#[test]
+fn pure_crates_reach_no_runtime_and_no_network() {
+    let graph = graph();
+    for name in PURE {
+        for used in reached(&graph, name) {
+            assert!(!IMPURE.contains(&used), "{name} reaches {used}");
         }
     }
 }
 
 #[test]
-fn pure_rooms_reach_no_runtime_and_no_network() {
-    let graph = graph();
-    for room in PURE {
-        let mut reached = BTreeSet::new();
-        let mut open = vec![room.to_owned()];
-        while let Some(next) = open.pop() {
-            for used in &graph[&next] {
-                if reached.insert(used.clone()) {
-                    open.push(used.clone());
-                }
-            }
-        }
-        for impure in IMPURE {
-            assert!(!reached.contains(impure), "{room} reaches {impure}");
+fn the_engine_knows_no_peers_keys_or_feeds() {
+    for used in reached(&graph(), "quorate-engine") {
+        assert!(!["libp2p", "tonic", "quorate-gossip"].iter().any(|banned| used.starts_with(banned)), "the engine reaches {used}");
+    }
+    for path in sources("node/engine/src") {
+        let text = fs::read_to_string(&path).unwrap();
+        for banned in ["SecretKey", "SigningKey", "feed::", "FeedPosition", "FeedHead", "FeedItem"] {
+            assert!(!text.contains(banned), "{} names {banned}", path.display());
         }
     }
 }

@@ -13,9 +13,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use quorate_engine::build_dir::BuildDir;
+use quorate_engine::pipeline::Engine;
 use quorate_lockfile::project::{self, Item, Project};
-use quorate_node::pipeline::Engine;
-use quorate_node::workshop::Workshop;
 use quorate_proto::account::Conclusion;
 use quorate_proto::result::Outcome;
 use quorate_proto::{Digest, Purl};
@@ -125,7 +125,7 @@ async fn rebuild(args: &Args, dir: &Path, results: &Arc<Results>, mut wanted: Wa
     let config = args.engine.config(dir);
     let work_dir = config.work_dir.clone();
     let engine = Arc::new(Engine::new(config)?);
-    Workshop::remove_abandoned(&work_dir).context("removing what a killed run has left")?;
+    BuildDir::remove_abandoned(&work_dir).context("removing what a killed run has left")?;
     let _in_use = engine.cache().lock_for_use().context("locking the cache")?;
     let jobs = args.jobs.or_else(|| std::thread::available_parallelism().ok()).map_or(1, NonZeroUsize::get);
     let progress = Progress::begin(wanted.len());

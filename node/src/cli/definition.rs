@@ -5,8 +5,8 @@ use std::process::ExitCode;
 
 use anyhow::Context as _;
 use clap::Subcommand;
-use quorate_node::definition::{self, Definition, Settings};
-use quorate_node::pipeline::{Engine, Job};
+use quorate_engine::definition::{self, Definition, Settings};
+use quorate_engine::pipeline::{Engine, Job};
 use serde_json::{Value, json};
 
 use super::Format;

@@ -6,9 +6,9 @@ use std::process::ExitCode;
 use std::time::SystemTime;
 
 use anyhow::Context as _;
+use quorate_engine::doctor::{self, DoctorConfig, Finding, Weight};
 use quorate_node::config::{Config, SourceConfig};
 use quorate_node::daemon::expiry;
-use quorate_node::doctor::{self, DoctorConfig, Finding, Weight};
 use quorate_node::watch;
 
 use super::{FAILED, Format};

@@ -2,13 +2,13 @@
 
 use std::path::{Path, PathBuf};
 
-use quorate_node::archive::address::ArchiveSettings;
-use quorate_node::ecosystem::ToolchainUse;
-use quorate_node::pipeline::{DebianUse, EngineConfig, KINDS};
-use quorate_node::release::repository::Forge;
-use quorate_node::resolve::GitAccess;
-use quorate_node::resolve::git::{Direct, Mirror, MirrorEnd};
-use quorate_node::sandbox;
+use quorate_engine::archive::address::ArchiveSettings;
+use quorate_engine::ecosystem::ToolchainUse;
+use quorate_engine::pipeline::{DebianUse, EngineConfig, KINDS};
+use quorate_engine::release::repository::Forge;
+use quorate_engine::resolve::GitAccess;
+use quorate_engine::resolve::git::{Direct, Mirror, MirrorEnd};
+use quorate_engine::sandbox;
 use quorate_registries::cache::Reuse;
 
 #[derive(clap::Args)]
@@ -77,7 +77,7 @@ impl EngineArgs {
             registries: self.registry.iter().cloned().collect(),
             deb: ArchiveSettings { buildinfo_dir: self.buildinfo_dir.clone(), ..ArchiveSettings::default() },
             toolchains: if self.machine_toolchains { ToolchainUse::Machine } else { ToolchainUse::Exact },
-            toolchain_wait: Some(quorate_node::toolchain::WAIT),
+            toolchain_wait: Some(quorate_engine::toolchain::WAIT),
             git: GitAccess {
                 mirrors: self.git_mirror.clone(),
                 mirror_ends: self.git_mirror_ends.clone(),

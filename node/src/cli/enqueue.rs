@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use anyhow::Context as _;
-use quorate_node::pipeline::Job;
+use quorate_engine::pipeline::Job;
 use quorate_node::queue::{Enqueued, Lane};
 use quorate_proto::{FileName, Purl};
 use serde_json::json;

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anyhow::{Context as _, bail};
+use quorate_engine::environment::{Difference, Host, Inventory, Item, Rootfs, RootfsSpec};
 use quorate_node::blob::BlobStore;
-use quorate_node::environment::{Difference, Host, Inventory, Item, Rootfs, RootfsSpec};
 use quorate_proto::Digest;
 use quorate_proto::provenance::BLOB_BYTES_MAX;
 use quorate_registries::cache::Cache;

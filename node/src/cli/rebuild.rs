@@ -11,11 +11,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use quorate_node::attest::Finding;
-use quorate_node::pipeline::{Disposition, Engine, Job, Progress, RebuildError, Step};
+use quorate_engine::finding::Finding;
+use quorate_engine::pipeline::{Disposition, Engine, Job, Progress, RebuildError, Step};
 use quorate_proto::account::Conclusion;
 use quorate_proto::build_witness::Salt;
-use quorate_proto::order::way::Way;
+use quorate_proto::order::way::BuildOverrides;
 use quorate_proto::result::Outcome;
 use quorate_proto::{Digest, FileName, Purl};
 use serde_json::{Value, json};
@@ -129,7 +129,7 @@ pub(super) const fn word(step: Step) -> &'static str {
 
 fn job(args: &Args) -> anyhow::Result<Job> {
     let package = args.purl.clone().context("no release is given: pass a package URL, such as pkg:pypi/click@8.1.8")?;
-    let way = Way { without: args.without.clone(), commit: args.commit.clone(), newest_tools: args.newest_tools };
+    let way = BuildOverrides { without: args.without.clone(), commit: args.commit.clone(), newest_tools: args.newest_tools };
     way.check(std::slice::from_ref(&package)).map_err(anyhow::Error::msg)?;
     let mut job = Job { way, ..Job::of(package) };
     if let Some(artifact) = &args.artifact {

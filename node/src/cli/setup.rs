@@ -16,9 +16,9 @@ use std::process::{ExitCode, Stdio};
 use std::str::FromStr;
 
 use anyhow::{Context as _, bail, ensure};
+use quorate_engine::resolve::git::Mirror;
 use quorate_node::config::Config;
 use quorate_node::daemon::expiry;
-use quorate_node::resolve::git::Mirror;
 use quorate_node::{feed, key};
 use quorate_proto::invitation::{Invitation, Joined, enrolment, is_plain_name};
 use quorate_proto::{NodeId, Purl};

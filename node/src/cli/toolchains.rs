@@ -7,9 +7,9 @@ use std::time::{Duration, Instant, SystemTime};
 
 use anyhow::Context as _;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
-use quorate_node::cargo::toolchain::{Building, words};
-use quorate_node::pipeline::Engine;
-use quorate_node::toolchain::{Kind, Toolchain, ToolchainCache};
+use quorate_engine::cargo::toolchain::{Building, words};
+use quorate_engine::pipeline::Engine;
+use quorate_engine::toolchain::{Kind, Toolchain, ToolchainCache};
 use quorate_proto::Timestamp;
 use quorate_registries::cache::Cache;
 use serde_json::{Value, json};
@@ -91,7 +91,7 @@ impl CacheArgs {
 }
 
 async fn list(args: &List) -> anyhow::Result<ExitCode> {
-    let installed = quorate_node::cargo::toolchain::installed().await;
+    let installed = quorate_engine::cargo::toolchain::installed().await;
     let cached = args.cache.open()?.list();
     let mut out = std::io::stdout().lock();
     match args.cache.format {

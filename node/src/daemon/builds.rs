@@ -2,9 +2,9 @@
 
 use std::collections::HashMap;
 
+use quorate_engine::finding::Finding;
 use tokio::task::{self, JoinError, JoinSet};
 
-use crate::attest::Finding;
 use crate::queue::{Claim, JobId};
 
 /// A build that has ended.
@@ -73,8 +73,8 @@ fn describe(error: JoinError) -> String {
 mod tests {
     #![expect(clippy::unwrap_used, reason = "tests")]
     use super::*;
-    use crate::pipeline::Job;
     use crate::queue::{Lane, Queue, State};
+    use quorate_engine::pipeline::Job;
     use quorate_proto::Timestamp;
 
     #[tokio::test]

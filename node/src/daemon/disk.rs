@@ -8,13 +8,12 @@ use std::io;
 use std::path::Path;
 use std::time::Duration;
 
+use quorate_engine::build_dir::BuildDir;
+use quorate_engine::pipeline::EngineConfig;
+use quorate_engine::sandbox::remove_tree;
 use quorate_registries::cache::parts::surplus;
 use quorate_registries::cache::{Cache, CacheLock};
 use tokio::task::spawn_blocking;
-
-use crate::pipeline::EngineConfig;
-use crate::sandbox::remove_tree;
-use crate::workshop::Workshop;
 
 /// The lock of whoever is about to remove files.
 const ENTRANCE: &str = "entrance";
@@ -25,7 +24,7 @@ const TRY_EVERY: Duration = Duration::from_secs(1);
 /// Tidies up after an earlier process. Creates no folders.
 pub(super) async fn tidy(config: EngineConfig, cache_bytes_max: u64) {
     let EngineConfig { work_dir, cache_dir, .. } = config;
-    let swept = spawn_blocking(move || if work_dir.is_dir() { Workshop::remove_abandoned(&work_dir) } else { Ok(()) });
+    let swept = spawn_blocking(move || if work_dir.is_dir() { BuildDir::remove_abandoned(&work_dir) } else { Ok(()) });
     if let Err(error) = swept.await.unwrap_or_else(|error| Err(io::Error::other(error))) {
         tracing::warn!(%error, "cannot remove the folders of killed builds");
     }

@@ -3,12 +3,12 @@
 use std::path::Path;
 use std::time::Duration;
 
+use quorate_engine::doctor::{Finding, Weight};
 use quorate_proto::Timestamp;
 use quorate_proto::certificate::VerifiedCertificate;
 
 use super::identity;
 pub use super::identity::read as certificate;
-use crate::doctor::{Finding, Weight};
 
 /// How long before its end the operator hears about it.
 const AHEAD: [(Duration, &str); 3] =

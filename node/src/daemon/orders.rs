@@ -8,6 +8,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use quorate_engine::pipeline::Job;
 use quorate_proto::format::Format;
 use quorate_proto::order::{Order, VerifiedOrder};
 use quorate_proto::{ArtifactId, Digest, SignerId, Timestamp};
@@ -21,7 +22,6 @@ use super::work::now;
 use crate::config::Config;
 use crate::durable;
 use crate::feed::Feeds;
-use crate::pipeline::Job;
 use crate::queue::{Enqueued, Lane, Queue, QueueError, is_done};
 use crate::stored::{self, StoredError};
 
@@ -247,7 +247,7 @@ impl Desk {
 #[cfg(test)]
 mod tests {
     #![expect(clippy::unwrap_used, reason = "tests")]
-    use quorate_proto::order::way::Way;
+    use quorate_proto::order::way::BuildOverrides;
     use quorate_proto::{ArtifactSlot, SecretKey};
 
     use super::*;
@@ -261,7 +261,7 @@ mod tests {
     fn order(packages: &[&str], again: bool) -> VerifiedOrder {
         let packages = packages.iter().map(|name| format!("pkg:{name}").parse().unwrap()).collect();
         let (key, signed_at, until) = (SecretKey::from_seed(&[60; 32]), at(0), at(3 * DAY_SECONDS));
-        Order { signer: key.signer_id(), signed_at, until, packages, again, way: Way::default(), reason: "a test".to_owned() }
+        Order { signer: key.signer_id(), signed_at, until, packages, again, way: BuildOverrides::default(), reason: "a test".to_owned() }
             .sign(&key)
             .unwrap()
     }
@@ -315,7 +315,7 @@ mod tests {
 
     fn without(packages: &[&str]) -> VerifiedOrder {
         let without = vec!["pkg:pypi/flit-core@3.10.1".parse().unwrap()];
-        let order = Order { way: Way { without, ..Way::default() }, ..order(packages, false).order().clone() };
+        let order = Order { way: BuildOverrides { without, ..BuildOverrides::default() }, ..order(packages, false).order().clone() };
         order.sign(&SecretKey::from_seed(&[60; 32])).unwrap()
     }
 

@@ -5,10 +5,9 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
+use quorate_engine::finding::Finding;
 use quorate_proto::Timestamp;
 use quorate_traces::Span;
-
-use crate::attest::Finding;
 
 /// The phases of a rebuild in their usual order, each with the name of its span.
 const PHASES: [(&str, &str); 9] = [

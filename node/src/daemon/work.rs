@@ -6,6 +6,9 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
+use quorate_engine::ecosystem::ListError;
+use quorate_engine::pipeline::{Disposition, Engine, EngineConfig, Job, RebuildError, Silent};
+use quorate_engine::release::ChoiceError;
 use quorate_gossip::Mesh;
 use quorate_proto::commitment::Reveals;
 use quorate_proto::hold::Terms;
@@ -27,12 +30,9 @@ use super::spans;
 use crate::attest::{self, Binding, Finding, Place};
 use crate::blob::BlobError;
 use crate::config::Config;
-use crate::ecosystem::ListError;
 use crate::feed::{Due, FeedError, Feeds, Promised, Step, Word};
 use crate::intermediates::Kept;
-use crate::pipeline::{Disposition, Engine, EngineConfig, Job, RebuildError, Silent};
 use crate::queue::{Backlog, Claim, Counts, JobId, Sourceless};
-use crate::release::ChoiceError;
 
 /// Pause between two log lines about a reason why nothing is signed.
 pub(super) const WARN_EVERY: Duration = Duration::from_mins(1);

@@ -8,13 +8,13 @@ use std::io::ErrorKind;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use quorate_engine::finding::Finding;
+use quorate_engine::pipeline::{Job, KINDS};
 use quorate_proto::Timestamp;
 
 use super::line::{Lane, Line};
 use super::news::News;
 use super::{Claim, Files, JobId, Queue, QueueError, Sourceless, State, extension, remove};
-use crate::attest::Finding;
-use crate::pipeline::{Job, KINDS};
 
 /// How long one round reads old files. Signals and new results wait for as long.
 const PART: Duration = Duration::from_millis(100);

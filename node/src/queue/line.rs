@@ -6,11 +6,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
+use quorate_engine::pipeline::KINDS;
 use quorate_proto::{Purl, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use super::JobId;
-use crate::pipeline::KINDS;
 
 /// Who wants a job.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -121,7 +121,7 @@ impl Turns {
 mod tests {
     #![expect(clippy::unwrap_used, reason = "tests")]
     use super::*;
-    use crate::pipeline::Job;
+    use quorate_engine::pipeline::Job;
 
     fn ticket(lane: Lane, package: &str, since: i64) -> Ticket {
         let package: Purl = package.parse().unwrap();

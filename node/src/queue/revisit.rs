@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
+use quorate_engine::finding::Finding;
 use quorate_proto::Timestamp;
 use quorate_proto::account::Conclusion;
 use quorate_proto::result::Outcome;
 
 use super::{Pending, Retry};
-use crate::attest::Finding;
 
 /// The shortest and the longest time between two searches. In between, it is the release's age.
 const PAUSE_MIN: Duration = Duration::from_mins(1);

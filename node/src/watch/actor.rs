@@ -6,6 +6,10 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
+use quorate_engine::changes::listing::{Artifact, Key};
+use quorate_engine::changes::problem::{Kind, Problem};
+use quorate_engine::changes::wire::Wire;
+use quorate_engine::pipeline::Job;
 use quorate_proto::{ArtifactId, ArtifactSlot, Purl, Timestamp};
 use tokio::task::{self, JoinSet, spawn_blocking};
 
@@ -13,10 +17,6 @@ use super::machine::{Effect, Event, Machine, Report, Saved};
 use super::source::Source;
 use super::status::explain;
 use super::store::Store;
-use crate::changes::listing::{Artifact, Key};
-use crate::changes::problem::{Kind, Problem};
-use crate::changes::wire::Wire;
-use crate::pipeline::Job;
 use crate::queue::{Lane, Queue};
 
 /// Tells whether the node has already signed a result for this file.

@@ -14,12 +14,12 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::time::Duration;
 
+use quorate_engine::changes::listing::{Artifact, Change, Key, Listing, Page, Position, Rest};
+use quorate_engine::changes::problem::{Kind, Problem};
 use quorate_proto::{Purl, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use super::backoff::{self, Jitter};
-use crate::changes::listing::{Artifact, Change, Key, Listing, Page, Position, Rest};
-use crate::changes::problem::{Kind, Problem};
 use quorate_registries::secret::Hidden;
 use round::{Look, Round};
 use select::Pending;

@@ -5,6 +5,14 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use pep440_rs::Version;
+use quorate_engine::archive::debian::Debian as Archive;
+use quorate_engine::cargo::watch::Cargo;
+use quorate_engine::changes::listing::{Listing, Page, Position};
+use quorate_engine::changes::problem::Problem;
+use quorate_engine::changes::wire::Wire;
+use quorate_engine::deb::watch::{Debian, Extent};
+use quorate_engine::npm::watch::{Npm, Times};
+use quorate_engine::pypi::watch::Pypi;
 use quorate_proto::Purl;
 use quorate_registries::address::{self, AddressError, with_slash, without_secret};
 use quorate_registries::secret::Hidden;
@@ -14,14 +22,6 @@ use url::Url;
 use super::machine::{Detail, Feed, Settings, Wanted};
 use super::settings::{Kind, WatchConfig};
 use super::store::Watched;
-use crate::archive::debian::Debian as Archive;
-use crate::cargo::watch::Cargo;
-use crate::changes::listing::{Listing, Page, Position};
-use crate::changes::problem::Problem;
-use crate::changes::wire::Wire;
-use crate::deb::watch::{Debian, Extent};
-use crate::npm::watch::{Npm, Times};
-use crate::pypi::watch::Pypi;
 
 /// A registry to watch. Its address may not be known yet.
 #[derive(Clone, Debug)]
@@ -79,7 +79,7 @@ pub enum SourceError {
     Address(#[from] AddressError),
     /// Debian's mirror or keys are missing.
     #[error(transparent)]
-    Debian(#[from] crate::archive::debian::DebianError),
+    Debian(#[from] quorate_engine::archive::debian::DebianError),
     /// The machine's Debian architecture is unknown.
     #[error("this machine's Debian architecture is not known: set watch.deb.architectures")]
     Architecture,

@@ -4,10 +4,10 @@ use std::fmt::Write as _;
 use std::io;
 use std::path::Path;
 
+use quorate_engine::doctor::{Finding, Weight};
 use serde_json::json;
 
 use super::store::{self, StateFile, StoreError};
-use crate::doctor::{Finding, Weight};
 use crate::migrate;
 
 /// The version of the JSON format.

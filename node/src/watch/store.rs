@@ -5,12 +5,12 @@ use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
+use quorate_engine::changes::listing::{KEY_BYTES, Key};
 use quorate_proto::format::{Format, FormatError};
 use quorate_registries::secret::redacted;
 use serde::{Deserialize, Serialize};
 
 use super::machine::Saved;
-use crate::changes::listing::{KEY_BYTES, Key};
 use crate::durable;
 use crate::stored::StoredError;
 

@@ -15,7 +15,7 @@ pub const WITHOUT_MAX: usize = 16;
 /// How builds differ from the usual ones. The default is the usual way.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Way {
+pub struct BuildOverrides {
     /// Releases that the builds must not use, such as a tool with a backdoor: at most [`WITHOUT_MAX`], each with a version and listed once.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub without: Vec<Purl>,
@@ -27,7 +27,10 @@ pub struct Way {
     pub newest_tools: bool,
 }
 
-impl Way {
+/// The former name of [`BuildOverrides`].
+pub use BuildOverrides as Way;
+
+impl BuildOverrides {
     /// Whether nothing differs.
     pub fn is_usual(&self) -> bool {
         *self == Self::default()

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use indicatif::{MultiProgress, ProgressBar, ProgressState, ProgressStyle};
-use quorate_node::pipeline::{self, Step};
+use quorate_engine::pipeline::{self, Step};
 use quorate_proto::Purl;
 use quorate_report::text::plain;
 

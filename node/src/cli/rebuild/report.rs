@@ -1,6 +1,6 @@
 //! Prints a result for people.
 
-use quorate_node::attest::Finding;
+use quorate_engine::finding::Finding;
 use quorate_normalize::reversed_diff;
 use quorate_proto::Digest;
 use quorate_proto::account::{Conclusion, MemberDiff, Origins, Report};

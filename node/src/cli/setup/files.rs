@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use anyhow::{Context as _, ensure};
-use quorate_node::resolve::git::Mirror;
+use quorate_engine::resolve::git::Mirror;
 use quorate_proto::invitation::{Invitation, Joined, enrolment};
 use quorate_proto::{OperatorId, Purl};
 use quorate_tally::Policy;

@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_engine::changes::listing::{Listing, Page, Position, Rest};
+use quorate_engine::changes::problem::{Kind, Problem};
 use quorate_proto::{Purl, Timestamp};
 
 use super::select::{Chosen, Postponement};
 use super::{Detail, Effect, Event, Feed, Key, LOOKS_AT_ONCE, LOOKS_MAX, Machine, Phase, Postponed, RECHECKS_MAX, Wanted};
-use crate::changes::listing::{Listing, Page, Position, Rest};
-use crate::changes::problem::{Kind, Problem};
 
 /// The reasons for requesting a package.
 #[derive(Clone, Debug, Default)]

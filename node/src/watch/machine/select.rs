@@ -9,11 +9,11 @@
 
 use std::collections::HashSet;
 
+use quorate_engine::changes::listing::{Artifact, Currency, Listing};
 use quorate_proto::{Purl, Timestamp};
 
 use super::round::Look;
 use super::{Backlog, CLOCK_SLACK, Effect, Feed, Key, Machine, Wanted};
-use crate::changes::listing::{Artifact, Currency, Listing};
 
 /// The new files of a listing.
 #[derive(Default)]

@@ -6,11 +6,11 @@ mod model;
 use std::collections::{HashSet, VecDeque};
 use std::time::Duration;
 
+use quorate_engine::changes::listing::{Artifact, Change, Currency, Listing, Page, Position, Rest};
+use quorate_engine::changes::problem::{Kind, Problem};
 use quorate_proto::{Purl, Timestamp};
 
 use super::{Backlog, Detail, Effect, Event, Feed, LOOKS_MAX, Machine, POSTPONED_MAX, Postponed, Report, Settings, Wanted};
-use crate::changes::listing::{Artifact, Change, Currency, Listing, Page, Position, Rest};
-use crate::changes::problem::{Kind, Problem};
 
 const EVERY: Duration = Duration::from_mins(5);
 const START: i64 = 1_700_000_000;

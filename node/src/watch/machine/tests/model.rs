@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet, HashSet, VecDeque};
 use std::time::Duration;
 
 use proptest::prelude::*;
+use quorate_engine::changes::listing::{Artifact, Change, Currency, Key, Listing, Page, Position, Rest};
+use quorate_engine::changes::problem::{Kind, Problem};
 use quorate_proto::Timestamp;
 
 use super::super::{Backlog, Effect, Event, Feed, Machine, Saved, Settings, Wanted};
 use super::{EVERY, START, package};
-use crate::changes::listing::{Artifact, Change, Currency, Key, Listing, Page, Position, Rest};
-use crate::changes::problem::{Kind, Problem};
 
 /// Entries per page. Small, so that most reads take several pages.
 const PAGE: usize = 3;

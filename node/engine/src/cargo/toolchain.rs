@@ -1,0 +1,287 @@
+//! Provides versions of cargo: installed, cached, downloaded or built.
+//!
+//! An old cargo works without its own rustc. To pack a crate, cargo asks rustc only for its version and for facts
+//! about the machine. A missing version is downloaded from the server that `RUSTUP_DIST_SERVER` names. Without
+//! such a server it is built from its crate, which every index has.
+
+mod build;
+mod dist;
+mod installed;
+mod lock;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::Read;
+use std::path::PathBuf;
+use std::sync::Mutex;
+
+use quorate_proto::Digest;
+use quorate_proto::result::Tool;
+use semver::Version;
+use tokio::sync::{OnceCell, watch};
+
+use crate::build_dir::BuildError;
+use crate::ecosystem::{Context, ToolchainUse};
+use crate::toolchain::{How, Kind, Provenance, Toolchain, ToolchainCache};
+pub use installed::{Installed, installed};
+use quorate_registries::cache::digest_of_file;
+use quorate_registries::cargo::index::Registry;
+use quorate_registries::traffic;
+
+/// Largest cargo program to keep, in bytes.
+const PROGRAM_BYTES_MAX: u64 = 1 << 30;
+
+/// A cargo that builds can run.
+#[derive(Clone, Debug)]
+pub struct Cargo {
+    /// The version of cargo.
+    pub version: Version,
+    /// The path of the program.
+    pub program: PathBuf,
+    /// Folders that the sandbox must show to run it.
+    pub folders: Vec<PathBuf>,
+    /// Folders for `PATH`, with programs that cargo calls, such as rustc.
+    pub path: Vec<PathBuf>,
+    /// SHA-256 of cargo and of rustc.
+    pub tools: Vec<Tool>,
+    /// Where it came from, unless it was installed on this machine.
+    pub provenance: Option<Provenance>,
+}
+
+/// Reasons why a version of cargo is not available.
+#[derive(Debug, thiserror::Error)]
+pub enum ToolchainError {
+    /// The machine has no Rust toolchain.
+    #[error("this machine has no cargo and rustc; install a Rust toolchain")]
+    NoneInstalled,
+    /// No registry has this version.
+    #[error("cargo 1.{minor} cannot be downloaded or built: {reason}")]
+    NotOffered {
+        /// The minor version.
+        minor: u64,
+        /// The cause.
+        reason: String,
+    },
+    /// The version is missing, and this node does not wait for toolchains.
+    #[error("cargo 1.{minor} is not on this machine yet")]
+    NotAtHand {
+        /// The minor version.
+        minor: u64,
+    },
+    /// The wait is over. The download or build goes on in the background.
+    #[error("cargo 1.{minor} is not ready after {waited_seconds} seconds; its download or build goes on")]
+    NotYet {
+        /// The minor version.
+        minor: u64,
+        /// The length of the wait.
+        waited_seconds: u64,
+    },
+    /// The build failed.
+    #[error("building cargo 1.{minor} failed")]
+    Build {
+        /// The minor version.
+        minor: u64,
+        /// The cause.
+        #[source]
+        source: Box<BuildError>,
+    },
+    /// The cache of toolchains could not be read or written.
+    #[error("reading or writing a cached toolchain failed")]
+    Disk(#[from] std::io::Error),
+}
+
+/// Progress of a cargo build.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Building {
+    /// The minor version.
+    pub minor: u64,
+    /// Crates compiled so far.
+    pub compiled: usize,
+    /// Crates in the lock file. Some platforms do not need all of them.
+    pub crates: usize,
+}
+
+/// All versions of cargo that this machine has or can get.
+#[derive(Debug)]
+pub struct Cargos {
+    context: Context,
+    cache: ToolchainCache,
+    installed: OnceCell<Vec<Installed>>,
+    progress: watch::Sender<Option<Building>>,
+    /// How often each missing minor version was asked for.
+    missing: Mutex<BTreeMap<u64, u64>>,
+}
+
+/// Gets one version of cargo. It goes on when the caller stops waiting, so that the next caller finds the result.
+struct Installation {
+    site: build::Site,
+    cache: ToolchainCache,
+}
+
+impl Cargos {
+    /// Creates an empty list. Looks for toolchains on first use.
+    pub fn new(context: Context) -> Self {
+        let cache = ToolchainCache::new(&context.cache);
+        Self { context, cache, installed: OnceCell::new(), progress: watch::Sender::new(None), missing: Mutex::default() }
+    }
+
+    /// Toolchains that were installed on this machine.
+    pub async fn installed(&self) -> &[Installed] {
+        self.installed.get_or_init(installed).await
+    }
+
+    /// Minor versions that are installed or cached.
+    pub async fn held(&self) -> BTreeSet<u64> {
+        let installed = stable(self.installed().await).map(|own| own.version.minor);
+        installed.chain(minors(&self.cache).into_iter().map(|(minor, _)| minor)).collect()
+    }
+
+    /// Gets exactly this minor version: installed, cached, downloaded or built.
+    pub async fn exact(&self, minor: u64, registry: &Registry) -> Result<Cargo, ToolchainError> {
+        let installed = self.installed().await;
+        if let Some(own) = stable(installed).find(|own| own.version.minor == minor) {
+            return own.cargo();
+        }
+        let rust = installed.first().ok_or(ToolchainError::NoneInstalled)?;
+        if let Some(toolchain) = cached_of(&self.cache, minor) {
+            return cached(&toolchain, rust);
+        }
+        let Some(waits) = self.context.toolchain_wait else {
+            // `take_lacked` gives these versions to a caller that has time to build them.
+            *self.missing().entry(minor).or_default() += 1;
+            return Err(ToolchainError::NotAtHand { minor });
+        };
+        let brought = tokio::time::timeout(waits, self.bring(minor, registry)).await;
+        let toolchain = brought.map_err(|_| ToolchainError::NotYet { minor, waited_seconds: waits.as_secs() })??;
+        cached(&toolchain, rust)
+    }
+
+    /// Minor versions that were missing since the last call, the most wanted first.
+    pub fn take_lacked(&self) -> Vec<u64> {
+        let missing = std::mem::take(&mut *self.missing());
+        let mut minors: Vec<_> = missing.into_iter().collect();
+        minors.sort_by_key(|(_, times)| std::cmp::Reverse(*times));
+        minors.into_iter().map(|(minor, _)| minor).collect()
+    }
+
+    fn missing(&self) -> std::sync::MutexGuard<'_, BTreeMap<u64, u64>> {
+        self.missing.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
+    }
+
+    /// Progress of the cargo build that is running, if any.
+    pub fn building(&self) -> watch::Receiver<Option<Building>> {
+        self.progress.subscribe()
+    }
+
+    /// Downloads or builds a version into the cache. One at a time on this machine, because a build takes minutes.
+    pub async fn bring(&self, minor: u64, registry: &Registry) -> Result<Toolchain, ToolchainError> {
+        let rust = self.installed().await.first().ok_or(ToolchainError::NoneInstalled)?.clone();
+        let registry = Registry::new(self.context.http.clone(), registry.index().clone());
+        let site = build::Site { minor, rust, registry, context: self.context.clone(), progress: self.progress.clone() };
+        let installation = Installation { site, cache: self.cache.clone() };
+        // A task of its own continues when the caller stops waiting.
+        tokio::spawn(traffic::within(traffic::current(), installation.run())).await.map_err(std::io::Error::other)?
+    }
+
+    /// The available cargo that is nearest to a minor version: the first at or after it, else the last.
+    pub async fn nearest(&self, minor: Option<u64>, toolchains: ToolchainUse) -> Result<Cargo, ToolchainError> {
+        let installed = self.installed().await;
+        let rust = installed.first().ok_or(ToolchainError::NoneInstalled)?;
+        let own: BTreeSet<u64> = stable(installed).map(|own| own.version.minor).collect();
+        let at_hand = if toolchains == ToolchainUse::Exact { self.held().await } else { own.clone() };
+        let brought = nearest(&at_hand, minor).filter(|minor| !own.contains(minor));
+        if let Some(toolchain) = brought.and_then(|minor| cached_of(&self.cache, minor)) {
+            return cached(&toolchain, rust);
+        }
+        let nearest = nearest(&own, minor);
+        stable(installed).find(|own| Some(own.version.minor) == nearest).unwrap_or(rust).cargo()
+    }
+}
+
+impl Installation {
+    async fn run(self) -> Result<Toolchain, ToolchainError> {
+        let Self { site, cache } = self;
+        let waiting = cache.clone();
+        let lock = tokio::task::spawn_blocking(move || waiting.lock(Kind::Cargo.name()));
+        let _lock = lock.await.map_err(std::io::Error::other)??;
+        // Another process may have finished it while this one waited for the lock.
+        if let Some(toolchain) = cached_of(&cache, site.minor) {
+            return Ok(toolchain);
+        }
+        if let Some(toolchain) = dist::fetch(site.minor, &site.context, &cache).await? {
+            return Ok(toolchain);
+        }
+        build::build(&site, &cache).await
+    }
+}
+
+fn stable(installed: &[Installed]) -> impl Iterator<Item = &Installed> {
+    installed.iter().filter(|own| own.version.pre.is_empty())
+}
+
+/// Chooses the available minor version to use instead of another: the first at or after it, else the last.
+pub fn nearest(at_hand: &BTreeSet<u64>, minor: Option<u64>) -> Option<u64> {
+    minor.and_then(|minor| at_hand.range(minor..).next()).or(at_hand.last()).copied()
+}
+
+fn cached_of(cache: &ToolchainCache, minor: u64) -> Option<Toolchain> {
+    let (_, version) = minors(cache).into_iter().rfind(|(own, _)| *own == minor)?;
+    cache.get(Kind::Cargo, &version)
+}
+
+fn minors(cache: &ToolchainCache) -> Vec<(u64, String)> {
+    let all = cache.list().into_iter().filter(|(toolchain, ..)| toolchain.kind == Kind::Cargo);
+    all.filter_map(|(toolchain, ..)| Some((Version::parse(&toolchain.version).ok()?.minor, toolchain.version))).collect()
+}
+
+/// Combines a cached cargo with the rustc of this machine.
+fn cached(toolchain: &Toolchain, rust: &Installed) -> Result<Cargo, ToolchainError> {
+    let bin = toolchain.folder.join("bin");
+    let program = bin.join("cargo");
+    let malformed = |error: semver::Error| ToolchainError::Disk(std::io::Error::other(error));
+    Ok(Cargo {
+        version: Version::parse(&toolchain.version).map_err(malformed)?,
+        tools: vec![tool("cargo", &toolchain.version, digest_of_file(&program)?.0), rust.rustc()?],
+        folders: [toolchain.folder.clone()].into_iter().chain(rust.folders()).collect(),
+        path: vec![bin, rust.sysroot.join("bin")],
+        program,
+        provenance: Some(toolchain.provenance.clone()),
+    })
+}
+
+fn tool(name: &str, version: &str, digest: Digest) -> Tool {
+    Tool { name: name.to_owned(), version: version.to_owned(), digest: Some(digest) }
+}
+
+/// Stores a cargo program in the cache.
+fn keep(program: impl Read, version: &str, provenance: Provenance, cache: &ToolchainCache) -> Result<Toolchain, ToolchainError> {
+    use std::os::unix::fs::PermissionsExt as _;
+    let staging = cache.stage()?;
+    let bin = staging.folder().join("bin");
+    std::fs::create_dir(&bin)?;
+    let mut file = std::fs::File::create(bin.join("cargo"))?;
+    std::io::copy(&mut program.take(PROGRAM_BYTES_MAX), &mut file)?;
+    file.set_permissions(std::fs::Permissions::from_mode(0o755))?;
+    std::fs::set_permissions(&bin, std::fs::Permissions::from_mode(0o755))?;
+    drop(file);
+    Ok(cache.keep(staging, Kind::Cargo, version, provenance)?)
+}
+
+/// The word for `how` in build parameters.
+pub fn words(how: How) -> &'static str {
+    match how {
+        How::Unpacked => "unpacked",
+        How::Built => "built",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn the_nearest_cargo_is_the_first_at_or_after_else_the_last() {
+        let at_hand = [50, 75, 95].into();
+        let nearest = |minor| super::nearest(&at_hand, minor);
+        assert_eq!((nearest(Some(38)), nearest(Some(50)), nearest(Some(51))), (Some(50), Some(50), Some(75)));
+        assert_eq!((nearest(Some(96)), nearest(None)), (Some(95), Some(95)));
+        assert_eq!(super::nearest(&[].into(), Some(1)), None);
+    }
+}

@@ -1,0 +1,45 @@
+//! Builds a Debian package with `dpkg-buildpackage`, as Debian's own builders do.
+
+use std::collections::BTreeMap;
+use std::io;
+
+use quorate_proto::FileName;
+use quorate_proto::result::Phase;
+use quorate_registries::cache::Cache;
+
+use crate::build_dir::{BuildDir, BuildError, BuildRoot, Failure, Task, violations};
+use crate::deb::plan::{BuildPlan, PLACE};
+use crate::rebuild::{BUILT_BYTES_MAX, Built, blocking, take_in};
+use crate::sandbox::{Exit, Mode, Network, Root};
+
+/// Environment variables of Debian's own builders. `dpkg-buildpackage` sets `SOURCE_DATE_EPOCH` from the changelog.
+///
+/// The home folder does not exist, so that builds cannot read or leave anything there.
+const VARIABLES: &[(&str, &str)] = &[
+    ("DEBIAN_FRONTEND", "noninteractive"),
+    // The sandbox has only one user. There, `chown` fails with "invalid argument", which fakeroot does not ignore.
+    ("FAKEROOTDONTTRYCHOWN", "1"),
+    ("HOME", "/sbuild-nonexistent"),
+    ("LANG", "C.UTF-8"),
+    ("LC_ALL", "C.UTF-8"),
+    ("PATH", "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/usr/games"),
+    ("SHELL", "/bin/sh"),
+    ("TZ", "UTC"),
+];
+
+/// Builds the package in the root from the fetch phase.
+pub async fn rebuild(build_dir: &BuildDir, plan: &BuildPlan, file: &FileName, cache: &Cache) -> Result<Built, BuildError> {
+    let root = plan.root.get().ok_or_else(|| io::Error::other("the fetch phase made no root for this build"))?;
+    let place = BuildRoot { root: Root::Folder(root.folder.clone()), source: PLACE.into() };
+    let argv = ["env", "--chdir", &plan.folder, "dpkg-buildpackage", &format!("--build={}", plan.build), "-us", "-uc"];
+    let variables: BTreeMap<_, _> = VARIABLES.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
+    let argv = argv.map(str::to_owned).into();
+    let task = Task { argv, variables, network: Network::None, folders: Vec::new(), tools: Mode::ReadOnly };
+    let finished = build_dir.run_in(task, &place).await?;
+    if finished.exit != Exit::Code(0) {
+        return Err(Failure::of(Phase::Build, &finished, build_dir.limits()).into());
+    }
+    let (out, file, cache) = (build_dir.source(), file.clone(), cache.clone());
+    let limit = build_dir.limits().file_bytes_max.min(BUILT_BYTES_MAX);
+    blocking(move || take_in(&out, file, &cache, violations(&finished), limit)).await
+}

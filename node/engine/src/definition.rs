@@ -1,0 +1,396 @@
+//! Reviewed definitions: what a person knows about an artifact and the node cannot infer.
+//!
+//! A definition is a YAML file with the artifact, a reason and a list of overrides. Each override also states the value that
+//! the node inferred at the review. So a reader sees the difference, and the node notices when it no longer applies. A result
+//! names the definition that it used. Only [`Definitions::open`] and [`read`] do I/O.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::str::FromStr;
+
+use quorate_proto::format::Format;
+use quorate_proto::result::is_commit;
+use quorate_proto::{Digest, FileName, Purl};
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+
+/// The newest version of a definition.
+const FORMAT: Format = Format { name: "quorate-definition", version: 1 };
+/// Largest definition in bytes, and most definitions in a folder.
+const DEFINITION_BYTES_MAX: u64 = 64 << 10;
+const DEFINITIONS_MAX: usize = 100_000;
+/// Most overrides in one definition.
+const OVERRIDES_MAX: usize = 64;
+/// Longest reason, and longest value, in bytes.
+const REASON_BYTES_MAX: usize = 2 << 10;
+const VALUE_BYTES_MAX: usize = 512;
+
+/// Values by field: those that the node inferred, or those that a definition sets.
+pub type Settings = BTreeMap<Field, String>;
+
+/// A field that the node infers and a definition may set.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Field {
+    /// `source.repository`: the repository's address.
+    Repository,
+    /// `source.commit`: the full commit, in hex.
+    Commit,
+    /// `source.directory`: the package's folder in the tree.
+    Directory,
+    /// `source-date-epoch`: the build's time in Unix seconds.
+    Epoch,
+    /// `toolchain.NAME`: the version of a build tool.
+    Tool(String),
+    /// `variable.NAME`: a variable of the build's environment.
+    Variable(String),
+}
+
+/// One value that a definition sets.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Override {
+    /// The field.
+    pub field: Field,
+    /// The new value.
+    pub to: String,
+    /// The value that the node inferred at the review. `None` if it found none.
+    pub instead_of: Option<String>,
+}
+
+/// A reviewed definition for one artifact, or for all artifacts of a release.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Definition {
+    /// The release.
+    pub package: Purl,
+    /// The file that it applies to. `None` for all files of the release.
+    pub artifact: Option<FileName>,
+    /// Why the node needs the definition, for readers of results.
+    pub reason: String,
+    /// The values that it sets.
+    pub overrides: Vec<Override>,
+    /// SHA-256 of the definition's file. Results contain it.
+    pub digest: Digest,
+}
+
+/// An override that no longer fits: the node now infers another value than at the review.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Drift {
+    /// The field.
+    pub field: Field,
+    /// The inferred value at the review.
+    pub reviewed: Option<String>,
+    /// The inferred value now.
+    pub found: Option<String>,
+}
+
+/// All definitions in a folder.
+#[derive(Clone, Debug, Default)]
+pub struct Definitions {
+    all: Vec<Definition>,
+}
+
+/// Why definitions cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub enum DefinitionError {
+    /// A file or folder could not be read.
+    #[error("cannot read `{}`", path.display())]
+    Disk {
+        /// The file or folder.
+        path: PathBuf,
+        /// The cause.
+        #[source]
+        source: std::io::Error,
+    },
+    /// The file is not a valid definition.
+    #[error("`{}` is not a valid definition: {reason}", path.display())]
+    Malformed {
+        /// The file.
+        path: PathBuf,
+        /// The fault of the file.
+        reason: String,
+    },
+    /// A limit is exceeded.
+    #[error("`{}` has more than {limit} {what}", path.display())]
+    TooMany {
+        /// The file or folder.
+        path: PathBuf,
+        /// The unit that is limited.
+        what: &'static str,
+        /// The limit.
+        limit: usize,
+    },
+    /// Two files define the same artifact. Which one applied would be chance.
+    #[error("{package} {} has two definitions: delete one", artifact.as_ref().map_or("(all files)", FileName::as_str))]
+    Twice {
+        /// The release.
+        package: Box<Purl>,
+        /// The file.
+        artifact: Option<FileName>,
+    },
+}
+
+#[derive(Deserialize)]
+struct Versioned {
+    version: u64,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+struct Text {
+    #[serde(rename = "version")]
+    _version: IgnoredAny,
+    package: String,
+    artifact: Option<String>,
+    reason: String,
+    overrides: Vec<OverrideText>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+struct OverrideText {
+    set: String,
+    to: String,
+    instead_of: Option<String>,
+}
+
+impl Definition {
+    /// Parses a definition: YAML in UTF-8, version 1, with a reason and at least one override. Each field may occur once.
+    pub fn parse(bytes: &[u8]) -> Result<Self, String> {
+        if bytes.len() as u64 > DEFINITION_BYTES_MAX {
+            return Err(format!("it has more than {DEFINITION_BYTES_MAX} bytes"));
+        }
+        let text = std::str::from_utf8(bytes).map_err(|error| error.to_string())?;
+        // A newer version may have other keys, so the version is checked before them.
+        let versioned: Versioned = serde_saphyr::from_str(text).map_err(|error| error.to_string())?;
+        FORMAT.accept(versioned.version).map_err(|error| error.to_string())?;
+        let text: Text = serde_saphyr::from_str(text).map_err(|error| error.to_string())?;
+        let package: Purl = text.package.parse().map_err(|error| format!("package: {error}"))?;
+        if package.version().is_none() {
+            return Err("package: add a version, because a definition applies to one release".to_owned());
+        }
+        let artifact = text.artifact.map(|name| name.parse()).transpose().map_err(|error| format!("artifact: {error}"))?;
+        if text.reason.trim().is_empty() || text.reason.len() > REASON_BYTES_MAX {
+            return Err(format!("reason: write 1 to {REASON_BYTES_MAX} bytes"));
+        }
+        let overrides = overrides(text.overrides)?;
+        Ok(Self { package, artifact, reason: text.reason.trim().to_owned(), overrides, digest: Digest::of(bytes) })
+    }
+
+    /// Lists the overrides for which the node now infers another value than at the review.
+    pub fn drift(&self, inferred: &Settings) -> Vec<Drift> {
+        let drifted = self.overrides.iter().filter(|change| inferred.get(&change.field) != change.instead_of.as_ref());
+        drifted
+            .map(|change| Drift {
+                field: change.field.clone(),
+                reviewed: change.instead_of.clone(),
+                found: inferred.get(&change.field).cloned(),
+            })
+            .collect()
+    }
+}
+
+fn overrides(texts: Vec<OverrideText>) -> Result<Vec<Override>, String> {
+    if texts.is_empty() || texts.len() > OVERRIDES_MAX {
+        return Err(format!("overrides: write 1 to {OVERRIDES_MAX}"));
+    }
+    let mut all: Vec<Override> = Vec::new();
+    for text in texts {
+        let field: Field = text.set.parse()?;
+        let values = [Some(&text.to), text.instead_of.as_ref()];
+        if values.into_iter().flatten().any(|value| value.len() > VALUE_BYTES_MAX || value.contains(char::is_control)) {
+            return Err(format!("{field}: a value may have at most {VALUE_BYTES_MAX} bytes and no control characters"));
+        }
+        if all.iter().any(|other| other.field == field) {
+            return Err(format!("{field} is set twice"));
+        }
+        if text.instead_of.as_ref() == Some(&text.to) {
+            return Err(format!("{field} is set to the value that the node infers anyway: remove it"));
+        }
+        check(&field, &text.to)?;
+        all.push(Override { field, to: text.to, instead_of: text.instead_of });
+    }
+    Ok(all)
+}
+
+fn check(field: &Field, value: &str) -> Result<(), String> {
+    let is_fine = match field {
+        Field::Commit => is_commit(value),
+        Field::Epoch => value.parse::<u32>().is_ok(),
+        Field::Repository => value.starts_with("https://"),
+        Field::Directory => Path::new(value).components().all(|part| matches!(part, std::path::Component::Normal(_))),
+        Field::Tool(_) => value.chars().all(|c| c.is_ascii_alphanumeric() || ".+-~".contains(c)) && !value.is_empty(),
+        Field::Variable(_) => true,
+    };
+    if is_fine { Ok(()) } else { Err(format!("{field}: {value:?} is not a valid value")) }
+}
+
+impl Definitions {
+    /// Reads every `.yaml` file of a folder and its subfolders. One invalid file rejects all of them. Otherwise the node might
+    /// publish a result without the definition that its operator wrote.
+    pub fn open(folder: &Path) -> Result<Self, DefinitionError> {
+        let mut all: Vec<Definition> = Vec::new();
+        let mut folders = vec![folder.to_owned()];
+        while let Some(folder) = folders.pop() {
+            let disk = |source| DefinitionError::Disk { path: folder.clone(), source };
+            for entry in fs::read_dir(&folder).map_err(disk)? {
+                let entry = entry.map_err(disk)?;
+                let path = entry.path();
+                if entry.file_type().map_err(disk)?.is_dir() {
+                    folders.push(path);
+                } else if path.extension().is_some_and(|extension| extension == "yaml") {
+                    all.push(read(&path)?);
+                }
+                if all.len() > DEFINITIONS_MAX {
+                    return Err(DefinitionError::TooMany { path: folder, what: "definitions", limit: DEFINITIONS_MAX });
+                }
+            }
+        }
+        all.sort_by(|a, b| (a.package.to_string(), &a.artifact).cmp(&(b.package.to_string(), &b.artifact)));
+        if let Some(pair) = all.windows(2).find(|pair| pair[0].package == pair[1].package && pair[0].artifact == pair[1].artifact) {
+            return Err(DefinitionError::Twice { package: Box::new(pair[0].package.clone()), artifact: pair[0].artifact.clone() });
+        }
+        Ok(Self { all })
+    }
+
+    /// Finds the definition for an artifact. One for the file wins over one for the whole release.
+    pub fn find(&self, package: &Purl, file: &FileName) -> Option<&Definition> {
+        let of = |artifact: Option<&FileName>| self.all.iter().find(|one| one.package == *package && one.artifact.as_ref() == artifact);
+        of(Some(file)).or_else(|| of(None))
+    }
+}
+
+/// Reads one definition from a file.
+pub fn read(path: &Path) -> Result<Definition, DefinitionError> {
+    use std::io::Read as _;
+    let disk = |source| DefinitionError::Disk { path: path.to_owned(), source };
+    let mut bytes = Vec::new();
+    fs::File::open(path).map_err(disk)?.take(DEFINITION_BYTES_MAX + 1).read_to_end(&mut bytes).map_err(disk)?;
+    Definition::parse(&bytes).map_err(|reason| DefinitionError::Malformed { path: path.to_owned(), reason })
+}
+
+impl fmt::Display for Field {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Repository => f.write_str("source.repository"),
+            Self::Commit => f.write_str("source.commit"),
+            Self::Directory => f.write_str("source.directory"),
+            Self::Epoch => f.write_str("source-date-epoch"),
+            Self::Tool(name) => write!(f, "toolchain.{name}"),
+            Self::Variable(name) => write!(f, "variable.{name}"),
+        }
+    }
+}
+
+impl FromStr for Field {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let is_word = |word: &str| !word.is_empty() && word.chars().all(|c| c.is_ascii_alphanumeric() || "_-@/.".contains(c));
+        let is_variable = |word: &str| !word.is_empty() && word.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
+        match text.split_once('.') {
+            Some(("source", "repository")) => Ok(Self::Repository),
+            Some(("source", "commit")) => Ok(Self::Commit),
+            Some(("source", "directory")) => Ok(Self::Directory),
+            Some(("toolchain", name)) if is_word(name) => Ok(Self::Tool(name.to_owned())),
+            Some(("variable", name)) if is_variable(name) => Ok(Self::Variable(name.to_owned())),
+            _ if text == "source-date-epoch" => Ok(Self::Epoch),
+            _ => Err(format!("a definition cannot set {text:?}")),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![expect(clippy::unwrap_used, reason = "tests")]
+    use super::*;
+
+    const COMMIT: &str = "c7e0fc087ceeadb8b4c84a0953a422c474093d6d";
+
+    fn text(overrides: &str) -> String {
+        format!("version: 1\npackage: pkg:pypi/demo@1.0\nreason: the tag was moved after the release\noverrides:\n{overrides}")
+    }
+
+    fn parsed(overrides: &str) -> Result<Definition, String> {
+        Definition::parse(text(overrides).as_bytes())
+    }
+
+    #[test]
+    fn a_definition_states_its_difference_from_inference() {
+        let one = parsed(&format!("  - {{set: source.commit, to: {COMMIT}, instead-of: null}}\n")).unwrap();
+        assert_eq!(one.overrides, [Override { field: Field::Commit, to: COMMIT.to_owned(), instead_of: None }]);
+        assert_eq!(one.drift(&Settings::new()), []);
+        let found = Some("other".to_owned());
+        let inferred = [(Field::Commit, "other".to_owned())].into();
+        assert_eq!(one.drift(&inferred), [Drift { field: Field::Commit, reviewed: None, found }]);
+    }
+
+    #[test]
+    fn invalid_repeated_and_missing_overrides_are_rejected() {
+        for overrides in [
+            "  []\n",
+            "  - {set: source.branch, to: main}\n",
+            "  - {set: source.commit, to: main}\n",
+            "  - {set: source.repository, to: 'file:///etc'}\n",
+            "  - {set: source.directory, to: ../x}\n",
+            "  - {set: source-date-epoch, to: soon}\n",
+            "  - {set: variable.A B, to: x}\n",
+            "  - {set: source-date-epoch, to: '1', instead-of: '1'}\n",
+            "  - {set: source-date-epoch, to: '1'}\n  - {set: source-date-epoch, to: '2'}\n",
+            "  - {set: toolchain.npm, to: '--registry=x y'}\n",
+            "  - {set: toolchain.npm, to: '8', because: x}\n",
+        ] {
+            assert!(parsed(overrides).is_err(), "{overrides}");
+        }
+        assert!(parsed("  - {set: toolchain.npm, to: 8.19.4, instead-of: 10.2.0}\n").is_ok());
+    }
+
+    #[test]
+    fn the_version_is_read_before_the_keys() {
+        let newer = text("  - {set: source-date-epoch, to: '1'}\n").replace("version: 1", "version: 2\nreviewers: [a]");
+        let error = Definition::parse(newer.as_bytes()).unwrap_err();
+        assert!(error.contains("quorate-definition/2") && error.contains("up to quorate-definition/1"), "{error}");
+    }
+
+    /// This file belongs to the first release. Its digest is in signed results, so it must be read the same for ever.
+    #[test]
+    fn a_definition_of_the_first_release_is_still_read() {
+        let file = include_bytes!("../../tests/data/golden/definition.yaml");
+        let change = Override { field: Field::Variable("FROZEN".to_owned()), to: "1".to_owned(), instead_of: None };
+        let definition = Definition {
+            package: "pkg:pypi/click@8.1.8".parse().unwrap(),
+            artifact: None,
+            reason: "frozen: shows that this file is read".to_owned(),
+            overrides: vec![change],
+            digest: "sha256:97c18d3da41e0d12b8d1a3f07d25cfacf58e183dca3a371c8f3fea072aaaf839".parse().unwrap(),
+        };
+        assert_eq!(Definition::parse(file), Ok(definition));
+    }
+
+    #[test]
+    fn a_definition_without_a_reason_is_refused() {
+        let text = text("  - {set: source-date-epoch, to: '1'}\n").replace("the tag was moved after the release", "''");
+        assert!(Definition::parse(text.as_bytes()).is_err());
+    }
+
+    #[test]
+    fn yaml_aliases_that_multiply_are_rejected() {
+        let lines: Vec<_> = (1..12).map(|at| format!("  - &a{at} [{}]\n", format!("*a{}, ", at - 1).repeat(9))).collect();
+        assert!(parsed(&format!("  - &a0 [x]\n{}", lines.concat())).is_err());
+    }
+
+    #[test]
+    fn a_definition_of_a_file_wins_over_one_of_its_release_and_doubles_are_rejected() {
+        let folder = tempfile::tempdir().unwrap();
+        let write = |name: &str, text: &str| std::fs::write(folder.path().join(name), text).unwrap();
+        let overrides = "  - {set: source-date-epoch, to: '1'}\n";
+        write("all.yaml", &text(overrides));
+        write("one.yaml", &text(overrides).replace("reason", "artifact: demo-1.0.tar.gz\nreason"));
+        write("note.txt", "no definition");
+        let all = Definitions::open(folder.path()).unwrap();
+        let artifact = |name: &str| all.find(&"pkg:pypi/demo@1.0".parse().unwrap(), &name.parse().unwrap()).unwrap().artifact.is_some();
+        assert!(artifact("demo-1.0.tar.gz") && !artifact("demo-1.0-py3-none-any.whl"));
+        write("again.yaml", &text(overrides));
+        assert!(matches!(Definitions::open(folder.path()), Err(DefinitionError::Twice { .. })));
+    }
+}

@@ -1,0 +1,305 @@
+//! The trait that a package ecosystem implements, and the values that it exchanges with the pipeline.
+//!
+//! The pipeline decides what to try next and what a finding says. An ecosystem knows its registry, its archive format and
+//! its build tools. No ecosystem knows another one. `docs/ARCHITECTURE.md` says how to add one.
+
+use std::collections::BTreeMap;
+use std::fmt::Display;
+use std::future::Future;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use quorate_proto::result::{Assist, NotAttemptedReason, Outcome, RegistryView, Tool};
+use quorate_proto::{Digest, FileName, Purl};
+use quorate_registries::address::AddressError;
+use quorate_registries::attestation::Attestation;
+use quorate_registries::cache::{Cache, Currency};
+use quorate_registries::{Download, Http, RegistryError};
+use serde_json::{Map, Value};
+
+use crate::account::history::History;
+use crate::account::inventory::{Field, Packer};
+use crate::archive::address::ArchiveSettings;
+use crate::archive::debian::Debian;
+use crate::build_dir::{BuildDir, BuildError, Cause};
+use crate::definition::{Definitions, Settings};
+use crate::fetch::Inputs;
+use crate::rebuild::Built;
+use crate::release::repository::repository;
+use crate::release::{ChoiceError, Release};
+use crate::resolve::git::Wanted;
+use crate::resolve::{Candidate, GitAccess, LaidOut, ResolveError, SourceTier};
+use crate::sandbox::{Limits, Sandbox};
+
+/// Services and settings for every ecosystem. Cheap to clone.
+#[derive(Clone, Debug)]
+pub struct Context {
+    /// The HTTP client.
+    pub http: Http,
+    /// The cache for downloads.
+    pub cache: Cache,
+    /// Access to repositories.
+    pub git: GitAccess,
+    /// Debian's archive, if it may be used as a place for sources.
+    pub debian: Option<Debian>,
+    /// Configured registries, by package URL type. For other types, the machine's package client names one.
+    pub registries: BTreeMap<String, String>,
+    /// Settings for Debian's archive besides its address.
+    pub deb: ArchiveSettings,
+    /// The build tools that may be downloaded or built.
+    pub toolchains: ToolchainUse,
+    /// Longest wait for a missing toolchain, before the nearest version is used. `None` does not wait, and
+    /// records the missing version.
+    pub toolchain_wait: Option<Duration>,
+    /// The Python interpreter for builds: a path or a command.
+    pub python: PathBuf,
+    /// The folder for running builds.
+    pub work_dir: PathBuf,
+    /// Reviewed definitions.
+    pub definitions: Definitions,
+    /// The sandbox.
+    pub sandbox: Sandbox,
+    /// Resource limits of one build command.
+    pub limits: Limits,
+    /// Paths at which decoys replace the node's secrets.
+    pub decoys: Vec<PathBuf>,
+}
+
+/// The former name of [`Context`].
+pub use Context as Facilities;
+
+impl Context {
+    /// Searches repositories for the source. Tries first the commit that the publisher has attested.
+    pub async fn in_git(
+        &self,
+        wanted: Wanted<'_>,
+        attestation: Option<&Attestation>,
+        later: impl Future<Output = Vec<String>>,
+    ) -> Result<Vec<Candidate>, ResolveError> {
+        let attested = match attestation {
+            Some(attestation) => match attestation.source(&self.http).await {
+                // It is only a hint, unless nothing else names the source.
+                Err(error) if error.is_temporary() && wanted.repositories.is_empty() => return Err(error.into()),
+                answer => answer.ok().flatten(),
+            },
+            None => None,
+        };
+        let known = attested.and_then(|source| Some((repository(&source.repository)?, source.commit)));
+        let Some((address, commit)) = known else { return self.git.candidates_or_later(&wanted, later, &self.cache).await };
+        let others = wanted.repositories.iter().filter(|other| **other != address);
+        let repositories: Vec<_> = std::iter::once(&address).chain(others).cloned().collect();
+        let wanted = Wanted { repositories: &repositories, commit: Some(&commit), ..wanted };
+        let mut candidates = self.git.candidates_or_later(&wanted, later, &self.cache).await?;
+        // Other commits may contain more of the published files. Then the builds of both show the contradiction.
+        candidates.sort_by_key(|candidate| candidate.source.commit.as_ref() != Some(&commit));
+        Ok(candidates)
+    }
+}
+
+/// The build tools that may be used.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum ToolchainUse {
+    /// The exact version that made the artifact, if it can be downloaded or built.
+    #[default]
+    Exact,
+    /// Only the tools that are installed on this machine.
+    Machine,
+}
+
+/// One published file in a registry's list.
+#[derive(Clone, Debug)]
+pub struct Listed<L> {
+    /// The file's name.
+    pub file: FileName,
+    /// The registry's entry, as the node saw it.
+    pub view: RegistryView,
+    /// Why the node does not rebuild the file. `None` if it does.
+    pub refusal: Option<NotAttemptedReason>,
+    /// Further details for the ecosystem's own use.
+    pub listing: L,
+}
+
+/// Why the published file could not be chosen.
+#[derive(Debug, thiserror::Error)]
+pub enum ListError {
+    /// The registry has no such file or version.
+    #[error("cannot choose the published file")]
+    Choice(#[from] ChoiceError),
+    /// The file cannot be downloaded, and the registry states no SHA-256 for it. A result must name a digest, so there can be
+    /// no result.
+    #[error("no digest of {url} is known, because its index states no SHA-256 and the file was not downloaded: {why}")]
+    NoDigest {
+        /// The file.
+        url: String,
+        /// Why the file was not downloaded.
+        why: String,
+    },
+    /// No registry address is known.
+    #[error("cannot find the registry's address")]
+    Address(#[from] AddressError),
+    /// The registry failed.
+    #[error("the registry failed")]
+    Registry(#[from] RegistryError),
+}
+
+/// An attempt to build a candidate, with its outcome.
+#[derive(Clone, Debug)]
+pub struct Tried<A> {
+    /// The attempt.
+    pub attempt: A,
+    /// The outcome.
+    pub outcome: Outcome,
+    /// The cause that ended the build, if it gave no file.
+    pub cause: Option<Cause>,
+    /// Whether the build fetched no tools.
+    pub is_toolless: bool,
+}
+
+/// A plan as the provenance describes it.
+#[derive(Clone, Debug, Default)]
+pub struct Described {
+    /// A short description for people.
+    pub words: String,
+    /// The plan as parameters.
+    pub parameters: Map<String, Value>,
+    /// Settings that the source does not state and the build needs.
+    pub assists: Vec<Assist>,
+    /// Values that a definition could replace: times, tool versions and variables.
+    pub settings: Settings,
+    /// Tools that were not fetched for this build: the machine's own, and cached toolchains.
+    pub tools: Vec<Tool>,
+}
+
+/// When the build directory contains all inputs. Files that appear later were made by the build.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Given {
+    /// After the source was unpacked. Code of the source runs while its requirements are fetched.
+    LaidOut,
+    /// After everything was fetched. Fetching unpacks or completes the source.
+    Fetched,
+}
+
+/// One kind of package, such as npm packages.
+pub trait Ecosystem: Sync {
+    /// Details from the registry's page.
+    type Listing: Send + Sync;
+    /// Facts about the original build, from the published bytes and the page.
+    type Facts: Send + Sync;
+    /// Facts about the package, from the manifests of its source tree.
+    type Manifest: Send + Sync;
+    /// One way to build a candidate. Signed provenance contains its text: `docs/spec/statements.md` lists the words.
+    type Attempt: Clone + Display + Send + Sync;
+    /// One way to build, with all details.
+    type Plan: Send + Sync;
+
+    /// The build type of the provenance. It tells readers how to interpret the parameters.
+    const BUILD_TYPE: &'static str;
+    /// Places to look for sources, the most trustworthy first.
+    const FALLBACK_ORDER: &'static [SourceTier] = Self::LADDER;
+    /// The former name of [`Self::FALLBACK_ORDER`]. An ecosystem must define one of the two.
+    const LADDER: &'static [SourceTier] = Self::FALLBACK_ORDER;
+    /// When the build directory contains all inputs.
+    const GIVEN: Given;
+
+    /// Chooses the published file from the registry's page. Does not download it.
+    fn list(&self, package: &Purl, file: Option<&FileName>) -> impl Future<Output = Result<Listed<Self::Listing>, ListError>> + Send;
+
+    /// The package URL for results. It must be the same however the file was asked for, because votes on other names do not
+    /// count together.
+    fn named(&self, package: &Purl, _listed: &Listed<Self::Listing>) -> Purl {
+        package.clone()
+    }
+
+    /// Downloads the published file, and checks it against every checksum on the page. A file with these checksums in the
+    /// cache is used instead.
+    fn download(&self, listed: &Listed<Self::Listing>, limit: u64) -> impl Future<Output = Result<Download, RegistryError>> + Send;
+
+    /// Reads facts from the published bytes. For an unreadable file it returns defaults: the build still runs, and the
+    /// comparison reports what is wrong with the file.
+    fn facts(&self, listed: Listed<Self::Listing>, download: &Download) -> impl Future<Output = Self::Facts> + Send;
+
+    /// The publisher's attestations of the file, if the registry has any.
+    fn attestation<'a>(&self, _facts: &'a Self::Facts) -> Option<&'a Attestation> {
+        None
+    }
+
+    /// Finds the candidates of one tier, best first.
+    fn candidates(
+        &self,
+        tier: SourceTier,
+        release: &Release<Self::Facts>,
+    ) -> impl Future<Output = Result<Vec<Candidate>, ResolveError>> + Send;
+
+    /// Finds the package in a candidate's tree. Rejects a tree of another package or version. Reads only a few small
+    /// files.
+    fn find(&self, release: &Release<Self::Facts>, candidate: &Candidate, tree: &Path) -> Result<(PathBuf, Self::Manifest), ResolveError>;
+
+    /// Chooses the next attempt for a candidate. `None` ends the attempts.
+    fn next_attempt(&self, tried: &[Tried<Self::Attempt>], release: &Release<Self::Facts>, candidate: &Candidate) -> Option<Self::Attempt>;
+
+    /// Plans one attempt. Downloads or builds toolchains if it needs them.
+    fn plan(
+        &self,
+        release: &Release<Self::Facts>,
+        candidate: &Candidate,
+        laid_out: &LaidOut<Self::Manifest>,
+        attempt: &Self::Attempt,
+    ) -> impl Future<Output = Result<Self::Plan, BuildError>> + Send;
+
+    /// Describes a plan for the provenance.
+    fn describe(&self, plan: &Self::Plan) -> Described;
+
+    /// Fetches the build's requirements, only through the recording proxy.
+    fn fetch(
+        &self,
+        release: &Release<Self::Facts>,
+        build_dir: &BuildDir,
+        plan: &Self::Plan,
+    ) -> impl Future<Output = Result<Inputs, BuildError>> + Send;
+
+    /// Builds without a network, and stores the built file.
+    fn rebuild(
+        &self,
+        release: &Release<Self::Facts>,
+        build_dir: &BuildDir,
+        plan: &Self::Plan,
+    ) -> impl Future<Output = Result<Built, BuildError>> + Send;
+}
+
+/// An ecosystem in which one token is enough to upload. Its releases are held against their repository and their predecessors.
+pub trait Accounted: Ecosystem<Listing: Clone> {
+    /// What its packing tools write.
+    const PACKER: &'static dyn Packer;
+    /// Whether its builds can give a source another version than the manifest has.
+    const STAMPS_VERSION: bool;
+
+    /// The repositories that a release names, best first.
+    fn repositories(facts: &Self::Facts) -> &[String];
+
+    /// Lists the package's other releases. Downloads none of them.
+    fn history(&self, release: &Release<Self::Facts>) -> impl Future<Output = Result<History<Listed<Self::Listing>>, ListError>> + Send;
+
+    /// The fields that installers take from the registry's entry, and that the file's own manifest lacks.
+    fn only_indexed(_facts: &Self::Facts) -> &[Field] {
+        &[]
+    }
+
+    /// Describes a release to the search in repositories.
+    fn wanted<'a>(&self, release: &'a Release<Self::Facts>) -> impl Future<Output = Result<Wanted<'a>, ResolveError>> + Send;
+}
+
+/// Accepts the page that [`Ecosystem::list`] has fetched for the same job.
+pub const JUST_LISTED: Currency = Currency::Within(Duration::from_hours(1));
+
+/// Makes an entry for a result's list of tools.
+pub fn tool(name: &str, version: &str, digest: Option<Digest>) -> Tool {
+    Tool { name: name.to_owned(), version: version.to_owned(), digest }
+}
+
+/// The assist for a build that used another toolchain version than the wanted one.
+pub const NEAREST_TOOLCHAIN: &str = "nearest-toolchain";
+
+/// Makes an assist: a setting that the source does not state and the build needed.
+pub fn assist(name: &str, value: &str, reason: &str) -> Assist {
+    Assist { name: name.to_owned(), value: value.to_owned(), reason: reason.to_owned() }
+}

@@ -1,0 +1,506 @@
+//! Rebuilds one release: runs all stages in order, and returns a [`Finding`].
+//!
+//! A problem of the release, its source or its build is a finding. Everything else is an error, because it tells nothing
+//! about the release: a registry that does not answer, a version that does not exist, or a machine that cannot build.
+
+mod attested;
+mod bounds;
+mod defined;
+mod fallback;
+mod form;
+mod intermediates;
+mod job;
+mod judge;
+mod large_files;
+mod lineage;
+mod locate;
+mod ordered;
+mod record;
+mod survey;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+use std::time::{Duration, SystemTime};
+
+use quorate_proto::comparison::Level;
+use quorate_proto::order::way::BuildOverrides;
+use quorate_proto::result::{NotAttemptedReason, Outcome, RegistryView};
+use quorate_proto::{Digest, FileName, Purl, Timestamp};
+use quorate_registries::address::without_secret;
+use quorate_registries::cache::{Cache, Reuse, digest_of_file};
+use quorate_registries::traffic;
+use quorate_registries::{Download, Http, RegistryError};
+use tokio::sync::OnceCell;
+use url::Url;
+
+use crate::archive::address::ArchiveSettings;
+use crate::archive::debian::Debian;
+use crate::build_dir::BuildError;
+use crate::cargo::Crates;
+use crate::deb::Deb;
+use crate::definition::{DefinitionError, Definitions, Field, Settings};
+use crate::ecosystem::{Context, Ecosystem, ListError, Listed, ToolchainUse};
+use crate::environment::{EnvironmentError, Host};
+use crate::finding::Finding;
+use crate::npm::Npm;
+use crate::pypi::Pypi;
+use crate::release::{ARTIFACT_BYTES_MAX, Release};
+use crate::resolve::{GitAccess, ResolveError};
+use crate::sandbox::{self, Limits, Sandbox, SandboxError};
+use fallback::{Sources, Target};
+use judge::Judged;
+use record::Record;
+
+/// Settings of an engine.
+#[derive(Clone, Debug)]
+pub struct EngineConfig {
+    /// The folder for running builds.
+    pub work_dir: PathBuf,
+    /// The folder for downloads. Several nodes may share it.
+    pub cache_dir: PathBuf,
+    /// Whether cached files and pages may be used instead of downloading them again.
+    pub reuse: Reuse,
+    /// Configured registries, by package URL type. For other types, the machine's package client names one.
+    pub registries: BTreeMap<String, String>,
+    /// Settings for Debian's archive besides its address.
+    pub deb: ArchiveSettings,
+    /// The build tools that may be downloaded or built.
+    pub toolchains: ToolchainUse,
+    /// Longest wait for a missing toolchain, before the nearest version is used. `None` does not wait, and
+    /// records the missing version.
+    pub toolchain_wait: Option<Duration>,
+    /// Access to repositories.
+    pub git: GitAccess,
+    /// Whether to search for sources in Debian, and where.
+    pub debian: DebianUse,
+    /// The Python interpreter for builds: a path or a command.
+    pub python: PathBuf,
+    /// Settings of the sandbox.
+    pub sandbox: sandbox::Config,
+    /// Resource limits of one build command.
+    pub limits: Limits,
+    /// The folder of reviewed definitions, if there is one.
+    pub definitions: Option<PathBuf>,
+    /// Paths of the node's secrets. Builds see decoys there.
+    pub secrets: Vec<PathBuf>,
+}
+
+/// Whether to search for sources in Debian, and where.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum DebianUse {
+    /// Do not search in Debian.
+    Off,
+    /// Use the mirror that apt uses on this machine, and the usual suites.
+    #[default]
+    OfThisMachine,
+    /// Use this mirror and these suites.
+    Mirror {
+        /// The mirror's base address. Default: the one that apt uses.
+        mirror: Option<Url>,
+        /// The suites, in the order in which they are searched.
+        suites: Vec<String>,
+    },
+}
+
+/// One artifact to rebuild.
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Job {
+    /// The release.
+    pub package: Purl,
+    /// The published file. `None` lets the ecosystem choose one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub file: Option<FileName>,
+    /// A copy of the published file on this machine, to use instead of a download.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub artifact_path: Option<PathBuf>,
+    /// How the build differs from the usual one, if somebody ordered that.
+    #[serde(flatten)]
+    pub way: BuildOverrides,
+}
+
+impl Job {
+    /// The job for a release, of which the ecosystem chooses the file.
+    pub fn of(package: Purl) -> Self {
+        Self { package, file: None, artifact_path: None, way: BuildOverrides::default() }
+    }
+
+    /// The job without a password in its package URL, which is signed and published.
+    #[must_use]
+    pub fn without_secret(&self) -> Self {
+        Self { package: without_secret(&self.package), ..self.clone() }
+    }
+}
+
+/// The steps of a rebuild that take time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Step {
+    /// Finding and fetching the published file.
+    Release,
+    /// Finding the source.
+    Resolve,
+    /// Fetching build requirements.
+    Fetch,
+    /// Building.
+    Build,
+    /// Comparing.
+    Compare,
+}
+
+/// Receives the progress of a rebuild.
+pub trait Progress: Send + Sync {
+    /// A step has begun.
+    fn step(&self, step: Step, detail: &str);
+}
+
+/// Ignores the progress.
+#[derive(Clone, Copy, Debug)]
+pub struct Silent;
+
+impl Progress for Silent {
+    fn step(&self, _step: Step, _detail: &str) {}
+}
+
+/// Why a rebuild gave no finding. None of these errors is about the release itself.
+#[derive(Debug, thiserror::Error)]
+pub enum RebuildError {
+    /// The registry failed.
+    #[error("cannot download the published file of {package}")]
+    Registry {
+        /// The release.
+        package: Box<Purl>,
+        /// The cause.
+        #[source]
+        source: RegistryError,
+    },
+    /// A registry failed while build requirements were fetched.
+    #[error("cannot fetch the build's requirements")]
+    Build(#[source] BuildError),
+    /// The source could not be reached or stored.
+    #[error("cannot get the source")]
+    Resolve(#[source] Box<ResolveError>),
+    /// A setting of this node hides the source: cloning is off, or the mirror ends before the release.
+    #[error("no result, because the repository cannot be asked: {0}")]
+    Waiting(String),
+    /// The published file could not be chosen.
+    #[error("cannot find {package} in its registry")]
+    List {
+        /// The release.
+        package: Box<Purl>,
+        /// The cause.
+        #[source]
+        source: ListError,
+    },
+    /// The node does not support this kind of package.
+    #[error("cannot rebuild {0}: supported package types are {kinds}", kinds = KINDS.join(", "))]
+    Ecosystem(Box<Purl>),
+    /// The reviewed definitions are not valid.
+    #[error("cannot use the reviewed definitions")]
+    Definitions(#[from] DefinitionError),
+    /// The sandbox does not work on this machine.
+    #[error("cannot run the sandbox")]
+    Sandbox(#[from] SandboxError),
+    /// The machine's build tools could not be listed.
+    #[error("cannot list this machine's build tools")]
+    Environment(#[from] EnvironmentError),
+    /// The HTTP client could not be created.
+    #[error("cannot create the HTTP client")]
+    Client(#[source] reqwest::Error),
+    /// A file or folder could not be read or written.
+    #[error("{activity} failed")]
+    Disk {
+        /// The failed step.
+        activity: String,
+        /// The cause.
+        #[source]
+        source: std::io::Error,
+    },
+}
+
+impl From<ResolveError> for RebuildError {
+    fn from(error: ResolveError) -> Self {
+        Self::Resolve(Box::new(error))
+    }
+}
+
+/// The right reaction to an error.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Disposition {
+    /// Try again later: the network, a registry or this machine failed.
+    Retry,
+    /// Give up: the request itself is wrong.
+    Reject,
+}
+
+impl RebuildError {
+    /// The right reaction to this error.
+    pub fn disposition(&self) -> Disposition {
+        match self {
+            Self::Registry { source, .. } if !source.is_temporary() => Disposition::Reject,
+            Self::List { source: ListError::Registry(error), .. } if error.is_temporary() => Disposition::Retry,
+            Self::List { .. } | Self::Ecosystem(_) => Disposition::Reject,
+            _ => Disposition::Retry,
+        }
+    }
+
+    /// Whether a registry serves other files than its index or a lock file names, or none: see [`RegistryError::is_contradiction`].
+    pub fn is_contradiction(&self) -> bool {
+        match self {
+            Self::Registry { source, .. } | Self::List { source: ListError::Registry(source), .. } => source.is_contradiction(),
+            Self::Resolve(error) => error.is_contradiction(),
+            Self::Build(error) => matches!(error, BuildError::Contradiction(_)),
+            _ => false,
+        }
+    }
+
+    fn disk(activity: impl Into<String>) -> impl FnOnce(std::io::Error) -> Self {
+        let activity = activity.into();
+        move |source| Self::Disk { activity, source }
+    }
+}
+
+/// The supported package URL types.
+pub const KINDS: &[&str] = &["cargo", "deb", "npm", "pypi"];
+
+/// Rebuilds artifacts.
+#[derive(Debug)]
+pub struct Engine {
+    context: Context,
+    host: OnceCell<Host>,
+    deb: Deb,
+    npm: Npm,
+    pypi: Pypi,
+    cargo: Crates,
+}
+
+/// The outcome of asking the registry about an artifact.
+enum Found<F> {
+    /// The published file is here, with the reason if it is not rebuilt.
+    Release(Box<Release<F>>, Option<NotAttemptedReason>),
+    /// The file cannot be had. The finding says why.
+    Ended(Box<Finding>),
+}
+
+impl Engine {
+    /// Makes an engine: creates its folders, reads the definitions and finds the sandbox.
+    pub fn new(config: EngineConfig) -> Result<Self, RebuildError> {
+        config.git.admit_forges();
+        std::fs::create_dir_all(&config.work_dir).map_err(RebuildError::disk(format!("making {}", config.work_dir.display())))?;
+        let cache = Cache::open(&config.cache_dir).map_err(RebuildError::disk(format!("opening {}", config.cache_dir.display())))?;
+        let debian = match config.debian {
+            DebianUse::Off => None,
+            DebianUse::OfThisMachine => {
+                Debian::of_this_machine().map_err(|error| tracing::info!(%error, "cannot search for sources in Debian")).ok()
+            }
+            DebianUse::Mirror { mirror, suites } => {
+                Debian::with(mirror, suites).map_err(|error| tracing::warn!(%error, "cannot search for sources in Debian")).ok()
+            }
+        };
+        let definitions = config.definitions.as_deref().map(Definitions::open).transpose()?.unwrap_or_default();
+        let context = Context {
+            http: Http::new().map_err(RebuildError::Client)?.keeping(cache.clone(), config.reuse),
+            cache,
+            git: GitAccess { reuse: config.reuse, ..config.git },
+            debian,
+            registries: config.registries,
+            deb: config.deb,
+            toolchains: config.toolchains,
+            toolchain_wait: config.toolchain_wait,
+            python: config.python,
+            work_dir: config.work_dir,
+            definitions,
+            sandbox: Sandbox::detect(&config.sandbox)?,
+            limits: config.limits,
+            decoys: config.secrets,
+        };
+        Ok(Self {
+            host: OnceCell::new(),
+            deb: Deb::new(context.clone()),
+            npm: Npm::new(context.clone()),
+            pypi: Pypi::new(context.clone()),
+            cargo: Crates::new(context.clone()),
+            context,
+        })
+    }
+
+    /// The cache. It has the rebuilt file of a finding under its digest.
+    pub fn cache(&self) -> &Cache {
+        &self.context.cache
+    }
+
+    /// The support for crates, which also provides versions of cargo.
+    pub fn crates(&self) -> &Crates {
+        &self.cargo
+    }
+
+    /// Rebuilds one artifact.
+    pub async fn rebuild(&self, job: &Job, progress: &dyn Progress) -> Result<Finding, RebuildError> {
+        self.examine(job, None, progress).await
+    }
+
+    /// Accounts for the members of one artifact as if it were of a kind that is not rebuilt.
+    pub async fn account(&self, job: &Job) -> Result<Finding, RebuildError> {
+        self.examine(job, Some(NotAttemptedReason::UnsupportedKind), &Silent).await
+    }
+
+    async fn examine(&self, job: &Job, refusal: Option<NotAttemptedReason>, progress: &dyn Progress) -> Result<Finding, RebuildError> {
+        let job = &job.without_secret().with_chosen_file()?;
+        let (finding, fetched) = traffic::counted(async {
+            match job.package.package_type() {
+                "cargo" => Box::pin(self.rebuild_as(&self.cargo, job, refusal, progress)).await,
+                "deb" => Box::pin(self.rebuild_as(&self.deb, job, refusal, progress)).await,
+                "npm" => Box::pin(self.rebuild_as(&self.npm, job, refusal, progress)).await,
+                "pypi" => Box::pin(self.rebuild_as(&self.pypi, job, refusal, progress)).await,
+                _ => Err(RebuildError::Ecosystem(Box::new(job.package.clone()))),
+            }
+        })
+        .await;
+        finding.map(|finding| Finding { fetched, ..finding })
+    }
+
+    /// The jobs that rebuild the files of a release with these digests. Without digests, the ecosystem chooses the file.
+    pub async fn jobs(&self, package: &Purl, pinned: &BTreeSet<Digest>) -> Result<Vec<Job>, RebuildError> {
+        let job = |file| Job { file, ..Job::of(package.clone()) };
+        // Releases of all others have one file for this machine.
+        if pinned.is_empty() || package.package_type() != "pypi" {
+            return Ok(vec![job(None)]);
+        }
+        let failed = |source| RebuildError::List { package: Box::new(package.clone()), source };
+        let files = self.pypi.pinned(package, pinned).await.map_err(failed)?;
+        Ok(files.into_iter().map(|file| job(Some(file))).collect())
+    }
+
+    /// Infers the source and settings of a build, in the fields of a definition. Builds nothing.
+    pub async fn infer(&self, job: &Job) -> Result<Settings, RebuildError> {
+        let job = &job.without_secret().with_chosen_file()?;
+        match job.package.package_type() {
+            "cargo" => Box::pin(self.infer_as(&self.cargo, job)).await,
+            "deb" => Box::pin(self.infer_as(&self.deb, job)).await,
+            "npm" => Box::pin(self.infer_as(&self.npm, job)).await,
+            "pypi" => Box::pin(self.infer_as(&self.pypi, job)).await,
+            _ => Err(RebuildError::Ecosystem(Box::new(job.package.clone()))),
+        }
+    }
+
+    async fn rebuild_as<E: Judged>(
+        &self,
+        ecosystem: &E,
+        job: &Job,
+        refusal: Option<NotAttemptedReason>,
+        progress: &dyn Progress,
+    ) -> Result<Finding, RebuildError> {
+        let mut record = Record::begin(now(), E::BUILD_TYPE, self.host().await?);
+        record.lap("prepare");
+        progress.step(Step::Release, &job.package.to_string());
+        let seen = self.look_up(ecosystem, job, &record).await?;
+        record.lap("release");
+        let finding = match seen {
+            Found::Ended(finding) => *finding,
+            Found::Release(release, own) => {
+                let definition = self.context.definitions.find(&release.package, &release.file);
+                let (release, assists) = match definition {
+                    Some(definition) => self.defined(definition, ecosystem, *release, &mut record).await?,
+                    None => (*release, Vec::new()),
+                };
+                let target = Target { ecosystem, release: &release, refusal: own.or(refusal), progress };
+                let mut finding = match (&job.way.commit, target.refusal) {
+                    (None, _) => Box::pin(E::judge(self, &target, &mut record)).await?,
+                    // An ordered commit is not the release's own, so there is nothing to account for.
+                    (Some(_), None) => Box::pin(self.search(&target, Sources { first: None, fallbacks: &[] }, &mut record)).await?,
+                    (Some(_), Some(reason)) => record.unbuilt(&release, Outcome::NotAttempted { reason }),
+                };
+                finding.assists.splice(0..0, assists);
+                // An ordered or defined build may differ without the attestation's fault.
+                let attestation = ecosystem.attestation(&release.facts).filter(|_| job.way.is_usual() && definition.is_none());
+                self.held_against(attestation, finding).await
+            }
+        };
+        Ok(record.close(ordered::marked(&job.way, finding), now()))
+    }
+
+    async fn host(&self) -> Result<&Host, RebuildError> {
+        Ok(self.host.get_or_try_init(|| Host::detect(&self.context.python)).await?)
+    }
+
+    async fn look_up<E: Judged>(&self, ecosystem: &E, job: &Job, record: &Record) -> Result<Found<E::Facts>, RebuildError> {
+        let failed = |source| RebuildError::List { package: Box::new(job.package.clone()), source };
+        let listed = ecosystem.list(&job.package, job.file.as_ref()).await.map_err(failed)?;
+        let package = ecosystem.named(&job.package, &listed);
+        let mut view = listed.view.clone();
+        let ended = |outcome: Outcome, view: RegistryView| match view.index_checksum {
+            Some(digest) => Ok(Found::Ended(Box::new(record.finding(package.clone(), listed.file.clone(), digest, view, outcome)))),
+            // A result must name the digest of the published file.
+            None => Err(failed(ListError::NoDigest { url: view.url, why: words(&outcome) })),
+        };
+        let refusal = listed.refusal;
+        let is_read = |reason: &_| E::ACCOUNTS_UNBUILT && *reason != NotAttemptedReason::TooLarge && view.index_checksum.is_some();
+        if let Some(reason) = refusal.filter(|reason| !is_read(reason)) {
+            return ended(Outcome::NotAttempted { reason }, view);
+        }
+        let download = match self.published(ecosystem, job, &listed).await? {
+            Ok(download) => download,
+            Err(error) => return ended(unavailable(&error), view),
+        };
+        view.size_bytes = download.size_bytes;
+        let release = Release {
+            package: package.clone(),
+            file: listed.file.clone(),
+            digest: download.digest,
+            path: download.path.clone(),
+            registry: view,
+            settings: job.way.commit.iter().map(|commit| (Field::Commit, commit.clone())).collect(),
+            way: job.way.clone(),
+            facts: ecosystem.facts(listed, &download).await,
+        };
+        Ok(Found::Release(Box::new(release), refusal))
+    }
+
+    /// Gets the published file. An inner error is about the artifact and becomes a finding. An outer error is temporary.
+    async fn published<E: Ecosystem>(
+        &self,
+        ecosystem: &E,
+        job: &Job,
+        listed: &Listed<E::Listing>,
+    ) -> Result<Result<Download, RegistryError>, RebuildError> {
+        if let Some(path) = &job.artifact_path {
+            let activity = || RebuildError::disk(format!("reading {}", path.display()));
+            let (digest, size_bytes) = digest_of_file(path).map_err(activity())?;
+            return Ok(Ok(Download { path: path.clone(), digest, size_bytes }));
+        }
+        match ecosystem.download(listed, ARTIFACT_BYTES_MAX).await {
+            Err(source) if source.is_temporary() => Err(RebuildError::Registry { package: Box::new(job.package.clone()), source }),
+            other => Ok(other),
+        }
+    }
+}
+
+fn unavailable(error: &RegistryError) -> Outcome {
+    match error {
+        RegistryError::TooLarge { .. } => Outcome::NotAttempted { reason: NotAttemptedReason::TooLarge },
+        error => Outcome::ArtifactUnavailable { summary: crate::proxy::describe(error) },
+    }
+}
+
+/// Describes why nothing was rebuilt.
+fn words(outcome: &Outcome) -> String {
+    match outcome {
+        Outcome::ArtifactUnavailable { summary } => summary.clone(),
+        outcome => outcome.class().to_owned(),
+    }
+}
+
+fn now() -> Timestamp {
+    Timestamp::from(SystemTime::now())
+}
+
+/// Ranks outcomes: 0 is the closest to the published file, and 5 means that nothing was built.
+fn rank(outcome: &Outcome) -> u8 {
+    match outcome.level() {
+        Some(Level::Byte) => 0,
+        Some(Level::Stream) => 1,
+        Some(Level::Normal) => 2,
+        Some(Level::Manifest) => 3,
+        Some(Level::Different) => 4,
+        None => 5,
+    }
+}

@@ -1,0 +1,544 @@
+//! Tries sources and toolchains in order, until a rebuild is close enough to the published file.
+//!
+//! The order of sources expresses trust:
+//! - If a stronger source gives an equal normal form, weaker ones are not tried, even if they might give equal bytes.
+//! - If a stronger source gives a different file, a weaker one may win. The result then says that the stronger one differs.
+//! - A source that the publisher uploaded beside the artifact never wins over a repository that differs. Whoever can change
+//!   the artifact can change that upload too.
+
+use std::fmt::Display;
+use std::path::PathBuf;
+
+use quorate_proto::build_witness::Intermediates;
+use quorate_proto::comparison::Anomaly;
+use quorate_proto::result::{Assist, NotAttemptedReason, Outcome, Phase, Source, SourceKind};
+use serde_json::{Value, json};
+
+use super::form::Form;
+use super::intermediates::before;
+use super::record::Record;
+use super::{Engine, Progress, RebuildError, Step, large_files, now, rank};
+use crate::build_dir::{BuildDir, BuildError, Cause, Failure, Tools};
+use crate::compare;
+use crate::ecosystem::{Described, Ecosystem, Given, Tried};
+use crate::fetch::Inputs;
+use crate::finding::Finding;
+use crate::intermediates::Before;
+use crate::proxy::describe;
+use crate::rebuild::Built;
+use crate::release::Release;
+use crate::resolve::{Candidate, LaidOut, ResolveError, SourceTier};
+
+/// Most candidates of one tier that are built.
+const CANDIDATES_MAX: usize = 3;
+/// Longest text about a failed attempt.
+const FAILURE_CHARS_MAX: usize = 300;
+/// The name of an assist that reports parts which a source references but does not contain.
+const INCOMPLETE_SOURCE: &str = "incomplete-source";
+
+/// One attempt to build a candidate, with its outcome.
+#[derive(Clone, Debug)]
+pub(super) struct Trial {
+    pub(super) source: Source,
+    pub(super) fetched_from: Option<String>,
+    pub(super) described: Described,
+    pub(super) inputs: Inputs,
+    pub(super) built: Option<Built>,
+    pub(super) outcome: Outcome,
+    /// The cause that ended the build, if it gave no file.
+    pub(super) cause: Option<Cause>,
+    pub(super) anomalies: Vec<Anomaly>,
+    pub(super) report: Option<Vec<u8>>,
+    pub(super) assists: Vec<Assist>,
+    pub(super) violations: Vec<String>,
+    /// Intermediate files of the build, which nobody publishes.
+    pub(super) intermediates: Option<Intermediates>,
+}
+
+/// The attempts so far.
+#[derive(Debug, Default)]
+struct Search {
+    /// The form in which the files of sources are built.
+    form: Form,
+    best: Option<Trial>,
+    /// Why tiers and candidates gave no source.
+    misses: Vec<String>,
+    attempts: Vec<Value>,
+    violations: Vec<String>,
+    /// Sources that were built and differ, in fallback order.
+    differing: Vec<(Source, String)>,
+    /// The last temporary failure before any file was built. Without it, a stronger source might have given another file.
+    temporary: Option<RebuildError>,
+}
+
+/// The release to rebuild, for every attempt.
+pub(super) struct Target<'a, E: Ecosystem> {
+    pub(super) ecosystem: &'a E,
+    pub(super) release: &'a Release<E::Facts>,
+    /// Why the file is not built, if it is not.
+    pub(super) refusal: Option<NotAttemptedReason>,
+    pub(super) progress: &'a dyn Progress,
+}
+
+/// The sources that a search may build.
+pub(super) struct Sources<'a> {
+    /// The answer of the first tier, if it is known already.
+    pub(super) first: Option<Result<Vec<Candidate>, ResolveError>>,
+    /// The kinds of source that later tiers may give.
+    pub(super) fallbacks: &'a [SourceKind],
+}
+
+impl Engine {
+    pub(super) async fn search<E: Ecosystem>(
+        &self,
+        target: &Target<'_, E>,
+        Sources { mut first, fallbacks }: Sources<'_>,
+        record: &mut Record,
+    ) -> Result<Finding, RebuildError> {
+        let Target { ecosystem, release, progress, .. } = *target;
+        let mut search = Search::default();
+        // Other sources than repositories have no commits.
+        let tiers = E::FALLBACK_ORDER.iter().filter(|tier| release.way.commit.is_none() || **tier == SourceTier::Git);
+        for (place, tier) in tiers.enumerate() {
+            let is_allowed = |kind| place == 0 || fallbacks.contains(&kind);
+            if !is_allowed(if *tier == SourceTier::Index { SourceKind::SourceDistribution } else { SourceKind::SourceArchive }) {
+                continue;
+            }
+            let found = if let Some(found) = first.take() {
+                found
+            } else {
+                progress.step(Step::Resolve, tier.name());
+                ecosystem.candidates(*tier, release).await
+            };
+            record.lap("resolve");
+            match found {
+                Ok(candidates) => {
+                    for candidate in candidates.into_iter().filter(|candidate| is_allowed(candidate.source.kind)).take(CANDIDATES_MAX) {
+                        if candidate.source.kind == SourceKind::SourceDistribution && search.repository_differs() {
+                            break;
+                        }
+                        // A temporary failure of one candidate must not stop the others.
+                        if let Err(error) = self.try_candidate(&candidate, target, record, &mut search).await {
+                            tracing::warn!(%error, source = candidate.source.uri, "cannot finish the attempts with this source; trying the next one");
+                            search.interrupt(error);
+                        }
+                        if search.is_enough() {
+                            return Ok(search.finding(release, record));
+                        }
+                    }
+                }
+                Err(error) => search.miss(tier.name(), error),
+            }
+        }
+        match search.temporary.take() {
+            Some(error) if !search.is_certain() => Err(error),
+            _ => Ok(search.finding(release, record)),
+        }
+    }
+
+    async fn try_candidate<E: Ecosystem>(
+        &self,
+        candidate: &Candidate,
+        target: &Target<'_, E>,
+        record: &mut Record,
+        search: &mut Search,
+    ) -> Result<(), RebuildError> {
+        let mut tried: Vec<Tried<E::Attempt>> = Vec::new();
+        while let Some(attempt) = target.ecosystem.next_attempt(&tried, target.release, candidate) {
+            let build_dir = self.build_dir()?;
+            let laid_out = lay_out(candidate, target.ecosystem, target.release, &build_dir).await;
+            record.lap("resolve");
+            let laid_out = match laid_out {
+                Ok(laid_out) => laid_out,
+                Err(error) => {
+                    search.miss(&candidate.source.uri, error);
+                    return Ok(());
+                }
+            };
+            let assists = self.take_form(search.form, &build_dir, target.release).await?;
+            let mut trial = self.trial(candidate, &laid_out, &attempt, &build_dir, target, record).await?;
+            trial.assists.extend(assists);
+            search.add(&search.form.words(&attempt), trial.clone());
+            // One look is enough for each source.
+            let is_first = tried.iter().all(|tried| tried.outcome.rebuilt().is_none());
+            if search.form == Form::OfSource && is_first && self.is_of_windows(&trial.outcome, candidate, target).await? {
+                search.form = Form::AsPublished;
+                continue;
+            }
+            tried.push(Tried { attempt, outcome: trial.outcome, cause: trial.cause, is_toolless: trial.inputs.files.is_empty() });
+            if search.is_identical() {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn build_dir(&self) -> Result<BuildDir, RebuildError> {
+        let tools =
+            Tools { sandbox: self.context.sandbox.clone(), limits: self.context.limits.clone(), decoys: self.context.decoys.clone() };
+        BuildDir::new(&self.context.work_dir, tools).map_err(RebuildError::disk("creating a folder for the build"))
+    }
+
+    async fn trial<E: Ecosystem>(
+        &self,
+        candidate: &Candidate,
+        laid_out: &LaidOut<E::Manifest>,
+        attempt: &E::Attempt,
+        build_dir: &BuildDir,
+        target: &Target<'_, E>,
+        record: &mut Record,
+    ) -> Result<Trial, RebuildError> {
+        let mut trial = Trial::of(candidate, laid_out);
+        let made = self.make(&mut trial, candidate, laid_out, attempt, build_dir, target, record).await;
+        match made {
+            Ok((built, before)) => {
+                target.progress.step(Step::Compare, built.name.as_str());
+                let compared = self.compared(target.release, &built).await?;
+                record.lap("compare");
+                trial.intermediates = self.intermediates(before, build_dir, target.release, &built).await;
+                record.lap("intermediates");
+                Ok(trial.compared(built, compared))
+            }
+            Err(BuildError::Failed(failure)) => Ok(trial.failed(failure)),
+            Err(BuildError::Sandbox(error)) => Err(error.into()),
+            Err(error) => Err(RebuildError::Build(error)),
+        }
+    }
+
+    #[expect(clippy::too_many_arguments, reason = "plan, fetch and build share one trial; a struct of its parts would only rename them")]
+    async fn make<E: Ecosystem>(
+        &self,
+        trial: &mut Trial,
+        candidate: &Candidate,
+        laid_out: &LaidOut<E::Manifest>,
+        attempt: &E::Attempt,
+        build_dir: &BuildDir,
+        target: &Target<'_, E>,
+        record: &mut Record,
+    ) -> Result<(Built, Option<Before>), BuildError> {
+        let Target { ecosystem, release, progress, .. } = target;
+        let plan = ecosystem.plan(release, candidate, laid_out, attempt).await;
+        record.lap("plan");
+        let plan = plan?;
+        trial.described = ecosystem.describe(&plan);
+        trial.assists.extend(trial.described.assists.iter().cloned());
+        progress.step(Step::Fetch, &trial.described.words);
+        build_dir.hand_over()?;
+        let at_first = before(build_dir, E::GIVEN, Given::LaidOut).await;
+        record.lap("intermediates");
+        let inputs = ecosystem.fetch(release, build_dir, &plan).await;
+        record.lap("fetch");
+        trial.take(inputs?);
+        if let Some(release) = record.forbidden(&release.way.without, trial) {
+            let summary = format!("the build uses {release}, which it must go without");
+            return Err(Failure::found(Phase::Fetch, summary).into());
+        }
+        let before = before(build_dir, E::GIVEN, Given::Fetched).await.or(at_first);
+        record.lap("intermediates");
+        progress.step(Step::Build, release.file.as_str());
+        let built = ecosystem.rebuild(release, build_dir, &plan).await;
+        record.lap("build");
+        Ok((built?, before))
+    }
+
+    async fn compared<F>(&self, release: &Release<F>, built: &Built) -> Result<compare::Comparison, RebuildError> {
+        let (published, digest, name) = (release.path.clone(), release.digest, release.file.to_string());
+        let rebuilt: Option<PathBuf> = self.cache().get(built.digest);
+        let task = tokio::task::spawn_blocking(move || {
+            let rebuilt = rebuilt.ok_or(std::io::ErrorKind::NotFound)?;
+            compare::compare(&published, digest, &rebuilt, &name)
+        });
+        let compared = task.await.map_err(std::io::Error::other).and_then(|compared| compared);
+        compared.map_err(RebuildError::disk("comparing the files"))
+    }
+}
+
+pub(super) async fn lay_out<E: Ecosystem>(
+    candidate: &Candidate,
+    ecosystem: &E,
+    release: &Release<E::Facts>,
+    build_dir: &BuildDir,
+) -> Result<LaidOut<E::Manifest>, ResolveError> {
+    let tree = build_dir.source();
+    let time = candidate.lay_out(&tree).await?;
+    if candidate.source.kind == SourceKind::Git {
+        let (tree, path, name) = (tree.clone(), release.path.clone(), release.file.clone());
+        tokio::task::spawn_blocking(move || large_files::fill(&tree, &path, name.as_str())).await.map_err(std::io::Error::other)??;
+    }
+    let (folder, manifest) = ecosystem.find(release, candidate, &tree)?;
+    Ok(LaidOut { folder, manifest, time })
+}
+
+impl Trial {
+    fn of<M>(candidate: &Candidate, laid_out: &LaidOut<M>) -> Self {
+        let lacks = candidate.lacks.iter().map(|lack| Assist {
+            name: INCOMPLETE_SOURCE.to_owned(),
+            value: lack.to_string(),
+            reason: "the commit references it but does not contain it, so the build ran without it".to_owned(),
+        });
+        let directory = Some(laid_out.folder.to_string_lossy().into_owned()).filter(|folder| !folder.is_empty());
+        Self {
+            source: Source { directory, ..candidate.source.clone() },
+            fetched_from: candidate.fetched_from.clone(),
+            described: Described::default(),
+            inputs: Inputs::default(),
+            built: None,
+            outcome: Outcome::SourceUnavailable { summary: String::new() },
+            cause: None,
+            anomalies: Vec::new(),
+            report: None,
+            assists: lacks.collect(),
+            violations: Vec::new(),
+            intermediates: None,
+        }
+    }
+
+    fn take(&mut self, inputs: Inputs) {
+        self.violations.extend(inputs.violations.iter().cloned());
+        if !inputs.unfiltered.is_empty() {
+            let reason = "no moment of upload is known or kept to, so newer build tools could not be left out".to_owned();
+            self.assists.push(Assist { name: "unfiltered-registry".to_owned(), value: inputs.unfiltered.join(" "), reason });
+        }
+        self.inputs = inputs;
+    }
+
+    /// Records a failure. If the build tried to leave the sandbox, it is reported as a violation and not as a failed build.
+    fn failed(mut self, failure: Failure) -> Self {
+        self.violations.extend(failure.violations);
+        self.cause = Some(failure.cause);
+        let lacks = self.assists.iter().filter(|assist| assist.name == INCOMPLETE_SOURCE);
+        let lacks: String = lacks.flat_map(|lack| ["\n", lack.value.as_str()]).collect();
+        let (phase, summary) = (failure.phase, failure.summary + &lacks);
+        self.outcome = if self.violations.is_empty() {
+            Outcome::BuildFailed { phase, summary }
+        } else {
+            Outcome::SandboxViolation { phase, summary: format!("{}\n{summary}", self.violations.join("; ")) }
+        };
+        self
+    }
+
+    fn compared(mut self, built: Built, compared: compare::Comparison) -> Self {
+        self.violations.extend(built.violations.iter().cloned());
+        self.assists.extend(built.assists.iter().cloned());
+        let is_built = compared.outcome.rebuilt().is_some();
+        self.built = Some(built).filter(|_| is_built);
+        self.intermediates = self.intermediates.take().filter(|_| is_built);
+        self.outcome = compared.outcome;
+        self.anomalies = compared.anomalies;
+        self.report = compared.report;
+        self
+    }
+
+    /// The phase and the reason of a failure, in a few words.
+    fn failure(&self) -> Option<String> {
+        let (Outcome::BuildFailed { phase, summary } | Outcome::SandboxViolation { phase, summary }) = &self.outcome else { return None };
+        Some(format!("{phase}: {summary}").chars().take(FAILURE_CHARS_MAX).collect())
+    }
+
+    /// Whether this attempt reached a later phase with the same source, or a file with fewer differences. It tells more.
+    fn got_further(&self, other: &Self) -> bool {
+        self.source == other.source
+            && match (&self.outcome, &other.outcome) {
+                (Outcome::BuildFailed { phase, .. }, Outcome::BuildFailed { phase: reached, .. }) => phase > reached,
+                (Outcome::Different { differences, .. }, Outcome::Different { differences: others, .. }) => {
+                    differences.count < others.count
+                }
+                _ => false,
+            }
+    }
+
+    fn description(&self) -> String {
+        let commit = self.source.commit.as_deref().map(|commit| format!(" at {commit}")).unwrap_or_default();
+        format!("{}{commit}", self.source.uri)
+    }
+}
+
+impl Search {
+    fn miss(&mut self, what: &str, error: ResolveError) {
+        self.misses.push(format!("{what}: {}", describe(&error)));
+        if error.is_temporary() {
+            self.interrupt(RebuildError::Resolve(Box::new(error)));
+        }
+    }
+
+    /// Records a temporary failure. One that follows a built file cannot hide what that file shows.
+    fn interrupt(&mut self, error: RebuildError) {
+        if self.best.as_ref().is_none_or(|best| best.built.is_none()) {
+            self.temporary = Some(error);
+        }
+    }
+
+    fn add(&mut self, attempt: &dyn Display, mut trial: Trial) {
+        self.attempts.push(json!({
+            "source": trial.description(),
+            "attempt": attempt.to_string(),
+            "result": trial.outcome.class(),
+            "level": trial.outcome.level(),
+            "rebuilt": trial.outcome.rebuilt().map(|rebuilt| rebuilt.digest),
+            "failed": trial.failure(),
+        }));
+        self.violations.extend(trial.violations.iter().filter(|v| !self.violations.contains(v)).cloned().collect::<Vec<_>>());
+        if let Some((_, stronger)) = self.differing.iter().find(|(source, _)| *source != trial.source) {
+            let reason = "a stronger source was built first and differs from the published file".to_owned();
+            trial.assists.push(Assist { name: "weaker-source".to_owned(), value: stronger.clone(), reason });
+        }
+        let is_known = self.differing.iter().any(|(source, _)| *source == trial.source);
+        if trial.built.is_some() && matches!(trial.outcome, Outcome::Different { .. }) && !is_known {
+            self.differing.push((trial.source.clone(), trial.description()));
+        }
+        let Some(best) = &self.best else {
+            self.best = Some(trial);
+            return;
+        };
+        // A violation must be reported, unless another attempt gave a file.
+        let is_graver = matches!(trial.outcome, Outcome::SandboxViolation { .. }) && best.built.is_none();
+        if rank(&trial.outcome) < rank(&best.outcome) || is_graver || trial.got_further(best) {
+            self.best = Some(trial);
+        }
+    }
+
+    /// Whether a repository, or an archive made from one, was built and differs from the published file.
+    fn repository_differs(&self) -> bool {
+        self.differing.iter().any(|(source, _)| source.kind != SourceKind::SourceDistribution)
+    }
+
+    /// Whether the best outcome holds whatever a source would give that could not be had.
+    fn is_certain(&self) -> bool {
+        let certain = |outcome: &Outcome| {
+            matches!(outcome, Outcome::Identical { .. } | Outcome::Equivalent { .. } | Outcome::SandboxViolation { .. })
+        };
+        self.best.as_ref().is_some_and(|best| certain(&best.outcome))
+    }
+
+    fn is_enough(&self) -> bool {
+        // 2 is an equal normal form.
+        self.best.as_ref().is_some_and(|best| rank(&best.outcome) <= 2)
+    }
+
+    /// Whether the bytes are equal, so that no attempt can do better. For an equivalent file, an ecosystem may still try another
+    /// toolchain.
+    fn is_identical(&self) -> bool {
+        self.best.as_ref().is_some_and(|best| rank(&best.outcome) == 0)
+    }
+
+    fn finding<F>(self, release: &Release<F>, record: &Record) -> Finding {
+        if let Some(mut best) = self.best {
+            best.violations = self.violations;
+            return record.finding_of(release, best, &self.attempts, now());
+        }
+        let summary = self.misses.join("\n").chars().take(1500).collect();
+        let outcome = Outcome::SourceUnavailable { summary };
+        record.unbuilt(release, outcome)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![expect(clippy::unwrap_used, reason = "tests")]
+    use super::*;
+    use quorate_proto::Digest;
+    use quorate_proto::comparison::{Difference, DifferenceClass, Executable};
+    use quorate_proto::result::{DifferenceList, Phase, RebuiltFile};
+
+    fn differs_in(member: &str) -> Outcome {
+        let class = DifferenceClass::Content;
+        let difference = Difference { member: member.to_owned(), class, executable: Executable::Data, published: None, rebuilt: None };
+        Outcome::Different {
+            rebuilt: RebuiltFile { digest: Digest::of(b""), size_bytes: 0, normal: None },
+            published_normal: None,
+            differences: DifferenceList { count: 1, members: vec![difference], report: None },
+        }
+    }
+
+    fn trial(reference: &str, outcome: Outcome) -> Trial {
+        let source = Source {
+            kind: SourceKind::Git,
+            uri: "https://github.com/o/demo".to_owned(),
+            commit: None,
+            tree: None,
+            reference: Some(reference.to_owned()),
+            directory: None,
+            digest: None,
+            found_by: quorate_proto::result::FoundBy::Tag,
+            evidence: None,
+            signature: None,
+        };
+        let built = outcome.rebuilt().map(|rebuilt| Built {
+            name: "demo-1.0-py3-none-any.whl".parse().unwrap(),
+            digest: rebuilt.digest,
+            size_bytes: 0,
+            violations: Vec::new(),
+            assists: Vec::new(),
+        });
+        let laid_out = LaidOut { folder: PathBuf::new(), manifest: (), time: None };
+        let material = crate::resolve::Material::Archive { path: PathBuf::new(), name: String::new() };
+        let candidate = Candidate { source, material, time: None, fetched_from: None, directory: None, lacks: Vec::new() };
+        Trial { built, outcome, ..Trial::of(&candidate, &laid_out) }
+    }
+
+    #[test]
+    fn a_second_tag_that_fits_better_says_that_the_first_one_differs() {
+        let same = || Outcome::Identical { rebuilt: RebuiltFile { digest: Digest::of(b""), size_bytes: 0, normal: None } };
+        let assists = |references: [&str; 2]| {
+            let mut search = Search::default();
+            search.add(&"direct", trial(references[0], differs_in("demo/__init__.py")));
+            search.add(&"direct", trial(references[1], same()));
+            let best = search.best.unwrap();
+            assert!(matches!(best.outcome, Outcome::Identical { .. }));
+            best.assists.iter().map(|assist| assist.name.clone()).collect::<Vec<_>>()
+        };
+        assert_eq!(assists(["refs/tags/v1.0", "refs/tags/1.0"]), ["weaker-source"]);
+        // Another toolchain for the same commit is not another source.
+        assert_eq!(assists(["refs/tags/v1.0", "refs/tags/v1.0"]), [""; 0]);
+    }
+
+    #[test]
+    fn the_publishers_upload_does_not_outweigh_a_repository_that_differs() {
+        let mut search = Search::default();
+        let mut upload = trial("", differs_in("demo/__init__.py"));
+        upload.source.kind = SourceKind::SourceDistribution;
+        search.add(&"direct", upload);
+        assert!(!search.repository_differs());
+        search.add(&"direct", trial("refs/tags/v1.0", differs_in("demo/__init__.py")));
+        assert!(search.repository_differs());
+    }
+
+    #[test]
+    fn the_failure_that_reached_the_later_phase_is_reported_and_all_are_listed() {
+        let failed = |phase, summary: &str| Outcome::BuildFailed { phase, summary: summary.to_owned() };
+        let mut search = Search::default();
+        search.add(&"then", trial("refs/tags/v1.0", failed(Phase::Fetch, "no matching version")));
+        search.add(&"today", trial("refs/tags/v1.0", failed(Phase::Build, "unexpected token")));
+        search.add(&"lowest", trial("refs/tags/v1.0", failed(Phase::Fetch, "no such version")));
+        let failures: Vec<_> = search.attempts.iter().map(|attempt| attempt["failed"].as_str().unwrap().to_owned()).collect();
+        assert_eq!(failures, ["fetch: no matching version", "build: unexpected token", "fetch: no such version"]);
+        assert_eq!(search.best.unwrap().outcome, failed(Phase::Build, "unexpected token"));
+    }
+
+    #[test]
+    fn the_attempt_with_fewer_differences_is_reported_for_the_same_source_only() {
+        let differs = |count| match differs_in("demo/__init__.py") {
+            Outcome::Different { rebuilt, published_normal, differences } => {
+                Outcome::Different { rebuilt, published_normal, differences: DifferenceList { count, ..differences } }
+            }
+            other => other,
+        };
+        let reported = |second: (&str, u32)| {
+            let mut search = Search::default();
+            search.add(&"direct", trial("refs/tags/v1.0", differs(3)));
+            search.add(&"direct", trial(second.0, differs(second.1)));
+            let Outcome::Different { differences, .. } = search.best.unwrap().outcome else { panic!() };
+            differences.count
+        };
+        assert_eq!([("refs/tags/v1.0", 2), ("refs/tags/v1.0", 4), ("refs/tags/1.0", 2)].map(reported), [2, 3, 3]);
+    }
+
+    #[test]
+    fn a_full_disk_is_not_a_missing_source() {
+        let mut search = Search::default();
+        search.miss("git", ResolveError::None("no tag".to_owned()));
+        assert!(search.temporary.is_none());
+        search.miss("git", ResolveError::Disk(std::io::ErrorKind::StorageFull.into()));
+        assert!(matches!(search.temporary, Some(RebuildError::Resolve(_))));
+    }
+}

@@ -1,0 +1,315 @@
+//! Finds a package's established repository, the release's commit in it, and its predecessors. SPEC account: Earlier releases.
+
+use quorate_proto::order::way::BuildOverrides;
+use quorate_proto::{Purl, Timestamp};
+
+use super::locate::{Located, Rewrite};
+use super::survey::published;
+use super::{Engine, RebuildError, now};
+use crate::account::baseline::Baseline;
+use crate::account::conclusion::{Address, Tie};
+use crate::account::history::{ESTABLISHED, History, ONE_UPLOAD, Other};
+use crate::account::inventory::Inventory;
+use crate::account::memory::{Memory, Precedent};
+use crate::account::tree::Tree;
+use crate::definition::{Field, Settings};
+use crate::ecosystem::{Accounted, Listed};
+use crate::release::repository::repository;
+use crate::release::{ARTIFACT_BYTES_MAX, Release};
+use crate::resolve::git::location::Location;
+use crate::resolve::git::{Miss, Upstream, Wanted};
+use crate::resolve::{Candidate, ResolveError, SourceTier};
+
+/// How many predecessors a release is held against.
+const PREDECESSORS: usize = 3;
+
+/// A release among the earlier ones of its package.
+pub(super) struct Lineage<'a, E: Accounted> {
+    engine: &'a Engine,
+    ecosystem: &'a E,
+    release: &'a Release<E::Facts>,
+    pub(super) history: History<Listed<E::Listing>>,
+    /// An earlier release that the node remembers, whether or not the registry still lists it.
+    remembered: Option<Precedent>,
+    /// The addresses that earlier releases establish, best first.
+    pub(super) established: Vec<String>,
+    /// The predecessors, the nearest first, once they were needed.
+    predecessors: Option<Vec<Predecessor>>,
+}
+
+/// A predecessor, with its commit if that is at hand.
+pub(super) struct Predecessor {
+    pub(super) precedent: Precedent,
+    pub(super) candidate: Option<Candidate>,
+}
+
+impl Engine {
+    pub(super) fn memory(&self, package: &Purl) -> Memory<'_> {
+        Memory::of(self.cache(), package, self.context.registries.get(package.package_type()).map(String::as_str))
+    }
+}
+
+impl<'a, E: Accounted> Lineage<'a, E> {
+    pub(super) async fn of(engine: &'a Engine, ecosystem: &'a E, release: &'a Release<E::Facts>) -> Result<Self, RebuildError> {
+        let failed = |source| RebuildError::List { package: Box::new(release.package.clone()), source };
+        let history = ecosystem.history(release).await.map_err(failed)?;
+        let remembered = engine.memory(&release.package).recall().filter(|known| {
+            let is_beside = Some(&*known.version) == release.package.version() && history.others.iter().any(|other| other.order.is_eq());
+            known.file != release.file && !is_beside && known.published_at <= release.registry.published_at
+        });
+        Ok(Self { engine, ecosystem, release, history, remembered, established: Vec::new(), predecessors: None })
+    }
+
+    /// Whether the package has no earlier release.
+    pub(super) fn is_first(&self) -> bool {
+        self.remembered.is_none() && !self.history.has_deleted && self.history.founders(self.at()).is_empty()
+    }
+
+    /// Finds the release's commit, and judges the address that the release names.
+    pub(super) async fn locate(&mut self) -> Result<(Located, Address), RebuildError> {
+        let defined = self.release.settings.get(&Field::Repository);
+        if defined.is_some() || self.is_first() {
+            self.established = defined.map_or_else(|| self.named().to_vec(), |address| vec![address.clone()]);
+            return Ok((self.in_named().await?, Address::Established));
+        }
+        self.establish().await?;
+        let located = self.search(&self.established).await?;
+        if located.tie() == Some(Tie::Versioned) {
+            return Ok((located, Address::Established));
+        }
+        let named = self.named().first();
+        let has_stood = self.at().is_some_and(|at| at.plus(ESTABLISHED) <= now());
+        if let Some(named) = named.filter(|named| !has(&self.established, named)) {
+            let has_moved = self.has_moved_to(named, &located).await?;
+            // A registry token makes no repository beside the established one. That proves no move, but it is no sign of a theft.
+            if has_moved || self.established.iter().any(|old| owner(old).eq_ignore_ascii_case(owner(named))) {
+                let there = self.search(std::slice::from_ref(named)).await?;
+                if has_moved || (there.tie() == Some(Tie::Versioned) && there.manifest == Rewrite::Kept) {
+                    self.established.insert(0, named.clone());
+                    return Ok((there, if has_moved || has_stood { Address::Established } else { Address::New }));
+                }
+            }
+        }
+        let home = self.predecessors().await?.first().map(|nearest| nearest.precedent.repository.clone());
+        let is_other = named.is_some_and(|named| !has(&self.established, named) && !has(home.as_slice(), named));
+        let located = match &home {
+            // Only the predecessor's repository can lack the release, whatever keeps this node from other ones.
+            Some(home) if self.established != [home.as_str()] => self.search(std::slice::from_ref(home)).await?,
+            None if located.tie().is_none() && located.obstacle().is_none() => {
+                let mut elsewhere = self.in_named().await?;
+                elsewhere.misses.extend(located.misses.into_iter().filter(|_| is_other || named.is_none()));
+                elsewhere
+            }
+            _ => located,
+        };
+        let is_new = located.candidates.first().is_some_and(|found| !has(&self.established, &found.source.uri)) && !has_stood;
+        let address = match home {
+            Some(_) if is_other && !is_new => Address::Other,
+            _ if is_new => Address::New,
+            _ => Address::Established,
+        };
+        Ok((located, address))
+    }
+
+    /// The predecessors, the nearest first. The first call looks for them.
+    pub(super) async fn predecessors(&mut self) -> Result<&[Predecessor], RebuildError> {
+        if self.predecessors.is_none() {
+            let mut found = Box::pin(self.walk(|_| self.established.clone())).await?;
+            // Releases that have taken the place of deleted ones are no measure.
+            let is_unversioned = found.iter().all(|one| one.precedent.tie == Tie::Nearest);
+            if let Some(precedent) = self.remembered.clone().filter(|_| is_unversioned || self.founders().is_empty()) {
+                found = vec![Predecessor { precedent, candidate: None }];
+            }
+            // A repository that is not established yet verifies nothing, but it can still lack a release.
+            if found.is_empty() {
+                found = Box::pin(self.walk(|named| named.iter().filter(|one| !has(&self.established, one)).cloned().collect())).await?;
+            }
+            self.predecessors = Some(found);
+        }
+        Ok(self.predecessors.as_deref().unwrap_or_default())
+    }
+
+    /// The predecessors that were looked for.
+    pub(super) fn into_precedents(self) -> Vec<Precedent> {
+        self.predecessors.into_iter().flatten().map(|predecessor| predecessor.precedent).collect()
+    }
+
+    /// The repository with its history. `None` if that is too large, or if there is no repository.
+    pub(super) async fn upstream(&self, address: &str) -> Result<Option<Upstream>, RebuildError> {
+        answered(self.engine.context.git.upstream(address, self.at(), self.engine.cache()).await)
+    }
+
+    pub(super) fn named(&self) -> &'a [String] {
+        E::repositories(&self.release.facts)
+    }
+
+    fn at(&self) -> Option<Timestamp> {
+        self.release.registry.published_at
+    }
+
+    async fn search(&self, addresses: &[String]) -> Result<Located, RebuildError> {
+        let wanted = self.ecosystem.wanted(self.release).await?;
+        Box::pin(self.engine.locate(&wanted, self.ecosystem.attestation(&self.release.facts), addresses)).await
+    }
+
+    /// Searches where the release, its attestation or a later release points.
+    async fn in_named(&self) -> Result<Located, RebuildError> {
+        let located = Located::of(Box::pin(self.ecosystem.candidates(SourceTier::Git, self.release)).await)?;
+        if !located.is_lacking() || self.release.settings.contains_key(&Field::Repository) {
+            return Ok(located);
+        }
+        Ok(Located { misses: located.misses, ..self.search(self.named()).await? })
+    }
+
+    /// The releases that establish the repository. Deleting a release does not make a later one the package's first.
+    fn founders(&self) -> Vec<&Other<Listed<E::Listing>>> {
+        let mut founders = self.history.founders(self.at());
+        let is_in_time = |founder: &Other<_>, known: &Precedent| {
+            founder.published_at.zip(known.published_at).is_none_or(|(own, known_at)| {
+                let is_beside = founder.version == known.version && own <= known_at.plus(ONE_UPLOAD);
+                own <= known_at || is_beside || Some(own.plus(ESTABLISHED)) <= self.at()
+            })
+        };
+        founders.retain(|founder| self.remembered.as_ref().is_none_or(|known| is_in_time(founder, known)));
+        founders
+    }
+
+    async fn establish(&mut self) -> Result<(), RebuildError> {
+        let mut established: Vec<String> = self.remembered.iter().map(|known| known.repository.clone()).collect();
+        for founder in self.founders() {
+            let Some(founder) = self.download(founder).await? else { continue };
+            for address in E::repositories(&founder.facts) {
+                if !has(&established, address) {
+                    established.push(address.clone());
+                }
+            }
+            if self.named().first().is_some_and(|named| has(&established, named)) {
+                break;
+            }
+        }
+        established.sort_by_key(|address| self.named().iter().position(|named| named.eq_ignore_ascii_case(address)).unwrap_or(usize::MAX));
+        self.established = established;
+        Ok(())
+    }
+
+    /// Whether an established address redirects to `named`, or the package's manifest on its default branch names that address.
+    async fn has_moved_to(&self, named: &str, located: &Located) -> Result<bool, RebuildError> {
+        let is_named = |text: &str| repository(text).is_some_and(|address| address.eq_ignore_ascii_case(named));
+        if located.misses.iter().any(|miss| matches!(miss, Miss::Moved { to, .. } if is_named(to))) {
+            return Ok(true);
+        }
+        let wanted = self.ecosystem.wanted(self.release).await?;
+        let folder = located.candidates.first().and_then(|nearest| nearest.directory.clone()).unwrap_or_default();
+        // A link between two folders is a mirror's redirect.
+        let mirror = |address: &str| match self.engine.context.git.location(address)? {
+            Location::Folder(folder) => folder.canonicalize().ok(),
+            Location::Forge(_) => None,
+        };
+        for address in &self.established {
+            let Some(upstream) = self.upstream(address).await? else { continue };
+            if upstream.moved().is_some_and(is_named) || mirror(address).is_some_and(|old| mirror(named) == Some(old)) {
+                return Ok(true);
+            }
+            for file in wanted.manifest.files() {
+                let text = answered(upstream.at_tip(&folder.join(file).to_string_lossy()).await)?.flatten().unwrap_or_default();
+                let text = String::from_utf8_lossy(&text);
+                let links: Vec<_> = text.split(['"', '\'', ' ', '\n']).filter_map(repository).collect();
+                // A manifest that still names the old address only links to the other one.
+                if has(&links, named) && !has(&links, address) {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(false)
+    }
+
+    /// Walks back through the releases. `places` turns the addresses that one names into those to search.
+    async fn walk(&self, places: impl Fn(&[String]) -> Vec<String>) -> Result<Vec<Predecessor>, RebuildError> {
+        let (mut versioned, mut nearest, mut unread) = (Vec::new(), Vec::new(), 0);
+        for other in self.history.predecessors(self.at()) {
+            if versioned.len() == PREDECESSORS || unread == PREDECESSORS {
+                break;
+            }
+            let Some(release) = self.download(other).await? else { continue };
+            // Without members the first commit of the version ends the search, and that is close enough here.
+            let wanted = Wanted { members: Vec::new(), ..self.ecosystem.wanted(&release).await? };
+            let located =
+                self.engine.locate(&wanted, self.ecosystem.attestation(&release.facts), &places(E::repositories(&release.facts))).await?;
+            unread += usize::from(located.is_unread());
+            match (located.tie(), located.candidates.into_iter().next()) {
+                (Some(tie @ Tie::Versioned), Some(candidate)) => versioned.push((release, candidate, tie)),
+                (Some(tie), Some(candidate)) => nearest.push((release, candidate, tie)),
+                _ => {}
+            }
+        }
+        // Any upload has a nearest commit. Such releases count only where the package has no others, and the oldest is among them.
+        if nearest.len() > PREDECESSORS {
+            nearest.drain(PREDECESSORS - 1..nearest.len() - 1);
+        }
+        let mut found = Vec::new();
+        for (release, candidate, tie) in if versioned.is_empty() { nearest } else { versioned } {
+            let published = published::<E>(&release).await?;
+            let tree = Tree::read(&candidate, &published, E::PACKER).await.map_err(ResolveError::Git)?;
+            found.push(Predecessor {
+                precedent: precedent::<E>(&release, &published, (&candidate, &tree), tie),
+                candidate: Some(candidate),
+            });
+        }
+        Ok(found)
+    }
+
+    /// Downloads another release. `None` if the registry no longer serves it.
+    async fn download(&self, other: &Other<Listed<E::Listing>>) -> Result<Option<Release<E::Facts>>, RebuildError> {
+        let own = &self.release.package;
+        let name = [own.namespace().as_str(), own.name()].join("/");
+        let Ok(package) = Purl::of(own.package_type(), name.trim_start_matches('/'), Some(&other.version)) else { return Ok(None) };
+        let download = match self.ecosystem.download(&other.file, ARTIFACT_BYTES_MAX).await {
+            Ok(download) => download,
+            Err(source) if source.is_temporary() && !source.is_contradiction() => {
+                return Err(RebuildError::Registry { package: Box::new(package), source });
+            }
+            Err(_) => return Ok(None),
+        };
+        let facts = self.ecosystem.facts(other.file.clone(), &download).await;
+        let (file, registry) = (other.file.file.clone(), other.file.view.clone());
+        let (settings, way) = (Settings::new(), BuildOverrides::default());
+        Ok(Some(Release { package, file, digest: download.digest, path: download.path, registry, settings, way, facts }))
+    }
+}
+
+/// Describes a release with a commit for later releases.
+pub(super) fn precedent<E: Accounted>(
+    release: &Release<E::Facts>,
+    published: &Inventory,
+    (candidate, tree): (&Candidate, &Tree),
+    tie: Tie,
+) -> Precedent {
+    Precedent {
+        version: published.version.clone(),
+        file: release.file.clone(),
+        digest: release.digest,
+        published_at: release.registry.published_at,
+        repository: candidate.source.uri.clone(),
+        commit: candidate.source.commit.clone().unwrap_or_default(),
+        tie,
+        baseline: Baseline::of(published, tree, E::PACKER),
+    }
+}
+
+/// The answer of a repository. `None` if it will never give one.
+pub(super) fn answered<T>(answer: Result<T, ResolveError>) -> Result<Option<T>, RebuildError> {
+    match answer {
+        Err(error) if error.is_temporary() => Err(error.into()),
+        answer => Ok(answer.ok()),
+    }
+}
+
+/// The address of a repository's user or group.
+fn owner(address: &str) -> &str {
+    address.rsplit_once('/').map_or(address, |(owner, _)| owner)
+}
+
+/// Forges ignore the case of names.
+fn has(addresses: &[String], wanted: &str) -> bool {
+    addresses.iter().any(|address| address.eq_ignore_ascii_case(wanted))
+}

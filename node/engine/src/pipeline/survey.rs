@@ -1,0 +1,178 @@
+//! Collects everything that an account needs before any build: the commit, the members, and the predecessors.
+
+use std::path::Path;
+
+use quorate_proto::FileName;
+use quorate_proto::account::{self, Account, Conclusion};
+use quorate_proto::result::FoundBy;
+
+use super::lineage::{Lineage, answered, precedent};
+use super::locate::{Located, Rewrite};
+use super::{Engine, RebuildError};
+use crate::account::conclusion::{Address, Presence, Standing, Tie};
+use crate::account::inventory::{Inventory, Packer};
+use crate::account::ledger::{Evidence, Ledger};
+use crate::account::memory::Precedent;
+use crate::account::tree::Tree;
+use crate::ecosystem::Accounted;
+use crate::release::Release;
+use crate::resolve::git::Miss;
+use crate::resolve::{Candidate, ResolveError};
+
+/// What is known about a release without a build.
+pub(super) struct Survey {
+    packer: &'static dyn Packer,
+    pub(super) published: Inventory,
+    pub(super) located: Located,
+    /// The release's commit, or else the predecessor's.
+    tree: Tree,
+    /// The release as later ones would be held against it, if the established repository has its version.
+    pub(super) own_precedent: Option<Precedent>,
+    /// The predecessors, the nearest first. Empty if they were not needed.
+    pub(super) predecessors: Vec<Precedent>,
+    pub(super) standing: Standing,
+    /// The setting of this node that may hide the release's commit.
+    pub(super) obstacle: Option<String>,
+    named: Option<String>,
+    is_off_branch: bool,
+}
+
+impl Engine {
+    pub(super) async fn survey<E: Accounted>(&self, ecosystem: &E, release: &Release<E::Facts>) -> Result<Survey, RebuildError> {
+        let published = published::<E>(release).await?;
+        let mut lineage = Lineage::of(self, ecosystem, release).await?;
+        let (located, address) = Box::pin(lineage.locate()).await?;
+        let own = located.candidates.first();
+        let nearest = match own {
+            Some(own) => Some(own.clone()),
+            None => lineage.predecessors().await?.first().and_then(|predecessor| predecessor.candidate.clone()),
+        };
+        let mut tree = match &nearest {
+            Some(candidate) => Tree::read(candidate, &published, E::PACKER).await.map_err(ResolveError::Git)?,
+            None => Tree::default(),
+        };
+        let alone = Ledger::of(&Evidence { packer: E::PACKER, published: &published, tree: &tree, baselines: &[], rebuilt: None });
+        let is_versioned = located.tie() == Some(Tie::Versioned);
+        if !alone.open.is_empty() {
+            let home = lineage.predecessors().await?.first().map(|predecessor| predecessor.precedent.repository.clone());
+            let is_named = is_versioned && own.is_some_and(|own| matches!(own.source.found_by, FoundBy::Tag | FoundBy::PublisherCommit));
+            if let Some(address) = nearest.map(|nearest| nearest.source.uri).or(home).filter(|_| !is_named) {
+                search_other_commits(&lineage, &address, &published, &mut tree).await?;
+            }
+        }
+        let is_off_branch = match own.filter(|_| !lineage.is_first()) {
+            Some(own) => has_left_branches(&mut lineage, own).await?,
+            None => false,
+        };
+        let is_uploaders_choice = |own: &Candidate| own.source.found_by == FoundBy::PublisherCommit && own.source.reference.is_none();
+        let is_rollback = match own.filter(|own| !is_versioned || is_uploaders_choice(own)) {
+            Some(own) => {
+                lineage.predecessors().await?.first().and_then(|nearest| nearest.candidate.as_ref()).is_some_and(|was| own.time < was.time)
+            }
+            None => false,
+        };
+        let own_precedent = own.filter(|_| is_versioned && !is_rollback && address == Address::Established);
+        let own_precedent = own_precedent.map(|own| precedent::<E>(release, &published, (own, &tree), Tie::Versioned));
+        let ended = own.filter(|own| self.context.git.ends_before(&own.source.uri, release.registry.published_at));
+        let obstacle =
+            located.obstacle().or(ended.map(|own| format!("mirror-ends: the mirror of {} ends before the release", own.source.uri)));
+        let (named, is_prerelease) = (lineage.named().first().cloned(), lineage.history.is_prerelease);
+        let predecessors = lineage.into_precedents();
+        let predecessor = predecessors.first().map(|nearest| nearest.tie);
+        let is_same_commit = own.and_then(|own| own.source.commit.as_ref()) == predecessors.first().map(|nearest| &nearest.commit);
+        let is_usual = is_prerelease || predecessor == Some(Tie::Nearest);
+        let standing = Standing {
+            presence: presence(&located),
+            address,
+            predecessor,
+            has_manifest: located.manifest == Rewrite::Kept,
+            may_be_unversioned: is_usual && !is_same_commit,
+            is_believable: !is_rollback && (is_versioned || is_usual || predecessor.is_none() || located.manifest == Rewrite::Kept),
+        };
+        let obstacle = obstacle.filter(|_| !is_versioned);
+        Ok(Survey { packer: E::PACKER, published, located, tree, own_precedent, predecessors, standing, obstacle, named, is_off_branch })
+    }
+}
+
+impl Survey {
+    /// Applies a function to everything that can explain a member.
+    pub(super) fn with_evidence<T>(&self, rebuilt: Option<&Inventory>, apply: impl FnOnce(&Evidence<'_>) -> T) -> T {
+        let baselines: Vec<_> = self.predecessors.iter().map(|predecessor| &predecessor.baseline).collect();
+        apply(&Evidence { packer: self.packer, published: &self.published, tree: &self.tree, baselines: &baselines, rebuilt })
+    }
+
+    /// The account without its changes.
+    pub(super) fn account(&self, conclusion: Conclusion, ledger: &Ledger) -> Account {
+        let source = self.located.candidates.first().map(|candidate| &candidate.source).filter(|_| !conclusion.awaits_commit());
+        let nearest = self.predecessors.first();
+        let repository = source.map(|source| &source.uri).or(nearest.map(|nearest| &nearest.repository));
+        let repository = repository.filter(|_| self.standing.address != Address::New).cloned();
+        Account {
+            conclusion,
+            named_repository: self.named.clone().filter(|named| repository.as_ref().is_none_or(|own| !own.eq_ignore_ascii_case(named))),
+            repository,
+            commit: source.and_then(|source| source.commit.clone()),
+            off_branch: self.is_off_branch && source.is_some(),
+            predecessor: nearest.map(|nearest| account::Predecessor {
+                version: nearest.version.clone(),
+                digest: nearest.digest,
+                commit: nearest.commit.clone(),
+                releases_with_commit: u32::try_from(self.predecessors.len()).unwrap_or(u32::MAX),
+                control: None,
+            }),
+            members: ledger.origins,
+            ..Account::default()
+        }
+    }
+}
+
+fn presence(located: &Located) -> Presence {
+    match located.tie() {
+        Some(tie) => Presence::Commit(tie),
+        None if located.misses.iter().all(|miss| *miss == Miss::NoAddress) => Presence::NoRepository,
+        None if located.is_cut_short() || located.is_unread() => Presence::Unsearched,
+        None => Presence::Absent,
+    }
+}
+
+/// Notes which members any commit has. The node has chosen `tree` itself, and may have chosen a neighbour.
+async fn search_other_commits<E: Accounted>(
+    lineage: &Lineage<'_, E>,
+    address: &str,
+    published: &Inventory,
+    tree: &mut Tree,
+) -> Result<(), RebuildError> {
+    let Some(upstream) = lineage.upstream(address).await? else { return Ok(()) };
+    let lacking = published.members.iter().filter(|member| !tree.has_content(member));
+    let blobs: Vec<_> = lacking.flat_map(|member| &member.blobs).map(String::as_str).collect();
+    tree.elsewhere = answered(upstream.holding(&blobs).await)?.unwrap_or_default();
+    Ok(())
+}
+
+/// Whether the commit is on no default or release branch, although those of all predecessors are.
+async fn has_left_branches<E: Accounted>(lineage: &mut Lineage<'_, E>, own: &Candidate) -> Result<bool, RebuildError> {
+    let (Some(upstream), Some(commit)) = (lineage.upstream(&own.source.uri).await?, &own.source.commit) else { return Ok(false) };
+    if answered(upstream.is_on_release_branch(commit).await)? != Some(false) {
+        return Ok(false);
+    }
+    let predecessors = lineage.predecessors().await?;
+    for predecessor in predecessors {
+        if answered(upstream.is_on_release_branch(&predecessor.precedent.commit).await)? != Some(true) {
+            return Ok(false);
+        }
+    }
+    Ok(!predecessors.is_empty())
+}
+
+/// Lists the members of a published file.
+pub(super) async fn published<E: Accounted>(release: &Release<E::Facts>) -> Result<Inventory, RebuildError> {
+    let inventory = inventory::<E>(&release.path, &release.file, release.package.version().unwrap_or_default()).await?;
+    Ok(inventory.with_entry(E::only_indexed(&release.facts)))
+}
+
+/// Lists the members of the file at `path`.
+pub(super) async fn inventory<E: Accounted>(path: &Path, file: &FileName, version: &str) -> Result<Inventory, RebuildError> {
+    let (path, file, version, packer) = (path.to_owned(), file.clone(), version.to_owned(), E::PACKER);
+    let read = tokio::task::spawn_blocking(move || Ok(Inventory::of(&std::fs::read(path)?, file.as_str(), &version, packer))).await;
+    read.map_err(std::io::Error::other).flatten().map_err(RebuildError::disk("listing the members of a file"))
+}
