@@ -3,17 +3,15 @@
 //! An identifier is the raw public key, so a signature can be checked without looking up a key. Text form
 //! `ed25519:<64 hex digits>`. DSSE key ids are the hex SHA-256 of the raw key.
 //!
-//! Every signature is checked by the rules of `verify_strict`. Batch verification accepts some signatures that `verify_strict`
-//! refuses, so two readers could disagree about an entry.
+//! Every signature is checked with `verify_strict`. Batch verification accepts some signatures that `verify_strict` refuses,
+//! so two readers could disagree about an entry.
 
 use std::cell::RefCell;
 use std::fmt;
 use std::str::FromStr;
-use std::sync::LazyLock;
 
-use curve25519_dalek::constants::EIGHT_TORSION;
 use data_encoding::HEXLOWER;
-use ed25519_dalek::{Signature, Signer as _, SigningKey, Verifier as _, VerifyingKey};
+use ed25519_dalek::{Signature, Signer as _, SigningKey, VerifyingKey};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::{Digest, text};
@@ -109,23 +107,11 @@ pub trait PublicKey {
         unpacked(self.key_bytes(), |known| known.key_id == key_id).unwrap_or_else(|| self.key_id() == key_id)
     }
 
-    /// Checks a signature by the rules of `verify_strict`.
+    /// Checks a signature with `verify_strict`.
     fn verify(&self, message: &[u8], signature: &[u8; 64]) -> Result<(), SignatureError> {
-        let is_strict = unpacked(self.key_bytes(), |known| is_strictly_signed(known, message, signature));
-        if is_strict == Some(true) { Ok(()) } else { Err(SignatureError) }
+        let check = |known: &Unpacked| known.point.verify_strict(message, &Signature::from_bytes(signature));
+        unpacked(self.key_bytes(), check).ok_or(SignatureError)?.map_err(|_| SignatureError)
     }
-}
-
-/// The encodings of the points of small order.
-static SMALL_ORDER: LazyLock<[[u8; 32]; 8]> = LazyLock::new(|| EIGHT_TORSION.map(|point| point.compress().to_bytes()));
-
-/// Answers as `verify_strict` does, without unpacking the signature's point.
-///
-/// `verify` compares that point's bytes with an encoding that it has computed. So the bytes that it accepts are canonical, and
-/// their point is of small order only if they are among eight encodings.
-fn is_strictly_signed(key: &Unpacked, message: &[u8], signature: &[u8; 64]) -> bool {
-    let is_small = SMALL_ORDER.iter().any(|point| signature.starts_with(point));
-    !is_small && key.point.verify(message, &Signature::from_bytes(signature)).is_ok()
 }
 
 fn usable(bytes: [u8; 32]) -> Result<[u8; 32], KeyError> {
@@ -226,9 +212,9 @@ public_key!(SignerId);
 #[cfg(test)]
 mod tests {
     use super::*;
-    use curve25519_dalek::constants::ED25519_BASEPOINT_POINT;
+    use curve25519_dalek::constants::{ED25519_BASEPOINT_POINT, EIGHT_TORSION};
     use curve25519_dalek::scalar::Scalar;
-    use proptest::prelude::*;
+    use ed25519_dalek::Verifier as _;
     use sha2::{Digest as _, Sha512};
 
     /// Signs with a point of small order, as the owner of a key can. `torsion` is a part of the key.
@@ -256,17 +242,6 @@ mod tests {
                 let id = NodeId::from_bytes(key.to_bytes()).expect("a usable key");
                 assert_eq!(id.verify(&[message], &signature), Err(SignatureError));
             }
-        }
-    }
-
-    proptest! {
-        #[test]
-        fn signatures_are_verified_as_by_verify_strict(message: Vec<u8>, at in 0..64_usize, byte: u8) {
-            let key = SigningKey::from_bytes(&[7; 32]);
-            let mut signature = key.sign(&message).to_bytes();
-            signature[at] = byte;
-            let strictly = key.verifying_key().verify_strict(&message, &Signature::from_bytes(&signature)).is_ok();
-            prop_assert_eq!(SecretKey(key).node_id().verify(&message, &signature).is_ok(), strictly);
         }
     }
 
