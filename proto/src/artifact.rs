@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::{Digest, Purl, text};
+use crate::{Digest, PackageType, Purl, text};
 
 /// Longest file name that is accepted, in bytes.
 pub const FILE_NAME_BYTES_MAX: usize = 255;
@@ -60,7 +60,7 @@ impl ArtifactSlot {
     /// Debian package, and may add what only helps to find it, such as `distro`.
     pub fn is_of(&self, package: &Purl) -> bool {
         let own = self.renamed().map_or_else(|| self.package.clone(), |slot| slot.package);
-        let asked = match own.qualifier("arch").filter(|_| own.package_type() == "deb") {
+        let asked = match own.qualifier("arch").filter(|_| own.kind() == Some(PackageType::Deb)) {
             Some(architecture) => &package.clone().for_architecture(package.qualifier("arch").unwrap_or(architecture)),
             None => package,
         };
@@ -69,7 +69,7 @@ impl ArtifactSlot {
 
     /// The architecture that the file name of a Debian package ends in. A name without it may stand for several files of the release.
     fn debian_architecture(&self) -> Option<&str> {
-        let stem = self.file.as_str().strip_suffix(".deb").filter(|_| self.package.package_type() == "deb")?;
+        let stem = self.file.as_str().strip_suffix(".deb").filter(|_| self.package.kind() == Some(PackageType::Deb))?;
         stem.rsplit_once('_').map(|(_, architecture)| architecture)
     }
 }

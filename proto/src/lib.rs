@@ -2,7 +2,7 @@
 //!
 //! In scope: identifiers, signed statements, the feed chain, and the conversion to and from protobuf. In reading order:
 //!
-//! - Identifiers: [`digest`], [`purl`], [`version`], [`pattern`], [`artifact`], [`task`], [`key`], [`time`].
+//! - Identifiers: [`digest`], [`purl`], [`package_type`], [`version`], [`pattern`], [`artifact`], [`task`], [`key`], [`time`].
 //! - Signed statements: [`dsse`], [`statement`], and the predicates [`comparison`], [`result`], [`commitment`], [`provenance`],
 //!   [`account`], [`build_witness`], [`witness_check`], [`certificate`], [`drill`] and [`declaration`].
 //! - Feeds: the chain ([`feed`]), verification of entries ([`verified`], [`entry`]), when a node reveals a result ([`hold`]), which
@@ -36,6 +36,7 @@ pub mod key;
 pub mod link;
 pub mod order;
 pub mod outside;
+pub mod package_type;
 pub mod pattern;
 mod position;
 pub mod provenance;
@@ -62,6 +63,7 @@ pub use artifact::{ArtifactId, ArtifactSlot, FileName};
 pub use digest::{Digest, NormalDigest};
 pub use hidden::is_hidden;
 pub use key::{NodeId, OperatorId, SecretKey, SignerId};
+pub use package_type::PackageType;
 pub use pattern::PurlPattern;
 pub use purl::Purl;
 pub use rebuilder::RebuilderKey;

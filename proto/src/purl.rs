@@ -12,6 +12,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+use crate::PackageType::{self, Cargo, Deb, Npm, Pypi};
 use crate::text;
 
 /// Longest package URL, in bytes. It limits the given text and the canonical form.
@@ -58,7 +59,7 @@ pub enum PurlError {
 impl Purl {
     /// Builds the package URL of a PyPI release, `pkg:pypi/name@version`.
     pub fn pypi(name: &str, version: &str) -> Result<Self, PurlError> {
-        Self::of("pypi", name, Some(version))
+        Pypi.purl(name, Some(version))
     }
 
     /// Builds the package URL of a package or release of any type. A `/` in the name ends its namespace.
@@ -119,7 +120,10 @@ impl Purl {
 
     /// Whether each release has a single file, so that another digest is another file.
     pub fn has_one_file(&self) -> bool {
-        ["cargo", "npm"].contains(&self.package_type())
+        match self.kind() {
+            Some(Cargo | Npm) => true,
+            Some(Pypi | Deb) | None => false,
+        }
     }
 
     /// Removes the version, for queries about a whole package.
@@ -146,10 +150,10 @@ fn parse_plain(text: &str) -> Option<Purl> {
         None => (path, None),
     };
     let is_plain = |text: &str| !text.is_empty() && text.bytes().all(is_unreserved);
-    let is_canonical = match package_type {
-        "pypi" => name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-')) && !name.contains("--"),
-        "cargo" | "npm" => !matches!(name, "." | ".."),
-        _ => false,
+    let is_canonical = match PackageType::from_name(package_type)? {
+        Pypi => name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-')) && !name.contains("--"),
+        Cargo | Npm => !matches!(name, "." | ".."),
+        Deb => false,
     };
     (is_canonical && is_plain(name) && version.is_none_or(is_plain)).then(|| {
         Purl(Arc::new(Parts {
@@ -188,7 +192,7 @@ fn parse(text: &str) -> Result<(Purl, String), PurlError> {
     let name = segments.pop().ok_or_else(|| part("the name"))?;
     let parts = Parts {
         name: normal_name(&package_type, name),
-        namespace: segments.into_iter().map(|s| normal_namespace(&package_type, s)).collect(),
+        namespace: segments.into_iter().map(|s| normal_case(&package_type, s)).collect(),
         version: version.filter(|v| !v.is_empty()).map(|v| decode(v).ok_or_else(|| part("the version"))).transpose()?,
         qualifiers: parse_qualifiers(qualifiers).ok_or_else(|| part("a qualifier"))?,
         subpath: decode_segments(subpath.unwrap_or("")).ok_or_else(|| part("the subpath"))?,
@@ -234,18 +238,15 @@ pub(crate) fn python_name(name: &str) -> String {
 }
 
 fn normal_name(package_type: &str, name: String) -> String {
-    match package_type {
-        "pypi" => python_name(&name),
-        // npm's oldest names have capitals, and `Base64` is another package than `base64`.
-        "deb" | "golang" | "github" => name.to_lowercase(),
-        _ => name,
-    }
+    if package_type == Pypi.as_str() { python_name(&name) } else { normal_case(package_type, name) }
 }
 
-fn normal_namespace(package_type: &str, segment: String) -> String {
-    match package_type {
-        "deb" | "golang" | "github" => segment.to_lowercase(),
-        _ => segment,
+fn normal_case(package_type: &str, segment: String) -> String {
+    match PackageType::from_name(package_type) {
+        Some(Deb) => segment.to_lowercase(),
+        None if matches!(package_type, "golang" | "github") => segment.to_lowercase(),
+        // npm's oldest names have capitals, and `Base64` is another package than `base64`.
+        Some(Pypi | Npm | Cargo) | None => segment,
     }
 }
 

@@ -1,74 +1,96 @@
-//! Versions of packages, in the order that registries have in common.
-//!
-//! Numbers count as numbers, `rc1` comes before the release, and `post1` after it. `3.1`, `3.1.0` and `v3.1` are the same.
+//! Versions of packages, in the order of each ecosystem. Libraries do the comparing.
+
+mod range;
 
 use std::cmp::Ordering;
 use std::iter;
 
-/// Words of versions that come before the release, in their order. A single letter has this meaning only before a number:
-/// `1.0b2` is a beta, but `1.0.2k` a later release.
-const EARLY: [&[&str]; 4] =
-    [&["dev", "snapshot", "nightly", "canary"], &["a", "alpha"], &["b", "beta", "m"], &["c", "rc", "pre", "preview", "next"]];
+pub use range::{Bound, UnorderedError, Versions, VersionsError};
 
-/// A version, split for comparisons.
+/// Longest start of a version that [`Version::of`] tries to parse. It tries each length.
+const HEAD_BYTES_MAX: usize = 64;
+
+/// The rules by which an ecosystem orders versions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum VersionOrder {
+    /// Python's PEP 440.
+    Pep440,
+    /// Precedence in Semantic Versioning. Missing numbers count as 0.
+    Semver,
+    /// Debian Policy, section 5.6.12.
+    Dpkg,
+}
+
+impl VersionOrder {
+    /// Compares two versions, ignoring a leading `v`. `None` if one is not valid by these rules.
+    pub fn compare(self, one: &str, other: &str) -> Option<Ordering> {
+        let (one, other) = (without_v(one), without_v(other));
+        match self {
+            Self::Pep440 => Some(python(one)?.cmp(&python(other)?)),
+            Self::Semver => Some(semantic(one)?.cmp_precedence(&semantic(other)?)),
+            Self::Dpkg => (is_debian(one) && is_debian(other)).then(|| deb_version::compare_versions(one, other)),
+        }
+    }
+
+    /// The orders that may apply to a version of unknown origin, by its spelling and that of a bound.
+    fn likely(version: &str, bound: &str) -> Vec<Self> {
+        let normal = |text: &str| python(text).filter(|parsed| parsed.to_string() == text);
+        let both = [without_v(version), without_v(bound)];
+        // Debian marks a pre-release with `~`, and would put these after the release.
+        let is_prerelease = |text: &str| {
+            normal(text).is_some_and(|parsed| parsed.any_prerelease())
+                || semantic(text).is_some_and(|parsed| parsed.pre.starts_with(char::is_alphabetic))
+        };
+        let is_plain = |text: &str| normal(text).is_some_and(|parsed| !parsed.is_local());
+        let orders = [
+            normal(both[0]).map(|_| Self::Pep440),
+            semver::Version::parse(both[0]).ok().map(|_| Self::Semver),
+            (!both.into_iter().any(is_prerelease) && !both.into_iter().all(is_plain)).then_some(Self::Dpkg),
+        ];
+        orders.into_iter().flatten().collect()
+    }
+}
+
+/// A total order for lists. Versions that `order` cannot read come first.
+pub fn list_order(order: Option<VersionOrder>, one: &str, other: &str) -> Ordering {
+    let compare = |one, other| order?.compare(one, other);
+    let key = |version| (compare(version, version).is_some(), Version::of(version));
+    compare(one, other).unwrap_or_else(|| key(one).cmp(&key(other)))
+}
+
+/// Any text as a version of an unknown ecosystem. `3.1`, `3.1.0` and `v3.1` are equal.
+///
+/// Its order is good enough for lists. Whether a version is in a range is for [`Versions`] to say.
 #[derive(Debug)]
-pub struct Version(Vec<Part>);
-
-/// A part of a version, in the order of the variants.
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Part {
-    /// A word that comes before the release, by its place in [`EARLY`].
-    Early(usize),
-    /// The number 0. A version that ends earlier counts as if it had one here.
-    Zero,
-    /// Any other word.
-    Late(String),
-    /// A number without leading zeros, after its length.
-    Number(usize, String),
+pub struct Version {
+    /// The longest start that is valid by PEP 440.
+    head: Option<pep440_rs::Version>,
+    /// The rest, as the upstream part of a Debian version.
+    tail: String,
 }
 
 impl Version {
-    /// Splits a version into numbers and words. The first part is the epoch, such as the 1 in `1:2.3` or `1!2.3`.
+    /// Reads a version, which may have an epoch such as the 1 in `1:2.3` or `1!2.3`.
     pub fn of(version: &str) -> Self {
-        let version = version.trim().to_lowercase();
-        let version = version.strip_prefix('v').filter(|rest| rest.starts_with(|c: char| c.is_ascii_digit())).unwrap_or(&version);
-        let (epoch, version) = match version.split_once([':', '!']) {
-            Some((epoch, rest)) if !epoch.is_empty() && epoch.bytes().all(|byte| byte.is_ascii_digit()) => (epoch, rest),
-            _ => ("0", version),
-        };
-        let mut parts = vec![number(epoch)];
-        let mut rest = version;
-        while let Some(first) = rest.chars().next() {
-            let same = |c: char| c.is_ascii_digit() == first.is_ascii_digit() && c.is_alphanumeric();
-            let end = if first.is_alphanumeric() { rest.find(|c| !same(c)).unwrap_or(rest.len()) } else { first.len_utf8() };
-            let (text, tail) = rest.split_at(end);
-            if first.is_ascii_digit() {
-                parts.push(number(text));
-            } else if first.is_alphanumeric() {
-                parts.push(word(text, tail));
-            } else if first == '~' {
-                // Debian: `1.0~anything` comes before `1.0`.
-                parts.push(Part::Early(0));
-            }
-            rest = tail;
-        }
-        Self(parts)
+        let text = version.trim().to_lowercase().replace(':', "!").escape_default().to_string();
+        let (head, end) = (1..=text.len().min(HEAD_BYTES_MAX)).rev().find_map(|end| Some((python(&text[..end])?, end))).unzip();
+        Self { head, tail: format!("{}-0", &text[end.unwrap_or(0)..]) }
     }
 
-    /// Whether it begins with all parts of `stem`, as `3.10.7` does with `3.10`.
+    /// Whether it begins with all numbers of `stem`, as `3.10.7` does with `3.10`. A stem with more than numbers must be equal.
     pub fn begins_with(&self, stem: &Self) -> bool {
-        self.padded(stem.0.len()).eq(&stem.0)
-    }
-
-    fn padded(&self, length: usize) -> impl Iterator<Item = &Part> {
-        self.0.iter().chain(iter::repeat(&Part::Zero)).take(length)
+        match (&self.head, &stem.head) {
+            (Some(own), Some(head)) if stem.tail == "-0" && *head == head.only_release().with_epoch(head.epoch()) => {
+                own.epoch() == head.epoch() && own.release().iter().chain(iter::repeat(&0)).take(head.release().len()).eq(head.release())
+            }
+            _ => self == stem,
+        }
     }
 }
 
 impl Ord for Version {
     fn cmp(&self, other: &Self) -> Ordering {
-        let length = self.0.len().max(other.0.len());
-        self.padded(length).cmp(other.padded(length))
+        self.head.cmp(&other.head).then_with(|| deb_version::compare_versions(&self.tail, &other.tail))
     }
 }
 
@@ -93,7 +115,6 @@ pub fn is_meant(version: &str, wanted: &str) -> bool {
 
 /// The version without the epoch and the revision of a Debian package, as far as `wanted` has none.
 pub fn as_written<'v>(version: &'v str, wanted: &str) -> &'v str {
-    let begins_with_digit = |text: &str| text.starts_with(|c: char| c.is_ascii_digit());
     let version = match version.split_once(':') {
         Some((_, rest)) if !wanted.contains(':') => rest,
         _ => version,
@@ -105,15 +126,33 @@ pub fn as_written<'v>(version: &'v str, wanted: &str) -> &'v str {
     }
 }
 
-fn number(digits: &str) -> Part {
-    let digits = digits.trim_start_matches('0');
-    if digits.is_empty() { Part::Zero } else { Part::Number(digits.len(), digits.to_owned()) }
+/// The version without the `v` that people and tags put before its first number.
+pub fn without_v(version: &str) -> &str {
+    version.strip_prefix(['v', 'V']).filter(|rest| begins_with_digit(rest)).unwrap_or(version)
 }
 
-fn word(text: &str, tail: &str) -> Part {
-    let is_numbered = tail.trim_start_matches(['.', '-', '_']).starts_with(|c: char| c.is_ascii_digit());
-    let place = EARLY.iter().position(|words| words.contains(&text)).filter(|_| text.len() > 1 || is_numbered);
-    place.map_or_else(|| Part::Late(text.to_owned()), Part::Early)
+fn begins_with_digit(text: &str) -> bool {
+    text.starts_with(|c: char| c.is_ascii_digit())
+}
+
+fn python(text: &str) -> Option<pep440_rs::Version> {
+    text.parse().ok()
+}
+
+fn semantic(text: &str) -> Option<semver::Version> {
+    let (numbers, rest) = text.split_at(text.find(['-', '+']).unwrap_or(text.len()));
+    format!("{numbers}{}{rest}", ".0".repeat(2_usize.saturating_sub(numbers.matches('.').count()))).parse().ok()
+}
+
+/// Checks the syntax. The library does not, and can panic on text that is not ASCII.
+fn is_debian(text: &str) -> bool {
+    let (epoch, rest) = text.split_once(':').unwrap_or(("0", text));
+    let is_allowed = |c: char| c.is_ascii_alphanumeric() || ".+-~:".contains(c);
+    begins_with_digit(epoch)
+        && epoch.parse::<u32>().is_ok()
+        && begins_with_digit(rest)
+        && !rest.ends_with('-')
+        && rest.chars().all(is_allowed)
 }
 
 #[cfg(test)]

@@ -3,8 +3,8 @@
 use serde::{Deserialize, Serialize};
 
 use super::check_releases;
-use crate::Purl;
 use crate::result::{Assist, is_commit};
+use crate::{PackageType, Purl};
 
 /// The assist of a build that was ordered to use a commit, which is its value.
 pub const ORDERED_COMMIT: &str = "ordered-commit";
@@ -49,7 +49,7 @@ impl BuildOverrides {
         if !is_commit(commit) {
             return Err(format!("`commit` is {commit:?}, expected 40 or 64 hex digits in lower case"));
         }
-        match packages.iter().find(|package| package.package_type() == "deb") {
+        match packages.iter().find(|package| package.kind() == Some(PackageType::Deb)) {
             Some(package) => Err(format!("`{package}` is built from a source package, which has no commit")),
             None => Ok(()),
         }

@@ -10,3 +10,4 @@ mod drill;
 mod envelopes;
 mod outside;
 mod vectors;
+mod versions;

@@ -1,0 +1,187 @@
+//! The kinds of packages that Quorate rebuilds: their names, file suffixes, names in OSV and version order.
+//!
+//! Code that differs by ecosystem matches on [`PackageType`] without a wildcard, so the compiler lists what a new one needs.
+//! Package URLs of other types are valid too, and have no [`Purl::kind`].
+
+use serde::Deserialize;
+
+use crate::Purl;
+use crate::purl::PurlError;
+use crate::version::VersionOrder;
+
+/// Types that lock files and advisories name, but no node rebuilds: the type, OSV's ecosystem, and the order.
+///
+/// PEP 440 orders the usual versions of Maven and Ruby as their own tools do. It cannot read the others, which stay unordered.
+const NOT_REBUILT: [(&str, &str, VersionOrder); 3] =
+    [("golang", "Go", VersionOrder::Semver), ("maven", "Maven", VersionOrder::Pep440), ("gem", "RubyGems", VersionOrder::Pep440)];
+
+/// The kind of a package.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum PackageType {
+    /// Python.
+    Pypi,
+    /// JavaScript.
+    Npm,
+    /// Rust.
+    Cargo,
+    /// Debian and distributions based on it.
+    Deb,
+}
+
+impl PackageType {
+    /// All kinds, in the order in which a bare name is searched.
+    pub const ALL: [Self; 4] = [Self::Pypi, Self::Npm, Self::Cargo, Self::Deb];
+
+    /// The kind of a package, if Quorate rebuilds its type.
+    pub fn of(package: &Purl) -> Option<Self> {
+        Self::from_name(package.package_type())
+    }
+
+    /// The kind with this type in package URLs.
+    pub fn from_name(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|kind| kind.as_str() == name)
+    }
+
+    /// The kind that people mean by a name such as `PyPI`, `pip` or `debian`.
+    pub fn from_alias(name: &str) -> Option<Self> {
+        let is_named = |kind: &Self| name.eq_ignore_ascii_case(kind.as_str()) || name.eq_ignore_ascii_case(kind.osv_ecosystem());
+        Self::ALL.into_iter().find(is_named).or(name.eq_ignore_ascii_case("pip").then_some(Self::Pypi))
+    }
+
+    /// The kind that publishes files with this name, and the suffix that tells so.
+    pub fn of_file(name: &str) -> Option<(Self, &'static str)> {
+        let is_suffix = |suffix: &&&str| name.len() > suffix.len() && name.ends_with(**suffix);
+        Self::ALL.into_iter().find_map(|kind| Some((kind, *kind.suffixes().iter().find(is_suffix)?)))
+    }
+
+    /// The type in package URLs and in configuration.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Pypi => "pypi",
+            Self::Npm => "npm",
+            Self::Cargo => "cargo",
+            Self::Deb => "deb",
+        }
+    }
+
+    /// The name of the ecosystem in OSV records.
+    pub fn osv_ecosystem(self) -> &'static str {
+        match self {
+            Self::Pypi => "PyPI",
+            Self::Npm => "npm",
+            Self::Cargo => "crates.io",
+            Self::Deb => "Debian",
+        }
+    }
+
+    /// The suffixes of published files.
+    pub fn suffixes(self) -> &'static [&'static str] {
+        match self {
+            Self::Pypi => &[".whl", ".tar.gz", ".tar.bz2", ".zip", ".egg"],
+            Self::Npm => &[".tgz"],
+            Self::Cargo => &[".crate"],
+            Self::Deb => &[".deb"],
+        }
+    }
+
+    /// The order of versions.
+    pub fn version_order(self) -> VersionOrder {
+        match self {
+            Self::Pypi => VersionOrder::Pep440,
+            Self::Npm | Self::Cargo => VersionOrder::Semver,
+            Self::Deb => VersionOrder::Dpkg,
+        }
+    }
+
+    /// The part of a package URL between `pkg:` and a name in the usual registry.
+    pub fn path(self) -> &'static str {
+        match self {
+            Self::Pypi | Self::Npm | Self::Cargo => self.as_str(),
+            Self::Deb => "deb/debian",
+        }
+    }
+
+    /// The package URL of a package or release in the usual registry.
+    pub fn purl(self, name: &str, version: Option<&str>) -> Result<Purl, PurlError> {
+        Purl::of(self.path(), name, version)
+    }
+}
+
+impl Purl {
+    /// The kind of the package, if Quorate rebuilds its type.
+    pub fn kind(&self) -> Option<PackageType> {
+        PackageType::of(self)
+    }
+
+    /// The order of the package's versions, if its type has a known one.
+    pub fn version_order(&self) -> Option<VersionOrder> {
+        ecosystem_of(self).map(|(.., order)| order)
+    }
+
+    /// The package with this name in an ecosystem of OSV. `None` if the ecosystem is unknown.
+    pub fn from_osv(ecosystem: &str, name: &str) -> Option<Result<Self, PurlError>> {
+        // Debian's ecosystems end in a release, such as `Debian:12`.
+        let (path, ..) = ecosystems().find(|(_, known, _)| ecosystem.split(':').next() == Some(known))?;
+        Some(Self::of(path, &name.replace(':', "/"), None))
+    }
+
+    /// Ecosystem and name as OSV writes them. `None` for a type or distribution that is not known to have an ecosystem there.
+    pub fn to_osv(&self) -> Option<(&'static str, String)> {
+        let (path, ecosystem, _) = ecosystem_of(self)?;
+        let (namespace, name) = (self.namespace(), self.name().to_owned());
+        match path.split_once('/') {
+            Some((_, distribution)) => (namespace == distribution).then_some((ecosystem, name)),
+            None if namespace.is_empty() => Some((ecosystem, name)),
+            None => Some((ecosystem, [namespace, name].join(if path == "maven" { ":" } else { "/" }))),
+        }
+    }
+}
+
+fn ecosystems() -> impl Iterator<Item = (&'static str, &'static str, VersionOrder)> {
+    PackageType::ALL.into_iter().map(|kind| (kind.path(), kind.osv_ecosystem(), kind.version_order())).chain(NOT_REBUILT)
+}
+
+fn ecosystem_of(package: &Purl) -> Option<(&'static str, &'static str, VersionOrder)> {
+    ecosystems().find(|(path, ..)| path.split('/').next() == Some(package.package_type()))
+}
+
+#[cfg(test)]
+mod tests {
+    #![expect(clippy::unwrap_used, reason = "tests")]
+    use super::*;
+
+    #[test]
+    fn every_kind_is_listed_and_found_by_its_names_and_files() {
+        // The derived parser knows every variant, and lists them in its error.
+        let error = serde_json::from_str::<PackageType>(r#""other""#).unwrap_err().to_string();
+        assert_eq!(error.split('`').skip(3).step_by(2).collect::<Vec<_>>(), PackageType::ALL.map(PackageType::as_str));
+        for kind in PackageType::ALL {
+            assert_eq!(kind.purl("a", Some("1")).unwrap().kind(), Some(kind));
+            assert_eq!(PackageType::from_alias(&kind.osv_ecosystem().to_uppercase()), Some(kind));
+            for suffix in kind.suffixes() {
+                assert_eq!(PackageType::of_file(&format!("a-1{suffix}")), Some((kind, *suffix)));
+            }
+        }
+    }
+
+    #[test]
+    fn names_in_osv_are_read_as_they_are_written() {
+        for (purl, ecosystem, name) in [
+            ("pkg:pypi/a", "PyPI", "a"),
+            ("pkg:npm/%40scope/a", "npm", "@scope/a"),
+            ("pkg:cargo/a", "crates.io", "a"),
+            ("pkg:deb/debian/g%2B%2B", "Debian", "g++"),
+            ("pkg:golang/forge.example/a/b", "Go", "forge.example/a/b"),
+            ("pkg:maven/org.a/b", "Maven", "org.a:b"),
+            ("pkg:gem/a", "RubyGems", "a"),
+        ] {
+            let purl: Purl = purl.parse().unwrap();
+            assert_eq!(purl.to_osv(), Some((ecosystem, name.to_owned())));
+            assert_eq!(Purl::from_osv(ecosystem, name), Some(Ok(purl)));
+        }
+        for purl in ["pkg:deb/ubuntu/a", "pkg:generic/a"] {
+            assert_eq!(purl.parse::<Purl>().unwrap().to_osv(), None);
+        }
+    }
+}
