@@ -50,6 +50,13 @@ impl Format {
         self.accept(number.and_then(|number| number.parse().ok()).ok_or(FormatError::Foreign { name: self.name })?)
     }
 
+    /// Reads the version in the first line of a file. `None` if that line is not a marker of this format.
+    pub fn read_first_line(&self, file: &[u8]) -> Result<Option<u32>, FormatError> {
+        let line = file.split(|byte| *byte == b'\n').next().unwrap_or_default();
+        let is_marker = line.strip_prefix(self.name.as_bytes()).is_some_and(|rest| rest.starts_with(b"/"));
+        is_marker.then(|| self.read(&String::from_utf8_lossy(line))).transpose()
+    }
+
     /// Reads the marker in a member of a JSON object, whatever else the object holds. `None` stands for a file without the
     /// member, as releases wrote it before the kind had versions.
     pub fn read_json(&self, json: &[u8], member: &str) -> Result<Option<u32>, FormatError> {

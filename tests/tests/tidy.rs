@@ -72,7 +72,8 @@ const EDGES: &[(&str, &[&str])] = &[
             "quorate-traces",
         ],
     ),
-    ("quorate-gate", &["quorate-proto", "quorate-tally", "quorate-listen", "quorate-registries"]),
+    ("quorate-verify", &["quorate-proto", "quorate-report", "quorate-tally", "quorate-tlog"]),
+    ("quorate-gate", &["quorate-proto", "quorate-report", "quorate-tally", "quorate-listen", "quorate-registries", "quorate-verify"]),
     (
         "quorate-client",
         &[
@@ -82,7 +83,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "quorate-normalize",
             "quorate-tally",
             "quorate-tlog",
-            "quorate-registries",
+            "quorate-verify",
             "quorate-manual",
             "quorate-gate",
         ],

@@ -1,92 +1,46 @@
 //! `quorate`: the command for people who use packages, and for those who respond to incidents.
 //!
-//! In scope: fetch evidence from a coordinator, compute verdicts from it under the user's own policy, explain them, save
-//! them in bundles, and check the log. A thin shell around the pure crates of `proto/`.
+//! A shell around [`quorate_verify`], which recomputes every verdict from signed statements under the user's own policy.
 //!
-//! Out of scope: trust in the coordinator. Everything that it says is computed again from signed statements.
-//!
-//! Reading order:
-//! - input: [`cli`], [`target`], [`release`], [`version`], [`moment`], [`criteria`], the policy in [`trust`] and [`trusted_log`];
-//! - fetching: [`server`], [`gather`], [`published`], and [`log_files`] for the log, [`formats`] for versions of stored files,
-//!   [`advisories`], [`feed_file`] and [`results`] for results from files;
-//! - deciding: [`evidence`], [`claim`], [`assess`], and [`knowledge`] for questions about many files;
-//! - commands: [`verify`], [`explain`], [`audit`], [`bundle`], [`pack`], [`gate`], [`affected`], [`history`], [`advise`], [`order`],
-//!   [`incident`], [`watch`], [`monitor`], [`mirror`], [`compare`], [`policy`], [`what_if`], [`declare`],
-//!   [`import`];
-//! - output: [`render`], [`view`], [`text`], [`answer`], [`consent`], [`exit`].
+//! [`cli`] lists the [`commands`]. Each of them takes [`input`] and produces [`output`], and some read the [`log`].
 
-mod advise;
-mod advisories;
-mod affected;
-mod answer;
-mod assess;
-mod audit;
-mod bundle;
-mod claim;
 mod cli;
-mod compare;
-mod consent;
-mod criteria;
-mod declare;
-mod evidence;
-mod exit;
-mod explain;
-mod feed_file;
-mod formats;
-#[cfg(unix)]
-mod gate;
-mod gather;
-mod history;
-mod import;
-mod incident;
-mod knowledge;
-mod log_files;
-mod mirror;
-mod moment;
-mod monitor;
-mod order;
-mod pack;
-mod policy;
-mod published;
-mod release;
-mod render;
-mod results;
-mod server;
-mod target;
-mod trust;
-mod trusted_log;
-mod verify;
-mod version;
-mod view;
-mod watch;
-mod what_if;
+mod commands;
+mod hint;
+mod input;
+mod log;
+mod output;
 
 use std::io::IsTerminal as _;
-use std::path::PathBuf;
 use std::process::ExitCode;
-use std::rc::Rc;
+use std::sync::Arc;
 use std::time::SystemTime;
 
 use anyhow::Context as _;
 use quorate_proto::Timestamp;
-use quorate_report::text;
+use quorate_report::text::Paint;
+use quorate_verify::assess::Times;
+use quorate_verify::file::read_bundle;
+use quorate_verify::session::{Found, Session};
+use quorate_verify::{Server, Trust, Verifier};
 
-use crate::affected::query::QueryError;
-use crate::answer::Answer;
-use crate::assess::Times;
-use crate::cli::{Audit, Cli, Command, Monitor, PolicyCommand, Verify};
-use crate::compare::UnreadableFile;
-use crate::exit::Exit;
-use crate::gather::{Found, Session};
-use crate::knowledge::{Knowledge, open_pack};
-use crate::log_files::LogFiles;
-use crate::results::Results;
-use crate::server::{Server, ServerError};
-use crate::text::Paint;
-use crate::trust::{Trust, TrustError};
-use crate::what_if::Alternatives;
+use crate::cli::{Cli, Command};
+use crate::commands::affected::export::{self, ListFormat};
+#[cfg(unix)]
+use crate::commands::gate;
+use crate::commands::policy::{self, PolicyCommand};
+use crate::commands::what_if::{self, Alternatives};
+use crate::commands::{
+    advise, affected, audit, bundle, compare, declare, explain, history, import, incident, mirror, monitor, order, pack, verify, watch,
+};
+use crate::hint::hint;
+use crate::input::settings::{self, current_policy, usual_policy};
+use crate::input::target::{Target, find_all};
+use crate::log::files::LogFiles;
+use crate::output::answer::{self, Answer};
+use crate::output::exit::Exit;
 
-#[cfg(not(target_env = "msvc"))]
+#[cfg(all(feature = "jemalloc", not(target_env = "msvc")))]
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
@@ -129,18 +83,18 @@ async fn dispatch(setup: &Setup<'_>) -> anyhow::Result<Answer> {
         }
         Command::Explain(args) => explain::run(&setup.session()?, &args.targets, format?, paint).await,
         Command::Audit(args) if args.entries => audit::entries(args),
-        Command::Audit(args) => audit::run(&setup.knowledge(args)?, args, cli.format, paint).await,
+        Command::Audit(args) => audit::run(&setup.verifier(args)?, args, cli.format, paint).await,
         Command::Bundle(args) => bundle::run(&setup.session()?, args, cli.format, paint).await,
         Command::Pack(args) => pack::run(setup.session()?, args, format?).await,
         #[cfg(unix)]
         Command::Gate(args) => match &args.command {
             None => gate::serve(setup.trust()?, setup.server().ok(), &args.serve).await,
-            Some(gate::cli::Command::Setup(args)) => gate::setup::run(args, paint).await,
-            Some(gate::cli::Command::Doctor(args)) => gate::doctor::run(args, format?, paint),
-            Some(gate::cli::Command::Run(args)) => gate::run::run(args).await.map(|ended| match ended {}),
+            Some(gate::Command::Setup(args)) => gate::setup::run(args, paint).await,
+            Some(gate::Command::Doctor(args)) => gate::doctor::run(args, format?, paint),
+            Some(gate::Command::Run(args)) => gate::run::run(args).await.map(|ended| match ended {}),
         },
-        Command::Affected(args) => match cli.format.of_affected() {
-            Some(format) => incident::export::run(&setup.session()?, args, format).await,
+        Command::Affected(args) => match ListFormat::named(cli.format) {
+            Some(format) => export::run(&setup.session()?, args, format).await,
             None => affected::run(&setup.session()?, args, format?, paint).await,
         },
         Command::History(args) => history::run(&setup.session()?, args, format?, paint).await,
@@ -180,12 +134,12 @@ struct Setup<'a> {
 }
 
 impl Setup<'_> {
-    fn trust(&self) -> Result<Trust, TrustError> {
-        Trust::load(self.cli.policy.as_deref(), usual_policy().as_deref())
+    fn trust(&self) -> anyhow::Result<Trust> {
+        settings::trust(self.cli.policy.as_deref(), usual_policy().as_deref())
     }
 
-    fn server(&self) -> Result<Server, ServerError> {
-        Server::at(self.cli.server.as_deref())
+    fn server(&self) -> anyhow::Result<Server> {
+        settings::server(self.cli.server.as_deref())
     }
 
     fn session(&self) -> anyhow::Result<Session> {
@@ -195,27 +149,25 @@ impl Setup<'_> {
 
     fn session_under(&self, trust: Trust) -> anyhow::Result<Session> {
         let times = Times { clock: self.now, as_of: self.now };
-        Ok(Session { trust: Rc::new(trust), server: self.server()?, times, logged: Rc::default() })
+        Ok(Session::new(trust, self.server()?, times))
     }
 
     /// The source of the verdicts for `audit`.
-    fn knowledge(&self, args: &Audit) -> anyhow::Result<Knowledge> {
-        match &args.pack {
-            Some(path) => {
-                let trust = Rc::new(self.trust()?);
-                Ok(Knowledge::Pack(open_pack(path, &trust.policy)?.into(), trust, self.now))
-            }
-            None if !args.results.is_empty() => Ok(Knowledge::Results(Results::open(&args.results, self.trust()?, self.now)?.into())),
-            None => Ok(Knowledge::Coordinator(self.session()?.into())),
-        }
+    fn verifier(&self, args: &audit::Args) -> anyhow::Result<Verifier> {
+        let trust = self.trust()?;
+        Ok(match &args.pack {
+            Some(path) => Verifier::from_pack(trust, path)?,
+            None if !args.results.is_empty() => Verifier::from_results(trust, &args.results)?,
+            None => Verifier::from_server(trust, self.server()?),
+        })
     }
 
-    fn times(&self, args: &Verify) -> Times {
+    fn times(&self, args: &verify::Args) -> Times {
         Times { clock: self.now, as_of: args.as_of.map_or(self.now, |moment| moment.until(self.now)) }
     }
 
     /// The log that `monitor` reads: a mirror if one is named, else the coordinator's.
-    fn log(&self, args: &Monitor) -> anyhow::Result<LogFiles> {
+    fn log(&self, args: &monitor::Args) -> anyhow::Result<LogFiles> {
         Ok(match &args.mirror {
             Some(folder) => LogFiles::mirror(folder)?,
             None => LogFiles::Served(self.server()?),
@@ -223,33 +175,18 @@ impl Setup<'_> {
     }
 
     /// Assesses what `verify` and `policy check` ask about: from a bundle if one is named, else from the coordinator.
-    async fn find(&self, args: &Verify) -> anyhow::Result<(Rc<Trust>, Found)> {
+    async fn find(&self, args: &verify::Args) -> anyhow::Result<(Arc<Trust>, Found)> {
         if let Some(path) = &args.bundle {
-            let trust = Rc::new(self.trust()?);
-            let found = verify::offline(&trust, &gather::read_bundle(path)?, args, self.times(args))?;
+            let trust = Arc::new(self.trust()?);
+            let bundle = read_bundle(path)?;
+            let queries = args.targets.iter().map(Target::query).collect::<anyhow::Result<Vec<_>>>()?;
+            let found = Found::in_bundle(&trust, &bundle, &queries, args.package.as_ref(), self.times(args));
             return Ok((trust, found));
         }
-        let session = Session { times: self.times(args), ..self.session()? };
-        let found = session.find_all(&args.targets, args.package.as_ref()).await?;
+        let session = self.session()?.at(self.times(args));
+        let found = find_all(&session, &args.targets, args.package.as_ref()).await?;
         Ok((session.trust, found))
     }
-}
-
-/// The policy in force when `--policy` names an alternative: the one in `QUORATE_POLICY`, else the usual one.
-fn current_policy() -> Option<PathBuf> {
-    std::env::var_os("QUORATE_POLICY").map(PathBuf::from).or_else(usual_policy)
-}
-
-/// `$XDG_CONFIG_HOME/quorate/policy.toml`, else `~/.config/quorate/policy.toml`.
-fn usual_policy() -> Option<PathBuf> {
-    Some(user_folder("XDG_CONFIG_HOME", ".config")?.join("policy.toml"))
-}
-
-/// The folder `quorate` below the one that `variable` names, else below the usual one in the user's home.
-fn user_folder(variable: &str, usual: &str) -> Option<PathBuf> {
-    // SPEC XDG base directories: a relative path in the environment is ignored.
-    let folder = |name| std::env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
-    Some(folder(variable).or_else(|| Some(folder("HOME")?.join(usual)))?.join("quorate"))
 }
 
 /// Colours for a terminal that shows them, unless the user asked for none (`NO_COLOR`).
@@ -257,13 +194,4 @@ fn paint() -> Paint {
     let unwanted = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
     let dumb = std::env::var_os("TERM").is_some_and(|term| term == "dumb");
     if std::io::stdout().is_terminal() && !unwanted && !dumb { Paint::Colour } else { Paint::Plain }
-}
-
-/// Advice for errors that users can fix themselves.
-fn hint(error: &anyhow::Error) -> Option<String> {
-    let of_trust = error.downcast_ref::<TrustError>().and_then(TrustError::hint);
-    let of_server = || error.downcast_ref::<ServerError>().and_then(ServerError::hint);
-    let of_file = || error.downcast_ref::<UnreadableFile>().and_then(UnreadableFile::hint);
-    let fixed = of_trust.or_else(of_server).or_else(of_file).map(str::to_owned);
-    fixed.or_else(|| error.downcast_ref::<QueryError>().and_then(QueryError::hint))
 }

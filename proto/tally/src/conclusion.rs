@@ -90,7 +90,7 @@ impl Conclusion {
     /// Lowers the disposition to `best`, for evidence that a log does not prove.
     #[must_use]
     pub fn at_best(self, best: Disposition) -> Self {
-        Self { disposition: std::cmp::max_by_key(self.disposition, best, |disposition| disposition.rank()), ..self }
+        Self { disposition: self.disposition.max(best), ..self }
     }
 
     /// Restores the caveat of a conclusion that was stored without details. Its reason counts the votes: `0 agree, 2 differ, …`.
@@ -142,5 +142,18 @@ impl Disposition {
             Self::NotEnoughEvidence => 1,
             Self::Violated => 2,
         }
+    }
+}
+
+/// Orders from best to worst, so that the maximum of several dispositions decides.
+impl Ord for Disposition {
+    fn cmp(&self, other: &Self) -> std::cmp::Ordering {
+        self.rank().cmp(&other.rank())
+    }
+}
+
+impl PartialOrd for Disposition {
+    fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
+        Some(self.cmp(other))
     }
 }

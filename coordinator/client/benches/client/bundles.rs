@@ -11,10 +11,9 @@ use quorate_proto::{ArtifactId, SecretKey, Timestamp};
 use quorate_tally::{Policy, Verifier, tally};
 use quorate_tests::{Member, SIGNED_AT, artifact, identical, policy};
 use quorate_tlog::{Checkpoint, Cosigner, MemoryTiles, Signer, TlogProof, Tree, TreeView, leaf_hash};
+use quorate_verify::assess::{Gathered, Subject, Times, assess};
+use quorate_verify::{Disposition, Trust};
 
-use crate::assess::{Gathered, Subject, Times, assess};
-use crate::exit::Exit;
-use crate::trust::Trust;
 use crate::{cpu_time, signature_seconds};
 
 /// Bundles per second and core.
@@ -63,7 +62,7 @@ fn measure(span: Duration, kind: Kind) {
                 let bundle = Bundle::parse(black_box(bundle)).unwrap();
                 let assessment =
                     assess(&trust, Subject::Artifact(bundle.artifact.clone()), &Gathered::from(&bundle), Times { clock: now, as_of: now });
-                assert_eq!(assessment.exit, Exit::Met);
+                assert_eq!(assessment.disposition, Disposition::Met);
             }
             count += run.len();
         }

@@ -14,37 +14,25 @@
     reason = "benchmark"
 )]
 
-// The command has no library, so its modules are compiled into the benchmark.
-#[path = "../../src/assess.rs"]
-mod assess;
-#[path = "../../src/monitor/audit.rs"]
+// The monitor is not in a library, so its modules are compiled into the benchmark.
+#[path = "../../src/commands/monitor/audit.rs"]
 mod audit;
-#[path = "../../src/claim.rs"]
-mod claim;
-#[path = "../../src/evidence.rs"]
-mod evidence;
-#[path = "../../src/exit.rs"]
-mod exit;
-#[path = "../../src/monitor/history.rs"]
+#[path = "../../src/commands/monitor/history.rs"]
 mod history;
-#[path = "../../src/monitor/overdue.rs"]
+#[path = "../../src/commands/monitor/overdue.rs"]
 mod overdue;
-#[path = "../../src/monitor/parsed.rs"]
+#[path = "../../src/commands/monitor/parsed.rs"]
 mod parsed;
-#[path = "../../src/monitor/recompute.rs"]
+#[path = "../../src/commands/monitor/recompute.rs"]
 mod recompute;
-#[path = "../../src/monitor/rules.rs"]
+#[path = "../../src/commands/monitor/rules.rs"]
 mod rules;
-#[path = "../../src/monitor/store.rs"]
+#[path = "../../src/commands/monitor/store.rs"]
 mod store;
-#[path = "../../src/monitor/timing.rs"]
+#[path = "../../src/commands/monitor/timing.rs"]
 mod timing;
-#[path = "../../src/monitor/trigger.rs"]
+#[path = "../../src/commands/monitor/trigger.rs"]
 mod trigger;
-#[path = "../../src/trust.rs"]
-mod trust;
-#[path = "../../src/trusted_log.rs"]
-mod trusted_log;
 
 mod audits;
 mod bundles;
@@ -52,7 +40,6 @@ mod packs;
 
 use std::time::Duration;
 
-use quorate_report::text;
 use quorate_tests::Member;
 use tikv_jemallocator::Jemalloc;
 

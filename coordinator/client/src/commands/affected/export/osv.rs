@@ -1,0 +1,100 @@
+//! An OSV record: <https://ossf.github.io/osv-schema/>.
+
+use std::collections::BTreeSet;
+
+use quorate_proto::Purl;
+use quorate_report::text::{count, json_line};
+use serde_json::{Value, json};
+
+use super::markdown::code;
+use super::{by_package, identifier, reasons, summary};
+use crate::commands::affected::list::{AffectedArtifact, List};
+
+/// The version of the schema that has the prefix `x_`.
+const SCHEMA_VERSION: &str = "1.9.0";
+
+pub(super) fn write(list: &List) -> String {
+    // The details are Markdown.
+    let mut details = vec![format!("Their builds used, or they are, what this question is about: {}.", code(&list.question))];
+    details.extend(list.notes().iter().chain(&left_out(list)).map(|note| format!("Note: {}.", code(note))));
+    let packages = by_package(list);
+    let here = packages.iter().filter(|(package, _)| !is_elsewhere(package));
+    let affected: Vec<_> = here.map(|(package, artifacts)| package_entry(package, artifacts)).collect();
+    json_line(&json!({
+        "schema_version": SCHEMA_VERSION,
+        "id": identifier(list),
+        "modified": list.asked_at.whole_seconds(),
+        "published": list.asked_at.whole_seconds(),
+        "summary": summary(list),
+        "details": details.join("\n\n"),
+        "affected": affected,
+        "database_specific": { "policy": list.policy },
+    }))
+}
+
+/// Says how many artifacts the record does not have. OSV's names mean the packages of the public registries.
+pub(super) fn left_out(list: &List) -> Option<String> {
+    let elsewhere = list.artifacts.iter().filter(|affected| is_elsewhere(&affected.artifact.slot.package)).count();
+    (elsewhere > 0).then(|| format!("{} of other registries left out, because OSV cannot name them", count(elsewhere, "artifact")))
+}
+
+fn is_elsewhere(package: &Purl) -> bool {
+    package.qualifier("repository_url").is_some()
+}
+
+fn package_entry(package: &Purl, artifacts: &[&AffectedArtifact]) -> Value {
+    let versions: BTreeSet<_> = artifacts.iter().filter_map(|affected| affected.artifact.slot.package.version()).collect();
+    let file = |affected: &&AffectedArtifact| {
+        let artifact = &affected.artifact;
+        json!({
+            "version": artifact.slot.package.version(),
+            "file": artifact.slot.file,
+            "sha256": artifact.digest.to_hex(),
+            "verdict": affected.state,
+            "because": reasons(affected),
+        })
+    };
+    let files: Vec<_> = artifacts.iter().map(file).collect();
+    let mut entry = json!({ "versions": versions, "database_specific": { "purl": package, "files": files } });
+    if let Some((ecosystem, name)) = named(package) {
+        entry["package"] = json!({ "ecosystem": ecosystem, "name": name, "purl": package });
+    }
+    entry
+}
+
+/// Ecosystem and name as OSV writes them. `None` for a type that OSV has no ecosystem for.
+fn named(package: &Purl) -> Option<(&'static str, String)> {
+    let (ecosystem, separator) = match package.package_type() {
+        "pypi" => ("PyPI", ""),
+        "npm" => ("npm", "/"),
+        "cargo" => ("crates.io", ""),
+        "golang" => ("Go", "/"),
+        "maven" => ("Maven", ":"),
+        "gem" => ("RubyGems", ""),
+        "deb" if package.namespace() == "debian" => return Some(("Debian", package.name().to_owned())),
+        _ => return None,
+    };
+    let namespace = package.namespace();
+    let prefix = if namespace.is_empty() { String::new() } else { namespace + separator };
+    Some((ecosystem, prefix + package.name()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn packages_have_the_names_that_scanners_look_for() {
+        for (purl, expected) in [
+            ("pkg:pypi/flit-core", Some(("PyPI", "flit-core"))),
+            ("pkg:npm/%40babel/core", Some(("npm", "@babel/core"))),
+            ("pkg:golang/example.com/x/y", Some(("Go", "example.com/x/y"))),
+            ("pkg:maven/org.example/core", Some(("Maven", "org.example:core"))),
+            ("pkg:deb/debian/xz-utils?arch=amd64", Some(("Debian", "xz-utils"))),
+            ("pkg:generic/x", None),
+        ] {
+            let found = named(&purl.parse().expect("a purl"));
+            assert_eq!(found.as_ref().map(|(ecosystem, name)| (*ecosystem, name.as_str())), expected, "{purl}");
+        }
+    }
+}

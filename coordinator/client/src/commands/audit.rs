@@ -1,0 +1,141 @@
+//! `quorate audit`: checks all packages of dependency files, or those that are installed.
+
+mod check;
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::SystemTime;
+
+use anyhow::Context as _;
+use quorate_lockfile::project::{self, Project};
+use quorate_lockfile::{Entry, Reading};
+use quorate_report::text::{Paint, json_line};
+use quorate_report::{Outcome, Report, accept};
+use quorate_tally::advisories::Scope;
+use quorate_verify::Verifier;
+
+use crate::input::moment::Moment;
+use crate::input::text::text_of;
+use crate::output::answer::Answer;
+use crate::output::exit::Exit;
+use crate::output::file::write_file;
+use crate::output::format::FormatName;
+use crate::output::progress::try_map;
+
+pub(crate) use check::Candidates;
+
+/// `audit`.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "`--format` also takes sarif, junit, markdown and csv.")]
+pub(crate) struct Args {
+    /// Lock files, requirements or bills of materials [default: the lock files of this folder]
+    #[arg(value_name = "FILE")]
+    pub(crate) files: Vec<PathBuf>,
+    /// Check what this package manager has installed. Can be repeated
+    #[arg(long, value_enum, value_name = "pip|npm|dpkg", hide_possible_values = true)]
+    pub(crate) installed: Vec<Installer>,
+    /// Print the packages that the files name, and check nothing
+    #[arg(long)]
+    pub(crate) entries: bool,
+    /// Do not fail because of packages that nobody has rebuilt yet
+    #[arg(long)]
+    pub(crate) allow_unknown: bool,
+    /// Take the verdicts from this pack, and ask no server
+    #[arg(long, value_name = "FILE")]
+    pub(crate) pack: Option<PathBuf>,
+    /// Ask no server: count the results in this file. Can be repeated
+    #[arg(long, value_name = "FILE", conflicts_with = "pack")]
+    pub(crate) results: Vec<PathBuf>,
+    /// Accept what nobody has rebuilt if it is this old (14d), else block
+    #[arg(long, value_name = "TIME")]
+    pub(crate) min_age: Option<Moment>,
+    /// Accept what this earlier report of `--format json` already had
+    #[arg(long, value_name = "FILE")]
+    pub(crate) baseline: Option<PathBuf>,
+    /// Also write a report, such as `junit=audit.xml`. Can be repeated
+    #[arg(long, value_name = "FORMAT=FILE", value_parser = report)]
+    pub(crate) report: Vec<(quorate_report::Format, PathBuf)>,
+}
+
+/// A package manager that lists what is installed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub(crate) enum Installer {
+    Pip,
+    Npm,
+    Dpkg,
+}
+
+/// Prints what the files name. Needs neither a server nor a policy.
+pub(crate) fn entries(args: &Args) -> anyhow::Result<Answer> {
+    let readings = read(args)?;
+    let notes = readings.iter().filter_map(|(path, reading)| project::faults(path, reading)).collect();
+    let entries: Vec<Entry> = readings.into_iter().flat_map(|(_, reading)| reading.entries).collect();
+    Ok(Answer { stdout: json_line(&entries), notes, exit: Exit::Met })
+}
+
+/// Checks every package.
+pub(crate) async fn run(verifier: &Verifier, args: &Args, format: FormatName, paint: Paint) -> anyhow::Result<Answer> {
+    let format = format.of_audit()?;
+    let Project { items, mut notes } = Project::of(read(args)?, &|path| std::fs::read(path))?;
+    anyhow::ensure!(!items.is_empty(), "no file names a package");
+    notes.extend(verifier.notes());
+    let latest = args.min_age.map(|age| age.since(SystemTime::now().into()));
+    let advisories = verifier.advisories().await?;
+    let has_no_digest: Vec<_> = items.iter().map(|item| item.entry.sha256().is_empty()).collect();
+    let mut rows = try_map(items, async |item| check::check(verifier, &advisories, item, latest).await).await?;
+    let unchecked = rows.iter().zip(has_no_digest).filter(|(row, has_none)| *has_none && row.state == "unknown").count();
+    let in_policy = verifier.policy().all_advisories().iter().any(|advisory| advisory.digest.is_some());
+    if unchecked > 0 && (in_policy || advisories.signed().any(|notice| matches!(notice.scope, Scope::Digest(_)))) {
+        notes.push(format!(
+            "advisories that name a digest were not checked for {unchecked} of the packages, whose SHA-256 is not known: \
+             `quorate-node audit` and the gate check the bytes"
+        ));
+    }
+    if let Some(path) = &args.baseline {
+        let reading = || format!("reading `{}`", path.display());
+        let text = text_of(&std::fs::read(path).with_context(reading)?).context("it is not a text").with_context(reading)?;
+        accept(&mut rows, &text).with_context(reading)?;
+    }
+    let report = Report::new(rows, args.allow_unknown, verifier.policy().digest());
+    for (format, path) in &args.report {
+        write_file(path, report.render(*format, Paint::Plain).as_bytes())?;
+    }
+    let exit = match report.outcome() {
+        Outcome::Met | Outcome::Ignored | Outcome::Warning => Exit::Met,
+        Outcome::NotEnoughEvidence => Exit::NotEnoughEvidence,
+        Outcome::Violated => Exit::Violated,
+    };
+    Ok(Answer { stdout: report.render(format, paint), exit, notes })
+}
+
+/// Reads what the arguments name, or the lock files of this folder.
+fn read(args: &Args) -> anyhow::Result<Vec<(PathBuf, Reading)>> {
+    let mut readings = Vec::new();
+    for installer in &args.installed {
+        let (name, output) = installed(*installer)?;
+        readings.push((PathBuf::from(&name), project::parse(Path::new(&name), &output)?));
+    }
+    if !args.files.is_empty() || args.installed.is_empty() {
+        readings.extend(project::open(&args.files, &|path| std::fs::read(path))?);
+    }
+    Ok(readings)
+}
+
+/// Asks a package manager what is installed.
+fn installed(installer: Installer) -> anyhow::Result<(String, Vec<u8>)> {
+    let (program, arguments): (_, &[&str]) = match installer {
+        Installer::Pip => ("pip", &["list", "--format", "json", "--disable-pip-version-check"]),
+        Installer::Npm => ("npm", &["ls", "--all", "--json"]),
+        Installer::Dpkg => ("dpkg-query", &["-W"]),
+    };
+    let output = Command::new(program).args(arguments).output().with_context(|| format!("running `{program}`"))?;
+    // npm prints the list and fails if one package lacks another.
+    let has_failed = !output.status.success() && (output.stdout.is_empty() || program != "npm");
+    anyhow::ensure!(!has_failed, "`{program}` failed: {}", String::from_utf8_lossy(&output.stderr).trim());
+    Ok((format!("installed by {program}"), output.stdout))
+}
+
+fn report(text: &str) -> Result<(quorate_report::Format, PathBuf), &'static str> {
+    let (format, file) = text.split_once('=').ok_or("expected a format, `=` and a file, such as `junit=audit.xml`")?;
+    Ok((format.parse()?, file.into()))
+}

@@ -1,0 +1,208 @@
+//! `quorate explain`: shows what each operator found, what differs, and what is missing for a verdict.
+
+mod changes;
+mod human;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_normalize::{Detail, MemberDifference};
+use quorate_proto::comparison::{Difference, DifferenceClass, Executable};
+use quorate_proto::result::{Outcome, RebuildResult};
+use quorate_proto::verified::VerifiedStatement;
+use quorate_proto::{Digest, NodeId, OperatorId};
+use quorate_report::text::Paint;
+use quorate_tally::Vote;
+use quorate_tally::explain::Entry;
+use quorate_verify::assess::Assessment;
+use quorate_verify::session::Session;
+use serde::{Deserialize, Serialize};
+
+use crate::input::target::{TARGETS, Target, find_all};
+use crate::output::answer::Answer;
+use crate::output::exit::Exit;
+use crate::output::format::Format;
+use crate::output::view::{ArtifactView, ReportView, json_answer};
+use changes::{Diffs, SharedChange};
+
+/// Greatest number of reports of differences that are fetched per artifact.
+const REPORTS_MAX: usize = 8;
+
+/// Reports of differences by digest.
+pub(crate) type Reports = BTreeMap<Digest, Vec<MemberDifference>>;
+
+/// `explain`.
+#[derive(Debug, clap::Args)]
+#[command(group = clap::ArgGroup::new("about").required(true))]
+pub(crate) struct Args {
+    #[arg(value_name = "FILE|PURL|DIGEST", group = "about", help = TARGETS)]
+    pub(crate) targets: Vec<Target>,
+}
+
+/// An assessment with the results behind it.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Explanation<'a> {
+    #[serde(flatten)]
+    artifact: ArtifactView<'a>,
+    results: Vec<SignedView<'a>>,
+    /// What the accounts of the release leave unexplained.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    changes: Vec<SharedChange<'a>>,
+    differences: Vec<SharedDifference>,
+    difference_count: usize,
+    missing: Option<String>,
+    /// Advisories, vouches, revocations and retractions that had an effect, with their reasons.
+    entries: Vec<Entry>,
+    #[serde(skip)]
+    assessment: &'a Assessment,
+}
+
+/// A result that counts.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct SignedView<'a> {
+    operator: OperatorId,
+    name: &'a str,
+    node: NodeId,
+    envelope: Digest,
+    result: &'a RebuildResult,
+}
+
+/// A difference, and the operators that found it.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct SharedDifference {
+    member: String,
+    class: DifferenceClass,
+    executable: Executable,
+    operators: BTreeSet<String>,
+    detail: Option<Detail>,
+}
+
+/// The part of a report of differences that is used here.
+#[derive(Deserialize)]
+struct ReportFile {
+    differences: Vec<MemberDifference>,
+}
+
+/// Fetches the evidence and the reports, and prints them.
+pub(crate) async fn run(session: &Session, targets: &[Target], format: Format, paint: Paint) -> anyhow::Result<Answer> {
+    let found = find_all(session, targets, None).await?;
+    let (mut reports, mut diffs) = (Reports::new(), Diffs::new());
+    for assessment in &found.assessments {
+        fetch_reports(session, assessment, &mut reports).await;
+        changes::fetch(session, assessment, &mut diffs).await;
+    }
+    let assessments = found.assessments.iter();
+    let explanations: Vec<_> = assessments.map(|it| Explanation::of(it, &reports, &diffs, entries(session, it))).collect();
+    let exit = Exit::from(found.disposition());
+    let stdout = match format {
+        Format::Human => explanations.iter().map(|explanation| human::text(explanation, paint)).collect::<Vec<_>>().join("\n"),
+        Format::Json => json_answer(
+            "explain",
+            exit,
+            &ReportView { policy: session.trust.policy.digest(), artifacts: explanations, notes: &found.notes },
+        ),
+    };
+    Ok(Answer { stdout, notes: found.notes, exit })
+}
+
+/// What people and the policy have said about an artifact, as far as it had an effect.
+fn entries(session: &Session, assessment: &Assessment) -> Vec<Entry> {
+    let (policy, evidence) = (&session.trust.policy, &assessment.evidence);
+    let circumstances = evidence.circumstances(session.times.as_of);
+    quorate_tally::explain(policy, &assessment.verdict.artifact, evidence.statements(), circumstances).entries
+}
+
+/// Fetches reports of differences. They add details only, so errors are ignored.
+async fn fetch_reports(session: &Session, assessment: &Assessment, reports: &mut Reports) {
+    let named: BTreeSet<_> = voting(assessment).filter_map(|(_, statement)| report_of(statement)).collect();
+    for digest in named.into_iter().take(REPORTS_MAX) {
+        let bytes = session.server.blob(&digest).await.ok().flatten().unwrap_or_default();
+        // A damaged report is treated like a missing one. Its digest was signed, so the operator has published it like
+        // that.
+        if let Ok(report) = serde_json::from_slice::<ReportFile>(&bytes) {
+            reports.insert(digest, report.differences);
+        }
+    }
+}
+
+fn report_of(statement: &VerifiedStatement) -> Option<Digest> {
+    match &statement.result().outcome {
+        Outcome::Different { differences, .. } => differences.report,
+        _ => None,
+    }
+}
+
+/// The results that votes are based on.
+fn voting(assessment: &Assessment) -> impl Iterator<Item = (&Vote, &VerifiedStatement)> {
+    let votes = assessment.verdict.votes.iter();
+    votes.flat_map(move |vote| vote.results.iter().filter_map(move |digest| Some((vote, assessment.evidence.statement(digest)?))))
+}
+
+impl<'a> Explanation<'a> {
+    /// Explains `assessment`. `reports` and `diffs` add details to its differences and changes.
+    fn of(assessment: &'a Assessment, reports: &Reports, diffs: &'a Diffs, entries: Vec<Entry>) -> Self {
+        let signed = |(vote, statement): (&'a Vote, &'a VerifiedStatement)| SignedView {
+            operator: vote.operator,
+            name: &vote.name,
+            node: statement.node(),
+            envelope: statement.digest(),
+            result: statement.result(),
+        };
+        let differences = differences(assessment, reports);
+        Self {
+            artifact: ArtifactView::from(assessment),
+            results: voting(assessment).map(signed).collect(),
+            changes: changes::merged(assessment, diffs),
+            // Operators may have found different ones. Together they can be more than any single count.
+            difference_count: difference_count(assessment).max(differences.len()),
+            differences,
+            missing: assessment.verdict.missing(),
+            entries,
+            assessment,
+        }
+    }
+}
+
+/// Merges equal differences. Code comes before data, then the difference that most operators found.
+fn differences(assessment: &Assessment, reports: &Reports) -> Vec<SharedDifference> {
+    let mut shared: BTreeMap<(Executable, Difference), SharedDifference> = BTreeMap::new();
+    for (vote, statement) in voting(assessment) {
+        let Outcome::Different { differences: list, .. } = &statement.result().outcome else { continue };
+        let report = list.report.and_then(|digest| reports.get(&digest));
+        let listed = list.members.iter().map(|difference| (difference, None));
+        let reported = report.into_iter().flatten().map(|entry| (&entry.difference, entry.detail.as_ref()));
+        for (difference, detail) in listed.chain(reported) {
+            let entry = shared.entry((difference.executable, difference.clone())).or_insert_with(|| SharedDifference::of(difference));
+            entry.operators.insert(vote.name.clone());
+            // Reports of several operators may describe the same difference. One description is enough.
+            entry.detail = entry.detail.take().or_else(|| detail.cloned());
+        }
+    }
+    let mut list: Vec<_> = shared.into_values().collect();
+    list.sort_by_key(|difference| (difference.executable, std::cmp::Reverse(difference.operators.len())));
+    list
+}
+
+/// The greatest number of differences in one result. A result lists only the first ones, so there may be more than are
+/// known here.
+fn difference_count(assessment: &Assessment) -> usize {
+    let count = |(_, statement): (&Vote, &VerifiedStatement)| match &statement.result().outcome {
+        Outcome::Different { differences, .. } => usize::try_from(differences.count).unwrap_or(usize::MAX),
+        _ => 0,
+    };
+    voting(assessment).map(count).max().unwrap_or(0)
+}
+
+impl SharedDifference {
+    fn of(difference: &Difference) -> Self {
+        Self {
+            member: difference.member.clone(),
+            class: difference.class,
+            executable: difference.executable,
+            operators: BTreeSet::new(),
+            detail: None,
+        }
+    }
+}

@@ -1,0 +1,141 @@
+//! `quorate gate`: runs the proxy of [`quorate_gate`] between package clients and their registries.
+
+pub(crate) mod doctor;
+pub(crate) mod run;
+pub(crate) mod setup;
+
+use std::fmt::Write as _;
+use std::io::IsTerminal as _;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, ensure};
+use quorate_gate::upstreams::{self, Registry};
+use quorate_gate::{Gate, Rebuild, Verdicts};
+use quorate_proto::Purl;
+use quorate_tally::policy::{GateMode, GateRules, Unknown};
+use quorate_verify::{Server, Trust};
+use tokio::net::TcpListener;
+use tokio::signal::unix::{SignalKind, signal};
+
+use crate::input::settings::user_folder;
+use crate::output::answer::Answer;
+use crate::output::exit::Exit;
+
+/// `gate`.
+#[derive(Debug, clap::Args)]
+#[command(args_conflicts_with_subcommands = true)]
+pub(crate) struct Args {
+    /// What to do instead of running the gate
+    #[command(subcommand)]
+    pub(crate) command: Option<Command>,
+    #[command(flatten)]
+    pub(crate) serve: Serve,
+}
+
+/// What to do instead of running the gate.
+#[derive(Debug, clap::Subcommand)]
+pub(crate) enum Command {
+    /// Point package clients at the gate, or undo that
+    Setup(setup::Args),
+    /// Find settings and lock files that go past the gate
+    Doctor(doctor::Args),
+    /// Run one command through the gate, and change nothing on the machine
+    Run(run::Args),
+}
+
+/// The arguments of `quorate gate`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Serve {
+    /// Address for package clients
+    #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:8620")]
+    pub(crate) listen: SocketAddr,
+    /// Folder for downloads and decisions [default: ~/.cache/quorate/gate]
+    #[arg(long, value_name = "FOLDER")]
+    pub(crate) data: Option<PathBuf>,
+    /// Greatest size of the downloads that it keeps, in GiB
+    #[arg(long, value_name = "GIB", default_value = "20")]
+    pub(crate) cache_gib: u64,
+    /// Take the verdicts from this pack, and ask no server
+    #[arg(long, value_name = "FILE")]
+    pub(crate) pack: Option<PathBuf>,
+    /// Another registry than usual. KIND is pypi, npm, cargo, go, maven or apt
+    #[arg(long = "registry", value_name = "KIND=URL")]
+    pub(crate) registries: Vec<Registry>,
+    /// Data folder of your node, for the rule `unknown = "rebuild"`
+    #[arg(long, value_name = "FOLDER")]
+    pub(crate) node: Option<PathBuf>,
+}
+
+/// Runs the gate until it is told to end.
+pub(crate) async fn serve(trust: Trust, server: Option<Server>, args: &Serve) -> anyhow::Result<Answer> {
+    let filter = tracing_subscriber::EnvFilter::try_from_default_env().unwrap_or_else(|_| "warn,quorate=info".into());
+    tracing_subscriber::fmt()
+        .with_env_filter(filter)
+        .with_writer(std::io::stderr)
+        .with_ansi(std::io::stderr().is_terminal())
+        .with_target(false)
+        .init();
+    let usual = || Some(user_folder("XDG_CACHE_HOME", ".cache")?.join("gate"));
+    let folder = args.data.clone().or_else(usual).context("there is no home folder: pass `--data FOLDER`")?;
+    let policy = trust.policy.clone();
+    let rules = policy.gate();
+    let judge = match (&args.pack, server) {
+        (Some(path), _) => Verdicts::from_pack(trust, path)?,
+        (None, Some(server)) => Verdicts::from_server(trust, server),
+        (None, None) => anyhow::bail!("the gate needs verdicts: pass `--server URL` or `--pack FILE`"),
+    };
+    let needs_node = rules.unknown == Unknown::Rebuild && rules.mode == GateMode::Enforce;
+    ensure!(args.node.is_some() || !needs_node, "your policy lets a node rebuild what is unknown: pass its data folder with `--node`");
+    let upstreams = upstreams::find(&args.registries).await?;
+    let listener = TcpListener::bind(args.listen).await.with_context(|| format!("listening on {}", args.listen))?;
+    let address = listener.local_addr().context("reading the gate's own address")?;
+    eprint!("{}", greeting(&address.to_string(), &rules, &upstreams));
+    let gate = Gate::open(&folder, args.cache_gib << 30, &policy, Box::new(judge), rebuild(args.node.clone()))
+        .with_context(|| format!("opening the folder `{}`", folder.display()))?;
+    quorate_gate::serve(listener, gate, upstreams.found, end()?).await.context("answering package clients")?;
+    Ok(Answer { stdout: String::new(), notes: Vec::new(), exit: Exit::Met })
+}
+
+fn greeting(address: &str, rules: &GateRules, upstreams: &upstreams::Discovery) -> String {
+    let mode = match rules.mode {
+        GateMode::Observe => "everything passes, and is written down",
+        GateMode::Enforce => "your policy decides what passes",
+    };
+    let mut text = format!("The gate is open at http://{address}/: {mode}.\n");
+    for (name, registry) in &upstreams.shown {
+        let _ = writeln!(text, "  {name:<6} {registry}");
+    }
+    text + "Point your package clients at it with `quorate gate setup all`.\n"
+}
+
+/// Hands releases to the queue of the user's own node.
+fn rebuild(node: Option<PathBuf>) -> Rebuild {
+    Box::new(move |release| {
+        if let Some(folder) = node.clone() {
+            let release = release.clone();
+            tokio::task::spawn_blocking(move || enqueue(&folder, &release));
+        }
+    })
+}
+
+fn enqueue(folder: &Path, release: &Purl) {
+    let mut command = std::process::Command::new("quorate-node");
+    command.args(["enqueue", &release.to_string(), "--dir"]).arg(folder);
+    match command.output() {
+        Ok(output) if output.status.success() => tracing::info!(%release, "your node rebuilds this"),
+        Ok(output) => tracing::warn!(%release, "`quorate-node enqueue` failed: {}", String::from_utf8_lossy(&output.stderr).trim()),
+        Err(error) => tracing::warn!(%release, "`quorate-node` cannot be started: {error}"),
+    }
+}
+
+/// Ends when the process is asked to.
+fn end() -> anyhow::Result<impl Future<Output = ()> + Send + 'static> {
+    let mut terminate = signal(SignalKind::terminate()).context("waiting for signals")?;
+    Ok(async move {
+        tokio::select! {
+            _ = tokio::signal::ctrl_c() => {}
+            _ = terminate.recv() => {}
+        }
+    })
+}

@@ -1,0 +1,206 @@
+//! `quorate incident`: keeps an incident in one folder, which can be read, printed and checked without a server.
+//!
+//! [`record`] is the memory: the question, its answers over time, the advisory and the orders. [`standing`] decides which affected
+//! artifacts are cleared or condemned by builds without what the question is about. [`folder`] writes everything.
+
+mod folder;
+mod page;
+mod paths;
+mod record;
+mod standing;
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use anyhow::Context as _;
+use quorate_proto::Digest;
+use quorate_report::text::{Paint, Tone, count, plain};
+use quorate_tally::Policy;
+use quorate_verify::session::Session;
+use serde::Serialize;
+
+use crate::commands::affected::list::List;
+use crate::commands::affected::proof::Prover;
+use crate::commands::affected::question::Question;
+use crate::commands::affected::search;
+use crate::input::criteria::Commit;
+use crate::log::declarations::{self, LoggedDeclaration};
+use crate::output::answer::Answer;
+use crate::output::exit::Exit;
+use crate::output::format::Format;
+use crate::output::progress::try_map;
+use crate::output::render::line;
+use crate::output::view::json_answer;
+use record::{Count, Record};
+use standing::{Decision, Standing};
+
+/// The arguments of `incident`.
+#[derive(Debug, clap::Args)]
+#[group(skip)]
+pub(crate) struct Args {
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Command {
+    /// Ask a question like `affected`, and keep everything about it in a new folder
+    New(Box<New>),
+    /// Ask the question of a folder again, and write its report anew
+    Update(Update),
+}
+
+/// `incident new`.
+#[derive(Debug, clap::Args)]
+#[group(skip)]
+#[command(override_usage = "quorate incident new [OPTIONS] <NAME> <CRITERIA>...")]
+struct New {
+    /// Name of the incident, and path of its new folder
+    #[arg(value_name = "NAME")]
+    folder: PathBuf,
+    /// Identifier of the advisory, as in `quorate advise --id`
+    #[arg(long, value_name = "ID")]
+    advisory: Option<String>,
+    #[command(flatten)]
+    question: Question,
+}
+
+/// `incident update`.
+#[derive(Debug, clap::Args)]
+#[group(skip)]
+struct Update {
+    /// Folder of the incident
+    #[arg(value_name = "NAME")]
+    folder: PathBuf,
+    /// Identifier of the advisory, as in `quorate advise --id`
+    #[arg(long, value_name = "ID")]
+    advisory: Option<String>,
+    /// Add this order for rebuilds. Can be repeated
+    #[arg(long, value_name = "sha256:…", value_parser = crate::input::value::digest)]
+    order: Vec<Digest>,
+    /// Count ordered builds from this commit, which has a good source
+    #[arg(long, value_name = "COMMIT")]
+    good_commit: Vec<Commit>,
+}
+
+/// The JSON answer.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct IncidentView<'a> {
+    folder: String,
+    report: String,
+    question: &'a str,
+    #[serde(flatten)]
+    count: &'a Count,
+    advisory: Option<&'a str>,
+    orders: &'a [Digest],
+    notes: &'a [String],
+}
+
+/// Everything that the report says.
+struct Report<'a> {
+    record: &'a Record,
+    list: &'a List,
+    /// One for each artifact in the list.
+    decisions: Vec<Decision>,
+    /// Declarations under the incident's identifier, oldest first.
+    said: Vec<LoggedDeclaration>,
+    /// Digests of statements that their signers have taken back.
+    taken_back: BTreeSet<Digest>,
+    policy: &'a Policy,
+}
+
+/// Creates or updates a folder.
+pub(crate) async fn run(session: &Session, args: &Args, format: Format, paint: Paint) -> anyhow::Result<Answer> {
+    let (folder, mut record) = match &args.command {
+        Command::New(new) => {
+            let New { folder, advisory, question } = &**new;
+            folder::refuse_used(folder)?;
+            (folder, Record::new(folder, &question.typed, advisory.clone())?)
+        }
+        Command::Update(Update { folder, advisory, order, good_commit }) => {
+            let mut record = Record::read(folder)?;
+            record.add(advisory.clone(), order, good_commit.clone());
+            (folder, record)
+        }
+    };
+    let began = record.answers.first().map_or(session.times.clock, |answer| answer.asked_at);
+    let question = Question::parse(&record.question).and_then(|question| question.as_of(began));
+    let question = question.context("reading the question of the incident")?;
+    record.question.clone_from(&question.typed);
+    let mut list = search::ask(session, &question.args).await?;
+    let decisions = decide(session, &list, &record.good_commits).await?;
+    let undecided: usize = decisions.iter().map(|decision| decision.undecided).sum();
+    if undecided > 0 {
+        list.notes.push(format!("{} not counted: no evidence shows a build without it", count(undecided, "signed result")));
+    }
+    let doubtful: BTreeSet<_> = decisions.iter().flat_map(|decision| &decision.doubtful).map(|commit| commit.0.as_str()).collect();
+    list.notes.extend(doubtful.into_iter().map(|commit| {
+        format!("ordered builds from commit {commit} not counted: if its source is good, `--good-commit {commit}` counts them")
+    }));
+    record.answers.push(Count::of(list.asked_at, &decisions));
+    let all = declarations::all(&session.server).await?;
+    let taken_back = declarations::taken_back(all.iter().map(|said| &said.declared));
+    let is_meant = |said: &LoggedDeclaration| {
+        declarations::id_of(said.declared.declaration()).is_some_and(|id| record.advisory.as_deref() == Some(id))
+    };
+    let said = all.into_iter().filter(is_meant).collect();
+    let report = Report { record: &record, list: &list, decisions, said, taken_back, policy: &session.trust.policy };
+    folder::write(session, folder, &report).await?;
+    Ok(report.answer(folder, format, paint))
+}
+
+/// Decides about each artifact.
+async fn decide(session: &Session, list: &List, good: &BTreeSet<Commit>) -> anyhow::Result<Vec<Decision>> {
+    let prover = Prover::of(session, list);
+    try_map(&list.artifacts, async |affected| Decision::about(session, &prover, affected, good).await).await
+}
+
+impl Report<'_> {
+    fn count(&self) -> &Count {
+        self.record.answers.last().expect("an answer was added")
+    }
+
+    /// Only a complete list can show that nothing is left.
+    fn exit(&self) -> Exit {
+        let (Count { open, condemned, .. }, gaps) = (self.count(), &self.list.gaps);
+        if *open + *condemned > 0 {
+            Exit::Violated
+        } else if gaps.are_any() {
+            Exit::Failed
+        } else {
+            Exit::Met
+        }
+    }
+
+    fn answer(&self, folder: &Path, format: Format, paint: Paint) -> Answer {
+        let (notes, exit, page) = (self.list.notes(), self.exit(), folder.join(folder::PAGE).display().to_string());
+        let stdout = match format {
+            Format::Human => self.human(&page, paint),
+            Format::Json => json_answer(
+                "incident",
+                exit,
+                &IncidentView {
+                    folder: folder.display().to_string(),
+                    report: page,
+                    question: &self.list.question,
+                    count: self.count(),
+                    advisory: self.record.advisory.as_deref(),
+                    orders: &self.record.orders,
+                    notes: &notes,
+                },
+            ),
+        };
+        Answer { stdout, notes, exit }
+    }
+
+    fn human(&self, page: &str, paint: Paint) -> String {
+        let Count { open, cleared, condemned, .. } = self.count();
+        let mut text = format!("{}  {}\n", paint.tone(Tone::Head, &plain(&self.record.name)), plain(&self.list.question));
+        for (standing, number) in [(Standing::Open, open), (Standing::Condemned, condemned), (Standing::Cleared, cleared)] {
+            line(&mut text, standing.word(), &format!("{number:<6} {}", standing.meaning()));
+        }
+        line(&mut text, "report", page);
+        text
+    }
+}

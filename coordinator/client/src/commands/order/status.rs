@@ -1,0 +1,122 @@
+//! `quorate order status`: shows how nodes follow the orders in force. The numbers are the coordinator's; `verify` checks results.
+
+use std::fmt::Write as _;
+
+use quorate_proto::order::Order;
+use quorate_proto::{Digest, FileName, Purl};
+use quorate_report::text::{Paint, Tone, count, plain};
+use quorate_tally::State;
+use quorate_verify::Server;
+use serde::{Deserialize, Serialize};
+
+use crate::output::answer::Answer;
+use crate::output::exit::Exit;
+use crate::output::format::Format;
+use crate::output::view::json_answer;
+
+/// Largest list of orders, and largest answer about one.
+const LIST_BYTES_MAX: usize = 16 << 20;
+const ONE_BYTES_MAX: usize = 4 << 20;
+
+#[derive(Default, Deserialize)]
+struct List {
+    orders: Vec<Listed>,
+}
+
+#[derive(Deserialize)]
+struct Listed {
+    digest: Digest,
+}
+
+/// How nodes follow one order.
+#[derive(Serialize, Deserialize)]
+struct Progress {
+    digest: Digest,
+    /// The signer, as the coordinator's policy names it.
+    name: String,
+    order: Order,
+    truncated: bool,
+    releases: Vec<Release>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Release {
+    package: Purl,
+    files: Vec<FileRow>,
+}
+
+/// The numbers count operators.
+#[derive(Serialize, Deserialize)]
+struct FileRow {
+    file: FileName,
+    digest: Digest,
+    state: Option<State>,
+    committed: usize,
+    results: usize,
+    new: usize,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct StatusView<'a> {
+    orders: &'a [Progress],
+}
+
+pub(super) async fn run(server: &Server, format: Format, paint: Paint) -> anyhow::Result<Answer> {
+    let list: List = server.json(server.url(&["api", "v1", "orders"]), LIST_BYTES_MAX).await?.unwrap_or_default();
+    let mut orders: Vec<Progress> = Vec::new();
+    for listed in list.orders {
+        let url = server.url(&["api", "v1", "orders", &listed.digest.to_string()]);
+        // An order may end at any moment.
+        orders.extend(server.json(url, ONE_BYTES_MAX).await?);
+    }
+    let is_done = orders.iter().all(|order| order.done() == order.releases.len());
+    let exit = if is_done { Exit::Met } else { Exit::NotEnoughEvidence };
+    let stdout = match format {
+        Format::Json => json_answer("order status", exit, &StatusView { orders: &orders }),
+        Format::Human if orders.is_empty() => "no order is in force\n".to_owned(),
+        Format::Human => orders.iter().map(|order| order.human(paint)).collect(),
+    };
+    let cut = orders.iter().any(|order| order.truncated);
+    let notes = cut.then(|| "the coordinator has more files than it returned".to_owned()).into_iter().collect();
+    Ok(Answer { stdout, notes, exit })
+}
+
+impl Progress {
+    /// Whether nodes with a result are to build, so that older results do not count.
+    fn is_repeated(&self) -> bool {
+        self.order.again || !self.order.way.is_usual()
+    }
+
+    /// The number of releases with a result.
+    fn done(&self) -> usize {
+        let counts = |file: &FileRow| if self.is_repeated() { file.new > 0 } else { file.results > 0 };
+        self.releases.iter().filter(|release| release.files.iter().any(counts)).count()
+    }
+
+    fn human(&self, paint: Paint) -> String {
+        let Order { until, reason, .. } = &self.order;
+        let (done, releases) = (self.done(), count(self.releases.len(), "release"));
+        let result = if self.is_repeated() { "new result" } else { "result" };
+        let mut text = format!("{done} of {releases} with a {result}  {}, by {}, until {until}\n", plain(reason), plain(&self.name));
+        for release in &self.releases {
+            if release.files.is_empty() {
+                let _ = writeln!(text, "  {} {}", paint.tone(Tone::Faint, &format!("{:<15}", "waiting")), release.package);
+            }
+            for file in &release.files {
+                let state = format!("{:<15}", file.state.map_or("waiting", State::name));
+                let _ = writeln!(text, "  {state} {} of {}: {}", plain(file.file.as_str()), release.package, file.words());
+            }
+        }
+        text
+    }
+}
+
+impl FileRow {
+    fn words(&self) -> String {
+        let older = self.results.saturating_sub(self.new);
+        let older = if older > 0 { format!(", {older} older than the order") } else { String::new() };
+        let committed = if self.committed > 0 { format!(", {} to come", self.committed) } else { String::new() };
+        format!("{}{older}{committed}", count(self.results, "result"))
+    }
+}

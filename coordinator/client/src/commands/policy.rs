@@ -1,0 +1,34 @@
+//! `quorate policy`: analyses the user's policy, explains its verdicts, and exports its log and the log's key.
+
+pub(crate) mod check;
+pub(crate) mod doctor;
+pub(crate) mod init;
+pub(crate) mod key;
+pub(crate) mod tlog;
+
+use std::path::PathBuf;
+
+use super::verify;
+
+/// `policy`.
+#[derive(Debug, clap::Subcommand)]
+pub(crate) enum PolicyCommand {
+    /// List the smallest groups of operators that could fake or block a verdict
+    Doctor,
+    /// Show step by step how your policy reaches its verdict on an artifact
+    Check(Box<verify::Args>),
+    /// Export the policy's log and witnesses in the C2SP tlog-policy format
+    Tlog(Export),
+    /// Export the public key of the policy's log as PEM, for tools that verify signatures
+    Key(Export),
+    /// Write a first policy: the coordinator's, or one with operators that you name
+    Init(init::Args),
+}
+
+/// `policy tlog` and `policy key`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Export {
+    /// Write to this file [default: stdout]
+    #[arg(short, long, value_name = "FILE")]
+    pub(crate) output: Option<PathBuf>,
+}

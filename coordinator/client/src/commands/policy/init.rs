@@ -1,0 +1,140 @@
+//! `quorate policy init`: writes a first policy with comments, from a coordinator's policy or from a list of operators.
+//!
+//! A coordinator's policy is taken over with all of its rules, and raised to the newest version. Its owner could have put anybody into
+//! it: the comments ask the user to compare the keys.
+
+use std::fmt::Write as _;
+use std::path::PathBuf;
+
+use anyhow::{Context as _, bail, ensure};
+use quorate_proto::key::KeyError;
+use quorate_proto::{Digest, OperatorId};
+use quorate_report::text::{count, visible};
+use quorate_tally::Policy;
+use quorate_verify::Server;
+use serde::Serialize;
+
+use crate::input::settings;
+use crate::output::answer::Answer;
+use crate::output::exit::Exit;
+use crate::output::file::write_file;
+use crate::output::format::Format;
+use crate::output::render::line;
+use crate::output::view::json_answer;
+
+/// The version of new policies.
+const VERSION: u32 = 5;
+
+/// Explains the first keys. `SOURCE` is replaced.
+const HEAD: &str = "\
+# Whose results count, and how many operators must agree. SOURCE
+# Compare each key with the one that its operator publishes, and remove whoever you do not trust.
+# `quorate policy doctor` then says who could fool this policy. Unknown keys are refused, so no typing error goes unnoticed.
+";
+
+/// What a user may want next.
+const TAIL: &str = "
+# More rules, each switched on by removing its `# `. All keys: docs/spec/tally.md.
+#
+# [states]                    # releases that too few operators have rebuilt so far pass with a warning
+# pending = \"warn\"
+# unverified = \"warn\"         # so do files that nobody can tie to public source, such as compiled wheels
+#
+# [[advisory]]                # a file or package that must not be used
+# id = \"TEAM-1\"
+# package = \"pkg:pypi/example@1.2.3\"
+# reason = \"why\"
+#
+# [log]                       # every verdict must stand in this log
+# origin = \"log.example/name\"
+# key = \"the line that the log's operator publishes\"
+";
+
+/// `policy init`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    /// An operator, instead of the coordinator's policy. Can be repeated
+    #[arg(long, value_name = "NAME=KEY", value_parser = named_key)]
+    pub(crate) operator: Vec<(String, OperatorId)>,
+    /// Write to this file [default: that of --policy, else the usual one]
+    #[arg(short, long, value_name = "FILE")]
+    pub(crate) output: Option<PathBuf>,
+}
+
+/// The JSON answer.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct InitView {
+    written: String,
+    policy: Digest,
+    operators: usize,
+    threshold: usize,
+}
+
+/// Writes the policy. An existing file is left as it is.
+pub(crate) async fn run(args: &Args, server: Option<&str>, usual: Option<PathBuf>, format: Format) -> anyhow::Result<Answer> {
+    let path = args.output.clone().or(usual).context("there is no home folder: pass --output FILE")?;
+    ensure!(!path.exists(), "`{}` exists already: remove it, or pass --output FILE", path.display());
+    let text = if args.operator.is_empty() { of_coordinator(&settings::server(server)?).await? } else { of_operators(&args.operator) };
+    let policy = Policy::parse(&text).context("the new policy would not be valid")?;
+    let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
+    folder.map_or(Ok(()), std::fs::create_dir_all).with_context(|| format!("creating the folder of `{}`", path.display()))?;
+    write_file(&path, text.as_bytes())?;
+    let (operators, threshold, written) = (policy.voters().len(), policy.threshold(), path.display().to_string());
+    let stdout = match format {
+        Format::Json => json_answer("policy init", Exit::Met, &InitView { written, policy: policy.digest(), operators, threshold }),
+        Format::Human => {
+            let mut text = format!("{threshold} of {} must agree\n", count(policy.size(), "member"));
+            for voter in policy.voters() {
+                line(&mut text, &voter.name, &voter.operator.to_string());
+            }
+            line(&mut text, "written", &written);
+            text
+        }
+    };
+    let note = "compare each key with the one that its operator publishes, before you rely on this policy".to_owned();
+    Ok(Answer { stdout, notes: vec![note], exit: Exit::Met })
+}
+
+async fn of_coordinator(server: &Server) -> anyhow::Result<String> {
+    let bytes = server.policy().await?.context("the coordinator shows no policy")?;
+    let text = String::from_utf8(bytes).context("reading the coordinator's policy")?;
+    // An invisible or reordering character could make a line look like another one.
+    if let Some(hidden) = text.lines().find(|line| visible(&line.replace('\t', " ")) != line.replace('\t', " ")) {
+        bail!("the coordinator's policy has hidden characters: {}", visible(hidden));
+    }
+    let theirs = Policy::parse(&text).context("the new policy would not be valid")?.version();
+    let text = if theirs < VERSION { raised(&text, theirs) } else { text };
+    Ok(format!("{}\n{text}{TAIL}", HEAD.replace("SOURCE", "Taken over from a coordinator.")))
+}
+
+/// Replaces the line with a policy's version.
+fn raised(text: &str, from: u32) -> String {
+    let mut lines: Vec<_> = text.lines().map(str::to_owned).collect();
+    let is_version = |line: &&mut String| line.split_once('=').is_some_and(|(key, _)| key.trim().trim_matches(['"', '\'']) == "version");
+    if let Some(line) = lines.iter_mut().find(is_version) {
+        *line = format!(
+            "# The coordinator has version {from}, which by default accepts a file that matches only its own upload.\nversion = {VERSION}"
+        );
+    }
+    lines.join("\n") + "\n"
+}
+
+/// A policy for these operators, of whom more than half must agree.
+fn of_operators(operators: &[(String, OperatorId)]) -> String {
+    let mut text = HEAD.replace(" SOURCE", "");
+    let threshold = operators.len() / 2 + 1;
+    let _ = write!(
+        text,
+        "\nversion = {VERSION}\nthreshold = {threshold}                 # more than half, so that no two groups can both decide\n"
+    );
+    for (name, key) in operators {
+        let _ = write!(text, "\n[[operator]]\nname = {name:?}\nkey = \"{key}\"\n");
+    }
+    text + TAIL
+}
+
+fn named_key(text: &str) -> Result<(String, OperatorId), String> {
+    let (name, key) = text.split_once('=').ok_or("expected the operator's name, `=` and its key")?;
+    Ok((name.to_owned(), key.parse().map_err(|error: KeyError| error.to_string())?))
+}

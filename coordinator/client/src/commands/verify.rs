@@ -1,0 +1,51 @@
+//! `quorate verify`: checks whether an artifact meets the user's policy.
+
+use std::path::PathBuf;
+
+use quorate_proto::Purl;
+use quorate_report::text::Paint;
+use quorate_verify::Trust;
+use quorate_verify::session::Found;
+
+use crate::input::moment::Moment;
+use crate::input::target::{TARGETS, Target};
+use crate::input::value::package;
+use crate::output::answer::Answer;
+use crate::output::exit::Exit;
+use crate::output::format::Format;
+use crate::output::render;
+use crate::output::view::{ArtifactView, ReportView, json_answer};
+
+/// `verify`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    #[arg(value_name = "FILE|PURL|DIGEST", required_unless_present = "bundle", help = TARGETS)]
+    pub(crate) targets: Vec<Target>,
+    /// Read the evidence from this bundle instead of a server
+    #[arg(long, value_name = "BUNDLE")]
+    pub(crate) bundle: Option<PathBuf>,
+    /// Package that the files must belong to
+    #[arg(long, value_name = "PURL", value_parser = package)]
+    pub(crate) package: Option<Purl>,
+    /// Judge the age of results and vouches at this time [default: now]
+    #[arg(long, value_name = "TIME")]
+    pub(crate) as_of: Option<Moment>,
+}
+
+/// Prints the assessments.
+pub(crate) fn answer(trust: &Trust, found: Found, format: Format, paint: Paint) -> Answer {
+    let exit = Exit::from(found.disposition());
+    let stdout = match format {
+        Format::Human => found.assessments.iter().map(|assessment| render::verdict(assessment, paint)).collect(),
+        Format::Json => json_answer(
+            "verify",
+            exit,
+            &ReportView {
+                policy: trust.policy.digest(),
+                artifacts: found.assessments.iter().map(ArtifactView::from).collect(),
+                notes: &found.notes,
+            },
+        ),
+    };
+    Answer { stdout, notes: found.notes, exit }
+}

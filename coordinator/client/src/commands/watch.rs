@@ -1,0 +1,188 @@
+//! `quorate watch`: prints new verdicts as they come.
+//!
+//! The coordinator only says that there is a new verdict on a file. What is printed is computed here, from the evidence and under the
+//! user's policy, as `verify` does it.
+
+mod events;
+mod wanted;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::Write as _;
+use std::path::PathBuf;
+use std::time::{Duration, SystemTime};
+
+use quorate_proto::pattern::PurlPattern;
+use quorate_proto::{ArtifactId, Timestamp};
+use quorate_report::text::{Paint, Tone, json_line, plain, visible};
+use quorate_tally::{Disposition, Flag, History, Severity, State};
+use quorate_verify::assess::{Assessment, Times};
+use quorate_verify::claim::{LogCheck, Opinion};
+use quorate_verify::server::ServerError;
+use quorate_verify::session::Session;
+use serde::Serialize;
+use url::Url;
+
+use crate::output::answer::Answer;
+use crate::output::exit::Exit;
+use crate::output::format::Format;
+use crate::output::view::{ArtifactView, SCHEMA_VERSION};
+use events::{Event, Events};
+use wanted::Wanted;
+
+/// Pauses before a verdict is fetched again that is not in the witnessed log yet.
+const WITNESS_PAUSES: [Duration; 4] = [Duration::from_secs(1), Duration::from_secs(2), Duration::from_secs(4), Duration::from_secs(8)];
+
+/// Files that are remembered. The next verdict on another one is printed although it may say the same.
+const SHOWN_MAX: usize = 20_000;
+
+/// The arguments of `watch`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    /// Lock files or bills of materials: watch their packages, in all versions
+    /// [default: every package]
+    #[arg(value_name = "FILE", verbatim_doc_comment)]
+    files: Vec<PathBuf>,
+    /// Watch this package too, such as `pkg:npm/*`. Can be repeated
+    #[arg(long, value_name = "PACKAGE", value_parser = crate::input::value::pattern)]
+    package: Vec<PurlPattern>,
+    /// Print only alarms from this severity on: low, medium, high or critical
+    #[arg(long, value_name = "LEVEL", value_parser = wanted::severity)]
+    severity: Option<Severity>,
+    /// Begin after this entry of the log, such as the last `logIndex` you saw
+    /// [default: now]
+    #[arg(long, value_name = "INDEX", verbatim_doc_comment)]
+    after: Option<u64>,
+    /// Print the addresses of Atom feeds about these packages, and end
+    #[arg(long)]
+    feeds: bool,
+}
+
+/// A line of JSON.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Line<'a> {
+    schema_version: u32,
+    command: &'static str,
+    log_index: u64,
+    /// The severity, raised by the history that the coordinator reports.
+    alarm: Option<Severity>,
+    /// Whether a lock file has this very release.
+    locked: bool,
+    #[serde(flatten)]
+    artifact: ArtifactView<'a>,
+}
+
+pub(crate) async fn run(session: &Session, args: &Args, format: Format, paint: Paint) -> anyhow::Result<Answer> {
+    let (wanted, notes) = Wanted::read(&args.files, &args.package)?;
+    if args.feeds {
+        let feeds: Vec<_> = wanted.feeds(&session.server, args.severity).iter().map(Url::to_string).collect();
+        let stdout = feeds.join("\n") + "\n";
+        return Ok(Answer { stdout, notes, exit: Exit::Met });
+    }
+    for note in notes {
+        eprintln!("note: {}", visible(&note));
+    }
+    let mut events = Events::open(&session.server, args.after).await?;
+    let mut shown = Shown::default();
+    loop {
+        let Event { artifact, log_index } = events.next().await?;
+        if !wanted.includes(&artifact) {
+            continue;
+        }
+        let assessment = match assess(session, &artifact).await {
+            Ok(assessment) => assessment,
+            Err(error) if is_outage(&error) => {
+                events.again_from(log_index, &error).await?;
+                continue;
+            }
+            Err(error) => {
+                eprintln!(
+                    "note: {}",
+                    visible(&format!("there is a new verdict on {}, and it cannot be checked: {error:#}", artifact.digest))
+                );
+                continue;
+            }
+        };
+        let (alarm, locked) = (alarm(&assessment), wanted.has_locked(&artifact));
+        if !shown.is_news(&assessment, alarm, args.severity) {
+            continue;
+        }
+        let line = match format {
+            Format::Json => {
+                let (command, artifact) = ("watch", ArtifactView::from(&assessment));
+                json_line(&Line { schema_version: SCHEMA_VERSION, command, log_index, alarm, locked, artifact })
+            }
+            Format::Human => human(&assessment, alarm, locked, paint),
+        };
+        let mut stdout = std::io::stdout().lock();
+        // A reader such as `head` closes the pipe when it has enough.
+        if stdout.write_all(line.as_bytes()).and_then(|()| stdout.flush()).is_err() {
+            return Ok(Answer { stdout: String::new(), notes: Vec::new(), exit: Exit::Met });
+        }
+    }
+}
+
+/// Files as they were printed last, at most [`SHOWN_MAX`].
+#[derive(Default)]
+struct Shown(BTreeMap<ArtifactId, (State, Option<Severity>, BTreeSet<Flag>)>);
+
+impl Shown {
+    /// Whether a verdict is printed, if the user wants alarms of at least this severity. One more vote is no news. Whoever saw an alarm
+    /// also wants to see what becomes of it.
+    fn is_news(&mut self, assessment: &Assessment, alarm: Option<Severity>, least: Option<Severity>) -> bool {
+        let verdict = &assessment.verdict;
+        let is_wanted = least.is_none_or(|least| alarm >= Some(least));
+        let gist = (verdict.state, alarm, verdict.flags.clone());
+        let before = self.0.remove(&verdict.artifact);
+        let is_news = if is_wanted { before.as_ref() != Some(&gist) } else { before.is_some() };
+        if is_wanted {
+            self.0.insert(verdict.artifact.clone(), gist);
+        }
+        if self.0.len() > SHOWN_MAX {
+            self.0.pop_first();
+        }
+        is_news
+    }
+}
+
+/// Assesses a file as of now. A verdict is published a moment before witnesses have cosigned it, so it may take several attempts.
+async fn assess(session: &Session, artifact: &ArtifactId) -> anyhow::Result<Assessment> {
+    let mut pauses = WITNESS_PAUSES.into_iter();
+    loop {
+        let now = Timestamp::from(SystemTime::now());
+        let session = session.at(Times { clock: now, as_of: now });
+        let assessment = session.assess(artifact.clone()).await?;
+        match pauses.next().filter(|_| matches!(assessment.log, LogCheck::Missing)) {
+            Some(pause) => tokio::time::sleep(pause).await,
+            None => return Ok(assessment),
+        }
+    }
+}
+
+/// Whether the same question may be answered later.
+fn is_outage(error: &anyhow::Error) -> bool {
+    matches!(error.downcast_ref(), Some(ServerError::Unreachable { .. } | ServerError::Status { status: 408 | 429 | 502..=504, .. }))
+}
+
+/// How loud the verdict is. The severity was computed here, the history is the coordinator's.
+fn alarm(assessment: &Assessment) -> Option<Severity> {
+    let history = if let Opinion::Says { history, .. } = &assessment.opinion { history.unwrap_or_default() } else { History::default() };
+    match assessment.verdict.state {
+        State::Compromised => Some(Severity::Critical),
+        _ => assessment.verdict.severity.map(|severity| history.raise(severity)),
+    }
+}
+
+fn human(assessment: &Assessment, alarm: Option<Severity>, locked: bool, paint: Paint) -> String {
+    let verdict = &assessment.verdict;
+    let tone = match assessment.disposition {
+        Disposition::Met => Tone::Good,
+        Disposition::NotEnoughEvidence => Tone::Unsure,
+        Disposition::Violated => Tone::Bad,
+    };
+    let state = paint.tone(tone, verdict.state.name());
+    let alarm = alarm.map(|alarm| paint.tone(Tone::Bad, &format!(" ({alarm} alarm)"))).unwrap_or_default();
+    let locked = if locked { ", in your lock file" } else { "" };
+    let slot = &verdict.artifact.slot;
+    format!("{state}{alarm}  {}  {}{locked}: {}\n", slot.package, plain(slot.file.as_str()), plain(&verdict.reason()))
+}

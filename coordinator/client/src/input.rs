@@ -1,0 +1,10 @@
+//! Parses what people type, and reads the files and settings that they name.
+
+pub(crate) mod consent;
+pub(crate) mod criteria;
+pub(crate) mod key;
+pub(crate) mod moment;
+pub(crate) mod settings;
+pub(crate) mod target;
+pub(crate) mod text;
+pub(crate) mod value;

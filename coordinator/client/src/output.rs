@@ -1,0 +1,9 @@
+//! Prints answers as text or JSON, and writes files.
+
+pub(crate) mod answer;
+pub(crate) mod exit;
+pub(crate) mod file;
+pub(crate) mod format;
+pub(crate) mod progress;
+pub(crate) mod render;
+pub(crate) mod view;

@@ -1,0 +1,102 @@
+//! The values of `--format`, and the commands that take each of them.
+
+/// The value of `--format`. Its variants have no doc comments: with them clap prints four lines for each option.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub(crate) enum FormatName {
+    Human,
+    Json,
+    Html,
+    #[value(hide = true)]
+    Sigstore,
+    #[value(hide = true)]
+    Sarif,
+    #[value(hide = true)]
+    Junit,
+    #[value(hide = true)]
+    Markdown,
+    #[value(hide = true)]
+    Csv,
+    #[value(hide = true)]
+    Osv,
+    #[value(hide = true)]
+    Openvex,
+    #[value(hide = true)]
+    Cyclonedx,
+}
+
+/// Refuses a format that only one command has.
+#[derive(Clone, Copy, Debug, thiserror::Error)]
+pub(crate) enum ForeignFormat {
+    #[error("`--format html` is for `compare` only: use `human` or `json`")]
+    Html,
+    #[error("`--format sigstore` is for `bundle` only: use `human` or `json`")]
+    Sigstore,
+    #[error("this format is for `audit` only: use `human` or `json`")]
+    Report,
+    #[error("this format is for `affected` only: use `human` or `json`")]
+    List,
+    #[error("this format is for `audit` and `affected` only: use `human` or `json`")]
+    Table,
+}
+
+/// The formats of `compare`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ReportFormat {
+    /// Text for people.
+    Human,
+    /// JSON for programs.
+    Json,
+    /// A web page.
+    Html,
+}
+
+/// The formats that every command can print.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Format {
+    /// Text for people.
+    Human,
+    /// JSON for programs.
+    Json,
+}
+
+impl FormatName {
+    /// The format, for most commands.
+    pub(crate) const fn plain(self) -> Result<Format, ForeignFormat> {
+        match self {
+            Self::Human => Ok(Format::Human),
+            Self::Json => Ok(Format::Json),
+            Self::Html => Err(ForeignFormat::Html),
+            Self::Sigstore => Err(ForeignFormat::Sigstore),
+            Self::Sarif | Self::Junit => Err(ForeignFormat::Report),
+            Self::Osv | Self::Openvex | Self::Cyclonedx => Err(ForeignFormat::List),
+            Self::Markdown | Self::Csv => Err(ForeignFormat::Table),
+        }
+    }
+
+    /// The format, for `audit`.
+    pub(crate) fn of_audit(self) -> Result<quorate_report::Format, ForeignFormat> {
+        use quorate_report::Format;
+        Ok(match self {
+            Self::Human => Format::Human,
+            Self::Json => Format::Json,
+            Self::Sarif => Format::Sarif,
+            Self::Junit => Format::Junit,
+            Self::Markdown => Format::Markdown,
+            Self::Csv => Format::Csv,
+            Self::Html => return Err(ForeignFormat::Html),
+            Self::Sigstore => return Err(ForeignFormat::Sigstore),
+            Self::Osv | Self::Openvex | Self::Cyclonedx => return Err(ForeignFormat::List),
+        })
+    }
+
+    /// The format, for `compare`.
+    pub(crate) fn of_report(self) -> Result<ReportFormat, ForeignFormat> {
+        if self == Self::Html {
+            return Ok(ReportFormat::Html);
+        }
+        self.plain().map(|format| match format {
+            Format::Human => ReportFormat::Human,
+            Format::Json => ReportFormat::Json,
+        })
+    }
+}

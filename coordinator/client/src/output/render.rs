@@ -1,0 +1,293 @@
+//! Prints a verdict as text: one line with the state and the numbers behind it, then details that matter.
+
+use std::fmt::Write as _;
+
+use quorate_report::text::{Paint, Tone, count, plain, short};
+use quorate_tally::{Ballot, Consequence, Disposition, Flag, Grade, State, Verdict, Vote};
+use quorate_verify::assess::{Assessment, PublishedFile, Subject};
+use quorate_verify::claim::{LogCheck, Opinion, VerdictCheck};
+use quorate_verify::trusted_log::Witnessed;
+
+/// Width of the labels below the first line.
+const LABEL_WIDTH: usize = 13;
+
+/// Longer lines are broken.
+const LINE_WIDTH: usize = 100;
+
+/// A verdict with its artifact, warnings and reservations.
+pub(crate) fn verdict(assessment: &Assessment, paint: Paint) -> String {
+    if let Some(published) = &assessment.published {
+        return not_published(assessment, published, paint);
+    }
+    let verdict = &assessment.verdict;
+    let state = paint.tone(state_tone(verdict.state, assessment.disposition), verdict.state.name());
+    let mut text = head(assessment, &state);
+    if let Some(severity) = verdict.severity {
+        line(&mut text, "severity", &paint.tone(Tone::Bad, severity.name()));
+    }
+    for group in &verdict.groups {
+        let (k, members) = (group.k, count(group.members, "member"));
+        let numbers = format!("{} agree, {} differ, {} could not build", group.agree, group.differ, group.failed);
+        line(&mut text, "group", &format!("{}: {numbers}, {k} of {members} decide for it", plain(&group.name)));
+    }
+    // Printed only if it is the reason: enough operators agree, but they are too much alike.
+    for spread in verdict.distinct.iter().filter(|spread| spread.agree < spread.needed && verdict.agree >= verdict.threshold) {
+        line(
+            &mut text,
+            "distinct",
+            &format!("the operators that agree have {} different values of `{}`, {} needed", spread.agree, spread.over, spread.needed),
+        );
+    }
+    if !verdict.outside.is_empty() {
+        let says = verdict.outside.iter().map(|vote| format!("{}: {}", plain(&vote.name), ballot(&vote.ballot)));
+        line(&mut text, "outside", &format!("{} (not of this network, counted in groups only)", says.collect::<Vec<_>>().join("; ")));
+    }
+    if let Some(grades) = grades(verdict) {
+        line(&mut text, "grades", &grades);
+    }
+    for flag in &verdict.flags {
+        line(&mut text, "flag", &paint.tone(Tone::Bad, flag.name()));
+    }
+    for vote in verdict.dissent() {
+        line(&mut text, "dissent", &paint.tone(Tone::Unsure, &format!("{}: {}", plain(&vote.name), self::vote(vote))));
+    }
+    // An unknown file has no verdict of a coordinator, and nothing that could be in a log.
+    if assessment.subject.artifact().is_some() {
+        for reservation in reservations(assessment) {
+            line(&mut text, "but", &paint.tone(Tone::Bad, &reservation));
+        }
+        if let Some(opinion) = opinion(&assessment.opinion, verdict.state) {
+            line(&mut text, "coordinator", &opinion);
+        }
+        if let Some(history) = history(assessment) {
+            line(&mut text, "history", &paint.tone(Tone::Bad, &history));
+        }
+        if says_drill(&assessment.opinion) {
+            line(&mut text, "drill", "according to the coordinator, which announced this wrong file before anybody voted");
+        }
+    }
+    if let Some(refused) = refused(assessment) {
+        line(&mut text, "refused", &refused);
+    }
+    text
+}
+
+/// The first lines: what is new about the release or else the numbers, then the advisories, the file and its source.
+fn head(assessment: &Assessment, state: &str) -> String {
+    let verdict = &assessment.verdict;
+    let numbers = plain(&verdict.counted()) + &log_suffix(&assessment.log);
+    let headline = verdict.headline().as_deref().map(plain);
+    let mut text = format!("{state}  {}\n", headline.as_ref().unwrap_or(&numbers));
+    if headline.is_some() {
+        line(&mut text, "votes", &numbers);
+    }
+    for advisory in &assessment.advisories {
+        line(&mut text, "advisory", &format!("{}: {}", plain(&advisory.id), plain(&advisory.reason)));
+    }
+    line(&mut text, "artifact", &about(assessment));
+    if assessment.voters() > 0 {
+        line(&mut text, "source", &assessment.conclusion.details.source());
+    }
+    if let Some(caveat) = assessment.conclusion.details.caveat.filter(|_| assessment.disposition != Disposition::Violated) {
+        line(&mut text, "caveat", caveat.meaning());
+    }
+    text
+}
+
+/// A file with the name of a published one, but with other bytes. The votes on these bytes say nothing more.
+fn not_published(assessment: &Assessment, published: &PublishedFile, paint: Paint) -> String {
+    let artifact = &published.artifact;
+    let mut text = format!("{}: that is {}\n", paint.tone(Tone::Bad, "not the published file"), artifact.digest);
+    line(&mut text, "this file", &assessment.verdict.artifact.digest.to_string());
+    line(&mut text, "published", &format!("{} of {}", artifact.slot.file, artifact.slot.package));
+    line(&mut text, "its verdict", &format!("{}: {}", published.state, plain(&published.reason)));
+    text
+}
+
+/// Lists the votes that are proven to be independent. `None` if no vote is.
+fn grades(verdict: &Verdict) -> Option<String> {
+    let of = |grade: Grade| {
+        let names: Vec<_> = verdict.votes.iter().filter(|vote| vote.grade == Some(grade)).map(|vote| plain(&vote.name)).collect();
+        (!names.is_empty()).then(|| format!("{grade}: {}", names.join(", ")))
+    };
+    let all: Vec<_> = Grade::ALL.into_iter().rev().filter_map(of).collect();
+    // If every vote may be a copy, the line would have no information.
+    let better = verdict.votes.iter().any(|vote| vote.grade > Some(Grade::Follower));
+    better.then(|| all.join("; "))
+}
+
+/// Adds a line with a label.
+pub(crate) fn line(text: &mut String, label: &str, content: &str) {
+    let _ = writeln!(text, "  {label:<LABEL_WIDTH$}{content}");
+}
+
+/// Adds a label and a text, broken into several lines where it is long.
+pub(crate) fn lines(text: &mut String, label: &str, content: &str) {
+    let (mut label, mut begun) = (label, String::new());
+    for word in content.split(' ') {
+        if !begun.is_empty() && begun.chars().count() + 1 + word.chars().count() > LINE_WIDTH - LABEL_WIDTH - 2 {
+            line(text, std::mem::take(&mut label), &begun);
+            begun.clear();
+        } else if !begun.is_empty() {
+            begun.push(' ');
+        }
+        begun.push_str(word);
+    }
+    line(text, label, &begun);
+}
+
+/// An operator's vote in words.
+pub(crate) fn vote(vote: &Vote) -> String {
+    match (&vote.ballot, vote.conclusion) {
+        (Ballot::Different { .. }, Some(conclusion)) if conclusion.accuses() => format!("the release {}", conclusion.meaning()),
+        (other, _) => ballot(other),
+    }
+}
+
+/// A ballot in words.
+pub(crate) fn ballot(ballot: &Ballot) -> String {
+    match ballot {
+        Ballot::Identical => "identical".to_owned(),
+        Ballot::Equivalent { level } => format!("equivalent ({})", word(level)),
+        Ballot::Different { rebuilt } => format!("different, got {}", short(rebuilt)),
+        Ballot::NotBuilt { class } => format!("not built ({})", plain(class)),
+        Ballot::Unverified { reason } => format!("not verified ({})", plain(reason)),
+        Ballot::NotCounted { reason } => format!("not counted: {}", plain(reason)),
+        Ballot::Pending { reason } => format!("pending: {}", plain(reason)),
+        Ballot::Split => "its nodes contradict each other".to_owned(),
+        Ballot::Equivocated => "signed two contradicting histories".to_owned(),
+        Ballot::Absent => "no result".to_owned(),
+    }
+}
+
+/// The colour of a vote.
+pub(crate) const fn ballot_tone(ballot: &Ballot) -> Tone {
+    match ballot {
+        Ballot::Identical | Ballot::Equivalent { .. } => Tone::Good,
+        Ballot::Different { .. } | Ballot::Split | Ballot::Equivocated => Tone::Bad,
+        Ballot::NotBuilt { .. } | Ballot::Unverified { .. } | Ballot::NotCounted { .. } | Ballot::Pending { .. } => Tone::Unsure,
+        Ballot::Absent => Tone::Faint,
+    }
+}
+
+/// The value of an enum, spelled as in the JSON.
+pub(crate) fn word(value: &impl serde::Serialize) -> String {
+    match serde_json::to_value(value) {
+        Ok(serde_json::Value::String(word)) => plain(&word),
+        _ => String::new(),
+    }
+}
+
+/// The colour of a line of a unified diff.
+pub(crate) fn diff_tone(line: &str) -> Tone {
+    match line.as_bytes().first() {
+        Some(b'+') => Tone::Good,
+        Some(b'-') => Tone::Bad,
+        _ => Tone::Faint,
+    }
+}
+
+const fn state_tone(state: State, disposition: Disposition) -> Tone {
+    match (state, disposition) {
+        (State::Reproduced | State::Equivalent, Disposition::Met) => Tone::Good,
+        (State::Explained, Disposition::Met) | (State::Pending | State::Inconclusive | State::Unbuildable | State::Unverified, _) => {
+            Tone::Unsure
+        }
+        _ => Tone::Bad,
+    }
+}
+
+fn about(assessment: &Assessment) -> String {
+    match &assessment.subject {
+        Subject::Artifact(artifact) => format!("{} of {}, {}", artifact.slot.file, artifact.slot.package, artifact.digest),
+        Subject::Bytes(digest) => format!("{digest}, no known artifact has this digest"),
+        Subject::Release(release) => format!("every file of {release}, which nobody has rebuilt"),
+    }
+}
+
+fn log_suffix(log: &LogCheck) -> String {
+    match log {
+        LogCheck::Proven { index, witnessed: Witnessed::By(names), .. } if !names.is_empty() => {
+            format!(", log index {index}, cosigned by {}", plain(&names.join(", ")))
+        }
+        LogCheck::Proven { index, .. } => format!(", log index {index}"),
+        LogCheck::NotAsked { claimed: Some(index) } => format!(", log index {index} (unchecked: the policy names no log)"),
+        LogCheck::NotAsked { claimed: None } | LogCheck::Missing | LogCheck::Invalid { .. } => String::new(),
+    }
+}
+
+/// Reasons why the policy may not be met, or is met with a warning only.
+fn reservations(assessment: &Assessment) -> Vec<String> {
+    let mut reservations = Vec::new();
+    if assessment.consequence == Consequence::Warn && assessment.conclusion.details.may_pass_as_unknown() {
+        reservations.push(format!("the policy lets `{}` pass with a warning", assessment.verdict.state));
+    }
+    match &assessment.log {
+        LogCheck::Missing => reservations.push("the policy requires a proof that the verdict is in the log, and there is none".to_owned()),
+        LogCheck::Invalid { reason } => {
+            reservations.push(format!("the proof that the verdict is in the log is not valid: {}", plain(reason)));
+        }
+        LogCheck::Proven { witnessed: Witnessed::TooFew { have, lacking }, .. } => reservations.push(too_few(have, lacking)),
+        LogCheck::Proven { .. } | LogCheck::NotAsked { .. } => {}
+    }
+    if let Some(logged) = assessment.logged.filter(|logged| *logged != assessment.verdict.state) {
+        reservations.push(format!("the results that are proven to be in the log give `{logged}` only"));
+    }
+    reservations
+}
+
+fn too_few(have: &[String], lacking: &[String]) -> String {
+    let have = if have.is_empty() { "nobody".to_owned() } else { plain(&have.join(", ")) };
+    format!("too few witnesses have cosigned the log's checkpoint: cosigned by {have}, not by {}", plain(&lacking.join(", ")))
+}
+
+/// The coordinator's verdict in words. `None` if it agrees with the computed one.
+fn opinion(opinion: &Opinion, ours: State) -> Option<String> {
+    let (state, policy, check) = match opinion {
+        Opinion::Silent => return Some("has no verdict".to_owned()),
+        Opinion::Unusable { reason } => return Some(format!("its verdict cannot be used: {}", plain(reason))),
+        Opinion::Says { state, policy, check, .. } => (state, policy, check),
+    };
+    match check {
+        // The same result is not worth a line.
+        VerdictCheck::Follows | VerdictCheck::OtherPolicy if *state == ours => None,
+        VerdictCheck::Follows => Some(format!("says `{state}` under its own policy")),
+        VerdictCheck::Older { newer } => {
+            Some(format!("says `{state}`, but there {} {}", if *newer == 1 { "is" } else { "are" }, count(*newer, "newer result")))
+        }
+        VerdictCheck::OtherPolicy => {
+            Some(format!("says `{state}` under another policy, which it does not provide ({})", short(&policy.to_string())))
+        }
+        VerdictCheck::Withheld { count } => {
+            Some(format!("DISAGREES: says `{state}`, but does not provide {} that its verdict names", self::count(*count, "result")))
+        }
+        VerdictCheck::Contradicts { recomputed } => {
+            Some(format!("DISAGREES: says `{state}`, but the results that it names give `{recomputed}`"))
+        }
+    }
+}
+
+/// The verdicts on other releases, as the coordinator reports them. Checking this takes the whole log, so it changes
+/// neither state nor exit code.
+fn history(assessment: &Assessment) -> Option<String> {
+    let Opinion::Says { history: Some(history), .. } = &assessment.opinion else { return None };
+    // The coordinator's history is applied to the severity that was computed here, not to its own.
+    let raised = assessment.verdict.severity.filter(|severity| history.raise(*severity) > *severity);
+    let alarm =
+        raised.map_or(String::new(), |severity| format!("; this raises the severity from {severity} to {}", history.raise(severity)));
+    Some(format!("according to the coordinator: {history}{alarm}"))
+}
+
+/// Whether the coordinator says that this is a drill. Checking this takes the whole log, so it changes neither state
+/// nor exit code.
+fn says_drill(opinion: &Opinion) -> bool {
+    matches!(opinion, Opinion::Says { flags, .. } if flags.contains(&Flag::Drill))
+}
+
+fn refused(assessment: &Assessment) -> Option<String> {
+    let counts: Vec<_> = assessment.evidence.refused().iter().map(|(name, count)| format!("{count} {name}")).collect();
+    let other = assessment.evidence.statements().len() - assessment.evidence.in_slot_count(&assessment.verdict.artifact);
+    let other = (other > 0).then(|| format!("{other} about something else"));
+    let all: Vec<_> = counts.into_iter().chain(other).collect();
+    (!all.is_empty()).then(|| all.join(", "))
+}

@@ -1,0 +1,97 @@
+//! Answers the gate's questions with a [`Verifier`].
+
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::SystemTime;
+
+use anyhow::Context as _;
+use futures::future::BoxFuture;
+use quorate_proto::Purl;
+use quorate_tally::advisories::Advisories;
+use quorate_verify::{Error, Server, Trust, Verifier};
+
+use crate::judge::{Away, Judge, Known, Listed};
+
+/// A judge that asks a coordinator, or reads a pack.
+pub struct Verdicts(Source);
+
+enum Source {
+    Server(Arc<Verifier>),
+    Pack(Arc<PackFile>),
+}
+
+struct PackFile {
+    trust: Arc<Trust>,
+    path: PathBuf,
+    /// The last usable pack, and the time at which its file was written.
+    loaded: Mutex<(SystemTime, Arc<Verifier>)>,
+}
+
+impl Verdicts {
+    /// Asks a coordinator.
+    pub fn from_server(trust: Trust, server: Server) -> Self {
+        Self(Source::Server(Arc::new(Verifier::from_server(trust, server))))
+    }
+
+    /// Reads a pack, and again when its file is replaced. A pack that cannot be used is an error now, and a warning later.
+    pub fn from_pack(trust: Trust, path: &Path) -> anyhow::Result<Self> {
+        let trust = Arc::new(trust);
+        let loaded = Mutex::new((written_at(path)?, Arc::new(Verifier::from_pack(Arc::clone(&trust), path)?)));
+        Ok(Self(Source::Pack(Arc::new(PackFile { trust, path: path.to_owned(), loaded }))))
+    }
+
+    /// Asks in a task of its own, so that a long first reading of the advisories ends even if its client has gone.
+    async fn ask<T: Send + 'static, F>(&self, question: impl FnOnce(Arc<Verifier>) -> F) -> Result<T, Away>
+    where
+        F: Future<Output = Result<T, Error>> + Send + 'static,
+    {
+        let verifier = match &self.0 {
+            Source::Server(verifier) => Arc::clone(verifier),
+            Source::Pack(file) => {
+                let file = Arc::clone(file);
+                tokio::task::spawn_blocking(move || file.newest()).await.map_err(away)?
+            }
+        };
+        tokio::spawn(question(verifier)).await.map_err(away)?.map_err(away)
+    }
+}
+
+impl Judge for Verdicts {
+    fn advisories(&self) -> BoxFuture<'_, Result<Arc<Advisories>, Away>> {
+        Box::pin(self.ask(|verifier| async move { verifier.advisories().await }))
+    }
+
+    fn release<'a>(&'a self, release: &'a Purl) -> BoxFuture<'a, Result<Vec<Known>, Away>> {
+        let release = release.clone();
+        Box::pin(self.ask(|verifier| async move { verifier.conclusions(&release).await }))
+    }
+
+    fn releases<'a>(&'a self, package: &'a Purl) -> BoxFuture<'a, Result<Vec<Listed>, Away>> {
+        let package = package.clone();
+        Box::pin(self.ask(|verifier| async move {
+            let listed = verifier.unverified_states(&package).await?;
+            Ok(listed.into_iter().map(|(artifact, state)| Listed { release: artifact.slot.package, state }).collect())
+        }))
+    }
+}
+
+impl PackFile {
+    fn newest(&self) -> Arc<Verifier> {
+        let mut loaded = self.loaded.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(written) = written_at(&self.path).ok().filter(|written| *written != loaded.0) {
+            match Verifier::from_pack(Arc::clone(&self.trust), &self.path) {
+                Ok(verifier) => *loaded = (written, Arc::new(verifier)),
+                Err(error) => tracing::warn!("the new pack cannot be used, the last one still decides: {:#}", anyhow::Error::new(error)),
+            }
+        }
+        Arc::clone(&loaded.1)
+    }
+}
+
+fn written_at(path: &Path) -> anyhow::Result<SystemTime> {
+    path.metadata().and_then(|found| found.modified()).with_context(|| format!("reading the time of `{}`", path.display()))
+}
+
+fn away(error: impl Into<anyhow::Error>) -> Away {
+    Away(format!("nobody can be asked about it: {}", error.into().root_cause()))
+}

@@ -1,0 +1,84 @@
+//! Reads the advisories in a coordinator's log. The whole list is fetched, so the coordinator learns nothing about the question.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use quorate_proto::Digest;
+use quorate_proto::declaration::VerifiedDeclaration;
+use quorate_tally::Policy;
+use quorate_tally::advisories::Advisories;
+use tokio::sync::Mutex;
+
+use crate::server::{DECLARATIONS_MAX, Server, ServerError};
+
+/// Most pages that are read: a million declarations.
+const PAGES_MAX: usize = 2_000;
+
+/// The advisories of a log, as far as it was read.
+#[derive(Debug, Default)]
+pub(crate) struct LoggedAdvisories(Mutex<Reading>);
+
+#[derive(Debug, Default)]
+struct Reading {
+    /// Envelope digest of the newest declaration that was read.
+    newest: Option<Digest>,
+    accepted: BTreeMap<Digest, VerifiedDeclaration>,
+    /// `None` before the first reading.
+    in_force: Option<Arc<Advisories>>,
+}
+
+impl LoggedAdvisories {
+    /// The advisories in force. The log is read at the first call.
+    pub(crate) async fn once(&self, server: &Server, policy: &Policy) -> Result<Arc<Advisories>, ServerError> {
+        let mut reading = self.0.lock().await;
+        match &reading.in_force {
+            Some(in_force) => Ok(Arc::clone(in_force)),
+            None => reading.catch_up(server, policy).await,
+        }
+    }
+
+    /// The advisories in force at this moment. Takes one small request if nothing was declared since the last call.
+    pub(crate) async fn current(&self, server: &Server, policy: &Policy) -> Result<Arc<Advisories>, ServerError> {
+        if !Advisories::can_be_signed(policy) {
+            return self.once(server, policy).await;
+        }
+        let newest = server.declaration_page(None, 1).await?.envelopes().next().map(Digest::of);
+        let mut reading = self.0.lock().await;
+        match reading.in_force.as_ref().filter(|_| reading.newest == newest) {
+            Some(in_force) => Ok(Arc::clone(in_force)),
+            None => reading.catch_up(server, policy).await,
+        }
+    }
+}
+
+impl Reading {
+    async fn catch_up(&mut self, server: &Server, policy: &Policy) -> Result<Arc<Advisories>, ServerError> {
+        if Advisories::can_be_signed(policy) {
+            self.newest = self.read_new(server, policy).await?;
+        }
+        Ok(Arc::clone(self.in_force.insert(Arc::new(Advisories::among(policy, self.accepted.values())))))
+    }
+
+    /// Reads back to the newest known declaration, and returns the newest one of the log.
+    async fn read_new(&mut self, server: &Server, policy: &Policy) -> Result<Option<Digest>, ServerError> {
+        let (mut newest, mut before) = (None, None);
+        for _ in 0..PAGES_MAX {
+            let page = server.declaration_page(before, DECLARATIONS_MAX).await?;
+            for envelope in page.envelopes() {
+                let digest = Digest::of(envelope);
+                newest.get_or_insert(digest);
+                if self.newest == Some(digest) {
+                    return Ok(newest);
+                }
+                let accepted = VerifiedDeclaration::verify(envelope).ok().filter(|declared| policy.hears(declared.declaration()));
+                self.accepted.extend(accepted.map(|declared| (digest, declared)));
+            }
+            let Some(next) = page.next else { return Ok(newest) };
+            if before.is_some_and(|before| next >= before) {
+                return Err(ServerError::RepeatedPages);
+            }
+            before = Some(next);
+        }
+        Err(ServerError::TooManyDeclarations(PAGES_MAX * DECLARATIONS_MAX))
+    }
+}

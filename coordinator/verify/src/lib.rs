@@ -1,0 +1,34 @@
+//! Decides whether a published file meets your policy, from the signed results of independent rebuilders.
+//!
+//! Load a policy as a [`Trust`], give a [`Verifier`] a server, pack, bundle or files of results, and call [`Verifier::decide`].
+//!
+//! Only [`Disposition::Met`] accepts a file. A file that nobody has rebuilt is [`Disposition::NotEnoughEvidence`], and a source that fails
+//! is an [`Error`]. A coordinator is not trusted: every verdict is recomputed from its evidence. TLS needs no setup.
+//!
+//! The items at the root are enough to decide. The modules serve programs that explain a decision, as `quorate` does: a [`session`]
+//! fetches from a [`server`], and [`assess`] verifies the [`evidence`] and the coordinator's [`claim`].
+
+mod advisories;
+pub mod assess;
+pub mod claim;
+mod error;
+pub mod evidence;
+pub mod feed_file;
+pub mod file;
+mod published;
+pub mod release;
+mod results;
+pub mod server;
+pub mod session;
+pub mod trust;
+pub mod trusted_log;
+mod verifier;
+pub mod version;
+
+pub use error::Error;
+pub use quorate_proto::{ArtifactId, ArtifactSlot, Digest, Purl};
+pub use quorate_tally::decision::{Decision, Ground};
+pub use quorate_tally::{Disposition, Policy, State};
+pub use server::Server;
+pub use trust::Trust;
+pub use verifier::Verifier;

@@ -1,0 +1,181 @@
+//! Answers questions about published files under one policy, from any source of evidence.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::SystemTime;
+
+use quorate_proto::bundle::Bundle;
+use quorate_proto::{ArtifactId, Digest, Purl};
+use quorate_tally::advisories::Advisories;
+use quorate_tally::decision::{Decision, Question, decide};
+use quorate_tally::pack::{Conclusion, PACK_BYTES_MAX};
+use quorate_tally::{Pack, Policy, State};
+
+use crate::assess::{Times, assess_bundle};
+use crate::error::Error;
+use crate::file::{read_bundle, read_file};
+use crate::release::Releases;
+use crate::results::Results;
+use crate::server::Server;
+use crate::session::Session;
+use crate::trust::Trust;
+
+/// Seconds after which users are told how old a pack is.
+const PACK_IS_OLD: i64 = 24 * 60 * 60;
+
+/// A policy and a source of evidence.
+///
+/// Threads can share a verifier, and a service can keep it: each question reads the clock, and asks a server again. Files are read once.
+#[derive(Debug)]
+pub struct Verifier {
+    trust: Arc<Trust>,
+    source: Source,
+}
+
+#[derive(Debug)]
+enum Source {
+    Server(Session),
+    Pack(Pack),
+    Bundle(Bundle),
+    Results(Results),
+}
+
+impl Verifier {
+    /// Fetches the evidence from a coordinator, and verifies it for each question. Questions need a Tokio runtime.
+    pub fn from_server(trust: impl Into<Arc<Trust>>, server: Server) -> Self {
+        let trust = trust.into();
+        Self { source: Source::Server(Session::new(Arc::clone(&trust), server, now())), trust }
+    }
+
+    /// Takes the verdicts from a file of `quorate pack`. It must be made under this policy, by a signer that the policy lists.
+    pub fn from_pack(trust: impl Into<Arc<Trust>>, path: impl AsRef<Path>) -> Result<Self, Error> {
+        let (trust, path) = (trust.into(), path.as_ref());
+        let pack = Pack::open(read_file(path, PACK_BYTES_MAX)?, &trust.policy).map_err(|source| Error::Pack(path.to_owned(), source))?;
+        Ok(Self { source: Source::Pack(pack), trust })
+    }
+
+    /// Takes the evidence about one artifact from a file of `quorate bundle`.
+    pub fn from_bundle(trust: impl Into<Arc<Trust>>, path: impl AsRef<Path>) -> Result<Self, Error> {
+        Ok(Self { source: Source::Bundle(read_bundle(path.as_ref())?), trust: trust.into() })
+    }
+
+    /// Takes signed results from feeds, or from files of `quorate-node audit`. They cannot meet a policy that names a log.
+    pub fn from_results(trust: impl Into<Arc<Trust>>, paths: &[impl AsRef<Path>]) -> Result<Self, Error> {
+        let trust = trust.into();
+        Ok(Self { source: Source::Results(Results::open(paths, &trust, now().clock)?), trust })
+    }
+
+    /// Decides whether a file meets the policy, by the advisories and the evidence about its release.
+    pub async fn decide(&self, artifact: &ArtifactId) -> Result<Decision, Error> {
+        let ArtifactId { slot, digest } = artifact;
+        let question = Question { package: Some(&slot.package), file: Some(&slot.file), digest: Some(*digest) };
+        let (advisories, known) = (self.advisories().await?, self.conclusions(&slot.package).await?);
+        // The caller may have left out the version, or a part of it. An advisory names the release as it was published.
+        let published = known.iter().filter(|file| file.artifact.digest == *digest).map(|file| &file.artifact.slot.package);
+        let against = |package| advisories.against(self.policy(), Question { package: Some(package), ..question });
+        let against = [&slot.package].into_iter().chain(published).map(against).find(|found| !found.is_empty());
+        Ok(decide(question, &against.unwrap_or_default(), &known))
+    }
+
+    /// The policy that decides.
+    pub fn policy(&self) -> &Policy {
+        &self.trust.policy
+    }
+
+    /// Warnings about the source, such as the age of a pack.
+    pub fn notes(&self) -> Vec<String> {
+        match &self.source {
+            Source::Server(_) | Source::Bundle(_) => Vec::new(),
+            Source::Pack(pack) => {
+                let age = now().clock.unix_seconds() - pack.imprint().signed_at.unix_seconds();
+                let is_old = age > PACK_IS_OLD;
+                let old = is_old.then(|| format!("the pack is {} days old, and has no newer verdicts", age / PACK_IS_OLD));
+                let is_lacking = pack.advisories().is_none() && Advisories::can_be_signed(self.policy());
+                let lacking = "a pack of version 1 lacks the log's advisories about files that nobody rebuilt: make a new one";
+                old.into_iter().chain(is_lacking.then(|| lacking.to_owned())).collect()
+            }
+            Source::Results(results) => results.notes.clone(),
+        }
+    }
+}
+
+/// The steps of a decision, for callers that cache them or know less about a file. A conclusion alone is not a decision: pass it to
+/// [`decide`] with the advisories.
+impl Verifier {
+    /// The signed advisories in force.
+    pub async fn advisories(&self) -> Result<Arc<Advisories>, Error> {
+        Ok(match &self.source {
+            Source::Server(session) => session.logged.current(&session.server, self.policy()).await?,
+            Source::Pack(pack) => pack.advisories().unwrap_or_default(),
+            Source::Bundle(bundle) => {
+                let evidence = assess_bundle(&self.trust, bundle, now()).evidence;
+                Arc::new(Advisories::among(self.policy(), evidence.declarations().iter().map(AsRef::as_ref)))
+            }
+            Source::Results(_) => Arc::default(),
+        })
+    }
+
+    /// The conclusions about all known files of a release.
+    pub async fn conclusions(&self, release: &Purl) -> Result<Vec<Conclusion>, Error> {
+        // Names of Debian files leave out the epoch of a version.
+        let package = if release.package_type() == "deb" { &release.without_version() } else { release };
+        let (releases, mut known) = (Releases::from(release), Vec::new());
+        for artifact in self.files_of(package).await?.into_iter().filter(|artifact| releases.include(&artifact.slot.package)) {
+            known.extend(self.conclusion(artifact).await?);
+        }
+        Ok(known)
+    }
+
+    /// The conclusion about a file. `None`: nobody in the policy has said anything about it.
+    pub async fn conclusion(&self, artifact: ArtifactId) -> Result<Option<Conclusion>, Error> {
+        let assessment = match &self.source {
+            Source::Server(session) => session.at(now()).assess(artifact).await?,
+            Source::Pack(pack) => return Ok(pack.verdict_on(&artifact)?),
+            Source::Bundle(bundle) if bundle.artifact == artifact => assess_bundle(&self.trust, bundle, now()),
+            Source::Bundle(_) => return Ok(None),
+            Source::Results(results) => {
+                return Ok(results.files.contains(&artifact).then(|| results.judge(&self.trust, &artifact, now().as_of)));
+            }
+        };
+        Ok(assessment.has_weight().then_some(assessment.conclusion))
+    }
+
+    /// The files of a release that the source lists.
+    pub async fn files_of(&self, release: &Purl) -> Result<Vec<ArtifactId>, Error> {
+        Ok(match &self.source {
+            Source::Server(session) => session.listed(release).await?.unwrap_or_default().artifacts,
+            Source::Pack(pack) => pack.files_of(release)?.into_iter().map(|file| file.artifact).collect(),
+            Source::Bundle(Bundle { artifact, .. }) => Vec::from_iter(artifact.slot.is_of(release).then(|| artifact.clone())),
+            Source::Results(results) => results.files.iter().filter(|file| file.slot.is_of(release)).cloned().collect(),
+        })
+    }
+
+    /// A listed file with these bytes, under whatever name.
+    pub async fn file_with(&self, digest: Digest) -> Result<Option<ArtifactId>, Error> {
+        let is_meant = |artifact: &&ArtifactId| artifact.digest == digest;
+        Ok(match &self.source {
+            Source::Server(session) => {
+                session.server.artifacts(&digest).await?.unwrap_or_default().artifacts.iter().find(is_meant).cloned()
+            }
+            Source::Pack(pack) => pack.files_with(digest)?.into_iter().next().map(|file| file.artifact),
+            Source::Bundle(bundle) => Some(&bundle.artifact).filter(is_meant).cloned(),
+            Source::Results(results) => results.files.iter().find(is_meant).cloned(),
+        })
+    }
+
+    /// The listed files of a package with the states that the source claims. They are a hint: nothing was verified.
+    pub async fn unverified_states(&self, package: &Purl) -> Result<Vec<(ArtifactId, Option<State>)>, Error> {
+        Ok(match &self.source {
+            Source::Server(session) => {
+                session.server.states(package).await?.into_iter().filter(|(file, _)| file.slot.is_of(package)).collect()
+            }
+            Source::Pack(pack) => pack.files_of(package)?.into_iter().map(|file| (file.artifact, Some(file.state))).collect(),
+            Source::Bundle(_) | Source::Results(_) => self.files_of(package).await?.into_iter().map(|file| (file, None)).collect(),
+        })
+    }
+}
+
+fn now() -> Times {
+    let clock = SystemTime::now().into();
+    Times { clock, as_of: clock }
+}
