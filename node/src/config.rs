@@ -16,6 +16,7 @@ use quorate_engine::resolve::git::{Direct, GitAccess, Mirror, MirrorEnd, SourceK
 use quorate_engine::sandbox;
 use quorate_gossip::{Multiaddr, Reach};
 use quorate_listen::at_home;
+use quorate_proto::PackageType;
 use quorate_proto::commitment::SEEN_LISTED_MAX;
 use quorate_proto::hold::Terms;
 use quorate_tally::Policy;
@@ -252,9 +253,13 @@ pub struct RegistryAddress {
 impl RegistryConfig {
     /// The configured base addresses, by package URL type.
     pub fn by_type(&self) -> BTreeMap<String, String> {
-        let (pypi, cargo, npm) = (&self.pypi.index_url, &self.cargo.index_url, &self.npm.index_url);
-        let all = [("pypi", pypi), ("cargo", cargo), ("npm", npm), ("deb", &self.deb.index_url)];
-        all.into_iter().filter_map(|(kind, url)| Some((kind.to_owned(), url.clone()?))).collect()
+        let url = |kind| match kind {
+            PackageType::Pypi => &self.pypi.index_url,
+            PackageType::Npm => &self.npm.index_url,
+            PackageType::Cargo => &self.cargo.index_url,
+            PackageType::Deb => &self.deb.index_url,
+        };
+        PackageType::ALL.into_iter().filter_map(|kind| Some((kind.as_str().to_owned(), url(kind).clone()?))).collect()
     }
 }
 

@@ -216,7 +216,7 @@ impl Queue {
         if job.package.version().is_none() {
             return Err(QueueError::NoVersion(job.package.to_string()));
         }
-        if !KINDS.contains(&job.package.package_type()) {
+        if job.package.kind().is_none() {
             return Err(QueueError::Kind(job.package.to_string()));
         }
         let stored = Stored { job: job.without_secret(), lane };

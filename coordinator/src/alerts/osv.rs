@@ -10,7 +10,7 @@ use std::sync::Arc;
 use axum::extract::{Path, State};
 use axum::http::{StatusCode, header};
 use axum::response::IntoResponse;
-use quorate_proto::{Digest, Purl, Timestamp};
+use quorate_proto::{Digest, PackageType, Purl, Timestamp};
 use quorate_tally::{Severity, State as VerdictState};
 use serde_json::{Value, json};
 
@@ -32,10 +32,6 @@ const RECORDS_MAX: usize = 65_534;
 /// The version of the schema that the records follow.
 const SCHEMA_VERSION: &str = "1.7.0";
 
-/// Ecosystems by the names of OSV, with the types of their package URLs. Debian is missing: OSV names its source packages, and
-/// verdicts are about binary ones.
-const ECOSYSTEMS: [(&str, &str); 3] = [("PyPI", "pypi"), ("npm", "npm"), ("crates.io", "cargo")];
-
 /// What a record says about one file of its release, or about one advisory.
 struct Found {
     release: Purl,
@@ -48,10 +44,14 @@ struct Found {
 }
 
 pub(super) async fn database(State(app): State<App>, Path(ecosystem): Path<String>) -> Result<impl IntoResponse, ApiError> {
-    let known = ECOSYSTEMS.into_iter().find(|(name, _)| *name == ecosystem);
-    let (ecosystem, kind) = known.ok_or_else(|| ApiError::not_found("there are databases for PyPI, npm and crates.io"))?;
+    let known = PackageType::ALL.into_iter().find(|kind| match kind {
+        PackageType::Pypi | PackageType::Npm | PackageType::Cargo => kind.osv_ecosystem() == ecosystem,
+        // OSV names Debian's source packages, and verdicts are about binary ones.
+        PackageType::Deb => false,
+    });
+    let kind = known.ok_or_else(|| ApiError::not_found("there are databases for PyPI, npm and crates.io"))?;
     let filter = Filter {
-        packages: vec![format!("pkg:{kind}/*").parse().expect("a constant pattern")],
+        packages: vec![format!("pkg:{}/*", kind.as_str()).parse().expect("a constant pattern")],
         states: vec![VerdictState::Compromised, VerdictState::Suspect],
         ..Filter::of_alerts()
     };
@@ -61,9 +61,9 @@ pub(super) async fn database(State(app): State<App>, Path(ecosystem): Path<Strin
         let mut found =
             InForce::read(store, &filter, [ALERTS_MAX; 2], |view| Found::of_verdict(&view, &behind(&view.verdict, &policy, &known)))?;
         let advised = in_force(&policy, &known).filter_map(|bulletin| Found::of_advisory(bulletin, started));
-        found.alerts.extend(advised.filter(|one| one.release.package_type() == kind));
+        found.alerts.extend(advised.filter(|one| one.release.kind() == Some(kind)));
         found.truncated |= found.alerts.len() > RECORDS_MAX;
-        let records = by_release(found.alerts).into_values().map(|files| record(ecosystem, &files));
+        let records = by_release(found.alerts).into_values().map(|files| record(&files));
         Ok((!found.truncated).then(|| zip::of(records)))
     });
     let too_many = "more than 20,000 alerts, or 65,534 with advisories, are in force: read them as a stream";
@@ -113,9 +113,9 @@ fn by_release(files: Vec<Found>) -> BTreeMap<Purl, Vec<Found>> {
 }
 
 /// The record of a release, with the name of its file.
-fn record(ecosystem: &str, files: &[Found]) -> (String, Vec<u8>) {
+fn record(files: &[Found]) -> (String, Vec<u8>) {
     let release = &files[0].release;
-    let name = [release.namespace(), release.name().to_owned()].into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join("/");
+    let (ecosystem, name) = release.to_osv().unzip();
     let id = format!("QUORATE-{}", &Digest::of(unqualified(release).as_bytes()).to_hex()[..16]);
     let times = || files.iter().map(|file| file.time);
     let mut record = json!({

@@ -1,9 +1,8 @@
 //! Reads the releases of a package: their files, their states, and what changed from one to the next.
 
-use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_proto::version::Version;
+use quorate_proto::version::list_order;
 use quorate_proto::{ArtifactId, Purl};
 use quorate_tally::share::Kind;
 use quorate_tally::{Flag, State};
@@ -113,7 +112,7 @@ impl Package {
             let package = if is_qualified { package } else { unqualified(&package).parse().unwrap_or(package) };
             releases.push(Release { version, package, files });
         }
-        releases.sort_by_cached_key(|release| Reverse(Version::of(&release.version)));
+        releases.sort_by(|one, other| list_order(asked.version_order(), &other.version, &one.version));
         let mut package = Self { asked, releases, shown: Vec::new(), gravest: BTreeMap::new(), files: Vec::new(), truncated };
         package.show(store)?;
         Ok(package)

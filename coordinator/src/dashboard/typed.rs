@@ -3,24 +3,8 @@
 //! A text can have several meanings, and all of them are searched.
 
 use data_encoding::HEXLOWER;
-use quorate_proto::Purl;
-
-/// Registries by the names that people use, with the type and namespace of their packages. The first four are searched for a name
-/// without a registry.
-const REGISTRIES: [(&str, &str, &str); 7] = [
-    ("pypi", "pypi", ""),
-    ("npm", "npm", ""),
-    ("cargo", "cargo", ""),
-    ("deb", "deb", "debian/"),
-    ("debian", "deb", "debian/"),
-    ("crates.io", "cargo", ""),
-    ("pip", "pypi", ""),
-];
-const SEARCHED: usize = 4;
-
-/// Endings of published files, with the registry that has them.
-const FILES: [(&str, &str); 6] =
-    [(".whl", "pypi"), (".tar.gz", "pypi"), (".zip", "pypi"), (".tgz", "npm"), (".crate", "cargo"), (".deb", "deb")];
+use quorate_proto::version::without_v;
+use quorate_proto::{PackageType, Purl};
 
 /// Digits of a digest that are enough to search for it. Pages show the first twelve.
 const DIGITS_MIN: usize = 8;
@@ -68,32 +52,28 @@ fn first_bytes(text: &str) -> Option<Vec<u8>> {
 /// The name of a file, also from its path or address.
 fn file_name(text: &str) -> Option<&str> {
     let name = text.split(['?', '#']).next()?.rsplit('/').next()?;
-    ending(&name.to_ascii_lowercase()).map(|_| name)
-}
-
-fn ending(name: &str) -> Option<(&'static str, &'static str)> {
-    FILES.into_iter().find(|(ending, _)| name.len() > ending.len() && name.ends_with(ending))
+    PackageType::of_file(&name.to_ascii_lowercase()).map(|_| name)
 }
 
 /// The packages that can have a file: each part of its name that a version may follow.
 fn packages_of_file(text: &str) -> Vec<Purl> {
     let Some(name) = file_name(text) else { return Vec::new() };
-    let Some((ending, registry)) = ending(&name.to_ascii_lowercase()) else { return Vec::new() };
+    let Some((kind, ending)) = PackageType::of_file(&name.to_ascii_lowercase()) else { return Vec::new() };
     let stem = &name[..name.len() - ending.len()];
     let ends = stem.match_indices(['-', '_']).map(|(at, _)| at);
     let ends = ends.filter(|at| stem[at + 1..].starts_with(|c: char| c.is_ascii_digit()));
-    ends.flat_map(|end| named(registry, &stem[..end], None)).take(PACKAGES_OF_FILE_MAX).collect()
+    ends.flat_map(|end| named(&[kind], &stem[..end], None)).take(PACKAGES_OF_FILE_MAX).collect()
 }
 
 /// The release of a package that the name of a file tells. `None` if it is spelled in another way there.
 pub(super) fn release_of_file(package: &Purl, name: &str) -> Option<Purl> {
-    let (ending, _) = ending(&name.to_ascii_lowercase())?;
+    let (kind, ending) = PackageType::of_file(&name.to_ascii_lowercase())?;
     let version = name[..name.len() - ending.len()].get(package.name().len() + 1..)?;
-    let version = match ending {
+    let version = match kind {
         // Tags or the architecture follow.
-        ".whl" => version.split('-').next()?,
-        ".deb" => version.split('_').next()?,
-        _ => version,
+        PackageType::Pypi if ending == ".whl" => version.split('-').next()?,
+        PackageType::Deb => version.split('_').next()?,
+        PackageType::Pypi | PackageType::Npm | PackageType::Cargo => version,
     };
     format!("{package}@{version}").parse().ok()
 }
@@ -102,21 +82,19 @@ fn releases(text: &str) -> Vec<Purl> {
     if text.get(..4).is_some_and(|start| start.eq_ignore_ascii_case("pkg:")) {
         return format!("pkg:{}", text[4..].replace("==", "@")).parse().into_iter().collect();
     }
-    let (registry, rest) = text.split_once(':').filter(|(registry, _)| is_registry(registry.trim())).unwrap_or(("", text));
+    let prefixed = text.split_once(':').and_then(|(registry, rest)| Some((vec![PackageType::from_alias(registry.trim())?], rest)));
+    let (kinds, rest) = prefixed.unwrap_or_else(|| (PackageType::ALL.to_vec(), text));
     let (name, version) = split_version(rest.trim());
-    named(registry.trim(), name, version)
+    named(&kinds, name, version)
 }
 
-fn is_registry(text: &str) -> bool {
-    REGISTRIES.iter().any(|(name, ..)| name.eq_ignore_ascii_case(text))
-}
-
-/// The packages with this name in one registry, or in all that are searched. Only npm has names with a scope.
-fn named(registry: &str, name: &str, version: Option<&str>) -> Vec<Purl> {
-    let is_meant = |known: &&(&str, &str, &str)| registry.is_empty() || known.0.eq_ignore_ascii_case(registry);
-    let searched = if registry.is_empty() { &REGISTRIES[..SEARCHED] } else { &REGISTRIES[..] };
-    let possible = searched.iter().filter(is_meant).filter(|(_, kind, _)| !name.is_empty() && (*kind == "npm" || !name.contains('/')));
-    possible.filter_map(|(_, kind, namespace)| Purl::of(kind, &format!("{namespace}{name}"), version).ok()).collect()
+/// The packages of these kinds with this name. Only npm has names with a scope.
+fn named(kinds: &[PackageType], name: &str, version: Option<&str>) -> Vec<Purl> {
+    let possible = kinds.iter().filter(|kind| match kind {
+        PackageType::Npm => true,
+        PackageType::Pypi | PackageType::Cargo | PackageType::Deb => !name.contains('/'),
+    });
+    possible.filter(|_| !name.is_empty()).filter_map(|kind| kind.purl(name, version).ok()).collect()
 }
 
 /// Splits `click==8.1.8`, `left-pad@1.3.0`, `click 8.1.8` or `xz-utils (= 5.4.1-0.2)`. The first character belongs to the name, as
@@ -129,9 +107,7 @@ fn split_version(text: &str) -> (&str, Option<&str>) {
     let rest = rest.strip_prefix('[').and_then(|rest| rest.split_once(']')).map_or(rest, |(_, rest)| rest);
     let rest = rest.trim_start_matches(|c: char| c.is_whitespace() || "@=(".contains(c));
     let version = rest.split(|c: char| c.is_whitespace() || ");".contains(c)).next().unwrap_or_default();
-    let is_number = |text: &&str| text.starts_with(|c: char| c.is_ascii_digit());
-    let version = version.strip_prefix(['v', 'V']).filter(is_number).unwrap_or(version);
-    (name, Some(version).filter(|version| version.starts_with(char::is_alphanumeric)))
+    (name, Some(without_v(version)).filter(|version| version.starts_with(char::is_alphanumeric)))
 }
 
 #[cfg(test)]
@@ -168,7 +144,7 @@ mod tests {
             assert!(packages(text).contains(&expected.to_owned()), "{text}: {:?}", packages(text));
         }
         assert_eq!(packages("@babel/parser").len(), 1, "only npm has scopes");
-        assert_eq!(packages("click").len(), SEARCHED);
+        assert_eq!(packages("click").len(), PackageType::ALL.len());
         assert_eq!(packages(""), Vec::<String>::new());
         assert_eq!(packages(&format!("a{}.whl", "-1".repeat(500))).len(), PACKAGES_OF_FILE_MAX);
     }

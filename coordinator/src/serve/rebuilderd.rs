@@ -15,7 +15,7 @@ use axum::extract::{Extension, Path, Query, State};
 use axum::response::Response;
 use axum::routing::get;
 use axum::{Json, Router};
-use quorate_proto::Purl;
+use quorate_proto::{PackageType, Purl};
 use quorate_tally::Policy;
 use serde::{Deserialize, Serialize};
 
@@ -142,7 +142,7 @@ async fn find(
         return board.read(app, move |packages| render(packages.values().filter(|package| wanted.has(package)).collect())).await;
     };
     let distribution = wanted.distribution.as_deref().unwrap_or("debian");
-    let purl = Purl::of("deb", &format!("{distribution}/{name}"), wanted.version.as_deref());
+    let purl = Purl::of(PackageType::Deb.as_str(), &format!("{distribution}/{name}"), wanted.version.as_deref());
     let purl = purl.map_err(|error| ApiError::query(error.to_string()))?;
     let policy = Arc::clone(&app.policy);
     app.read(move |store| {

@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use quorate_proto::result::{NotAttemptedReason, Phase};
-use quorate_proto::{FileName, Purl, Timestamp};
+use quorate_proto::{FileName, PackageType, Purl, Timestamp};
 use quorate_registries::address;
 use quorate_registries::cache::Currency;
 use quorate_registries::cargo::index::{Line, Registry};
@@ -75,7 +75,7 @@ impl Crates {
 
     /// The default registry.
     pub async fn usual(&self) -> Result<Registry, address::AddressError> {
-        let configured = self.context.registries.get("cargo").map(String::as_str);
+        let configured = self.context.registries.get(PackageType::Cargo.as_str()).map(String::as_str);
         let index = self.index.get_or_try_init(|| default_index(configured)).await?;
         Ok(Registry::new(self.context.http.clone(), index.clone()))
     }

@@ -17,7 +17,7 @@ use std::time::SystemTime;
 
 use quorate_proto::account::{Account, Report};
 use quorate_proto::result::{Outcome, Phase, RegistryView};
-use quorate_proto::{Digest, FileName, Purl, Timestamp};
+use quorate_proto::{Digest, FileName, PackageType, Purl, Timestamp};
 use quorate_registries::address::AddressError;
 use quorate_registries::cache::Currency;
 use quorate_registries::{Download, RegistryError};
@@ -74,7 +74,7 @@ impl Deb {
     }
 
     fn families(&self, package: &Purl) -> Result<Vec<Family>, ListError> {
-        let configured = self.context.registries.get("deb").map(String::as_str);
+        let configured = self.context.registries.get(PackageType::Deb.as_str()).map(String::as_str);
         let is_debian = package.namespace() == "debian" || configured.is_some() || package.qualifier("repository_url").is_some();
         if !is_debian || !index::is_name(package.name()) {
             return Err(ChoiceError::NoProject(Box::new(package.clone())).into());

@@ -21,7 +21,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::SystemTime;
 
 use quorate_proto::result::{Assist, NotAttemptedReason, Phase};
-use quorate_proto::{Digest, FileName, Purl, Timestamp};
+use quorate_proto::{Digest, FileName, PackageType, Purl, Timestamp};
 use quorate_registries::address::{self, AddressError};
 use quorate_registries::attestation::Attestation;
 use quorate_registries::cache::{Currency, digest_of};
@@ -100,7 +100,7 @@ impl Npm {
     }
 
     async fn default_registry(&self) -> Result<Url, AddressError> {
-        let configured = self.context.registries.get("npm").map(String::as_str);
+        let configured = self.context.registries.get(PackageType::Npm.as_str()).map(String::as_str);
         Ok(self.registry.get_or_try_init(|| default_registry(configured)).await?.clone())
     }
 

@@ -25,7 +25,7 @@ use std::time::{Duration, SystemTime};
 use quorate_proto::comparison::Level;
 use quorate_proto::order::way::BuildOverrides;
 use quorate_proto::result::{NotAttemptedReason, Outcome, RegistryView};
-use quorate_proto::{Digest, FileName, Purl, Timestamp};
+use quorate_proto::{Digest, FileName, PackageType, Purl, Timestamp};
 use quorate_registries::address::without_secret;
 use quorate_registries::cache::{Cache, Reuse, digest_of_file};
 use quorate_registries::traffic;
@@ -260,7 +260,10 @@ impl RebuildError {
 }
 
 /// The supported package URL types.
-pub const KINDS: &[&str] = &["cargo", "deb", "npm", "pypi"];
+pub const KINDS: &[&str] = &{
+    let [pypi, npm, cargo, deb] = PackageType::ALL;
+    [cargo.as_str(), deb.as_str(), npm.as_str(), pypi.as_str()]
+};
 
 /// Rebuilds artifacts.
 #[derive(Debug)]
@@ -346,12 +349,12 @@ impl Engine {
     async fn examine(&self, job: &Job, refusal: Option<NotAttemptedReason>, progress: &dyn Progress) -> Result<Finding, RebuildError> {
         let job = &job.without_secret().with_chosen_file()?;
         let (finding, fetched) = traffic::counted(async {
-            match job.package.package_type() {
-                "cargo" => Box::pin(self.rebuild_as(&self.cargo, job, refusal, progress)).await,
-                "deb" => Box::pin(self.rebuild_as(&self.deb, job, refusal, progress)).await,
-                "npm" => Box::pin(self.rebuild_as(&self.npm, job, refusal, progress)).await,
-                "pypi" => Box::pin(self.rebuild_as(&self.pypi, job, refusal, progress)).await,
-                _ => Err(RebuildError::Ecosystem(Box::new(job.package.clone()))),
+            match job.package.kind() {
+                Some(PackageType::Cargo) => Box::pin(self.rebuild_as(&self.cargo, job, refusal, progress)).await,
+                Some(PackageType::Deb) => Box::pin(self.rebuild_as(&self.deb, job, refusal, progress)).await,
+                Some(PackageType::Npm) => Box::pin(self.rebuild_as(&self.npm, job, refusal, progress)).await,
+                Some(PackageType::Pypi) => Box::pin(self.rebuild_as(&self.pypi, job, refusal, progress)).await,
+                None => Err(RebuildError::Ecosystem(Box::new(job.package.clone()))),
             }
         })
         .await;
@@ -361,24 +364,24 @@ impl Engine {
     /// The jobs that rebuild the files of a release with these digests. Without digests, the ecosystem chooses the file.
     pub async fn jobs(&self, package: &Purl, pinned: &BTreeSet<Digest>) -> Result<Vec<Job>, RebuildError> {
         let job = |file| Job { file, ..Job::of(package.clone()) };
-        // Releases of all others have one file for this machine.
-        if pinned.is_empty() || package.package_type() != "pypi" {
-            return Ok(vec![job(None)]);
-        }
         let failed = |source| RebuildError::List { package: Box::new(package.clone()), source };
-        let files = self.pypi.pinned(package, pinned).await.map_err(failed)?;
+        let files = match package.kind().filter(|_| !pinned.is_empty()) {
+            Some(PackageType::Pypi) => self.pypi.pinned(package, pinned).await.map_err(failed)?,
+            // Their releases have one file for this machine.
+            Some(PackageType::Npm | PackageType::Cargo | PackageType::Deb) | None => return Ok(vec![job(None)]),
+        };
         Ok(files.into_iter().map(|file| job(Some(file))).collect())
     }
 
     /// Infers the source and settings of a build, in the fields of a definition. Builds nothing.
     pub async fn infer(&self, job: &Job) -> Result<Settings, RebuildError> {
         let job = &job.without_secret().with_chosen_file()?;
-        match job.package.package_type() {
-            "cargo" => Box::pin(self.infer_as(&self.cargo, job)).await,
-            "deb" => Box::pin(self.infer_as(&self.deb, job)).await,
-            "npm" => Box::pin(self.infer_as(&self.npm, job)).await,
-            "pypi" => Box::pin(self.infer_as(&self.pypi, job)).await,
-            _ => Err(RebuildError::Ecosystem(Box::new(job.package.clone()))),
+        match job.package.kind() {
+            Some(PackageType::Cargo) => Box::pin(self.infer_as(&self.cargo, job)).await,
+            Some(PackageType::Deb) => Box::pin(self.infer_as(&self.deb, job)).await,
+            Some(PackageType::Npm) => Box::pin(self.infer_as(&self.npm, job)).await,
+            Some(PackageType::Pypi) => Box::pin(self.infer_as(&self.pypi, job)).await,
+            None => Err(RebuildError::Ecosystem(Box::new(job.package.clone()))),
         }
     }
 

@@ -18,7 +18,7 @@ use std::time::{Duration, SystemTime};
 use pep440_rs::Version;
 use quorate_proto::comparison::{DifferenceClass, Level};
 use quorate_proto::result::{NotAttemptedReason, Outcome, Phase, SourceKind};
-use quorate_proto::{Digest, FileName, Purl, Timestamp};
+use quorate_proto::{Digest, FileName, PackageType, Purl, Timestamp};
 use quorate_registries::address;
 use quorate_registries::attestation::Attestation;
 use quorate_registries::cache::Currency;
@@ -85,7 +85,7 @@ impl Pypi {
     }
 
     async fn default_index(&self) -> Result<Indexes, address::AddressError> {
-        let configured = self.context.registries.get("pypi").map(String::as_str);
+        let configured = self.context.registries.get(PackageType::Pypi.as_str()).map(String::as_str);
         let found = self.indexes.get_or_try_init(|| default_index(configured, &self.context.python)).await;
         Ok(found?.clone())
     }

@@ -6,8 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
-use quorate_engine::pipeline::KINDS;
-use quorate_proto::{Purl, Timestamp};
+use quorate_proto::{PackageType, Purl, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use super::JobId;
@@ -30,7 +29,7 @@ pub enum Lane {
 pub(super) struct Ticket {
     pub(super) id: JobId,
     pub(super) lane: Lane,
-    /// The type of the package, from [`KINDS`].
+    /// The type of the package, from [`kind_of`].
     pub(super) kind: &'static str,
     /// Since when it could be built.
     pub(super) since: Timestamp,
@@ -65,7 +64,7 @@ impl Lane {
 
 /// The type of a package that this release can rebuild. Jobs of all other types share one turn, in which they are given up.
 pub(super) fn kind_of(package: &Purl) -> &'static str {
-    KINDS.iter().find(|kind| **kind == package.package_type()).copied().unwrap_or_default()
+    package.kind().map_or("", PackageType::as_str)
 }
 
 impl Line {
@@ -91,7 +90,7 @@ impl Line {
         sets.filter_map(BTreeSet::first).map(|(since, _)| *since).min()
     }
 
-    /// The number of jobs in a lane, for packages of a type from [`KINDS`].
+    /// The number of jobs in a lane, for packages of a type from [`kind_of`].
     pub(super) fn count(&self, lane: Lane, kind: &str) -> usize {
         self.lanes[lane as usize].waiting.get(kind).map_or(0, BTreeSet::len)
     }

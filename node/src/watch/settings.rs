@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+pub use quorate_proto::PackageType as Kind;
 use quorate_proto::Purl;
 use serde::Deserialize;
 
@@ -36,20 +37,6 @@ pub struct WatchConfig {
     pub cargo: CargoFeed,
     /// The section `[watch.deb]`.
     pub deb: DebFeed,
-}
-
-/// The type of a registry, as in package URLs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Kind {
-    /// Python.
-    Pypi,
-    /// JavaScript.
-    Npm,
-    /// Rust.
-    Cargo,
-    /// Debian and distributions based on it.
-    Deb,
 }
 
 /// The section `[watch.pypi]`.
@@ -135,29 +122,6 @@ impl WatchConfig {
     /// The time between two polls.
     pub fn every(&self) -> Duration {
         Duration::from_secs(self.every_seconds)
-    }
-}
-
-impl Kind {
-    /// The registry type of a package.
-    pub fn of(package: &Purl) -> Option<Self> {
-        match package.package_type() {
-            "pypi" => Some(Self::Pypi),
-            "npm" => Some(Self::Npm),
-            "cargo" => Some(Self::Cargo),
-            "deb" => Some(Self::Deb),
-            _ => None,
-        }
-    }
-
-    /// Its name.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Pypi => "pypi",
-            Self::Npm => "npm",
-            Self::Cargo => "cargo",
-            Self::Deb => "deb",
-        }
     }
 }
 

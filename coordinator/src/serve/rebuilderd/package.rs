@@ -1,6 +1,6 @@
 //! A verdict on a Debian package, in the words of rebuilderd.
 
-use quorate_proto::{Digest, Timestamp};
+use quorate_proto::{Digest, PackageType, Timestamp};
 use quorate_tally::{Flag, Policy, State, Verdict};
 use serde::{Deserialize, Serialize};
 
@@ -63,7 +63,7 @@ impl Package {
         let verdict = &view.verdict;
         let slot = verdict.artifact.slot.renamed().unwrap_or_else(|| verdict.artifact.slot.clone());
         let purl = &slot.package;
-        if purl.package_type() != "deb" || purl.qualifier("repository_url").is_some() {
+        if purl.kind() != Some(PackageType::Deb) || purl.qualifier("repository_url").is_some() {
             return None;
         }
         let place = Place {

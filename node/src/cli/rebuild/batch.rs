@@ -18,7 +18,7 @@ use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use quorate_engine::ecosystem::NEAREST_TOOLCHAIN;
 use quorate_engine::pipeline::{Disposition, Engine, Job, Silent};
 use quorate_engine::resolve::git::{MirrorEnd, mirror};
-use quorate_proto::{Digest, Purl};
+use quorate_proto::{Digest, PackageType};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::task::JoinHandle;
@@ -208,16 +208,8 @@ fn failed(entry: &Entry, result: &str, reason: &str, is_temporary: bool) -> Valu
 
 impl Entry {
     fn job(&self) -> Result<Job, String> {
-        let kind = match self.ecosystem.as_str() {
-            "crates.io" | "cargo" => "cargo",
-            "debian" | "deb" => "deb/debian",
-            "npm" => "npm",
-            "pypi" => "pypi",
-            other => return Err(format!("ecosystem `{other}` is not supported")),
-        };
-        let encoded = |text: &str| text.replace('%', "%25").replace('@', "%40").replace('+', "%2B").replace(':', "%3A");
-        let purl = format!("pkg:{kind}/{}@{}", encoded(&self.name), encoded(&self.version));
-        let package: Purl = purl.parse().map_err(|error| format!("{purl}: {error}"))?;
+        let kind = PackageType::from_alias(&self.ecosystem).ok_or_else(|| format!("ecosystem `{}` is not supported", self.ecosystem))?;
+        let package = kind.purl(&self.name, Some(&self.version)).map_err(|error| error.to_string())?;
         let file = self.artifact.parse().map_err(|error| format!("{}: {error}", self.artifact))?;
         Ok(Job { file: Some(file), ..Job::of(package) })
     }
