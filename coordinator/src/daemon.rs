@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use bytes::Bytes;
 use prometheus_client::registry::Registry;
+use quorate_durable::{Access, Draft, Flush};
 use quorate_gossip::{LimitedAddresses, Mesh, MeshConfig, Reach};
 use quorate_proto::SecretKey;
 use quorate_tally::Policy;
@@ -379,9 +380,8 @@ async fn addresses(mesh: Option<&Mesh>) -> anyhow::Result<Vec<String>> {
 pub(crate) fn announce(paths: &Paths, ready: &Ready<'_>) -> anyhow::Result<Announced> {
     tracing::info!(http = %ready.http, mesh = ?ready.mesh, "ready");
     let path = paths.ready();
-    let scratch = path.with_extension("json.new");
-    std::fs::write(&scratch, serde_json::to_vec(ready)?).context("writing ready.json")?;
-    std::fs::rename(scratch, &path).context("writing ready.json")?;
+    let (draft, json) = (Draft::named(&path.with_extension("json.new"), Access::Umask), serde_json::to_vec(ready)?);
+    draft.and_then(|draft| draft.write(&json)?.replace(&path, Flush::Nothing)).context("writing ready.json")?;
     Ok(Announced(path))
 }
 

@@ -5,17 +5,17 @@
 
 pub mod command;
 
-use std::fs::{self, File};
-use std::io::{self, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, fchown};
-use std::path::{Path, PathBuf};
+use std::fs;
+use std::io;
+use std::os::unix::fs::DirBuilderExt as _;
+use std::path::PathBuf;
 
 use quorate_proto::format::{Format, FormatError};
 use quorate_proto::invitation::Token;
 use quorate_proto::{OperatorId, Timestamp};
 use serde::{Deserialize, Serialize};
 
-use crate::store::files::{Paths, adopt, sync_folder};
+use crate::store::files::{Paths, adopt, rewrite, write_new};
 
 const FORMAT: Format = Format { name: "quorate-invitation", version: 1 };
 
@@ -52,12 +52,7 @@ pub(crate) fn keep(paths: &Paths, token: &Token, terms: Terms) -> io::Result<()>
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
         made => made.and_then(|()| adopt(&folder))?,
     }
-    // No other file has this name, and nobody looks for it before the secret is printed.
-    let mut file = File::options().write(true).create_new(true).mode(0o600).open(&path)?;
-    file.write_all(&encode(terms)?)?;
-    file.sync_all()?;
-    adopt(&path)?;
-    sync_folder(&folder)
+    write_new(&path, &encode(terms)?, 0o600)
 }
 
 impl Invited {
@@ -80,7 +75,7 @@ impl Invited {
         if self.terms.used_by == Some(operator) {
             return Ok(());
         }
-        Successor::write(&self.path, &encode(Terms { used_by: Some(operator), ..self.terms })?)?.take_over()
+        rewrite(&self.path, encode(Terms { used_by: Some(operator), ..self.terms })?.as_bytes())
     }
 }
 
@@ -88,32 +83,6 @@ fn path_of(paths: &Paths, token: &Token) -> PathBuf {
     paths.invitations().join(token.digest().to_hex()).with_extension("json")
 }
 
-fn encode(terms: Terms) -> io::Result<Vec<u8>> {
-    serde_json::to_vec(&Kept { format: FORMAT.marker(), terms }).map_err(io::Error::other)
-}
-
-/// The next content of an existing file. It is durable, but not in its place yet.
-pub(crate) struct Successor {
-    aside: PathBuf,
-    path: PathBuf,
-}
-
-impl Successor {
-    pub(crate) fn write(path: &Path, bytes: &[u8]) -> io::Result<Self> {
-        // If the path is a link, the file that it leads to is replaced.
-        let path = fs::canonicalize(path)?;
-        let (old, aside) = (fs::metadata(&path)?, path.with_added_extension("new"));
-        let mut file = File::create(&aside)?;
-        file.set_permissions(old.permissions())?;
-        // Only root can give a file away. Whoever may replace it otherwise may own it as well.
-        let _ = fchown(&file, Some(old.uid()), Some(old.gid()));
-        file.write_all(bytes)?;
-        file.sync_all()?;
-        Ok(Self { aside, path })
-    }
-
-    pub(crate) fn take_over(self) -> io::Result<()> {
-        fs::rename(&self.aside, &self.path)?;
-        self.path.parent().map_or(Ok(()), sync_folder)
-    }
+fn encode(terms: Terms) -> io::Result<String> {
+    serde_json::to_string(&Kept { format: FORMAT.marker(), terms }).map_err(io::Error::other)
 }

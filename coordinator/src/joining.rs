@@ -8,6 +8,7 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
 
+use quorate_durable::Flush;
 use quorate_proto::invitation::{Join, JoinError, Joined, enrolment};
 use quorate_proto::{OperatorId, Timestamp};
 use quorate_tally::Policy;
@@ -15,8 +16,8 @@ use tokio::sync::oneshot;
 
 use crate::config::{Config, MeshSection};
 use crate::daemon::PolicyText;
-use crate::invitations::{Invited, Successor, Terms};
-use crate::store::files::Paths;
+use crate::invitations::{Invited, Terms};
+use crate::store::files::{Paths, successor};
 
 /// Adds operators to the policy.
 #[derive(Debug)]
@@ -94,10 +95,11 @@ impl Joining {
             return Ok(Some(Joined { policy, mesh: self.mesh.clone() }));
         }
         let policy = with_operator(&policy, &join, now).map_err(by_hand)?;
-        let successor = Successor::write(&self.policy, policy.as_bytes()).map_err(|error| by_hand(error.into()))?;
+        let (draft, path) = successor(&self.policy, policy.as_bytes()).map_err(|error| by_hand(error.into()))?;
+        draft.file().sync_all().map_err(|error| by_hand(error.into()))?;
         // A crash from here on costs the invitation. In the other order, it could let a second operator in.
         invited.use_up(join.operator)?;
-        successor.take_over().map_err(|error| by_hand(error.into()))?;
+        draft.replace(&path, Flush::ContentAndName).map_err(|error| by_hand(error.into()))?;
         tracing::info!(
             name = join.name,
             operator = %join.operator,

@@ -1,11 +1,12 @@
 //! Makes the coordinator a peer of the mesh: implements `quorate_gossip::FeedStore` on top of the store.
 
 use std::collections::BTreeSet;
-use std::fs::{self, File};
-use std::io::{self, Write as _};
+use std::fs;
+use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use quorate_durable::{Access, Draft, Flush};
 use quorate_gossip::store::reason;
 use quorate_gossip::{Accepted, FeedStore, Mesh};
 use quorate_proto::feed::{EquivocationError, EquivocationProof, FeedHead};
@@ -242,10 +243,6 @@ pub async fn tell_checkpoints(mesh: Mesh, store: Arc<Store>) {
 /// Replaces the peer book. After a crash the file is the old one or the new one, never a part.
 fn keep(paths: &Paths, bytes: &[u8]) -> io::Result<()> {
     let path = paths.peers();
-    let aside = path.with_extension("new");
-    let mut file = File::create(&aside)?;
-    file.write_all(bytes)?;
-    file.sync_all()?;
     // The folder is not synced. After a crash an older peer book is as good.
-    fs::rename(&aside, path)
+    Draft::named(&path.with_extension("new"), Access::Umask)?.write(bytes)?.replace(&path, Flush::Content)
 }

@@ -23,7 +23,7 @@ use serde::Serialize;
 
 use crate::door::{Refused, UNHEARD};
 use crate::site::{ApiError, App, digest};
-use crate::store::files::{sync_folder, write_new};
+use crate::store::files::write_new;
 use crate::store::{Store, StoreError};
 use progress::Progress;
 
@@ -141,7 +141,7 @@ fn keep(store: &Store, order: &VerifiedOrder, now: Timestamp) -> Result<Result<&
         return Ok(Err(Refused { name: TOO_MANY, detail }));
     }
     let (folder, envelope) = (folder(store), std::str::from_utf8(order.bytes()).expect("envelopes are JSON"));
-    fs::create_dir_all(&folder).and_then(|()| sync_folder(store.paths().root())).map_err(failed)?;
+    fs::create_dir_all(&folder).and_then(|()| quorate_durable::sync_dir(store.paths().root())).map_err(failed)?;
     write_new(&folder.join(order.digest().to_hex()).with_extension("json"), envelope, 0o644).map_err(failed)?;
     Ok(Ok("accepted"))
 }

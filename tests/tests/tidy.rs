@@ -24,6 +24,7 @@ const EDGES: &[(&str, &[&str])] = &[
     ("quorate-tally", &["quorate-proto"]),
     ("quorate-tlog", &["quorate-proto"]),
     ("quorate-gossip", &["quorate-proto"]),
+    ("quorate-durable", &[]),
     ("quorate-listen", &[]),
     ("quorate-manual", &[]),
     (
@@ -39,7 +40,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "quorate-node",
         ],
     ),
-    ("quorate-registries", &["quorate-proto"]),
+    ("quorate-registries", &["quorate-proto", "quorate-durable", "quorate-lockfile"]),
     ("quorate-traces", &[]),
     ("quorate-engine", &["quorate-proto", "quorate-lockfile", "quorate-normalize", "quorate-registries"]),
     (
@@ -52,6 +53,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "quorate-normalize",
             "quorate-tally",
             "quorate-tlog",
+            "quorate-durable",
             "quorate-gossip",
             "quorate-listen",
             "quorate-manual",
@@ -66,6 +68,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "quorate-normalize",
             "quorate-tally",
             "quorate-tlog",
+            "quorate-durable",
             "quorate-gossip",
             "quorate-listen",
             "quorate-manual",

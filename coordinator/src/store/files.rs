@@ -4,12 +4,14 @@
 //! - `Disk::write_atomic` shows readers the whole file or none, but a power cut may lose or empty it. It is for files that a stage
 //!   file can bring back.
 
-use std::fs::{self, File, Permissions};
+use std::fs::{self, File};
 use std::io::{self, BufWriter, Seek as _, Write};
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, chown};
+use std::os::unix::fs::{MetadataExt as _, chown};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use quorate_durable::{Access, Draft, Flush, found, parent, sync_dir};
 
 /// The names in a data folder. `docs/spec/coordinator-storage.md`, section "Files".
 #[derive(Clone, Debug)]
@@ -223,42 +225,31 @@ impl Disk {
 
     /// Like [`Self::write_durable`], for a file that only its owner may read.
     pub(crate) fn write_secret(&self, point: Point, path: &Path, bytes: &[u8]) -> io::Result<()> {
-        let begin = |folder: &Path| {
-            let scratch = self.scratch_in(folder);
-            // A leftover of an interrupted write may be readable by others, and would keep its mode.
-            let _ = fs::remove_file(&scratch);
-            let file = File::options().write(true).create_new(true).mode(0o600).open(&scratch)?;
-            Ok((scratch, file))
-        };
+        let begin = |folder: &Path| Draft::named(&self.scratch_in(folder), Access::Private);
         self.write_into(begin, point, path, |file| file.write_all(bytes))
     }
 
     fn write_into(
         &self,
-        begin: impl FnOnce(&Path) -> io::Result<(PathBuf, File)>,
+        begin: impl FnOnce(&Path) -> io::Result<Draft>,
         point: Point,
         path: &Path,
         put: impl FnOnce(&mut BufWriter<&File>) -> io::Result<()>,
     ) -> io::Result<()> {
         self.at(point, || {
-            let folder = folder_of(path)?;
-            create_folders(&folder)?;
-            let (scratch, mut file) = begin(&folder)?;
-            let mut pieces = BufWriter::with_capacity(PIECE_BYTES, &file);
+            create_folders(parent(path))?;
+            let draft = begin(parent(path))?;
+            let mut pieces = BufWriter::with_capacity(PIECE_BYTES, draft.file());
             put(&mut pieces)?;
-            pieces.into_inner()?;
-            let length = file.stream_position()?;
+            let length = pieces.into_inner()?.stream_position()?;
             // The scratch file may be an old one that was longer.
-            file.set_len(length)?;
-            file.sync_all()?;
-            fs::rename(&scratch, path)?;
-            // Without this a power cut may lose the name, and with it the file.
-            sync_folder(&folder)
+            draft.file().set_len(length)?;
+            draft.replace(path, Flush::ContentAndName)
         })
     }
 
     /// Opens a file under a scratch name: an old one to be written over, or a new one.
-    fn begin_in(&self, folder: &Path) -> io::Result<(PathBuf, File)> {
+    fn begin_in(&self, folder: &Path) -> io::Result<Draft> {
         let spare = {
             let mut spares = self.spares();
             let at = spares.iter().position(|spare| spare.path.parent() == Some(folder));
@@ -267,11 +258,9 @@ impl Disk {
         if let Some(spare) = spare
             && let Ok(file) = File::options().write(true).open(&spare)
         {
-            return Ok((spare, file));
+            return Draft::of(file, &spare);
         }
-        let scratch = self.scratch_in(folder);
-        let file = File::create(&scratch)?;
-        Ok((scratch, file))
+        Draft::named(&self.scratch_in(folder), Access::Umask)
     }
 
     /// Removes files in `folder`. Some are kept under scratch names and written over later: on ext4 that is faster than creating new
@@ -291,14 +280,11 @@ impl Disk {
                 spares.push(Spare { path, bytes });
                 continue;
             }
-            match fs::remove_file(file) {
-                Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-                _ => {}
-            }
+            found(fs::remove_file(file))?;
         }
         if !spares.is_empty() {
             // Before any of them is written over. Otherwise a power cut may bring back the old name, and with it new content.
-            sync_folder(folder)?;
+            sync_dir(folder)?;
             self.spares().extend(spares);
         }
         Ok(())
@@ -317,16 +303,12 @@ impl Disk {
     /// Writes a file without a sync. Readers see the whole file or none.
     pub(crate) fn write_atomic(&self, point: Point, path: &Path, bytes: &[u8]) -> io::Result<()> {
         self.at(point, || {
-            let folder = folder_of(path)?;
-            let scratch = self.scratch_in(&folder);
-            if let Err(error) = fs::write(&scratch, bytes) {
-                if error.kind() != io::ErrorKind::NotFound {
-                    return Err(error);
-                }
-                fs::create_dir_all(&folder)?;
-                fs::write(&scratch, bytes)?;
-            }
-            fs::rename(&scratch, path)
+            let begin = || Draft::named(&self.scratch_in(parent(path)), Access::Umask);
+            let draft = match found(begin())? {
+                Some(draft) => draft,
+                None => fs::create_dir_all(parent(path)).and_then(|()| begin())?,
+            };
+            draft.write(bytes)?.replace(path, Flush::Nothing)
         })
     }
 
@@ -335,15 +317,13 @@ impl Disk {
         self.at(Point::Settle, || {
             let mut folders = std::collections::BTreeSet::new();
             for path in files {
-                match File::open(path) {
-                    Ok(file) => file.sync_all()?,
-                    // A full tile has replaced this partial one.
-                    Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-                    Err(error) => return Err(error),
+                // A partial tile is gone if a full one has replaced it.
+                if let Some(file) = found(File::open(path))? {
+                    file.sync_all()?;
                 }
                 folders.extend(path.ancestors().skip(1).take_while(|folder| folder.starts_with(root)).map(Path::to_path_buf));
             }
-            folders.iter().rev().filter(|folder| folder.exists()).try_for_each(|folder| sync_folder(folder))
+            folders.iter().rev().filter(|folder| folder.exists()).try_for_each(|folder| sync_dir(folder))
         })
     }
 
@@ -402,23 +382,21 @@ pub(crate) fn is_scratch(path: &Path) -> bool {
 
 /// Makes a small file, whole or not at all, for the owner of its folder. An existing file is an error.
 pub(crate) fn write_new(path: &Path, text: &str, mode: u32) -> io::Result<()> {
-    let aside = path.with_added_extension(std::process::id().to_string());
-    // A link, because renaming would replace an existing file.
-    let outcome = write_aside(&aside, text, mode).and_then(|()| fs::hard_link(&aside, path));
-    let _ = fs::remove_file(&aside);
-    outcome?;
-    sync_folder(&folder_of(path)?)
+    let draft = Draft::new(parent(path), Access::Mode(mode))?.write(text.as_bytes())?;
+    adopt(draft.path())?;
+    draft.create(path, Flush::ContentAndName)
 }
 
-fn write_aside(path: &Path, text: &str, mode: u32) -> io::Result<()> {
-    // A leftover of an interrupted write. It is not opened: it may be a link, and root may be writing.
-    let _ = fs::remove_file(path);
-    let mut file = File::options().write(true).create_new(true).mode(0o600).open(path)?;
-    // Whatever the umask is: another user may have to read it.
-    file.set_permissions(Permissions::from_mode(mode))?;
-    file.write_all(text.as_bytes())?;
-    file.sync_all()?;
-    adopt(path)
+/// Writes the next content of an existing file, with its mode and owner. Returns the draft and the path that it is to replace: if
+/// `path` is a link, the file that it leads to.
+pub(crate) fn successor(path: &Path, bytes: &[u8]) -> io::Result<(Draft, PathBuf)> {
+    let path = fs::canonicalize(path)?;
+    Ok((Draft::named(&path.with_added_extension("new"), Access::Private)?.inherit(&path)?.write(bytes)?, path))
+}
+
+/// Replaces an existing file durably with its [`successor`].
+pub(crate) fn rewrite(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    successor(path, bytes).and_then(|(draft, path)| draft.replace(&path, Flush::ContentAndName))
 }
 
 /// Gives a new file to the owner of its folder, because root may set up what another user runs.
@@ -426,13 +404,8 @@ pub(crate) fn adopt(path: &Path) -> io::Result<()> {
     if !rustix::process::geteuid().is_root() {
         return Ok(());
     }
-    let owner = fs::metadata(folder_of(path)?)?;
+    let owner = fs::metadata(parent(path))?;
     chown(path, Some(owner.uid()), Some(owner.gid()))
-}
-
-/// Makes the names in `folder` durable.
-pub(crate) fn sync_folder(folder: &Path) -> io::Result<()> {
-    File::open(folder)?.sync_all()
 }
 
 /// Creates `folder` with its parents, and makes their names durable.
@@ -440,15 +413,9 @@ fn create_folders(folder: &Path) -> io::Result<()> {
     if folder.is_dir() {
         return Ok(());
     }
-    let parent = folder_of(folder)?;
-    create_folders(&parent)?;
+    create_folders(parent(folder))?;
     match fs::create_dir(folder) {
         Err(error) if error.kind() != io::ErrorKind::AlreadyExists => Err(error),
-        _ => sync_folder(&parent),
+        _ => sync_dir(parent(folder)),
     }
-}
-
-fn folder_of(path: &Path) -> io::Result<PathBuf> {
-    let parent = path.parent().ok_or_else(|| io::Error::other("a file without a folder"))?;
-    Ok(if parent.as_os_str().is_empty() { PathBuf::from(".") } else { parent.to_path_buf() })
 }

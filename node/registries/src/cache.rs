@@ -11,6 +11,7 @@ use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
+use quorate_durable::{Access, Draft, Flush};
 use quorate_proto::Digest;
 use rustix::fs::FlockOperation;
 use sha2::{Digest as _, Sha256};
@@ -29,7 +30,7 @@ pub struct Cache {
 /// A file that is being written to the cache.
 #[derive(Debug)]
 pub struct Incoming {
-    file: tempfile::NamedTempFile,
+    file: Draft,
     hasher: Sha256,
     size_bytes: u64,
 }
@@ -37,7 +38,7 @@ pub struct Incoming {
 /// A complete file without a name.
 #[derive(Debug)]
 pub struct Arrived {
-    file: tempfile::NamedTempFile,
+    file: Draft,
     /// SHA-256 of the content.
     pub digest: Digest,
     /// Size of the content.
@@ -86,8 +87,7 @@ impl Cache {
 
     /// Begins to write a file.
     pub fn incoming(&self) -> io::Result<Incoming> {
-        let file = tempfile::NamedTempFile::new_in(self.root.join("incoming"))?;
-        Ok(Incoming { file, hasher: Sha256::new(), size_bytes: 0 })
+        Ok(Incoming { file: self.draft()?, hasher: Sha256::new(), size_bytes: 0 })
     }
 
     /// Stores bytes. Returns their digest and path.
@@ -135,20 +135,14 @@ impl Cache {
 
     /// Writes a derived file, which appears only when it is complete.
     pub fn put_derived(&self, name: &str, bytes: &[u8]) -> io::Result<PathBuf> {
-        let mut file = tempfile::NamedTempFile::new_in(self.root.join("incoming"))?;
-        file.write_all(bytes)?;
         let path = self.derived(name);
-        place(file, &path)?;
+        place(self.draft()?.write(bytes)?, &path)?;
         Ok(path)
     }
 
     /// Writes a derived file that only this user can read.
     pub fn put_own_derived(&self, name: &str, parts: &[&[u8]]) -> io::Result<()> {
-        // Temporary files have mode 600, and the rename keeps it.
-        let mut file = tempfile::NamedTempFile::new_in(self.root.join("incoming"))?;
-        parts.iter().try_for_each(|part| file.write_all(part))?;
-        file.persist(self.derived(name)).map_err(|error| error.error)?;
-        Ok(())
+        parts.iter().try_fold(self.draft()?, |draft, part| draft.write(part))?.replace(&self.derived(name), Flush::Nothing)
     }
 
     /// Removes the oldest derived files whose names begin with `prefix`, until the others have at most `bytes_max` bytes together.
@@ -214,6 +208,10 @@ impl Cache {
         modified.unwrap_or(SystemTime::UNIX_EPOCH)
     }
 
+    fn draft(&self) -> io::Result<Draft> {
+        Draft::new(&self.root.join("incoming"), Access::Private)
+    }
+
     fn path(&self, digest: Digest) -> PathBuf {
         self.root.join("sha256").join(digest.to_hex())
     }
@@ -229,7 +227,7 @@ impl Arrived {
 impl Incoming {
     /// Appends bytes.
     pub fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
-        self.file.write_all(bytes)?;
+        self.file.file().write_all(bytes)?;
         self.hasher.update(bytes);
         self.size_bytes += bytes.len() as u64;
         Ok(())
@@ -246,18 +244,16 @@ impl Incoming {
     }
 
     /// Completes the file.
-    pub fn finish(mut self) -> io::Result<Arrived> {
-        self.file.flush()?;
+    pub fn finish(self) -> io::Result<Arrived> {
         let digest = Digest::from_bytes(self.hasher.finalize().into());
         Ok(Arrived { file: self.file, digest, size_bytes: self.size_bytes })
     }
 }
 
-fn place(file: tempfile::NamedTempFile, path: &Path) -> io::Result<()> {
+fn place(file: Draft, path: &Path) -> io::Result<()> {
     use std::os::unix::fs::PermissionsExt as _;
-    fs::set_permissions(file.path(), fs::Permissions::from_mode(0o644))?;
-    file.persist(path).map_err(|error| error.error)?;
-    Ok(())
+    file.file().set_permissions(fs::Permissions::from_mode(0o644))?;
+    file.replace(path, Flush::Nothing)
 }
 
 /// SHA-256 and size of a file.

@@ -8,8 +8,7 @@ use quorate_proto::format::Format;
 use quorate_proto::{ArtifactId, Digest};
 use serde::{Deserialize, Serialize};
 
-use crate::invitations::Successor;
-use crate::store::files::write_new;
+use crate::store::files::{rewrite, write_new};
 
 const FORMAT: Format = Format { name: "quorate-receiver", version: 1 };
 
@@ -92,7 +91,7 @@ impl Place {
     }
 
     fn write(&mut self) -> io::Result<()> {
-        Successor::write(&self.path, &serde_json::to_vec(&self.kept)?)?.take_over()?;
+        rewrite(&self.path, &serde_json::to_vec(&self.kept)?)?;
         self.written = self.kept.next;
         Ok(())
     }

@@ -15,7 +15,6 @@ use super::filter::hash_of;
 use super::merge::{Merged, Source};
 use super::segment::{Builder, Segment};
 use super::{FOLDED_KEY, IndexError, Order, Rows};
-use crate::store::files::sync_folder;
 
 /// Sled key of the list of files that count: their numbers, the newest first.
 const SEGMENTS_KEY: &[u8] = b"m/rows";
@@ -186,7 +185,7 @@ impl Segments {
             let (key, value) = row?;
             builder.push(key.as_ref(), value.as_ref().map(AsRef::as_ref)).map_err(IndexError::Io)?;
         }
-        builder.finish().and_then(|()| sync_folder(&self.folder)).map_err(IndexError::Io)?;
+        builder.finish().and_then(|()| quorate_durable::sync_dir(&self.folder)).map_err(IndexError::Io)?;
         Segment::open(&path, number).map(Arc::new)
     }
 
