@@ -2,9 +2,8 @@
 //!
 //! `GET /api/v1/osv/{ecosystem}/all.zip` has one record for each release, and one for each package that an advisory names as a whole.
 
-mod zip;
-
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{Cursor, Write as _};
 use std::sync::Arc;
 
 use axum::extract::{Path, State};
@@ -13,6 +12,8 @@ use axum::response::IntoResponse;
 use quorate_proto::{Digest, PackageType, Purl, Timestamp};
 use quorate_tally::{Severity, State as VerdictState};
 use serde_json::{Value, json};
+use zip::write::SimpleFileOptions;
+use zip::{CompressionMethod, DateTime, ZipWriter};
 
 use super::alert::Alert;
 use super::filter::Filter;
@@ -20,8 +21,8 @@ use super::in_force::InForce;
 use super::receivers::one_line;
 use crate::advisories::{Bulletin, behind, in_force};
 use crate::site::{ApiError, App};
-use crate::store::VerdictView;
 use crate::store::rows::unqualified;
+use crate::store::{StoreError, VerdictView};
 
 /// Most alerts that are read for a database. Half a database would call the other half fine, so beyond this there is none.
 const ALERTS_MAX: usize = 20_000;
@@ -64,11 +65,28 @@ pub(super) async fn database(State(app): State<App>, Path(ecosystem): Path<Strin
         found.alerts.extend(advised.filter(|one| one.release.kind() == Some(kind)));
         found.truncated |= found.alerts.len() > RECORDS_MAX;
         let records = by_release(found.alerts).into_values().map(|files| record(&files));
-        Ok((!found.truncated).then(|| zip::of(records)))
+        (!found.truncated)
+            .then(|| archive(records))
+            .transpose()
+            .map_err(|source| StoreError::Io { activity: "writing a zip archive", source })
     });
     let too_many = "more than 20,000 alerts, or 65,534 with advisories, are in force: read them as a stream";
     let zip = zip.await?.ok_or_else(|| ApiError::new(StatusCode::INSUFFICIENT_STORAGE, "too-large", too_many))?;
     Ok(([(header::CONTENT_TYPE, "application/zip")], zip))
+}
+
+/// A zip archive without compression, which HTTP adds. The same files always give the same bytes.
+fn archive(files: impl Iterator<Item = (String, Vec<u8>)>) -> std::io::Result<Vec<u8>> {
+    let options = SimpleFileOptions::default().compression_method(CompressionMethod::Stored).last_modified_time(DateTime::default());
+    let mut zip = ZipWriter::new(Cursor::new(Vec::new()));
+    let mut names = BTreeSet::new();
+    for (number, (name, content)) in files.enumerate() {
+        // Releases that differ only in qualifiers have one id, but members need names of their own.
+        let name = if names.insert(name.clone()) { name } else { format!("{number}-{name}") };
+        zip.start_file(name, options)?;
+        zip.write_all(&content)?;
+    }
+    Ok(zip.finish()?.into_inner())
 }
 
 impl Found {
@@ -139,4 +157,24 @@ fn record(files: &[Found]) -> (String, Vec<u8>) {
         None => record["affected"][0]["ranges"] = json!([{"type": "ECOSYSTEM", "events": [{"introduced": "0"}]}]),
     }
     (id + ".json", record.to_string().into_bytes())
+}
+
+#[cfg(test)]
+mod tests {
+    #![expect(clippy::unwrap_used, reason = "tests")]
+    use super::*;
+
+    #[test]
+    fn records_with_one_id_are_all_kept() {
+        let bytes = archive(std::iter::repeat_n(("a.json".to_owned(), Vec::new()), 3)).unwrap();
+        assert_eq!(zip::ZipArchive::new(Cursor::new(bytes)).unwrap().len(), 3);
+    }
+
+    #[test]
+    fn an_archive_is_not_compressed_and_does_not_depend_on_the_clock() {
+        let bytes = archive([("a.json".to_owned(), b"{}".to_vec())].into_iter()).unwrap();
+        // Method, time and date of the first member: stored, at midnight on 1 January 1980.
+        assert_eq!(bytes[8..14], [0, 0, 0, 0, 0x21, 0]);
+        assert_eq!(&bytes[30..38], b"a.json{}");
+    }
 }
