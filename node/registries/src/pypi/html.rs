@@ -6,6 +6,9 @@ use quorate_proto::FileName;
 
 use super::file_name::Distribution;
 
+/// Most tags in a page. A file needs about three, and each costs a few hundred bytes of memory.
+const TAGS_MAX: usize = 1 << 20;
+
 /// A link to a file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Link {
@@ -26,16 +29,15 @@ pub fn links(html: &str) -> Result<Vec<Link>, String> {
     if lower.contains("<html") && !lower.contains("</html") {
         return Err("the page ends early".to_owned());
     }
-    let (mut links, mut at) = (Vec::new(), 0);
-    while let Some(begin) = lower[at..].find("<a").map(|found| at + found + 2) {
-        at = begin;
-        let Some(end) = tag_end(&html[begin..]).map(|end| begin + end) else { break };
-        let Some(close) = lower[end..].find("</a").map(|close| end + close) else { break };
-        if html[begin..].starts_with(|c: char| c.is_ascii_whitespace()) {
-            links.push(link(&html[begin..end], &html[end + 1..close]));
-            at = close;
-        }
+    if html.matches('<').count() > TAGS_MAX {
+        return Err(format!("the page has more than {TAGS_MAX} tags"));
     }
+    // A last link without its end may have been cut off.
+    let complete = &html[..lower.rfind("</a").unwrap_or(0)];
+    // The parser takes only spaces and line feeds for white space, and misses the end of a comment in `--->`.
+    let complete = complete.replace(['\t', '\r', '\x0c'], " ").replace("--->", "- -->");
+    let page = tl::parse(&complete, tl::ParserOptions::default()).map_err(|error| error.to_string())?;
+    let links: Vec<Link> = page.nodes().iter().filter_map(|node| link(node, page.parser())).collect();
     let is_file = |link: &Link| link.name.parse::<FileName>().is_ok_and(|name| Distribution::parse(&name).is_some());
     if lower.contains("pypi:repository-version") || links.iter().any(is_file) {
         Ok(links)
@@ -44,39 +46,17 @@ pub fn links(html: &str) -> Result<Vec<Link>, String> {
     }
 }
 
-/// The place of the `>` that ends a tag. Quoted values may contain one too.
-fn tag_end(tag: &str) -> Option<usize> {
-    let mut quote = None;
-    tag.char_indices().find_map(|(at, c)| {
-        match (quote, c) {
-            (None, '>') => return Some(at),
-            (None, '"' | '\'') => quote = Some(c),
-            (Some(open), _) if open == c => quote = None,
-            _ => {}
-        }
-        None
+fn link(node: &tl::Node<'_>, parser: &tl::Parser<'_>) -> Option<Link> {
+    let tag = node.as_tag().filter(|tag| tag.name().as_bytes().eq_ignore_ascii_case(b"a") && !tag.attributes().is_empty())?;
+    let attribute = |name: &'static str| tag.attributes().get(name).flatten().map(|value| unescaped(&value.as_utf8_str()));
+    // Not `inner_text`: it recurses, so deeply nested tags would overflow the stack.
+    let text = tag.children().top().get(0)?.get(parser)?.as_raw()?;
+    Some(Link {
+        name: unescaped(text.as_utf8_str().trim()),
+        href: attribute("href").unwrap_or_default(),
+        requires_python: attribute("data-requires-python").filter(|text| !text.is_empty()),
+        yanked: attribute("data-yanked"),
     })
-}
-
-fn link(attributes: &str, text: &str) -> Link {
-    let mut link = Link { name: unescaped(text.trim()), ..Link::default() };
-    let mut rest = attributes;
-    while let Some((name, after)) = rest.split_once('=') {
-        let after = after.trim_start();
-        let (value, next) = match after.chars().next().filter(|c| matches!(c, '"' | '\'')) {
-            Some(quote) => after[1..].split_once(quote).unwrap_or((&after[1..], "")),
-            None => after.split_once(|c: char| c.is_ascii_whitespace()).unwrap_or((after, "")),
-        };
-        // Attributes without a value may stand before the name.
-        match name.split_whitespace().next_back().unwrap_or_default().to_ascii_lowercase().as_str() {
-            "href" => link.href = unescaped(value),
-            "data-requires-python" => link.requires_python = Some(unescaped(value)).filter(|text| !text.is_empty()),
-            "data-yanked" => link.yanked = Some(unescaped(value)),
-            _ => {}
-        }
-        rest = next;
-    }
-    link
 }
 
 fn unescaped(text: &str) -> String {
@@ -109,9 +89,33 @@ mod tests {
         assert!(links("<html><a href=a>a-1.tar.gz</a>").unwrap_err().contains("early") && links("<a href=a>a-1.tar.gz</a>").is_ok());
     }
 
+    fn addresses(page: &str) -> Vec<String> {
+        links(page).unwrap().into_iter().map(|link| link.href).collect()
+    }
+
+    #[test]
+    fn commented_out_links_are_not_read() {
+        for end in ["-->", " -->", "--->", "---->", "----->"] {
+            assert_eq!(addresses(&format!("<!--<a href=old>a-1.tar.gz</a>{end}<!----><a href=new>a-2.tar.gz</a>")), ["new"], "{end}");
+        }
+    }
+
+    #[test]
+    fn untidy_links_are_read_but_not_one_that_is_cut_off() {
+        let page = "<a\thref\t=\r\n/a\tx='>'>a-1.tar.gz</A><br/><A href=\"&amp;lt;\">a-2.tar.gz</a ><a href=c>a-3.tar.gz";
+        assert_eq!(addresses(page), ["/a", "&lt;"]);
+    }
+
+    #[test]
+    fn deep_pages_are_read_and_the_number_of_tags_is_limited() {
+        let nested = |depth| format!("<a href=a>a-1.tar.gz{}</a>", "<b>".repeat(depth));
+        assert_eq!(addresses(&nested(100_000)), ["a"]);
+        assert!(links(&nested(TAGS_MAX)).unwrap_err().contains("tags"));
+    }
+
     proptest::proptest! {
         #[test]
-        fn no_text_makes_the_reader_panic(parts in proptest::collection::vec(proptest::sample::select(vec!["<a", " ", "href", "=", "\"", "'", ">", "</a>", "é", "&amp;", "x-1.tar.gz"]), 0..30)) {
+        fn no_text_makes_the_reader_panic(parts in proptest::collection::vec(proptest::sample::select(vec!["<a", "<!", "--", "doctype", "/", " ", "href", "=", "\"", "'", ">", "</a>", "é", "&amp;", "x-1.tar.gz"]), 0..30)) {
             let _ = links(&parts.concat());
         }
     }
