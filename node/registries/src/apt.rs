@@ -8,6 +8,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+pub use quorate_lockfile::deb822::{Paragraph, paragraphs, value};
 use url::Url;
 
 use crate::netrc::in_netrc;
@@ -180,36 +181,6 @@ fn archive_in_line(line: &str) -> Option<Archive> {
     let (uri, _suite) = (words.next()?, words.next()?);
     let signed_by = options.split_whitespace().find_map(|option| option.strip_prefix("signed-by=")).map(str::to_owned);
     Some(Archive { uri: uri.to_owned(), signed_by, has_main: words.any(|word| word == "main") })
-}
-
-/// The fields of a paragraph, as names and values. The lines of a long value are joined by newlines.
-pub type Paragraph = Vec<(String, String)>;
-
-/// Splits a deb822 text into its paragraphs.
-pub fn paragraphs(text: &str) -> Vec<Paragraph> {
-    let mut all = vec![Paragraph::new()];
-    for line in text.lines() {
-        let last = all.len() - 1;
-        if line.trim().is_empty() {
-            if !all[last].is_empty() {
-                all.push(Paragraph::new());
-            }
-        } else if line.starts_with([' ', '\t']) {
-            if let Some((_, value)) = all[last].last_mut() {
-                value.push('\n');
-                value.push_str(line.trim());
-            }
-        } else if let Some((name, value)) = line.split_once(':').filter(|_| !line.starts_with('#')) {
-            all[last].push((name.to_owned(), value.trim().to_owned()));
-        }
-    }
-    all.retain(|paragraph| !paragraph.is_empty());
-    all
-}
-
-/// The value of a field. Case does not matter in its name.
-pub fn value<'a>(paragraph: &'a Paragraph, name: &str) -> Option<&'a str> {
-    paragraph.iter().find(|(key, _)| key.eq_ignore_ascii_case(name)).map(|(_, value)| value.as_str())
 }
 
 #[cfg(test)]

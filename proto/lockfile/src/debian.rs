@@ -1,22 +1,16 @@
 //! The packages of a Debian system: dpkg's own file, and the output of `dpkg-query -W`.
 
-use std::collections::BTreeMap;
-
-use crate::Entry;
+use crate::{Entry, deb822};
 
 /// Reads `/var/lib/dpkg/status`. Removed packages whose settings remain are left out.
 pub(crate) fn status(text: &str) -> Result<Vec<Entry>, String> {
     let mut entries = Vec::new();
     for stanza in text.split("\n\n").filter(|stanza| !stanza.trim().is_empty()) {
-        let own = stanza.lines().filter(|line| !line.starts_with([' ', '\t']));
-        let fields: BTreeMap<String, &str> =
-            own.filter_map(|line| line.split_once(':')).map(|(key, value)| (key.to_ascii_lowercase(), value.trim())).collect();
-        let name = fields
-            .get("package")
-            .ok_or_else(|| format!("a paragraph names no package: `{}`", stanza.lines().next().unwrap_or_default()))?;
-        if fields.get("status").is_some_and(|status| status.ends_with(" installed")) {
-            let version = fields.get("version").ok_or_else(|| format!("package {name} has no version"))?;
-            entries.push(of_archive(name, version, fields.get("architecture").copied()));
+        let [name, status, version, architecture] = deb822::fields(stanza, ["Package", "Status", "Version", "Architecture"]);
+        let name = name.ok_or_else(|| format!("a paragraph names no package: `{}`", stanza.lines().next().unwrap_or_default()))?;
+        if status.is_some_and(|status| status.ends_with(" installed")) {
+            let version = version.ok_or_else(|| format!("package {name} has no version"))?;
+            entries.push(of_archive(&name, &version, architecture.as_deref()));
         }
     }
     Ok(entries)

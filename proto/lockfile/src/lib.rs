@@ -5,6 +5,7 @@
 
 mod cargo;
 mod cyclonedx;
+pub mod deb822;
 mod debian;
 mod digest;
 mod entry;
