@@ -26,11 +26,10 @@ mod search;
 mod typed;
 mod words;
 
-use std::sync::{Arc, LazyLock};
+use std::sync::LazyLock;
 use std::time::SystemTime;
 
 use axum::Router;
-use axum::extract::rejection::QueryRejection;
 use axum::extract::{Path, Query, Request, State};
 use axum::http::{HeaderValue, StatusCode, Uri, header};
 use axum::response::{IntoResponse as _, Redirect, Response};
@@ -39,7 +38,7 @@ use data_encoding::BASE64;
 use maud::Markup;
 use quorate_proto::{Digest, Purl, Timestamp};
 
-use crate::site::{ApiError, App, SlotQuery, pick};
+use crate::site::{ApiError, App, Parsed, SlotQuery, pick};
 use advised::Advised;
 use layout::{Frame, message};
 
@@ -68,27 +67,25 @@ pub(crate) fn routes() -> Router<App> {
 }
 
 /// The page `/`: artifacts that need attention, then the newest verdicts.
-async fn home(State(app): State<App>, query: Result<Query<home::HomeQuery>, QueryRejection>) -> Response {
-    let query = match query.map_err(|error| ApiError::query(error.body_text())).and_then(|Query(query)| query.check()) {
+async fn home(State(app): State<App>, query: Parsed<home::HomeQuery>) -> Response {
+    let query = match query.map_err(ApiError::from).and_then(|Query(query)| query.check()) {
         Ok(query) => query,
         Err(error) => return failure(&app, &error),
     };
     let operators = app.policy.enrolled().len();
-    let policy = Arc::clone(&app.policy);
-    match app.read(move |store| home::Home::load(store, &policy, &query)).await {
+    match app.read_with_policy(move |store, policy| home::Home::load(store, policy, &query)).await {
         Ok(home) => page(&app, StatusCode::OK, "Verdicts", &home.render(app.policy.threshold(), operators)),
         Err(error) => failure(&app, &error),
     }
 }
 
 /// The page `/search`: an exact match, similar names, or a choice.
-async fn search(State(app): State<App>, query: Result<Query<search::SearchQuery>, QueryRejection>) -> Response {
+async fn search(State(app): State<App>, query: Parsed<search::SearchQuery>) -> Response {
     let text = match query {
         Ok(Query(query)) => query.text(),
-        Err(error) => return failure(&app, &ApiError::query(error.body_text())),
+        Err(error) => return failure(&app, &error.into()),
     };
-    let policy = Arc::clone(&app.policy);
-    let found = match app.read(move |store| search::Search::load(store, &policy, text)).await {
+    let found = match app.read_with_policy(move |store, policy| search::Search::load(store, policy, text)).await {
         Ok(found) => found,
         Err(error) => return failure(&app, &error),
     };
@@ -105,9 +102,9 @@ async fn package(State(app): State<App>, address: Uri) -> Response {
     let Ok(purl) = format!("pkg:{text}").parse::<Purl>() else {
         return failure(&app, &ApiError::not_found("the address of a package must end in a package URL, such as pkg:pypi/click"));
     };
-    let policy = Arc::clone(&app.policy);
-    let read =
-        app.read(move |store| Ok((Advised::about(store, &policy, |one| one.concerns(&purl)), package_data::Package::load(store, purl)?)));
+    let read = app.read_with_policy(move |store, policy| {
+        Ok((Advised::about(store, policy, |one| one.concerns(&purl)), package_data::Package::load(store, purl)?))
+    });
     match read.await {
         Ok((advised, found)) if found.releases.is_empty() && !advised.is_empty() => {
             page(&app, StatusCode::OK, &found.title(), &advised.page(&found.title()))
@@ -122,7 +119,7 @@ async fn package(State(app): State<App>, address: Uri) -> Response {
 }
 
 /// The page `/artifact/{digest}`: one verdict with its evidence.
-async fn artifact(State(app): State<App>, Path(text): Path<String>, query: Result<Query<SlotQuery>, QueryRejection>) -> Response {
+async fn artifact(State(app): State<App>, Path(text): Path<String>, query: Parsed<SlotQuery>) -> Response {
     match load_artifact(&app, &text, query).await {
         Ok(Found::One(found)) => page(&app, StatusCode::OK, &found.title(), &found.render(&app)),
         Ok(Found::Advised(advised)) => page(&app, StatusCode::OK, "A compromised file", &advised.page("A compromised file")),
@@ -138,15 +135,15 @@ enum Found {
     Advised(Advised),
 }
 
-async fn load_artifact(app: &App, text: &str, query: Result<Query<SlotQuery>, QueryRejection>) -> Result<Found, ApiError> {
-    let Query(query) = query.map_err(|error| ApiError::query(error.body_text()))?;
+async fn load_artifact(app: &App, text: &str, query: Parsed<SlotQuery>) -> Result<Found, ApiError> {
+    let Query(query) = query?;
     let slot = query.slot()?;
     let digest: Digest =
         text.parse().map_err(|_| ApiError::not_found("the address of an artifact must end in `sha256:` and 64 hex digits"))?;
     let artifacts = app.read(move |store| store.artifacts(digest, slot.as_ref())).await?;
     if artifacts.is_empty() {
-        let policy = Arc::clone(&app.policy);
-        let advised = app.read(move |store| Ok(Advised::about(store, &policy, |one| one.digest() == Some(digest)))).await?;
+        let advised =
+            app.read_with_policy(move |store, policy| Ok(Advised::about(store, policy, |one| one.digest() == Some(digest)))).await?;
         if !advised.is_empty() {
             return Ok(Found::Advised(advised));
         }
@@ -160,8 +157,7 @@ async fn load_artifact(app: &App, text: &str, query: Result<Query<SlotQuery>, Qu
 
 /// The page `/operators`: the operators that can vote.
 async fn operators(State(app): State<App>) -> Response {
-    let policy = Arc::clone(&app.policy);
-    match app.read(move |store| operators::Operators::load(store, &policy)).await {
+    match app.read_with_policy(operators::Operators::load).await {
         Ok(found) => page(&app, StatusCode::OK, "Operators", &found.render()),
         Err(error) => failure(&app, &error),
     }
@@ -169,10 +165,9 @@ async fn operators(State(app): State<App>) -> Response {
 
 /// The page `/operator/{operator}`: the record of one operator. The address ends in its key or in its name.
 async fn operator(State(app): State<App>, Path(text): Path<String>) -> Response {
-    let policy = Arc::clone(&app.policy);
     let unknown = || ApiError::not_found("no operator has this key or name");
-    let Some(key) = policy.named(&text).or_else(|| text.parse().ok()) else { return failure(&app, &unknown()) };
-    match app.read(move |store| operator::Operator::load(store, &policy, key)).await {
+    let Some(key) = app.policy.named(&text).or_else(|| text.parse().ok()) else { return failure(&app, &unknown()) };
+    match app.read_with_policy(move |store, policy| operator::Operator::load(store, policy, key)).await {
         Ok(Some(found)) => page(&app, StatusCode::OK, &format!("Operator {}", found.name), &found.render(&app.policy, now())),
         Ok(None) => failure(&app, &unknown()),
         Err(error) => failure(&app, &error),
@@ -181,8 +176,7 @@ async fn operator(State(app): State<App>, Path(text): Path<String>) -> Response 
 
 /// The page `/incidents`: what needs attention now.
 async fn incidents(State(app): State<App>) -> Response {
-    let policy = Arc::clone(&app.policy);
-    match app.read(move |store| incidents::Incidents::load(store, &policy)).await {
+    match app.read_with_policy(incidents::Incidents::load).await {
         Ok(found) => page(&app, StatusCode::OK, "Incidents", &found.render(&app.policy, now())),
         Err(error) => failure(&app, &error),
     }
@@ -190,8 +184,7 @@ async fn incidents(State(app): State<App>) -> Response {
 
 /// The page `/registries`: files that registries showed differently to different nodes.
 async fn registries(State(app): State<App>) -> Response {
-    let policy = Arc::clone(&app.policy);
-    match app.read(move |store| registries::Registries::load(store, &policy)).await {
+    match app.read_with_policy(registries::Registries::load).await {
         Ok(found) => page(&app, StatusCode::OK, "Registries", &found.render()),
         Err(error) => failure(&app, &error),
     }
@@ -199,8 +192,7 @@ async fn registries(State(app): State<App>) -> Response {
 
 /// The page `/network`: the log, its witnesses, and the nodes.
 async fn network(State(app): State<App>) -> Response {
-    let policy = Arc::clone(&app.policy);
-    match app.read(move |store| network::Network::load(store, &policy)).await {
+    match app.read_with_policy(network::Network::load).await {
         Ok(found) => page(&app, StatusCode::OK, "Health of the network", &found.render(now())),
         Err(error) => failure(&app, &error),
     }

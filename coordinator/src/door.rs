@@ -24,6 +24,9 @@ const CERTIFICATES_KEPT: usize = 4_096;
 /// Name of the error about a declaration whose signer the policy does not trust for it.
 pub const UNHEARD: &str = "unknown-signer";
 
+/// Name of the error after the last declaration or order that a signer is allowed.
+pub(crate) const TOO_MANY: &str = "too-many";
+
 /// Verifies feed items of the operators in the policy.
 #[derive(Debug)]
 pub struct Door {

@@ -198,16 +198,12 @@ impl Ingest {
 
     /// Logs a step of a drill. Returns its log entry, once it can be read.
     pub(crate) async fn log_drill(&self, envelope: Vec<u8>) -> Result<u64, Unavailable> {
-        let (done, logged) = oneshot::channel();
-        self.requests.send(Request::Drill(envelope, done)).await.map_err(|_| Unavailable)?;
-        logged.await.map_err(|_| Unavailable)
+        self.ask(|done| Request::Drill(envelope, done)).await
     }
 
     /// Logs a verified declaration, unless the log has it. Returns its log entry, once it can be read, and whether it is new.
     pub(crate) async fn log_declaration(&self, envelope: Vec<u8>) -> Result<(u64, Accepted), Unavailable> {
-        let (done, logged) = oneshot::channel();
-        self.requests.send(Request::Declaration(envelope, done)).await.map_err(|_| Unavailable)?;
-        logged.await.map_err(|_| Unavailable)
+        self.ask(|done| Request::Declaration(envelope, done)).await
     }
 
     /// Stores evidence files. Returns the digest of each one that is stored now, in order. Files that no result names are refused.
@@ -228,7 +224,7 @@ impl Ingest {
                 }
             }
         }
-        let mut kept = if wanted.is_empty() { Vec::new() } else { self.keep(wanted).await? }.into_iter();
+        let mut kept = if wanted.is_empty() { Vec::new() } else { self.ask(|done| Request::Blobs(wanted, done)).await? }.into_iter();
         outcomes.into_iter().map(|outcome| outcome.or_else(|| kept.next()).ok_or(Unavailable)).collect()
     }
 
@@ -239,9 +235,10 @@ impl Ingest {
         tokio::task::spawn_blocking(look).await.map_err(|_| Unavailable)
     }
 
-    async fn keep(&self, blobs: Vec<Vec<u8>>) -> Result<Vec<Option<Digest>>, Unavailable> {
+    /// Sends a request to the writer, and waits for its answer.
+    async fn ask<T>(&self, request: impl FnOnce(oneshot::Sender<T>) -> Request) -> Result<T, Unavailable> {
         let (answer, answered) = oneshot::channel();
-        self.requests.send(Request::Blobs(blobs, answer)).await.map_err(|_| Unavailable)?;
+        self.requests.send(request(answer)).await.map_err(|_| Unavailable)?;
         answered.await.map_err(|_| Unavailable)
     }
 

@@ -10,6 +10,7 @@ use std::io;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::PathBuf;
 
+use quorate_durable::found;
 use quorate_proto::format::{Format, FormatError};
 use quorate_proto::invitation::Token;
 use quorate_proto::{OperatorId, Timestamp};
@@ -59,10 +60,7 @@ impl Invited {
     /// Finds an invitation by its secret.
     pub(crate) fn find(paths: &Paths, token: &Token) -> io::Result<Option<Self>> {
         let path = path_of(paths, token);
-        let bytes = match fs::read(&path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-            bytes => bytes?,
-        };
+        let Some(bytes) = found(fs::read(&path))? else { return Ok(None) };
         if let Err(newer @ FormatError::Newer { .. }) = FORMAT.read_json(&bytes, "format") {
             return Err(io::Error::other(newer));
         }

@@ -36,6 +36,7 @@ pub mod joining;
 mod lobby;
 pub mod metrics;
 pub mod old_copy;
+mod outbound;
 pub mod setup;
 
 /// Generated gRPC code. Its messages are `quorate_proto::api`.

@@ -5,7 +5,7 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
-use prometheus_client::registry::Registry;
+use prometheus_client::registry::{Metric, Registry};
 use quorate_proto::verified::RejectError;
 use quorate_tally::State;
 
@@ -116,66 +116,38 @@ impl Metrics {
     /// Makes the counters and adds them to `registry`.
     pub fn register(registry: &mut Registry) -> Self {
         let metrics = Self {
-            rejected: Family::default(),
-            items: Family::default(),
-            commit_seconds: Histogram::new(exponential_buckets(0.0005, 2.0, 14)),
-            batch_items: Histogram::new(exponential_buckets(1.0, 2.0, 11)),
-            verdicts: Counter::default(),
-            states: Family::default(),
-            attention: Counter::default(),
-            oversized_verdicts: Counter::default(),
-            blobs: Counter::default(),
-            log_size: Gauge::default(),
-            witnessed_size: Gauge::default(),
-            witnesses: Family::default(),
-            untallied: Gauge::default(),
-            recoveries: Counter::default(),
-            problems: Family::default(),
-            alerts: Family::default(),
-            alerts_refused: Family::default(),
+            rejected: new(registry, "quorate_rejected", "Refused items, by the name of the error"),
+            items: new(registry, "quorate_items", "Items by outcome: new, duplicate or unavailable"),
+            commit_seconds: added(
+                registry,
+                "quorate_commit_seconds",
+                "Seconds from the start of a batch until it was durable",
+                Histogram::new(exponential_buckets(0.0005, 2.0, 14)),
+            ),
+            batch_items: added(registry, "quorate_batch_items", "Items in a batch", Histogram::new(exponential_buckets(1.0, 2.0, 11))),
+            verdicts: new(registry, "quorate_verdicts", "Signed verdicts"),
+            states: new(registry, "quorate_verdict_states", "Published verdicts, by state"),
+            attention: new(
+                registry,
+                "quorate_attention_verdicts",
+                "Published verdicts that put an artifact on the list of those that need attention",
+            ),
+            oversized_verdicts: new(
+                registry,
+                "quorate_oversized_verdicts",
+                "Verdicts that are too large for the log: the artifacts keep their previous verdict",
+            ),
+            blobs: new(registry, "quorate_blobs", "Stored evidence files"),
+            log_size: new(registry, "quorate_log_size", "Entries in the published log"),
+            witnessed_size: new(registry, "quorate_witnessed_log_size", "Entries in the log that enough witnesses have cosigned"),
+            witnesses: new(registry, "quorate_witness_answers", "Answers of witnesses, by outcome"),
+            untallied: new(registry, "quorate_untallied_slots", "Slots that wait for a tally"),
+            recoveries: new(registry, "quorate_store_recoveries", "Recoveries of the store after a failed write"),
+            problems: new(registry, "quorate_problem", "1 for each part that keeps the coordinator from its work, as /readyz says"),
+            alerts: new(registry, "quorate_alerts", "Alerts that a receiver has accepted"),
+            alerts_refused: new(registry, "quorate_alert_failed_attempts", "Failed attempts to send a receiver's next alert"),
         };
         metrics.begin();
-        registry.register("quorate_rejected", "Refused items, by the name of the error", metrics.rejected.clone());
-        registry.register("quorate_items", "Items by outcome: new, duplicate or unavailable", metrics.items.clone());
-        registry.register(
-            "quorate_commit_seconds",
-            "Seconds from the start of a batch until it was durable",
-            metrics.commit_seconds.clone(),
-        );
-        registry.register("quorate_batch_items", "Items in a batch", metrics.batch_items.clone());
-        registry.register("quorate_verdicts", "Signed verdicts", metrics.verdicts.clone());
-        registry.register("quorate_verdict_states", "Published verdicts, by state", metrics.states.clone());
-        registry.register(
-            "quorate_attention_verdicts",
-            "Published verdicts that put an artifact on the list of those that need attention",
-            metrics.attention.clone(),
-        );
-        registry.register(
-            "quorate_oversized_verdicts",
-            "Verdicts that are too large for the log: the artifacts keep their previous verdict",
-            metrics.oversized_verdicts.clone(),
-        );
-        registry.register("quorate_blobs", "Stored evidence files", metrics.blobs.clone());
-        registry.register("quorate_log_size", "Entries in the published log", metrics.log_size.clone());
-        registry.register(
-            "quorate_witnessed_log_size",
-            "Entries in the log that enough witnesses have cosigned",
-            metrics.witnessed_size.clone(),
-        );
-        registry.register("quorate_witness_answers", "Answers of witnesses, by outcome", metrics.witnesses.clone());
-        registry.register("quorate_untallied_slots", "Slots that wait for a tally", metrics.untallied.clone());
-        registry.register("quorate_store_recoveries", "Recoveries of the store after a failed write", metrics.recoveries.clone());
-        registry.register(
-            "quorate_problem",
-            "1 for each part that keeps the coordinator from its work, as /readyz says",
-            metrics.problems.clone(),
-        );
-        registry.register("quorate_alerts", "Alerts that a receiver has accepted", metrics.alerts.clone());
-        registry.register(
-            "quorate_alert_failed_attempts",
-            "Failed attempts to send a receiver's next alert",
-            metrics.alerts_refused.clone(),
-        );
         metrics
     }
 
@@ -222,4 +194,13 @@ impl Metrics {
     pub fn items_of(&self, outcome: &'static str, count: u64) {
         self.items.get_or_create(&Outcome { outcome }).inc_by(count);
     }
+}
+
+fn new<M: Metric + Clone + Default>(registry: &mut Registry, name: &str, help: &str) -> M {
+    added(registry, name, help, M::default())
+}
+
+fn added<M: Metric + Clone>(registry: &mut Registry, name: &str, help: &str, metric: M) -> M {
+    registry.register(name, help, metric.clone());
+    metric
 }

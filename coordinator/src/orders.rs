@@ -12,16 +12,16 @@ use std::time::SystemTime;
 
 use axum::body::Bytes;
 use axum::extract::{DefaultBodyLimit, Path as Segment, State};
-use axum::http::StatusCode;
 use axum::routing::get;
 use axum::{Json, Router};
+use quorate_durable::found;
 use quorate_gossip::store::reason;
 use quorate_proto::order::{ORDER_BYTES_MAX, Order, OrderError, VerifiedOrder};
 use quorate_proto::{Digest, SignerId, Timestamp};
 use quorate_tally::Policy;
 use serde::Serialize;
 
-use crate::door::{Refused, UNHEARD};
+use crate::door::{Refused, TOO_MANY, UNHEARD};
 use crate::site::{ApiError, App, digest};
 use crate::store::files::write_new;
 use crate::store::{Store, StoreError};
@@ -30,8 +30,7 @@ use progress::Progress;
 /// Most orders of one signer that are in force. Each has up to 256 releases.
 const OF_A_SIGNER_MAX: usize = 32;
 
-/// Names of errors: the signer has too many orders, and the order has ended.
-const TOO_MANY: &str = "too-many";
+/// Name of the error about an order that has ended.
 const ENDED: &str = "ended";
 
 /// Held while the folder is read or written. Otherwise a signer could pass the limit with many orders at the same time, and a reader
@@ -68,19 +67,10 @@ pub(crate) fn routes() -> Router<App> {
 async fn order(State(app): State<App>, body: Bytes) -> Result<Json<Taken>, ApiError> {
     let _permit = app.limits.calls.acquire().await.map_err(|_| ApiError::unavailable())?;
     let now = now();
-    let order = admit(&body, &app.policy, now).map_err(refuse)?;
+    let order = admit(&body, &app.policy, now)?;
     let digest = order.digest();
-    let outcome = app.read(move |store| keep(store, &order, now)).await?.map_err(refuse)?;
+    let outcome = app.read(move |store| keep(store, &order, now)).await??;
     Ok(Json(Taken { outcome, digest }))
-}
-
-fn refuse(refused: Refused) -> ApiError {
-    let status = match refused.name {
-        UNHEARD => StatusCode::FORBIDDEN,
-        TOO_MANY => StatusCode::TOO_MANY_REQUESTS,
-        _ => StatusCode::BAD_REQUEST,
-    };
-    ApiError::new(status, refused.name, refused.detail)
 }
 
 /// Lists the orders in force, the oldest first.
@@ -162,10 +152,7 @@ fn lock() -> MutexGuard<'static, ()> {
 /// Reads all orders, and removes those that are damaged or have ended. The caller holds the lock.
 fn read(store: &Store, now: Timestamp) -> Result<Vec<VerifiedOrder>, StoreError> {
     let failed = |source| StoreError::Io { activity: "reading an order", source };
-    let entries = match fs::read_dir(folder(store)) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
-        entries => entries.map_err(failed)?,
-    };
+    let Some(entries) = found(fs::read_dir(folder(store))).map_err(failed)? else { return Ok(Vec::new()) };
     let mut orders = Vec::new();
     for entry in entries {
         let path = entry.map_err(failed)?.path();

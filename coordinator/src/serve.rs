@@ -8,7 +8,7 @@ mod evidence;
 mod grpc;
 mod health;
 mod join;
-mod json;
+pub(crate) mod json;
 mod lists;
 mod metrics;
 mod openapi;

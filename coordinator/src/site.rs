@@ -19,6 +19,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 pub use error::ApiError;
 pub(crate) use error::PROBLEM;
+pub(crate) use error::Parsed;
 pub(crate) use lookup::{SlotQuery, digest, pick};
 
 use crate::ingest::Ingest;
@@ -114,6 +115,15 @@ impl Site {
     ) -> Result<T, ApiError> {
         let place = Arc::clone(&self.limits.reads).try_acquire_owned().map_err(|_| ApiError::unavailable())?;
         self.read_in(place, read).await
+    }
+
+    /// Reads as [`Self::read`] does, with the policy at hand.
+    pub(crate) async fn read_with_policy<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&Store, &Policy) -> Result<T, StoreError> + Send + 'static,
+    ) -> Result<T, ApiError> {
+        let policy = Arc::clone(&self.policy);
+        self.read(move |store| read(store, &policy)).await
     }
 
     /// Reads as [`Self::read`] does, for an answer that can take seconds.

@@ -26,7 +26,7 @@ const ENTRIES_MAX: usize = 50;
 const LOOKS_MAX: usize = 4_000;
 
 pub(super) async fn feed(State(app): State<App>, OriginalUri(uri): OriginalUri, query: Pairs) -> Result<impl IntoResponse, ApiError> {
-    let Query(pairs) = query.map_err(|error| ApiError::query(error.body_text()))?;
+    let Query(pairs) = query?;
     let mut filter = Filter::of_alerts();
     for (name, value) in &pairs {
         if name == "attention" || !filter.read(name, value)? {

@@ -7,7 +7,7 @@ use quorate_proto::{Digest, Timestamp};
 use quorate_tally::Policy;
 use serde_json::{Value, json};
 
-use super::alert::{Alert, page_of};
+use super::alert::{alert, page_of};
 use crate::advisories::{Bulletin, behind};
 use crate::store::{Store, VerdictView};
 
@@ -73,7 +73,7 @@ impl News {
     /// Its JSON.
     pub(super) fn data(&self) -> Value {
         match self {
-            Self::Verdict(view, advisories) => json!(Alert::of(view, advisories)),
+            Self::Verdict(view, advisories) => alert(view, advisories),
             Self::Advised(bulletin, _) | Self::Withdrawn(bulletin, _) => json!(bulletin),
         }
     }

@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use zip::write::SimpleFileOptions;
 use zip::{CompressionMethod, DateTime, ZipWriter};
 
-use super::alert::Alert;
+use super::alert::alert;
 use super::filter::Filter;
 use super::in_force::InForce;
 use super::receivers::one_line;
@@ -102,7 +102,7 @@ impl Found {
             rank: (verdict.state == VerdictState::Compromised, verdict.alarm()),
             summary,
             time: view.time,
-            verdict: Some(json!(Alert::of(view, advisories))),
+            verdict: Some(alert(view, advisories)),
             advisory: None,
         }
     }

@@ -4,7 +4,6 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::http::{HeaderMap, HeaderName};
 use axum::response::sse::{Event, Sse};
@@ -16,7 +15,7 @@ use super::filter::Filter;
 use super::follow::{Follower, Step};
 use super::news::News;
 use crate::advisories::of_policy;
-use crate::site::{ApiError, App};
+use crate::site::{ApiError, App, Parsed};
 
 /// Silence after which a client is told its place. Proxies usually close connections after a minute.
 const QUIET: Duration = Duration::from_secs(15);
@@ -31,10 +30,10 @@ const LAST_EVENT_ID: &str = "last-event-id";
 const UNBUFFERED: (HeaderName, &str) = (HeaderName::from_static("x-accel-buffering"), "no");
 
 /// Parameters of a query, in order. Some may be repeated.
-pub(super) type Pairs = Result<Query<Vec<(String, String)>>, QueryRejection>;
+pub(super) type Pairs = Parsed<Vec<(String, String)>>;
 
 pub(super) async fn watch(State(app): State<App>, headers: HeaderMap, query: Pairs) -> Result<Response, ApiError> {
-    let Query(pairs) = query.map_err(|error| ApiError::query(error.body_text()))?;
+    let Query(pairs) = query?;
     let (mut filter, mut last, mut with_advisories) = (Filter::default(), None, false);
     for (name, value) in &pairs {
         match name.as_str() {

@@ -13,7 +13,7 @@ use quorate_proto::verified::VerifiedStatement;
 use quorate_tally::{Flag, State, Verdict, Vote};
 
 use super::artifact_data::ArtifactData;
-use super::layout::{artifact_path, flag_badge, operator_path, package_path, state_badge};
+use super::layout::{artifact_path, columns, flag_badge, operator_path, package_path, state_badge};
 use super::{advice, advised, evidence, proof, words};
 use crate::advisories::{Bulletin, behind};
 use crate::site::Site;
@@ -96,14 +96,7 @@ impl ArtifactData {
             section aria-labelledby="votes" {
                 h2 id="votes" { "Votes" }
                 table class="list votes-table" {
-                    thead { tr {
-                        th scope="col" { "Operator" }
-                        th scope="col" { "Result" }
-                        th scope="col" { "Source" }
-                        th scope="col" { "Tools" }
-                        th scope="col" { "Finished (UTC)" }
-                        th scope="col" class="num" { "Log entry" }
-                    } }
+                    (columns(&["Operator", "Result", "Source", "Tools", "Finished (UTC)", "Log entry"], &["Log entry"]))
                     tbody { @for vote in verdict.votes.iter().take(VOTES_SHOWN) { (self.vote_row(vote)) } }
                 }
             }

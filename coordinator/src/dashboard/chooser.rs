@@ -4,7 +4,7 @@ use maud::{Markup, html};
 use quorate_proto::ArtifactId;
 use quorate_tally::State;
 
-use super::layout::{artifact_path, state_badge};
+use super::layout::{artifact_path, columns, state_badge};
 use super::words;
 use crate::store::rows::ArtifactKey;
 use crate::store::{Store, StoreError};
@@ -43,7 +43,7 @@ impl Chooser {
     pub(super) fn table(&self) -> Markup {
         html! {
             table class="list" {
-                thead { tr { th scope="col" { "Verdict" } th scope="col" { "Package" } } }
+                (columns(&["Verdict", "Package"], &[]))
                 tbody { @for (artifact, state) in &self.places {
                     @let (name, version) = words::package(&artifact.slot.package);
                     tr {

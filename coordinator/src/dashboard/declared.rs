@@ -8,7 +8,7 @@ use quorate_proto::verified::VerifiedStatement;
 use quorate_proto::{Digest, OperatorId, Purl, PurlPattern, Timestamp};
 use quorate_tally::{Declarations, Policy};
 
-use super::layout::package_path;
+use super::layout::{columns, package_path};
 use super::words;
 use crate::store::Store;
 
@@ -54,13 +54,7 @@ impl Declared {
     pub(super) fn render(&self, policy: &Policy, now: Timestamp) -> Markup {
         html! {
             table class="list" {
-                thead { tr {
-                    th scope="col" { "Declared" }
-                    th scope="col" { "About" }
-                    th scope="col" { "Reason" }
-                    th scope="col" { "By" }
-                    th scope="col" { "Signed (UTC)" }
-                } }
+                (columns(&["Declared", "About", "Reason", "By", "Signed (UTC)"], &[]))
                 tbody { @for (leaf, one) in &self.rows {
                     @let said = one.declaration();
                     tr {

@@ -9,6 +9,7 @@ use quorate_proto::result::{DifferenceList, Outcome, RebuiltFile};
 use quorate_proto::verified::VerifiedStatement;
 
 use super::artifact_data::ArtifactData;
+use super::layout::columns;
 use super::{diff, words};
 
 /// Largest number of different rebuilt files that are shown.
@@ -154,7 +155,7 @@ pub(super) fn passes(page: &ArtifactData) -> Markup {
             section aria-labelledby="passes" {
                 h2 id="passes" { "Ignored differences" }
                 table class="list" {
-                    thead { tr { th scope="col" { "Pass" } th scope="col" { "What it could hide" } th scope="col" class="num" { "Members" } th scope="col" class="num" { "Results" } } }
+                    (columns(&["Pass", "What it could hide", "Members", "Results"], &["Members", "Results"]))
                     tbody { @for (pass, results) in used.iter().take(40) {
                         tr {
                             td data-label="Pass" { code { (words::plain(&pass.name, 60)) } " v" (pass.version) }

@@ -7,7 +7,7 @@ use quorate_tally::{Policy, State};
 use serde::Deserialize;
 
 use super::advised::Advised;
-use super::layout::{artifact_path, flag_badge, state_badge, votes};
+use super::layout::{artifact_path, columns, flag_badge, state_badge, votes};
 use super::listed::Listed;
 use super::words;
 use crate::site::ApiError;
@@ -186,13 +186,7 @@ pub(super) fn needing_attention(store: &Store, limit: usize) -> Result<VerdictPa
 pub(super) fn table(verdicts: &[Listed]) -> Markup {
     html! {
         table class="list" {
-            thead { tr {
-                th scope="col" { "Verdict" }
-                th scope="col" { "Package" }
-                th scope="col" { "Votes" }
-                th scope="col" { "Since (UTC)" }
-                th scope="col" class="num" { "Log entry" }
-            } }
+            (columns(&["Verdict", "Package", "Votes", "Since (UTC)", "Log entry"], &["Log entry"]))
             tbody { @for view in verdicts { (row(view)) } }
         }
     }

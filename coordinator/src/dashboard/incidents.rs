@@ -9,7 +9,7 @@ use quorate_tally::{Policy, Severity, State};
 use super::advised::Advised;
 use super::declared::Declared;
 use super::home::{needing_attention, table};
-use super::layout::artifact_path;
+use super::layout::{artifact_path, columns};
 use super::listed::Listed;
 use super::words;
 use crate::drill::{DrillView, Status, in_log};
@@ -160,7 +160,7 @@ impl Incidents {
                 p class="quiet" { "The coordinator's operator publishes wrong files on purpose, to find operators that agree without building. No real package is affected." }
                 @if !self.drills.is_empty() {
                     table class="list" {
-                        thead { tr { th scope="col" { "Drill" } th scope="col" { "File" } th scope="col" { "Operators that agreed" } } }
+                        (columns(&["Drill", "File", "Operators that agreed"], &[]))
                         tbody { @for drill in &self.drills { (drill_row(drill)) } }
                     }
                 }

@@ -80,6 +80,11 @@ pub(super) fn state_badge(state: State) -> Markup {
     html! { span class={ "badge s-" (state.name()) } { span class="mark" aria-hidden="true" { (words::mark(state)) } (state.name()) } }
 }
 
+/// Renders the head of a table. The columns named in `numeric` are aligned as numbers.
+pub(super) fn columns(names: &[&str], numeric: &[&str]) -> Markup {
+    html! { thead { tr { @for name in names { th scope="col" class=[numeric.contains(name).then_some("num")] { (name) } } } } }
+}
+
 /// Renders a flag.
 pub(super) fn flag_badge(flag: Flag) -> Markup {
     html! { span class="badge flag" title=(words::alarm(flag)) { span class="mark" aria-hidden="true" { "⚑" } (flag.name()) } }

@@ -8,7 +8,7 @@ use quorate_tally::{Policy, State};
 use quorate_tlog::SignedNote;
 
 use super::home::table;
-use super::layout::operator_path;
+use super::layout::{columns, operator_path};
 use super::listed::Listed;
 use super::words;
 use crate::store::{NodeSummary, Store, StoreError, VerdictFilter};
@@ -116,7 +116,7 @@ impl Network {
         html! {
             p { strong { (heard) } " of " strong { (nodes.len()) } " nodes signed something in the last 24 hours. Silent ones come first." }
             table class="list" {
-                thead { tr { th scope="col" { "State" } th scope="col" { "Operator" } th scope="col" { "Node" } th scope="col" { "Last heard (UTC)" } } }
+                (columns(&["State", "Operator", "Node", "Last heard (UTC)"], &[]))
                 tbody { @for (name, operator, node) in self.nodes.iter().take(NODES_SHOWN) {
                     @let last = node.as_ref().and_then(|node| node.last);
                     tr {

@@ -10,7 +10,7 @@ use quorate_proto::{OperatorId, Timestamp};
 use quorate_tally::{Policy, Record, State};
 
 use super::declared::Declared;
-use super::layout::{artifact_path, state_badge};
+use super::layout::{artifact_path, columns, state_badge};
 use super::words;
 use crate::store::rows::ArtifactKey;
 use crate::store::{NodeSummary, Store, StoreError, StoredMark};
@@ -110,13 +110,7 @@ impl Operator {
         html! {
             @if self.nodes.is_empty() { p class="quiet" { "No node of this operator has sent results yet." } } @else {
                 table class="list" {
-                    thead { tr {
-                        th scope="col" { "Node" }
-                        th scope="col" class="num" { "Entries" }
-                        th scope="col" { "Last heard (UTC)" }
-                        th scope="col" { "Certified until" }
-                        th scope="col" { "Feed" }
-                    } }
+                    (columns(&["Node", "Entries", "Last heard (UTC)", "Certified until", "Feed"], &["Entries"]))
                     tbody { @for node in self.nodes.iter().take(NODES_SHOWN) {
                         tr {
                             td data-label="Node" { code class="break" { (node.node) } }
@@ -149,13 +143,7 @@ impl Operator {
         html! {
             @if self.results.is_empty() { p class="quiet" { "There are no results yet." } } @else {
                 table class="list" {
-                    thead { tr {
-                        th scope="col" { "Result" }
-                        th scope="col" { "File" }
-                        th scope="col" { "Verdict" }
-                        th scope="col" { "Finished (UTC)" }
-                        th scope="col" class="num" { "Log entry" }
-                    } }
+                    (columns(&["Result", "File", "Verdict", "Finished (UTC)", "Log entry"], &["Log entry"]))
                     tbody { @for (leaf, statement, state) in &self.results {
                         @let (style, mark, says) = words::outcome(statement.result());
                         tr {

@@ -5,7 +5,7 @@ use quorate_proto::{OperatorId, Timestamp};
 use quorate_tally::{Policy, Record};
 
 use super::declared::Declared;
-use super::layout::operator_path;
+use super::layout::{columns, operator_path};
 use super::words;
 use crate::store::{NodeSummary, Store, StoreError};
 
@@ -51,13 +51,7 @@ impl Operators {
                 }
             }
             table class="list" {
-                thead { tr {
-                    th scope="col" { "Operator" }
-                    th scope="col" { "Record" }
-                    th scope="col" class="num" { "Nodes" }
-                    th scope="col" class="num" { "Entries" }
-                    th scope="col" { "Last heard (UTC)" }
-                } }
+                (columns(&["Operator", "Record", "Nodes", "Entries", "Last heard (UTC)"], &["Nodes", "Entries"]))
                 tbody { @for row in &self.rows { (row.render()) } }
             }
             @if self.all > self.rows.len() { p class="quiet" { "Only " (self.rows.len()) " of " (self.all) " are shown. " a href="/api/v1/operators" { "All operators (JSON)" } } }

@@ -4,7 +4,7 @@ use maud::{Markup, html};
 use quorate_proto::ArtifactId;
 
 use super::advised::Advised;
-use super::layout::{artifact_path, feed_path, flag_badge, package_path, state_badge, tally};
+use super::layout::{artifact_path, columns, feed_path, flag_badge, package_path, state_badge, tally};
 use super::listed::Listed;
 use super::package_data::Package;
 use super::words;
@@ -74,7 +74,7 @@ impl Package {
     fn table(&self) -> Markup {
         html! {
             table class="list" {
-                thead { tr { th scope="col" { "Release" } th scope="col" { "Verdict" } th scope="col" { "Files" } th scope="col" { "Changes since the release before" } } }
+                (columns(&["Release", "Verdict", "Files", "Changes since the release before"], &[]))
                 tbody { @for (at, changes) in &self.shown {
                     @let release = &self.releases[*at];
                     tr {
@@ -107,7 +107,7 @@ impl Package {
             section aria-labelledby="files" {
                 h2 id="files" { "Files" }
                 table class="list" {
-                    thead { tr { th scope="col" { "Verdict" } th scope="col" { "File" } th scope="col" { "Votes" } th scope="col" { "Since (UTC)" } } }
+                    (columns(&["Verdict", "File", "Votes", "Since (UTC)"], &[]))
                     tbody { @for (file, view) in &self.files { (row(file, view.as_ref())) } }
                 }
                 @if all > self.files.len() { p class="quiet" { "Only " (self.files.len()) " of " (all) " files are shown." } }

@@ -8,7 +8,7 @@ use maud::{Markup, html};
 use quorate_proto::{ArtifactId, ArtifactSlot, Digest, Timestamp};
 use quorate_tally::{Flag, Policy};
 
-use super::layout::{artifact_path, flag_badge, package_path};
+use super::layout::{artifact_path, columns, flag_badge, package_path};
 use super::words;
 use crate::store::rows::SlotKey;
 use crate::store::{Store, StoreError, VerdictFilter};
@@ -116,7 +116,7 @@ impl Split {
                 h2 { a href=(package_path(&self.slot.package)) { (name) " " (version) } @for flag in &self.flags { (flag_badge(*flag)) } }
                 p class="file break" { (words::plain(self.slot.file.as_str(), 200)) @if let Some(origin) = words::origin(&self.slot.package) { " from " (origin) } }
                 table class="list" {
-                    thead { tr { th scope="col" { "Digest" } th scope="col" { "Downloaded by" } th scope="col" { "First (UTC)" } th scope="col" { "Last (UTC)" } } }
+                    (columns(&["Digest", "Downloaded by", "First (UTC)", "Last (UTC)"], &[]))
                     tbody { @for (digest, sight) in self.seen.iter().take(FILES_SHOWN) {
                         @let artifact = ArtifactId { slot: self.slot.clone(), digest: *digest };
                         tr {

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::rejection::QueryRejection;
 use axum::extract::{Path, Query, State};
 use axum::http::header;
 use axum::response::{IntoResponse as _, Response};
@@ -12,14 +11,14 @@ use quorate_proto::{ArtifactId, ArtifactSlot, Digest, Purl};
 use serde::Deserialize;
 
 use super::json::{self, Artifacts, Package, artifact_row, readable};
-use crate::site::{ApiError, App, Site, SlotQuery, digest, pick};
+use crate::site::{ApiError, App, Parsed, Site, SlotQuery, digest, pick};
 use crate::store::{Budget, StoreError};
 use crate::views::Rendered;
 
 /// Largest number of artifacts in an answer about a package.
 const PACKAGE_ARTIFACTS_MAX: usize = 500;
 
-type Slot = Result<Query<SlotQuery>, QueryRejection>;
+type Slot = Parsed<SlotQuery>;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -76,11 +75,8 @@ pub(super) async fn summary(State(app): State<App>, Path(text): Path<String>, sl
     Ok(json_body(app.summary(&view)))
 }
 
-pub(super) async fn packages(
-    State(app): State<App>,
-    query: Result<Query<PackageQuery>, QueryRejection>,
-) -> Result<Json<Package>, ApiError> {
-    let Query(query) = query.map_err(|error| ApiError::query(error.body_text()))?;
+pub(super) async fn packages(State(app): State<App>, query: Parsed<PackageQuery>) -> Result<Json<Package>, ApiError> {
+    let Query(query) = query?;
     let purl: Purl = query.purl.parse().map_err(|error: quorate_proto::purl::PurlError| ApiError::query(error.to_string()))?;
     let asked = purl.clone();
     let rows = app.read(move |store| {
@@ -98,7 +94,7 @@ async fn find(app: &Site, text: &str, slot: Slot) -> Result<ArtifactId, ApiError
 }
 
 fn named(slot: Slot) -> Result<Option<ArtifactSlot>, ApiError> {
-    slot.map_err(|error| ApiError::query(error.body_text()))?.0.slot()
+    slot?.0.slot()
 }
 
 fn no_verdict_yet() -> ApiError {

@@ -5,7 +5,6 @@ use std::time::SystemTime;
 
 use axum::Json;
 use axum::body::Bytes;
-use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::http::StatusCode;
 use quorate_gossip::Accepted;
@@ -18,8 +17,8 @@ use serde::{Deserialize, Serialize};
 use super::json::envelope_text;
 use super::lists::limited;
 use super::outside;
-use crate::door::{Refused, UNHEARD, declaration};
-use crate::site::{ApiError, App};
+use crate::door::{Refused, TOO_MANY, declaration};
+use crate::site::{ApiError, App, Parsed};
 use crate::store::Store;
 
 /// Number of declarations in an answer: by default, and at most.
@@ -29,9 +28,6 @@ const LISTED_MAX: usize = 500;
 /// Largest number of declarations that one signer can log. Each takes about 2 KiB of memory for good, so this bounds what a
 /// stolen key can do. A signer who needs more asks for a new key in the policy.
 const OF_A_SIGNER_MAX: usize = 16_384;
-
-/// Name of the error after the last allowed declaration.
-pub(super) const TOO_MANY: &str = "too-many";
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -98,17 +94,12 @@ pub(super) async fn log(app: &App, digest: Digest, bytes: &[u8]) -> Result<Json<
 
 pub(super) fn refuse(app: &App, refused: &Refused) -> ApiError {
     app.ingest.metrics().reject(refused.name);
-    let status = match refused.name {
-        UNHEARD => StatusCode::FORBIDDEN,
-        TOO_MANY => StatusCode::TOO_MANY_REQUESTS,
-        _ => StatusCode::BAD_REQUEST,
-    };
-    ApiError::new(status, refused.name, refused.detail.clone())
+    refused.clone().into()
 }
 
 /// Lists declarations, the newest first.
-pub(super) async fn list(State(app): State<App>, query: Result<Query<ListQuery>, QueryRejection>) -> Result<Json<List>, ApiError> {
-    let Query(query) = query.map_err(|error| ApiError::query(error.body_text()))?;
+pub(super) async fn list(State(app): State<App>, query: Parsed<ListQuery>) -> Result<Json<List>, ApiError> {
+    let Query(query) = query?;
     let limit = limited(query.limit, LISTED_DEFAULT, LISTED_MAX)?;
     let before = query.before.unwrap_or(u64::MAX);
     let policy = Arc::clone(&app.policy);

@@ -1,11 +1,11 @@
-//! JSON shapes of the API. Only the HTTP and gRPC handlers use them.
+//! JSON shapes of the API. The HTTP and gRPC handlers and the alerts use them.
 
 use bytes::Bytes;
 use quorate_proto::account::Conclusion;
 use quorate_proto::bundle::{BUNDLE_BYTES_MAX, BUNDLE_FORMAT, Bundle, BundledItem};
 use quorate_proto::verified::FeedItem;
 use quorate_proto::{ArtifactId, Digest, Purl, Timestamp};
-use quorate_tally::{Severity, Verdict};
+use quorate_tally::{History, Severity, Verdict};
 use serde::Serialize;
 
 use crate::advisories::Bulletin;
@@ -33,7 +33,7 @@ pub(crate) struct RowVerdict {
     pub headline: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub conclusion: Option<Conclusion>,
-    /// Only in the list of verdicts.
+    /// Only in the list of verdicts, and in alerts.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub advisories: Vec<Bulletin>,
     /// How serious the difference is. Only for the state `suspect`.
@@ -42,6 +42,9 @@ pub(crate) struct RowVerdict {
     /// The severity, raised if earlier releases of the package were fine.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub alarm: Option<Severity>,
+    /// Only in alerts.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub history: Option<History>,
     pub agree: usize,
     pub differ: usize,
     pub failed: usize,
@@ -109,6 +112,7 @@ impl From<&VerdictView> for RowVerdict {
             advisories: Vec::new(),
             severity: verdict.severity,
             alarm: verdict.alarm(),
+            history: None,
             agree: verdict.agree,
             differ: verdict.differ,
             failed: verdict.failed,

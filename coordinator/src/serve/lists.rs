@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use axum::Json;
-use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use quorate_proto::result::is_commit;
 use quorate_proto::{ArtifactId, Digest, NodeId, OperatorId, Purl, Timestamp};
@@ -12,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::json::{ArtifactRow, VerdictList};
 use crate::advisories::behind;
-use crate::site::{ApiError, App};
+use crate::site::{ApiError, App, Parsed};
 use crate::store::rows::{flag_named, state_named};
 use crate::store::{Affected, AffectedQuery, AffectedResult, Budget, Reach, Span, Store, VerdictFilter};
 
@@ -95,11 +94,8 @@ pub(super) struct KnownAnswer {
     truncated: bool,
 }
 
-pub(super) async fn verdicts(
-    State(app): State<App>,
-    query: Result<Query<VerdictsQuery>, QueryRejection>,
-) -> Result<Json<VerdictList>, ApiError> {
-    let Query(query) = query.map_err(|error| ApiError::query(error.body_text()))?;
+pub(super) async fn verdicts(State(app): State<App>, query: Parsed<VerdictsQuery>) -> Result<Json<VerdictList>, ApiError> {
+    let Query(query) = query?;
     let filter = query.filter()?;
     let page = app.read(move |store| store.verdicts(&filter)).await?;
     let known = app.store().declarations();
@@ -117,11 +113,8 @@ impl VerdictsQuery {
     }
 }
 
-pub(super) async fn affected(
-    State(app): State<App>,
-    query: Result<Query<AffectedParameters>, QueryRejection>,
-) -> Result<Json<AffectedAnswer>, ApiError> {
-    let Query(parameters) = query.map_err(|error| ApiError::query(error.body_text()))?;
+pub(super) async fn affected(State(app): State<App>, query: Parsed<AffectedParameters>) -> Result<Json<AffectedAnswer>, ApiError> {
+    let Query(parameters) = query?;
     let query = parameters.query(&app.policy)?;
     query.check().map_err(|error| ApiError::query(error.to_string()))?;
     let policy = std::sync::Arc::clone(&app.policy);
@@ -130,11 +123,8 @@ pub(super) async fn affected(
 }
 
 /// Answers whether the index knows a tool, package or registry, and in which versions.
-pub(super) async fn known(
-    State(app): State<App>,
-    query: Result<Query<KnownParameters>, QueryRejection>,
-) -> Result<Json<KnownAnswer>, ApiError> {
-    let Query(parameters) = query.map_err(|error| ApiError::query(error.body_text()))?;
+pub(super) async fn known(State(app): State<App>, query: Parsed<KnownParameters>) -> Result<Json<KnownAnswer>, ApiError> {
+    let Query(parameters) = query?;
     let package = parsed::<Purl>("purl", parameters.purl.as_deref())?;
     let answer = app.read(move |store| match (&parameters.tool, &package, &parameters.registry) {
         (Some(tool), None, None) => store.known_tool(tool, &Budget::default()).map(Some),

@@ -59,13 +59,11 @@ pub(super) struct DrillList {
 }
 
 pub(super) async fn operators(State(app): State<App>) -> Result<Json<Operators>, ApiError> {
-    let policy = std::sync::Arc::clone(&app.policy);
-    app.read(move |store| Operators::of(store, &policy)).await.map(Json)
+    app.read_with_policy(Operators::of).await.map(Json)
 }
 
 pub(super) async fn drills(State(app): State<App>) -> Result<Json<DrillList>, ApiError> {
-    let policy = std::sync::Arc::clone(&app.policy);
-    app.read(move |store| DrillList::of(store, &policy)).await.map(Json)
+    app.read_with_policy(DrillList::of).await.map(Json)
 }
 
 impl Operators {

@@ -3,17 +3,16 @@
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use quorate_proto::outside::{Agreement, OutsideResult};
 use quorate_proto::{Digest, FileName, RebuilderKey};
 use quorate_tally::OutsideResults;
 use serde::{Deserialize, Serialize};
 
-use super::declarations::{Logged, TOO_MANY, log, refuse};
+use super::declarations::{Logged, log, refuse};
 use super::lists::limited;
-use crate::door::{Refused, UNHEARD};
-use crate::site::{ApiError, App};
+use crate::door::{Refused, TOO_MANY, UNHEARD};
+use crate::site::{ApiError, App, Parsed};
 
 /// Number of outside results in an answer: by default, and at most.
 const LISTED_DEFAULT: usize = 1_000;
@@ -71,8 +70,8 @@ pub(super) async fn accept(app: &App, bytes: &[u8]) -> Result<Json<Logged>, ApiE
 }
 
 /// Lists outside results, the newest first.
-pub(super) async fn list(State(app): State<App>, query: Result<Query<ListQuery>, QueryRejection>) -> Result<Json<List>, ApiError> {
-    let Query(ListQuery { rebuilder, limit, before }) = query.map_err(|error| ApiError::query(error.body_text()))?;
+pub(super) async fn list(State(app): State<App>, query: Parsed<ListQuery>) -> Result<Json<List>, ApiError> {
+    let Query(ListQuery { rebuilder, limit, before }) = query?;
     let limit = limited(limit, LISTED_DEFAULT, LISTED_MAX)?;
     let end = before.unwrap_or(u64::MAX).min(app.store().log().published().head.size);
     let answer = app.read(move |store| Ok(List::of(&store.outside(), rebuilder, end, limit)));

@@ -8,9 +8,7 @@ mod link;
 mod package;
 mod report;
 
-use std::sync::Arc;
-
-use axum::extract::rejection::{PathRejection, QueryRejection};
+use axum::extract::rejection::PathRejection;
 use axum::extract::{Extension, Path, Query, State};
 use axum::response::Response;
 use axum::routing::get;
@@ -21,7 +19,7 @@ use serde::{Deserialize, Serialize};
 
 use super::artifacts::json_body;
 use super::lists::limited;
-use crate::site::{ApiError, App, Site};
+use crate::site::{ApiError, App, Parsed, Site};
 use crate::store::{Budget, Store, StoreError, VerdictView};
 use board::Board;
 use link::{SignedLink, public_key};
@@ -93,12 +91,8 @@ struct PublicKeys {
 type Numbers = Result<Path<(u64, u64)>, PathRejection>;
 
 /// All Debian packages at once, for version 0 of the interface.
-async fn releases(
-    State(app): State<App>,
-    Extension(board): Extension<Board>,
-    query: Result<Query<ReleasesQuery>, QueryRejection>,
-) -> Result<Response, ApiError> {
-    let Query(ReleasesQuery { name, status, distro, suite, architecture }) = understood(query)?;
+async fn releases(State(app): State<App>, Extension(board): Extension<Board>, query: Parsed<ReleasesQuery>) -> Result<Response, ApiError> {
+    let Query(ReleasesQuery { name, status, distro, suite, architecture }) = query?;
     let wanted = Wanted { name, version: None, distribution: distro, component: suite, architecture };
     let list = find(&app, &board, wanted, move |found| {
         let found = found.into_iter().filter(|package| status.is_none_or(|status| status == package.status));
@@ -108,12 +102,8 @@ async fn releases(
 }
 
 /// A page of Debian packages, for version 1 of the interface.
-async fn packages(
-    State(app): State<App>,
-    Extension(board): Extension<Board>,
-    query: Result<Query<PackagesQuery>, QueryRejection>,
-) -> Result<Response, ApiError> {
-    let Query(PackagesQuery { name, version, distribution, component, architecture, limit, after, .. }) = understood(query)?;
+async fn packages(State(app): State<App>, Extension(board): Extension<Board>, query: Parsed<PackagesQuery>) -> Result<Response, ApiError> {
+    let Query(PackagesQuery { name, version, distribution, component, architecture, limit, after, .. }) = query?;
     let limit = limited(limit, PAGE_DEFAULT, PAGE_MAX)?;
     let last = match after {
         Some(number) => Some(numbered_package(&app, number).await?),
@@ -144,9 +134,8 @@ async fn find(
     let distribution = wanted.distribution.as_deref().unwrap_or("debian");
     let purl = Purl::of(PackageType::Deb.as_str(), &format!("{distribution}/{name}"), wanted.version.as_deref());
     let purl = purl.map_err(|error| ApiError::query(error.to_string()))?;
-    let policy = Arc::clone(&app.policy);
-    app.read(move |store| {
-        let found = named(store, &policy, &purl)?;
+    app.read_with_policy(move |store, policy| {
+        let found = named(store, policy, &purl)?;
         let mut found: Vec<_> = found.iter().filter(|package| wanted.has(package)).collect();
         found.sort_by(|a, b| a.place.cmp(&b.place));
         Ok(render(found))
@@ -223,8 +212,4 @@ fn numbered(store: &Store, number: u64) -> Result<Option<VerdictView>, StoreErro
 
 fn unknown() -> ApiError {
     ApiError::not_found("no verdict has this number")
-}
-
-fn understood<T>(query: Result<Query<T>, QueryRejection>) -> Result<Query<T>, ApiError> {
-    query.map_err(|error| ApiError::query(error.body_text()))
 }

@@ -3,10 +3,13 @@
 //! Over HTTP they are problem details (RFC 9457), which have members of their own for the same facts.
 
 use axum::Json;
+use axum::extract::Query;
+use axum::extract::rejection::QueryRejection;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 
+use crate::door::{Refused, TOO_MANY, UNHEARD};
 use crate::store::StoreError;
 use crate::store::index::IndexError;
 
@@ -17,6 +20,9 @@ pub struct ApiError {
     name: &'static str,
     hint: String,
 }
+
+/// The query of a request. `?` turns a malformed one into an [`ApiError`].
+pub(crate) type Parsed<T> = Result<Query<T>, QueryRejection>;
 
 /// The type of problem details.
 pub(crate) const PROBLEM: &str = "application/problem+json";
@@ -80,6 +86,23 @@ impl ApiError {
     /// The hint for people.
     pub fn hint(&self) -> &str {
         &self.hint
+    }
+}
+
+impl From<QueryRejection> for ApiError {
+    fn from(error: QueryRejection) -> Self {
+        Self::query(error.body_text())
+    }
+}
+
+impl From<Refused> for ApiError {
+    fn from(refused: Refused) -> Self {
+        let status = match refused.name {
+            UNHEARD => StatusCode::FORBIDDEN,
+            TOO_MANY => StatusCode::TOO_MANY_REQUESTS,
+            _ => StatusCode::BAD_REQUEST,
+        };
+        Self::new(status, refused.name, refused.detail)
     }
 }
 

@@ -75,11 +75,7 @@ pub(crate) enum Glance {
 impl Store {
     /// The bytes of a file, if it is stored.
     pub fn blob(&self, digest: &Digest) -> io::Result<Option<Vec<u8>>> {
-        match fs::read(self.paths.blob(digest)) {
-            Ok(bytes) => Ok(Some(bytes)),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-            Err(error) => Err(error),
-        }
+        quorate_durable::found(fs::read(self.paths.blob(digest)))
     }
 
     /// Whether a file is stored.

@@ -11,6 +11,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 use std::sync::{Arc, PoisonError};
 
+use quorate_durable::found;
 use quorate_proto::drill::{Opening, VerifiedDrill};
 use quorate_proto::format::FormatError;
 use quorate_proto::verified::VerifiedStatement;
@@ -94,10 +95,7 @@ impl Store {
     /// The secrets of all drills, by their commitments.
     pub(crate) fn kept_drills(&self) -> Result<BTreeMap<Digest, Opening>, KeepError> {
         let mut kept = BTreeMap::new();
-        let entries = match fs::read_dir(self.paths.drills()) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(kept),
-            entries => entries?,
-        };
+        let Some(entries) = found(fs::read_dir(self.paths.drills()))? else { return Ok(kept) };
         for entry in entries {
             let path = entry?.path();
             if !is_scratch(&path) && path.extension().is_some_and(|extension| extension == KEPT) {

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use quorate_durable::found;
 use quorate_tlog::tile::TILE_WIDTH;
 use quorate_tlog::{BundlePath, EntryBundle, TilePath, TileReader, TileWidth, TreeHead};
 use tokio::sync::watch;
@@ -208,10 +209,7 @@ impl TileReader for LeafReader {
 }
 
 fn widest_in(folder: &Path) -> io::Result<Option<u16>> {
-    let entries = match fs::read_dir(folder) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-        other => other?,
-    };
+    let Some(entries) = found(fs::read_dir(folder))? else { return Ok(None) };
     let mut widest = None;
     for entry in entries {
         let width = entry?.file_name().to_string_lossy().parse::<u16>().ok();

@@ -5,7 +5,8 @@
 //! format also raises [`DATA`]'s version and adds a step here.
 
 use std::fs;
-use std::io;
+
+use quorate_durable::found;
 
 use super::StoreError;
 use super::files::{Disk, Paths, Point};
@@ -26,10 +27,7 @@ const STEPS: [Step; DATA.version as usize] = [
 /// Reads the version of a data folder, and refuses a newer one. Changes nothing.
 pub(super) fn version(paths: &Paths) -> Result<usize, StoreError> {
     let path = paths.format();
-    let text = match fs::read(&path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(0),
-        text => text.map_err(StoreError::io("reading the version of the data folder"))?,
-    };
+    let Some(text) = found(fs::read(&path)).map_err(StoreError::io("reading the version of the data folder"))? else { return Ok(0) };
     let head = &text[..text.len().min(MARKER_BYTES_MAX)];
     let (version, _) = split_version(&DATA, head).map_err(|source| StoreError::Format { path, source })?;
     Ok(version as usize)

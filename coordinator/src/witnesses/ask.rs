@@ -9,6 +9,7 @@ use quorate_tlog::{AddCheckpoint, CosignerKey, NoteSignature, SignedNote, TreeVi
 use reqwest::Client;
 
 use super::WitnessesError;
+use crate::outbound::client;
 use crate::store::Store;
 use crate::store::leaves::Published;
 
@@ -65,12 +66,7 @@ impl Asked {
         let text = String::from_utf8_lossy(url).trim_end_matches('/').to_owned();
         let parsed = reqwest::Url::parse(&text).ok().filter(|url| matches!(url.scheme(), "http" | "https") && url.has_host());
         let parsed = parsed.ok_or_else(|| WitnessesError::Address(text.clone()))?;
-        let client = match client(&parsed, timeout).build() {
-            // Fails on a machine without CA certificates. Plain HTTP needs none.
-            Err(_) if parsed.scheme() == "http" => client(&parsed, timeout).tls_certs_only([]).build(),
-            client => client,
-        };
-        let client = client.map_err(WitnessesError::Client)?;
+        let client = client(&parsed, timeout).map_err(WitnessesError::Client)?;
         let (name, key) = (witness.name.to_string(), witness.key.clone());
         Ok(Some(Self { name, key, url: format!("{text}/add-checkpoint"), client, size: 0 }))
     }
@@ -152,16 +148,4 @@ async fn body(mut response: reqwest::Response) -> Option<String> {
         body.extend_from_slice(&piece);
     }
     String::from_utf8(body).ok()
-}
-
-/// Sets up a client without redirects. A proxy from the environment is not used for this machine's own loopback addresses, which
-/// it could not reach.
-fn client(url: &reqwest::Url, timeout: Duration) -> reqwest::ClientBuilder {
-    let builder = Client::builder()
-        .user_agent(concat!("quorate-coordinator/", env!("CARGO_PKG_VERSION")))
-        // The policy names the address of a witness. A redirect could lead anywhere.
-        .redirect(reqwest::redirect::Policy::none())
-        .timeout(timeout);
-    let loopback = url.host_str().is_some_and(|host| host == "localhost" || host == "[::1]" || host.starts_with("127."));
-    if loopback { builder.no_proxy() } else { builder }
 }

@@ -12,12 +12,13 @@ use anyhow::Context as _;
 use data_encoding::BASE64;
 use quorate_proto::{Digest, SecretKey, Timestamp};
 use reqwest::header::{CONTENT_TYPE, RETRY_AFTER};
-use reqwest::{Client, ClientBuilder, Url};
+use reqwest::{Client, Url};
 
 use super::Refusal;
 use super::message::Template;
 use crate::alerts::news::News;
 use crate::config::WebhookSection;
+use crate::outbound::client;
 
 /// Time within which a receiver must answer.
 const TIMEOUT: Duration = Duration::from_secs(20);
@@ -42,13 +43,8 @@ impl Webhook {
         let url = Url::parse(&text).ok().filter(|url| matches!(url.scheme(), "http" | "https") && url.has_host());
         // The address is not quoted: that of a chat system is a secret.
         let url = url.context("the address is not a valid http or https URL")?;
-        let client = match client(&url).build() {
-            // Fails on a machine without CA certificates. Plain HTTP needs none.
-            Err(_) if url.scheme() == "http" => client(&url).tls_certs_only([]).build(),
-            client => client,
-        };
         let token = section.token_file.as_deref().map(secret).transpose()?;
-        let client = client.context("setting up the HTTP client")?;
+        let client = client(&url, TIMEOUT).context("setting up the HTTP client")?;
         Ok(Self { name: section.name.clone(), url, template: section.template, token, key: Arc::clone(key), client })
     }
 
@@ -95,16 +91,4 @@ pub(super) fn public_key(key: &SecretKey) -> String {
 fn secret(file: &Path) -> anyhow::Result<String> {
     let text = fs::read_to_string(file).with_context(|| format!("reading `{}`", file.display()))?;
     Ok(text.trim().to_owned())
-}
-
-/// Sets up a client without redirects. A proxy from the environment is not used for this machine's own loopback addresses, which
-/// it could not reach.
-fn client(url: &Url) -> ClientBuilder {
-    let builder = Client::builder()
-        .user_agent(concat!("quorate-coordinator/", env!("CARGO_PKG_VERSION")))
-        // The owner chose the address. A redirect could lead anywhere.
-        .redirect(reqwest::redirect::Policy::none())
-        .timeout(TIMEOUT);
-    let loopback = url.host_str().is_some_and(|host| host == "localhost" || host == "[::1]" || host.starts_with("127."));
-    if loopback { builder.no_proxy() } else { builder }
 }

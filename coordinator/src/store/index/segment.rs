@@ -10,6 +10,7 @@ use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use quorate_durable::found;
 use quorate_proto::format::FormatError;
 
 use super::filter::{Filter, hash_of};
@@ -69,10 +70,7 @@ impl Segment {
     /// Opens a file and reads the list of its blocks. The blocks are read when they are needed, or by [`Self::verify`].
     pub(super) fn open(path: &Path, number: u64) -> Result<Self, IndexError> {
         let damaged = |what: &str| IndexError::Damaged { file: path.to_path_buf(), what: what.to_owned() };
-        let file = match File::open(path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Err(damaged("it is missing")),
-            file => file.map_err(IndexError::Io)?,
-        };
+        let Some(file) = found(File::open(path)).map_err(IndexError::Io)? else { return Err(damaged("it is missing")) };
         let mut first = [0; MAGIC.len()];
         file.read_exact_at(&mut first, 0).map_err(|_| damaged("its first line cannot be read"))?;
         match split_version(&ROWS, &first) {
