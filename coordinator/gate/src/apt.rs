@@ -9,7 +9,7 @@ use axum::http::{Method, Version, uri::Uri};
 use axum::middleware::Next;
 use axum::response::Response;
 use percent_encoding::percent_decode_str;
-use quorate_proto::{Digest, Purl};
+use quorate_proto::{Digest, PackageType};
 use quorate_registries::integrity::Integrity;
 use url::Url;
 
@@ -69,7 +69,7 @@ impl Apt {
 fn offer(url: &Url) -> Option<Offer> {
     let file = percent_decode_str(url.path().rsplit('/').next()?).decode_utf8().ok()?.into_owned();
     let (name, version, architecture) = parts(&file)?;
-    let package = Purl::of("deb", &format!("debian/{name}"), Some(version)).ok()?.for_architecture(architecture);
+    let package = PackageType::Deb.purl(name, Some(version)).ok()?.for_architecture(architecture);
     Some(Offer { package, file: file.parse().ok()?, digest: None, published: None })
 }
 

@@ -12,7 +12,7 @@ use axum::Router;
 use axum::extract::{Path, State};
 use axum::response::Response;
 use axum::routing::get;
-use quorate_proto::Purl;
+use quorate_proto::PackageType;
 use quorate_registries::RegistryError;
 use quorate_registries::cache::Currency;
 use quorate_registries::cargo::index::{CrateName, Line, Registry};
@@ -71,7 +71,7 @@ impl Crates {
     async fn marked(&self, name: &CrateName) -> Result<String, RegistryError> {
         let lines = self.lines(name).await?;
         let offers: Vec<Offer> = lines.iter().filter_map(offer).collect();
-        let package = Purl::of("cargo", name.as_str(), None).expect("a valid name");
+        let package = PackageType::Cargo.purl(name.as_str(), None).expect("a valid name");
         let refusals = self.gate.refusals(&package, &offers).await;
         let refused: Vec<_> =
             offers.iter().zip(refusals).filter(|(_, refusal)| refusal.is_some()).map(|(offer, _)| &offer.digest).collect();
@@ -88,6 +88,6 @@ impl Crates {
 }
 
 fn offer(line: &Line) -> Option<Offer> {
-    let package = Purl::of("cargo", &line.name, Some(&line.version.to_string())).ok()?;
+    let package = PackageType::Cargo.purl(&line.name, Some(&line.version.to_string())).ok()?;
     Some(Offer { package, file: line.file_name()?, digest: Some(line.checksum), published: line.published_at })
 }

@@ -16,7 +16,7 @@ use axum::extract::{Path, State};
 use axum::response::Response;
 use axum::routing::get;
 use percent_encoding::percent_decode_str;
-use quorate_proto::{FileName, Purl};
+use quorate_proto::{FileName, PackageType};
 use quorate_registries::RegistryError;
 use quorate_registries::address::with_slash;
 use quorate_registries::cache::Currency;
@@ -65,7 +65,7 @@ async fn project(State(pypi): State<PyPi>, Path(name): Path<String>, asked: Aske
     };
     let offers: Vec<Option<Offer>> = project.files().map(|file| project.offer(file)).collect();
     let known: Vec<Offer> = offers.iter().flatten().cloned().collect();
-    let package = Purl::of("pypi", project.name.as_str(), None).expect("a valid name");
+    let package = PackageType::Pypi.purl(project.name.as_str(), None).expect("a valid name");
     let mut refusals = pypi.gate.refusals(&package, &known).await.into_iter();
     let refusals: Vec<Option<String>> = offers.iter().map(|offer| offer.as_ref().and_then(|_| refusals.next().flatten())).collect();
     project.rewrite(&refusals);

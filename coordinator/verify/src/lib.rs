@@ -23,7 +23,6 @@ pub mod session;
 pub mod trust;
 pub mod trusted_log;
 mod verifier;
-pub mod version;
 
 pub use error::Error;
 pub use quorate_proto::{ArtifactId, ArtifactSlot, Digest, Purl};

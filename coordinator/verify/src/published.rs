@@ -1,39 +1,28 @@
 //! Names of published files: the packages that they belong to. Pure.
 
-use quorate_proto::Purl;
+use quorate_proto::{PackageType, Purl};
 
 use crate::release::Releases;
-
-/// Ends of the names of packages' files, and the registries that use them.
-const ENDS: [(&str, &[&str]); 8] = [
-    (".whl", &["pypi"]),
-    (".tar.gz", &["pypi"]),
-    (".tar.bz2", &["pypi"]),
-    (".zip", &["pypi"]),
-    (".egg", &["pypi"]),
-    (".tgz", &["npm"]),
-    (".crate", &["cargo"]),
-    (".deb", &["deb"]),
-];
 
 /// The releases that a file with this name may belong to. Empty if the name is not one of a package's file.
 ///
 /// Debian leaves the epoch out of file names, so all releases of the package are meant.
 pub(crate) fn releases_of(file: &str) -> Vec<Purl> {
-    let Some((end, registries)) = ENDS.iter().find(|(end, _)| file.ends_with(end)) else { return Vec::new() };
-    let stem = &file[..file.len() - end.len()];
-    let texts = match *end {
-        ".deb" => stem.split('_').next().map(str::to_owned).into_iter().collect(),
-        ".whl" | ".egg" => stem.split_once('-').map(|(name, rest)| release(name, rest.split('-').next())).into_iter().collect(),
+    let Some((kind, suffix)) = PackageType::of_file(file) else { return Vec::new() };
+    let stem = &file[..file.len() - suffix.len()];
+    let parse = |text: &str| format!("{}:{text}", kind.as_str()).parse::<Releases>().ok()?.purl().ok();
+    let release =
+        |name: &str, version: &str| parse(&format!("{name}@{version}")).filter(|_| version.starts_with(|c: char| c.is_ascii_digit()));
+    match kind {
+        PackageType::Deb => stem.split('_').next().and_then(parse).into_iter().collect(),
+        PackageType::Pypi if matches!(suffix, ".whl" | ".egg") => {
+            stem.split_once('-').and_then(|(name, rest)| release(name, rest.split('-').next()?)).into_iter().collect()
+        }
         // A name may have hyphens and digits as well, so each place where a version could begin is tried.
-        _ => stem.match_indices('-').map(|(at, _)| release(&stem[..at], Some(&stem[at + 1..]))).collect::<Vec<_>>(),
-    };
-    let begins_with_digit = |text: &&String| {
-        *end == ".deb" || text.split_once('@').is_some_and(|(_, version)| version.starts_with(|c: char| c.is_ascii_digit()))
-    };
-    let parse =
-        |text: String| registries.iter().filter_map(move |registry| format!("{registry}:{text}").parse::<Releases>().ok()?.purl().ok());
-    texts.iter().filter(begins_with_digit).cloned().flat_map(parse).collect()
+        PackageType::Pypi | PackageType::Npm | PackageType::Cargo => {
+            stem.match_indices('-').filter_map(|(at, _)| release(&stem[..at], &stem[at + 1..])).collect()
+        }
+    }
 }
 
 /// The releases that a file's name tells, with the version and architecture of a Debian file.
@@ -41,13 +30,9 @@ pub(crate) fn named_releases(file: &str) -> Vec<Purl> {
     let debian = || {
         let [name, version, architecture] = file.strip_suffix(".deb")?.split('_').collect::<Vec<_>>()[..] else { return None };
         // apt's own cache has the epoch in its names.
-        Some(Purl::of("deb", &format!("debian/{name}"), Some(&version.replace("%3a", ":"))).ok()?.for_architecture(architecture))
+        Some(PackageType::Deb.purl(name, Some(&version.replace("%3a", ":"))).ok()?.for_architecture(architecture))
     };
     debian().map_or_else(|| releases_of(file), |release| vec![release])
-}
-
-fn release(name: &str, version: Option<&str>) -> String {
-    format!("{name}@{}", version.unwrap_or_default())
 }
 
 #[cfg(test)]

@@ -4,20 +4,9 @@
 use std::fmt;
 use std::str::FromStr;
 
-use quorate_proto::Purl;
 use quorate_proto::purl::PurlError;
-
-use crate::version::{Versions, VersionsError, order};
-
-/// Names of registries, and how their package URLs begin.
-const REGISTRIES: [(&str, &str); 5] =
-    [("pypi", "pkg:pypi/"), ("npm", "pkg:npm/"), ("cargo", "pkg:cargo/"), ("deb", "pkg:deb/debian/"), ("debian", "pkg:deb/debian/")];
-
-/// Paths of packages' pages: the folder before the name, the one between name and version, and the registry.
-const PAGES: [(&str, &str, &str); 3] = [("project", "", "pypi"), ("package", "v", "npm"), ("crates", "", "cargo")];
-
-/// Types of packages whose versions never begin with `v`.
-const WITHOUT_V: [&str; 3] = ["pypi", "npm", "cargo"];
+use quorate_proto::version::{UnorderedError, Version, Versions, VersionsError, without_v};
+use quorate_proto::{PackageType, Purl};
 
 /// Some or all releases of a package.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -81,12 +70,12 @@ impl FromStr for Releases {
             return Self::of_page(text).ok_or_else(|| ReleasesError::Page(text.to_owned()));
         }
         let (registry, rest) = text.split_once(':').unwrap_or(("", text));
-        let known = REGISTRIES.iter().find(|(name, _)| name.eq_ignore_ascii_case(registry.trim()));
-        match known {
-            Some((_, begins)) => Self::of_purl(&format!("{begins}{}", rest.trim())),
-            None if is_debian(text) => Self::of_purl(&format!("pkg:deb/debian/{text}")),
+        let of = |kind: PackageType, text: &str| Self::of_purl(&format!("pkg:{}/{text}", kind.path()));
+        match PackageType::from_alias(registry.trim()) {
+            Some(kind) => of(kind, rest.trim()),
+            None if is_debian(text) => of(PackageType::Deb, text),
             // Only Python writes `==` or `>=` behind a name.
-            None if is_python(text) => Self::of_purl(&format!("pkg:pypi/{text}")),
+            None if is_python(text) => of(PackageType::Pypi, text),
             None => Err(ReleasesError::Registry(text.to_owned())),
         }
     }
@@ -129,22 +118,30 @@ impl Releases {
     fn of_page(text: &str) -> Option<Self> {
         let path = text.split_once("://")?.1.split(['?', '#']).next()?;
         let segments: Vec<_> = path.split('/').skip(1).filter(|segment| !segment.is_empty()).collect();
-        let (folder, between, registry) = PAGES.iter().find(|(folder, ..)| segments.first() == Some(folder))?;
-        let rest = segments.strip_prefix(&[*folder])?;
+        let (kind, between, rest) = PackageType::ALL.into_iter().find_map(|kind| {
+            // The folder before the name, and the one between name and version.
+            let (folder, between) = match kind {
+                PackageType::Pypi => ("project", ""),
+                PackageType::Npm => ("package", "v"),
+                PackageType::Cargo => ("crates", ""),
+                PackageType::Deb => return None,
+            };
+            Some((kind, between, segments.strip_prefix(&[folder])?))
+        })?;
         let scope_length = usize::from(rest.first()?.starts_with('@'));
         let (name, rest) = rest.split_at_checked(1 + scope_length)?;
         let version = match rest {
             [] => String::new(),
             [version] if between.is_empty() => format!("@{version}"),
-            [folder, version] if folder == between => format!("@{version}"),
+            [folder, version] if *folder == between => format!("@{version}"),
             _ => return None,
         };
-        format!("{registry}:{}{version}", name.join("/")).parse().ok()
+        format!("{}:{}{version}", kind.as_str(), name.join("/")).parse().ok()
     }
 
     /// The releases of this name in every registry, for a text that names none.
     pub fn in_any_registry(text: &str) -> Vec<Self> {
-        ["pypi", "npm", "cargo", "deb"].iter().filter_map(|registry| format!("{registry}:{text}").parse().ok()).collect()
+        PackageType::ALL.iter().filter_map(|kind| format!("{}:{text}", kind.as_str()).parse().ok()).collect()
     }
 
     /// The package URL, if one release or the whole package is meant.
@@ -158,9 +155,11 @@ impl Releases {
 
     /// The package URL of one release.
     pub fn release(&self, version: &str) -> Result<Purl, ReleasesError> {
-        let is_number = |rest: &&str| rest.starts_with(|c: char| c.is_ascii_digit());
-        let bare = version.strip_prefix(['v', 'V']).filter(is_number).filter(|_| WITHOUT_V.contains(&self.package.package_type()));
-        let version: String = url::form_urlencoded::byte_serialize(bare.unwrap_or(version).as_bytes()).collect();
+        let bare = match self.package.kind() {
+            Some(PackageType::Pypi | PackageType::Npm | PackageType::Cargo) => without_v(version),
+            Some(PackageType::Deb) | None => version,
+        };
+        let version: String = url::form_urlencoded::byte_serialize(bare.as_bytes()).collect();
         let package = self.package.to_string();
         let (path, qualifiers) = package.split_at(package.find(['?', '#']).unwrap_or(package.len()));
         format!("{path}@{version}{qualifiers}").parse().map_err(|error: PurlError| ReleasesError::Purl(error.to_string()))
@@ -173,12 +172,17 @@ impl Releases {
         of(found) == of(&self.package) && found.version().map_or(self.versions == Versions::Any, |version| self.include_version(version))
     }
 
-    /// Whether this version of the package is meant. Of a Debian version people may leave out epoch and revision.
+    /// Whether this version of the package may be meant. One that cannot be ordered may.
     pub fn include_version(&self, found: &str) -> bool {
-        match &self.versions {
+        self.check_version(found).unwrap_or(true)
+    }
+
+    /// Whether this version of the package is meant. Of a Debian version people may leave out epoch and revision.
+    pub fn check_version(&self, found: &str) -> Result<bool, UnorderedError> {
+        match (&self.versions, self.package.version_order()) {
             // Elsewhere `1.0.0-1` is another release than `1.0.0`.
-            Versions::One(wanted) if self.package.package_type() != "deb" => order(wanted, found).is_eq(),
-            versions => versions.include(found),
+            (Versions::One(wanted), None) => Ok(Version::of(wanted) == Version::of(found)),
+            (versions, order) => versions.check(order, found),
         }
     }
 }

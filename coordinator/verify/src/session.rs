@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use quorate_proto::bundle::Bundle;
 use quorate_proto::verified::FeedItem;
-use quorate_proto::{ArtifactId, Digest, Purl};
+use quorate_proto::{ArtifactId, Digest, PackageType, Purl};
 use quorate_report::text::plain;
 use quorate_tally::decision::Question;
 use quorate_tally::{Disposition, Policy};
@@ -171,7 +171,7 @@ impl Session {
 
     async fn find_package(&self, purl: &Purl, progress: impl Fn(usize, usize)) -> Result<Found, ServerError> {
         let Some(mut list) = self.listed(purl).await? else { return Ok(self.unknown(purl).await) };
-        if list.artifacts.is_empty() && purl.package_type() == "deb" {
+        if list.artifacts.is_empty() && purl.kind() == Some(PackageType::Deb) {
             list = self.debian_releases(purl).await?;
         }
         let mut wanted = list.artifacts;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use quorate_proto::bundle::Bundle;
-use quorate_proto::{ArtifactId, Digest, Purl};
+use quorate_proto::{ArtifactId, Digest, PackageType, Purl};
 use quorate_tally::advisories::Advisories;
 use quorate_tally::decision::{Decision, Question, decide};
 use quorate_tally::pack::{Conclusion, PACK_BYTES_MAX};
@@ -118,7 +118,7 @@ impl Verifier {
     /// The conclusions about all known files of a release.
     pub async fn conclusions(&self, release: &Purl) -> Result<Vec<Conclusion>, Error> {
         // Names of Debian files leave out the epoch of a version.
-        let package = if release.package_type() == "deb" { &release.without_version() } else { release };
+        let package = if release.kind() == Some(PackageType::Deb) { &release.without_version() } else { release };
         let (releases, mut known) = (Releases::from(release), Vec::new());
         for artifact in self.files_of(package).await?.into_iter().filter(|artifact| releases.include(&artifact.slot.package)) {
             known.extend(self.conclusion(artifact).await?);

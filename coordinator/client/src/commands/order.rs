@@ -10,7 +10,7 @@ use anyhow::{Context as _, bail};
 use clap::Subcommand;
 use quorate_proto::order::way::Way;
 use quorate_proto::order::{Order, PACKAGES_MAX, VerifiedOrder};
-use quorate_proto::{ArtifactId, Digest, Purl, Timestamp};
+use quorate_proto::{ArtifactId, Digest, PackageType, Purl, Timestamp};
 use quorate_report::text::{Paint, count, plain};
 use quorate_verify::release::Releases;
 use quorate_verify::session::Session;
@@ -228,8 +228,9 @@ fn answer(ordered: &str, sent: &[VerifiedOrder], releases: &[Purl], notes: Vec<S
 /// The package URL that orders exactly this file. Without a file name, a node chooses one file of the release.
 fn file_of(artifact: &ArtifactId) -> Purl {
     let (package, file) = (&artifact.slot.package, artifact.slot.file.as_str());
-    if package.package_type() != "pypi" {
-        return package.clone();
+    match package.kind() {
+        Some(PackageType::Pypi) => {}
+        Some(PackageType::Npm | PackageType::Cargo | PackageType::Deb) | None => return package.clone(),
     }
     let file: String = url::form_urlencoded::byte_serialize(file.as_bytes()).collect();
     let (text, sign) = (package.to_string(), if package.to_string().contains('?') { '&' } else { '?' });

@@ -10,9 +10,9 @@ use quorate_proto::account::Report;
 use quorate_proto::provenance::{Provenance, ResourceDescriptor};
 use quorate_proto::result::{Outcome, canonical_tool_name, is_commit};
 use quorate_proto::verified::VerifiedStatement;
-use quorate_proto::{Digest, NodeId, OperatorId, Purl, Timestamp};
+use quorate_proto::version::{UnorderedError, VersionOrder, Versions, VersionsError};
+use quorate_proto::{Digest, NodeId, OperatorId, PackageType, Purl, Timestamp};
 use quorate_verify::release::{Releases, split_name, versions};
-use quorate_verify::version::{Versions, VersionsError};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use url::Url;
@@ -157,8 +157,16 @@ impl FromStr for ToolQuery {
 }
 
 impl ToolQuery {
-    fn matches(&self, name: &str, version: &str) -> bool {
-        self.name == canonical_tool_name(name) && self.versions.include(version)
+    /// Whether to ask an index for this version. Only the evidence tells a tool's ecosystem, so the order of any is enough here.
+    pub(crate) fn may_mean(&self, version: &str) -> Result<bool, UnorderedError> {
+        let is_meant = |kind: PackageType| self.versions.check(Some(kind.version_order()), version) == Ok(true);
+        if PackageType::ALL.into_iter().any(is_meant) { Ok(true) } else { self.versions.check(None, version) }
+    }
+
+    /// `order` is that of the tool's ecosystem, if the evidence tells it.
+    fn matches(&self, name: &str, version: &str, order: Option<VersionOrder>) -> bool {
+        self.name == canonical_tool_name(name)
+            && self.versions.check(order, version).unwrap_or_else(|_| self.versions.include(None, version))
     }
 }
 
@@ -369,7 +377,7 @@ fn find_difference(record: Record<'_>, wanted: &str) -> Found {
 }
 
 fn find_tool(record: Record<'_>, wanted: &ToolQuery) -> Found {
-    let tools = record.statement.result().toolchain.iter().filter(|tool| wanted.matches(&tool.name, &tool.version));
+    let tools = record.statement.result().toolchain.iter().filter(|tool| wanted.matches(&tool.name, &tool.version, None));
     let tools = tools.map(|tool| ("toolchain", format!("{} {}", tool.name, tool.version)));
     let resolved = dependencies(record).filter(|dependency| is_tool(dependency, wanted));
     let mut found: Found = tools.chain(resolved.map(|dependency| ("dependency", describe(dependency)))).collect();
@@ -382,8 +390,9 @@ fn find_tool(record: Record<'_>, wanted: &ToolQuery) -> Found {
 fn is_tool(dependency: &ResourceDescriptor, wanted: &ToolQuery) -> bool {
     let annotated = dependency.annotations.get("version").and_then(Value::as_str);
     let package = dependency.uri.as_ref().and_then(|uri| uri.parse::<Purl>().ok());
-    annotated.is_some_and(|version| wanted.matches(&dependency.name, version))
-        || package.is_some_and(|purl| purl.version().is_some_and(|version| wanted.matches(purl.name(), version)))
+    let order = package.as_ref().and_then(Purl::version_order);
+    annotated.is_some_and(|version| wanted.matches(&dependency.name, version, order))
+        || package.is_some_and(|purl| purl.version().is_some_and(|version| wanted.matches(purl.name(), version, order)))
 }
 
 /// Searches an inventory for a tool: objects with `name` and `version`, and maps from package names to versions. Other
@@ -397,7 +406,9 @@ fn find_in_inventory(inventory: &Value, wanted: &ToolQuery, depth_left: usize, f
             let named = fields.get("name").and_then(Value::as_str).zip(fields.get("version").and_then(Value::as_str));
             let mapped = fields.get("packages").and_then(Value::as_object).into_iter().flatten();
             let mapped = mapped.filter_map(|(name, version)| Some((name.as_str(), version.as_str()?)));
-            let matching = named.into_iter().chain(mapped).filter(|(name, version)| wanted.matches(name, version));
+            // Packages are those of dpkg. Other programs have no architecture.
+            let order = (fields.contains_key("architecture") || named.is_none()).then_some(VersionOrder::Dpkg);
+            let matching = named.into_iter().chain(mapped).filter(|(name, version)| wanted.matches(name, version, order));
             found.extend(matching.map(|(name, version)| ("environment", format!("{name} {version}"))));
             fields.values().for_each(|value| find_in_inventory(value, wanted, depth_left, found));
         }
@@ -420,7 +431,7 @@ mod tests {
             "flit-core>=3.10,<3.11",
         ] {
             let tool: ToolQuery = text.parse().expect(text);
-            assert!(tool.matches("flit_core", "3.10.1") && !tool.matches("flit-core", "3.9"), "{text}");
+            assert!(tool.matches("flit_core", "3.10.1", None) && !tool.matches("flit-core", "3.9", None), "{text}");
         }
         let scoped: ToolQuery = "@scope/tool@1".parse().expect("a tool");
         assert_eq!((scoped.name.as_str(), scoped.versions), ("@scope/tool", Versions::One("1".to_owned())));
@@ -430,8 +441,8 @@ mod tests {
     #[test]
     fn tools_and_packages_match_in_any_spelling_and_from_any_mirror() {
         let tool: ToolQuery = "flit_core@3.10.1".parse().expect("a tool");
-        assert!(["flit-core", "Flit.Core", "flit__core"].iter().all(|name| tool.matches(name, "3.10.1")));
-        assert!(!tool.matches("flitcore", "3.10.1") && !tool.matches("flit-core", "3.10.2"));
+        assert!(["flit-core", "Flit.Core", "flit__core"].iter().all(|name| tool.matches(name, "3.10.1", None)));
+        assert!(!tool.matches("flitcore", "3.10.1", None) && !tool.matches("flit-core", "3.10.2", None));
     }
 
     #[test]

@@ -39,7 +39,7 @@ pub(crate) fn provenance_with(flit: &str, subject: Digest, key: &SecretKey) -> V
 }
 
 /// The signed provenance of a build that used these files.
-fn provenance_of(resolved_dependencies: Vec<ResourceDescriptor>, subject: Digest, key: &SecretKey) -> Vec<u8> {
+pub(crate) fn provenance_of(resolved_dependencies: Vec<ResourceDescriptor>, subject: Digest, key: &SecretKey) -> Vec<u8> {
     let time = Timestamp::from_unix_seconds(SIGNED_AT);
     let predicate = Provenance {
         build_definition: BuildDefinition {
@@ -253,7 +253,7 @@ fn submit_builds(network: &mut Network, builds: &[(&ArtifactId, &[&ArtifactId])]
     evidence.chunks(8).for_each(|evidence| network.submit_evidence(evidence));
 }
 
-fn network(members: u8) -> Network {
+pub(crate) fn network(members: u8) -> Network {
     let members: Vec<Member> = (1..=members).map(Member::new).collect();
     let text = policy(1, &members);
     Network::new(members, &text)

@@ -28,6 +28,7 @@ mod ordering;
 mod pack;
 mod policy;
 mod questions;
+mod ranges;
 mod results;
 mod revocation;
 mod terminal;

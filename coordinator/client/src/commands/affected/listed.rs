@@ -1,32 +1,23 @@
 //! Reads the releases that a file names: an OSV record, a report of `quorate audit`, or anything that `audit` reads.
 
+use std::cmp::Ordering;
 use std::collections::BTreeSet;
 use std::path::Path;
 
 use anyhow::Context as _;
 use quorate_lockfile::FILE_BYTES_MAX;
 use quorate_lockfile::project::{self, Item, Project};
+use quorate_proto::Purl;
+use quorate_proto::version::{VersionOrder, Versions, list_order};
 use quorate_report::{Outcome, Row};
 use quorate_verify::file::read_file;
 use quorate_verify::release::Releases;
-use quorate_verify::version::Versions;
 use serde::Deserialize;
 
 use crate::input::text::text_of;
 
 /// What is left out, as far as a note says it. The rest is counted.
 const LEFT_OUT_SHOWN_MAX: usize = 8;
-
-/// OSV's names of ecosystems, and how the package URLs of their packages begin.
-const ECOSYSTEMS: [(&str, &str); 7] = [
-    ("PyPI", "pkg:pypi/"),
-    ("npm", "pkg:npm/"),
-    ("crates.io", "pkg:cargo/"),
-    ("Debian", "pkg:deb/debian/"),
-    ("Go", "pkg:golang/"),
-    ("Maven", "pkg:maven/"),
-    ("RubyGems", "pkg:gem/"),
-];
 
 /// An OSV record, <https://ossf.github.io/osv-schema/>. Members that decide nothing here are left out.
 #[derive(Deserialize)]
@@ -164,11 +155,8 @@ impl OsvName {
         if let Some(purl) = &self.purl {
             return Ok(Releases { versions: Versions::Any, ..purl.parse()? });
         }
-        // Debian's ecosystems end in a release, such as `Debian:12`.
-        let ecosystem = self.ecosystem.split(':').next().unwrap_or_default();
-        let known = ECOSYSTEMS.iter().find(|(name, _)| *name == ecosystem);
-        let (_, begins) = known.with_context(|| format!("the ecosystem `{}` is not known", self.ecosystem))?;
-        Ok(format!("{begins}{}", self.name.replace(':', "/")).parse()?)
+        let package = Purl::from_osv(&self.ecosystem, &self.name);
+        Ok(Releases::from(&package.with_context(|| format!("the ecosystem `{}` is not known", self.ecosystem))??))
     }
 }
 
@@ -178,9 +166,9 @@ impl OsvPackage {
         let of = |versions| Releases { package: package.package.clone(), versions };
         let mut all = Vec::new();
         for range in self.ranges.iter().filter(|range| range.kind != "GIT") {
-            all.extend(range.versions()?.into_iter().map(of));
+            all.extend(range.versions(package.package.version_order())?.into_iter().map(of));
         }
-        let listed = self.versions.iter().filter(|version| !all.iter().any(|within: &Releases| within.include_version(version)));
+        let listed = self.versions.iter().filter(|version| !all.iter().any(|within: &Releases| within.check_version(version) == Ok(true)));
         let listed: Vec<_> = listed.map(|version| of(Versions::One(version.clone()))).collect();
         all.extend(listed);
         Ok(all)
@@ -189,9 +177,9 @@ impl OsvPackage {
 
 impl OsvRange {
     /// Each `introduced` begins a span, which the next other event ends.
-    fn versions(&self) -> anyhow::Result<Vec<Versions>> {
+    fn versions(&self, order: Option<VersionOrder>) -> anyhow::Result<Vec<Versions>> {
         let (mut spans, mut begun): (Vec<String>, Option<&str>) = (Vec::new(), None);
-        for event in &self.events {
+        for event in self.events_in_order(order) {
             let end = match event {
                 OsvEvent { fixed: Some(version), .. } => format!("<{version}"),
                 OsvEvent { last_affected: Some(version), .. } => format!("<={version}"),
@@ -203,7 +191,25 @@ impl OsvRange {
             spans.extend(begun.take().map(|begin| [beginning(begin), end].concat()));
         }
         spans.extend(begun.map(|begin| beginning(begin).trim_end_matches(',').to_owned()));
-        spans.iter().map(|span| if span.is_empty() { Ok(Versions::Any) } else { Ok(span.parse()?) }).collect()
+        spans.iter().map(|span| if span.is_empty() { Ok(Versions::Any) } else { Ok(span.parse::<Versions>()?.literal()) }).collect()
+    }
+
+    /// OSV allows events in any order. Pairs of a beginning and its end stay as they are, because such spans may overlap.
+    fn events_in_order(&self, order: Option<VersionOrder>) -> impl Iterator<Item = &OsvEvent> {
+        let mut events: Vec<_> = self.events.iter().filter_map(|event| Some((event.version()?, event))).collect();
+        let compare = |one: &str, other: &str| (one != "0").cmp(&(other != "0")).then_with(|| list_order(order, one, other));
+        let are_pairs = events.iter().enumerate().all(|(at, (_, event))| event.introduced.is_some() == (at % 2 == 0));
+        let falls = |begin, end| begin != "0" && order.and_then(|order| order.compare(begin, end)).is_some_and(Ordering::is_gt);
+        if !are_pairs || events.chunks_exact(2).any(|pair| falls(pair[0].0, pair[1].0)) {
+            events.sort_by(|one, other| compare(one.0, other.0));
+        }
+        events.into_iter().map(|(_, event)| event)
+    }
+}
+
+impl OsvEvent {
+    fn version(&self) -> Option<&str> {
+        self.fixed.as_deref().or(self.last_affected.as_deref()).or(self.introduced.as_deref())
     }
 }
 

@@ -151,8 +151,13 @@ fn matches(criteria: &Criteria, statement: &VerifiedStatement, beside: &Beside) 
         "tool" if beside.inventory.is_none() => RowFault::Unchecked,
         "difference" if beside.report.is_none() && report_of(statement).is_some() => RowFault::Unchecked,
         "difference" if beside.changes.is_none() && changes_of(statement).is_some() => RowFault::Unchecked,
-        criterion => RowFault::Refused(format!("{criterion} does not hold")),
+        criterion => RowFault::Refused(does_not_hold(criterion)),
     })
+}
+
+/// The reason for refusing a row whose evidence does not match a criterion.
+pub(super) fn does_not_hold(criterion: &str) -> String {
+    format!("{criterion} does not hold")
 }
 
 /// Verifies provenance: it must be signed by the node that signed the result, and be about the rebuilt file.

@@ -5,10 +5,10 @@
 
 use futures::StreamExt as _;
 use quorate_proto::NodeId;
+use quorate_proto::version::{UnorderedError, VersionOrder, Versions, list_order};
 use quorate_report::text::plain;
 use quorate_verify::release::{Releases, ReleasesError, unqualified};
 use quorate_verify::server::{KnownAnswer, KnownKind, QUESTIONS_AT_ONCE, Server, ServerError};
-use quorate_verify::version::{self, Versions};
 
 use crate::input::criteria::{Criteria, ToolQuery};
 
@@ -27,7 +27,7 @@ pub(super) struct Queries {
     pub(super) list: Vec<Query>,
     /// Whether there may be versions that were not asked for.
     pub(super) truncated: bool,
-    /// Whether some of several names are unknown.
+    /// Whether some of several names are unknown, or a known version cannot be ordered.
     pub(super) unknown: bool,
     /// Names of which no known version is in the range asked for, with the known ones.
     pub(super) notes: Vec<String>,
@@ -118,7 +118,7 @@ pub(super) async fn check_empty(server: &Server, criteria: &Criteria, queries: &
 impl Queries {
     /// The spellings of a tool in its known versions.
     fn tool(&mut self, tool: &ToolQuery, known: Option<KnownAnswer>) -> Result<Vec<String>, QueryError> {
-        let versions = self.select(KnownKind::Tool, &tool.name, &tool.versions, |version| tool.versions.include(version), known)?;
+        let versions = self.select(KnownKind::Tool, &tool.name, &tool.versions, |version| tool.may_mean(version), None, known)?;
         let text = |version: &Option<String>| version.as_ref().map_or(tool.name.clone(), |version| format!("{}@{version}", tool.name));
         Ok(versions.iter().map(text).collect())
     }
@@ -126,8 +126,8 @@ impl Queries {
     /// The package URLs of the known releases.
     fn package(&mut self, releases: &Releases, known: Option<KnownAnswer>) -> Result<Vec<String>, QueryError> {
         let name = unqualified(&releases.package);
-        let is_meant = |version: &str| releases.include_version(version);
-        let versions = self.select(KnownKind::Package, &name, &releases.versions, is_meant, known)?;
+        let is_meant = |version: &str| releases.check_version(version);
+        let versions = self.select(KnownKind::Package, &name, &releases.versions, is_meant, releases.package.version_order(), known)?;
         Ok(versions.iter().map(|version| purl_of(releases, version.as_deref())).collect::<Result<_, _>>()?)
     }
 
@@ -157,7 +157,8 @@ impl Queries {
         kind: KnownKind,
         name: &str,
         wanted: &Versions,
-        is_meant: impl Fn(&str) -> bool,
+        is_meant: impl Fn(&str) -> Result<bool, UnorderedError>,
+        order: Option<VersionOrder>,
         known: Option<KnownAnswer>,
     ) -> Result<Vec<Option<String>>, QueryError> {
         let Some(known) = known else {
@@ -168,13 +169,16 @@ impl Queries {
         if !known.known {
             return Err(QueryError::Name { kind, name: name.to_owned(), nearest: known.nearest });
         }
-        let meant: Vec<_> = known.versions.iter().filter(|version| is_meant(version)).cloned().map(Some).collect();
+        let meant: Vec<_> = known.versions.iter().filter(|version| is_meant(version) == Ok(true)).cloned().map(Some).collect();
+        let unordered: Vec<_> = known.versions.iter().filter_map(|version| is_meant(version).err()).take(VERSIONS_SHOWN_MAX).collect();
+        self.unknown |= !unordered.is_empty();
+        self.notes.extend(unordered.iter().map(|error| plain(&format!("{name}: {error}, so nobody can say whether it is affected"))));
         if *wanted == Versions::Any || meant.len() > VERSIONS_ASKED_MAX {
             return Ok(vec![None]);
         }
         self.truncated |= known.truncated;
-        if meant.is_empty() && !known.truncated {
-            let nearest = nearest(wanted, known.versions);
+        if meant.is_empty() && unordered.is_empty() && !known.truncated {
+            let nearest = nearest(wanted, order, known.versions);
             if let Versions::One(version) = wanted {
                 return Err(QueryError::Version { kind, name: name.to_owned(), version: version.clone(), known: nearest });
             }
@@ -193,10 +197,10 @@ impl Queries {
 }
 
 /// The known versions around the one asked for; of a range, the newest.
-fn nearest(wanted: &Versions, mut known: Vec<String>) -> Vec<String> {
-    known.sort_by(|one, other| version::order(one, other));
+fn nearest(wanted: &Versions, order: Option<VersionOrder>, mut known: Vec<String>) -> Vec<String> {
+    known.sort_by(|one, other| list_order(order, one, other));
     let place = match wanted {
-        Versions::One(version) => known.partition_point(|other| version::order(other, version).is_lt()),
+        Versions::One(version) => known.partition_point(|other| list_order(order, other, version).is_lt()),
         Versions::Any | Versions::Range(_) => known.len(),
     };
     let first = place.saturating_sub(VERSIONS_SHOWN_MAX / 2).min(known.len().saturating_sub(VERSIONS_SHOWN_MAX));
@@ -216,10 +220,10 @@ mod tests {
     #[test]
     fn an_error_lists_the_versions_around_the_one_asked_for() {
         let known = || (0..20).map(|minor| format!("1.{minor}")).collect::<Vec<_>>();
-        let shown = |version: &str| nearest(&Versions::One(version.to_owned()), known());
+        let shown = |version: &str| nearest(&Versions::One(version.to_owned()), None, known());
         assert_eq!(shown("1.9.1"), ["1.6", "1.7", "1.8", "1.9", "1.10", "1.11", "1.12", "1.13"]);
         assert_eq!(shown("0.1").first().map(String::as_str), Some("1.0"));
         assert_eq!(shown("2.0").last().map(String::as_str), Some("1.19"));
-        assert_eq!(nearest(&Versions::Any, vec!["2".to_owned(), "1".to_owned()]), ["1", "2"]);
+        assert_eq!(nearest(&Versions::Any, None, vec!["2".to_owned(), "1".to_owned()]), ["1", "2"]);
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures::StreamExt as _;
+use quorate_proto::version::Versions;
 use quorate_proto::{ArtifactId, Digest};
 use quorate_verify::server::{AffectedRow, QUESTIONS_AT_ONCE, Server, ServerError};
 use quorate_verify::session::Session;
@@ -10,7 +11,7 @@ use quorate_verify::session::Session;
 use super::args::Args;
 use super::builds;
 use super::list::{Gaps, List};
-use super::proof::{NOT_COUNTED, Prover};
+use super::proof::{NOT_COUNTED, Prover, does_not_hold};
 use super::query::{self, QueryError};
 use crate::input::criteria::Criteria;
 use crate::output::progress::try_map;
@@ -47,6 +48,10 @@ pub(crate) async fn ask(session: &Session, args: &Args) -> anyhow::Result<List> 
     let (artifacts, faults) = builds::follow(sound);
     for (artifact, fault) in faults {
         list.gaps.add(artifact, fault);
+    }
+    // A range of a tool is asked for by the order of every ecosystem, so rows outside it are not the coordinator's fault.
+    if list.criteria.tool.iter().any(|tool| matches!(tool.versions, Versions::Range(_))) {
+        list.gaps.refused.remove(&does_not_hold("tool"));
     }
     // That the results of a node do not count under the policy does not mean that it has signed nothing.
     list.gaps.unknown |= artifacts.is_empty() && list.criteria.node.is_some() && list.gaps.refused.contains_key(NOT_COUNTED);

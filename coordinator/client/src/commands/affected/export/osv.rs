@@ -56,27 +56,10 @@ fn package_entry(package: &Purl, artifacts: &[&AffectedArtifact]) -> Value {
     };
     let files: Vec<_> = artifacts.iter().map(file).collect();
     let mut entry = json!({ "versions": versions, "database_specific": { "purl": package, "files": files } });
-    if let Some((ecosystem, name)) = named(package) {
+    if let Some((ecosystem, name)) = package.to_osv() {
         entry["package"] = json!({ "ecosystem": ecosystem, "name": name, "purl": package });
     }
     entry
-}
-
-/// Ecosystem and name as OSV writes them. `None` for a type that OSV has no ecosystem for.
-fn named(package: &Purl) -> Option<(&'static str, String)> {
-    let (ecosystem, separator) = match package.package_type() {
-        "pypi" => ("PyPI", ""),
-        "npm" => ("npm", "/"),
-        "cargo" => ("crates.io", ""),
-        "golang" => ("Go", "/"),
-        "maven" => ("Maven", ":"),
-        "gem" => ("RubyGems", ""),
-        "deb" if package.namespace() == "debian" => return Some(("Debian", package.name().to_owned())),
-        _ => return None,
-    };
-    let namespace = package.namespace();
-    let prefix = if namespace.is_empty() { String::new() } else { namespace + separator };
-    Some((ecosystem, prefix + package.name()))
 }
 
 #[cfg(test)]
@@ -93,7 +76,7 @@ mod tests {
             ("pkg:deb/debian/xz-utils?arch=amd64", Some(("Debian", "xz-utils"))),
             ("pkg:generic/x", None),
         ] {
-            let found = named(&purl.parse().expect("a purl"));
+            let found = purl.parse::<Purl>().expect("a purl").to_osv();
             assert_eq!(found.as_ref().map(|(ecosystem, name)| (*ecosystem, name.as_str())), expected, "{purl}");
         }
     }
