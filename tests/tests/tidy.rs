@@ -64,6 +64,7 @@ const EDGES: &[(&str, &[&str])] = &[
     (
         "quorate-coordinator",
         &[
+            "quorate-report",
             "quorate-proto",
             "quorate-normalize",
             "quorate-tally",

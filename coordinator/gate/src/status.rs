@@ -6,7 +6,8 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::http::{HeaderMap, header};
 use axum::response::{Html, IntoResponse as _, Response};
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{DOCTYPE, Markup, html};
+use quorate_report::page;
 
 use crate::decide::Action;
 use crate::gate::Gate;
@@ -24,14 +25,7 @@ pub(crate) async fn page(State(gate): State<Arc<Gate>>) -> Response {
     let page = html! {
         (DOCTYPE)
         html lang="en" {
-            head {
-                meta charset="utf-8";
-                meta name="viewport" content="width=device-width, initial-scale=1";
-                meta name="color-scheme" content="light dark";
-                title { "Gate · Quorate" }
-                link rel="icon" href="data:,";
-                style { (PreEscaped(STYLE)) }
-            }
+            (page::head("Gate · Quorate", STYLE, None))
             body {
                 main {
                     h1 { "Gate" }

@@ -1,7 +1,8 @@
 //! Renders the frame around every page, and the pieces that several pages use.
 
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{DOCTYPE, Markup, html};
 use quorate_proto::{ArtifactId, OperatorId, Purl};
+use quorate_report::page;
 use quorate_tally::{Flag, State, Verdict};
 
 use super::words;
@@ -28,14 +29,7 @@ impl Frame<'_> {
         html! {
             (DOCTYPE)
             html lang="en" {
-                head {
-                    meta charset="utf-8";
-                    meta name="viewport" content="width=device-width, initial-scale=1";
-                    meta name="color-scheme" content="light dark";
-                    title { (words::plain(self.title, 160)) " · Quorate" }
-                    link rel="icon" href="data:,";
-                    style { (PreEscaped(self.style)) }
-                }
+                (page::head(&format!("{} · Quorate", words::plain(self.title, 160)), self.style, None))
                 body {
                     a class="skip" href="#content" { "Skip to the content" }
                     header class="top" {

@@ -1,8 +1,9 @@
 //! Prints a comparison as a self-contained web page. It has no scripts, loads nothing, and escapes all foreign text.
 
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{DOCTYPE, Markup, html};
 use quorate_normalize::SideForm;
 use quorate_proto::comparison::{Level, Risk};
+use quorate_report::page;
 use quorate_report::text::{plain, source_line};
 
 use super::survey::{Entry, Fault, Item, Owner, Survey};
@@ -10,9 +11,6 @@ use super::{Report, words};
 use crate::output::render::word;
 
 const STYLE: &str = include_str!("page.css");
-
-/// Forbids browsers to load or run anything, in case an escape is ever missing.
-const CONTENT_POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; img-src data:; base-uri 'none'; form-action 'none'";
 
 /// The levels, best first.
 const LEVELS: [Level; 5] = [Level::Byte, Level::Stream, Level::Normal, Level::Manifest, Level::Different];
@@ -43,15 +41,7 @@ pub(super) fn html(report: &Report<'_>) -> String {
     let page = html! {
         (DOCTYPE)
         html lang="en" {
-            head {
-                meta charset="utf-8";
-                meta name="viewport" content="width=device-width, initial-scale=1";
-                meta name="color-scheme" content="light dark";
-                meta http-equiv="Content-Security-Policy" content=(CONTENT_POLICY);
-                title { (word(&comparison.level)) ": " (a) " and " (b) " · Quorate" }
-                link rel="icon" href="data:,";
-                style { (PreEscaped(STYLE)) }
-            }
+            (page::head(&format!("{}: {a} and {b} · Quorate", word(&comparison.level)), STYLE, Some(page::CONTENT_POLICY)))
             body {
                 main {
                     p.brand { span aria-hidden="true" { "◉" } "Quorate" span.sub { "comparison" } }

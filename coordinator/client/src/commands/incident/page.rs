@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{DOCTYPE, Markup, html};
+use quorate_report::page;
 use quorate_report::text::{count, plain};
 
 use super::record::Count;
@@ -16,9 +17,6 @@ use crate::output::exit::Exit;
 /// The design of `quorate compare`, and what this page adds.
 const STYLE: &str = concat!(include_str!("../compare/page.css"), include_str!("page.css"));
 
-/// Forbids browsers to load or run anything, in case an escape is ever missing.
-const CONTENT_POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; img-src data:; base-uri 'none'; form-action 'none'";
-
 /// Greatest number of artifacts on the page. The other files have all.
 const ARTIFACTS_MAX: usize = 5_000;
 
@@ -28,15 +26,7 @@ pub(super) fn html(report: &Report<'_>, proven: &BTreeSet<String>) -> String {
     let page = html! {
         (DOCTYPE)
         html lang="en" {
-            head {
-                meta charset="utf-8";
-                meta name="viewport" content="width=device-width, initial-scale=1";
-                meta name="color-scheme" content="light dark";
-                meta http-equiv="Content-Security-Policy" content=(CONTENT_POLICY);
-                title { (name) " · Quorate incident" }
-                link rel="icon" href="data:,";
-                style { (PreEscaped(STYLE)) }
-            }
+            (page::head(&format!("{name} · Quorate incident"), STYLE, Some(page::CONTENT_POLICY)))
             body {
                 main {
                     p.brand { span aria-hidden="true" { "◉" } "Quorate" span.sub { "incident" } }
