@@ -8,7 +8,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-pub use quorate_lockfile::deb822::{Paragraph, paragraphs, value};
+pub use quorate_lockfile::deb822::{Paragraph, fields, paragraphs, value};
 use url::Url;
 
 use crate::netrc::in_netrc;

@@ -8,7 +8,7 @@ use std::path::Path;
 
 use flate2::bufread::MultiGzDecoder;
 use quorate_proto::Digest;
-use quorate_registries::apt::{Paragraph, paragraphs, value};
+use quorate_registries::apt::{Paragraph, fields, paragraphs, value};
 
 use crate::source::unpack;
 
@@ -167,16 +167,9 @@ fn scan(mut text: impl BufRead, mut each: impl FnMut(&[u8]) -> io::Result<()>) -
 /// Reads only the fields that are needed. Most of an index is descriptions.
 fn binary(paragraph: &[u8]) -> Option<Binary> {
     const NAMES: [&str; 7] = ["Package", "Version", "Architecture", "Source", "Filename", "Size", "SHA256"];
-    let mut fields = [const { None }; NAMES.len()];
-    for line in paragraph.split(|byte| *byte == b'\n') {
-        // All wanted field names are shorter than this. Long descriptions are not searched.
-        let Some(at) = line.iter().take(16).position(|byte| *byte == b':') else { continue };
-        if let Some(field) = NAMES.iter().position(|name| name.as_bytes() == &line[..at]) {
-            let text = std::str::from_utf8(line[at + 1..].trim_ascii()).ok().filter(|text| text.len() <= WORD_BYTES_MAX);
-            fields[field] = text.map(str::to_owned);
-        }
-    }
-    let [package, version, architecture, source, path, size, digest] = fields;
+    let is_word = |text: &String| text.len() <= WORD_BYTES_MAX && !text.contains(char::REPLACEMENT_CHARACTER);
+    let [package, version, architecture, source, path, size, digest] =
+        fields(&String::from_utf8_lossy(paragraph), NAMES).map(|text| text.filter(is_word));
     let (package, version) = (package?, version?);
     let (source, source_version) = match source.as_deref().map(|text| text.split_once(" (")) {
         None => (package.clone(), version.clone()),
