@@ -7,10 +7,9 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use quorate_durable as durable;
 use quorate_proto::Digest;
 use quorate_proto::provenance::BLOB_BYTES_MAX;
-
-use crate::durable;
 
 /// A folder of files that are named by their digests.
 #[derive(Clone, Debug)]

@@ -22,6 +22,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_durable as durable;
 use quorate_engine::pipeline::Job;
 use quorate_gossip::{LimitedAddresses, Mesh, MeshConfig, MeshError, Reach};
 use quorate_proto::NodeId;
@@ -35,7 +36,6 @@ use tokio::time::MissedTickBehavior;
 
 use crate::blob::{BlobError, BlobStore};
 use crate::config::{Config, ConfigError};
-use crate::durable;
 use crate::feed::{FeedError, Feeds, Own};
 use crate::intermediates::{Kept, KeptError};
 use crate::key::KeyFileError;

@@ -27,6 +27,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 
 use data_encoding::HEXLOWER;
+use quorate_durable as durable;
 use quorate_gossip::Accepted;
 use quorate_gossip::wanted::Wanted;
 use quorate_proto::claims::Claims;
@@ -39,7 +40,6 @@ use quorate_proto::{ArtifactId, NodeId, OperatorId, TaskId, Timestamp};
 use tokio::sync::watch;
 
 use crate::blob::{BlobError, BlobStore};
-use crate::durable;
 use crate::migrate;
 use crate::stored::StoredError;
 use door::Door;

@@ -8,9 +8,8 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use data_encoding::HEXLOWER;
+use quorate_durable as durable;
 use quorate_proto::SecretKey;
-
-use crate::durable;
 
 const PREFIX: &str = "ed25519-seed:";
 

@@ -9,7 +9,6 @@ pub mod attest;
 pub mod blob;
 pub mod config;
 pub mod daemon;
-mod durable;
 pub mod feed;
 pub mod intermediates;
 pub mod key;

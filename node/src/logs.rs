@@ -9,6 +9,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use quorate_durable as durable;
 use quorate_gossip::Accepted;
 use quorate_gossip::store::reason;
 use quorate_proto::Digest;
@@ -17,8 +18,6 @@ use quorate_tlog::views::{Hearing, Question, View, ViewsError};
 use quorate_tlog::witness::origin_hash;
 use quorate_tlog::{ConsistencyProof, Hash, LogEquivocation, Origin, SignedNote, VerifierKey, Views};
 use tokio::sync::watch;
-
-use crate::durable;
 
 /// The logs that the node follows. Clones share one state.
 #[derive(Clone, Debug)]

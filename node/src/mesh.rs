@@ -5,13 +5,13 @@ pub mod status;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use quorate_durable as durable;
 use quorate_gossip::{Accepted, FeedStore};
 use quorate_proto::feed::FeedHead;
 use quorate_proto::verified::FeedItem;
 use quorate_proto::wire::{Beginning, BeginningWanted, Notice, Told};
 use quorate_proto::{Digest, NodeId};
 
-use crate::durable;
 use crate::feed::Feeds;
 use crate::logs::Logs;
 

@@ -7,9 +7,9 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use quorate_durable as durable;
 use quorate_proto::format::Format;
 
-use crate::durable;
 use crate::stored::{self, StoredError};
 
 /// The newest version of a data folder.

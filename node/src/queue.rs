@@ -22,6 +22,7 @@ use std::fs::{self, File, TryLockError};
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
+use quorate_durable::{self as durable, Access, Draft, Flush};
 use quorate_engine::finding::Finding;
 use quorate_engine::pipeline::{Job, KINDS};
 use quorate_proto::format::Format;
@@ -30,7 +31,6 @@ use quorate_proto::{ArtifactId, Digest, Timestamp};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::durable;
 use crate::migrate;
 use crate::stored::{self, StoredError};
 pub use backlog::{Backlog, Counts};
@@ -231,7 +231,7 @@ impl Queue {
                     renewed.map(|()| (id, Enqueued::New)).map_err(|source| QueueError::Io { path, source })
                 }
                 Some(before) if lane < before.lane && before.state != State::Building => {
-                    let moved = durable::replace_content(&path, &stored::encode(JOB, &stored));
+                    let moved = replace_content(&path, &stored::encode(JOB, &stored));
                     moved.map(|()| (id, Enqueued::Already)).map_err(|source| QueueError::Io { path, source })
                 }
                 Some(_) => Ok((id, Enqueued::Already)),
@@ -263,10 +263,7 @@ impl Queue {
     /// Reads the job in a file. Returns `None` if the file is gone since the folder was listed, or is damaged.
     fn job(&self, path: &Path, now: Timestamp) -> Result<Option<Pending>, QueueError> {
         let failed = |source| QueueError::Io { path: path.to_owned(), source };
-        let mut file = match File::open(path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-            opened => opened.map_err(failed)?,
-        };
+        let Some(mut file) = durable::found(File::open(path)).map_err(failed)? else { return Ok(None) };
         let mut bytes = Vec::new();
         file.read_to_end(&mut bytes).map_err(failed)?;
         let stored = stored::decode::<Stored>(JOB, path, &bytes)?;
@@ -360,25 +357,24 @@ fn read_json<T: DeserializeOwned>(format: Format, path: &Path) -> Result<Option<
 
 /// Reads a file. Returns `None` if it is missing.
 fn read(path: &Path) -> Result<Option<Vec<u8>>, QueueError> {
-    match fs::read(path) {
-        Ok(bytes) => Ok(Some(bytes)),
-        Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(source) => Err(QueueError::Io { path: path.to_owned(), source }),
-    }
+    durable::found(fs::read(path)).map_err(|source| QueueError::Io { path: path.to_owned(), source })
+}
+
+/// Replaces the content of an existing file durably, and keeps its time.
+fn replace_content(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    let draft = Draft::new(durable::parent(path), Access::Mode(0o644))?.write(bytes)?;
+    draft.file().set_modified(fs::metadata(path)?.modified()?)?;
+    draft.replace(path, Flush::ContentAndName)
 }
 
 fn remove(path: &Path) -> Result<(), QueueError> {
-    match fs::remove_file(path) {
-        Err(e) if e.kind() != io::ErrorKind::NotFound => Err(QueueError::Io { path: path.to_owned(), source: e }),
-        _ => Ok(()),
-    }
+    durable::found(fs::remove_file(path)).map(drop).map_err(|source| QueueError::Io { path: path.to_owned(), source })
 }
 
 fn put_aside(path: &Path) -> Result<(), QueueError> {
-    match fs::rename(path, path.with_extension("malformed")) {
-        Err(e) if e.kind() != io::ErrorKind::NotFound => Err(QueueError::Io { path: path.to_owned(), source: e }),
-        _ => Ok(()),
-    }
+    durable::found(fs::rename(path, path.with_extension("malformed")))
+        .map(drop)
+        .map_err(|source| QueueError::Io { path: path.to_owned(), source })
 }
 
 fn extension(path: &Path) -> Option<&str> {

@@ -9,6 +9,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_durable as durable;
 use quorate_proto::api::submit_outcome::Status;
 use quorate_proto::api::{SubmitBlobsRequest, SubmitRequest};
 use quorate_proto::dsse::Envelope;
@@ -19,7 +20,6 @@ use quorate_proto::{Digest, api};
 use tokio::sync::{Notify, watch};
 use tonic::transport::{Channel, Endpoint};
 
-use crate::durable;
 use crate::feed::{FeedError, Feeds};
 use client::coordinator_client::CoordinatorClient;
 use logged::Seeker;

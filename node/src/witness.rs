@@ -17,6 +17,7 @@ use axum::extract::{ConnectInfo, Path as UrlPath, State};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::{get, post};
+use quorate_durable as durable;
 use quorate_listen::{Limits, Shares};
 use quorate_proto::Digest;
 use quorate_tlog::note::KeyError;
@@ -27,7 +28,6 @@ use tokio::net::TcpListener;
 use tokio::sync::Semaphore;
 use tokio::task::JoinHandle;
 
-use crate::durable;
 use crate::key::{self, KeyFileError};
 use crate::logs::Logs;
 

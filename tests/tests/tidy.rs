@@ -77,10 +77,14 @@ const EDGES: &[(&str, &[&str])] = &[
         ],
     ),
     ("quorate-verify", &["quorate-proto", "quorate-report", "quorate-tally", "quorate-tlog"]),
-    ("quorate-gate", &["quorate-proto", "quorate-report", "quorate-tally", "quorate-listen", "quorate-registries", "quorate-verify"]),
+    (
+        "quorate-gate",
+        &["quorate-durable", "quorate-proto", "quorate-report", "quorate-tally", "quorate-listen", "quorate-registries", "quorate-verify"],
+    ),
     (
         "quorate-client",
         &[
+            "quorate-durable",
             "quorate-proto",
             "quorate-lockfile",
             "quorate-report",
@@ -114,7 +118,7 @@ const ENGINE_LAYERS: &[&[&str]] = &[
 
 /// The layers of `node/src`, from the bottom up.
 const NODE_LAYERS: &[&[&str]] = &[
-    &["durable", "stored"],
+    &["stored"],
     &["attest", "blob", "intermediates", "key", "logs", "migrate"],
     &["feed", "queue", "witness"],
     &["submit", "watch"],
@@ -242,6 +246,43 @@ fn the_engine_knows_no_peers_keys_or_feeds() {
             assert!(!text.contains(banned), "{} names {banned}", path.display());
         }
     }
+}
+
+/// The renames outside of `quorate-durable`, counted per file. Each moves a folder, or a file that was in use under its old name.
+const MOVES: &[(&str, usize)] = &[
+    ("coordinator/gate/src/journal.rs", 1),
+    ("coordinator/src/store/faults.rs", 1),
+    ("coordinator/src/store/files.rs", 1),
+    ("coordinator/src/store/index.rs", 2),
+    ("node/engine/src/build_dir.rs", 1),
+    ("node/engine/src/environment/cache_entry.rs", 1),
+    ("node/engine/src/environment/rootfs.rs", 1),
+    ("node/engine/src/sandbox/removal.rs", 1),
+    ("node/engine/src/toolchain.rs", 2),
+    ("node/src/daemon/disk.rs", 1),
+    ("node/src/feed.rs", 1),
+    ("node/src/feed/holds.rs", 1),
+    ("node/src/queue.rs", 1),
+    ("node/src/watch/store.rs", 1),
+];
+
+#[test]
+fn one_routine_writes_files_atomically() {
+    let mut found = BTreeMap::new();
+    for path in tracked(".rs") {
+        let name = path.strip_prefix(root()).unwrap().to_str().unwrap().to_owned();
+        let text = fs::read_to_string(&path).unwrap();
+        let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
+        let count: usize = ["fs::rename", "renameat", "fs::hard_link", ".persist(", ".persist_noclobber("]
+            .iter()
+            .map(|call| code.matches(call).count())
+            .sum();
+        if count > 0 && name.contains("/src/") && !name.contains("tests") && !name.starts_with("node/durable/") {
+            found.insert(name, count);
+        }
+    }
+    let allowed: BTreeMap<_, _> = MOVES.iter().map(|(name, count)| ((*name).to_owned(), *count)).collect();
+    assert_eq!(found, allowed, "write new content with quorate_durable::Draft, and list other renames in MOVES");
 }
 
 #[test]

@@ -5,7 +5,7 @@
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 #[cfg(unix)]
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, fchown};
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, fchown};
 use std::path::Path;
 
 use tempfile::{NamedTempFile, PersistError, TempPath};
@@ -131,6 +131,16 @@ pub fn create(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
     Draft::new(parent(path), Access::Mode(mode))?.write(bytes)?.create(path, Flush::ContentAndName)
 }
 
+/// Creates a folder that only its owner can read. An existing folder keeps its mode.
+#[cfg(unix)]
+pub fn private_dir(dir: &Path) -> io::Result<()> {
+    fs::create_dir_all(parent(dir))?;
+    match fs::DirBuilder::new().mode(0o700).create(dir) {
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists && dir.is_dir() => Ok(()),
+        made => made,
+    }
+}
+
 /// Makes new and changed names in `dir` durable.
 pub fn sync_dir(dir: &Path) -> io::Result<()> {
     File::open(dir)?.sync_all()
@@ -200,6 +210,19 @@ mod tests {
         assert!(draft.replace(&dir.path().join("missing/a"), Flush::Nothing).is_err());
         assert_eq!(fs::read(&other).unwrap(), b"other");
         assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1);
+    }
+
+    #[test]
+    fn a_new_private_folder_has_mode_700_and_an_existing_one_keeps_its_mode() {
+        let dir = tempfile::tempdir().unwrap();
+        let (made, there) = (dir.path().join("data/queue"), dir.path().join("there"));
+        private_dir(&made).unwrap();
+        private_dir(&made).unwrap();
+        assert_eq!(fs::metadata(&made).unwrap().permissions().mode() & 0o777, 0o700);
+        fs::create_dir(&there).unwrap();
+        fs::set_permissions(&there, fs::Permissions::from_mode(0o755)).unwrap();
+        private_dir(&there).unwrap();
+        assert_eq!(fs::metadata(&there).unwrap().permissions().mode() & 0o777, 0o755);
     }
 
     #[test]

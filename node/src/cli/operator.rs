@@ -2,12 +2,12 @@
 
 use std::fs;
 use std::io::{self, Write as _};
-use std::os::unix::fs::{MetadataExt as _, chown};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, SystemTime};
 
 use anyhow::Context as _;
+use quorate_durable::{Access, Draft, Flush};
 use quorate_node::config::Config;
 use quorate_node::daemon::expiry;
 use quorate_node::key;
@@ -194,12 +194,5 @@ pub(super) fn certificate(root: &SecretKey, node: NodeId, days: u32) -> anyhow::
 /// Writes a new file and renames it over the old one, so that a running node reads either the old or the new certificate. Keeps
 /// mode and owner, because the node may run as another user.
 fn write(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    let aside = path.with_extension("new");
-    fs::write(&aside, bytes)?;
-    if let Ok(old) = fs::metadata(path) {
-        fs::set_permissions(&aside, old.permissions())?;
-        // Only root can give a file away. For others the owner is the same, or they own the folder.
-        let _ = chown(&aside, Some(old.uid()), Some(old.gid()));
-    }
-    fs::rename(aside, path)
+    Draft::named(&path.with_extension("new"), Access::Umask)?.inherit(path)?.write(bytes)?.replace(path, Flush::Content)
 }

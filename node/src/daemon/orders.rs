@@ -8,6 +8,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use quorate_durable as durable;
 use quorate_engine::pipeline::Job;
 use quorate_proto::format::Format;
 use quorate_proto::order::{Order, VerifiedOrder};
@@ -20,7 +21,6 @@ use url::Url;
 
 use super::work::now;
 use crate::config::Config;
-use crate::durable;
 use crate::feed::Feeds;
 use crate::queue::{Enqueued, Lane, Queue, QueueError, is_done};
 use crate::stored::{self, StoredError};

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use quorate_durable::{Access, Draft, Flush};
 use quorate_gossip::Mesh;
 use tokio::sync::watch;
 use tokio::time::MissedTickBehavior;
@@ -46,8 +47,8 @@ pub(super) async fn run(mesh: Mesh, feeds: Feeds, logs: Logs, own: Option<watch:
 /// Replaces the file, so that readers never see a part of it. It is not flushed: a restart makes it anew.
 fn write(path: &Path, status: &MeshStatus) {
     let json = serde_json::to_vec_pretty(status).expect("texts and numbers always serialise");
-    let aside = path.with_extension("json.new");
-    if let Err(error) = std::fs::write(&aside, json).and_then(|()| std::fs::rename(&aside, path)) {
+    let draft = Draft::named(&path.with_extension("json.new"), Access::Umask);
+    if let Err(error) = draft.and_then(|draft| draft.write(&json)?.replace(path, Flush::Nothing)) {
         tracing::warn!(%error, "cannot write `mesh.json`");
     }
 }

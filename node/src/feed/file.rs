@@ -7,6 +7,7 @@ use std::io::{self, Seek as _, SeekFrom, Write as _};
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
+use quorate_durable as durable;
 use quorate_proto::dsse::Envelope;
 use quorate_proto::entry::EntryStatement;
 use quorate_proto::feed::{FeedHead, FeedPosition, FeedStep};
@@ -15,7 +16,6 @@ use quorate_proto::verified::FeedItem;
 use quorate_proto::{Digest, NodeId};
 
 use super::record::{self, MAGIC};
-use crate::durable;
 use crate::stored::StoredError;
 
 /// The file of one feed. Its entries `0..next` are durable.

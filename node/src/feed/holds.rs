@@ -6,10 +6,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use quorate_durable as durable;
 use quorate_proto::commitment::{Nonce, Promise, Reveals, Secret};
 use quorate_proto::entry::{EntryStatement, VerifiedEntry};
 use quorate_proto::format::Format;
@@ -18,7 +18,6 @@ use quorate_proto::{ArtifactSlot, Digest, NodeId, OperatorId, TaskId, Timestamp}
 use serde::{Deserialize, Serialize};
 
 use super::FeedError;
-use crate::durable;
 use crate::stored;
 
 /// The newest version of a hold's file.
@@ -272,10 +271,7 @@ impl Holds {
             return Ok(());
         }
         let path = self.path(task);
-        match fs::remove_file(&path) {
-            Err(source) if source.kind() != io::ErrorKind::NotFound => Err(FeedError::Io { path, source }),
-            _ => Ok(()),
-        }
+        durable::found(fs::remove_file(&path)).map(drop).map_err(|source| FeedError::Io { path, source })
     }
 
     fn path(&self, task: &TaskId) -> PathBuf {

@@ -7,16 +7,15 @@
 //! - The *halt* records that somebody has seen another history of the key. It is permanent.
 
 use std::fs::{self, File, OpenOptions};
-use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use data_encoding::HEXLOWER;
+use quorate_durable as durable;
 use quorate_proto::NodeId;
 use rustix::fs::{FlockOperation, flock};
 
 use super::FeedError;
-use crate::durable;
 use crate::migrate;
 
 /// The mark and the halt of one node.
@@ -95,9 +94,5 @@ impl OwnFiles {
 }
 
 fn read(path: &Path) -> Result<Option<String>, FeedError> {
-    match fs::read_to_string(path) {
-        Ok(text) => Ok(Some(text)),
-        Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(source) => Err(FeedError::Io { path: path.to_owned(), source }),
-    }
+    durable::found(fs::read_to_string(path)).map_err(|source| FeedError::Io { path: path.to_owned(), source })
 }

@@ -9,12 +9,12 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use prost::Message as _;
+use quorate_durable as durable;
 use quorate_proto::feed::EquivocationProof;
 use quorate_proto::verified::FeedItem;
 use quorate_proto::{NodeId, OperatorId, api};
 
 use super::{FeedError, own};
-use crate::durable;
 
 /// The folder, and the proofs in it by node.
 #[derive(Debug)]

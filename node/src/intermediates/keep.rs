@@ -11,12 +11,12 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::SystemTime;
 
+use quorate_durable as durable;
 use quorate_proto::build_witness::{INTERMEDIATES_MAX, Intermediate, Intermediates};
 use quorate_proto::format::{Format, FormatError};
 use quorate_proto::result::EnvironmentClass;
 use quorate_proto::{Digest, TaskId};
 
-use crate::durable;
 use crate::stored::StoredError;
 
 /// The newest version of a file. Its first line has no slash: `QINTER1`.

@@ -4,13 +4,13 @@ use std::cmp::Reverse;
 use std::path::Path;
 use std::time::Duration;
 
+use quorate_durable as durable;
 use quorate_engine::pipeline::Job;
 use quorate_proto::Timestamp;
 use quorate_proto::format::Format;
 use serde::{Deserialize, Serialize};
 
 use super::{JobId, Lane, Pending, Queue, QueueError, State, extension, read_json};
-use crate::durable;
 use crate::stored;
 
 /// The newest versions of the files.

@@ -10,6 +10,7 @@ use std::fs;
 use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
 
+use quorate_durable as durable;
 use quorate_proto::api::{EntryProofView, ProveEntryRequest};
 use quorate_proto::verified::FeedItem;
 use quorate_proto::{NodeId, Timestamp};
@@ -24,7 +25,6 @@ use tokio::sync::watch;
 use tonic::transport::Channel;
 
 use super::client::coordinator_client::CoordinatorClient;
-use crate::durable;
 use crate::feed::{FeedError, Feeds};
 use crate::logs::Logs;
 

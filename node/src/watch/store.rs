@@ -5,13 +5,13 @@ use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
+use quorate_durable as durable;
 use quorate_engine::changes::listing::{KEY_BYTES, Key};
 use quorate_proto::format::{Format, FormatError};
 use quorate_registries::secret::redacted;
 use serde::{Deserialize, Serialize};
 
 use super::machine::Saved;
-use crate::durable;
 use crate::stored::StoredError;
 
 /// The newest version of the two files of a watch. The member `schema` names it.
@@ -143,10 +143,7 @@ impl Store {
 /// Reads all watches of a data folder. A damaged file is an error in its place.
 pub fn read_all(data_dir: &Path) -> io::Result<Vec<Result<StateFile, StoreError>>> {
     let dir = folder(data_dir);
-    let entries = match fs::read_dir(&dir) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
-        entries => entries?,
-    };
+    let Some(entries) = durable::found(fs::read_dir(&dir))? else { return Ok(Vec::new()) };
     let mut paths: Vec<_> = entries.map(|entry| entry.map(|entry| entry.path())).collect::<io::Result<_>>()?;
     paths.retain(|path| path.extension().is_some_and(|ending| ending == "json"));
     paths.sort();
@@ -194,10 +191,7 @@ fn part(dir: &Path, old: &Path) -> io::Result<()> {
         return durable::replace(old, clean.as_bytes());
     }
     if !new.exists() {
-        match fs::rename(old.with_extension("seen"), new.with_extension("seen")) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-            _ => {}
-        }
+        durable::found(fs::rename(old.with_extension("seen"), new.with_extension("seen")))?;
         durable::replace(&new, clean.as_bytes())?;
     }
     // If this registry was already watched without a password, its own files are newer.

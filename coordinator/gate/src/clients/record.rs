@@ -1,12 +1,13 @@
 //! Remembers what `quorate gate setup` changed, so that it can be taken back: line by line, because others change these files too.
 
-use std::fs::{self, Permissions};
-use std::io::{ErrorKind, Write as _};
+use std::fs;
+use std::io::ErrorKind;
 use std::ops::Range;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail};
+use quorate_durable::{Access, Draft, Flush, parent};
 use serde::{Deserialize, Serialize};
 use similar::{DiffOp, DiffTag, TextDiff};
 use url::Url;
@@ -172,19 +173,14 @@ pub(super) fn is_writable(path: &Path) -> bool {
 }
 
 fn replace(path: &Path, text: &str) -> std::io::Result<()> {
-    let folder = path.parent().unwrap_or(Path::new("/"));
-    fs::create_dir_all(folder)?;
-    let mut file = tempfile::Builder::new().prefix(".quorate-").tempfile_in(folder)?;
-    file.write_all(text.as_bytes())?;
-    if let Ok(standing) = fs::metadata(path) {
-        file.as_file().set_permissions(standing.permissions())?;
-    } else if folder.ends_with("apt.conf.d") {
+    fs::create_dir_all(parent(path))?;
+    let access = match fs::metadata(path) {
+        Ok(standing) => Access::Mode(standing.permissions().mode()),
         // Every user's apt reads it, and it has no password.
-        file.as_file().set_permissions(Permissions::from_mode(0o644))?;
-    }
-    file.as_file().sync_all()?;
-    file.persist(path).map_err(|error| error.error)?;
-    Ok(())
+        Err(_) if parent(path).ends_with("apt.conf.d") => Access::Mode(0o644),
+        Err(_) => Access::Private,
+    };
+    Draft::new(parent(path), access)?.write(text.as_bytes())?.replace(path, Flush::Content)
 }
 
 #[cfg(test)]

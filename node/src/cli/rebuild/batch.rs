@@ -15,6 +15,7 @@ use std::time::{Duration, Instant};
 use anyhow::Context as _;
 use futures::{StreamExt as _, stream};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use quorate_durable::{Access, Draft, Flush, parent};
 use quorate_engine::ecosystem::NEAREST_TOOLCHAIN;
 use quorate_engine::pipeline::{Disposition, Engine, Job, Silent};
 use quorate_engine::resolve::git::{MirrorEnd, mirror};
@@ -258,12 +259,8 @@ impl Results {
         let is_same = |old: &Value| ["ecosystem", "name", "version", "artifact"].iter().all(|key| old[key] == row[key]);
         rows.retain(|old| !is_same(old));
         rows.push(row);
-        let folder = self.path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
-        let mut file = tempfile::NamedTempFile::new_in(folder)?;
-        serde_json::to_writer_pretty(&mut file, &*rows)?;
-        file.as_file().sync_all()?;
-        file.persist(&self.path)?;
-        Ok(())
+        let draft = Draft::new(parent(&self.path), Access::Private)?.write(&serde_json::to_vec_pretty(&*rows)?)?;
+        Ok(draft.replace(&self.path, Flush::Content)?)
     }
 
     /// The results for a list, in its order.

@@ -7,13 +7,14 @@
 //! | anybody, with `--dir DIR` | `DIR` | `DIR/data` | `DIR/operator` |
 
 use std::fs::{self, Permissions};
-use std::io::{self, Write as _};
+use std::io;
 use std::os::unix::fs::{PermissionsExt as _, chown};
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context as _, bail};
+use quorate_durable::{Access, Draft, Flush, parent};
 use quorate_node::key;
 use quorate_proto::{OperatorId, SecretKey};
 
@@ -199,17 +200,11 @@ fn make_folder(folder: &Path, mode: u32, owner: Option<&Account>) -> io::Result<
 }
 
 fn write_new(path: &Path, content: &[u8], owner: Option<&Account>) -> io::Result<()> {
-    let folder = path.parent().unwrap_or(Path::new("/"));
-    let mut file = tempfile::NamedTempFile::new_in(folder)?;
-    file.write_all(content)?;
-    // Whatever the umask is: the node may run as another user.
-    file.as_file().set_permissions(Permissions::from_mode(0o644))?;
+    let draft = Draft::new(parent(path), Access::Mode(0o644))?.write(content)?;
     if let Some(owner) = owner {
-        chown(file.path(), Some(owner.uid), Some(owner.gid))?;
+        chown(draft.path(), Some(owner.uid), Some(owner.gid))?;
     }
-    file.as_file().sync_all()?;
-    file.persist_noclobber(path)?;
-    fs::File::open(folder)?.sync_all()
+    draft.create(path, Flush::ContentAndName)
 }
 
 #[cfg(test)]
