@@ -1,6 +1,6 @@
 //! Reads Debian's control files (deb822): dpkg's status, apt's sources, indexes, `.dsc` and `.buildinfo`.
 
-use deb822_fast::borrowed::{BorrowedField, iter_paragraphs_borrowed};
+use deb822_fast::borrowed::{BorrowedField, BorrowedParagraph, iter_paragraphs_borrowed, parse_borrowed};
 
 /// The fields of a paragraph, as names and values. The lines of a long value are joined by newlines.
 pub type Paragraph = Vec<(String, String)>;
@@ -18,15 +18,16 @@ pub fn value<'a>(paragraph: &'a Paragraph, name: &str) -> Option<&'a str> {
 
 /// Picks one-line fields from the text of a paragraph. Case does not matter in names, and the last of repeated fields counts.
 pub fn fields<const N: usize>(text: &str, names: [&str; N]) -> [Option<String>; N] {
-    let mut values = [const { None }; N];
-    for paragraph in iter_paragraphs_borrowed(&cleaned(text)).flatten() {
-        for field in paragraph.iter() {
-            if let Some(at) = names.iter().position(|name| name.eq_ignore_ascii_case(field.name())) {
-                values[at] = field.lines().first().map(|line| (*line).to_owned());
-            }
-        }
-    }
-    values
+    let pick = |text: &str| {
+        let paragraphs = parse_borrowed(text.trim_start_matches('\u{feff}')).ok()?;
+        Some(names.map(|name| {
+            let field =
+                paragraphs.iter().flat_map(BorrowedParagraph::iter).filter(|field| field.name().eq_ignore_ascii_case(name)).last()?;
+            Some(field.lines().first()?.trim().to_owned())
+        }))
+    };
+    // Indexes are large and well formed, so cleaning is only the second attempt.
+    pick(text).or_else(|| pick(&cleaned(text))).unwrap_or([const { None }; N])
 }
 
 /// Removes a byte order mark, white space at line ends, and lines that belong to no field, such as those of a signature. The parser
@@ -67,6 +68,7 @@ mod tests {
             assert_eq!(paragraphs(&text), expected, "{text:?}");
         }
         assert_eq!(value(&expected[0], "SOURCE"), Some("a"));
+        assert_eq!(fields("stray\nA: 1", ["A"]), [Some("1".to_owned())]);
         assert_eq!(fields("A: 1\r\na: 2\r\nText: x\r\n B: 3\r\n", ["A", "B"]), [Some("2".to_owned()), None]);
     }
 

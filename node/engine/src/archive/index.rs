@@ -167,9 +167,10 @@ fn scan(mut text: impl BufRead, mut each: impl FnMut(&[u8]) -> io::Result<()>) -
 /// Reads only the fields that are needed. Most of an index is descriptions.
 fn binary(paragraph: &[u8]) -> Option<Binary> {
     const NAMES: [&str; 7] = ["Package", "Version", "Architecture", "Source", "Filename", "Size", "SHA256"];
+    // The strict check is much faster than the lossy one.
+    let text = str::from_utf8(paragraph).map_or_else(|_| String::from_utf8_lossy(paragraph), Into::into);
     let is_word = |text: &String| text.len() <= WORD_BYTES_MAX && !text.contains(char::REPLACEMENT_CHARACTER);
-    let [package, version, architecture, source, path, size, digest] =
-        fields(&String::from_utf8_lossy(paragraph), NAMES).map(|text| text.filter(is_word));
+    let [package, version, architecture, source, path, size, digest] = fields(&text, NAMES).map(|text| text.filter(is_word));
     let (package, version) = (package?, version?);
     let (source, source_version) = match source.as_deref().map(|text| text.split_once(" (")) {
         None => (package.clone(), version.clone()),
