@@ -1,8 +1,9 @@
 //! The command line: the global options, and the list of commands.
 
+use std::fmt::Write as _;
 use std::path::PathBuf;
 
-use clap::{CommandFactory as _, Parser, Subcommand};
+use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
 use crate::commands;
 use crate::output::format::FormatName;
@@ -30,6 +31,13 @@ Examples:
   quorate explain click==8.1.8
   quorate affected --tool 'flit-core>=3.9,<3.11'";
 
+/// The groups in which `quorate --help` lists the commands.
+const GROUPS: [(&str, &[&str]); 3] = [
+    ("Check", &["verify", "explain", "audit", "compare", "bundle", "pack", "gate", "policy"]),
+    ("Respond", &["watch", "affected", "what-if", "incident", "order", "advise", "declare", "import"]),
+    ("Audit the log", &["history", "monitor", "mirror"]),
+];
+
 /// The command line.
 #[derive(Debug, Parser)]
 #[command(name = "quorate", version, about = ABOUT, after_help = AFTER_HELP)]
@@ -52,19 +60,19 @@ impl Cli {
     /// Parses the command line. For an error it is parsed again without the environment: clap would list the options that
     /// the environment provides as if they were missing.
     pub(crate) fn read() -> Self {
-        Self::try_parse().unwrap_or_else(|error| {
+        with_groups(Self::command()).try_get_matches().and_then(|matches| Self::from_arg_matches(&matches)).unwrap_or_else(|error| {
             // `--help` and `--version` come here as well.
             if !error.use_stderr() {
                 error.exit();
             }
             let without = |command: clap::Command, option| command.mut_arg(option, |argument| argument.env(None::<&'static str>));
             let command = ["policy", "server"].into_iter().fold(Self::command(), without);
-            command.try_get_matches().err().unwrap_or(error).exit()
+            with_groups(command).try_get_matches().err().unwrap_or(error).exit()
         })
     }
 }
 
-/// The commands, in the order of `--help`.
+/// The commands. Each is also listed in [`GROUPS`].
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     /// Check whether a file or package meets your policy
@@ -109,4 +117,34 @@ pub(crate) enum Command {
     Declare(commands::declare::args::Declare),
     /// Bring results of rebuilders outside of this network into the log
     Import(commands::import::Args),
+}
+
+/// Lists the commands of the help in [`GROUPS`]. Clap has only one list, so that is hidden. Man pages and completions are made without this.
+fn with_groups(program: clap::Command) -> clap::Command {
+    let (header, literal) = (program.get_styles().get_header(), program.get_styles().get_literal());
+    let mut template = format!("{{about}}\n\n{{usage-heading}} {{usage}}\n\n{header}Commands:{header:#}");
+    for (title, names) in GROUPS {
+        let _ = writeln!(template, "\n {header}{title}{header:#}");
+        for command in names.iter().filter_map(|name| program.find_subcommand(name)) {
+            let _ = writeln!(template, "  {literal}{:<10}{literal:#}{}", command.get_name(), command.get_about().unwrap_or_default());
+        }
+    }
+    let program = program.help_template(template + "\n{all-args}{after-help}");
+    program.override_usage("quorate [OPTIONS] <COMMAND>").mut_subcommands(|command| command.hide(true))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_command_is_in_exactly_one_group() {
+        let program = Cli::command();
+        let mut commands: Vec<_> = program.get_subcommands().map(clap::Command::get_name).collect();
+        let mut grouped = GROUPS.map(|(_, names)| names).concat();
+        grouped.retain(|name| cfg!(unix) || *name != "gate");
+        commands.sort_unstable();
+        grouped.sort_unstable();
+        assert_eq!(grouped, commands);
+    }
 }

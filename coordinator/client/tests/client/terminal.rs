@@ -146,6 +146,19 @@ fn output_to_a_pipe_has_no_colours() {
 }
 
 #[test]
+fn help_lists_the_commands_in_groups() {
+    let world = World::new();
+    for arguments in [&["--help"][..], &["-h"], &["help"], &[]] {
+        let ran = world.run(arguments);
+        let help = ran.stdout + &ran.stderr;
+        for part in ["Commands:", "\n Check\n  verify ", "\n Respond\n  watch ", "\n Audit the log\n  history ", "\n  mirror "] {
+            assert_eq!(help.matches(part).count(), 1, "{part:?} in {help}");
+        }
+    }
+    assert!(world.run(&["verfy"]).stderr.contains("'verify'"));
+}
+
+#[test]
 fn help_gives_exit_code_0() {
     let ran = World::new().run(&["--help"]);
     assert_eq!(ran.code, 0);
@@ -171,8 +184,10 @@ fn every_help_text_fits_into_100_columns() {
     let subcommands = |path: &[&str]| -> Vec<String> {
         let help = world.run(&[path, &["--help"]].concat()).stdout;
         assert!(help.lines().all(|line| line.chars().count() <= 100) && help.matches("\nOptions:\n").count() <= 1, "{help}");
-        let list = help.split_once("Commands:\n").map_or("", |(_, rest)| rest.split("\n\n").next().unwrap_or_default());
-        let names = list.lines().filter(|line| !line.starts_with("    ")).filter_map(|line| line.split_whitespace().next());
+        let list = help.split_once("Commands:\n").map_or("", |(_, rest)| rest);
+        let list = list.lines().take_while(|line| line.is_empty() || line.starts_with(' '));
+        let names =
+            list.filter(|line| line.starts_with("  ") && !line.starts_with("    ")).filter_map(|line| line.split_whitespace().next());
         names.filter(|name| *name != "help").map(str::to_owned).collect()
     };
     let commands = subcommands(&[]);
