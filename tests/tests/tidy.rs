@@ -202,6 +202,58 @@ fn assert_layered(src: &str, layers: &[&[&str]]) {
     }
 }
 
+/// The paths from the crate's root that the code of `module` names with `crate::` or `super::`.
+fn paths_used(module: &[String], text: &str) -> Vec<Vec<String>> {
+    let code = text.split("#[cfg(test)]\nmod tests").next().unwrap().lines().filter(|line| !line.trim_start().starts_with("//"));
+    let code = code.collect::<Vec<_>>().join("\n");
+    let ends_path = |c: char| !c.is_alphanumeric() && c != '_' && c != ':';
+    let mut paths = Vec::new();
+    for (at, _) in code.match_indices("crate::").chain(code.match_indices("super::")).filter(|(at, _)| code[..*at].ends_with(ends_path)) {
+        let (head, rest) = code[at..].split_at(code[at..].find(ends_path).unwrap());
+        let group = rest.strip_prefix('{').map_or("", |rest| rest.split("};").next().unwrap());
+        assert!(!group.contains('{'), "{module:?}: write nested imports in lines of their own");
+        for tail in group.trim_end().trim_end_matches(',').split(',') {
+            let mut path = module.to_vec();
+            for name in format!("{head}{}", tail.split_whitespace().next().unwrap_or_default()).split("::") {
+                match name {
+                    "crate" => path.clear(),
+                    "super" => drop(path.pop()),
+                    name => path.push(name.to_owned()),
+                }
+            }
+            paths.push(path);
+        }
+    }
+    paths
+}
+
+/// Holds for the modules of each folder, at any depth. A module includes its submodules, which may use its items.
+#[test]
+fn modules_of_the_client_and_its_library_form_no_circle() {
+    for src in ["coordinator/client/src", "coordinator/verify/src"] {
+        let name = |path: &Path| -> Vec<String> {
+            path.strip_prefix(root().join(src)).unwrap().with_extension("").iter().map(|name| name.display().to_string()).collect()
+        };
+        let modules: BTreeMap<_, _> = sources(src).iter().map(|path| (name(path), fs::read_to_string(path).unwrap())).collect();
+        let mut edges = BTreeSet::new();
+        for (module, text) in modules.iter().filter(|(module, _)| module[0] != "main") {
+            for used in paths_used(module, text) {
+                assert!(modules.contains_key(&used[..1]) && used[0] != "cli", "{src}: {module:?} imports {used:?} from the root or cli.rs");
+                let fork = module.iter().zip(&used).position(|(own, other)| own != other);
+                edges.extend(fork.map(|fork| (module[..=fork].join("::"), used[..=fork].join("::"))));
+            }
+        }
+        assert!(!edges.is_empty(), "{src}: no imports were found");
+        // An edge of a circle has an edge before it and one after it.
+        let mut before = BTreeSet::new();
+        while before != edges {
+            before.clone_from(&edges);
+            edges.retain(|(from, to)| before.iter().any(|edge| edge.1 == *from) && before.iter().any(|edge| edge.0 == *to));
+        }
+        assert!(edges.is_empty(), "{src}: these imports form a circle: {edges:?}");
+    }
+}
+
 /// The Rust files in a folder, which must have some.
 fn sources(folder: &str) -> Vec<PathBuf> {
     let files: Vec<_> = tracked(".rs").into_iter().filter(|path| path.starts_with(root().join(folder))).collect();
