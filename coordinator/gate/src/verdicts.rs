@@ -95,3 +95,40 @@ fn written_at(path: &Path) -> anyhow::Result<SystemTime> {
 fn away(error: impl Into<anyhow::Error>) -> Away {
     Away(format!("nobody can be asked about it: {}", error.into().root_cause()))
 }
+
+#[cfg(test)]
+mod tests {
+    #![expect(clippy::unwrap_used, reason = "tests")]
+    use std::time::Duration;
+
+    use quorate_tally::pack::Imprint;
+    use quorate_tally::{Pack, Policy, tally};
+    use quorate_tests::{Member, artifact, policy};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_replaced_pack_is_read_again_unless_it_is_damaged() {
+        let key = quorate_proto::SecretKey::from_seed(&[40; 32]);
+        let person = format!("[[person]]\nname = \"team\"\nkey = \"{}\"\nmay = [\"pack\"]\n", key.signer_id());
+        let policy = Policy::parse(&(policy(2, &[1, 2, 3].map(Member::new)).replace("version = 1", "version = 3") + &person)).unwrap();
+        let signed_at = crate::gate::now().whole_seconds();
+        let imprint = Imprint { signer: key.signer_id(), signed_at, policy: policy.digest(), log: "log.example".to_owned(), log_size: 1 };
+        let (click, file) = (artifact("click", "1.0", b"click"), tempfile::NamedTempFile::new().unwrap());
+        let known = [Known::of(&policy, &tally(&policy, &click, &[], &[]), &[])];
+        let write = |second, bytes: &[u8]| {
+            std::fs::write(&file, bytes).unwrap();
+            file.as_file().set_modified(SystemTime::UNIX_EPOCH + Duration::from_secs(second)).unwrap();
+        };
+        write(1, &Pack::sign(imprint.clone(), &[], &key));
+        let verdicts = Verdicts::from_pack(Trust::of(policy).unwrap(), file.path()).unwrap();
+        let count = async || verdicts.release(&click.slot.package).await.unwrap().len();
+        assert_eq!(count().await, 0);
+        write(2, &Pack::sign(imprint, &known, &key));
+        assert_eq!(count().await, 1);
+        write(3, b"damaged");
+        assert_eq!(count().await, 1);
+        file.close().unwrap();
+        assert_eq!(count().await, 1);
+    }
+}
