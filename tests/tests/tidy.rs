@@ -106,10 +106,10 @@ const EDGES: &[(&str, &[&str])] = &[
 /// The layers of `node/engine/src`, from the bottom up. A module uses only modules in layers below its own, so no two modules
 /// depend on each other, and no ecosystem knows another one.
 const ENGINE_LAYERS: &[&[&str]] = &[
-    &["changes", "definition", "finding", "sandbox", "source", "toolchain"],
-    &["archive", "build_dir", "doctor", "intermediates", "release"],
+    &["definition", "finding", "sandbox", "source", "toolchain"],
+    &["archive", "build_dir", "intermediates", "release"],
     &["compare", "proxy", "rebuild", "resolve"],
-    &["account", "environment"],
+    &["account", "changes", "doctor", "environment"],
     &["fetch"],
     &["ecosystem"],
     &["cargo", "deb", "npm", "pypi"],

@@ -13,6 +13,7 @@ use std::time::Duration;
 use serde::Serialize;
 
 use self::confined::{Engine, Step};
+use crate::proxy::describe;
 use crate::sandbox::{self, Finished, Limits, Network, Sandbox, SandboxError, find_in_path};
 
 mod confined;
@@ -163,7 +164,7 @@ fn bubblewrap(config: &sandbox::Config) -> Finding {
             let (wrong, install) = refusal(&confined::forbidden(bwrap), &error);
             (Err(wrong), install)
         }
-        Err(error) => (Err(chain(&error)), None),
+        Err(error) => (Err(describe(&error)), None),
     };
     Finding { need: "bubblewrap", weight: Weight::Required, found, install, why: "runs builds with a read-only system and no network" }
 }
@@ -258,10 +259,6 @@ fn install(package: &str) -> Option<String> {
 
 fn as_root(command: &str) -> String {
     if rustix::process::geteuid().is_root() { command.to_owned() } else { format!("sudo {command}") }
-}
-
-fn chain(error: &dyn std::error::Error) -> String {
-    error.source().map_or_else(|| error.to_string(), |source| format!("{error}: {}", chain(source)))
 }
 
 fn first_line(bytes: &[u8]) -> String {

@@ -12,6 +12,7 @@ use reqwest::{Client, Response};
 use url::Url;
 
 use super::problem::{Kind, Problem};
+use crate::proxy::describe;
 use quorate_registries::http::client::{authorized, client};
 pub use quorate_registries::http::rest::{RETRY_AFTER_MAX, retry_after};
 use quorate_registries::http::{rest, served};
@@ -162,5 +163,5 @@ async fn body(mut response: Response, ask: &Ask) -> Result<Body, Problem> {
 
 fn chain(url: &Url, error: reqwest::Error) -> String {
     // `without_url`: the address is already at the start of the text.
-    format!("{url}: {:#}", anyhow::Error::new(error.without_url()))
+    format!("{url}: {}", describe(&error.without_url()))
 }

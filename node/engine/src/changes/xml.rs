@@ -1,12 +1,18 @@
-//! Reads the simple XML of changelogs and RSS feeds. Strict, with limits for depth and names. Pure.
+//! Reads the XML of changelogs and RSS feeds with `roxmltree`, within limits. Pure.
 //!
-//! Attributes, comments and the XML declaration are skipped. Document types are refused, because attacks define
-//! entities in them.
+//! Document types are refused, because attacks define entities in them.
+
+use roxmltree::{Document, Error, Node, ParsingOptions};
 
 /// Deepest nesting.
 const DEPTH_MAX: usize = 32;
 /// Longest name of an element.
 const NAME_BYTES_MAX: usize = 100;
+/// Most attributes of an element, and most namespace declarations of a document. The parser needs quadratic time for both.
+const ATTRIBUTES_MAX: usize = 32;
+const NAMESPACES_MAX: usize = 1000;
+/// Most elements and texts. A full page of a changelog, 50,000 entries, has a third of that.
+const NODES_MAX: u32 = 4_000_000;
 
 /// A part of a document.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,22 +35,76 @@ pub struct XmlError {
     pub reason: &'static str,
 }
 
-/// Reads a document part by part.
+/// Parses a whole document.
+pub(crate) fn parse(bytes: &[u8]) -> Result<Document<'_>, XmlError> {
+    let text = std::str::from_utf8(bytes).map_err(|error| XmlError { offset: error.valid_up_to(), reason: "not UTF-8" })?;
+    check_limits(text)?;
+    Document::parse_with_options(text, ParsingOptions { nodes_limit: NODES_MAX, ..ParsingOptions::default() }).map_err(|error| {
+        let line: usize = text.split_inclusive('\n').take(error.pos().row as usize - 1).map(str::len).sum();
+        let offset = line + text[line..].chars().take(error.pos().col as usize - 1).map(char::len_utf8).sum::<usize>();
+        let (offset, reason) = match error {
+            Error::DtdDetected => (offset, "document types are not allowed"),
+            Error::NodesLimitReached => (offset, "the document has too many elements"),
+            Error::UnknownNamespace(..) => (offset, "a namespace prefix is not declared"),
+            Error::NoRootNode | Error::UnclosedRootNode | Error::UnexpectedEndOfStream => (text.len(), "the document ends too early"),
+            _ => (offset, "the document is not well-formed"),
+        };
+        XmlError { offset, reason }
+    })
+}
+
+/// Checks the limits that the parser has no option for, before it spends time and memory. Syntax errors are left to the parser.
+fn check_limits(text: &str) -> Result<(), XmlError> {
+    let (mut rest, mut depth, mut namespaces) = (text, 0_usize, 0);
+    while let Some((_, markup)) = rest.split_once('<') {
+        let mut others = [("!--", "-->"), ("![CDATA[", "]]>"), ("?", "?>"), ("/", ">")].into_iter();
+        if let Some((inside, end)) = others.find_map(|(begin, end)| Some((markup.strip_prefix(begin)?, end))) {
+            depth = depth.saturating_sub(usize::from(markup.starts_with('/')));
+            rest = inside.split_once(end).unwrap_or_default().1;
+            continue;
+        }
+        let (mut quote, mut attributes) = (None, 0);
+        let end = markup.find(|c| {
+            if quote.map_or(matches!(c, '"' | '\''), |open| open == c) {
+                quote = quote.xor(Some(c));
+            }
+            attributes += usize::from(c == '=' && quote.is_none());
+            c == '>' && quote.is_none()
+        });
+        let (tag, after) = markup.split_at(end.unwrap_or(markup.len()));
+        namespaces += tag.matches("xmlns").count();
+        let limits = [
+            (depth >= DEPTH_MAX, "elements are nested too deeply"),
+            (name_in(tag).len() > NAME_BYTES_MAX, "an element name is too long"),
+            (attributes > ATTRIBUTES_MAX || namespaces > NAMESPACES_MAX, "there are too many attributes"),
+        ];
+        if let Some((_, reason)) = limits.into_iter().find(|(is_over, _)| *is_over) {
+            return Err(XmlError { offset: text.len() - markup.len() - 1, reason });
+        }
+        depth += usize::from(!tag.ends_with('/'));
+        rest = after;
+    }
+    Ok(())
+}
+
+/// The name at the start of a tag, with its prefix.
+fn name_in(tag: &str) -> &str {
+    tag.split(|c: char| c.is_ascii_whitespace() || c == '/' || c == '>').next().unwrap_or_default()
+}
+
+/// Gives the elements and texts of a document in their order. Attributes and comments are skipped.
 #[derive(Clone, Debug)]
 pub struct Reader<'a> {
-    text: &'a str,
-    at: usize,
+    pieces: std::vec::IntoIter<Piece<'a>>,
     open: Vec<&'a str>,
-    /// The name of an element such as `<a/>`, whose end comes next.
-    closing: Option<&'a str>,
-    is_begun: bool,
 }
 
 impl<'a> Reader<'a> {
-    /// Creates a reader for a whole document.
+    /// Parses a whole document.
     pub fn new(bytes: &'a [u8]) -> Result<Self, XmlError> {
-        let text = std::str::from_utf8(bytes).map_err(|error| XmlError { offset: error.valid_up_to(), reason: "not UTF-8" })?;
-        Ok(Self { text: text.trim_start_matches('\u{feff}'), at: 0, open: Vec::new(), closing: None, is_begun: false })
+        let mut pieces = Vec::new();
+        flatten(parse(bytes)?.root_element(), &mut pieces);
+        Ok(Self { pieces: pieces.into_iter(), open: Vec::new() })
     }
 
     /// The names of the open elements, outermost first.
@@ -52,149 +112,25 @@ impl<'a> Reader<'a> {
         &self.open
     }
 
-    /// The next part; `None` at the end of a complete document.
+    /// The next part; `None` at the end of the document.
     pub fn piece(&mut self) -> Result<Option<Piece<'a>>, XmlError> {
-        if let Some(name) = self.closing.take() {
-            self.open.pop();
-            return Ok(Some(Piece::Close(name)));
-        }
-        loop {
-            let rest = &self.text[self.at..];
-            if rest.is_empty() {
-                return if self.open.is_empty() && self.is_begun { Ok(None) } else { Err(self.wrong("the document ends too early")) };
-            }
-            if rest.starts_with("<?") {
-                self.pass("?>")?;
-            } else if rest.starts_with("<!--") {
-                self.pass("-->")?;
-            } else if let Some(data) = rest.strip_prefix("<![CDATA[") {
-                let end = data.find("]]>").ok_or_else(|| self.wrong("a CDATA section has no end"))?;
-                self.at += "<![CDATA[".len() + end + "]]>".len();
-                self.inside()?;
-                return Ok(Some(Piece::Text(data[..end].to_owned())));
-            } else if rest.starts_with("<!") {
-                return Err(self.wrong("document types are not allowed"));
-            } else if rest.starts_with("</") {
-                return self.close().map(Some);
-            } else if rest.starts_with('<') {
-                return self.open().map(Some);
-            } else if let Some(text) = self.text()? {
-                return Ok(Some(text));
-            }
-        }
-    }
-
-    /// Reads text up to the next `<`. Space outside of the root element is skipped.
-    fn text(&mut self) -> Result<Option<Piece<'a>>, XmlError> {
-        let rest = &self.text[self.at..];
-        let end = rest.find('<').unwrap_or(rest.len());
-        let raw = &rest[..end];
-        let text = if self.open.is_empty() && raw.trim().is_empty() {
-            None
-        } else {
-            self.inside()?;
-            Some(Piece::Text(resolve(raw).ok_or_else(|| self.wrong("invalid character reference"))?))
-        };
-        self.at += end;
-        Ok(text)
-    }
-
-    fn open(&mut self) -> Result<Piece<'a>, XmlError> {
-        let rest = &self.text[self.at + 1..];
-        let end = end_of_tag(rest).ok_or_else(|| self.wrong("an element has no end"))?;
-        let inside = &rest[..end];
-        let (inside, is_empty) = inside.strip_suffix('/').map_or((inside, false), |inside| (inside, true));
-        let name = inside.split(|c: char| c.is_ascii_whitespace()).next().unwrap_or_default();
-        if !is_name(name) {
-            return Err(self.wrong("invalid element name"));
-        }
-        if self.open.len() >= DEPTH_MAX {
-            return Err(self.wrong("elements are nested too deeply"));
-        }
-        if self.open.is_empty() && self.is_begun {
-            return Err(self.wrong("there is a second root element"));
-        }
-        self.is_begun = true;
-        self.at += 1 + end + 1;
-        self.open.push(name);
-        self.closing = is_empty.then_some(name);
-        Ok(Piece::Open(name))
-    }
-
-    fn close(&mut self) -> Result<Piece<'a>, XmlError> {
-        let rest = &self.text[self.at + 2..];
-        let end = rest.find('>').ok_or_else(|| self.wrong("an element has no end"))?;
-        let name = rest[..end].trim_end();
-        if self.open.last() != Some(&name) {
-            return Err(self.wrong("an end tag does not match the open element"));
-        }
-        self.open.pop();
-        self.at += 2 + end + 1;
-        Ok(Piece::Close(name))
-    }
-
-    fn pass(&mut self, end: &str) -> Result<(), XmlError> {
-        let length = self.text[self.at..].find(end).ok_or_else(|| self.wrong("a comment or declaration has no end"))?;
-        self.at += length + end.len();
-        Ok(())
-    }
-
-    fn inside(&self) -> Result<(), XmlError> {
-        if self.open.is_empty() { Err(self.wrong("there is text outside of the root element")) } else { Ok(()) }
-    }
-
-    fn wrong(&self, reason: &'static str) -> XmlError {
-        XmlError { offset: self.at, reason }
+        Ok(self.pieces.next().inspect(|piece| match piece {
+            Piece::Open(name) => self.open.push(name),
+            Piece::Close(_) => drop(self.open.pop()),
+            Piece::Text(_) => {}
+        }))
     }
 }
 
-/// Finds the `>` that ends a tag. One inside of an attribute's value does not count.
-fn end_of_tag(rest: &str) -> Option<usize> {
-    let mut quote = None;
-    for (at, byte) in rest.bytes().enumerate() {
-        match (quote, byte) {
-            (None, b'>') => return Some(at),
-            (None, b'<') => return None,
-            (None, b'"' | b'\'') => quote = Some(byte),
-            (Some(open), byte) if open == byte => quote = None,
-            _ => {}
-        }
+fn flatten<'a>(node: Node<'_, 'a>, pieces: &mut Vec<Piece<'a>>) {
+    if node.is_element() {
+        let name = name_in(&node.document().input_text()[node.range().start + 1..]);
+        pieces.push(Piece::Open(name));
+        node.children().for_each(|child| flatten(child, pieces));
+        pieces.push(Piece::Close(name));
+    } else if node.is_text() {
+        pieces.push(Piece::Text(node.text().unwrap_or_default().to_owned()));
     }
-    None
-}
-
-fn is_name(name: &str) -> bool {
-    let is_part = |c: char| c.is_alphanumeric() || matches!(c, '_' | '-' | '.' | ':');
-    name.len() <= NAME_BYTES_MAX && name.starts_with(|c: char| c.is_alphabetic() || c == '_') && name.chars().all(is_part)
-}
-
-fn resolve(raw: &str) -> Option<String> {
-    let mut text = String::with_capacity(raw.len());
-    let mut rest = raw;
-    while let Some((before, after)) = rest.split_once('&') {
-        text.push_str(before);
-        let (name, tail) = after.split_once(';').filter(|(name, _)| name.len() <= 8)?;
-        text.push(match name {
-            "amp" => '&',
-            "lt" => '<',
-            "gt" => '>',
-            "quot" => '"',
-            "apos" => '\'',
-            _ => numeric(name)?,
-        });
-        rest = tail;
-    }
-    text.push_str(rest);
-    Some(text)
-}
-
-fn numeric(name: &str) -> Option<char> {
-    let digits = name.strip_prefix('#')?;
-    let code = match digits.strip_prefix('x') {
-        Some(hex) => u32::from_str_radix(hex, 16).ok()?,
-        None => digits.parse().ok()?,
-    };
-    char::from_u32(code).filter(|c| *c != '\0')
 }
 
 #[cfg(test)]
@@ -251,6 +187,23 @@ mod tests {
         ] {
             assert!(pieces(text).is_err(), "{text}");
         }
+    }
+
+    #[test]
+    fn limits_hold_for_well_formed_documents() {
+        let check = |max: usize, document: fn(usize) -> String| {
+            assert!(pieces(&document(max)).is_ok(), "{}", document(1));
+            assert!(pieces(&document(max + 1)).is_err(), "{}", document(1));
+        };
+        check(DEPTH_MAX, |n| "<a k='\"/>'><!--></a>--><![CDATA[</a>]]><?p </a>?>".repeat(n) + &"</a>".repeat(n));
+        check(NAME_BYTES_MAX, |n| format!("\u{feff}<{}/>", "a".repeat(n)));
+        check(ATTRIBUTES_MAX, |n| format!("<a {}/>", (0..n).map(|k| format!("k{k}='=>'")).collect::<Vec<_>>().join(" ")));
+        check(NAMESPACES_MAX, |n| format!("<a>{}</a>", "<b xmlns='x'>xmlns</b>".repeat(n)));
+    }
+
+    #[test]
+    fn an_error_names_its_byte() {
+        assert_eq!(pieces("<a>\né</b>").unwrap_err().offset, 6);
     }
 
     proptest! {

@@ -3,7 +3,6 @@
 mod facts;
 mod names;
 mod setuptools;
-mod zip;
 
 use pep440_rs::Version;
 use quorate_proto::result::{NotAttemptedReason, RegistryView};

@@ -1,20 +1,24 @@
 //! Reads from a published file how it was made: generator, repository and times.
 
 use std::fs;
-use std::io::Read;
+use std::io::{Cursor, Read};
 use std::path::Path;
 
 use flate2::read::GzDecoder;
+use zip::ZipArchive;
 
+use super::Target;
 use super::names::Names;
 use super::setuptools::{self, Traces};
-use super::{Target, zip};
 use crate::release::repository::repository;
 use crate::source::meter::Meter;
 
 /// Most bytes to read of an archive.
 const ARCHIVE_BYTES_MAX: u64 = 512 << 20;
-const METADATA_BYTES_MAX: u64 = 8 << 20;
+/// Most bytes to read of a member.
+const MEMBER_BYTES_MAX: u64 = 8 << 20;
+/// Most members of a wheel.
+const MEMBERS_MAX: usize = 100_000;
 
 /// Facts about how a published file was made.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -72,28 +76,28 @@ pub fn wheel_members(path: &Path, count_max: usize, bytes_max: u64) -> Option<Ve
 pub fn members_of(bytes: &[u8], count_max: usize, bytes_max: u64) -> Option<Vec<(String, Vec<u8>)>> {
     let mut left = bytes_max;
     let mut members = Vec::new();
-    for entry in zip::entries(bytes)?.iter().filter(|entry| !entry.name.ends_with('/')).take(count_max) {
-        let Some(content) = zip::content(bytes, entry) else { continue };
+    let (mut zip, names) = open_wheel(bytes)?;
+    for (index, name) in names.into_iter().enumerate().filter(|(_, name)| !name.ends_with('/')).take(count_max) {
+        let Some(content) = content(&mut zip, index) else { continue };
         let Some(rest) = left.checked_sub(content.len() as u64) else { break };
         left = rest;
-        members.push((entry.name.clone(), content));
+        members.push((name, content));
     }
     Some(members)
 }
 
 /// Reads the facts of a wheel.
 pub fn wheel_facts(bytes: &[u8]) -> Option<Metadata> {
-    let entries = zip::entries(bytes)?;
-    let in_dist_info = |name: &str| {
-        let of = |entry: &&zip::Entry| entry.name.split_once('/').is_some_and(|(dir, file)| dir.ends_with(".dist-info") && file == name);
-        let content = entries.iter().find(of).and_then(|entry| zip::content(bytes, entry))?;
+    let (mut zip, names) = open_wheel(bytes)?;
+    let times: Vec<_> = (0..zip.len()).map(|index| zip.by_index_data(index).ok()?.last_modified()).collect();
+    let first = *times.first()?;
+    let dist_info = || names.iter().map(|name| name.split_once('/').filter(|(dir, _)| dir.ends_with(".dist-info")).map(|(_, file)| file));
+    let mut in_dist_info = |name: &str| {
+        let content = content(&mut zip, dist_info().position(|file| file == Some(name))?)?;
         Some(String::from_utf8_lossy(&content).into_owned())
     };
-    let first = entries.first()?.dos_time;
     let metadata = in_dist_info("METADATA").unwrap_or_default();
-    let has_licence = entries
-        .iter()
-        .any(|entry| entry.name.split_once('/').is_some_and(|(dir, file)| dir.ends_with(".dist-info") && setuptools::is_licence(file)));
+    let has_licence = dist_info().flatten().any(setuptools::is_licence);
     Some(Metadata {
         generator: in_dist_info("WHEEL").and_then(|text| fields(&text, "generator").next()),
         repositories: repositories(&metadata),
@@ -104,9 +108,24 @@ pub fn wheel_facts(bytes: &[u8]) -> Option<Metadata> {
             has_licence,
         }),
         setuptools_hint: setuptools::hint(&metadata),
-        names: Names::of_wheel(entries.iter().map(|entry| entry.name.as_str())),
-        uniform_time: entries.iter().all(|entry| entry.dos_time == first).then(|| dos_seconds(first)).flatten(),
+        names: Names::of_wheel(names.iter().map(String::as_str)),
+        uniform_time: first.filter(|_| times.iter().all(|time| *time == first)).and_then(unix_seconds),
     })
+}
+
+type Wheel<'a> = ZipArchive<Cursor<&'a [u8]>>;
+
+/// Opens a wheel and lists the names of its members. Manipulated archives are detected later, by the comparison.
+fn open_wheel(bytes: &[u8]) -> Option<(Wheel<'_>, Vec<String>)> {
+    let zip = ZipArchive::new(Cursor::new(bytes)).ok().filter(|zip| zip.len() <= MEMBERS_MAX)?;
+    let names = zip.file_names_raw().map(|name| String::from_utf8_lossy(name).into_owned()).collect();
+    Some((zip, names))
+}
+
+fn content(zip: &mut Wheel<'_>, index: usize) -> Option<Vec<u8>> {
+    let mut content = Vec::new();
+    zip.by_index(index).ok()?.take(MEMBER_BYTES_MAX).read_to_end(&mut content).ok()?;
+    Some(content)
 }
 
 /// Reads the facts of a source distribution from its uncompressed tar.
@@ -129,7 +148,7 @@ pub fn sdist_facts(tar: impl Read) -> Option<Metadata> {
         metadata.names.see_in_source_distribution(&path);
         if path.components().count() == 2 && path.ends_with("PKG-INFO") {
             let mut text = Vec::new();
-            (&mut entry).take(METADATA_BYTES_MAX).read_to_end(&mut text).ok()?;
+            (&mut entry).take(MEMBER_BYTES_MAX).read_to_end(&mut text).ok()?;
             let text = String::from_utf8_lossy(&text).into_owned();
             metadata.repositories = repositories(&text);
             own = Some(text);
@@ -176,30 +195,28 @@ fn repositories(metadata: &str) -> Vec<String> {
     ranked.into_iter().filter_map(|(_, url)| repository(&url)).filter(|url| seen.insert(url.to_lowercase())).collect()
 }
 
-/// Reads an MS-DOS time as UTC. Builds with a fixed `SOURCE_DATE_EPOCH` write it like this.
-fn dos_seconds(dos: u32) -> Option<i64> {
-    let part = |shift: u32, bits: u32| i8::try_from((dos >> shift) & ((1 << bits) - 1)).ok();
-    let year = i16::try_from(1980 + (dos >> 25)).ok()?;
-    let date = jiff::civil::Date::new(year, part(21, 4)?, part(16, 5)?).ok()?;
-    let time = jiff::civil::Time::new(part(11, 5)?, part(5, 6)?, part(0, 5)?.checked_mul(2)?, 0).ok()?;
-    Some(date.to_datetime(time).to_zoned(jiff::tz::TimeZone::UTC).ok()?.timestamp().as_second())
+/// Reads the time of a member as UTC. Builds with a fixed `SOURCE_DATE_EPOCH` write it like this.
+fn unix_seconds(time: zip::DateTime) -> Option<i64> {
+    let [month, day, hour, minute, second] = [time.month(), time.day(), time.hour(), time.minute(), time.second()].map(u8::cast_signed);
+    let civil = jiff::civil::DateTime::new(time.year().cast_signed(), month, day, hour, minute, second, 0).ok()?;
+    Some(jiff::tz::Offset::UTC.to_timestamp(civil).ok()?.as_second())
 }
 
 #[cfg(test)]
 mod tests {
     #![expect(clippy::unwrap_used, reason = "tests")]
     use super::*;
-    use std::io::{Cursor, Write as _};
+    use std::io::Write as _;
 
     fn wheel(times: [u16; 2]) -> Vec<u8> {
-        let mut writer = ::zip::ZipWriter::new(Cursor::new(Vec::new()));
+        let mut writer = zip::ZipWriter::new(Cursor::new(Vec::new()));
         let contents = [
             "Wheel-Version: 1.0\nGenerator: flit 3.10.1\n",
             "Name: demo\nProject-URL: Source, https://github.com/o/demo/\n\nGenerator: no\n",
         ];
         for ((name, year), text) in ["WHEEL", "METADATA"].into_iter().zip(times).zip(contents) {
-            let time = ::zip::DateTime::from_date_and_time(year, 12, 21, 18, 38, 40).unwrap();
-            let options = ::zip::write::SimpleFileOptions::default().last_modified_time(time);
+            let time = zip::DateTime::from_date_and_time(year, 12, 21, 18, 38, 40).unwrap();
+            let options = zip::write::SimpleFileOptions::default().last_modified_time(time);
             writer.start_file(format!("demo-1.0.dist-info/{name}"), options).unwrap();
             writer.write_all(text.as_bytes()).unwrap();
         }
@@ -265,5 +282,15 @@ mod tests {
         assert_eq!(repository("https://github.com/-upload/x"), None);
         assert_eq!(repository("https://gitlab.attacker.example/o/x"), None);
         assert_eq!(repository("https://gitlab.gnome.org/o/x").as_deref(), Some("https://gitlab.gnome.org/o/x"));
+    }
+
+    #[test]
+    fn members_of_a_wheel_are_read_within_limits() {
+        let sizes = |count_max, bytes_max| -> Vec<_> {
+            members_of(&wheel([2024, 2024]), count_max, bytes_max).unwrap().iter().map(|(_, content)| content.len()).collect()
+        };
+        assert_eq!(sizes(9, 1000), [42, 74]);
+        assert_eq!(sizes(1, 1000), [42]);
+        assert_eq!(sizes(9, 100), [42]);
     }
 }

@@ -2,7 +2,9 @@
 //!
 //! A call has at most one number. Answers have numbers, texts and lists.
 
-use crate::changes::xml::{Piece, Reader, XmlError};
+use roxmltree::Node;
+
+use crate::changes::xml::{self, XmlError};
 
 /// Most values in an answer.
 const VALUES_MAX: usize = 2_000_000;
@@ -47,28 +49,19 @@ pub fn call(method: &str, number: Option<u64>) -> String {
 
 /// Reads the value in an answer.
 pub fn answer(bytes: &[u8]) -> Result<Value, CallError> {
-    let mut parser = Parser { reader: Reader::new(bytes)?, values: 0 };
-    parser.open("methodResponse")?;
-    let value = match parser.mark()? {
-        Piece::Open("params") => {
-            parser.open("param")?;
-            parser.open("value")?;
-            let value = parser.value()?;
-            parser.close("param")?;
-            parser.close("params")?;
-            value
-        }
-        Piece::Open("fault") => {
-            parser.open("value")?;
-            return Err(CallError::Fault(fault(&parser.value()?)));
-        }
-        _ => return Err(CallError::Shape("it has neither a result nor a fault")),
-    };
-    parser.close("methodResponse")?;
-    match parser.reader.piece()? {
-        None => Ok(value),
-        Some(_) => Err(CallError::Shape("there is more after its end")),
+    let document = xml::parse(bytes)?;
+    if document.descendants().filter(|node| node.has_tag_name("value")).count() > VALUES_MAX {
+        return Err(CallError::Shape("it has too many values"));
     }
+    let response = named(document.root_element(), "methodResponse")?;
+    if let Ok([refusal]) = children(response, ["fault"]) {
+        let [reason] = children(refusal, ["value"])?;
+        return Err(CallError::Fault(fault(&value(reason)?)));
+    }
+    let [params] = children(response, ["params"])?;
+    let [param] = children(params, ["param"])?;
+    let [result] = children(param, ["value"])?;
+    value(result)
 }
 
 fn fault(value: &Value) -> String {
@@ -80,104 +73,53 @@ fn fault(value: &Value) -> String {
     }
 }
 
-struct Parser<'a> {
-    reader: Reader<'a>,
-    values: usize,
+/// Reads a `value` element.
+fn value(node: Node<'_, '_>) -> Result<Value, CallError> {
+    // Text without a type element is a string, even if it is empty.
+    let Some(typed) = node.first_element_child() else { return text(node).map(Value::Text) };
+    if content(node).count() > 1 {
+        return Err(CallError::Shape("a value has more than one part"));
+    }
+    match typed.tag_name().name() {
+        "array" => {
+            let [data] = children(typed, ["data"])?;
+            content(data).map(|item| value(named(item, "value")?)).collect::<Result<_, _>>().map(Value::List)
+        }
+        "struct" => content(typed).map(member).collect::<Result<_, _>>().map(Value::Struct),
+        "nil" => text(typed).map(|_| Value::Nil),
+        "int" | "i4" | "i8" => text(typed)?.trim().parse().map(Value::Int).map_err(|_| CallError::Shape("a number is not valid")),
+        _ => text(typed).map(Value::Text),
+    }
 }
 
-impl<'a> Parser<'a> {
-    /// The next piece, without the space between elements.
-    fn mark(&mut self) -> Result<Piece<'a>, CallError> {
-        loop {
-            match self.reader.piece()?.ok_or(CallError::Shape("it ends too early"))? {
-                Piece::Text(text) if text.trim().is_empty() => {}
-                piece => return Ok(piece),
-            }
-        }
-    }
+fn member(node: Node<'_, '_>) -> Result<(String, Value), CallError> {
+    let [name, inner] = children(named(node, "member")?, ["name", "value"])?;
+    Ok((text(name)?, value(inner)?))
+}
 
-    fn open(&mut self, name: &'static str) -> Result<(), CallError> {
-        if self.mark()? == Piece::Open(name) { Ok(()) } else { Err(CallError::Element(name)) }
+fn text(node: Node<'_, '_>) -> Result<String, CallError> {
+    match node.first_element_child() {
+        Some(_) => Err(CallError::Shape("a plain value has an element in it")),
+        None => Ok(node.children().filter(Node::is_text).filter_map(|part| part.text()).collect()),
     }
+}
 
-    fn close(&mut self, name: &'static str) -> Result<(), CallError> {
-        if self.mark()? == Piece::Close(name) { Ok(()) } else { Err(CallError::Element(name)) }
-    }
+/// The children of an element, without comments and the space between elements.
+fn content<'a, 'i>(node: Node<'a, 'i>) -> impl Iterator<Item = Node<'a, 'i>> {
+    node.children().filter(|child| child.is_element() || child.is_text() && child.text().is_some_and(|text| !text.trim().is_empty()))
+}
 
-    /// Reads an open `value` up to its end.
-    fn value(&mut self) -> Result<Value, CallError> {
-        self.values += 1;
-        if self.values > VALUES_MAX {
-            return Err(CallError::Shape("it has too many values"));
-        }
-        // Text without a type element is a string, even if it is empty.
-        let mut direct = String::new();
-        let name = loop {
-            match self.reader.piece()?.ok_or(CallError::Shape("it ends too early"))? {
-                Piece::Text(text) => direct.push_str(&text),
-                Piece::Close(_) => return Ok(Value::Text(direct)),
-                Piece::Open(name) => break name,
-            }
-        };
-        let value = match name {
-            "array" => self.list()?,
-            "struct" => self.members()?,
-            "nil" => {
-                self.text("nil")?;
-                Value::Nil
-            }
-            "string" => Value::Text(self.text("string")?),
-            "int" | "i4" | "i8" => {
-                let text = self.text(name)?;
-                Value::Int(text.trim().parse().map_err(|_| CallError::Shape("a number is not valid"))?)
-            }
-            other => Value::Text(self.text(other)?),
-        };
-        self.close("value")?;
-        Ok(value)
+/// The children of an element, which must be exactly those with these names.
+fn children<'a, 'i, const N: usize>(node: Node<'a, 'i>, names: [&'static str; N]) -> Result<[Node<'a, 'i>; N], CallError> {
+    let (mut rest, mut found) = (content(node), [node; N]);
+    for (child, name) in found.iter_mut().zip(names) {
+        *child = named(rest.next().ok_or(CallError::Element(name))?, name)?;
     }
+    if rest.next().is_none() { Ok(found) } else { Err(CallError::Shape("an element has too many children")) }
+}
 
-    fn text(&mut self, name: &str) -> Result<String, CallError> {
-        let mut all = String::new();
-        loop {
-            match self.reader.piece()?.ok_or(CallError::Shape("it ends too early"))? {
-                Piece::Text(text) => all.push_str(&text),
-                Piece::Close(closed) if closed == name => return Ok(all),
-                _ => return Err(CallError::Shape("a plain value has an element in it")),
-            }
-        }
-    }
-
-    fn list(&mut self) -> Result<Value, CallError> {
-        self.open("data")?;
-        let mut values = Vec::new();
-        loop {
-            match self.mark()? {
-                Piece::Open("value") => values.push(self.value()?),
-                Piece::Close("data") => break,
-                _ => return Err(CallError::Shape("a list has something other than values")),
-            }
-        }
-        self.close("array")?;
-        Ok(Value::List(values))
-    }
-
-    fn members(&mut self) -> Result<Value, CallError> {
-        let mut members = Vec::new();
-        loop {
-            match self.mark()? {
-                Piece::Open("member") => {
-                    self.open("name")?;
-                    let name = self.text("name")?;
-                    self.open("value")?;
-                    members.push((name, self.value()?));
-                    self.close("member")?;
-                }
-                Piece::Close("struct") => return Ok(Value::Struct(members)),
-                _ => return Err(CallError::Shape("a structure has something other than members")),
-            }
-        }
-    }
+fn named<'a, 'i>(node: Node<'a, 'i>, name: &'static str) -> Result<Node<'a, 'i>, CallError> {
+    if node.has_tag_name(name) { Ok(node) } else { Err(CallError::Element(name)) }
 }
 
 #[cfg(test)]
