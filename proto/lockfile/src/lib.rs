@@ -22,6 +22,7 @@ mod text;
 pub use digest::Digest;
 pub use entry::{Entry, Source};
 pub use format::Format;
+pub use npm::{Pin, lock::pins as npm_pins, pnpm::pins as pnpm_pins, yarn::pins as yarn_pins};
 
 use entry::merged;
 

@@ -10,6 +10,21 @@ use url::Url;
 
 use crate::{Digest, Entry, Source};
 
+/// A package in the lock file's own words, for a program that installs from the file. Nothing in it is validated.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Pin {
+    /// The name in the registry.
+    pub name: String,
+    /// The version, or an address.
+    pub version: Option<String>,
+    /// The checksums, such as `sha512-…`.
+    pub integrity: Option<String>,
+    /// The folder name in `node_modules`. Only npm states it.
+    pub installed: Option<String>,
+    /// The requirements that resolve to it, as name and range. Only Yarn states them.
+    pub requests: Vec<(String, String)>,
+}
+
 /// Splits `name@version`. A scope begins with another `@`.
 fn split(spec: &str) -> (&str, &str) {
     let at = spec.char_indices().skip(1).find(|(_, c)| *c == '@').map_or(spec.len(), |(at, _)| at);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 
-use super::{entry, split};
+use super::{Pin, entry, split};
 use crate::{Digest, Entry, Source, from_json};
 
 #[derive(Deserialize)]
@@ -22,6 +22,7 @@ struct Lock {
 struct Package {
     name: Option<String>,
     version: Option<String>,
+    #[serde(default, deserialize_with = "address")]
     resolved: Option<String>,
     integrity: Option<String>,
     #[serde(default)]
@@ -41,6 +42,7 @@ struct Dependency {
     version: Option<String>,
     /// What was asked for, in files of npm 1 to 4.
     from: Option<String>,
+    #[serde(default, deserialize_with = "address")]
     resolved: Option<String>,
     integrity: Option<String>,
     #[serde(default)]
@@ -51,6 +53,31 @@ struct Dependency {
     bundled: bool,
     #[serde(default)]
     dependencies: BTreeMap<String, Dependency>,
+}
+
+/// npm 5 and 6 write `"resolved": false` for some bundled packages.
+fn address<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<String>, D::Error> {
+    match serde_json::Value::deserialize(deserializer)? {
+        serde_json::Value::Bool(false) => Ok(None),
+        other => Option::deserialize(other).map_err(serde::de::Error::custom),
+    }
+}
+
+/// The pins in a lock file of npm, and whether it lists them by folder, as npm 7 and later do. A malformed file has none.
+pub fn pins(text: &str) -> (Vec<Pin>, bool) {
+    let of_folder = |(folder, Package { name, version, integrity, .. }): (String, Package)| {
+        let installed = folder.rsplit_once("node_modules/")?.1.to_owned();
+        Some(Pin { name: name.unwrap_or(installed.clone()), version, integrity, installed: Some(installed), ..Pin::default() })
+    };
+    match from_json(text) {
+        Ok(Lock { packages: Some(packages), .. }) => (packages.into_iter().filter_map(of_folder).collect(), true),
+        lock => (lock.into_iter().flat_map(|lock| lock.dependencies).flat_map(nested_pins).collect(), false),
+    }
+}
+
+fn nested_pins((name, Dependency { version, integrity, dependencies, .. }): (String, Dependency)) -> Vec<Pin> {
+    let own = Pin { installed: Some(name.clone()), name, version, integrity, ..Pin::default() };
+    std::iter::once(own).chain(dependencies.into_iter().flat_map(nested_pins)).collect()
 }
 
 pub(crate) fn parse(text: &str) -> Result<Vec<Entry>, String> {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
-use super::{entry, split};
+use super::{Pin, entry, split};
 use crate::{Digest, Entry, Source, from_yaml};
 
 #[derive(Deserialize)]
@@ -76,18 +76,24 @@ pub(crate) fn lock(text: &str) -> Result<Vec<Entry>, String> {
     Ok(locks.iter().flat_map(of_document).collect())
 }
 
-fn of_document(lock: &Lock) -> Vec<Entry> {
-    let major = match &lock.lockfile_version {
-        Version::Number(number) => number.to_string(),
-        Version::Text(text) => text.clone(),
+/// The pins in a lock file of pnpm. A malformed file has none.
+pub fn pins(text: &str) -> Vec<Pin> {
+    let of_document = |Lock { lockfile_version, packages, .. }| {
+        packages.into_iter().flatten().map(move |(key, package)| {
+            let (name, version) = split_key(&key, &lockfile_version);
+            Pin { name: name.to_owned(), version: Some(version.to_owned()), integrity: package.resolution.integrity, ..Pin::default() }
+        })
     };
-    let has_slashes = major.starts_with('5');
+    from_yaml(text).into_iter().flatten().flat_map(of_document).collect()
+}
+
+fn of_document(lock: &Lock) -> Vec<Entry> {
     let mut optional: BTreeMap<&str, bool> = BTreeMap::new();
     for (key, snapshot) in &lock.snapshots {
         *optional.entry(without_peers(key)).or_insert(true) &= snapshot.optional;
     }
     let packages = lock.packages.iter().flatten().map(|(key, package)| {
-        let found = of_package(key, package, has_slashes);
+        let found = of_package(key, package, &lock.lockfile_version);
         if lock.snapshots.is_empty() {
             return Entry { dev: Some(package.dev.unwrap_or(false)), optional: Some(package.optional.unwrap_or(false)), ..found };
         }
@@ -111,12 +117,20 @@ fn without_peers(key: &str) -> &str {
 }
 
 /// Reads keys such as `/@scope/name/1.0.0_peer@2.0.0` of version 5, `/name@1.0.0(peer@2.0.0)` of version 6, and `name@1.0.0`.
-fn of_package(key: &str, package: &Package, has_slashes: bool) -> Entry {
+fn split_key<'k>(key: &'k str, format: &Version) -> (&'k str, &'k str) {
+    let has_slashes = match format {
+        Version::Number(number) => (5.0..6.0).contains(number),
+        Version::Text(text) => text.starts_with('5'),
+    };
     let path = key.strip_prefix('/').unwrap_or(key);
-    let (name, version) = match (has_slashes, path.rsplit_once('/')) {
+    match (has_slashes, path.rsplit_once('/')) {
         (true, Some((name, version))) => (name, version.split('_').next().unwrap_or(version)),
         _ => split(without_peers(path)),
-    };
+    }
+}
+
+fn of_package(key: &str, package: &Package, format: &Version) -> Entry {
+    let (name, version) = split_key(key, format);
     let name = package.name.as_deref().unwrap_or(name);
     let version = package.version.as_deref().unwrap_or(version);
     let Resolution { integrity, tarball, repo, commit, directory } = &package.resolution;

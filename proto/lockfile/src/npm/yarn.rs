@@ -6,23 +6,17 @@ use percent_encoding::percent_decode_str;
 use serde::Deserialize;
 use url::form_urlencoded;
 
-use super::{entry, split};
+use super::{Pin, entry, split};
 use crate::{Digest, Entry, Source, from_yaml};
 
 /// Reads the format of Yarn 1, which only resembles YAML: a line of requests at the margin, and members below it.
 pub(crate) fn classic(text: &str) -> Result<Vec<Entry>, String> {
     let mut entries = Vec::new();
-    let mut lines = (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty() && !line.starts_with('#')).peekable();
-    while let Some((number, requests)) = lines.next() {
+    for ((number, requests), lines) in blocks(text) {
         let request = requests.strip_suffix(':').filter(|line| !line.starts_with(' '));
         let (request, _) = request.and_then(word).ok_or_else(|| format!("line {number}: no package begins here"))?;
-        let mut members = BTreeMap::new();
-        while let Some((number, line)) = lines.next_if(|(_, line)| line.starts_with(' ')) {
-            // Deeper lines list dependencies.
-            if let Some(line) = line.strip_prefix("  ").filter(|line| !line.starts_with(' ')) {
-                members.extend([member(line).ok_or_else(|| format!("line {number}: neither a member nor a list"))?]);
-            }
-        }
+        let read = |(number, line)| member(line).ok_or_else(|| format!("line {number}: neither a member nor a list"));
+        let members: BTreeMap<_, _> = lines.into_iter().map(read).collect::<Result<_, _>>()?;
         let version = members.get("version").ok_or_else(|| format!("line {number}: the package has no version"))?;
         let (installed, range) = split(&request);
         let name = range.strip_prefix("npm:").map_or(installed, |real| split(real).0);
@@ -30,6 +24,35 @@ pub(crate) fn classic(text: &str) -> Result<Vec<Entry>, String> {
         entries.push(entry(installed, name, version, members.get("resolved").map(String::as_str)).with(Digest::integrity(integrity)));
     }
     Ok(entries)
+}
+
+/// The pins in a lock file of any version of Yarn. Lines that cannot be read are skipped.
+pub fn pins(text: &str) -> Vec<Pin> {
+    let pin = |((_, head), lines): (Line<'_>, Vec<Line<'_>>)| {
+        let requests = head.trim_end().strip_suffix(':')?.split(", ").map(|request| split(request.trim_matches('"')));
+        let requests: Vec<_> = requests.map(|(name, range)| (name.to_owned(), range.to_owned())).collect();
+        let (installed, range) = requests.first()?;
+        // `npm:NAME@RANGE` is an alias, and `npm:RANGE` is not.
+        let real = range.strip_prefix("npm:").map(split).filter(|(_, range)| !range.is_empty());
+        let name = real.map_or(installed.as_str(), |(name, _)| name).to_owned();
+        let mut members: BTreeMap<_, _> = lines.into_iter().filter_map(|(_, line)| member(line)).collect();
+        Some(Pin { name, version: members.remove("version"), integrity: members.remove("integrity"), installed: None, requests })
+    };
+    blocks(text).filter_map(pin).collect()
+}
+
+/// A line with its number.
+type Line<'t> = (usize, &'t str);
+
+/// Each line at the margin, with the members below it. Deeper lines list dependencies, and are left out.
+fn blocks(text: &str) -> impl Iterator<Item = (Line<'_>, Vec<Line<'_>>)> {
+    let mut lines = (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty() && !line.starts_with('#')).peekable();
+    std::iter::from_fn(move || {
+        let head = lines.next()?;
+        let below = std::iter::from_fn(|| lines.next_if(|(_, line)| line.starts_with(' ')));
+        let members = below.filter_map(|(number, line)| Some((number, line.strip_prefix("  ")?)));
+        Some((head, members.filter(|(_, line)| !line.starts_with(' ')).collect()))
+    })
 }
 
 /// Reads `key value`, which Yarn also accepts with a colon. A list begins with `key:` alone, and has no value.
