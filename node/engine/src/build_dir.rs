@@ -175,6 +175,11 @@ impl BuildDir {
         ["src", "tools", "out"].iter().try_for_each(|part| self.tools.sandbox.prepare_writable(&self.folder.path().join(part)))
     }
 
+    /// Returns the forbidden actions of a command that ended with code 0, and the failure of any other.
+    pub(crate) fn check(&self, phase: Phase, finished: &Finished) -> Result<Vec<String>, Failure> {
+        if finished.exit == Exit::Code(0) { Ok(violations(finished)) } else { Err(Failure::of(phase, finished, self.limits())) }
+    }
+
     /// Runs a command with this machine's own tools.
     pub async fn run(&self, task: Task) -> Result<Finished, SandboxError> {
         self.run_in(task, &BuildRoot { root: Root::Host, source: SOURCE.into() }).await

@@ -28,7 +28,7 @@ use url::Url;
 
 use crate::build_dir::{BuildDir, BuildError, Failure};
 use crate::definition::Field;
-use crate::ecosystem::{Context, Described, Ecosystem, Given, ListError, Listed, Tried};
+use crate::ecosystem::{Context, Described, Ecosystem, Given, ListError, Listed, Tried, refuse_environment};
 use crate::fetch::Inputs;
 use crate::rebuild::Built;
 use crate::release::{ChoiceError, Release};
@@ -194,12 +194,7 @@ impl Ecosystem for Crates {
         attempt: &Attempt,
     ) -> Result<BuildPlan, BuildError> {
         let failed = |error: &dyn std::error::Error| BuildError::from(Failure::found(Phase::Plan, crate::proxy::describe(error)));
-        let is_foreign = |field: &Field| matches!(field, Field::Epoch | Field::Variable(_));
-        if let Some(field) = release.settings.keys().find(|field| is_foreign(field)) {
-            return Err(
-                Failure::found(Phase::Plan, format!("the definition sets {field}, which has no effect on a crate; remove it")).into()
-            );
-        }
+        refuse_environment(&release.settings, "a crate")?;
         // A reviewed definition has priority over the plan's own choice.
         let defined = release.settings.get(&Field::Tool("cargo".to_owned())).and_then(|text| text.parse().ok());
         let choice = defined.map_or_else(|| attempt.cargo.clone(), Choice::Version);

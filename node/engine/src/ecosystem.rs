@@ -9,7 +9,7 @@ use std::future::Future;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use quorate_proto::result::{Assist, NotAttemptedReason, Outcome, RegistryView, Tool};
+use quorate_proto::result::{Assist, NotAttemptedReason, Outcome, Phase, RegistryView, Tool};
 use quorate_proto::{Digest, FileName, Purl};
 use quorate_registries::address::AddressError;
 use quorate_registries::attestation::Attestation;
@@ -21,8 +21,8 @@ use crate::account::history::History;
 use crate::account::inventory::{Field, Packer};
 use crate::archive::address::ArchiveSettings;
 use crate::archive::debian::Debian;
-use crate::build_dir::{BuildDir, BuildError, Cause};
-use crate::definition::{Definitions, Settings};
+use crate::build_dir::{BuildDir, BuildError, Cause, Failure, Tools};
+use crate::definition::{self, Definitions, Settings};
 use crate::fetch::Inputs;
 use crate::rebuild::Built;
 use crate::release::repository::repository;
@@ -69,6 +69,11 @@ pub struct Context {
 pub use Context as Facilities;
 
 impl Context {
+    /// Makes an empty build directory.
+    pub(crate) fn build_dir(&self, limits: Limits) -> std::io::Result<BuildDir> {
+        BuildDir::new(&self.work_dir, Tools { sandbox: self.sandbox.clone(), limits, decoys: self.decoys.clone() })
+    }
+
     /// Searches repositories for the source. Tries first the commit that the publisher has attested.
     pub async fn in_git(
         &self,
@@ -290,6 +295,14 @@ pub trait Accounted: Ecosystem<Listing: Clone> {
 
 /// Accepts the page that [`Ecosystem::list`] has fetched for the same job.
 pub const JUST_LISTED: Currency = Currency::Within(Duration::from_hours(1));
+
+/// Refuses a definition that sets the time or a variable, which have no effect on `subject`.
+pub(crate) fn refuse_environment(settings: &Settings, subject: &str) -> Result<(), Failure> {
+    let Some(field) = settings.keys().find(|field| matches!(field, definition::Field::Epoch | definition::Field::Variable(_))) else {
+        return Ok(());
+    };
+    Err(Failure::found(Phase::Plan, format!("the definition sets {field}, which has no effect on {subject}; remove it")))
+}
 
 /// Makes an entry for a result's list of tools.
 pub fn tool(name: &str, version: &str, digest: Option<Digest>) -> Tool {

@@ -2,8 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use quorate_proto::result::Phase;
+
+use crate::build_dir::{BuildDir, BuildError, Failure};
 use crate::environment::Surroundings;
-use crate::proxy::FetchedFile;
+use crate::proxy::{FetchedFile, describe};
+use crate::source::git::adopt::Head;
 
 /// Everything that a build gets besides its source.
 #[derive(Clone, Debug, Default)]
@@ -16,4 +20,13 @@ pub struct Inputs {
     pub violations: Vec<String>,
     /// The system in which the build runs. `None` for the machine's own tools.
     pub surroundings: Option<Surroundings>,
+}
+
+/// Makes the source tree a git checkout, for builds that ask git.
+pub(crate) async fn check_out(build_dir: &BuildDir, head: &Head) -> Result<(), BuildError> {
+    head.check_out(&build_dir.source()).await.map_err(|error| match error {
+        error if error.is_temporary() => BuildError::Disk(std::io::Error::other(error)),
+        error => Failure::found(Phase::Fetch, describe(&error)).into(),
+    })?;
+    Ok(build_dir.hand_over()?)
 }

@@ -33,9 +33,11 @@ use serde_json::{Value, json};
 use tokio::sync::OnceCell;
 use url::Url;
 
-use crate::build_dir::{BuildDir, BuildError, Failure, Tools};
+use crate::build_dir::{BuildDir, BuildError, Failure};
 use crate::definition::Field;
-use crate::ecosystem::{Context, Described, Ecosystem, Given, ListError, Listed, NEAREST_TOOLCHAIN, ToolchainUse, Tried, assist};
+use crate::ecosystem::{
+    Context, Described, Ecosystem, Given, ListError, Listed, NEAREST_TOOLCHAIN, ToolchainUse, Tried, assist, refuse_environment,
+};
 use crate::fetch::Inputs;
 use crate::rebuild::Built;
 use crate::release::Release;
@@ -116,7 +118,7 @@ impl Npm {
             let published = tokio::fs::read(&release.path).await?;
             for version in era::representatives(basis) {
                 let node = classify(source.get(Kind::Node, &version).await)?;
-                let build_dir = self.build_dir()?;
+                let build_dir = self.context.build_dir(self.context.limits.clone())?;
                 if replay::fits(&build_dir, &equipment(&node, &node)?, &published, basis.gzip).await? {
                     found = Some(Zlib::of(&version));
                     break;
@@ -125,11 +127,6 @@ impl Npm {
         }
         known().insert(release.digest, found);
         Ok(found)
-    }
-
-    fn build_dir(&self) -> io::Result<BuildDir> {
-        let Context { sandbox, limits, decoys, .. } = &self.context;
-        BuildDir::new(&self.context.work_dir, Tools { sandbox: sandbox.clone(), limits: limits.clone(), decoys: decoys.clone() })
     }
 
     /// Gets the tools for one attempt, and the assists that describe them.
@@ -323,14 +320,7 @@ impl Ecosystem for Npm {
         laid_out: &LaidOut<Self::Manifest>,
         attempt: &Attempt,
     ) -> Result<BuildPlan, BuildError> {
-        let is_foreign = |field: &Field| matches!(field, Field::Epoch | Field::Variable(_));
-        if let Some(field) = release.settings.keys().find(|field| is_foreign(field)) {
-            return Err(Failure::found(
-                Phase::Plan,
-                format!("the definition sets {field}, which has no effect on an npm build; remove it"),
-            )
-            .into());
-        }
+        refuse_environment(&release.settings, "an npm build")?;
         let setup = match attempt {
             Attempt::Package(setup) => setup,
             Attempt::GitArchive => {

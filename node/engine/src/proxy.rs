@@ -15,7 +15,7 @@ use axum::body::Body;
 use axum::extract::Request;
 use axum::http::StatusCode;
 use axum::middleware::{self, Next};
-use axum::response::{IntoResponse as _, Response};
+use axum::response::{IntoResponse, Response};
 use futures::stream;
 use quorate_proto::{Digest, FileName};
 use quorate_registries::cache::Cache;
@@ -27,7 +27,7 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::task::JoinHandle;
 use url::Url;
 
-use crate::build_dir::{BuildError, clip};
+use crate::build_dir::{BuildError, Failure, clip};
 
 /// Largest file that a build may fetch.
 pub const FILE_BYTES_MAX: u64 = 1 << 30;
@@ -220,6 +220,15 @@ impl Recorder {
         error.status().into_response()
     }
 
+    /// Answers a request for a page or file of `project`, and records a failure. `None` is "not found".
+    pub(crate) fn answer(&self, project: &str, content_type: &str, found: Result<Option<impl IntoResponse>, ServeError>) -> Response {
+        match found {
+            Ok(Some(body)) => ([("content-type", content_type)], body).into_response(),
+            Ok(None) => StatusCode::NOT_FOUND.into_response(),
+            Err(error) => self.failed(project, &error),
+        }
+    }
+
     /// Gets a file with a known SHA-256 from the cache, or else from `url`.
     pub async fn bring(&self, url: &Url, digest: Digest, http: &Http, cache: &Cache) -> Result<PathBuf, ServeError> {
         Ok(http.download(url, Some(digest), self.bytes_left(), cache).await?.path)
@@ -298,6 +307,11 @@ pub fn blame<'a>(failures: impl Iterator<Item = &'a Failed>) -> Option<BuildErro
     }
 }
 
+/// Blames a failed fetch on the registry if it failed too. Sandbox violations are reported before registry failures.
+pub(crate) fn blame_or<'a>(failure: Failure, failures: impl Iterator<Item = &'a Failed>) -> BuildError {
+    blame(failures).filter(|_| failure.violations.is_empty()).unwrap_or(BuildError::Failed(failure))
+}
+
 /// Streams a file as the body of an answer.
 pub fn stream_of(file: tokio::fs::File) -> Body {
     Body::from_stream(stream::try_unfold(file, |mut file| async move {
@@ -310,14 +324,7 @@ pub fn stream_of(file: tokio::fs::File) -> Body {
 
 /// Formats an error with its causes in one line.
 pub(crate) fn describe(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut cause = error.source();
-    while let Some(error) = cause {
-        text.push_str(": ");
-        text.push_str(&error.to_string());
-        cause = error.source();
-    }
-    text
+    error.source().map_or_else(|| error.to_string(), |cause| format!("{error}: {}", describe(cause)))
 }
 
 #[cfg(test)]

@@ -1,13 +1,13 @@
 //! Stores the file that a build made. Each ecosystem runs its own build, in the sandbox and without a network.
 
 use std::io::{self, Read as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use quorate_proto::result::{Assist, Phase};
 use quorate_proto::{Digest, FileName};
 use quorate_registries::cache::Cache;
 
-use crate::build_dir::{BuildError, Failure};
+use crate::build_dir::{BuildDir, BuildError, Failure};
 use crate::release::ARTIFACT_BYTES_MAX;
 use crate::source::tree;
 use crate::source::unpack::is_ours;
@@ -61,6 +61,18 @@ pub fn take_in(out: &Path, name: FileName, cache: &Cache, violations: Vec<String
     let (digest, size_bytes) = (arrived.digest, arrived.size_bytes);
     cache.keep(arrived).map_err(BuildError::Disk)?;
     Ok(Built { name, digest, size_bytes, violations, assists: Vec::new() })
+}
+
+/// Runs [`take_in`] on another thread, with the size limit of the build.
+pub(crate) async fn store(
+    build_dir: &BuildDir,
+    out: PathBuf,
+    name: FileName,
+    cache: &Cache,
+    seen: Vec<String>,
+) -> Result<Built, BuildError> {
+    let (cache, limit) = (cache.clone(), build_dir.limits().file_bytes_max.min(BUILT_BYTES_MAX));
+    blocking(move || take_in(&out, name, &cache, seen, limit)).await
 }
 
 #[cfg(test)]

@@ -10,8 +10,8 @@ pub mod git;
 
 use std::path::{Path, PathBuf};
 
-use quorate_proto::FileName;
-use quorate_proto::result::Source;
+use quorate_proto::result::{FoundBy, Source, SourceKind};
+use quorate_proto::{Digest, FileName};
 use quorate_registries::RegistryError;
 
 use crate::archive::debian::DebianError;
@@ -64,6 +64,26 @@ pub struct Candidate {
     pub directory: Option<PathBuf>,
     /// Parts that the source references but does not contain.
     pub lacks: Vec<Lack>,
+}
+
+impl Candidate {
+    /// A candidate that is downloaded, and that its digest identifies.
+    pub(crate) fn downloaded(kind: SourceKind, uri: String, digest: Digest, found_by: FoundBy, material: Material) -> Self {
+        let digest = Some(digest);
+        let source = Source {
+            kind,
+            uri,
+            commit: None,
+            tree: None,
+            reference: None,
+            directory: None,
+            digest,
+            found_by,
+            evidence: None,
+            signature: None,
+        };
+        Self { source, material, time: None, fetched_from: None, directory: None, lacks: Vec::new() }
+    }
 }
 
 /// A part that a source references but does not contain.

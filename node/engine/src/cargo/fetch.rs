@@ -12,12 +12,12 @@ use std::path::Path;
 
 use quorate_proto::result::Phase;
 
-use crate::build_dir::{BuildDir, BuildError, Failure, OUT, SOURCE, TOOLS, Task, violations};
+use crate::build_dir::{BuildDir, BuildError, Failure, OUT, SOURCE, TOOLS, Task};
 use crate::cargo::plan::{BuildPlan, Checkout, IndexKind};
 use crate::cargo::proxy::TimeMachine;
 use crate::fetch::Inputs;
-use crate::proxy::{Proxy, Served, blame};
-use crate::sandbox::{Exit, Mode, Network};
+use crate::proxy::{Proxy, Served, blame_or};
+use crate::sandbox::{Mode, Network};
 use crate::source::git::GitError;
 use crate::source::git::adopt::stage_all;
 
@@ -145,11 +145,5 @@ async fn rehearse(build_dir: &BuildDir, plan: &BuildPlan, proxy: &Proxy) -> Resu
     let network = Network::Proxy { socket: proxy.socket().to_owned(), port: PORT };
     let task = Task { argv, variables: variables(plan), network, folders: plan.cargo.folders.clone(), tools: Mode::ReadWrite };
     let finished = build_dir.run(task).await?;
-    if finished.exit == Exit::Code(0) {
-        return Ok(violations(&finished));
-    }
-    let failure = Failure::of(Phase::Fetch, &finished, build_dir.limits());
-    // A temporary registry failure says nothing about the release, so it is tried again. A violation is reported first.
-    let blamed = blame(proxy.served().failures.values()).filter(|_| failure.violations.is_empty());
-    Err(blamed.unwrap_or(BuildError::Failed(failure)))
+    build_dir.check(Phase::Fetch, &finished).map_err(|failure| blame_or(failure, proxy.served().failures.values()))
 }

@@ -164,11 +164,7 @@ async fn page(shared: State<Arc<Shared>>, UrlPath((_, _, name)): UrlPath<(String
 
 async fn show(shared: &Shared, name: &str) -> Response {
     let Ok(name) = name.parse::<CrateName>() else { return StatusCode::NOT_FOUND.into_response() };
-    match look(shared, &name).await {
-        Ok(Some(text)) => ([(header::CONTENT_TYPE, "text/plain")], text).into_response(),
-        Ok(None) => StatusCode::NOT_FOUND.into_response(),
-        Err(error) => shared.recorder.failed(name.as_str(), &error),
-    }
+    shared.recorder.answer(name.as_str(), "text/plain", look(shared, &name).await)
 }
 
 async fn look(shared: &Shared, name: &CrateName) -> Result<Option<String>, ServeError> {
@@ -182,11 +178,7 @@ async fn look(shared: &Shared, name: &CrateName) -> Result<Option<String>, Serve
 async fn file(State(shared): State<Arc<Shared>>, UrlPath((name, version)): UrlPath<(String, String)>) -> Response {
     let parsed = (name.parse::<CrateName>(), Version::parse(&version));
     let (Ok(name), Ok(version)) = parsed else { return StatusCode::NOT_FOUND.into_response() };
-    match bring(&shared, &name, &version).await {
-        Ok(Some(body)) => ([(header::CONTENT_TYPE, "application/octet-stream")], body).into_response(),
-        Ok(None) => StatusCode::NOT_FOUND.into_response(),
-        Err(error) => shared.recorder.failed(name.as_str(), &error),
-    }
+    shared.recorder.answer(name.as_str(), "application/octet-stream", bring(&shared, &name, &version).await)
 }
 
 async fn bring(shared: &Shared, name: &CrateName, version: &Version) -> Result<Option<Body>, ServeError> {

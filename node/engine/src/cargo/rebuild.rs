@@ -1,16 +1,14 @@
 //! Packs a crate with `cargo package --no-verify`, which runs no code of the package.
 
-use std::path::PathBuf;
-
 use quorate_proto::FileName;
 use quorate_proto::result::Phase;
 use quorate_registries::cache::Cache;
 
-use crate::build_dir::{BuildDir, BuildError, Failure, OUT, Task, violations};
+use crate::build_dir::{BuildDir, BuildError, OUT, Task};
 use crate::cargo::fetch::{package_offline, variables};
 use crate::cargo::plan::{BuildPlan, Checkout};
-use crate::rebuild::{BUILT_BYTES_MAX, Built, blocking, take_in};
-use crate::sandbox::{Exit, Mode, Network};
+use crate::rebuild::{Built, store};
+use crate::sandbox::{Mode, Network};
 
 /// Where cargo writes the `.crate` file, below the output folder.
 const PACKED: &str = "target/package";
@@ -25,17 +23,12 @@ pub async fn rebuild(build_dir: &BuildDir, plan: &BuildPlan, file: &FileName, ca
         let argv = ["/bin/sh", "-c", NAME_COMMIT, "sh", &packed, file.as_str(), commit, named].map(str::to_owned);
         seen.extend(run(build_dir, plan, argv.into()).await?);
     }
-    let (out, cache, name): (PathBuf, _, _) = (build_dir.out().join(PACKED), cache.clone(), file.clone());
-    let limit = build_dir.limits().file_bytes_max.min(BUILT_BYTES_MAX);
-    blocking(move || take_in(&out, name, &cache, seen, limit)).await
+    store(build_dir, build_dir.out().join(PACKED), file.clone(), cache, seen).await
 }
 
 /// Runs a command without a network. Returns the violations of the sandbox.
 async fn run(build_dir: &BuildDir, plan: &BuildPlan, argv: Vec<String>) -> Result<Vec<String>, BuildError> {
     let (variables, folders) = (variables(plan), plan.cargo.folders.clone());
     let finished = build_dir.run(Task { argv, variables, network: Network::None, folders, tools: Mode::ReadWrite }).await?;
-    match finished.exit {
-        Exit::Code(0) => Ok(violations(&finished)),
-        _ => Err(Failure::of(Phase::Build, &finished, build_dir.limits()).into()),
-    }
+    Ok(build_dir.check(Phase::Build, &finished)?)
 }

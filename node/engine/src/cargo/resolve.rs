@@ -3,7 +3,6 @@
 //! Manifests show which folder of a tree holds the crate. They can inherit values from their workspace.
 
 use std::collections::BTreeSet;
-use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
 use quorate_registries::cargo::index::CrateName;
@@ -13,8 +12,8 @@ use serde::Deserialize;
 use crate::cargo::release::Facts;
 use crate::release::Release;
 use crate::resolve::ResolveError;
-use crate::resolve::git::{MEMBERS_MAX, ManifestRule, Named, PublishedMember, VersionRule, Wanted};
-use crate::source::{tree, unpack};
+use crate::resolve::git::{ManifestRule, Named, PublishedMember, VersionRule, Wanted, tar_members};
+use crate::source::tree;
 
 /// The manifest's name.
 const FILE: &str = "Cargo.toml";
@@ -26,9 +25,6 @@ const DEPTH_MAX: usize = 8;
 /// Limits for dependencies: names per tree, and the depth of nested tables.
 const NAMES_MAX: usize = 5000;
 const TABLE_DEPTH_MAX: usize = 8;
-/// Largest published member to compare, and the limit for all members together, in bytes.
-const MEMBER_BYTES_MAX: u64 = 16 << 20;
-const MEMBERS_BYTES_MAX: u64 = 256 << 20;
 
 /// Facts about a crate from its source tree.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -183,7 +179,7 @@ fn collect(table: &toml::Table, depth_left: usize, names: &mut BTreeSet<CrateNam
 pub async fn wanted(release: &Release<Facts>) -> Wanted<'_> {
     let path = release.path.clone();
     // If the file cannot be read, candidates are ordered only by how they were found.
-    let members = tokio::task::spawn_blocking(move || members(&path)).await.ok().and_then(Result::ok).unwrap_or_default();
+    let members = tokio::task::spawn_blocking(move || members(&path)).await.unwrap_or_default();
     let Facts { name, version, published, .. } = &release.facts;
     Wanted {
         repositories: &published.repositories,
@@ -200,25 +196,13 @@ pub async fn wanted(release: &Release<Facts>) -> Wanted<'_> {
 }
 
 /// Members that cargo copies unchanged. The original manifest gets the name that it has in the repository.
-fn members(path: &Path) -> Result<Vec<PublishedMember>, unpack::UnpackError> {
-    let mut members = Vec::new();
-    let mut left = MEMBERS_BYTES_MAX;
-    unpack::walk(path, "crate.tar.gz", |entry| {
-        let (size, inside) = (entry.size(), unpack::below_top(&entry.path()?));
-        let is_taken = entry.header().entry_type().is_file() && members.len() < MEMBERS_MAX && size <= MEMBER_BYTES_MAX.min(left);
-        let Some(inside) = inside.filter(|_| is_taken) else { return Ok(()) };
-        let name = match inside.to_str() {
-            Some("Cargo.toml" | "Cargo.lock" | ".cargo_vcs_info.json") | None => return Ok(()),
-            Some("Cargo.toml.orig") => FILE,
-            Some(name) => name,
-        };
-        left -= size;
-        let mut content = Vec::new();
-        entry.take(MEMBER_BYTES_MAX).read_to_end(&mut content)?;
-        members.push(PublishedMember::of(name, &content, false));
-        Ok(())
-    })?;
-    Ok(members)
+fn members(path: &Path) -> Vec<PublishedMember> {
+    let copied = |member: PublishedMember| match member.path.as_str() {
+        "Cargo.toml" | "Cargo.lock" | ".cargo_vcs_info.json" => None,
+        "Cargo.toml.orig" => Some(PublishedMember { path: FILE.to_owned(), ..member }),
+        _ => Some(member),
+    };
+    tar_members(path, "crate.tar.gz").into_iter().filter_map(copied).collect()
 }
 
 /// Reads name and version from `Cargo.toml`, including inherited values.

@@ -59,7 +59,7 @@ pub fn entry(deb: &Path, binary: &Binary) -> Result<Option<Entry>, UnpackError> 
     let names = ["changelog.Debian", "changelog"].map(|name| [format!("{name}.{}.gz", binary.architecture), format!("{name}.gz")]);
     let names: Vec<_> = names.iter().flatten().map(|name| format!("{folder}/{name}")).collect();
     let (mut newest, mut found) = (0, None);
-    unpack::walk_tar(data(deb)?, |member| {
+    unpack::walk_tar(data(deb)?, unpack::Limits::default(), |member| {
         newest = newest.max(member.header().mtime().unwrap_or(0));
         let path = member.path()?.into_owned();
         let is_changelog = names.iter().any(|name| Path::new(name) == path.strip_prefix("./").unwrap_or(&path));

@@ -13,7 +13,7 @@ use std::path::PathBuf;
 use quorate_proto::result::Phase;
 use quorate_registries::cache::Cache;
 
-use crate::build_dir::{BuildDir, BuildError, BuildRoot, Failure, TOOLS, Task, violations};
+use crate::build_dir::{BuildDir, BuildError, BuildRoot, Failure, TOOLS, Task};
 use crate::deb::binary_only::Entry;
 use crate::deb::plan::{BuildPlan, PLACE};
 use crate::deb::proxy::OpenSuites;
@@ -21,7 +21,7 @@ use crate::environment::Surroundings;
 use crate::environment::{Rootfs, RootfsError, RootfsSpec};
 use crate::fetch::Inputs;
 use crate::proxy::{self, FetchedFile, Hope, Proxy, Served};
-use crate::sandbox::{Exit, Mode, Network, Root};
+use crate::sandbox::{Mode, Network, Root};
 
 /// The proxy's port inside the sandbox.
 const PORT: u16 = 3142;
@@ -173,14 +173,8 @@ async fn step(
 ) -> Result<(), BuildError> {
     let variables: BTreeMap<_, _> = [("APT_CONFIG".to_owned(), format!("{TOOLS}/apt/apt.conf"))].into();
     let task = Task { argv: argv.to_vec(), variables, network, folders: Vec::new(), tools: Mode::ReadWrite };
-    let finished = build_dir.run_in(task, place).await?;
-    match finished.exit {
-        Exit::Code(0) => {
-            seen.extend(violations(&finished));
-            Ok(())
-        }
-        _ => Err(Failure::of(phase, &finished, build_dir.limits()).into()),
-    }
+    seen.extend(build_dir.check(phase, &build_dir.run_in(task, place).await?)?);
+    Ok(())
 }
 
 /// Blames the archive for a failure of apt if the archive failed and may work again later.

@@ -7,10 +7,10 @@ use quorate_proto::FileName;
 use quorate_proto::result::Phase;
 use quorate_registries::cache::Cache;
 
-use crate::build_dir::{BuildDir, BuildError, BuildRoot, Failure, Task, violations};
+use crate::build_dir::{BuildDir, BuildError, BuildRoot, Task};
 use crate::deb::plan::{BuildPlan, PLACE};
-use crate::rebuild::{BUILT_BYTES_MAX, Built, blocking, take_in};
-use crate::sandbox::{Exit, Mode, Network, Root};
+use crate::rebuild::{Built, store};
+use crate::sandbox::{Mode, Network, Root};
 
 /// Environment variables of Debian's own builders. `dpkg-buildpackage` sets `SOURCE_DATE_EPOCH` from the changelog.
 ///
@@ -35,11 +35,6 @@ pub async fn rebuild(build_dir: &BuildDir, plan: &BuildPlan, file: &FileName, ca
     let variables: BTreeMap<_, _> = VARIABLES.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
     let argv = argv.map(str::to_owned).into();
     let task = Task { argv, variables, network: Network::None, folders: Vec::new(), tools: Mode::ReadOnly };
-    let finished = build_dir.run_in(task, &place).await?;
-    if finished.exit != Exit::Code(0) {
-        return Err(Failure::of(Phase::Build, &finished, build_dir.limits()).into());
-    }
-    let (out, file, cache) = (build_dir.source(), file.clone(), cache.clone());
-    let limit = build_dir.limits().file_bytes_max.min(BUILT_BYTES_MAX);
-    blocking(move || take_in(&out, file, &cache, violations(&finished), limit)).await
+    let seen = build_dir.check(Phase::Build, &build_dir.run_in(task, &place).await?)?;
+    store(build_dir, build_dir.source(), file.clone(), cache, seen).await
 }

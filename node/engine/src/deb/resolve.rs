@@ -1,7 +1,7 @@
 //! Finds the source of a Debian package in the signed `Sources` index.
 
 use quorate_proto::FileName;
-use quorate_proto::result::{FoundBy, Source, SourceKind};
+use quorate_proto::result::{FoundBy, SourceKind};
 use quorate_registries::Http;
 use quorate_registries::cache::Cache;
 
@@ -55,19 +55,8 @@ async fn candidate(suite: &Suite, package: &SourcePackage, http: &Http, cache: &
         };
         files.push((file.name.parse::<FileName>().map_err(|error| none(&error.to_string()))?, path));
     }
-    let source = Source {
-        kind: SourceKind::SourceArchive,
-        uri: package_url(&package.source, &package.version, "source"),
-        commit: None,
-        tree: None,
-        reference: None,
-        directory: None,
-        digest: Some(dsc.digest),
-        found_by: FoundBy::Archive,
-        evidence: None,
-        signature: None,
-    };
+    let uri = package_url(&package.source, &package.version, "source");
     let fetched_from = suite.address(&format!("{}/{}", package.directory, dsc.name))?.to_string();
-    let material = Material::Files(files);
-    Ok(Candidate { source, material, time: None, fetched_from: Some(fetched_from), directory: None, lacks: Vec::new() })
+    let candidate = Candidate::downloaded(SourceKind::SourceArchive, uri, dsc.digest, FoundBy::Archive, Material::Files(files));
+    Ok(Candidate { fetched_from: Some(fetched_from), ..candidate })
 }

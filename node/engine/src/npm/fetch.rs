@@ -10,13 +10,13 @@ use std::path::Path;
 use quorate_proto::result::Phase;
 use serde_json::json;
 
-use crate::build_dir::{BuildDir, BuildError, Failure, violations};
+use crate::build_dir::{BuildDir, BuildError};
 use crate::fetch::Inputs;
 use crate::npm::plan::{Install, InstalledBy, Work, inside};
 use crate::npm::proxy::{PORT, TimeMachine};
 use crate::npm::rebuild::bench::{Bench, Equipment};
-use crate::proxy::{Proxy, blame};
-use crate::sandbox::{Exit, Mode, Network};
+use crate::proxy::{Proxy, blame_or};
+use crate::sandbox::{Mode, Network};
 use crate::source::tree;
 
 /// The folder for copies of the files in [`Work::kept`], below the tools folder.
@@ -113,13 +113,9 @@ pub async fn install(build_dir: &BuildDir, bench: &Bench, install: &Install, mac
     let task = bench.task(&bench.build, argv, network, Mode::ReadWrite);
     let finished = build_dir.run(task).await?;
     let served = proxy.served();
-    if finished.exit != Exit::Code(0) {
-        let failure = Failure::of(Phase::Fetch, &finished, build_dir.limits());
-        let blamed = blame(served.failures.values()).filter(|_| failure.violations.is_empty());
-        return Err(blamed.unwrap_or(BuildError::Failed(failure)));
-    }
+    let violations = build_dir.check(Phase::Fetch, &finished).map_err(|failure| blame_or(failure, served.failures.values()))?;
     let unfiltered = if machine_sees_time(install) { served.unfiltered.into_iter().collect() } else { Vec::new() };
-    Ok(Inputs { files: served.files, unfiltered, violations: violations(&finished), surroundings: None })
+    Ok(Inputs { files: served.files, unfiltered, violations, surroundings: None })
 }
 
 /// Whether the registry's publication times affect the result. With a lock file of npm they do not.

@@ -9,8 +9,9 @@ mod view;
 use std::sync::Arc;
 
 use axum::Router;
+use axum::body::Body;
 use axum::extract::State;
-use axum::http::{StatusCode, Uri, header};
+use axum::http::{StatusCode, Uri};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
 use quorate_proto::{Digest, FileName, Purl, Timestamp};
@@ -110,16 +111,10 @@ impl Withheld {
 
 async fn answer(State(shared): State<Arc<Shared>>, uri: Uri) -> Response {
     match asked(uri.path()) {
-        Some(Asked::Package(name)) => match shared.package(&name).await {
-            Ok(Some(page)) => ([(header::CONTENT_TYPE, "application/json")], page).into_response(),
-            Ok(None) => StatusCode::NOT_FOUND.into_response(),
-            Err(error) => shared.recorder.failed(name.as_str(), &error),
-        },
-        Some(Asked::Tarball(name, version)) => match shared.tarball(&name, &version).await {
-            Ok(Some(answer)) => answer,
-            Ok(None) => StatusCode::NOT_FOUND.into_response(),
-            Err(error) => shared.recorder.failed(name.as_str(), &error),
-        },
+        Some(Asked::Package(name)) => shared.recorder.answer(name.as_str(), "application/json", shared.package(&name).await),
+        Some(Asked::Tarball(name, version)) => {
+            shared.recorder.answer(name.as_str(), "application/octet-stream", shared.tarball(&name, &version).await)
+        }
         None => StatusCode::NOT_FOUND.into_response(),
     }
 }
@@ -167,7 +162,7 @@ impl Shared {
         }
     }
 
-    async fn tarball(&self, name: &PackageName, version: &str) -> Result<Option<Response>, ServeError> {
+    async fn tarball(&self, name: &PackageName, version: &str) -> Result<Option<Body>, ServeError> {
         let machine = &self.machine;
         if packument::version(version).is_none_or(|version| machine.withheld.hides(name, &version)) {
             return Ok(None);
@@ -200,7 +195,7 @@ impl Shared {
         Ok(Some(Offer { url, integrity }))
     }
 
-    async fn bring(&self, name: &PackageName, version: &str, offer: &Offer) -> Result<Option<Response>, ServeError> {
+    async fn bring(&self, name: &PackageName, version: &str, offer: &Offer) -> Result<Option<Body>, ServeError> {
         let machine = &self.machine;
         if offer.integrity.is_empty() {
             return Ok(None);
@@ -215,7 +210,7 @@ impl Shared {
         let project = name.to_string();
         let fetched = FetchedFile { name: file, project, version: version.to_owned(), uri, url: offer.url.clone(), digest, size_bytes };
         self.recorder.hand_out(&format!("{name}@{version}"), fetched)?;
-        Ok(Some(([(header::CONTENT_TYPE, "application/octet-stream")], stream_of(opened)).into_response()))
+        Ok(Some(stream_of(opened)))
     }
 }
 

@@ -1,7 +1,6 @@
 //! Describes an npm release to the git search, and finds its source among Debian's `node-*` packages.
 
 use std::io::Read as _;
-use std::path::Path;
 
 use quorate_proto::result::SourceKind;
 use quorate_registries::Http;
@@ -13,19 +12,15 @@ use crate::archive::sources_index::Family;
 use crate::npm::release::{Facts, manifest};
 use crate::release::Release;
 use crate::resolve::debian::Sought;
-use crate::resolve::git::{MEMBERS_MAX, ManifestRule, Named, PublishedMember, VersionRule, Wanted};
+use crate::resolve::git::{ManifestRule, Named, VersionRule, Wanted, tar_members};
 use crate::resolve::{Candidate, Material, ResolveError};
 use crate::source::unpack;
-
-/// Largest published member to compare, and the limit for all members together, in bytes.
-const MEMBER_BYTES_MAX: u64 = 16 << 20;
-const MEMBERS_BYTES_MAX: u64 = 256 << 20;
 
 /// Describes the release to the git search.
 pub async fn wanted(release: &Release<Facts>) -> Wanted<'_> {
     let path = release.path.clone();
     // If the file cannot be read, candidates are ordered only by how they were found.
-    let members = tokio::task::spawn_blocking(move || members(&path)).await.ok().flatten().unwrap_or_default();
+    let members = tokio::task::spawn_blocking(move || tar_members(&path, "published.tgz")).await.unwrap_or_default();
     let Facts { name, version, repositories, directory, git_head, .. } = &release.facts;
     let mut names = vec![name.to_string()];
     for other in [name.bare().to_owned(), name.flat()] {
@@ -45,26 +40,6 @@ pub async fn wanted(release: &Release<Facts>) -> Wanted<'_> {
         versions: VersionRule::Semver,
         manifest: &NpmManifest,
     }
-}
-
-fn members(path: &Path) -> Option<Vec<PublishedMember>> {
-    let mut members = Vec::new();
-    let mut left = MEMBERS_BYTES_MAX;
-    let walked = unpack::walk(path, "published.tgz", |entry| {
-        let size = entry.size();
-        let inside = unpack::below_top(&entry.path()?);
-        let wanted = entry.header().entry_type().is_file() && members.len() < MEMBERS_MAX && size <= MEMBER_BYTES_MAX.min(left);
-        if let Some(inside) = inside.filter(|_| wanted) {
-            left -= size;
-            let mut content = Vec::new();
-            entry.take(MEMBER_BYTES_MAX).read_to_end(&mut content)?;
-            let executable = entry.header().mode().is_ok_and(|mode| mode & 0o100 != 0);
-            members.push(PublishedMember::of(inside.to_string_lossy(), &content, executable));
-        }
-        Ok(())
-    });
-    walked.ok()?;
-    Some(members)
 }
 
 /// Reads name and version from `package.json`.

@@ -4,7 +4,6 @@ pub mod lock;
 pub mod siblings;
 
 use std::collections::BTreeSet;
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use quorate_registries::npm::PackageName;
@@ -184,26 +183,14 @@ fn licences(tree: &Path, root: &Path) -> Result<Vec<String>, ResolveError> {
 
 /// Folders that may have the package. The top folder is first, deeper ones follow.
 fn folders(tree: &Path) -> Vec<PathBuf> {
-    let mut found = vec![PathBuf::new()];
-    let mut level = vec![PathBuf::new()];
-    for _ in 0..DEPTH_MAX {
-        let mut next = Vec::new();
-        for folder in level {
-            let entries = fs::read_dir(tree.join(&folder)).into_iter().flatten().flatten();
-            let inner =
-                entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir())).map(|entry| folder.join(entry.file_name()));
-            next.extend(inner.filter(|path| !path.ends_with(".git") && !path.ends_with("node_modules")));
-        }
-        next.sort();
-        found.extend(next.iter().take(FOLDERS_MAX.saturating_sub(found.len())).cloned());
-        level = next;
-    }
-    found
+    tree::levels(tree, &[".git", "node_modules"]).take(1 + DEPTH_MAX).flatten().take(FOLDERS_MAX).collect()
 }
 
 #[cfg(test)]
 mod tests {
     #![expect(clippy::unwrap_used, reason = "tests")]
+    use std::fs;
+
     use super::*;
 
     fn tree(files: &[(&str, &str)]) -> tempfile::TempDir {

@@ -18,7 +18,7 @@ use super::form::Form;
 use super::intermediates::before;
 use super::record::Record;
 use super::{Engine, Progress, RebuildError, Step, large_files, now, rank};
-use crate::build_dir::{BuildDir, BuildError, Cause, Failure, Tools};
+use crate::build_dir::{BuildDir, BuildError, Cause, Failure};
 use crate::compare;
 use crate::ecosystem::{Described, Ecosystem, Given, Tried};
 use crate::fetch::Inputs;
@@ -174,9 +174,7 @@ impl Engine {
     }
 
     pub(super) fn build_dir(&self) -> Result<BuildDir, RebuildError> {
-        let tools =
-            Tools { sandbox: self.context.sandbox.clone(), limits: self.context.limits.clone(), decoys: self.context.decoys.clone() };
-        BuildDir::new(&self.context.work_dir, tools).map_err(RebuildError::disk("creating a folder for the build"))
+        self.context.build_dir(self.context.limits.clone()).map_err(RebuildError::disk("creating a folder for the build"))
     }
 
     async fn trial<E: Ecosystem>(

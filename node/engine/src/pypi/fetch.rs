@@ -10,15 +10,14 @@ use pep440_rs::Version;
 use pep508_rs::VersionOrUrl;
 use quorate_proto::result::Phase;
 
-use crate::build_dir::{BuildDir, BuildError, Failure, TOOLS, Task, violations};
-use crate::fetch::Inputs;
-use crate::proxy::{Failed, FetchedFile, Proxy, blame, describe};
+use crate::build_dir::{BuildDir, BuildError, Failure, TOOLS, Task};
+use crate::fetch::{Inputs, check_out};
+use crate::proxy::{Failed, FetchedFile, Proxy, blame_or};
 use crate::pypi::plan::{BuildPlan, PlanError, REQUIREMENTS_MAX, Route, checked_requirement, requirement};
 use crate::pypi::proxy::TimeMachine;
 use crate::pypi::rebuild::backend::{self, Hook, python_variables};
 use crate::pypi::release::Target;
-use crate::sandbox::{Exit, Mode, Network, SandboxError};
-use crate::source::git::adopt::Head;
+use crate::sandbox::{Mode, Network, SandboxError};
 
 /// The proxy's port inside the sandbox.
 const PORT: u16 = 3141;
@@ -66,14 +65,6 @@ pub async fn fetch(build_dir: &BuildDir, plan: &BuildPlan, machine: TimeMachine)
         }
         Err(error) => Err(error),
     }
-}
-
-async fn check_out(build_dir: &BuildDir, head: &Head) -> Result<(), BuildError> {
-    head.check_out(&build_dir.source()).await.map_err(|error| match error {
-        error if error.is_temporary() => BuildError::Disk(std::io::Error::other(error)),
-        error => BuildError::Failed(Failure::found(Phase::Fetch, describe(&error))),
-    })?;
-    Ok(build_dir.hand_over()?)
 }
 
 async fn rounds(build_dir: &BuildDir, plan: &BuildPlan, proxy: &Proxy, seen: &mut Vec<String>) -> Result<(), BuildError> {
@@ -124,20 +115,15 @@ async fn install(
         seen.extend(last.err().map(|failure| failure.violations).unwrap_or_default());
         last = pip(build_dir, plan, proxy, requirements, Kinds::All).await?;
     }
-    match last {
-        Ok(violations) => {
-            seen.extend(violations);
-            Ok(())
-        }
-        Err(failure) => Err(classify(failure, &needed, &proxy.served().failures)),
-    }
+    seen.extend(last.map_err(|failure| classify(failure, &needed, &proxy.served().failures))?);
+    Ok(())
 }
 
 /// Blames the registry for a failure of pip only if a project that pip needed failed and may work later. The build could
 /// ask for other projects to make its own failure look like one of the registry.
 fn classify(failure: Failure, needed: &BTreeSet<String>, failures: &BTreeMap<String, Failed>) -> BuildError {
     let of_needed = failures.iter().filter(|(project, _)| needed.contains(*project)).map(|(_, failed)| failed);
-    blame(of_needed).filter(|_| failure.violations.is_empty()).unwrap_or(BuildError::Failed(failure))
+    blame_or(failure, of_needed)
 }
 
 /// The file types that pip may install.
@@ -180,11 +166,7 @@ async fn pip(
     }
     let network = Network::Proxy { socket: proxy.socket().to_owned(), port: PORT };
     let task = Task { argv, variables: python_variables(), network, folders: plan.python.folders.clone(), tools: Mode::ReadWrite };
-    let finished = build_dir.run(task).await?;
-    Ok(match finished.exit {
-        Exit::Code(0) => Ok(violations(&finished)),
-        _ => Err(Failure::of(Phase::Fetch, &finished, build_dir.limits())),
-    })
+    Ok(build_dir.check(Phase::Fetch, &build_dir.run(task).await?))
 }
 
 /// Whether a requirement is certainly met by the installed files. If unsure, returns false, and pip decides.

@@ -13,7 +13,7 @@ use quorate_registries::cache::Cache;
 use crate::build_dir::{BuildDir, BuildError, Failure};
 use crate::pypi::plan::{BuildPlan, Route};
 use crate::pypi::release::Target;
-use crate::rebuild::{BUILT_BYTES_MAX, Built, blocking, take_in};
+use crate::rebuild::{Built, blocking, store};
 use crate::source::unpack::{self, UnpackError, is_ours};
 use backend::Hook;
 
@@ -36,9 +36,7 @@ pub async fn rebuild(build_dir: &BuildDir, plan: &BuildPlan, cache: &Cache) -> R
 async fn step(build_dir: &BuildDir, plan: &BuildPlan, hook: Hook, cache: &Cache) -> Result<Built, BuildError> {
     let answer = backend::build(build_dir, plan, hook).await?;
     let assists = answer.renamed.iter().map(|changed| names::assist_for(*changed, &plan.names)).collect();
-    let (out, cache) = (build_dir.out(), cache.clone());
-    let limit = build_dir.limits().file_bytes_max.min(BUILT_BYTES_MAX);
-    let built = blocking(move || take_in(&out, answer.value, &cache, answer.violations, limit)).await?;
+    let built = store(build_dir, build_dir.out(), answer.value, cache, answer.violations).await?;
     Ok(Built { assists, ..built })
 }
 

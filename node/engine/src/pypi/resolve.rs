@@ -1,13 +1,12 @@
 //! Describes a Python release to the git search, and finds its source distribution.
 
 use std::collections::{BTreeMap, HashSet};
-use std::io::Read as _;
 use std::path::{Path, PathBuf};
 use std::str::FromStr as _;
 
 use pep440_rs::Version;
 use quorate_proto::FileName;
-use quorate_proto::result::{FoundBy, Source, SourceKind};
+use quorate_proto::result::{FoundBy, SourceKind};
 use quorate_registries::Http;
 use quorate_registries::cache::Cache;
 
@@ -16,14 +15,9 @@ use crate::archive::sources_index::Family;
 use crate::pypi::release::{Facts, Target, target_of, wheel_members};
 use crate::release::Release;
 use crate::resolve::debian::Sought;
-use crate::resolve::git::{MEMBERS_MAX, ManifestRule, Named, PublishedMember, VersionRule, Wanted};
+use crate::resolve::git::{MEMBERS_BYTES_MAX, MEMBERS_MAX, ManifestRule, Named, PublishedMember, VersionRule, Wanted, tar_members};
 use crate::resolve::{Candidate, Material, ResolveError, SOURCE_BYTES_MAX};
 use crate::source::manifest::Manifest;
-use crate::source::unpack;
-
-/// Largest published member to compare, and the limit for all members together, in bytes.
-const MEMBER_BYTES_MAX: u64 = 16 << 20;
-const MEMBERS_BYTES_MAX: u64 = 256 << 20;
 
 /// Finds the source distribution that was published with a wheel.
 pub async fn published(release: &Release<Facts>, http: &Http, cache: &Cache) -> Result<Vec<Candidate>, ResolveError> {
@@ -33,20 +27,8 @@ pub async fn published(release: &Release<Facts>, http: &Http, cache: &Cache) -> 
     let none = || ResolveError::None("the index has no source distribution of this version".to_owned());
     let file = release.facts.source_distribution.as_ref().ok_or_else(none)?;
     let download = http.download(&file.url, file.sha256, SOURCE_BYTES_MAX, cache).await.map_err(ResolveError::of_listed)?;
-    let source = Source {
-        kind: SourceKind::SourceDistribution,
-        uri: file.url.to_string(),
-        commit: None,
-        tree: None,
-        reference: None,
-        directory: None,
-        digest: Some(download.digest),
-        found_by: FoundBy::Index,
-        evidence: None,
-        signature: None,
-    };
     let material = Material::Archive { path: download.path, name: file.name.to_string() };
-    Ok(vec![Candidate { source, material, time: None, fetched_from: None, directory: None, lacks: Vec::new() }])
+    Ok(vec![Candidate::downloaded(SourceKind::SourceDistribution, file.url.to_string(), download.digest, FoundBy::Index, material)])
 }
 
 /// Finds Debian's source archives of the release.
@@ -104,23 +86,7 @@ fn members(path: &Path, name: &FileName) -> Option<Vec<PublishedMember>> {
                 members.push(PublishedMember::of(path, &content, false));
             }
         }
-        Target::SourceDistribution => {
-            let mut left = MEMBERS_BYTES_MAX;
-            let walked = unpack::walk(path, name.as_str(), |entry| {
-                let size = entry.size();
-                let inside = unpack::below_top(&entry.path()?);
-                let wanted = entry.header().entry_type().is_file() && members.len() < MEMBERS_MAX && size <= MEMBER_BYTES_MAX.min(left);
-                if let Some(inside) = inside.filter(|_| wanted) {
-                    left -= size;
-                    let mut content = Vec::new();
-                    entry.take(MEMBER_BYTES_MAX).read_to_end(&mut content)?;
-                    let executable = entry.header().mode().is_ok_and(|mode| mode & 0o100 != 0);
-                    members.push(PublishedMember::of(inside.to_string_lossy(), &content, executable));
-                }
-                Ok(())
-            });
-            walked.ok()?;
-        }
+        Target::SourceDistribution => members = tar_members(path, name.as_str()),
     }
     members.retain(|member| !is_generated(&member.path));
     Some(members)

@@ -112,20 +112,10 @@ impl Debian {
             return Err(ResolveError::None("Debian's archive is the published source distribution, packed again".to_owned()));
         }
         let version = entry.version.replace('+', "%2B").replace(':', "%3A");
-        let source = Source {
-            kind,
-            uri: format!("pkg:deb/debian/{}@{version}?arch=source", entry.package),
-            commit,
-            tree: None,
-            reference: None,
-            directory: None,
-            digest: Some(entry.digest),
-            found_by,
-            evidence: None,
-            signature: None,
-        };
+        let uri = format!("pkg:deb/debian/{}@{version}?arch=source", entry.package);
         let material = Material::Archive { path, name: entry.file.clone() };
-        Ok(Candidate { source, material, time: None, fetched_from: Some(url.to_string()), directory: None, lacks: Vec::new() })
+        let candidate = Candidate::downloaded(kind, uri, entry.digest, found_by, material);
+        Ok(Candidate { source: Source { commit, ..candidate.source }, fetched_from: Some(url.to_string()), ..candidate })
     }
 
     fn address(&self, path: &str) -> Result<Url, DebianError> {

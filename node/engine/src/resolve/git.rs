@@ -14,6 +14,7 @@
 
 pub mod lfs;
 pub mod location;
+mod members;
 pub mod mirror;
 pub mod miss;
 pub mod order;
@@ -45,6 +46,7 @@ use crate::source::git::history::OWN;
 use crate::source::git::{GitError, Tag};
 use inspect::{Inspection, Inspector};
 pub use location::{Direct, Mirror, MirrorError};
+pub(crate) use members::{MEMBERS_BYTES_MAX, tar_members};
 pub use mirror::MirrorEnd;
 pub use miss::{Miss, Misses};
 pub use order::{PublishedMember, blob_id};

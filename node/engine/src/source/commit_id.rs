@@ -22,21 +22,13 @@ pub fn commit_id(mut tar: impl Read) -> Option<String> {
     let size = usize::from_str_radix(size, 8).ok().filter(|size| *size <= RECORDS_BYTES_MAX)?;
     let mut records = vec![0; size];
     tar.read_exact(&mut records).ok()?;
-    comment(&records).filter(|text| is_commit(text))
+    commit_in(&records)
 }
 
-/// Finds the `comment` record. Pax records are `<length> <key>=<value>\n`; the length covers the whole record.
-fn comment(mut records: &[u8]) -> Option<String> {
-    while !records.is_empty() {
-        let space = records.iter().position(|byte| *byte == b' ')?;
-        let length: usize = std::str::from_utf8(&records[..space]).ok()?.parse().ok()?;
-        let record = records.get(space + 1..length.checked_sub(1)?)?;
-        if let Some(value) = record.strip_prefix(b"comment=") {
-            return String::from_utf8(value.to_vec()).ok();
-        }
-        records = records.get(length..)?;
-    }
-    None
+/// The commit that the `comment` among these pax records names.
+pub(crate) fn commit_in(records: &[u8]) -> Option<String> {
+    let comment = tar::PaxExtensions::new(records).flatten().find(|record| record.key() == Ok("comment"))?;
+    comment.value().ok().filter(|text| is_commit(text)).map(str::to_owned)
 }
 
 #[cfg(test)]
@@ -67,6 +59,6 @@ mod tests {
             assert_eq!(commit_id(tar(records, b'g').as_slice()), None);
         }
         assert_eq!(commit_id(&[0; 100][..]), None);
-        assert_eq!(comment(b"13 path=abcd\n11 comment\n").as_deref(), None);
+        assert_eq!(commit_in(b"13 path=abcd\n11 comment\n").as_deref(), None);
     }
 }

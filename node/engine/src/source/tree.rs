@@ -53,23 +53,23 @@ pub fn make_folder(root: &Path, relative: &Path) -> io::Result<Option<PathBuf>> 
 
 /// Lists the folders with a manifest of a Python package, relative to `root` and nearest first.
 pub fn package_folders(root: &Path) -> Vec<PathBuf> {
-    let mut found = Vec::new();
-    let mut level = vec![PathBuf::new()];
-    for _ in 0..DEPTH_MAX {
+    let has = |folder: &Path, name| root.join(folder).join(name).symlink_metadata().is_ok();
+    let is_package = |folder: &PathBuf| ["pyproject.toml", "setup.py", "setup.cfg"].iter().any(|name| has(folder, name));
+    levels(root, &[".git"]).take(DEPTH_MAX).flatten().filter(is_package).collect()
+}
+
+/// The folders of a tree level by level, from the top folder down, each level sorted. Follows no links.
+pub(crate) fn levels(root: &Path, skipped: &[&str]) -> impl Iterator<Item = Vec<PathBuf>> {
+    std::iter::successors(Some(vec![PathBuf::new()]), move |level| {
         let mut next = Vec::new();
         for folder in level {
-            let here = root.join(&folder);
-            if ["pyproject.toml", "setup.py", "setup.cfg"].iter().any(|name| here.join(name).symlink_metadata().is_ok()) {
-                found.push(folder.clone());
-            }
-            let entries = fs::read_dir(&here).into_iter().flatten().flatten();
-            let folders = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
-            next.extend(folders.map(|entry| folder.join(entry.file_name())).filter(|path| !path.ends_with(".git")));
+            let entries = fs::read_dir(root.join(folder)).into_iter().flatten().flatten();
+            let folders = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir())).map(|entry| entry.file_name());
+            next.extend(folders.filter(|name| !skipped.iter().any(|skip| name == skip)).map(|name| folder.join(name)));
         }
         next.sort();
-        level = next;
-    }
-    found
+        (!next.is_empty()).then_some(next)
+    })
 }
 
 /// Sets the mode that git records, 644 or 755, on every file and folder below `root`. Build tools copy modes into

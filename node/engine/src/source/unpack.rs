@@ -126,7 +126,7 @@ pub fn unpack(path: &Path, name: &str, into: &Path) -> Result<Unpacked, UnpackEr
 /// Like [`unpack`], with other limits.
 pub fn unpack_within(path: &Path, name: &str, into: &Path, limits: Limits) -> Result<Unpacked, UnpackError> {
     let mut unpacking = Unpacking { into, left: limits.bytes, limits, links: BTreeMap::new(), newest: None };
-    walk_within(path, name, limits, |entry| unpacking.entry(entry))?;
+    walk_tar(reader(path, name)?, limits, |entry| unpacking.entry(entry))?;
     unpacking.link()?;
     super::tree::reset_modes(into)?;
     Ok(Unpacked { newest: unpacking.newest })
@@ -148,27 +148,11 @@ pub(crate) fn walk(
     name: &str,
     take: impl FnMut(&mut Entry<'_, Box<dyn Read>>) -> Result<(), UnpackError>,
 ) -> Result<(), UnpackError> {
-    walk_within(path, name, Limits::default(), take)
+    walk_tar(reader(path, name)?, Limits::default(), take)
 }
 
-fn walk_within(
-    path: &Path,
-    name: &str,
-    limits: Limits,
-    take: impl FnMut(&mut Entry<'_, Box<dyn Read>>) -> Result<(), UnpackError>,
-) -> Result<(), UnpackError> {
-    walk_in(reader(path, name)?, limits, take)
-}
-
-/// Like [`walk`], for a tar that is not a file of its own.
+/// Like [`walk`], for an uncompressed tar.
 pub(crate) fn walk_tar(
-    tar: impl Read + 'static,
-    take: impl FnMut(&mut Entry<'_, Box<dyn Read>>) -> Result<(), UnpackError>,
-) -> Result<(), UnpackError> {
-    walk_in(tar, Limits::default(), take)
-}
-
-fn walk_in(
     tar: impl Read + 'static,
     limits: Limits,
     mut take: impl FnMut(&mut Entry<'_, Box<dyn Read>>) -> Result<(), UnpackError>,

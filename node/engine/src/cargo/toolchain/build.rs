@@ -15,7 +15,7 @@ use tokio::sync::watch;
 
 use super::lock::{self, Change, Package, WRITER};
 use super::{Building, How, Installed, Provenance, Toolchain, ToolchainCache, ToolchainError, keep};
-use crate::build_dir::{BuildDir, BuildError, Failure, OUT, SOURCE, TOOLS, Task, Tools};
+use crate::build_dir::{BuildDir, BuildError, Failure, OUT, SOURCE, TOOLS, Task};
 use crate::cargo::fetch::{PORT, write_home};
 use crate::cargo::proxy::TimeMachine;
 use crate::ecosystem::Context;
@@ -159,11 +159,8 @@ impl Site {
     }
 
     async fn lay_out(&self, line: &Line) -> Result<BuildDir, BuildError> {
-        let Context { sandbox, limits, decoys, work_dir, cache, .. } = &self.context;
-        let limits = Limits { wall: WALL_MAX, ..limits.clone() };
-        let tools = Tools { sandbox: sandbox.clone(), limits, decoys: decoys.clone() };
-        let build_dir = BuildDir::new(work_dir, tools)?;
-        let download = self.registry.download(line, CRATE_BYTES_MAX, cache).await;
+        let build_dir = self.context.build_dir(Limits { wall: WALL_MAX, ..self.context.limits.clone() })?;
+        let download = self.registry.download(line, CRATE_BYTES_MAX, &self.context.cache).await;
         let download = download.map_err(|error| BuildError::Registry(crate::proxy::describe(&error)))?;
         let source = build_dir.source();
         let unpacked = tokio::task::spawn_blocking(move || unpack::unpack(&download.path, "cargo.tar.gz", &source)).await;
@@ -192,10 +189,8 @@ impl Site {
     /// Runs a cargo command that must succeed.
     async fn run_checked(&self, build_dir: &BuildDir, words: &[&str], proxy: Option<&Proxy>) -> Result<(), BuildError> {
         let finished = self.cargo(build_dir, words, proxy).await?;
-        match finished.exit {
-            Exit::Code(0) => Ok(()),
-            _ => Err(Failure::of(Phase::Fetch, &finished, build_dir.limits()).into()),
-        }
+        build_dir.check(Phase::Fetch, &finished)?;
+        Ok(())
     }
 
     async fn cargo(&self, build_dir: &BuildDir, words: &[&str], proxy: Option<&Proxy>) -> Result<Finished, BuildError> {

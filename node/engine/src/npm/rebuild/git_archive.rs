@@ -1,17 +1,15 @@
 //! Packs a commit with `git archive`. Some publishers upload such an archive as it is, without npm.
 
 use quorate_proto::FileName;
-use quorate_proto::result::Phase;
 use quorate_registries::cache::Cache;
 use serde_json::{Value, json};
 
 use super::ended;
-use crate::build_dir::{BuildDir, BuildError, Failure, OUT, SOURCE, Task};
+use crate::build_dir::{BuildDir, BuildError, OUT, SOURCE, Task};
 use crate::ecosystem::{Described, assist};
-use crate::fetch::Inputs;
+use crate::fetch::{Inputs, check_out};
 use crate::npm::release::Archive;
-use crate::proxy::describe;
-use crate::rebuild::{BUILT_BYTES_MAX, Built, blocking, take_in};
+use crate::rebuild::{Built, store};
 use crate::resolve::{Candidate, Material};
 use crate::sandbox::{Mode, Network};
 use crate::source::git::adopt::Head;
@@ -51,11 +49,7 @@ impl GitArchive {
 
     /// Makes the source tree a checkout of the commit.
     pub async fn fetch(&self, build_dir: &BuildDir) -> Result<Inputs, BuildError> {
-        self.head.check_out(&build_dir.source()).await.map_err(|error| match error {
-            error if error.is_temporary() => BuildError::Disk(std::io::Error::other(error)),
-            error => Failure::found(Phase::Fetch, describe(&error)).into(),
-        })?;
-        build_dir.hand_over()?;
+        check_out(build_dir, &self.head).await?;
         Ok(Inputs::default())
     }
 
@@ -67,8 +61,6 @@ impl GitArchive {
         let variables = variables.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
         let task = Task { argv, variables, network: Network::None, folders: Vec::new(), tools: Mode::ReadOnly };
         ended(build_dir, task, &mut seen).await?;
-        let (out, name, cache) = (build_dir.out(), name.clone(), cache.clone());
-        let limit = build_dir.limits().file_bytes_max.min(BUILT_BYTES_MAX);
-        blocking(move || take_in(&out, name, &cache, seen, limit)).await
+        store(build_dir, build_dir.out(), name.clone(), cache, seen).await
     }
 }

@@ -7,11 +7,11 @@ use std::path::Path;
 
 use flate2::read::MultiGzDecoder;
 use quorate_proto::Digest;
-use quorate_proto::result::is_commit;
 use quorate_registries::cache::digest_of;
 use serde_json::Value;
 
 use crate::release::repository::repository;
+use crate::source::commit_id::commit_in;
 use crate::source::meter::Meter;
 
 /// Most bytes to read of a tarball's content, and of its manifest.
@@ -84,9 +84,7 @@ pub fn read_archive(path: &Path) -> io::Result<Archive> {
     let mut header = [0; 10];
     File::open(path)?.read_exact(&mut header)?;
     let gzip = GzipHeader { extra_flags: header[8], system: header[9] };
-    let mut archive = Archive { gzip, ..read_members(MultiGzDecoder::new(File::open(path)?))? };
-    archive.gzip = gzip;
-    Ok(archive)
+    Ok(Archive { gzip, ..read_members(MultiGzDecoder::new(File::open(path)?))? })
 }
 
 /// Reads the decompressed content of a tarball.
@@ -102,7 +100,9 @@ pub fn read_members(tar: impl Read) -> io::Result<Archive> {
         let mut entry = entry?;
         meter.content(entry.size())?;
         if entry.header().entry_type().is_pax_global_extensions() && entry.size() <= GLOBAL_BYTES_MAX {
-            archive.commit = archive.commit.or(commit_in(&mut entry)?);
+            let mut records = Vec::new();
+            entry.read_to_end(&mut records)?;
+            archive.commit = archive.commit.or(commit_in(&records));
             continue;
         }
         // Two different times already show that npm did not write them.
@@ -143,15 +143,6 @@ fn linked(text: &str) -> Vec<String> {
         found.extend(address.and_then(repository).filter(|address| !found.contains(address)));
     }
     found
-}
-
-/// Reads the commit that `git archive` writes as the comment of the whole archive.
-fn commit_in(header: &mut impl Read) -> io::Result<Option<String>> {
-    let mut text = Vec::new();
-    header.read_to_end(&mut text)?;
-    let records = tar::PaxExtensions::new(&text).flatten();
-    let comment = records.filter(|record| record.key() == Ok("comment")).find_map(|record| record.value().ok().map(str::to_owned));
-    Ok(comment.filter(|text| is_commit(text)))
 }
 
 /// Parses a `package.json`, with or without a byte order mark. Null if it is not an object.

@@ -6,7 +6,7 @@ use quorate_proto::FileName;
 use quorate_proto::result::Phase;
 use serde::{Deserialize, Serialize};
 
-use crate::build_dir::{BuildDir, BuildError, Failure, OUT, SOURCE, TOOLS, Task, violations};
+use crate::build_dir::{BuildDir, BuildError, Failure, OUT, SOURCE, TOOLS, Task};
 use crate::pypi::plan::BuildPlan;
 use crate::pypi::rebuild::names::{Changed, RENAME, Wanted};
 use crate::pypi::rebuild::old_setuptools::OLD_SETUPTOOLS;
@@ -152,10 +152,7 @@ async fn call<T: for<'de> Deserialize<'de>>(build_dir: &BuildDir, plan: &BuildPl
         Err(error @ SandboxError::NotStarted { .. }) => return Err(BuildError::Failed(Failure::found(Phase::Build, error.to_string()))),
         finished => finished?,
     };
-    if finished.exit != crate::sandbox::Exit::Code(0) {
-        return Err(BuildError::Failed(Failure::of(Phase::Build, &finished, build_dir.limits())));
-    }
-    let violations = violations(&finished);
+    let violations = build_dir.check(Phase::Build, &finished)?;
     let failed = |summary: String| BuildError::Failed(Failure { violations: violations.clone(), ..Failure::found(Phase::Build, summary) });
     let bytes = tree::read(&build_dir.out(), ANSWER, ANSWER_BYTES_MAX).map_err(|error| match error {
         error if is_ours(&error) => BuildError::Disk(error),
