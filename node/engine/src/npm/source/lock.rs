@@ -151,8 +151,8 @@ mod tests {
     fn every_generation_of_pnpms_lock_pins() {
         let text = "lockfileVersion: '6.0'\n\nimporters:\n\n  .:\n    x: 1\n\npackages:\n\n  /@s/a@1.1.0(peer@2.0.0):\n    resolution: {integrity: sha512-x}\n    dev: true\n\n  b@2.0.0:\n    resolution: {integrity: sha512-y, tarball: z}\n\nsnapshots:\n\n  d@4.0.0: {}\n";
         assert_eq!(pinned(LockKind::Pnpm, text), ["@s/a@1.1.0 sha512-x", "b@2.0.0 sha512-y"]);
-        let old = "lockfileVersion: 5.4\npackages:\n  /c/3.0.0_peer@1:\n    resolution: {tarball: z}\n    dev: true\n";
-        assert_eq!(pinned(LockKind::Pnpm, old), ["c@3.0.0 -"]);
+        let old = "lockfileVersion: 5.4\npackages:\n  /c_d/3.0.0_peer@1:\n    resolution: {tarball: z}\n    dev: true\n";
+        assert_eq!(pinned(LockKind::Pnpm, old), ["c_d@3.0.0 -"]);
     }
 
     #[test]
