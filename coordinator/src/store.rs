@@ -176,13 +176,7 @@ pub struct Store {
 impl StoreError {
     /// The error and all its causes in one line.
     pub fn chain(&self) -> String {
-        let mut text = self.to_string();
-        let mut cause = std::error::Error::source(self);
-        while let Some(error) = cause {
-            text = format!("{text}: {error}");
-            cause = error.source();
-        }
-        text
+        quorate_report::text::with_causes(self)
     }
 
     fn io(activity: &'static str) -> impl Fn(io::Error) -> Self + Copy {

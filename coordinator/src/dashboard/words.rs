@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use quorate_proto::comparison::{AnomalyKind, DifferenceClass, Executable, Side};
 use quorate_proto::result::{FoundBy, Outcome, RebuildResult, SourceKind};
 use quorate_proto::{Purl, Timestamp, is_hidden};
+pub(crate) use quorate_report::text::word;
 use quorate_tally::{Ballot, Flag, Grade, MarkKind, State, Verdict, Vote};
-use serde::Serialize;
 
 /// All states, those that need people most first.
 pub(super) const GRAVEST_FIRST: [State; 12] = [
@@ -78,11 +78,6 @@ pub(super) fn origin(purl: &Purl) -> Option<String> {
 pub(super) fn short(hash: &str) -> String {
     let hex = hash.rsplit(':').next().unwrap_or(hash);
     plain(hex, 200).chars().take(12).collect()
-}
-
-/// Returns the name of an enum's value, as in the JSON.
-pub(super) fn word<T: Serialize>(value: &T) -> String {
-    serde_json::to_value(value).ok().and_then(|value| value.as_str().map(str::to_owned)).unwrap_or_default()
 }
 
 /// Returns the symbol before a state's name, for readers who do not see the colour.

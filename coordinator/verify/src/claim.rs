@@ -14,6 +14,7 @@ use quorate_proto::outside::OutsideResult;
 use quorate_proto::statement::Statement;
 use quorate_proto::verified::VerifiedStatement;
 use quorate_proto::{ArtifactId, Digest, Timestamp};
+use quorate_report::text::with_causes;
 use quorate_tally::ballot::Ballot;
 use quorate_tally::summary::VERDICT_ENVELOPE_BYTES_MAX;
 use quorate_tally::{Circumstances, Confirmation, Engine, Flag, History, Policy, State, Verdict, VerdictSummary, tally_as_of};
@@ -153,19 +154,7 @@ pub(crate) fn check_log(claim: Option<&Claim>, log: Option<&TrustedLog>) -> LogC
         let origin = checkpoint.origin().as_str().to_owned();
         Ok(LogCheck::Proven { origin, index: proof.inclusion().index, size: checkpoint.size(), witnessed })
     });
-    proven.unwrap_or_else(|error| LogCheck::Invalid { reason: proof_reason(&error) })
-}
-
-/// The error and its causes on one line.
-fn proof_reason(error: &ProofError) -> String {
-    use std::error::Error as _;
-    let mut reason = error.to_string();
-    let mut source = error.source();
-    while let Some(cause) = source {
-        reason = format!("{reason}: {cause}");
-        source = cause.source();
-    }
-    reason
+    proven.unwrap_or_else(|error| LogCheck::Invalid { reason: with_causes(&error) })
 }
 
 /// A policy, and the evidence that counts under it.

@@ -54,33 +54,39 @@ impl Paint {
 
 /// Foreign text on one line. Control, bidirectional and invisible characters are escaped, and long text is cut.
 pub fn plain(text: &str) -> String {
-    let mut shown = String::with_capacity(text.len().min(SHOWN_CHARS_MAX));
-    for (count, c) in text.chars().enumerate() {
-        if count == SHOWN_CHARS_MAX {
-            shown.push('…');
-            break;
-        }
-        if is_hidden(c) { shown.extend(c.escape_default()) } else { shown.push(c) }
-    }
-    shown
+    escaped(text, SHOWN_CHARS_MAX, is_hidden)
 }
 
 /// A line of foreign source code. Tabs stay, other control characters are escaped, and it is cut at `chars_max`.
 pub fn source_line(line: &str, chars_max: usize) -> String {
+    escaped(line, chars_max, |c| c != '\t' && is_hidden(c))
+}
+
+fn escaped(line: &str, chars_max: usize, needs_escape: impl Fn(char) -> bool) -> String {
     let mut shown = String::with_capacity(line.len().min(chars_max));
     for (count, c) in line.chars().enumerate() {
         if count == chars_max {
             shown.push('…');
             break;
         }
-        if c != '\t' && is_hidden(c) { shown.extend(c.escape_default()) } else { shown.push(c) }
+        if needs_escape(c) { shown.extend(c.escape_default()) } else { shown.push(c) }
     }
     shown
 }
 
 /// Escapes like [`plain`], but cuts nothing. For our own errors and notes, which may quote foreign text.
 pub fn visible(text: &str) -> String {
-    text.chars().flat_map(|c| if is_hidden(c) { c.escape_default().collect::<Vec<_>>() } else { vec![c] }).collect()
+    escaped(text, usize::MAX, is_hidden)
+}
+
+/// The name of an enum's value, as in the JSON.
+pub fn word(value: &impl Serialize) -> String {
+    serde_json::to_value(value).ok().and_then(|value| value.as_str().map(plain)).unwrap_or_default()
+}
+
+/// An error and all its causes in one line.
+pub fn with_causes(error: &dyn std::error::Error) -> String {
+    error.source().map_or_else(|| error.to_string(), |cause| format!("{error}: {}", with_causes(cause)))
 }
 
 /// A value as one line of JSON that is safe to print on a terminal.

@@ -2,6 +2,7 @@
 
 use std::fmt::Write as _;
 
+pub(crate) use quorate_report::text::word;
 use quorate_report::text::{Paint, Tone, count, plain, short};
 use quorate_tally::{Ballot, Consequence, Disposition, Flag, Grade, State, Verdict, Vote};
 use quorate_verify::assess::{Assessment, PublishedFile, Subject};
@@ -167,14 +168,6 @@ pub(crate) const fn ballot_tone(ballot: &Ballot) -> Tone {
         Ballot::Different { .. } | Ballot::Split | Ballot::Equivocated => Tone::Bad,
         Ballot::NotBuilt { .. } | Ballot::Unverified { .. } | Ballot::NotCounted { .. } | Ballot::Pending { .. } => Tone::Unsure,
         Ballot::Absent => Tone::Faint,
-    }
-}
-
-/// The value of an enum, spelled as in the JSON.
-pub(crate) fn word(value: &impl serde::Serialize) -> String {
-    match serde_json::to_value(value) {
-        Ok(serde_json::Value::String(word)) => plain(&word),
-        _ => String::new(),
     }
 }
 

@@ -2,14 +2,7 @@
 
 /// Normalises a name as PEP 503 defines it.
 pub fn normal_name(name: &str) -> String {
-    let mut normal = String::with_capacity(name.len());
-    for c in name.chars() {
-        let c = if matches!(c, '-' | '_' | '.') { '-' } else { c.to_ascii_lowercase() };
-        if !(c == '-' && normal.ends_with('-')) {
-            normal.push(c);
-        }
-    }
-    normal
+    quorate_proto::result::canonical_tool_name(name)
 }
 
 #[cfg(test)]

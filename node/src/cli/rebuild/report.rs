@@ -7,7 +7,7 @@ use quorate_proto::account::{Conclusion, MemberDiff, Origins, Report};
 use quorate_proto::comparison::Level;
 use quorate_proto::result::Outcome;
 use quorate_registries::traffic::Fetched;
-use serde::Serialize;
+use quorate_report::text::word;
 use serde_json::Value;
 
 /// Most printed lines of differences in total and for one member, and most characters in a line.
@@ -139,21 +139,16 @@ fn detail_texts(detail: &Value) -> Vec<String> {
     detail.as_array().map_or_else(|| texts(detail), |all| all.iter().flat_map(texts).collect())
 }
 
-/// The word for a value in JSON.
-fn word(value: impl Serialize) -> String {
-    serde_json::to_value(value).ok().and_then(|value| value.as_str().map(str::to_owned)).unwrap_or_default()
-}
-
 fn detail_lines(outcome: &Outcome, line: &mut impl FnMut(&str, String)) {
     match outcome {
         Outcome::Equivalent { passes, .. } => {
             for pass in passes {
-                line("pass", format!("{} v{} on {} members, risk {}", pass.name, pass.version, pass.members, word(pass.risk)));
+                line("pass", format!("{} v{} on {} members, risk {}", pass.name, pass.version, pass.members, word(&pass.risk)));
             }
         }
         Outcome::Different { differences, .. } => {
             for member in &differences.members {
-                line("differs", format!("{}  {}  {}", word(member.class), word(member.executable), member.member));
+                line("differs", format!("{}  {}  {}", word(&member.class), word(&member.executable), member.member));
             }
             line("differs", format!("{} in all", differences.count));
         }
