@@ -18,7 +18,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 # Each binary has a thread for every core, but many tests wait for other processes.
-AT_A_TIME = 3
+AT_A_TIME = 2
 SECONDS_MAX = 1800
 # These take longest, so they start first.
 FIRST = ("node", "judges", "coordinator", "client")

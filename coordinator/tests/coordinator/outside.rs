@@ -88,7 +88,8 @@ async fn what_no_rebuilder_of_the_policy_has_signed_is_refused_by_name() {
     let members: Vec<Member> = (1..=2).map(Member::new).collect();
     let (click, service) = (artifact("click", "8.1.8", b"click"), OssRebuild::new());
     let (key, link) = debian(&click);
-    let mut running = Place::new(&policy(2, &members)).start().await;
+    let place = Place::new(&policy(2, &members));
+    let mut running = place.start().await;
     let before = running.quiet().await;
     let of_build = OutsideResult::assemble(&service.key(), service.bundle(&click, click.digest).lines().nth(1).unwrap());
     for (bytes, expected) in [

@@ -21,7 +21,6 @@ use quorate_node::sandbox::{self, Limits};
 use quorate_proto::result::Outcome;
 use quorate_registries::cache::Reuse;
 
-use crate::counted;
 use crate::debian::archive;
 use crate::pipeline::release;
 use crate::watch::node;
