@@ -134,6 +134,10 @@ impl Bound {
 
     fn check(&self, order: Option<VersionOrder>, version: &str) -> Result<bool, UnorderedError> {
         let unordered = || UnorderedError(version.to_owned(), self.version.clone());
+        // People mean a wildcard by `12.x`, but dpkg would sort it after every `12.N`.
+        if self.version.split('.').any(|part| part.eq_ignore_ascii_case("x")) && !self.is_literal {
+            return Err(unordered());
+        }
         if let Some(stem) = self.version.strip_suffix(".*") {
             let version = without_v(as_written(version, stem));
             let continues = version.strip_prefix(without_v(stem)).is_some_and(|rest| !rest.starts_with(char::is_alphanumeric));
@@ -148,14 +152,19 @@ impl Bound {
         orders.into_iter().filter_map(|order| self.compare(order, version)).map(|found| self.admits(found)).max().ok_or_else(unordered)
     }
 
-    /// Whether the ecosystem's installer takes the bound to stand for this version: `1.2` for `1.2+cpu` in pip, and for `1.2.3` in npm.
+    /// Whether the bound stands for this version: `1.2` for `1.2+cpu` in pip, and for `1.2.3` in npm.
     fn abbreviates(&self, order: VersionOrder, version: &str) -> bool {
         match order {
             VersionOrder::Pep440 => version.split_once('+').and_then(|(public, _)| self.compare(order, public)) == Some(Ordering::Equal),
             VersionOrder::Semver => {
                 !self.is_literal && self.version.split('.').count() < 3 && Version::of(version).begins_with(&Version::of(&self.version))
             }
-            VersionOrder::Dpkg => false,
+            // Debian marks an upstream release that it repacked: `1.2.dfsg`, `1.2+ds1`.
+            VersionOrder::Dpkg => {
+                let mark =
+                    as_written(version, &self.version).strip_prefix(&self.version).and_then(|rest| rest.strip_prefix(['.', '+', '~']));
+                !self.is_literal && mark.is_some_and(|mark| mark.starts_with("dfsg") || mark.starts_with("ds"))
+            }
         }
     }
 

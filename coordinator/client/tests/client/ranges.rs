@@ -16,7 +16,7 @@ fn one_build() -> Network {
     let used = ["npm/early@5.0.0-0", "cargo/late@1.0.0-post", "pypi/torch@2.0%2Bcpu", "pypi/odd@2004d", "deb/debian/zlib1g@1:1.2-9"];
     let used = used.map(|path| ResourceDescriptor::file("file", format!("pkg:{path}"), Digest::of(path.as_bytes())));
     let provenance = provenance_of(used.into(), built.digest, member.key());
-    let packages = [("libc6", "2.36-9+deb12u14"), ("xz-utils", "5.6.2-1")];
+    let packages = [("libc6", "2.36-9+deb12u14"), ("xz-utils", "5.6.2-1"), ("repacked", "1:1.2.13.dfsg-1")];
     let packages = packages.map(|(name, version)| json!({"name": name, "architecture": "amd64", "version": version}));
     let inventory = json!({"packages": packages, "tools": [{"name": "node", "version": "unknown"}]}).to_string().into_bytes();
     let result = RebuildResult {
@@ -51,6 +51,9 @@ fn a_typed_range_follows_the_order_of_its_ecosystem() {
         ("--tool", "torch<=2.0", 1),
         ("--tool", "libc6<latest", 2),
         ("--tool", "node>20", 2),
+        ("--tool", "libc6>=2.x", 2),
+        ("--tool", "repacked<=1.2.13", 1),
+        ("--tool", "repacked<1.2.13", 0),
         ("--purl", "npm:early<5.0.0", 1),
         ("--purl", "npm:early>=5.0.0", 0),
         ("--purl", "cargo:late<1.0.0", 1),
@@ -72,6 +75,8 @@ fn a_range_of_an_osv_record_follows_the_order_of_its_ecosystem() {
         ("npm", "early", json!([{"introduced": "0"}, {"fixed": "2.0.0"}, {"introduced": "0"}, {"fixed": "5.0.0"}]), 1),
         ("npm", "early", json!([{"fixed": "2.0.0"}, {"introduced": "0"}]), 0),
         ("npm", "early", json!([{"introduced": "1.0.0"}, {"fixed": "soon"}]), 2),
+        ("npm", "early", json!([{"introduced": "2.0.0"}, {"introduced": "0"}, {"fixed": "2.0.0"}]), 1),
+        ("npm", "early", json!([{"last_affected": "2.0.0"}, {"introduced": "2.0.0"}]), 0),
         ("Debian:12", "zlib1g", json!([{"introduced": "3.0-1"}, {"fixed": "1:1.2.1-1"}]), 1),
         ("Debian:12", "zlib1g", json!([{"introduced": "0"}, {"fixed": "3.0-1"}]), 0),
         ("PyPI", "odd", json!([{"introduced": "0"}, {"last_affected": "2000"}]), 2),
