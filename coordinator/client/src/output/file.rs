@@ -6,10 +6,29 @@ use anyhow::Context as _;
 use quorate_durable::{Access, Draft, Flush, parent};
 
 /// Writes a file atomically: after a crash it has the old content or the new one. A pipe or device is written to
-/// directly, because replacing it would break its reader.
+/// directly, because replacing it would break its reader. A link is followed, and stays.
 pub(crate) fn write_file(path: &Path, bytes: &[u8]) -> anyhow::Result<()> {
-    let is_other = std::fs::metadata(path).is_ok_and(|found| !found.is_file());
-    let replace = || Draft::new(parent(path), Access::Umask)?.write(bytes)?.replace(path, Flush::Content);
+    let real = path.canonicalize().unwrap_or_else(|_| path.to_owned());
+    let is_other = real.symlink_metadata().is_ok_and(|found| !found.is_file());
+    let replace = || Draft::new(parent(&real), Access::Umask)?.write(bytes)?.replace(&real, Flush::Content);
     let written = if is_other { std::fs::write(path, bytes) } else { replace() };
     written.with_context(|| format!("writing `{}`", path.display()))
+}
+
+#[cfg(test)]
+mod tests {
+    #![expect(clippy::unwrap_used, reason = "tests")]
+
+    #[cfg(unix)]
+    #[test]
+    fn a_link_stays_and_its_target_is_written() {
+        let folder = tempfile::tempdir().unwrap();
+        let link = folder.path().join("link");
+        std::os::unix::fs::symlink("target", &link).unwrap();
+        for content in ["created", "replaced"] {
+            super::write_file(&link, content.as_bytes()).unwrap();
+            assert!(link.is_symlink());
+            assert_eq!(std::fs::read_to_string(folder.path().join("target")).unwrap(), content);
+        }
+    }
 }
