@@ -7,7 +7,7 @@ use std::time::SystemTime;
 use quorate_proto::bundle::Bundle;
 use quorate_proto::{ArtifactId, Digest, PackageType, Purl};
 use quorate_tally::advisories::Advisories;
-use quorate_tally::decision::{Decision, Question, decide};
+use quorate_tally::decision::{Decision, Ground, Question, decide};
 use quorate_tally::pack::{Conclusion, PACK_BYTES_MAX};
 use quorate_tally::{Pack, Policy, State};
 
@@ -74,7 +74,13 @@ impl Verifier {
         let published = known.iter().filter(|file| file.artifact.digest == *digest).map(|file| &file.artifact.slot.package);
         let against = |package| advisories.against(self.policy(), Question { package: Some(package), ..question });
         let against = [&slot.package].into_iter().chain(published).map(against).find(|found| !found.is_empty());
-        Ok(decide(question, &against.unwrap_or_default(), &known))
+        let mut decision = decide(question, &against.unwrap_or_default(), &known);
+        if let (Source::Bundle(bundle), Ground::NoVerdict) = (&self.source, &decision.ground)
+            && bundle.artifact != *artifact
+        {
+            decision.reason = format!("the bundle is about another file: {}", bundle.artifact.slot.file);
+        }
+        Ok(decision)
     }
 
     /// The policy that decides.

@@ -239,3 +239,10 @@ async fn a_source_that_fails_is_an_error_of_its_own_kind() {
     let answer = Verifier::from_server(world.trust(), serve(|_| None)).decide(&wheel()).await;
     assert!(matches!(answer, Err(Error::Server(ServerError::NoCoordinator { .. }))), "{answer:?}");
 }
+
+#[tokio::test]
+async fn a_bundle_of_another_file_is_named_as_the_reason() {
+    let other = quorate_tests::artifact("other", "1.0", b"other");
+    let decision = World::reproduced().by_bundle().decide(&other).await.unwrap();
+    assert_eq!(decision.reason, "the bundle is about another file: click-8.1.8-py3-none-any.whl");
+}

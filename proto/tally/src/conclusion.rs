@@ -89,7 +89,10 @@ impl Conclusion {
 
     /// Lowers the disposition to `best`, for evidence that a log does not prove.
     #[must_use]
-    pub fn at_best(self, best: Disposition) -> Self {
+    pub fn at_best(mut self, best: Disposition) -> Self {
+        if self.disposition == Disposition::Met && best != Disposition::Met {
+            self.reason += "; but the log does not confirm it";
+        }
         Self { disposition: self.disposition.max(best), ..self }
     }
 

@@ -33,6 +33,7 @@ fn results_from_files_count_under_the_users_policy() {
     // A log would have to prove the verdict.
     let ran = audit(&world, &["two", "third"], "logged.toml");
     assert!(ran.code == 3 && ran.stderr.contains("`[log]`"), "{}{}", ran.stdout, ran.stderr);
+    assert!(ran.stdout.contains("but the log does not confirm it"), "{}", ran.stdout);
 
     let artifact = world.artifact.clone();
     let others: Vec<_> = world.members[2..].iter_mut().map(|member| member.says(&artifact, different("other", "click/core.py"))).collect();
