@@ -21,7 +21,7 @@ from pathlib import Path
 AT_A_TIME = 2
 SECONDS_MAX = 1800
 # These take longest, so they start first.
-FIRST = ("node", "judges", "coordinator", "client")
+FIRST = ("node", "it", "judges", "coordinator", "client", "promises")
 
 
 @dataclass(frozen=True)

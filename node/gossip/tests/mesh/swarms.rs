@@ -11,7 +11,8 @@ use crate::memory::MemoryStore;
 
 pub(crate) const QUIC: &str = "/ip4/127.0.0.1/udp/0/quic-v1";
 pub(crate) const TCP: &str = "/ip4/127.0.0.1/tcp/0";
-const PATIENCE: Duration = Duration::from_secs(30);
+/// On a busy machine, a peer may learn an address only in the next exchange of peers, two minutes later.
+const PATIENCE: Duration = Duration::from_mins(3);
 
 pub(crate) struct Peer {
     pub(crate) mesh: Mesh,
