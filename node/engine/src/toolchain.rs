@@ -39,8 +39,10 @@ pub enum Kind {
     Node,
     /// JavaScript's package manager, without a runtime.
     Npm,
-    /// Another package manager for JavaScript, with which some packages are packed.
+    /// Another package manager for JavaScript.
     Pnpm,
+    /// A third package manager for JavaScript, in version 1 or later.
+    Yarn,
 }
 
 /// A toolchain in the cache.
@@ -116,10 +118,11 @@ impl Kind {
             Self::Node => "node",
             Self::Npm => "npm",
             Self::Pnpm => "pnpm",
+            Self::Yarn => "yarn",
         }
     }
 
-    const ALL: [Self; 4] = [Self::Cargo, Self::Node, Self::Npm, Self::Pnpm];
+    const ALL: [Self; 5] = [Self::Cargo, Self::Node, Self::Npm, Self::Pnpm, Self::Yarn];
 }
 
 impl std::fmt::Display for Kind {
