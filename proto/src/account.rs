@@ -35,6 +35,9 @@ pub struct Account {
     pub predecessor: Option<Predecessor>,
     /// The number of members of each origin.
     pub members: Origins,
+    /// The number of members that are machine code, and that neither the repository nor a rebuild has.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub compiled: u32,
     /// The unexplained members and manifest fields, the gravest first, at most [`CHANGES_LISTED_MAX`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub changes: Vec<Change>,
@@ -72,6 +75,8 @@ pub enum Conclusion {
     TooDifferent,
     /// The node knows that it built from a wrong or incomplete source.
     IncompleteSource,
+    /// The rebuild differs in modes, metadata or members that the published file lacks. The published file has no code of its own.
+    OtherPacking,
 }
 
 /// An earlier release of the package with a commit in the established repository.
@@ -180,6 +185,7 @@ impl Conclusion {
             Self::LikePredecessor => "like-predecessor",
             Self::TooDifferent => "too-different",
             Self::IncompleteSource => "incomplete-source",
+            Self::OtherPacking => "other-packing",
         }
     }
 
@@ -198,6 +204,7 @@ impl Conclusion {
             Self::LikePredecessor => "differs from its rebuild as its predecessor does",
             Self::TooDifferent => "differs from its rebuild too widely to tell what is new",
             Self::IncompleteSource => "could not be built from a complete source",
+            Self::OtherPacking => "has no new code, but was packed in another way than its rebuild",
         }
     }
 
@@ -260,6 +267,8 @@ impl Account {
             (Conclusion::OtherRepository, Some(named), Some(established)) => {
                 format!("{version} names {named}; earlier releases came from {established}, which lacks it")
             }
+            (Conclusion::NotRebuilt, ..) if self.compiled == 1 => format!("{version} is not verified: 1 compiled member"),
+            (Conclusion::NotRebuilt, ..) if self.compiled > 1 => format!("{version} is not verified: {} compiled members", self.compiled),
             (conclusion, ..) => format!("{version} {}", conclusion.meaning()),
         };
         let telling: Vec<_> = self.changes.iter().filter(|change| change.effect.accuses() || !self.conclusion.accuses()).collect();
@@ -273,4 +282,9 @@ impl Account {
             _ => format!("{first}. Unexplained: {labels}{more}"),
         }
     }
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+const fn is_zero(count: &u32) -> bool {
+    *count == 0
 }

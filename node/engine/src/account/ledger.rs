@@ -31,6 +31,8 @@ pub struct Ledger {
     pub origins: Origins,
     /// What is unexplained.
     pub open: Vec<Open>,
+    /// The number of members that are machine code, and unchanged or unexplained.
+    pub compiled: u32,
 }
 
 /// An unexplained member or field.
@@ -60,7 +62,10 @@ impl Ledger {
         let written: BTreeSet<_> = rebuilt().flat_map(Member::fields).collect();
         let mut ledger = Self::default();
         for member in &evidence.published.members {
-            let count = match evidence.origin(member, made.get(&member.path).copied(), &written) {
+            let origin = evidence.origin(member, made.get(&member.path).copied(), &written);
+            let is_unproven = matches!(origin, Origin::Unchanged | Origin::Unexplained(_));
+            ledger.compiled += u32::from(is_unproven && is_compiled(&member.path, member.content()));
+            let count = match origin {
                 Origin::Source => &mut ledger.origins.source,
                 Origin::Rebuilt => &mut ledger.origins.rebuilt,
                 Origin::Packer => &mut ledger.origins.packer,
@@ -80,6 +85,7 @@ impl Ledger {
         let Origins { rebuilt, unchanged, unexplained, .. } = self.origins;
         self.origins = Origins { rebuilt: rebuilt + unchanged + unexplained, unchanged: 0, unexplained: 0, ..self.origins };
         self.open.clear();
+        self.compiled = 0;
     }
 
     /// The unexplained fields that only the registry's entry has.

@@ -121,6 +121,7 @@ impl Survey {
                 control: None,
             }),
             members: ledger.origins,
+            compiled: ledger.compiled,
             ..Account::default()
         }
     }
