@@ -23,5 +23,5 @@ pub mod witness;
 
 pub use quorate_engine::{
     account, archive, build_dir as workshop, cargo, changes, compare, deb, definition, doctor, ecosystem, environment, fetch, npm,
-    pipeline, proxy, pypi, rebuild, release, resolve, sandbox, source, toolchain,
+    pipeline, proxy, pypi, rebuild, release, resolve, sandbox, source, toolchain, workflow,
 };

@@ -107,7 +107,7 @@ const EDGES: &[(&str, &[&str])] = &[
 /// depend on each other, and no ecosystem knows another one.
 const ENGINE_LAYERS: &[&[&str]] = &[
     &["definition", "finding", "sandbox", "source", "toolchain"],
-    &["archive", "build_dir", "intermediates", "release"],
+    &["archive", "build_dir", "intermediates", "release", "workflow"],
     &["compare", "proxy", "rebuild", "resolve"],
     &["account", "changes", "doctor", "environment"],
     &["fetch"],

@@ -34,3 +34,4 @@ pub mod resolve;
 pub mod sandbox;
 pub mod source;
 pub mod toolchain;
+pub mod workflow;

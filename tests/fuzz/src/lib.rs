@@ -21,6 +21,7 @@ properties! {
     node_release,
     node_source,
     node_watch,
+    node_workflow,
     normalize_ar,
     normalize_compare,
     normalize_generated,
