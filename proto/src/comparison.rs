@@ -17,7 +17,7 @@ pub enum Level {
     Stream,
     /// The same members, types, link targets, executable bits and contents.
     Normal,
-    /// Equal as [`Self::Normal`], except for generated files such as manifests, which are equal once parsed.
+    /// Equal as [`Self::Normal`], except for entries of folders, and for generated files that are equal once parsed.
     Manifest,
     /// Not equal at any of these levels.
     Different,
@@ -41,7 +41,7 @@ impl Level {
             Self::Byte => "the same bytes",
             Self::Stream => "the same bytes once decompressed",
             Self::Normal => "the same members, types, links, executable bits and contents",
-            Self::Manifest => "the same, except for the order of generated metadata",
+            Self::Manifest => "the same, except for how metadata and folders are listed",
             Self::Different => "not the same",
         }
     }

@@ -29,6 +29,8 @@ mod tampered_crate;
 mod tampered_formats;
 #[path = "../tests/it/tampered_heavy.rs"]
 mod tampered_heavy;
+#[path = "../tests/it/tampered_lists.rs"]
+mod tampered_lists;
 #[path = "../tests/it/tampered_nested.rs"]
 mod tampered_nested;
 #[path = "../tests/it/tampered_packers.rs"]

@@ -18,6 +18,7 @@ use sides::Sides;
 
 mod align;
 mod contents;
+mod folders;
 mod nested;
 mod passes;
 mod replay;

@@ -78,34 +78,42 @@ pub(crate) fn digest(listing: &[u8]) -> NormalDigest {
 /// Returns the listing, or `None` if the archive was not read completely.
 pub(crate) fn listing(reading: &Reading<'_>) -> Option<Vec<u8>> {
     let mut listing = Vec::new();
-    write_listing(reading, DOMAIN, in_normal, |line| listing.extend_from_slice(line)).then_some(listing)
+    write_listing(reading, DOMAIN, |member| Some(member.normal()), |line| listing.extend_from_slice(line)).then_some(listing)
 }
 
 /// Returns the digest of the listing without holding the listing in memory.
 pub(crate) fn normal_digest(reading: &Reading<'_>) -> Option<NormalDigest> {
-    digest_of(reading, DOMAIN, in_normal)
+    digest_of(reading, DOMAIN, |member| Some(member.normal()))
 }
 
-/// Returns the digest of the listing that has generated files in canonical form.
-pub(crate) fn manifest_digest(reading: &Reading<'_>) -> Option<NormalDigest> {
-    digest_of(reading, MANIFEST_DOMAIN, in_manifest)
+/// Returns the digest of the listing that has generated files in canonical form, and lacks the entries of `folders`.
+pub(crate) fn manifest_digest(reading: &Reading<'_>, folders: &BTreeSet<&[u8]>) -> Option<NormalDigest> {
+    digest_of(reading, MANIFEST_DOMAIN, |member| {
+        (member.kind != Kind::Directory || !folders.contains(&*member.name)).then(|| member.manifest())
+    })
 }
 
-fn digest_of(reading: &Reading<'_>, domain: &str, summary: fn(&Member<'_>) -> Summary) -> Option<NormalDigest> {
+fn digest_of(reading: &Reading<'_>, domain: &str, summary: impl Fn(&Member<'_>) -> Option<Summary>) -> Option<NormalDigest> {
     let mut hash = Sha256::new();
     write_listing(reading, domain, summary, |line| hash.update(line)).then(|| NormalDigest::from_bytes(hash.finalize().into()))
 }
 
-/// Passes each line to `out`. Returns false, without a call of `out`, if there is no listing.
-fn write_listing(reading: &Reading<'_>, domain: &str, summary: fn(&Member<'_>) -> Summary, mut out: impl FnMut(&[u8])) -> bool {
+/// Passes the line of each member that has a `summary` to `out`. Returns false, without a call of `out`, if there is no listing.
+fn write_listing(
+    reading: &Reading<'_>,
+    domain: &str,
+    summary: impl Fn(&Member<'_>) -> Option<Summary>,
+    mut out: impl FnMut(&[u8]),
+) -> bool {
     if reading.state != ReadState::Complete || reading.container == crate::Container::Opaque {
         return false;
     }
     let mut line = format!("{domain} {}\n", reading.container.word());
     out(line.as_bytes());
     for (_, member) in reading.by_name() {
+        let Some(summary) = summary(member) else { continue };
         line.clear();
-        write_line(member, summary(member), &mut line);
+        write_line(member, summary, &mut line);
         out(line.as_bytes());
     }
     true
@@ -131,14 +139,6 @@ fn write_line(member: &Member<'_>, Summary { size, digest }: Summary, line: &mut
     line.push(' ');
     escape(&member.name, line);
     line.push('\n');
-}
-
-fn in_normal(member: &Member<'_>) -> Summary {
-    member.normal()
-}
-
-fn in_manifest(member: &Member<'_>) -> Summary {
-    member.manifest()
 }
 
 fn letter(kind: Kind) -> char {

@@ -18,6 +18,7 @@ use record::Record;
 
 mod cargo_lock;
 mod cargo_manifest;
+mod file_list;
 mod files;
 mod lines;
 mod metadata;
@@ -42,6 +43,8 @@ pub(crate) enum Generated {
     EntryPoints,
     /// `SOURCES.txt`.
     SourcesList,
+    /// `scm_file_list.json`.
+    FileList,
     /// `requires.txt`.
     Requires,
     /// The `Cargo.toml` that cargo writes into a package.
@@ -56,7 +59,7 @@ impl Generated {
     /// Returns whether [`reconcile`] needs the content.
     fn is_reconciled(self) -> bool {
         match self {
-            Self::Record | Self::Metadata(_) | Self::WheelInfo | Self::EntryPoints | Self::VcsInfo => true,
+            Self::Record | Self::Metadata(_) | Self::WheelInfo | Self::EntryPoints | Self::FileList | Self::VcsInfo => true,
             Self::SourcesList | Self::Requires | Self::CargoManifest | Self::CargoLock => false,
         }
     }
@@ -69,6 +72,7 @@ pub(crate) fn generated(format: Format, name: &[u8]) -> Option<Generated> {
         Format::Wheel if is_dist_info(name, b"METADATA") => Some(Generated::Metadata(Pass::WheelMetadata)),
         Format::Wheel if is_dist_info(name, b"WHEEL") => Some(Generated::WheelInfo),
         Format::Wheel if is_dist_info(name, b"entry_points.txt") => Some(Generated::EntryPoints),
+        Format::Wheel if is_dist_info(name, b"scm_file_list.json") => Some(Generated::FileList),
         Format::Sdist => generated_in_sdist(name),
         Format::Crate => match below_root(name)? {
             b"Cargo.toml" => Some(Generated::CargoManifest),
@@ -88,6 +92,7 @@ fn generated_in_sdist(name: &[u8]) -> Option<Generated> {
     match file {
         b"PKG-INFO" if is_egg_info || !folder.contains(&b'/') => Some(Generated::Metadata(Pass::SdistMetadata)),
         b"SOURCES.txt" if is_egg_info => Some(Generated::SourcesList),
+        b"scm_file_list.json" if is_egg_info => Some(Generated::FileList),
         b"requires.txt" if is_egg_info => Some(Generated::Requires),
         b"entry_points.txt" if is_egg_info => Some(Generated::EntryPoints),
         _ => None,
@@ -138,7 +143,7 @@ fn canonical(reading: &Reading<'_>, at: usize, generated: Generated) -> Option<(
     let member = reading.members.get(at)?;
     let content = member.content.held.as_deref()?;
     match generated {
-        Generated::Record | Generated::WheelInfo | Generated::EntryPoints | Generated::VcsInfo => None,
+        Generated::Record | Generated::WheelInfo | Generated::EntryPoints | Generated::FileList | Generated::VcsInfo => None,
         Generated::Metadata(pass) => Some((pass, metadata::canonical(content)?)),
         Generated::SourcesList => Some((Pass::SdistMetadata, lines::canonical_list(content)?)),
         Generated::Requires => Some((Pass::SdistMetadata, lines::canonical_sections(content)?)),

@@ -67,11 +67,15 @@ pub enum Pass {
     CrateVcsInfo,
     /// Bytes of archives inside the archive, where their normal forms are equal.
     NestedArchive,
+    /// Order of the names in `scm_file_list.json`.
+    ScmFileList,
+    /// Entries of folders that only one archive has, where both have files in them.
+    FolderEntries,
 }
 
 impl Pass {
     /// All passes, in the order in which results list them.
-    pub const ALL: [Self; 29] = [
+    pub const ALL: [Self; 31] = [
         Self::ZipTimes,
         Self::ZipHostAndVersion,
         Self::ZipLayout,
@@ -101,6 +105,8 @@ impl Pass {
         Self::CrateLock,
         Self::CrateVcsInfo,
         Self::NestedArchive,
+        Self::ScmFileList,
+        Self::FolderEntries,
     ];
 
     /// Returns the name that results and policies use.
@@ -135,6 +141,8 @@ impl Pass {
             Self::CrateLock => "crate-lock",
             Self::CrateVcsInfo => "crate-vcs-info",
             Self::NestedArchive => "nested-archive",
+            Self::ScmFileList => "scm-file-list",
+            Self::FolderEntries => "folder-entries",
         }
     }
 
@@ -156,7 +164,9 @@ impl Pass {
             | Self::TarPackerRecords
             | Self::WheelRecord
             | Self::CrateVcsInfo
-            | Self::NestedArchive => Risk::Low,
+            | Self::NestedArchive
+            | Self::ScmFileList
+            | Self::FolderEntries => Risk::Low,
             Self::WheelMetadata | Self::SdistMetadata | Self::PythonMetadata | Self::CrateManifest | Self::CrateLock => Risk::Medium,
             _ => Risk::None,
         }

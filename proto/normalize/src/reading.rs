@@ -13,7 +13,7 @@ pub(crate) use container::Format;
 pub use container::{Codec, Container};
 pub(crate) use facts::Facts;
 pub(crate) use findings::{Findings, Mark, describe};
-pub(crate) use member::{Content, End, HEAD_BYTES, Kind, Member, Outcome, Packed, Summary};
+pub(crate) use member::{Content, End, HEAD_BYTES, Kind, Member, Outcome, Packed, Summary, is_folder_mode};
 pub(crate) use rename::Rename;
 
 mod container;

@@ -161,6 +161,7 @@ impl TarReader<'_, '_, '_> {
         let Some(content) = self.content(plain, size)? else { return Ok(Next::End) };
         let mut member = Member::new(plain, kind, content);
         member.executable = kind == Kind::File && header.mode() & 0o111 != 0;
+        member.has_folder_mode = crate::reading::is_folder_mode(header.mode());
         member.access = (self.style == Style::DebFiles).then(|| header.access(kind).into());
         member.link = match kind {
             Kind::Symlink => Some(link.into()),

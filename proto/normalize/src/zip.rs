@@ -136,6 +136,8 @@ impl<'a> Unpacker<'_, 'a, '_> {
         let (content, packed) = self.content(&central, kind, data, reading);
         let mut member = Member::new(central.name, kind, content);
         member.executable = kind == Kind::File && central.mode() & 0o111 != 0;
+        // Packers on Windows write no mode.
+        member.has_folder_mode = central.mode() == 0 || crate::reading::is_folder_mode(central.mode().into());
         member.position = start;
         member.packed = packed.map(Box::new);
         member.facts = facts.seal();

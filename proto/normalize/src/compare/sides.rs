@@ -8,10 +8,10 @@ use quorate_proto::{Digest, NormalDigest};
 use super::align::{Folder, Renamed};
 use super::nested::Nested;
 use super::texts::{self, Texts};
-use super::{Comparison, Detail, Input, MemberDifference, SideForm, passes, side_form};
+use super::{Comparison, Detail, Input, MemberDifference, SideForm, folders, passes, side_form};
 use crate::limits::Limits;
 use crate::pairing::{Pair, Pairing};
-use crate::reading::{Container, Member, ReadState, Reading};
+use crate::reading::{Container, Format, Member, ReadState, Reading};
 use crate::{executable, form, names};
 
 /// Both files with their readings.
@@ -27,12 +27,13 @@ pub(super) struct Sides<'r, 'a> {
 
 impl<'a> Sides<'_, 'a> {
     pub(super) fn compare(&self) -> Comparison {
-        let pairing = Pairing::of(self.published, self.rebuilt);
-        let passes = passes::merge(&passes::uses(self.published, self.rebuilt, &pairing), &self.nested.passes);
+        let mut pairing = Pairing::of(self.published, self.rebuilt);
+        let folders = folders::take_implied(&mut pairing, Format::of(self.input.file_name));
+        let passes = passes::merge(&passes::uses(self.published, self.rebuilt, &pairing, folders.len()), &self.nested.passes);
         let mut differences = self.anomaly_differences();
         differences.extend(self.renamed.iter().filter_map(|renamed| renamed.folder.as_ref()).map(Folder::difference));
         let normal = [form::normal_digest(self.published), form::normal_digest(self.rebuilt)];
-        let (contents, manifest) = self.level_of_contents(normal);
+        let (contents, manifest) = self.level_of_contents(normal, &folders);
         // If the contents are equal, at least one pass must account for the different bytes. Otherwise a reader has missed something.
         let is_explained = contents == Level::Different || !passes.is_empty();
         let level = if differences.is_empty() && is_explained { contents } else { Level::Different };
@@ -58,18 +59,22 @@ impl<'a> Sides<'_, 'a> {
     }
 
     /// Returns the best level that the contents allow, and at `manifest` the shared digest.
-    fn level_of_contents(&self, [published, rebuilt]: [Option<NormalDigest>; 2]) -> (Level, Option<NormalDigest>) {
+    fn level_of_contents(
+        &self,
+        [published, rebuilt]: [Option<NormalDigest>; 2],
+        folders: &BTreeSet<&[u8]>,
+    ) -> (Level, Option<NormalDigest>) {
         if published.is_some() && published == rebuilt {
             let is_stream = self.published.stream.is_some() && self.published.stream == self.rebuilt.stream;
             return (if is_stream { Level::Stream } else { Level::Normal }, None);
         }
-        // If no pass rewrote a member, the manifest form is the normal form, which differs.
+        // If no pass rewrote or dropped a member, the manifest form is the normal form, which differs.
         let is_read = |reading: &Reading<'_>| reading.members.iter().any(|member| member.manifest_pass().is_some());
-        if !is_read(self.published) && !is_read(self.rebuilt) {
+        if folders.is_empty() && !is_read(self.published) && !is_read(self.rebuilt) {
             return (Level::Different, None);
         }
-        let manifest = form::manifest_digest(self.published);
-        let is_equal = manifest.is_some() && manifest == form::manifest_digest(self.rebuilt);
+        let manifest = form::manifest_digest(self.published, folders);
+        let is_equal = manifest.is_some() && manifest == form::manifest_digest(self.rebuilt, folders);
         if is_equal { (Level::Manifest, manifest) } else { (Level::Different, None) }
     }
 

@@ -1,7 +1,7 @@
 //! Generated files whose canonical form depends on both archives.
 
 use super::record::Record;
-use super::{Generated, is_dist_info, known, python, vcs_info};
+use super::{Generated, file_list, is_dist_info, known, python, vcs_info};
 use crate::pairing::Pairing;
 use crate::pass::Pass;
 use crate::reading::{Format, Member, Reading, Summary};
@@ -17,7 +17,10 @@ struct Equal {
 pub(crate) fn reconcile<'a>(published: &mut Reading<'a>, rebuilt: &mut Reading<'a>, format: Format) {
     match format {
         Format::Crate => reconcile_vcs_info(published, rebuilt, format),
-        Format::Wheel | Format::Sdist => reconcile_metadata(published, rebuilt, format),
+        Format::Wheel | Format::Sdist => {
+            reconcile_metadata([&mut *published, &mut *rebuilt], format, Pass::ScmFileList);
+            reconcile_metadata([&mut *published, &mut *rebuilt], format, Pass::PythonMetadata);
+        }
         Format::Npm | Format::Other => {}
     }
     for member in published.members.iter_mut().chain(&mut rebuilt.members) {
@@ -39,23 +42,27 @@ fn reconcile_vcs_info<'a>(published: &mut Reading<'a>, rebuilt: &mut Reading<'a>
 
 /// Canonicalises Python's metadata where it says the same in another way. All other files keep the forms that they have,
 /// because results that were signed earlier contain digests of those.
-fn reconcile_metadata<'a>(published: &mut Reading<'a>, rebuilt: &mut Reading<'a>, format: Format) {
-    let equal = equal_metadata(published, rebuilt, format);
+fn reconcile_metadata([published, rebuilt]: [&mut Reading<'_>; 2], format: Format, pass: Pass) {
+    let equal = equal_metadata([&*published, &*rebuilt], format, pass);
     for Equal { published_index, rebuilt_index, canonical } in &equal {
         for (reading, index) in [(&mut *published, published_index), (&mut *rebuilt, rebuilt_index)] {
             if let Some(member) = usize::try_from(*index).ok().and_then(|index| reading.members.get_mut(index)) {
-                member.set_manifest(*canonical, Pass::PythonMetadata);
+                member.set_manifest(*canonical, pass);
             }
         }
     }
     if format == Format::Wheel && !equal.is_empty() {
-        list_again(published);
-        list_again(rebuilt);
+        list_again(published, pass);
+        list_again(rebuilt, pass);
     }
 }
 
-fn equal_metadata(published: &Reading<'_>, rebuilt: &Reading<'_>, format: Format) -> Vec<Equal> {
-    let canonical = |member: &Member<'_>| python::canonical(known(format, member)?, member.content.held.as_deref()?);
+fn equal_metadata([published, rebuilt]: [&Reading<'_>; 2], format: Format, pass: Pass) -> Vec<Equal> {
+    let canonical = |member: &Member<'_>| match (pass, known(format, member)?) {
+        (Pass::ScmFileList, Generated::FileList) => file_list::canonical(member.content.held.as_deref()?),
+        (Pass::PythonMetadata, generated) => python::canonical(generated, member.content.held.as_deref()?),
+        _ => None,
+    };
     let pairing = Pairing::of(published, rebuilt);
     let differing = pairing.both.iter().filter(|pair| pair.published.manifest() != pair.rebuilt.manifest());
     let equal = differing.filter_map(|pair| {
@@ -68,12 +75,12 @@ fn equal_metadata(published: &Reading<'_>, rebuilt: &Reading<'_>, format: Format
 }
 
 /// Canonicalises `RECORD` again, because it lists the canonical forms of the other files.
-fn list_again(reading: &mut Reading<'_>) {
+fn list_again(reading: &mut Reading<'_>, pass: Pass) {
     let Some(at) = reading.members.iter().position(|member| is_dist_info(&member.name, b"RECORD")) else { return };
     let content = reading.members.get(at).and_then(|member| member.content.held.as_deref());
     let Some(record) = content.and_then(|content| Record::parse(content).ok()) else { return };
     let manifest = Summary::of(&record.canonical_with(&reading.members));
     if let Some(member) = reading.members.get_mut(at) {
-        member.set_manifest(manifest, Pass::PythonMetadata);
+        member.set_manifest(manifest, pass);
     }
 }

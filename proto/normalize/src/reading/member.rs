@@ -15,6 +15,8 @@ pub(crate) struct Member<'a> {
     pub(crate) kind: Kind,
     /// Whether any executable bit is set. Always false unless the member is a file.
     pub(crate) executable: bool,
+    /// Whether the permissions are those that unpacking gives to a folder without an entry.
+    pub(crate) has_folder_mode: bool,
     /// Mode and owner, in formats where installing restores both. No pass drops them there.
     pub(crate) access: Option<Box<str>>,
     pub(crate) link: Option<Box<[u8]>>,
@@ -48,6 +50,7 @@ impl<'a> Member<'a> {
             name: name.into(),
             kind,
             executable: false,
+            has_folder_mode: false,
             access: None,
             link: None,
             content,
@@ -87,6 +90,11 @@ impl<'a> Member<'a> {
     pub(crate) fn deflated(&self) -> Option<&'a [u8]> {
         self.packed.as_ref().filter(|packed| packed.method != 0).map(|packed| packed.data)
     }
+}
+
+/// Returns whether a mode is that of a new folder, under the umask 022 or 002.
+pub(crate) fn is_folder_mode(mode: u64) -> bool {
+    matches!(mode & 0o7777, 0o755 | 0o775)
 }
 
 fn trim_slashes(name: &[u8]) -> &[u8] {

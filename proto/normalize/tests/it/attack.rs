@@ -106,6 +106,7 @@ pub(crate) fn every_attack() -> Vec<Attack> {
         crate::tampered_python::attack_list(),
         crate::tampered_nested::attack_list(),
         crate::tampered_packers::attack_list(),
+        crate::tampered_lists::attack_list(),
         crate::tampered_smuggled::attack_list(),
         crate::tampered_heavy::attack_list(),
     ];

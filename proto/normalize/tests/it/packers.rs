@@ -18,7 +18,7 @@ fn passes(comparison: &Comparison) -> Vec<(&str, Risk)> {
 }
 
 /// Asserts that both directions have this level and no difference, and returns the first.
-fn assert_equal(published: &[u8], rebuilt: &[u8], file_name: &str, level: Level) -> Comparison {
+pub(crate) fn assert_equal(published: &[u8], rebuilt: &[u8], file_name: &str, level: Level) -> Comparison {
     let turned = compared(rebuilt, published, file_name);
     let comparison = compared(published, rebuilt, file_name);
     assert_eq!((comparison.level, turned.level), (level, level), "{comparison:#?}");

@@ -5,6 +5,7 @@ use crate::attack::Attack;
 use crate::build_formats::{deb_files, deb_of};
 use crate::build_tar::{Entry, clean_entries, clean_tar, gzip, gzip_with, tar, with_records};
 use crate::build_zip::{Frame, Header, Member, clean, clean_members, framed, zip, zip64_end};
+use crate::tampered_lists::{NPM, folder, folder_wheel, listing_sdist, listing_wheel, npm, sorted, unsorted};
 use crate::tampered_packers::{
     NEW_ENTRIES, NEW_METADATA, OLD_ENTRIES, OLD_METADATA, new_wheel, old_wheel, repeated_sizes, sdist, zstd_deb,
 };
@@ -217,6 +218,18 @@ fn packers() -> Vec<CompareVector> {
 #[test]
 fn packers_are_those_of_the_vectors() {
     assert_vectors("normalize-packers.json", &packers());
+}
+
+#[test]
+fn lists_and_folders_are_those_of_the_vectors() {
+    let honest = [
+        compare_vector("scm-file-list: wheel", WHEEL, &listing_wheel(&unsorted()), &listing_wheel(&sorted())),
+        compare_vector("scm-file-list: source distribution", "p-1.tar.gz", &listing_sdist(&unsorted()), &listing_sdist(&sorted())),
+        compare_vector("folder-entries: tar", NPM, &npm(&[folder("package", 0o755), folder("package/src/", 0o775)]), &npm(&[])),
+        compare_vector("folder-entries: zip", WHEEL, &folder_wheel("p/", 0o040_755, b""), &wheel(&files(), &record(&files()))),
+    ];
+    let vectors: Vec<_> = honest.into_iter().chain(attack_comparisons(crate::tampered_lists::attack_list())).collect();
+    assert_vectors("normalize-lists.json", &vectors);
 }
 
 #[test]
