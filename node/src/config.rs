@@ -210,6 +210,8 @@ pub struct RegistryConfig {
     pub npm: RegistryAddress,
     /// `[registry.deb]`: the archive. Default: the one that apt uses.
     pub deb: DebConfig,
+    /// `[registry.conda]`: a mirror of conda-forge, for toolchains. Default: the one in `.condarc`, else the channel itself.
+    pub conda: RegistryAddress,
 }
 
 /// `[registry.deb]`: Debian's archive.
@@ -242,7 +244,7 @@ impl DebConfig {
     }
 }
 
-/// The sections `[registry.pypi]`, `[registry.cargo]` and `[registry.npm]`.
+/// A section such as `[registry.pypi]`.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct RegistryAddress {
@@ -259,7 +261,9 @@ impl RegistryConfig {
             PackageType::Cargo => &self.cargo.index_url,
             PackageType::Deb => &self.deb.index_url,
         };
-        PackageType::ALL.into_iter().filter_map(|kind| Some((kind.as_str().to_owned(), url(kind).clone()?))).collect()
+        let others = [(quorate_engine::toolchain::download::REGISTRY, &self.conda.index_url)];
+        let all = PackageType::ALL.into_iter().map(|kind| (kind.as_str(), url(kind))).chain(others);
+        all.filter_map(|(kind, url)| Some((kind.to_owned(), url.clone()?))).collect()
     }
 }
 

@@ -106,9 +106,9 @@ const EDGES: &[(&str, &[&str])] = &[
 /// The layers of `node/engine/src`, from the bottom up. A module uses only modules in layers below its own, so no two modules
 /// depend on each other, and no ecosystem knows another one.
 const ENGINE_LAYERS: &[&[&str]] = &[
-    &["definition", "finding", "sandbox", "source", "toolchain"],
+    &["definition", "finding", "sandbox", "source"],
     &["archive", "build_dir", "intermediates", "release", "workflow"],
-    &["compare", "proxy", "rebuild", "resolve"],
+    &["compare", "proxy", "rebuild", "resolve", "toolchain"],
     &["account", "changes", "doctor", "environment"],
     &["fetch"],
     &["ecosystem"],

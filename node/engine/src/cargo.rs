@@ -116,11 +116,7 @@ impl Crates {
         match choice {
             Choice::Nearest => self.cargos.nearest(facts.cargos.first().map(|version| version.minor), self.context.toolchains).await,
             Choice::Newest => self.cargos.nearest(None, self.context.toolchains).await,
-            Choice::Version(version) => {
-                let not_offered = |reason| ToolchainError::NotOffered { minor: version.minor, reason };
-                let registry = self.usual().await.map_err(|error| not_offered(crate::proxy::describe(&error)))?;
-                self.cargos.exact(version.minor, &registry).await
-            }
+            Choice::Version(version) => self.cargos.version(version.minor).await,
         }
     }
 }
@@ -200,6 +196,11 @@ impl Ecosystem for Crates {
         let choice = defined.map_or_else(|| attempt.cargo.clone(), Choice::Version);
         let cargo = self.cargo(&release.facts, &choice).await.map_err(|error| match error {
             ToolchainError::Disk(error) => BuildError::Disk(error),
+            // The cause names this node's mirror, which is no fact about the crate. The nearest cargo is tried next.
+            ToolchainError::Download { minor, source } => {
+                tracing::warn!("cannot get cargo 1.{minor}: {}", crate::proxy::describe(&*source));
+                Failure::found(Phase::Plan, format!("cargo 1.{minor} is not on this machine")).into()
+            }
             error => failed(&error),
         })?;
         let checkout = match &candidate.material {

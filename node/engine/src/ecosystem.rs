@@ -30,6 +30,8 @@ use crate::release::{ChoiceError, Release};
 use crate::resolve::git::Wanted;
 use crate::resolve::{Candidate, GitAccess, LaidOut, ResolveError, SourceTier};
 use crate::sandbox::{Limits, Sandbox};
+use crate::toolchain::download::{self, DownloadError, Downloads};
+use crate::toolchain::{Kind, Toolchain};
 
 /// Services and settings for every ecosystem. Cheap to clone.
 #[derive(Clone, Debug)]
@@ -72,6 +74,26 @@ impl Context {
     /// Makes an empty build directory.
     pub(crate) fn build_dir(&self, limits: Limits) -> std::io::Result<BuildDir> {
         BuildDir::new(&self.work_dir, Tools { sandbox: self.sandbox.clone(), limits, decoys: self.decoys.clone() })
+    }
+
+    /// The source of cargo, Go and Python.
+    pub fn downloads(&self) -> Downloads {
+        Downloads::new(self.http.clone(), self.cache.clone(), self.registries.get(download::REGISTRY).cloned())
+    }
+
+    /// Gets cargo, Go or Python in a version such as `3.12` or `1.23.12`.
+    ///
+    /// `None` if the channel lacks the version, or the node uses only installed tools. A channel that fails is an error that
+    /// says nothing about the release.
+    pub async fn toolchain(&self, kind: Kind, version: &str) -> Result<Option<Toolchain>, BuildError> {
+        if self.toolchains == ToolchainUse::Machine {
+            return Ok(None);
+        }
+        match self.downloads().get(kind, version).await {
+            Ok(toolchain) => Ok(Some(toolchain)),
+            Err(DownloadError::NotOffered { .. }) => Ok(None),
+            Err(error) => Err(BuildError::Registry(crate::proxy::describe(&error))),
+        }
     }
 
     /// Searches repositories for the source. Tries first the commit that the publisher has attested.

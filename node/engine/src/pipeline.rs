@@ -336,6 +336,11 @@ impl Engine {
         &self.cargo
     }
 
+    /// The source of cargo, Go and Python.
+    pub fn downloads(&self) -> crate::toolchain::download::Downloads {
+        self.context.downloads()
+    }
+
     /// Rebuilds one artifact.
     pub async fn rebuild(&self, job: &Job, progress: &dyn Progress) -> Result<Finding, RebuildError> {
         self.examine(job, None, progress).await

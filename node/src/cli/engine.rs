@@ -35,7 +35,8 @@ pub(crate) struct EngineArgs {
     no_git_direct: bool,
     /// Registry for a package type, such as `npm=http://127.0.0.1:4873/`
     ///
-    /// Default: the registry that the machine's own package client uses.
+    /// Default: the registry that the machine's own package client uses. `conda` names a mirror of conda-forge, from which
+    /// cargo, Go and Python are downloaded.
     #[arg(long, value_name = "TYPE=URL", value_parser = typed)]
     registry: Vec<(String, String)>,
     /// Folder with reviewed definitions, one YAML file each
@@ -96,8 +97,8 @@ impl EngineArgs {
 }
 
 fn typed(text: &str) -> Result<(String, String), String> {
-    let known = |kind: &str| KINDS.contains(&kind);
-    let pair = text.split_once('=').filter(|(kind, _)| known(kind));
-    let (kind, url) = pair.ok_or_else(|| format!("expected TYPE=URL, where TYPE is one of {}", KINDS.join(", ")))?;
+    let kinds = [KINDS, &[quorate_engine::toolchain::download::REGISTRY]].concat();
+    let pair = text.split_once('=').filter(|(kind, _)| kinds.contains(kind));
+    let (kind, url) = pair.ok_or_else(|| format!("expected TYPE=URL, where TYPE is one of {}", kinds.join(", ")))?;
     Ok((kind.to_owned(), url.to_owned()))
 }

@@ -1,19 +1,17 @@
 //! `quorate-node toolchains`: lists, fetches and removes build tools.
 
-use std::io::{IsTerminal as _, Write as _};
+use std::io::Write as _;
 use std::path::PathBuf;
 use std::process::ExitCode;
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, SystemTime};
 
 use anyhow::Context as _;
-use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
-use quorate_engine::cargo::toolchain::{Building, words};
+use quorate_engine::cargo::toolchain::words;
 use quorate_engine::pipeline::Engine;
 use quorate_engine::toolchain::{Kind, Toolchain, ToolchainCache};
 use quorate_proto::Timestamp;
 use quorate_registries::cache::Cache;
 use serde_json::{Value, json};
-use tokio::sync::watch;
 
 use super::Format;
 use super::engine::EngineArgs;
@@ -24,7 +22,7 @@ const DAY: Duration = Duration::from_hours(24);
 pub(crate) enum Command {
     /// List the installed and the cached build tools
     List(List),
-    /// Add a build tool to the cache; building one takes minutes
+    /// Download a build tool into the cache
     Fetch(Fetch),
     /// Remove cached build tools that were not used for some time
     Prune(Prune),
@@ -38,9 +36,9 @@ pub(crate) struct List {
 
 #[derive(clap::Args)]
 pub(crate) struct Fetch {
-    /// The kind of tool; only `cargo` is supported
+    /// The kind of tool: `cargo`, `go` or `python`
     kind: Kind,
-    /// The version, such as `1.85.0`
+    /// The version, such as `1.85.0`, or `3.12` for its newest release
     #[arg(id = "wanted", value_name = "VERSION")]
     version: String,
     #[command(flatten)]
@@ -129,53 +127,28 @@ async fn list(args: &List) -> anyhow::Result<ExitCode> {
 }
 
 async fn fetch(args: &Fetch) -> anyhow::Result<ExitCode> {
-    anyhow::ensure!(args.kind == Kind::Cargo, "this command cannot fetch {}: only `cargo` is supported", args.kind);
-    let minor = args.version.strip_prefix("1.").and_then(|rest| rest.split('.').next()?.parse().ok());
-    let minor: u64 = minor.with_context(|| format!("`{}` is not a version of cargo: expected one such as 1.85.0", args.version))?;
+    let Fetch { kind, version, .. } = args;
+    let is_downloaded = matches!(kind, Kind::Cargo | Kind::Go | Kind::Python);
+    anyhow::ensure!(is_downloaded, "this command cannot fetch {kind}: only `cargo`, `go` and `python` are supported");
     let scratch = tempfile::Builder::new().prefix("quorate-toolchain-").tempdir().context("making a scratch folder")?;
     let engine = Engine::new(args.engine.config(scratch.path()))?;
-    let crates = engine.crates();
-    let registry = crates.usual().await.context("cannot find the registry of crates")?;
-    eprintln!("fetching cargo 1.{minor}; if it has to be built, this takes minutes");
-    let bringing = crates.cargos().bring(minor, &registry);
-    let toolchain =
-        with_progress(crates.cargos().building(), bringing).await.with_context(|| format!("cannot get cargo {}", args.version))?;
+    let failed = || format!("cannot get {kind} {version}");
+    let toolchain = if *kind == Kind::Cargo {
+        // All patch releases of cargo pack alike.
+        let minor = version.strip_prefix("1.").and_then(|rest| rest.split('.').next()?.parse().ok());
+        let minor: u64 = minor.with_context(|| format!("`{version}` is not a version of cargo: expected one such as 1.85.0"))?;
+        eprintln!("fetching cargo 1.{minor}");
+        engine.crates().cargos().download(minor).await.with_context(failed)?
+    } else {
+        eprintln!("fetching {kind} {version}");
+        engine.downloads().get(*kind, version).await.with_context(failed)?
+    };
     let mut out = std::io::stdout().lock();
     match args.format {
         Format::Json => writeln!(out, "{}", view(&toolchain))?,
         Format::Human => writeln!(out, "{} {}  {}", toolchain.kind, toolchain.version, toolchain.digest)?,
     }
     Ok(ExitCode::SUCCESS)
-}
-
-/// Waits for a toolchain and shows the progress: as a bar on a terminal, otherwise as one line per minute.
-async fn with_progress<T>(mut building: watch::Receiver<Option<Building>>, bringing: impl Future<Output = T>) -> T {
-    let bar = ProgressBar::new(0);
-    let style = ProgressStyle::with_template("{elapsed_precise} {wide_bar} {pos} of at most {len} crates");
-    bar.set_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()));
-    if !std::io::stderr().is_terminal() {
-        bar.set_draw_target(ProgressDrawTarget::hidden());
-    }
-    let begin = Instant::now();
-    let mut said = 0;
-    tokio::pin!(bringing);
-    loop {
-        tokio::select! {
-            brought = &mut bringing => {
-                bar.finish_and_clear();
-                return brought;
-            }
-            Ok(()) = building.changed() => {}
-        }
-        let Some(Building { compiled, crates, .. }) = *building.borrow_and_update() else { continue };
-        bar.set_length(crates as u64);
-        bar.set_position(compiled as u64);
-        let minutes = begin.elapsed().as_secs() / 60;
-        if bar.is_hidden() && minutes > said {
-            said = minutes;
-            eprintln!("{minutes} min: {compiled} of at most {crates} crates");
-        }
-    }
 }
 
 fn prune(args: &Prune) -> anyhow::Result<ExitCode> {

@@ -178,66 +178,6 @@ async fn a_crate_packed_from_a_changed_tree_is_different() {
     assert!(differences.members.iter().any(|difference| difference.member == "demo-1.0.0/src/lib.rs"), "{differences:?}");
 }
 
-/// A crate that builds a program named `cargo`.
-fn small_cargo(source: &str) -> Crate {
-    let manifest = "[package]\nname = \"cargo\"\nversion = \"0.2.0\"\nedition = \"2021\"\n";
-    let mut builder = tar::Builder::new(flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast()));
-    for (name, content) in [("Cargo.toml", manifest), ("src/main.rs", source)] {
-        let mut header = tar::Header::new_gnu();
-        header.set_size(content.len() as u64);
-        header.set_mode(0o644);
-        builder.append_data(&mut header, format!("cargo-0.2.0/{name}"), content.as_bytes()).unwrap();
-    }
-    let bytes = builder.into_inner().unwrap().finish().unwrap();
-    Crate { name: "cargo".to_owned(), version: "0.2.0".to_owned(), published: BEFORE.to_owned(), dependencies: Vec::new(), bytes }
-}
-
-#[tokio::test]
-async fn a_cargo_is_built_from_its_crate_and_then_cached() {
-    let _ = rustls::crypto::ring::default_provider().install_default();
-    let folder = tempfile::tempdir().unwrap();
-    let index = serve(vec![small_cargo("fn main() { println!(\"cargo 1.1.0\") }")], &Counted::default()).await;
-    let engine = engine(folder.path(), &index);
-    let cargos = engine.crates().cargos();
-    let registry = engine.crates().usual().await.unwrap();
-    let toolchain = cargos.bring(1, &registry).await.unwrap();
-    assert_eq!((toolchain.version.as_str(), toolchain.provenance.uri.as_str()), ("1.1.0", "pkg:cargo/cargo@0.2.0"));
-    assert!(cargos.held().await.contains(&1) && cargos.building().borrow().is_none());
-    let output = Command::new(toolchain.folder.join("bin/cargo")).output().unwrap();
-    assert_eq!(output.stdout, b"cargo 1.1.0\n");
-    assert_eq!(cargos.nearest(Some(1), ToolchainUse::Exact).await.unwrap().version.minor, 1);
-    assert_ne!(cargos.nearest(Some(1), ToolchainUse::Machine).await.unwrap().version.minor, 1);
-}
-
-#[tokio::test]
-async fn a_cargo_build_continues_after_its_rebuild_stopped_waiting() {
-    let _ = rustls::crypto::ring::default_provider().install_default();
-    let folder = tempfile::tempdir().unwrap();
-    let index = serve(vec![small_cargo("fn main() {}")], &Counted::default()).await;
-    let engine = engine(folder.path(), &index);
-    let cargos = engine.crates().cargos();
-    let registry = engine.crates().usual().await.unwrap();
-    let mut building = cargos.building();
-    tokio::select! {
-        _ = cargos.bring(1, &registry) => panic!("it was built at once"),
-        Ok(()) = building.changed() => {}
-    }
-    building.wait_for(Option::is_none).await.unwrap();
-    cargos.bring(1, &registry).await.unwrap();
-    assert!(cargos.held().await.contains(&1));
-}
-
-#[tokio::test]
-async fn a_failed_build_of_cargo_is_reported() {
-    let _ = rustls::crypto::ring::default_provider().install_default();
-    let folder = tempfile::tempdir().unwrap();
-    let index = serve(vec![small_cargo("fn main() { nothing() }")], &Counted::default()).await;
-    let engine = engine(folder.path(), &index);
-    let registry = engine.crates().usual().await.unwrap();
-    let error = engine.crates().cargos().bring(1, &registry).await.unwrap_err();
-    assert!(matches!(error, quorate_node::cargo::toolchain::ToolchainError::Build { minor: 1, .. }), "{error:?}");
-}
-
 #[tokio::test]
 async fn a_second_rebuild_only_asks_whether_pages_have_changed() {
     let world = World::make(None).await;

@@ -11,5 +11,6 @@ mod pipeline;
 mod registries;
 mod sandbox;
 mod stored;
+mod toolchains;
 mod two_views;
 mod watch;

@@ -22,7 +22,7 @@ use crate::source::git::Repository;
 mod manifests;
 
 /// Most versions of cargo to try per candidate: those available on this machine, and those that would first
-/// have to be downloaded or built.
+/// have to be downloaded.
 const HELD_MAX: usize = 2;
 const BROUGHT_MAX: usize = 2;
 /// The first cargo that reads sparse indexes, and the first that always adds a lock file but has a flag against it.
@@ -181,7 +181,7 @@ pub fn cargos(lines: &[Line], published_at: Option<Timestamp>, print: &Fingerpri
     // Another compressor writes the same archive with different bytes.
     let is_alike = |minor: &u64| compressors.get(minor) == likeliest.and_then(|minor| compressors.get(&minor));
     let (at_hand, mut others): (Vec<_>, Vec<_>) = fitting.into_iter().partition(|minor| held.contains(minor) && is_alike(minor));
-    // Getting a missing version takes minutes. If an available one fits, only the likeliest is worth that.
+    // A missing version is a download of 200 MB. If an available one fits, only the likeliest is worth that.
     others.retain(|minor| at_hand.is_empty() || Some(*minor) == likeliest);
     at_hand.into_iter().take(HELD_MAX).chain(others.into_iter().take(BROUGHT_MAX)).map(|minor| Version::new(1, minor, 0)).collect()
 }
@@ -217,7 +217,7 @@ pub fn next_attempt(tried: &[Tried<Attempt>], facts: &Facts, toolchains: Toolcha
     others.next().or(nearest).map(own)
 }
 
-/// Whether to try the nearest cargo before getting this one. Getting one takes minutes and is wasted if files
+/// Whether to try the nearest cargo before getting this one. The download is wasted if files
 /// carry the times of the publisher's disk: no cargo can reproduce those bytes.
 fn is_costly(version: &Version, facts: &Facts) -> bool {
     facts.published.fingerprint.has_own_times() && !facts.held.contains(&version.minor)
@@ -243,7 +243,7 @@ enum Worth {
     Nothing,
     /// Seconds: try only versions that are available.
     Seconds,
-    /// Minutes: also download or build one.
+    /// Minutes: also download one.
     Minutes,
 }
 
@@ -253,7 +253,7 @@ fn another_cargo(tried: &[Tried<Attempt>], facts: &Facts) -> Worth {
     let is_missing = |tried: &Tried<Attempt>| {
         tried.attempt.lock == Lock::Own && matches!(tried.outcome, Outcome::BuildFailed { phase: Phase::Plan, .. })
     };
-    // If one version could not be downloaded or built, its neighbours will most likely fail too.
+    // If one version could not be downloaded, its neighbours will most likely fail too.
     let effort = if tried.iter().any(is_missing) { Worth::Seconds } else { Worth::Minutes };
     match outcome {
         // If one cargo fails to pack the source, another seldom succeeds.

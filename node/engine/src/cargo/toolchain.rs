@@ -1,13 +1,11 @@
-//! Provides versions of cargo: installed, cached, downloaded or built.
+//! Provides versions of cargo: installed, cached or downloaded.
 //!
 //! An old cargo works without its own rustc. To pack a crate, cargo asks rustc only for its version and for facts
 //! about the machine. A missing version is downloaded from the server that `RUSTUP_DIST_SERVER` names. Without
-//! such a server it is built from its crate, which every index has.
+//! such a server it comes from conda-forge.
 
-mod build;
 mod dist;
 mod installed;
-mod lock;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
@@ -17,15 +15,14 @@ use std::sync::Mutex;
 use quorate_proto::Digest;
 use quorate_proto::result::Tool;
 use semver::Version;
-use tokio::sync::{OnceCell, watch};
+use tokio::sync::OnceCell;
 
-use crate::build_dir::BuildError;
 use crate::ecosystem::{Context, ToolchainUse};
+use crate::toolchain::download::DownloadError;
 use crate::toolchain::{How, Kind, Provenance, Toolchain, ToolchainCache};
 pub use installed::{Installed, installed};
 use quorate_registries::cache::digest_of_file;
 use quorate_registries::cargo::index::Registry;
-use quorate_registries::traffic;
 
 /// Largest cargo program to keep, in bytes.
 const PROGRAM_BYTES_MAX: u64 = 1 << 30;
@@ -54,7 +51,7 @@ pub enum ToolchainError {
     #[error("this machine has no cargo and rustc; install a Rust toolchain")]
     NoneInstalled,
     /// No registry has this version.
-    #[error("cargo 1.{minor} cannot be downloaded or built: {reason}")]
+    #[error("cargo 1.{minor} cannot be downloaded: {reason}")]
     NotOffered {
         /// The minor version.
         minor: u64,
@@ -67,37 +64,26 @@ pub enum ToolchainError {
         /// The minor version.
         minor: u64,
     },
-    /// The wait is over. The download or build goes on in the background.
-    #[error("cargo 1.{minor} is not ready after {waited_seconds} seconds; its download or build goes on")]
+    /// The wait is over. The download goes on in the background.
+    #[error("cargo 1.{minor} is not ready after {waited_seconds} seconds; its download goes on")]
     NotYet {
         /// The minor version.
         minor: u64,
         /// The length of the wait.
         waited_seconds: u64,
     },
-    /// The build failed.
-    #[error("building cargo 1.{minor} failed")]
-    Build {
+    /// The download failed.
+    #[error("downloading cargo 1.{minor} failed")]
+    Download {
         /// The minor version.
         minor: u64,
         /// The cause.
         #[source]
-        source: Box<BuildError>,
+        source: Box<DownloadError>,
     },
     /// The cache of toolchains could not be read or written.
     #[error("reading or writing a cached toolchain failed")]
     Disk(#[from] std::io::Error),
-}
-
-/// Progress of a cargo build.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Building {
-    /// The minor version.
-    pub minor: u64,
-    /// Crates compiled so far.
-    pub compiled: usize,
-    /// Crates in the lock file. Some platforms do not need all of them.
-    pub crates: usize,
 }
 
 /// All versions of cargo that this machine has or can get.
@@ -106,22 +92,15 @@ pub struct Cargos {
     context: Context,
     cache: ToolchainCache,
     installed: OnceCell<Vec<Installed>>,
-    progress: watch::Sender<Option<Building>>,
     /// How often each missing minor version was asked for.
     missing: Mutex<BTreeMap<u64, u64>>,
-}
-
-/// Gets one version of cargo. It goes on when the caller stops waiting, so that the next caller finds the result.
-struct Installation {
-    site: build::Site,
-    cache: ToolchainCache,
 }
 
 impl Cargos {
     /// Creates an empty list. Looks for toolchains on first use.
     pub fn new(context: Context) -> Self {
         let cache = ToolchainCache::new(&context.cache);
-        Self { context, cache, installed: OnceCell::new(), progress: watch::Sender::new(None), missing: Mutex::default() }
+        Self { context, cache, installed: OnceCell::new(), missing: Mutex::default() }
     }
 
     /// Toolchains that were installed on this machine.
@@ -135,8 +114,8 @@ impl Cargos {
         installed.chain(minors(&self.cache).into_iter().map(|(minor, _)| minor)).collect()
     }
 
-    /// Gets exactly this minor version: installed, cached, downloaded or built.
-    pub async fn exact(&self, minor: u64, registry: &Registry) -> Result<Cargo, ToolchainError> {
+    /// Gets exactly this minor version: installed, cached or downloaded.
+    pub async fn version(&self, minor: u64) -> Result<Cargo, ToolchainError> {
         let installed = self.installed().await;
         if let Some(own) = stable(installed).find(|own| own.version.minor == minor) {
             return own.cargo();
@@ -146,11 +125,11 @@ impl Cargos {
             return cached(&toolchain, rust);
         }
         let Some(waits) = self.context.toolchain_wait else {
-            // `take_lacked` gives these versions to a caller that has time to build them.
+            // `take_lacked` gives these versions to a caller that has time to download them.
             *self.missing().entry(minor).or_default() += 1;
             return Err(ToolchainError::NotAtHand { minor });
         };
-        let brought = tokio::time::timeout(waits, self.bring(minor, registry)).await;
+        let brought = tokio::time::timeout(waits, self.download(minor)).await;
         let toolchain = brought.map_err(|_| ToolchainError::NotYet { minor, waited_seconds: waits.as_secs() })??;
         cached(&toolchain, rust)
     }
@@ -167,19 +146,25 @@ impl Cargos {
         self.missing.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
     }
 
-    /// Progress of the cargo build that is running, if any.
-    pub fn building(&self) -> watch::Receiver<Option<Building>> {
-        self.progress.subscribe()
+    /// Downloads a version into the cache, unless it is there.
+    pub async fn download(&self, minor: u64) -> Result<Toolchain, ToolchainError> {
+        if let Some(toolchain) = dist::fetch(minor, &self.context, &self.cache).await? {
+            return Ok(toolchain);
+        }
+        self.context.downloads().get(Kind::Cargo, &format!("1.{minor}")).await.map_err(|error| match error {
+            DownloadError::NotOffered { .. } => ToolchainError::NotOffered { minor, reason: error.to_string() },
+            source => ToolchainError::Download { minor, source: Box::new(source) },
+        })
     }
 
-    /// Downloads or builds a version into the cache. One at a time on this machine, because a build takes minutes.
-    pub async fn bring(&self, minor: u64, registry: &Registry) -> Result<Toolchain, ToolchainError> {
-        let rust = self.installed().await.first().ok_or(ToolchainError::NoneInstalled)?.clone();
-        let registry = Registry::new(self.context.http.clone(), registry.index().clone());
-        let site = build::Site { minor, rust, registry, context: self.context.clone(), progress: self.progress.clone() };
-        let installation = Installation { site, cache: self.cache.clone() };
-        // A task of its own continues when the caller stops waiting.
-        tokio::spawn(traffic::within(traffic::current(), installation.run())).await.map_err(std::io::Error::other)?
+    /// The former name of [`Self::version`].
+    pub async fn exact(&self, minor: u64, _: &Registry) -> Result<Cargo, ToolchainError> {
+        self.version(minor).await
+    }
+
+    /// The former name of [`Self::download`].
+    pub async fn bring(&self, minor: u64, _: &Registry) -> Result<Toolchain, ToolchainError> {
+        self.download(minor).await
     }
 
     /// The available cargo that is nearest to a minor version: the first at or after it, else the last.
@@ -194,23 +179,6 @@ impl Cargos {
         }
         let nearest = nearest(&own, minor);
         stable(installed).find(|own| Some(own.version.minor) == nearest).unwrap_or(rust).cargo()
-    }
-}
-
-impl Installation {
-    async fn run(self) -> Result<Toolchain, ToolchainError> {
-        let Self { site, cache } = self;
-        let waiting = cache.clone();
-        let lock = tokio::task::spawn_blocking(move || waiting.lock(Kind::Cargo.name()));
-        let _lock = lock.await.map_err(std::io::Error::other)??;
-        // Another process may have finished it while this one waited for the lock.
-        if let Some(toolchain) = cached_of(&cache, site.minor) {
-            return Ok(toolchain);
-        }
-        if let Some(toolchain) = dist::fetch(site.minor, &site.context, &cache).await? {
-            return Ok(toolchain);
-        }
-        build::build(&site, &cache).await
     }
 }
 
@@ -229,8 +197,7 @@ fn cached_of(cache: &ToolchainCache, minor: u64) -> Option<Toolchain> {
 }
 
 fn minors(cache: &ToolchainCache) -> Vec<(u64, String)> {
-    let all = cache.list().into_iter().filter(|(toolchain, ..)| toolchain.kind == Kind::Cargo);
-    all.filter_map(|(toolchain, ..)| Some((Version::parse(&toolchain.version).ok()?.minor, toolchain.version))).collect()
+    cache.versions(Kind::Cargo).into_iter().filter_map(|version| Some((Version::parse(&version).ok()?.minor, version))).collect()
 }
 
 /// Combines a cached cargo with the rustc of this machine.

@@ -1,6 +1,6 @@
 //! Rebuilds a list of artifacts, several at a time. Each result is on disk before the next one counts.
 //!
-//! Building a missing toolchain takes longer than most artifacts. So everything is built with the available tools first.
+//! Downloading a missing toolchain takes longer than most artifacts. So everything is built with the available tools first.
 //! Then the missing toolchains are fetched, the most needed first. After each, the artifacts that used another version are
 //! built again.
 
@@ -112,15 +112,13 @@ impl Batch<'_> {
 
     /// Fetches the first missing cargo that can be fetched and was not tried yet. Returns false if there is none.
     async fn fetch_one_toolchain(&self, asked: &mut BTreeSet<u64>, lacked: Vec<u64>) -> bool {
-        let crates = self.engine.crates();
-        let Ok(registry) = crates.usual().await else { return false };
         for minor in lacked {
             if !asked.insert(minor) {
                 continue;
             }
             self.bar.set_message(format!("cargo 1.{minor}"));
-            self.print_line(&format!("fetching cargo 1.{minor}; if it has to be built, this takes minutes"));
-            match crates.cargos().bring(minor, &registry).await {
+            self.print_line(&format!("fetching cargo 1.{minor}"));
+            match self.engine.crates().cargos().download(minor).await {
                 Ok(_) => return true,
                 Err(error) => self.print_line(&format!("cannot get cargo 1.{minor}: {:#}", anyhow::Error::from(error))),
             }

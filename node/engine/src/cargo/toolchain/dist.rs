@@ -9,7 +9,7 @@ use quorate_registries::cache::Currency;
 use serde::Deserialize;
 use url::Url;
 
-use super::{How, Provenance, Toolchain, ToolchainCache, ToolchainError, keep};
+use super::{How, Kind, Provenance, Toolchain, ToolchainCache, ToolchainError, cached_of, keep};
 use crate::ecosystem::Context;
 use crate::proxy::describe;
 use crate::source::meter::Meter;
@@ -46,6 +46,11 @@ pub(super) async fn fetch(minor: u64, context: &Context, cache: &ToolchainCache)
     let Some(server) = std::env::var(SERVER).ok().and_then(|text| Url::parse(&format!("{}/", text.trim_end_matches('/'))).ok()) else {
         return Ok(None);
     };
+    let waiting = cache.clone();
+    let _lock = tokio::task::spawn_blocking(move || waiting.lock(Kind::Cargo.name())).await.map_err(io::Error::other)??;
+    if let Some(toolchain) = cached_of(cache, minor) {
+        return Ok(Some(toolchain));
+    }
     let version = format!("1.{minor}.0");
     match from(&server, &version, context).await {
         Ok((url, digest, path)) => {
@@ -53,7 +58,7 @@ pub(super) async fn fetch(minor: u64, context: &Context, cache: &ToolchainCache)
             Ok(Some(unpacked(&path, |program| keep(program, &version, provenance, cache))?))
         }
         Err(reason) => {
-            tracing::info!(version, reason, "cargo could not be downloaded from {SERVER}; building it instead");
+            tracing::info!(version, reason, "cargo could not be downloaded from {SERVER}; trying conda-forge");
             Ok(None)
         }
     }
