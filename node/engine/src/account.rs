@@ -2,11 +2,12 @@
 //! nothing, and asks no server. Implements `docs/spec/account.md`.
 //!
 //! In reading order: [`history`] chooses earlier releases, [`inventory`] lists a file, [`tree`] lists a commit, [`ledger`] gives each
-//! member its origin with the help of [`baseline`] and [`kinds`], [`conclusion`] decides, [`report`] writes the evidence, and
-//! [`memory`] outlasts deleted releases.
+//! member its origin with the help of [`baseline`] and [`kinds`], [`control`] tells what is new in a file that differs
+//! from its rebuild, [`conclusion`] decides, [`report`] writes the evidence, and [`memory`] outlasts deleted releases.
 
 pub mod baseline;
 pub mod conclusion;
+pub mod control;
 pub mod history;
 pub mod inventory;
 pub mod kinds;

@@ -255,6 +255,11 @@ pub fn violations(finished: &Finished) -> Vec<String> {
     finished.violations.iter().map(words).collect()
 }
 
+/// Whether a line of [`violations`] says only that a command asked for the address of a host, as any tool does that wants a download.
+pub(crate) fn is_look_up(violation: &str) -> bool {
+    violation.starts_with("network: 0 packets to outside,")
+}
+
 fn fixed_variables() -> BTreeMap<String, String> {
     let path = format!("{TOOLS}/bin:/usr/local/bin:/usr/bin:/bin");
     [("PATH", path.as_str()), ("LC_ALL", "C.UTF-8"), ("TZ", "UTC")].map(|(name, value)| (name.to_owned(), value.to_owned())).into()

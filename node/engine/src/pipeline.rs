@@ -5,6 +5,7 @@
 
 mod attested;
 mod bounds;
+mod control;
 mod defined;
 mod fallback;
 mod form;
@@ -16,6 +17,7 @@ mod lineage;
 mod locate;
 mod ordered;
 mod record;
+mod shortfall;
 mod survey;
 
 use std::collections::{BTreeMap, BTreeSet};

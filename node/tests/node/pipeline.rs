@@ -5,6 +5,7 @@ mod again;
 mod attacks;
 mod audit;
 mod bad_input;
+mod control;
 mod history;
 mod index;
 mod left;
@@ -285,6 +286,15 @@ async fn a_build_that_tries_the_network_and_fails_is_a_violation() {
     let backend = "import socket\ndef build_wheel(out, *_):\n    socket.create_connection(('192.0.2.1', 80), timeout=2)\n";
     let finding = built_by(backend, quick()).await;
     assert!(matches!(finding.outcome, Outcome::SandboxViolation { phase: Phase::Build, .. }), "{:?}", finding.outcome);
+    assert!(finding.violations[0].starts_with("network:"), "{:?}", finding.violations);
+}
+
+#[tokio::test]
+async fn a_build_that_looks_for_a_download_has_only_failed() {
+    let backend = "import socket\ndef build_wheel(out, *_):\n    socket.getaddrinfo('tools.invalid', 443)\n";
+    let finding = built_by(backend, quick()).await;
+    let Outcome::BuildFailed { summary, .. } = &finding.outcome else { panic!("{:?}", finding.outcome) };
+    assert!(summary.starts_with("the build looked for a server"), "{summary}");
     assert!(finding.violations[0].starts_with("network:"), "{:?}", finding.violations);
 }
 

@@ -5,6 +5,7 @@ use quorate_proto::comparison::{Difference, DifferenceClass, Executable};
 use quorate_proto::result::{Outcome, SourceKind};
 use serde::{Deserialize, Serialize};
 
+use super::control::{Weight, Weights};
 use super::kinds::is_inert;
 use super::ledger::Ledger;
 
@@ -96,6 +97,27 @@ impl Standing {
         }
     }
 
+    /// Whether a conclusion after a differing rebuild speaks against a release that can be held against a predecessor.
+    pub fn must_weigh(self, conclusion: Conclusion) -> bool {
+        let is_against = matches!(conclusion, Conclusion::UnexplainedCode | Conclusion::NoObjection);
+        is_against && matches!(self.presence, Presence::Commit(_)) && self.predecessor.is_some()
+    }
+
+    /// The conclusion once the differences are weighed.
+    pub fn after_weighing(self, weights: &Weights) -> Conclusion {
+        let has_new_code = weights.members.values().any(|weight| *weight >= Weight::Suspected);
+        match weights.heaviest() {
+            Weight::Packing => Conclusion::OtherPacking,
+            Weight::Unmade => Conclusion::IncompleteSource,
+            Weight::Known => Conclusion::LikePredecessor,
+            Weight::Unclear => Conclusion::TooDifferent,
+            Weight::Suspected | Weight::New if has_new_code && self.presence == Presence::Commit(Tie::Versioned) => {
+                Conclusion::UnexplainedCode
+            }
+            Weight::Suspected | Weight::New => Conclusion::NoObjection,
+        }
+    }
+
     fn accusation(self, tie: Tie, ledger: &Ledger, outcome: &Outcome) -> Option<Conclusion> {
         // Without a predecessor, a build that did not finish might have made anything.
         let is_comparable = self.has_manifest && matches!(outcome, Outcome::Different { .. } | Outcome::NotAttempted { .. });
@@ -131,6 +153,11 @@ impl Standing {
     fn without_commit(self) -> Conclusion {
         if self.address == Address::Other { Conclusion::OtherRepository } else { Conclusion::NoCommit }
     }
+}
+
+/// Whether the rebuild only left members out.
+pub fn is_partial(outcome: &Outcome) -> bool {
+    differs_only(outcome, |one| one.class == DifferenceClass::OnlyPublished || is_in_inert_data(one) || is_of_release_tools(one))
 }
 
 /// Whether the files differ, the outcome lists every difference, and each is of one kind. A wheel's `RECORD` follows the others.

@@ -8,6 +8,7 @@ use quorate_proto::account::Effect;
 use quorate_proto::comparison::Executable;
 use serde::{Deserialize, Serialize};
 
+use super::kinds::is_compiled;
 use crate::resolve::git::PublishedMember;
 
 /// Most bytes of contents that are held of one file.
@@ -26,6 +27,11 @@ pub trait Packer: Sync {
 
     /// The role of the member at `path`, below the top folder.
     fn role(&self, path: &str, member: &ArchiveMember) -> Role;
+
+    /// The fields of a manifest for comparing it with a rebuilt one: dependencies have their versions, in one spelling.
+    fn terms(&self, member: &Member) -> Vec<Field> {
+        member.fields().to_vec()
+    }
 
     /// Whether a source file at this path, in the package's folder or above it, may declare fields.
     fn is_source_manifest(&self, path: &str) -> bool;
@@ -130,6 +136,11 @@ impl Inventory {
             }
         };
         Self { version: version.to_owned(), has_top_folder, members: read.all.into_iter().map(member).collect() }
+    }
+
+    /// Whether a member is machine code.
+    pub fn has_compiled(&self) -> bool {
+        self.members.iter().any(|member| is_compiled(&member.path, member.content()))
     }
 
     /// Adds fields that only the registry's entry has, as one more manifest.

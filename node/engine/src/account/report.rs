@@ -1,5 +1,7 @@
 //! Writes the evidence of an account: its changes, and their lines. Does no I/O.
 
+use std::collections::HashSet;
+
 use quorate_normalize::published_diff;
 use quorate_proto::Digest;
 use quorate_proto::account::{Account, CHANGES_LISTED_MAX, Change, Conclusion, Effect, MemberDiff, Report};
@@ -18,13 +20,15 @@ const NAME_BYTES_MAX: usize = 300;
 /// Lists what is unexplained. Lines are compared with the rebuilt file, else with the source, else with the predecessor.
 pub fn report(ledger: &Ledger, conclusion: Conclusion, evidence: &Evidence<'_>, predecessor: Option<&Inventory>) -> Report {
     // Being generated is no excuse without a commit to generate it from, or after a rebuild that gave something else.
-    let is_judged = match conclusion {
+    let made: HashSet<_> = evidence.rebuilt.iter().flat_map(|rebuilt| &rebuilt.members).map(|member| &member.packed.name).collect();
+    let is_judged = |change: &Change| match conclusion {
         Conclusion::NoCommit | Conclusion::OtherRepository => true,
-        Conclusion::UnexplainedCode | Conclusion::NoObjection | Conclusion::NoRepository => evidence.rebuilt.is_some(),
+        Conclusion::UnexplainedCode => made.contains(&change.member),
+        Conclusion::NoObjection | Conclusion::NoRepository => evidence.rebuilt.is_some(),
         _ => false,
     };
     let shown = |Open { change, is_generated, .. }: &Open| Change {
-        effect: if *is_generated && !is_judged { Effect::Generated } else { change.effect },
+        effect: if *is_generated && !is_judged(change) { Effect::Generated } else { change.effect },
         ..change.clone()
     };
     let mut changes: Vec<_> = ledger.open.iter().map(shown).collect();

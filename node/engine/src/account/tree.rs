@@ -26,8 +26,10 @@ pub struct Tree {
     pub originals: BTreeMap<String, Option<Vec<u8>>>,
     /// The manifests.
     pub manifests: Manifests,
-    /// Names that the source mentions and does not contain: outputs of its build, and submodules that could not be had.
+    /// Names that the source mentions and does not contain: outputs of its build.
     outputs: HashSet<String>,
+    /// The names of submodules that could not be had.
+    missing: HashSet<String>,
     /// Whether a build of this source can make machine code.
     pub compiles: bool,
 }
@@ -43,8 +45,8 @@ impl Tree {
             tree.add(&submodule.repository.entries(&submodule.commit).await?);
         }
         let is_missing = |entry: &&Entry| entry.kind == EntryKind::Submodule && submodules.iter().all(|had| had.path != entry.path);
-        tree.outputs = entries.iter().filter(is_missing).map(|entry| file_name(&entry.path).to_owned()).collect();
-        tree.compiles |= !tree.outputs.is_empty();
+        tree.missing = entries.iter().filter(is_missing).map(|entry| file_name(&entry.path).to_owned()).collect();
+        tree.compiles |= !tree.missing.is_empty();
         if let Some(folder) = &candidate.directory {
             let base = if folder.as_os_str().is_empty() { String::new() } else { format!("{}/", folder.display()) };
             tree.read_manifests(repository, &entries, &base, packer).await?;
@@ -76,6 +78,11 @@ impl Tree {
     /// Whether the source names the path, or a folder of it, as something that it does not contain.
     pub fn expects(&self, path: &str) -> bool {
         path.split('/').any(|part| self.outputs.contains(part))
+    }
+
+    /// Whether the path may lie in a submodule that could not be had.
+    pub fn lacks(&self, path: &str) -> bool {
+        path.rsplit('/').skip(1).any(|folder| self.missing.contains(folder))
     }
 
     fn add(&mut self, entries: &[Entry]) {

@@ -4,7 +4,7 @@ use quorate_normalize::ArchiveMember;
 use quorate_proto::account::Effect;
 use toml::{Table, Value};
 
-use crate::account::inventory::{Declared, Field, Manifests, Packer, Role};
+use crate::account::inventory::{Declared, Field, Manifests, Member, Packer, Role};
 
 const MANIFEST: &str = "Cargo.toml";
 const BUILD_SCRIPT: &str = "build.rs";
@@ -26,6 +26,14 @@ impl Packer for CargoPacker {
         }
     }
 
+    fn terms(&self, member: &Member) -> Vec<Field> {
+        let manifest: Table = if member.path == MANIFEST { toml::from_slice(member.content()).unwrap_or_default() } else { Table::new() };
+        let term = |(key, own): (&String, &Value)| {
+            Field::new(Effect::Dependency, key, own.get("version").unwrap_or(own).as_str().unwrap_or_default())
+        };
+        dependencies(&manifest).map(term).chain(member.fields().iter().cloned()).collect()
+    }
+
     fn is_source_manifest(&self, path: &str) -> bool {
         path == MANIFEST
     }
@@ -39,9 +47,7 @@ impl Packer for CargoPacker {
 
 /// The dependencies by the names of their crates, and the paths that differ from cargo's defaults.
 fn fields(manifest: &Table, workspaces: &[Value]) -> Vec<Field> {
-    let targets = manifest.get("target").and_then(Value::as_table).into_iter().flat_map(Table::values).filter_map(Value::as_table);
-    let tables = targets.chain([manifest]).flat_map(|table| DEPENDENCIES.into_iter().filter_map(move |key| table.get(key)?.as_table()));
-    let dependencies = tables.flatten().map(|(key, own)| {
+    let dependencies = dependencies(manifest).map(|(key, own)| {
         let inherited = own.get("workspace").and_then(|_| workspaces.iter().find_map(|above| above.get("dependencies")?.get(key)));
         Field::new(Effect::Dependency, inherited.unwrap_or(own).get("package").and_then(Value::as_str).unwrap_or(key), "")
     });
@@ -51,4 +57,9 @@ fn fields(manifest: &Table, workspaces: &[Value]) -> Vec<Field> {
     };
     let paths = [path(Effect::InstallScript, "package", "build", BUILD_SCRIPT), path(Effect::EntryPoint, "lib", "path", "src/lib.rs")];
     dependencies.chain(paths.into_iter().flatten()).collect()
+}
+
+fn dependencies(manifest: &Table) -> impl Iterator<Item = (&String, &Value)> {
+    let targets = manifest.get("target").and_then(Value::as_table).into_iter().flat_map(Table::values).filter_map(Value::as_table);
+    targets.chain([manifest]).flat_map(|table| DEPENDENCIES.into_iter().filter_map(move |key| table.get(key)?.as_table())).flatten()
 }

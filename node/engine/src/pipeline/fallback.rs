@@ -18,7 +18,7 @@ use super::form::Form;
 use super::intermediates::before;
 use super::record::Record;
 use super::{Engine, Progress, RebuildError, Step, large_files, now, rank};
-use crate::build_dir::{BuildDir, BuildError, Cause, Failure};
+use crate::build_dir::{BuildDir, BuildError, Cause, Failure, is_look_up};
 use crate::compare;
 use crate::ecosystem::{Described, Ecosystem, Given, Tried};
 use crate::fetch::Inputs;
@@ -309,6 +309,8 @@ impl Trial {
         let (phase, summary) = (failure.phase, failure.summary + &lacks);
         self.outcome = if self.violations.is_empty() {
             Outcome::BuildFailed { phase, summary }
+        } else if self.violations.iter().all(|violation| is_look_up(violation)) {
+            Outcome::BuildFailed { phase, summary: format!("the build looked for a server, and builds have no network\n{summary}") }
         } else {
             Outcome::SandboxViolation { phase, summary: format!("{}\n{summary}", self.violations.join("; ")) }
         };

@@ -4,11 +4,13 @@ use quorate_proto::Digest;
 use quorate_proto::account::Conclusion;
 use quorate_proto::result::{Outcome, SourceKind};
 
+use super::control::Differing;
 use super::fallback::{Sources, Target};
 use super::lineage::answered;
 use super::locate::Rewrite;
 use super::record::Record;
-use super::survey::{Survey, inventory};
+use super::shortfall::Shortfall;
+use super::survey::{LookBack, Survey, inventory};
 use super::{Engine, RebuildError, Step};
 use crate::account::conclusion::{Presence, Tie};
 use crate::account::inventory::Inventory;
@@ -65,7 +67,7 @@ impl<E: Accounted> Judged for E {
 
     async fn judge(engine: &Engine, target: &Target<'_, Self>, record: &mut Record) -> Result<Finding, RebuildError> {
         target.progress.step(Step::Resolve, SourceTier::Git.name());
-        let survey = Box::pin(engine.survey(target.ecosystem, target.release)).await?;
+        let mut survey = Box::pin(engine.survey(target.ecosystem, target.release, LookBack::IfUnexplained)).await?;
         let mut ledger = survey.with_evidence(None, Ledger::of);
         record.lap("account");
         let accusation = survey.standing.before_build(&ledger);
@@ -84,9 +86,26 @@ impl<E: Accounted> Judged for E {
         let other = finding.outcome.rebuilt().filter(|_| !finding.outcome.reproduces()).map(|rebuilt| rebuilt.digest);
         let rebuilt = engine.cached::<E>(other.map(|digest| (digest, &target.release.file, &*survey.published.version))).await?;
         if rebuilt.is_some() {
+            if survey.predecessors.is_empty() && ledger.open.is_empty() {
+                survey = Box::pin(engine.survey(target.ecosystem, target.release, LookBack::Always)).await?;
+            }
             ledger = survey.with_evidence(rebuilt.as_ref(), Ledger::of);
         }
-        let conclusion = accusation.unwrap_or_else(|| survey.standing.after_build(&ledger, &finding.outcome, kind));
+        let mut conclusion = accusation.unwrap_or_else(|| survey.standing.after_build(&ledger, &finding.outcome, kind));
+        let mut control = None;
+        if let Some(rebuilt) = &rebuilt {
+            if survey.standing.must_weigh(conclusion) {
+                let differing = Differing { survey: &survey, finding: &finding, rebuilt, ledger: &ledger };
+                let weights;
+                (weights, control) = Box::pin(engine.weigh(target, differing)).await?;
+                conclusion = survey.standing.after_weighing(&weights);
+                ledger.narrow(weights.new_in(&survey.published));
+                record.lap("control");
+            }
+            if let Some(shortfall) = Shortfall::of(&survey, (&ledger, conclusion), &finding.outcome, rebuilt) {
+                (conclusion, finding) = shortfall.instead_of(finding);
+            }
+        }
         if finding.outcome.reproduces() && conclusion.admits_a_match() {
             ledger.settle();
         } else if finding.outcome.reproduces() {
@@ -99,7 +118,7 @@ impl<E: Accounted> Judged for E {
         let nearest = survey.predecessors.first().filter(|_| !ledger.open.is_empty());
         let earlier = engine.cached::<E>(nearest.map(|nearest| (nearest.digest, &nearest.file, &*nearest.version))).await?;
         let report = survey.with_evidence(rebuilt.as_ref(), |evidence| report(&ledger, conclusion, evidence, earlier.as_ref()));
-        let mut account = survey.account(conclusion, &ledger);
+        let mut account = survey.account(conclusion, &ledger, control);
         finding.blobs.extend(attach(&mut account, report));
         record.lap("account");
         Ok(Finding { account: Some(Box::new(account)), ..finding })
@@ -116,7 +135,7 @@ impl Engine {
         record: &mut Record,
     ) -> Result<Finding, RebuildError> {
         let Survey { located, standing, obstacle, .. } = survey;
-        let has_recipe = located.manifest == Rewrite::Kept || (located.manifest == Rewrite::Stamped && E::STAMPS_VERSION);
+        let has_recipe = located.has_recipe::<E>();
         let refused = target.refusal.map(|reason| Outcome::NotAttempted { reason });
         if let Some(outcome) = refused.or_else(|| (!has_recipe).then(|| Outcome::SourceUnavailable { summary: lack(survey) })) {
             let source = located.candidates.first().filter(|_| located.tie() == Some(Tie::Versioned)).map(|own| own.source.clone());
@@ -135,7 +154,7 @@ impl Engine {
     }
 
     /// Lists the members of a file with this digest, name and version, if the cache has it.
-    async fn cached<E: Accounted>(
+    pub(super) async fn cached<E: Accounted>(
         &self,
         file: Option<(Digest, &quorate_proto::FileName, &str)>,
     ) -> Result<Option<Inventory>, RebuildError> {

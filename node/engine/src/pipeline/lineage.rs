@@ -260,9 +260,7 @@ impl<'a, E: Accounted> Lineage<'a, E> {
 
     /// Downloads another release. `None` if the registry no longer serves it.
     async fn download(&self, other: &Other<Listed<E::Listing>>) -> Result<Option<Release<E::Facts>>, RebuildError> {
-        let own = &self.release.package;
-        let name = [own.namespace().as_str(), own.name()].join("/");
-        let Ok(package) = Purl::of(own.package_type(), name.trim_start_matches('/'), Some(&other.version)) else { return Ok(None) };
+        let Some(package) = release_of(&self.release.package, &other.version) else { return Ok(None) };
         let download = match self.ecosystem.download(&other.file, ARTIFACT_BYTES_MAX).await {
             Ok(download) => download,
             Err(source) if source.is_temporary() && !source.is_contradiction() => {
@@ -275,6 +273,13 @@ impl<'a, E: Accounted> Lineage<'a, E> {
         let (settings, way) = (Settings::new(), BuildOverrides::default());
         Ok(Some(Release { package, file, digest: download.digest, path: download.path, registry, settings, way, facts }))
     }
+}
+
+/// Another release of the same package in the same registry.
+pub(super) fn release_of(own: &Purl, version: &str) -> Option<Purl> {
+    let name = [own.namespace().as_str(), own.name()].join("/");
+    let package = Purl::of(own.package_type(), name.trim_start_matches('/'), Some(version)).ok()?;
+    Some(own.qualifier("repository_url").into_iter().fold(package, Purl::in_repository))
 }
 
 /// Describes a release with a commit for later releases.

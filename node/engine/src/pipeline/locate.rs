@@ -7,6 +7,7 @@ use super::{Engine, RebuildError};
 use crate::account::conclusion::Tie;
 use crate::account::kinds::names_a_platform;
 use crate::definition::Field;
+use crate::ecosystem::Accounted;
 use crate::proxy::describe;
 use crate::resolve::git::{ManifestRule, Miss, Misses, Named, Wanted};
 use crate::resolve::{Candidate, ResolveError};
@@ -74,6 +75,11 @@ impl Located {
             Rewrite::Kept | Rewrite::Generated => candidate.source.found_by != FoundBy::Content,
         };
         (!self.candidates.is_empty()).then(|| if self.candidates.iter().any(is_versioned) { Tie::Versioned } else { Tie::Nearest })
+    }
+
+    /// Whether the commits can be built as this release.
+    pub(super) fn has_recipe<E: Accounted>(&self) -> bool {
+        self.manifest == Rewrite::Kept || (self.manifest == Rewrite::Stamped && E::STAMPS_VERSION)
     }
 
     /// Whether a repository had no commit of the release when that was published.

@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use quorate_proto::FileName;
 use quorate_proto::account::{self, Account, Conclusion};
 use quorate_proto::result::FoundBy;
+use quorate_proto::{Digest, FileName};
 
 use super::lineage::{Lineage, answered, precedent};
 use super::locate::{Located, Rewrite};
@@ -18,6 +18,15 @@ use crate::ecosystem::Accounted;
 use crate::release::Release;
 use crate::resolve::git::Miss;
 use crate::resolve::{Candidate, ResolveError};
+
+/// The control that was built for a release.
+#[derive(Clone, Copy)]
+pub(super) struct Controlled {
+    /// The place of its release among the predecessors.
+    pub(super) predecessor: usize,
+    /// SHA-256 of the rebuilt file.
+    pub(super) digest: Digest,
+}
 
 /// What is known about a release without a build.
 pub(super) struct Survey {
@@ -37,8 +46,22 @@ pub(super) struct Survey {
     is_off_branch: bool,
 }
 
+/// When a survey looks for the predecessors.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum LookBack {
+    /// If the commit alone does not explain the file.
+    IfUnexplained,
+    /// In any case, because the rebuild differs.
+    Always,
+}
+
 impl Engine {
-    pub(super) async fn survey<E: Accounted>(&self, ecosystem: &E, release: &Release<E::Facts>) -> Result<Survey, RebuildError> {
+    pub(super) async fn survey<E: Accounted>(
+        &self,
+        ecosystem: &E,
+        release: &Release<E::Facts>,
+        look_back: LookBack,
+    ) -> Result<Survey, RebuildError> {
         let published = published::<E>(release).await?;
         let mut lineage = Lineage::of(self, ecosystem, release).await?;
         let (located, address) = Box::pin(lineage.locate()).await?;
@@ -53,7 +76,7 @@ impl Engine {
         };
         let alone = Ledger::of(&Evidence { packer: E::PACKER, published: &published, tree: &tree, baselines: &[], rebuilt: None });
         let is_versioned = located.tie() == Some(Tie::Versioned);
-        if !alone.open.is_empty() {
+        if look_back == LookBack::Always || !alone.open.is_empty() {
             let home = lineage.predecessors().await?.first().map(|predecessor| predecessor.precedent.repository.clone());
             let is_named = is_versioned && own.is_some_and(|own| matches!(own.source.found_by, FoundBy::Tag | FoundBy::PublisherCommit));
             if let Some(address) = nearest.map(|nearest| nearest.source.uri).or(home).filter(|_| !is_named) {
@@ -102,9 +125,9 @@ impl Survey {
     }
 
     /// The account without its changes.
-    pub(super) fn account(&self, conclusion: Conclusion, ledger: &Ledger) -> Account {
+    pub(super) fn account(&self, conclusion: Conclusion, ledger: &Ledger, control: Option<Controlled>) -> Account {
         let source = self.located.candidates.first().map(|candidate| &candidate.source).filter(|_| !conclusion.awaits_commit());
-        let nearest = self.predecessors.first();
+        let nearest = self.predecessors.get(control.map_or(0, |control| control.predecessor));
         let repository = source.map(|source| &source.uri).or(nearest.map(|nearest| &nearest.repository));
         let repository = repository.filter(|_| self.standing.address != Address::New).cloned();
         Account {
@@ -118,7 +141,7 @@ impl Survey {
                 digest: nearest.digest,
                 commit: nearest.commit.clone(),
                 releases_with_commit: u32::try_from(self.predecessors.len()).unwrap_or(u32::MAX),
-                control: None,
+                control: control.map(|control| control.digest),
             }),
             members: ledger.origins,
             compiled: ledger.compiled,

@@ -5,7 +5,7 @@ use quorate_proto::account::Effect;
 use quorate_proto::comparison::Executable;
 use quorate_registries::pypi::project_name::normal_name;
 
-use crate::account::inventory::{Declared, Field, Manifests, Packer, Role, words};
+use crate::account::inventory::{Declared, Field, Manifests, Member, Packer, Role, words};
 use crate::account::kinds::{extension, file_name};
 
 /// The first words of the lines that backends add to the manifests of a source distribution.
@@ -29,7 +29,7 @@ impl Packer for PythonPacker {
         let installed = installed.map_or(path, |(_, inside)| inside);
         let module = installed.split(['/', '.']).next().unwrap_or_default();
         match file_name(path) {
-            "METADATA" | "PKG-INFO" if is_metadata || path == "PKG-INFO" => Role::Manifest(requirements(&text())),
+            "METADATA" | "PKG-INFO" if is_metadata || path == "PKG-INFO" => Role::Manifest(requirements(&text(), address)),
             "entry_points.txt" if is_metadata => Role::Manifest(entry_points(&text())),
             _ if is_metadata && member.executable == Executable::Data => Role::Metadata,
             "RECORD" | "WHEEL" if is_metadata => Role::Metadata,
@@ -39,6 +39,13 @@ impl Packer for PythonPacker {
             _ if matches!(module, "sitecustomize" | "usercustomize") => Role::Hook(Effect::StartupFile),
             _ => Role::Plain,
         }
+    }
+
+    fn terms(&self, member: &Member) -> Vec<Field> {
+        if member.fields().iter().all(|field| field.effect != Effect::Dependency) {
+            return member.fields().to_vec();
+        }
+        requirements(&String::from_utf8_lossy(member.content()), versions)
     }
 
     fn is_source_manifest(&self, path: &str) -> bool {
@@ -64,15 +71,26 @@ fn stated_requirements(source: &Manifests) -> Option<String> {
     is_stated.then(|| text("dependencies") + &text("optional-dependencies"))
 }
 
-/// The requirements in core metadata. The value is the address, if one replaces the index.
-fn requirements(metadata: &str) -> Vec<Field> {
+/// The requirements in core metadata. `value_of` takes a field's value from its requirement.
+fn requirements(metadata: &str, value_of: fn(&str) -> String) -> Vec<Field> {
     let unfolded = metadata.replace("\r\n", "\n").replace('\r', "\n").replace("\n ", " ").replace("\n\t", " ");
     let requirement = |line: &str| {
         let (_, value) = line.split_once(':').filter(|(key, _)| key.trim().eq_ignore_ascii_case("requires-dist"))?;
-        let address = value.split_once('@').and_then(|(_, rest)| rest.split_whitespace().next()).unwrap_or_default();
-        Some(Field::new(Effect::Dependency, &normal_name(words(value).next()?), address))
+        Some(Field::new(Effect::Dependency, &normal_name(words(value).next()?), &value_of(value)))
     };
     unfolded.lines().take_while(|line| !line.is_empty()).filter_map(requirement).collect()
+}
+
+/// The address that replaces the index; empty if there is none.
+fn address(requirement: &str) -> String {
+    requirement.split_once('@').and_then(|(_, rest)| rest.split_whitespace().next()).unwrap_or_default().to_owned()
+}
+
+/// The extras and versions of a requirement, sorted. Backends differ in their order, and in how they write markers.
+fn versions(requirement: &str) -> String {
+    let mut all: Vec<_> = words(requirement.split(';').next().unwrap_or_default()).skip(1).map(normal_name).collect();
+    all.sort();
+    all.join(" ")
 }
 
 fn entry_points(text: &str) -> Vec<Field> {

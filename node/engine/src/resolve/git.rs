@@ -307,6 +307,9 @@ impl Search<'_> {
             let inspection = self.inspect(&tag.commit).await?;
             match inspection.as_ref().map(|inspection| (&inspection.package, inspection)) {
                 Some((Ok(_), inspection)) => self.add(Arc::clone(inspection), FoundBy::Tag, Some(tag)),
+                Some((Err(why @ package::Contradiction::OtherPackages(_)), _)) => {
+                    self.misses.push(Miss::NoManifest { tag: tag.name, why: why.to_string() });
+                }
                 Some((Err(why), _)) => self.misses.push(Miss::MovedTag { tag: tag.name, why: why.to_string() }),
                 None => self.misses.push(Miss::MovedTag { tag: tag.name, why: "leads to no commit".to_owned() }),
             }

@@ -191,6 +191,16 @@ async fn a_build_from_an_ordered_commit_uses_no_other() {
 }
 
 #[tokio::test]
+async fn a_tag_without_a_manifest_of_the_package_is_not_called_moved() {
+    let world = World::new(&wheel("x = 1\n")).await;
+    world.write("x = 0\n", "other", "0.9");
+    commit(&world.repository(), COMMITTED);
+    git(&world.repository(), &["tag", "v1.0"]);
+    let summary = world.unavailable().await;
+    assert!(summary.contains("no-manifest: tag v1.0 holds only other packages") && !summary.contains("moved"), "{summary}");
+}
+
+#[tokio::test]
 async fn a_moved_tag_that_hides_the_commit_is_named() {
     let world = World::new(&wheel("x = 1\n")).await;
     world.write("x = 0\n", "demo", "0.9");

@@ -11,7 +11,7 @@ use super::Bench;
 use super::index::{Answer, Index};
 use super::release::{commit, git, packed, packed_below, wheel_files};
 
-const PURE: &str = "py3-none-any";
+pub(super) const PURE: &str = "py3-none-any";
 const COMPILED: &str = "cp311-cp311-win_amd64";
 const EXTRA: (&str, &str) = ("demo/extra.py", "print('not reviewed')\n");
 
@@ -38,13 +38,13 @@ pub(crate) fn answer(finding: &Finding) -> String {
     [first.to_owned()].into_iter().chain(changes).collect::<Vec<_>>().join(", ")
 }
 
-struct Project {
-    bench: Bench,
+pub(super) struct Project {
+    pub(super) bench: Bench,
     index: Index,
 }
 
 /// A wheel of `owner`, with lines added to members. `INFO` stands for the folder of the metadata.
-fn wheel(owner: &str, version: &str, added: &[(&str, &str)]) -> Vec<u8> {
+pub(super) fn wheel(owner: &str, version: &str, added: &[(&str, &str)]) -> Vec<u8> {
     let mut files = wheel_files("demo", version, "x = 1\n");
     files[1].1 = files[1].1.replace("example", owner);
     for (name, text) in added {
@@ -58,7 +58,7 @@ fn wheel(owner: &str, version: &str, added: &[(&str, &str)]) -> Vec<u8> {
 }
 
 /// A source whose build gives that wheel.
-fn source(owner: &str, version: &str, added: &[(&str, &str)]) -> Vec<(String, Vec<u8>)> {
+pub(super) fn source(owner: &str, version: &str, added: &[(&str, &str)]) -> Vec<(String, Vec<u8>)> {
     let build = "[build-system]\nrequires = []\nbuild-backend = 'backend'\nbackend-path = ['.']\n";
     let manifest = format!("{build}[project]\nname = 'demo'\nversion = '{version}'\ndependencies = ['declared']\n");
     let backend = super::release::COPY.replace("1.0", version);
@@ -68,11 +68,15 @@ fn source(owner: &str, version: &str, added: &[(&str, &str)]) -> Vec<(String, Ve
 }
 
 impl Project {
-    /// A project with three tagged releases. Each has a wheel for all platforms, and a compiled one.
-    fn honest() -> Self {
+    pub(super) fn new() -> Self {
         let mut bench = Bench::new(None);
         bench.config.git.mirrors = vec![format!("https://github.com/={}/{{owner}}", bench.folder.path().display()).parse().unwrap()];
-        let mut project = Self { bench, index: Index::new(Vec::new()) };
+        Self { bench, index: Index::new(Vec::new()) }
+    }
+
+    /// A project with three tagged releases. Each has a wheel for all platforms, and a compiled one.
+    fn honest() -> Self {
+        let mut project = Self::new();
         for (version, days) in [("1.0", 200), ("1.1", 180), ("1.2", 160)] {
             project.tag("example", version, &[], days);
             project.upload(version, PURE, wheel("example", version, &[]), days);
@@ -87,11 +91,11 @@ impl Project {
         git(&folder, &["tag", &format!("v{version}")]);
     }
 
-    fn upload(&mut self, version: &str, tags: &str, wheel: Vec<u8>, days: i64) {
+    pub(super) fn upload(&mut self, version: &str, tags: &str, wheel: Vec<u8>, days: i64) {
         self.index.add(&format!("demo-{version}-{tags}.whl"), &ago(days), Answer::Bytes(wheel));
     }
 
-    async fn rebuild(mut self, version: &str, tags: &str) -> Result<Finding, RebuildError> {
+    pub(super) async fn rebuild(mut self, version: &str, tags: &str) -> Result<Finding, RebuildError> {
         self.bench.config.registries.insert("pypi".to_owned(), self.index.start().await.url());
         let package = format!("pkg:pypi/demo@{version}?file_name=demo-{version}-{tags}.whl");
         Engine::new(self.bench.config.clone()).unwrap().rebuild(&Job::of(package.parse().unwrap()), &Silent).await

@@ -67,12 +67,20 @@ pub enum Miss {
         /// Why it cannot be the source.
         why: String,
     },
-    /// A tag of this version leads to another package or version.
+    /// A tag of this version leads to another version.
     #[error("moved-tag: tag {tag} {why}: it was moved, or set wrongly")]
     MovedTag {
         /// The tag.
         tag: String,
         /// Why it cannot be the source.
+        why: String,
+    },
+    /// A tag of this version has only other packages, as where release tools write the manifest.
+    #[error("no-manifest: tag {tag} {why}")]
+    NoManifest {
+        /// The tag.
+        tag: String,
+        /// The packages that it has.
         why: String,
     },
     /// No search found a commit of this version.

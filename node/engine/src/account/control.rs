@@ -1,0 +1,228 @@
+//! Tells what is new in a file that differs from its rebuild, with the rebuild of its predecessor as the control. Does no I/O.
+//! SPEC account: The control.
+
+mod noise;
+mod pairing;
+#[cfg(test)]
+mod tests;
+mod text;
+
+use std::cell::LazyCell;
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+
+use quorate_proto::account::Effect;
+use quorate_proto::comparison::AnomalyKind;
+
+use super::inventory::{Field, Inventory, Member, Packer, Role};
+use super::kinds::{extension, is_inert};
+use super::ledger::{Evidence, Ledger, Open};
+pub use noise::Control;
+use pairing::{Counterparts, top};
+use text::{Surplus, words};
+
+/// With more foreign pieces than this in the control, an injected one cannot be told from those of the recipe.
+const NOISE_MAX: usize = 8;
+
+/// A published file with its rebuild.
+#[derive(Clone, Copy, Debug)]
+pub struct Rebuild<'a> {
+    /// The published file.
+    pub published: &'a Inventory,
+    /// The rebuilt file.
+    pub rebuilt: &'a Inventory,
+    /// The structural faults that only the published file has.
+    pub anomalies: &'a BTreeSet<AnomalyKind>,
+}
+
+/// What a difference says about a release, the lightest first.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Weight {
+    /// It is not in code.
+    #[default]
+    Packing,
+    /// The package has always generated such code, and the rebuild makes none.
+    Unmade,
+    /// The predecessor has it too.
+    Known,
+    /// It is in code, and may be the recipe's fault or not.
+    Unclear,
+    /// It is new code, unless a control says otherwise.
+    Suspected,
+    /// It is new code.
+    New,
+}
+
+/// The weights of all differences of a file.
+#[derive(Debug, Default)]
+pub struct Weights {
+    /// By the member's place in the inventory, and the field if it is a manifest.
+    pub members: BTreeMap<(usize, Option<Field>), Weight>,
+    /// That of the archive's structure.
+    pub structure: Weight,
+}
+
+/// Everything that is known about a release that differs from its rebuild.
+#[derive(Clone, Copy)]
+pub struct Scales<'a> {
+    /// The release.
+    pub release: Rebuild<'a>,
+    /// The evidence that the ledger was made of.
+    pub evidence: &'a Evidence<'a>,
+    /// The origins of the members, given the rebuild.
+    pub ledger: &'a Ledger,
+    /// The published files of the predecessors.
+    pub earlier: &'a [Inventory],
+    /// The control, if there is one.
+    pub control: Option<&'a Control<'a>>,
+}
+
+impl Weights {
+    /// The heaviest of all.
+    pub fn heaviest(&self) -> Weight {
+        self.members.values().copied().fold(self.structure, Weight::max)
+    }
+
+    /// The members and fields of the published file that accuse it.
+    pub fn new_in<'a>(&'a self, published: &'a Inventory) -> impl Iterator<Item = (&'a Member, Option<&'a Field>)> {
+        let new = self.members.iter().filter(|(_, weight)| **weight >= Weight::Suspected);
+        new.filter_map(|((place, field), _)| Some((published.members.get(*place)?, field.as_ref())))
+    }
+
+    /// Whether the answer depends on a control.
+    pub fn want_a_control(&self) -> bool {
+        (Weight::Known..Weight::New).contains(&self.heaviest())
+    }
+}
+
+impl<'a> Scales<'a> {
+    /// Weighs every difference.
+    pub fn weigh(&self) -> Weights {
+        let Rebuild { published, rebuilt, anomalies } = self.release;
+        let made = Counterparts::of(rebuilt, published);
+        let mut open: HashMap<_, Vec<&Open>> = HashMap::new();
+        for one in &self.ledger.open {
+            open.entry((&*one.change.member, one.change.published)).or_default().push(one);
+        }
+        let is_generated = |member: &&Member| member.role == Role::Plain && !self.evidence.tree.has_by_name(member);
+        let generated: HashSet<_> = rebuilt.members.iter().filter(is_generated).map(top).collect();
+        let vocabulary = LazyCell::new(|| self.vocabulary());
+        let mut members = BTreeMap::new();
+        for (place, member) in published.members.iter().enumerate() {
+            let open = open.get(&(&*member.packed.name, member.packed.digest)).map(Vec::as_slice).unwrap_or_default();
+            if let Role::Manifest(fields) = &member.role {
+                for (field, one) in fields.iter().filter_map(|field| Some((field, open.iter().find(|one| one.is_about(field))?))) {
+                    members.insert((place, Some(field.clone())), if one.is_generated { self.of_term(field) } else { Weight::New });
+                }
+                continue;
+            }
+            if member.role == Role::Metadata || is_inert(&member.path, member.content()) {
+                continue;
+            }
+            let (open, is_unproven) = (open.first().copied(), self.ledger.unproven.contains(&place));
+            let weight = match made.find(member) {
+                Some(other) if other.packed.digest == member.packed.digest => continue,
+                // A file of the commit proves nothing in the place of a generated one.
+                Some(other) if is_unproven || (other.key == member.key && self.is_misplaced(member)) => {
+                    self.of_content((member, other), open, &|word| vocabulary.contains(word))
+                }
+                _ if is_unproven => self.of_unmade(member, open, generated.contains(top(member))),
+                _ => continue,
+            };
+            members.insert((place, None), weight);
+        }
+        for (place, term) in surplus_terms(self.release, self.evidence.packer) {
+            if term.effect == Effect::Dependency {
+                let weight = self.of_term(&term);
+                members.entry((place, Some(term))).or_insert(weight);
+            }
+        }
+        let structure = match self.control {
+            _ if anomalies.is_empty() => Weight::Packing,
+            Some(control) if anomalies.is_subset(control.anomalies) => Weight::Known,
+            Some(_) => Weight::New,
+            None => Weight::Suspected,
+        };
+        Weights { members, structure }
+    }
+
+    /// Weighs a member that both files have, with other contents. `open` is `None` if the predecessor had this very content.
+    fn of_content(&self, (member, other): (&'a Member, &Member), open: Option<&Open>, is_known: &dyn Fn(&str) -> bool) -> Weight {
+        let surplus = text(member).zip(text(other)).map(|(own, other)| Surplus::of(own, other, is_known));
+        let foreign = surplus.as_ref().map_or(0, |surplus| surplus.foreign.len());
+        let is_of_source = open.is_some_and(|open| !open.is_generated);
+        let is_old = open.is_none() && foreign == 0 && !self.is_misplaced(member);
+        match (self.control.map(|control| control.noise(member)), surplus) {
+            (_, None) if is_of_source => Weight::New,
+            _ if is_of_source && foreign > 0 => Weight::New,
+            _ if is_old => Weight::Known,
+            // The rebuild is exact, but for some inserted words that no predecessor had.
+            (None, Some(surplus)) if is_of_source || (foreign > 0 && surplus.is_insertion) => Weight::Suspected,
+            (None, _) | (Some(Some(_)), None) => Weight::Unclear,
+            (Some(None), Some(surplus)) if surplus.is_reordered && !is_of_source => Weight::Unclear,
+            (Some(None), _) => Weight::New,
+            (Some(Some(noise)), Some(surplus)) => {
+                // A piece of the control that this release lacks, such as a date, may have a successor here.
+                let varying = noise.foreign.iter().filter(|piece| !surplus.added.contains(*piece)).count();
+                match foreign {
+                    0 if surplus.added.is_subset(&noise.added) => Weight::Known,
+                    _ if noise.foreign.len() <= NOISE_MAX && foreign > varying => Weight::New,
+                    _ => Weight::Unclear,
+                }
+            }
+        }
+    }
+
+    /// Weighs a member that the rebuild lacks. `has_neighbours`: the rebuild generates others in the same first folder.
+    fn of_unmade(&self, member: &Member, open: Option<&Open>, has_neighbours: bool) -> Weight {
+        let had = |is_it: &dyn Fn(&Member) -> bool| self.earlier.iter().any(|file| file.members.iter().any(is_it));
+        let is_alike = |other: &Member| top(other) == top(member) && extension(&other.key) == extension(&member.key);
+        match (open, self.control) {
+            (Some(open), _) if !open.is_generated => Weight::New,
+            (None, _) => Weight::Unmade,
+            _ if !has_neighbours || self.evidence.tree.lacks(&member.path) || had(&|other| other.key == member.key) => Weight::Unmade,
+            (_, Some(control)) if control.lacks_alike(member) => Weight::Known,
+            (_, Some(_)) => Weight::New,
+            (_, None) if had(&is_alike) => Weight::Unclear,
+            (_, None) => Weight::Suspected,
+        }
+    }
+
+    /// Weighs a field that the rebuild did not write as it was published, and that release tools may have written.
+    fn of_term(&self, field: &Field) -> Weight {
+        let own = field.unstamped(&self.release.published.version);
+        let has = |file: &Inventory| {
+            let mut terms = file.members.iter().flat_map(|member| self.evidence.packer.terms(member));
+            terms.any(|term| term.unstamped(&file.version) == own)
+        };
+        match self.control {
+            _ if !self.earlier.is_empty() && self.earlier.iter().all(has) => Weight::Known,
+            Some(control) if control.rewrites(field) => Weight::Known,
+            Some(_) => Weight::New,
+            None => Weight::Unclear,
+        }
+    }
+
+    fn is_misplaced(&self, member: &Member) -> bool {
+        self.evidence.tree.has_content(member) && !self.evidence.tree.has_by_name(member)
+    }
+
+    /// The words that every predecessor had, and those in the names of members. A word that one predecessor lacks stays new.
+    fn vocabulary(&self) -> HashSet<&'a str> {
+        let of = |file: &'a Inventory| file.members.iter().filter_map(text).flat_map(words).collect::<HashSet<_>>();
+        let mut shared = self.earlier.iter().map(of).reduce(|all, one| &all & &one).unwrap_or_default();
+        shared.extend(self.release.published.members.iter().flat_map(|member| words(&member.path)));
+        shared
+    }
+}
+
+/// The terms of published manifests that no rebuilt one has, each with the place of its member.
+fn surplus_terms(Rebuild { published, rebuilt, .. }: Rebuild<'_>, packer: &dyn Packer) -> Vec<(usize, Field)> {
+    let written: BTreeSet<_> = rebuilt.members.iter().flat_map(|member| packer.terms(member)).collect();
+    let terms =
+        published.members.iter().enumerate().flat_map(|(place, member)| packer.terms(member).into_iter().map(move |one| (place, one)));
+    terms.filter(|(_, term)| !written.contains(term)).collect()
+}
+
+fn text(member: &Member) -> Option<&str> {
+    std::str::from_utf8(member.packed.content.as_deref()?).ok().filter(|text| !text.contains('\0'))
+}

@@ -1,0 +1,60 @@
+//! Finds the pieces of a published text that its rebuild lacks. A piece is a line, or a statement of a minified one.
+
+use std::collections::{BTreeSet, HashSet};
+
+/// Shorter words are those that minifiers make up.
+const WORD_BYTES_MIN: usize = 4;
+
+/// What a published text has beyond its rebuild. Pieces are [masked], so that those of two releases can be compared.
+#[derive(Debug, Default)]
+pub(super) struct Surplus {
+    /// All pieces that the rebuild lacks.
+    pub(super) added: BTreeSet<String>,
+    /// Those with a word that the rebuild does not have anywhere.
+    pub(super) foreign: BTreeSet<String>,
+    /// Whether both have the same pieces, so that only their order, their number or blank space differs.
+    pub(super) is_reordered: bool,
+    /// Whether the published text has every piece of the rebuild.
+    pub(super) is_insertion: bool,
+}
+
+impl Surplus {
+    /// `is_known` names further words that are not foreign.
+    pub(super) fn of(published: &str, rebuilt: &str, is_known: impl Fn(&str) -> bool) -> Self {
+        let (own, made): (HashSet<_>, HashSet<_>) = (pieces(published).collect(), pieces(rebuilt).collect());
+        let vocabulary: HashSet<_> = words(rebuilt).collect();
+        let is_foreign = |piece: &&&str| words(piece).any(|word| !vocabulary.contains(word) && !is_known(word));
+        Self {
+            added: own.difference(&made).map(|piece| masked(piece)).collect(),
+            foreign: own.difference(&made).filter(is_foreign).map(|piece| masked(piece)).collect(),
+            is_reordered: own == made,
+            is_insertion: made.is_subset(&own),
+        }
+    }
+}
+
+/// The words that tell one program from another. Those with digits are versions, times and hashes, which every release changes.
+pub(super) fn words(text: &str) -> impl Iterator<Item = &str> {
+    text.split(is_separator).filter(|word| word.len() >= WORD_BYTES_MIN && !has_digit(word))
+}
+
+fn pieces(text: &str) -> impl Iterator<Item = &str> {
+    text.split(['\n', '\r', ';', '{', '}']).map(str::trim).filter(|piece| !piece.is_empty())
+}
+
+/// The piece with `0` for each word that has a digit.
+fn masked(piece: &str) -> String {
+    let part = |part: &str| {
+        let word = part.trim_end_matches(is_separator);
+        if has_digit(word) { part.replacen(word, "0", 1) } else { part.to_owned() }
+    };
+    piece.split_inclusive(is_separator).map(part).collect()
+}
+
+fn is_separator(character: char) -> bool {
+    !character.is_alphanumeric()
+}
+
+fn has_digit(word: &str) -> bool {
+    word.bytes().any(|byte| byte.is_ascii_digit())
+}
