@@ -49,16 +49,22 @@ pub(crate) fn behind(verdict: &Verdict, policy: &Policy, known: &Declarations) -
     if verdict.state != State::Compromised {
         return Vec::new();
     }
-    let logged = verdict.declarations.iter().filter_map(|digest| Bulletin::declared(policy, known.at(known.leaf_of(digest)?)?));
+    let logged = verdict.declarations.iter().filter_map(|digest| Bulletin::heard(policy, known.at(known.leaf_of(digest)?)?));
     let names = |one: &Bulletin| one.digest() == Some(verdict.artifact.digest) || one.concerns(&verdict.artifact.slot.package);
     logged.chain(of_policy(policy).filter(|one| verdict.advisories.contains(&one.notice.id) && names(one))).collect()
 }
 
 impl Bulletin {
-    /// Reads a declaration, if it is an advisory that the policy hears.
+    /// Reads a declaration, if it is an advisory that counts without a verdict. A digest does not tell whether its package is within
+    /// the signer's limit.
     pub(crate) fn declared(policy: &Policy, declared: &VerifiedDeclaration) -> Option<Self> {
+        Self::heard(policy, declared).filter(|one| one.digest().is_none() || one.notice.within.is_empty())
+    }
+
+    /// Reads a declaration, if it is an advisory that the policy hears.
+    fn heard(policy: &Policy, declared: &VerifiedDeclaration) -> Option<Self> {
         let Declaration::Advisory(said) = declared.declaration() else { return None };
-        let notice = Notice::declared(said)?;
+        let notice = Notice::under(policy, said)?;
         policy.hears(declared.declaration()).then(|| Self {
             notice,
             signed: Some(Origin { by: policy.name_of_signer(&said.signer), signed_at: said.signed_at, declaration: declared.digest() }),

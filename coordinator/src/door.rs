@@ -65,7 +65,10 @@ pub fn declaration(envelope: &[u8], policy: &Policy, now: Timestamp) -> Result<V
         return Err(Refused { name: reason::FUTURE, detail: format!("signed at {}, but it is {now} here", said.signed_at()) });
     }
     if !policy.hears(said) {
-        return Err(Refused { name: UNHEARD, detail: format!("the policy does not let {} declare this", said.signer()) });
+        return Err(Refused {
+            name: UNHEARD,
+            detail: format!("the policy does not let {} declare this{}", said.signer(), policy.limit_in_words(said.signer())),
+        });
     }
     Ok(declared)
 }

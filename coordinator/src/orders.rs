@@ -17,7 +17,7 @@ use axum::{Json, Router};
 use quorate_durable::found;
 use quorate_gossip::store::reason;
 use quorate_proto::order::{ORDER_BYTES_MAX, Order, OrderError, VerifiedOrder};
-use quorate_proto::{Digest, SignerId, Timestamp};
+use quorate_proto::{Digest, Timestamp};
 use quorate_tally::Policy;
 use serde::Serialize;
 
@@ -101,14 +101,10 @@ fn admit(envelope: &[u8], policy: &Policy, now: Timestamp) -> Result<VerifiedOrd
     if order.has_ended(now) {
         return refused(ENDED, format!("the order was in force until {until}: sign a new one"));
     }
-    if !may_order(policy, signer) {
-        return refused(UNHEARD, format!("the policy does not let {signer} order rebuilds"));
+    if !policy.takes_order(order.order()) {
+        return refused(UNHEARD, format!("the policy does not let {signer} order rebuilds{}", policy.limit_in_words(*signer)));
     }
     Ok(order)
-}
-
-fn may_order(policy: &Policy, signer: &SignerId) -> bool {
-    policy.who_may_order().any(|key| key == *signer)
 }
 
 impl From<OrderError> for Refused {
@@ -140,7 +136,7 @@ fn keep(store: &Store, order: &VerifiedOrder, now: Timestamp) -> Result<Result<&
 fn in_force(store: &Store, policy: &Policy, now: Timestamp) -> Result<Vec<VerifiedOrder>, StoreError> {
     let _locked = lock();
     let mut orders = read(store, now)?;
-    orders.retain(|order| may_order(policy, &order.order().signer));
+    orders.retain(|order| policy.takes_order(order.order()));
     orders.sort_by_key(|order| (order.order().signed_at, order.digest()));
     Ok(orders)
 }

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::{Duration, Instant, SystemTime};
 
-use quorate_proto::declaration::{Declaration, VerifiedDeclaration};
+use quorate_proto::declaration::VerifiedDeclaration;
 use quorate_proto::dsse::Envelope;
 use quorate_proto::entry::VerifiedCommitment;
 use quorate_proto::feed::EquivocationProof;
@@ -171,7 +171,7 @@ impl Tallier {
             let declarations = name.as_ref().map(declared).unwrap_or_default();
             let outside = name.as_ref().map(|name| store.outside_about(name, results.clone(), size)).unwrap_or_default();
             let time = now().whole_seconds();
-            let ends = declarations.iter().filter_map(|declared| in_force_until(declared)).filter(|end| *end >= time);
+            let ends = declarations.iter().filter_map(|declared| declared.declaration().until()).filter(|end| *end >= time);
             tallied.ends.extend(ends.map(|end| (*slot, end)));
             let evidence = SlotEvidence {
                 statements: &statements,
@@ -291,14 +291,6 @@ fn blind_to_history(verdicts: &[SignedVerdict]) -> BTreeSet<SlotKey> {
     let suspect = verdicts.iter().map(|signed| &signed.verdict).filter(|verdict| verdict.state == State::Suspect);
     let among = suspect.map(|verdict| &verdict.artifact.slot).filter(|slot| releases[&slot.package.without_version()].len() > 1);
     among.map(SlotKey::of).collect()
-}
-
-/// Returns the time when a declaration ends by itself, if it does.
-fn in_force_until(declared: &VerifiedDeclaration) -> Option<Timestamp> {
-    match declared.declaration() {
-        Declaration::Vouch(vouch) => Some(vouch.until),
-        _ => None,
-    }
 }
 
 fn cores() -> usize {

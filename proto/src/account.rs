@@ -2,6 +2,8 @@
 //!
 //! It is part of a [result](crate::result::RebuildResult), and needs no build. Implements `docs/spec/account.md`.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 use crate::Digest;
@@ -41,6 +43,10 @@ pub struct Account {
     /// The unexplained members and manifest fields, the gravest first, at most [`CHANGES_LISTED_MAX`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub changes: Vec<Change>,
+    /// For the published contents of listed changes and differences: a digest that is the same in a release that differs only in its
+    /// version. Package vouches compare it. A content without an entry does not depend on the version.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub unstamped: BTreeMap<Digest, Digest>,
     /// SHA-256 of the [`Report`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub report: Option<Digest>,

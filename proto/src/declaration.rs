@@ -4,11 +4,14 @@
 //! |---|---|
 //! | [`Advisory`] | a file or a package is compromised |
 //! | [`Vouch`] | one exact difference is benign |
+//! | [`PackageVouch`] | members of a package, or its new repository, are benign in all of its releases |
 //! | [`Revocation`] | an operator no longer trusts one of its nodes, or its own root key |
 //! | [`Retraction`] | the signer takes back an earlier statement |
 //!
-//! In scope: the four statements, and the signature of the key that each names. Out of scope: whether that key counts (the
+//! In scope: the five statements, and the signature of the key that each names. Out of scope: whether that key counts (the
 //! policy decides), and the effect on verdicts (the tally). Implements `docs/spec/declarations.md`.
+
+mod package_vouch;
 
 use serde::{Deserialize, Serialize};
 
@@ -17,6 +20,7 @@ use crate::dsse::{DsseError, Envelope};
 use crate::statement::{Predicate, Statement, StatementError, Subject, check_line, predicate_type};
 use crate::verified::{CLOCK_SKEW_MAX, VerifiedStatement};
 use crate::{ArtifactId, Digest, NodeId, NormalDigest, OperatorId, PurlPattern, SecretKey, SignerId, Timestamp};
+pub use package_vouch::{PackageVouch, VouchedMember};
 
 /// Largest envelope of a declaration, in bytes.
 pub const DECLARATION_BYTES_MAX: usize = 12 * 1024;
@@ -24,8 +28,8 @@ pub const DECLARATION_BYTES_MAX: usize = 12 * 1024;
 /// Longest id of an advisory or a vouch, in characters.
 pub const ID_CHARS_MAX: usize = 64;
 
-/// The four predicate types, for error messages.
-const KINDS: &str = "urn:quorate:{advisory,vouch,revocation,retraction}/v1";
+/// The predicate types, for error messages.
+const KINDS: &str = "urn:quorate:{advisory,vouch,package-vouch,revocation,retraction}/v1";
 
 /// Any declaration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -35,6 +39,8 @@ pub enum Declaration {
     Advisory(Advisory),
     /// One exact difference is benign.
     Vouch(Vouch),
+    /// Parts of a package are benign in all of its releases.
+    PackageVouch(PackageVouch),
     /// A key is no longer trusted.
     Revocation(Revocation),
     /// An earlier statement was wrong.
@@ -145,7 +151,7 @@ impl DeclarationError {
 impl Declaration {
     /// Whether `predicate_type` is that of a declaration.
     pub fn is_type(predicate_type: &str) -> bool {
-        [Advisory::TYPE, Vouch::TYPE, Revocation::TYPE, Retraction::TYPE].contains(&predicate_type)
+        [Advisory::TYPE, Vouch::TYPE, PackageVouch::TYPE, Revocation::TYPE, Retraction::TYPE].contains(&predicate_type)
     }
 
     /// Parses a payload.
@@ -153,6 +159,7 @@ impl Declaration {
         match predicate_type(payload)?.as_str() {
             Advisory::TYPE => Statement::parse(payload).map(|statement| Self::Advisory(statement.predicate)),
             Vouch::TYPE => Statement::parse(payload).map(|statement| Self::Vouch(statement.predicate)),
+            PackageVouch::TYPE => Statement::parse(payload).map(|statement| Self::PackageVouch(statement.predicate)),
             Revocation::TYPE => Statement::parse(payload).map(|statement| Self::Revocation(statement.predicate)),
             Retraction::TYPE => Statement::parse(payload).map(|statement| Self::Retraction(statement.predicate)),
             // Shortened, because the text is an attacker's and ends up in logs.
@@ -165,6 +172,7 @@ impl Declaration {
         match self {
             Self::Advisory(Advisory { signer, .. })
             | Self::Vouch(Vouch { signer, .. })
+            | Self::PackageVouch(PackageVouch { signer, .. })
             | Self::Revocation(Revocation { signer, .. })
             | Self::Retraction(Retraction { signer, .. }) => *signer,
         }
@@ -175,6 +183,7 @@ impl Declaration {
         match self {
             Self::Advisory(Advisory { signed_at, .. })
             | Self::Vouch(Vouch { signed_at, .. })
+            | Self::PackageVouch(PackageVouch { signed_at, .. })
             | Self::Revocation(Revocation { signed_at, .. })
             | Self::Retraction(Retraction { signed_at, .. }) => *signed_at,
         }
@@ -185,8 +194,26 @@ impl Declaration {
         match self {
             Self::Advisory(Advisory { reason, .. })
             | Self::Vouch(Vouch { reason, .. })
+            | Self::PackageVouch(PackageVouch { reason, .. })
             | Self::Revocation(Revocation { reason, .. })
             | Self::Retraction(Retraction { reason, .. }) => reason,
+        }
+    }
+
+    /// The id of an advisory or a vouch. These are the declarations that can be retracted.
+    pub fn id(&self) -> Option<&str> {
+        match self {
+            Self::Advisory(Advisory { id, .. }) | Self::Vouch(Vouch { id, .. }) | Self::PackageVouch(PackageVouch { id, .. }) => Some(id),
+            Self::Revocation(_) | Self::Retraction(_) => None,
+        }
+    }
+
+    /// The last second in which it is in force, if it ends by itself.
+    pub fn until(&self) -> Option<Timestamp> {
+        match self {
+            Self::Vouch(vouch) => Some(vouch.until),
+            Self::PackageVouch(vouch) => vouch.until,
+            Self::Advisory(_) | Self::Revocation(_) | Self::Retraction(_) => None,
         }
     }
 
@@ -195,6 +222,7 @@ impl Declaration {
         match self {
             Self::Advisory(_) => "advisory",
             Self::Vouch(_) => "vouch",
+            Self::PackageVouch(_) => "package-vouch",
             Self::Revocation(_) => "revocation",
             Self::Retraction(_) => "retraction",
         }
@@ -205,6 +233,7 @@ impl Declaration {
         match self {
             Self::Advisory(advisory) => advisory.subject(),
             Self::Vouch(vouch) => named(vouch.digest),
+            Self::PackageVouch(vouch) => vouch.subject(),
             Self::Revocation(revocation) => revocation.subject(),
             Self::Retraction(retraction) => named(retraction.statement),
         }
@@ -215,6 +244,7 @@ impl Declaration {
         let payload = match self {
             Self::Advisory(advisory) => payload(advisory.subject(), advisory),
             Self::Vouch(vouch) => payload(named(vouch.digest), vouch),
+            Self::PackageVouch(vouch) => payload(vouch.subject(), vouch),
             Self::Revocation(revocation) => payload(revocation.subject(), revocation),
             Self::Retraction(retraction) => payload(named(retraction.statement), retraction),
         };
@@ -264,7 +294,7 @@ impl VerifiedDeclaration {
         match &self.declaration {
             Declaration::Revocation(revocation) => revocation.covers(result.operator(), result.node(), result.position().sequence),
             Declaration::Retraction(retraction) => retraction.signer == result.operator().into() && retraction.statement == result.digest(),
-            Declaration::Advisory(_) | Declaration::Vouch(_) => false,
+            Declaration::Advisory(_) | Declaration::Vouch(_) | Declaration::PackageVouch(_) => false,
         }
     }
 }

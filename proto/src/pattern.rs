@@ -43,6 +43,13 @@ impl PurlPattern {
         matches(&self.0, &package.to_string()) || matches(&self.0, &package.without_version().to_string())
     }
 
+    /// Whether it matches every package that another pattern can match, whichever versions that one names.
+    pub fn contains(&self, other: &Self) -> bool {
+        let (name, rest) = other.0.split_once('@').unwrap_or((&other.0, ""));
+        // A `*` of the other pattern equals no literal text, so only a `*` of this one can match it.
+        matches(&self.0, &format!("{name}{}", rest.find('?').map_or("", |at| &rest[at..])))
+    }
+
     /// The text of the pattern.
     pub fn as_str(&self) -> &str {
         &self.0

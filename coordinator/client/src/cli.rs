@@ -34,7 +34,7 @@ Examples:
 /// The groups in which `quorate --help` lists the commands.
 const GROUPS: [(&str, &[&str]); 3] = [
     ("Check", &["verify", "explain", "audit", "compare", "bundle", "pack", "gate", "policy"]),
-    ("Respond", &["watch", "affected", "what-if", "incident", "order", "advise", "declare", "import"]),
+    ("Respond", &["watch", "affected", "what-if", "incident", "order", "advise", "vouch", "declare", "import"]),
     ("Audit the log", &["history", "monitor", "mirror"]),
 ];
 
@@ -95,6 +95,8 @@ pub(crate) enum Command {
     History(commands::history::Args),
     /// Sign one advisory about everything that a question finds
     Advise(commands::advise::Args),
+    /// Clear a difference that you have reviewed, also for later releases
+    Vouch(commands::vouch::Args),
     /// Ask nodes to rebuild artifacts now
     Order(commands::order::Args),
     /// Keep an incident in one folder, with a report and its proofs

@@ -18,5 +18,6 @@ pub(crate) mod order;
 pub(crate) mod pack;
 pub(crate) mod policy;
 pub(crate) mod verify;
+pub(crate) mod vouch;
 pub(crate) mod watch;
 pub(crate) mod what_if;

@@ -31,7 +31,8 @@ use crate::commands::gate;
 use crate::commands::policy::{self, PolicyCommand};
 use crate::commands::what_if::{self, Alternatives};
 use crate::commands::{
-    advise, affected, audit, bundle, compare, declare, explain, history, import, incident, mirror, monitor, order, pack, verify, watch,
+    advise, affected, audit, bundle, compare, declare, explain, history, import, incident, mirror, monitor, order, pack, verify, vouch,
+    watch,
 };
 use crate::hint::hint;
 use crate::input::settings::{self, current_policy, usual_policy};
@@ -99,6 +100,7 @@ async fn dispatch(setup: &Setup<'_>) -> anyhow::Result<Answer> {
         },
         Command::History(args) => history::run(&setup.session()?, args, format?, paint).await,
         Command::Advise(args) => advise::run(&setup.session()?, args, format?).await,
+        Command::Vouch(args) => vouch::run(&setup.session()?, args, format?, paint).await,
         Command::Order(args) => order::run(&setup.session()?, args, format?, paint).await,
         Command::Incident(args) => incident::run(&setup.session()?, args, format?, paint).await,
         Command::Watch(args) => watch::run(&setup.session()?, args, format?, paint).await,

@@ -1,17 +1,17 @@
 //! Says what to do about a verdict, in the order in which to do it.
 
 use maud::{Markup, html};
-use quorate_tally::{Flag, State, Verdict};
+use quorate_tally::{Flag, Proposal, State, Verdict};
 
 /// A step, and the command that does it.
 struct Step {
-    text: &'static str,
+    text: String,
     command: Option<String>,
 }
 
 /// Renders the section "What to do". Empty if nothing has to be done.
-pub(super) fn render(verdict: &Verdict) -> Markup {
-    let steps = steps(verdict);
+pub(super) fn render(verdict: &Verdict, proposal: Option<&Proposal>) -> Markup {
+    let steps = steps(verdict, proposal);
     html! {
         @if !steps.is_empty() {
             section aria-labelledby="advice" class="advice" {
@@ -25,13 +25,13 @@ pub(super) fn render(verdict: &Verdict) -> Markup {
     }
 }
 
-fn steps(verdict: &Verdict) -> Vec<Step> {
+fn steps(verdict: &Verdict, proposal: Option<&Proposal>) -> Vec<Step> {
     if verdict.flags.contains(&Flag::Drill) {
         return Vec::new();
     }
     let digest = verdict.artifact.digest;
-    let say = |text| Step { text, command: None };
-    let run = |text, command: String| Step { text, command: Some(command) };
+    let say = |text: &str| Step { text: text.to_owned(), command: None };
+    let run = |text: &str, command: String| Step { text: text.to_owned(), command: Some(command) };
     let mut steps = match verdict.state {
         State::Compromised => vec![
             say("Remove this file wherever it is installed. Change the passwords and keys that it could read."),
@@ -62,6 +62,7 @@ fn steps(verdict: &Verdict) -> Vec<Step> {
         ],
         _ => Vec::new(),
     };
+    steps.extend(proposal.map(|proposal| run(&format!("{}:", proposal.instruction()), Proposal::command(verdict))));
     if verdict.flags.contains(&Flag::RegistrySplit) || verdict.flags.contains(&Flag::Mutated) {
         steps.push(run("Find out which of the files you have. Its digest must be the one on this page:", "sha256sum FILE".to_owned()));
     }

@@ -4,17 +4,18 @@ mod changes;
 mod outside;
 
 use std::sync::Arc;
+use std::time::SystemTime;
 
 use maud::{Markup, html};
 use quorate_proto::ArtifactId;
 use quorate_proto::declaration::Declaration;
 use quorate_proto::result::{RebuildResult, Source};
 use quorate_proto::verified::VerifiedStatement;
-use quorate_tally::{Flag, State, Verdict, Vote};
+use quorate_tally::{Flag, Proposal, State, Verdict, Vote};
 
 use super::artifact_data::ArtifactData;
 use super::layout::{artifact_path, columns, flag_badge, operator_path, package_path, state_badge};
-use super::{advice, advised, evidence, proof, words};
+use super::{advice, advised, declared, evidence, proof, words};
 use crate::advisories::{Bulletin, behind};
 use crate::site::Site;
 use crate::store::VerdictView;
@@ -57,7 +58,7 @@ impl ArtifactData {
                     (self.declared(&view.verdict, site))
                     @if let Some((account, report)) = &self.account { (changes::render(account, report.as_ref())) }
                     (evidence::differences(self))
-                    (advice::render(&view.verdict))
+                    (advice::render(&view.verdict, self.proposal(&view.verdict, site).as_ref()))
                     (self.vote_table(&view.verdict))
                     (outside::render(&view.verdict))
                     (evidence::anomalies(self))
@@ -80,13 +81,23 @@ impl ArtifactData {
         words::sources(verdict.votes.iter().filter_map(|vote| Some(self.result_of(vote)?.1.result().source.as_ref()?.kind)))
     }
 
+    /// The vouch that a reviewer could sign.
+    fn proposal(&self, verdict: &Verdict, site: &Site) -> Option<Proposal> {
+        let statements = self.found.results.iter().map(|(_, _, statement)| statement.as_ref());
+        let proposal = Proposal::of(&site.policy, verdict, statements, &self.found.declarations, SystemTime::now().into());
+        proposal.filter(|proposal| proposal.is_advisable(verdict))
+    }
+
     /// Renders the declarations that the verdict depends on. Advisories stand in the banner.
     fn declared(&self, verdict: &Verdict, site: &Site) -> Markup {
         let named = self.found.declarations.iter().filter(|one| verdict.declarations.contains(&one.digest()));
         html! {
             @for one in named.filter(|one| !matches!(one.declaration(), Declaration::Advisory(_))) {
                 @let (said, signer) = (one.declaration(), site.policy.name_of_signer(&one.signer()));
-                p { strong { (said.kind()) } " by " (words::plain(&signer, 64)) ", " (said.signed_at()) ": " (words::plain(said.reason(), 500)) }
+                p class="break" {
+                    strong { (said.kind()) } " by " (words::plain(&signer, 64)) ", " (said.signed_at()) ": " (words::plain(said.reason(), 500))
+                    @if let Declaration::PackageVouch(vouch) = said { br; "It clears " (declared::cleared(vouch)) "." }
+                }
             }
         }
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use maud::{Markup, html};
-use quorate_proto::declaration::{Advisory, Declaration, Retraction, Revocation, VerifiedDeclaration};
+use quorate_proto::declaration::{Advisory, Declaration, PackageVouch, Retraction, Revocation, VerifiedDeclaration};
 use quorate_proto::verified::VerifiedStatement;
 use quorate_proto::{Digest, OperatorId, Purl, PurlPattern, Timestamp};
 use quorate_tally::{Declarations, Policy};
@@ -72,12 +72,15 @@ impl Declared {
 
     fn effect(&self, one: &VerifiedDeclaration, policy: &Policy, now: Timestamp) -> String {
         let said = one.declaration();
-        match (self.known.retracted_at(one), said) {
+        match (self.known.retracted_at(one), said.until()) {
+            _ if !policy.hears(said) && policy.limit_of(one.signer()).is_some() => {
+                "not counted here: beyond the signer's rights".to_owned()
+            }
             _ if !policy.hears(said) => "not counted here: this policy does not name the signer".to_owned(),
             (Some(leaf), _) => format!("taken back, log entry {}", words::number(leaf)),
-            (None, Declaration::Vouch(vouch)) if vouch.until < now => "expired".to_owned(),
-            (None, Declaration::Vouch(vouch)) => format!("until {}", words::time(vouch.until)),
-            (None, _) => "in force".to_owned(),
+            (None, Some(until)) if until < now => "expired".to_owned(),
+            (None, Some(until)) => format!("until {}", words::time(until)),
+            (None, None) => "in force".to_owned(),
         }
     }
 
@@ -89,6 +92,10 @@ impl Declared {
                 @if let Some(pattern) = package { (packages(pattern)) }
             }
             Declaration::Vouch(vouch) => { (words::plain(&vouch.id, 64)) ": " (file(&vouch.digest)) }
+            Declaration::PackageVouch(vouch) => {
+                (words::plain(&vouch.id, 64)) ": " a href=(package_path(&vouch.package)) { (words::plain(&vouch.package.to_string(), 200)) }
+                span class="detail" { (cleared(vouch)) }
+            }
             Declaration::Revocation(Revocation { node: None, .. }) => "all nodes of the operator",
             Declaration::Revocation(Revocation { node: Some(node), since, .. }) => {
                 "node " code title=(node) { (words::short(&node.to_string())) "…" } ", from its entry " (words::number(*since)) " on"
@@ -100,6 +107,15 @@ impl Declared {
                 }
             }
         } }
+    }
+}
+
+/// Lists what a package vouch clears.
+pub(super) fn cleared(vouch: &PackageVouch) -> Markup {
+    html! {
+        @for (at, one) in vouch.members.iter().enumerate() { @if at > 0 { ", " } code { (words::plain(&one.member, 300)) } }
+        @if let Some(address) = &vouch.repository { " the repository " code { (words::plain(address, 160)) } }
+        @if let Some(digest) = &vouch.digest { " the " (file(digest)) }
     }
 }
 

@@ -145,6 +145,7 @@ impl Incidents {
                 @if self.declared.is_empty() { p class="quiet" { "Nothing has been declared yet." } } @else { (self.declared.render(policy, now)) }
                 details { summary { "What each declaration means" } dl {
                     dt { "advisory" } dd { "A file or package is compromised. Remove it, and find what was built with it: " code { "quorate affected" } }
+                    dt { "package-vouch" } dd { "Somebody examined members of a package, or its new repository. Every release that differs in nothing else is " strong { "explained" } "." }
                     dt { "vouch" } dd { "Somebody examined one exact difference and found it harmless. The verdict is " strong { "explained" } " until the date. Nothing has to be done." }
                     dt { "revocation" } dd { "An operator no longer trusts one of its keys. Its results stop counting from the named entry on, and verdicts are computed again. Look at verdicts that changed." }
                     dt { "retraction" } dd { "The signer takes back an earlier statement. If you acted on it, look again." }

@@ -153,7 +153,8 @@ pub(super) fn outcome(result: &RebuildResult) -> (&'static str, &'static str, &'
 /// Returns the detail below a vote: the conclusion of its account, or else that of its ballot.
 pub(super) fn vote_detail(vote: &Vote) -> Option<String> {
     let decides = vote.conclusion.filter(|_| matches!(vote.ballot, Ballot::Different { .. } | Ballot::Unverified { .. }));
-    decides.map(|conclusion| format!("the release {}", conclusion.meaning())).or_else(|| ballot_detail(&vote.ballot))
+    let detail = decides.map(|conclusion| format!("the release {}", conclusion.meaning())).or_else(|| ballot_detail(&vote.ballot))?;
+    Some(if vote.cleared { format!("{detail}; a vouch clears that") } else { detail })
 }
 
 /// Returns the detail below a ballot, if it has one.

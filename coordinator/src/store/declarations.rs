@@ -10,7 +10,7 @@ use quorate_proto::declaration::{Declaration, VerifiedDeclaration};
 use quorate_proto::entry::{VerifiedCheck, VerifiedCommitment};
 use quorate_proto::outside::OutsideResult;
 use quorate_proto::verified::VerifiedStatement;
-use quorate_proto::{ArtifactSlot, Digest, OperatorId, PurlPattern, SignerId, Timestamp};
+use quorate_proto::{ArtifactSlot, Digest, OperatorId, Purl, PurlPattern, SignerId, Timestamp};
 use quorate_tally::{Declarations, OutsideResults};
 
 use super::index::Order;
@@ -51,6 +51,7 @@ impl Store {
                 (None, None) => Ok(BTreeSet::new()),
             },
             Declaration::Vouch(vouch) => self.slots_of_file(vouch.digest),
+            Declaration::PackageVouch(vouch) => self.slots_of_package(&vouch.package),
             Declaration::Revocation(revocation) => self.slots_of_signer(revocation.signer),
             // A retraction takes back a declaration or a result of its signer, but no other retraction.
             Declaration::Retraction(back) => match known.leaf_of(&back.statement).and_then(|leaf| known.at(leaf)) {
@@ -64,9 +65,10 @@ impl Store {
     /// Slots with a vouch, and the time until which it is in force.
     pub(crate) fn vouched_slots(&self) -> Result<Vec<(SlotKey, Timestamp)>, StoreError> {
         let mut slots = Vec::new();
-        for (_, declared) in self.declarations().all() {
-            if let Declaration::Vouch(vouch) = declared.declaration() {
-                slots.extend(self.slots_of_file(vouch.digest)?.into_iter().map(|slot| (slot, vouch.until)));
+        let known = self.declarations();
+        for (_, declared) in known.all() {
+            if let Some(until) = declared.declaration().until() {
+                slots.extend(self.slots_declared(&known, declared)?.into_iter().map(|slot| (slot, until)));
             }
         }
         Ok(slots)
@@ -75,6 +77,12 @@ impl Store {
     pub(super) fn slots_of_file(&self, digest: Digest) -> Result<BTreeSet<SlotKey>, StoreError> {
         let rows = self.index.scan(&rows::artifact_prefix(digest), Order::Ascending);
         rows.map(|row| Ok(rows::artifact_at_end(&row?.0)?.slot)).collect()
+    }
+
+    /// The slots of all releases of a package, also those in other registries.
+    fn slots_of_package(&self, package: &Purl) -> Result<BTreeSet<SlotKey>, StoreError> {
+        let rows = self.index.scan(&rows::package_prefix(package), Order::Ascending);
+        rows.map(|row| Ok(rows::artifact_of_package(&row?.0)?.slot)).collect()
     }
 
     fn slots_of_packages(&self, pattern: &PurlPattern) -> Result<BTreeSet<SlotKey>, StoreError> {

@@ -53,6 +53,7 @@ impl Cut {
         }
         if let Some(account) = &mut result.account {
             account.changes.truncate(items);
+            account.unstamped = std::mem::take(&mut account.unstamped).into_iter().take(items).collect();
         }
         for text in texts(result) {
             self.text(text);

@@ -12,7 +12,7 @@ use quorate_durable as durable;
 use quorate_engine::pipeline::Job;
 use quorate_proto::format::Format;
 use quorate_proto::order::{Order, VerifiedOrder};
-use quorate_proto::{ArtifactId, Digest, SignerId, Timestamp};
+use quorate_proto::{ArtifactId, Digest, Timestamp};
 use quorate_registries::cache::Currency;
 use quorate_registries::{Http, RegistryError};
 use quorate_tally::Policy;
@@ -40,7 +40,7 @@ const DAY_SECONDS: i64 = 24 * 60 * 60;
 pub(super) struct Orders {
     http: Http,
     url: Url,
-    people: BTreeSet<SignerId>,
+    policy: Policy,
     feeds: Feeds,
     desk: Desk,
 }
@@ -90,14 +90,13 @@ struct Row {
 impl Orders {
     /// Returns `None` if there is no coordinator to ask, or nobody whose orders count.
     pub(super) fn begin(config: &Config, policy: &Policy, queue: &Queue, feeds: &Feeds) -> Option<Self> {
-        let people: BTreeSet<_> = policy.who_may_order().collect();
         let builds_per_day = config.coordinator.orders_per_day;
-        let address = config.coordinator.submit.as_ref().filter(|_| builds_per_day > 0 && !people.is_empty())?;
+        let address = config.coordinator.submit.as_ref().filter(|_| builds_per_day > 0 && policy.who_may_order().next().is_some())?;
         let url = Url::parse(&format!("{}/api/v1/orders", address.trim_end_matches('/')));
         let problem = |error: &dyn std::error::Error| tracing::error!(%error, "the node follows no orders");
         let (url, http) = (url.inspect_err(|error| problem(error)).ok()?, Http::new().inspect_err(|error| problem(error)).ok()?);
         let desk = Desk::open(queue.clone(), &config.data_dir, builds_per_day).inspect_err(|error| problem(error)).ok()?;
-        Some(Self { http, url, people, feeds: feeds.clone(), desk })
+        Some(Self { http, url, policy: policy.clone(), feeds: feeds.clone(), desk })
     }
 
     /// Follows orders until it is dropped.
@@ -118,7 +117,7 @@ impl Orders {
             |error: serde_json::Error| RegistryError::Unreadable { url: Box::new(self.url.clone()), reason: error.to_string() };
         let list: List = serde_json::from_slice(&answer.bytes).map_err(unreadable)?;
         let orders = list.orders.iter().filter_map(|row| VerifiedOrder::verify(row.envelope.as_bytes()).ok());
-        Ok(orders.filter(|order| self.people.contains(&order.order().signer)).collect())
+        Ok(orders.filter(|order| self.policy.takes_order(order.order())).collect())
     }
 
     /// Works in a thread that may wait for the disk.

@@ -10,7 +10,7 @@ use quorate_proto::{Digest, Purl, PurlPattern};
 use serde::{Deserialize, Serialize};
 
 use crate::decision::Question;
-use crate::policy::{Advisory, Consequence, May, Policy};
+use crate::policy::{Advisory, Consequence, May, Policy, is_within};
 use crate::state::State;
 
 /// The qualifier of a package URL that names another registry, and so another package.
@@ -26,6 +26,9 @@ pub struct Notice {
     pub scope: Scope,
     /// What is wrong.
     pub reason: String,
+    /// The only packages for which it counts, if its signer is limited to some.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub within: Vec<PurlPattern>,
 }
 
 /// What an advisory names.
@@ -58,11 +61,11 @@ impl Advisories {
             match declared.declaration() {
                 Declaration::Advisory(advisory) => drop(advisories.insert((declared.digest(), advisory.signer), advisory)),
                 Declaration::Retraction(back) => drop(retracted.insert((back.statement, back.signer))),
-                Declaration::Vouch(_) | Declaration::Revocation(_) => {}
+                Declaration::Vouch(_) | Declaration::PackageVouch(_) | Declaration::Revocation(_) => {}
             }
         }
         advisories.retain(|key, _| !retracted.contains(key));
-        advisories.into_values().filter_map(Notice::declared).collect()
+        advisories.into_values().filter_map(|said| Notice::under(policy, said)).collect()
     }
 
     /// The signed advisories.
@@ -81,6 +84,7 @@ impl Advisories {
             Scope::Digest(named) => digest == Some(*named),
             Scope::Package(pattern) => package.is_some_and(|package| covers(pattern, package)),
         });
+        found.retain(|notice| notice.within.is_empty() || package.is_some_and(|package| is_within(&notice.within, package)));
         found.sort_by(|a, b| (&a.id, &a.reason).cmp(&(&b.id, &b.reason)));
         found.dedup_by(|a, b| (&a.id, &a.reason) == (&b.id, &b.reason));
         found
@@ -123,12 +127,19 @@ impl FromIterator<Notice> for Advisories {
 impl Notice {
     /// The content of a policy's advisory.
     pub fn of_policy(entry: &Advisory) -> Option<Self> {
-        Some(Self { id: entry.id.clone(), scope: Scope::of(entry.digest, entry.package.as_ref())?, reason: entry.reason.clone() })
+        let scope = Scope::of(entry.digest, entry.package.as_ref())?;
+        Some(Self { id: entry.id.clone(), scope, reason: entry.reason.clone(), within: Vec::new() })
     }
 
     /// The content of a signed advisory.
     pub fn declared(said: &declaration::Advisory) -> Option<Self> {
-        Some(Self { id: said.id.clone(), scope: Scope::of(said.digest, said.package.as_ref())?, reason: said.reason.clone() })
+        let scope = Scope::of(said.digest, said.package.as_ref())?;
+        Some(Self { id: said.id.clone(), scope, reason: said.reason.clone(), within: Vec::new() })
+    }
+
+    /// The content of a signed advisory, with the limit that a policy puts on its signer.
+    pub fn under(policy: &Policy, said: &declaration::Advisory) -> Option<Self> {
+        Some(Self { within: policy.limit_of(said.signer).unwrap_or_default().to_vec(), ..Self::declared(said)? })
     }
 }
 

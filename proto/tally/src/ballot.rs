@@ -24,6 +24,9 @@ pub struct Vote {
     /// The conclusion of the operator's account, if it decides instead of a build's outcome. Of several the gravest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub conclusion: Option<Conclusion>,
+    /// Whether package vouches cover all that the operator found. A `different` or `unverified` ballot then supports the file.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub cleared: bool,
     /// How certain it is that the operator did not copy: the best grade of its nodes' results. `None` without a result.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub grade: Option<Grade>,

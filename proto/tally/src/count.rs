@@ -10,6 +10,7 @@ use quorate_proto::{ArtifactId, Digest, OperatorId, Timestamp};
 use crate::attribute::Attribute;
 use crate::ballot::{Ballot, Vote};
 use crate::circumstances::Circumstances;
+use crate::clearing::Terms;
 use crate::engine::Engine;
 use crate::finding::accusation;
 use crate::flags::{flags, open};
@@ -99,6 +100,8 @@ pub(crate) struct Count<'c> {
     /// The operators among them. A rebuilder outside of this network never says that it got another file, or none.
     open_operators: Side,
     pub(crate) advisories: Cited,
+    /// The package vouches that clear votes or accept a repository.
+    pub(crate) package_vouches: Cited,
     pub(crate) depends_on_environment: bool,
     /// The next end of a grace time, if only grace times keep the votes from speaking against the file.
     pub(crate) grace_until: Option<Timestamp>,
@@ -117,6 +120,10 @@ impl<'c> Case<'c, '_> {
         let (votes, outside) = (self.votes(), self.outside_votes());
         let mut count = Count::of(self, &votes, &outside);
         count.grace_until = self.grace_until(&votes, &outside).filter(|_| count.state().is_voted_against());
+        let cleared = votes.iter().filter(|vote| vote.cleared).filter_map(|vote| self.clearing(vote)).flatten();
+        let used: Vec<Terms<'_>> = cleared.chain(votes.iter().flat_map(|vote| self.accepted_moves(vote))).collect();
+        count.package_vouches =
+            Cited { ids: used.iter().map(|terms| terms.id.to_owned()).collect(), by: used.iter().filter_map(|terms| terms.by).collect() };
         let mut verdict = count.verdict(self, count.state());
         verdict.finding = self.finding(&votes, verdict.state);
         verdict.accused = self.in_force.engine >= Engine::V12 && votes.iter().any(|vote| self.is_accused_by(vote));
@@ -129,8 +136,8 @@ impl<'c> Case<'c, '_> {
         if self.circumstances.drills.iter().any(|drilled| drilled.artifact == *self.artifact) {
             verdict.flags.insert(Flag::Drill);
         }
-        // An open commitment becomes late and a grace time ends by time alone, so the verdict has to name its time.
-        if !open.is_empty() || votes.iter().any(|vote| self.grace_end(vote).is_some()) {
+        // An open commitment becomes late, and a grace time or a vouch ends, by time alone. So the verdict has to name its time.
+        if !open.is_empty() || used.iter().any(|terms| terms.until.is_some()) || votes.iter().any(|vote| self.grace_end(vote).is_some()) {
             verdict.as_of = self.circumstances.as_of;
         }
         verdict.votes = votes;
@@ -141,7 +148,7 @@ impl<'c> Case<'c, '_> {
     /// The next end of a running grace time. `None` if none runs, or if the other votes are enough to speak against the file.
     fn grace_until(&self, votes: &[Vote], outside: &[Option<OutsideVote>]) -> Option<Timestamp> {
         let now = self.circumstances.as_of?;
-        let running = |vote: &Vote| self.grace_end(vote).filter(|end| now < *end);
+        let running = |vote: &Vote| self.grace_end(vote).filter(|end| now < *end && !vote.cleared);
         let next = votes.iter().filter_map(running).min()?;
         let ripe = |vote: &Vote| if running(vote).is_some() { Vote { ballot: Ballot::Absent, ..vote.clone() } } else { vote.clone() };
         let without = Count::of(self, &votes.iter().map(ripe).collect::<Vec<_>>(), outside);
@@ -170,7 +177,8 @@ impl<'c> Case<'c, '_> {
             commitments.sort_unstable();
             let mut checks: Vec<_> = latest().flat_map(|result| self.grades.checks(result.digest())).copied().collect();
             checks.sort_unstable();
-            Vote { operator, name: name.clone(), ballot, conclusion, grade, results, commitments, checks }
+            let vote = Vote { operator, name: name.clone(), ballot, conclusion, cleared: false, grade, results, commitments, checks };
+            Vote { cleared: self.clearing(&vote).is_some(), ..vote }
         };
         self.policy.voters().iter().map(|voter| vote(voter.operator, &voter.name)).collect()
     }
@@ -181,6 +189,9 @@ impl<'c> Case<'c, '_> {
             objected @ Ballot::NotCounted { .. } => objected,
             ballot => match self.rules.waits_for_grade(self.grades.grade(statement.digest())) {
                 Some(reason) => Ballot::Pending { reason },
+                None if self.accepted_move(statement).is_some() => {
+                    Ballot::Unverified { reason: Conclusion::NewRepository.name().to_owned() }
+                }
                 None => ballot,
             },
         }
@@ -245,13 +256,16 @@ impl<'c> Count<'c> {
             open: none.clone(),
             open_operators: none,
             advisories: case.in_force.advisories(),
+            package_vouches: Cited::default(),
             depends_on_environment: false,
             grace_until: None,
         };
         for (seat, vote) in votes.iter().enumerate() {
             count.add(seat, &vote.ballot);
-            if let Ballot::Different { rebuilt } = &vote.ballot {
-                count.add_against(case, seat, vote, rebuilt);
+            match &vote.ballot {
+                Ballot::Different { .. } | Ballot::Unverified { .. } if vote.cleared => count.support.add(seat),
+                Ballot::Different { rebuilt } => count.add_against(case, seat, vote, rebuilt),
+                _ => {}
             }
         }
         count.open_operators = count.open.clone();
@@ -359,7 +373,7 @@ impl<'c> Count<'c> {
     pub(crate) fn verdict(&self, case: &Case<'_, '_>, state: State) -> Verdict {
         let leading = self.leading();
         let others = case.selection.all().map(|s| s.artifact().digest).filter(|digest| *digest != case.artifact.digest);
-        let vouched = || self.others.values().map(|other| &other.vouches);
+        let vouched = || self.others.values().map(|other| &other.vouches).chain([&self.package_vouches]);
         let declared = vouched().chain([&self.advisories]).flat_map(|cited| cited.by.iter().copied());
         Verdict {
             artifact: case.artifact.clone(),

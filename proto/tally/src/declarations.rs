@@ -14,6 +14,10 @@ use quorate_proto::{ArtifactSlot, Digest, NodeId, OperatorId, Purl, SignerId};
 /// retract one to make room.
 pub const DECLARATIONS_OF_A_SIGNER_MAX: usize = 32;
 
+/// How many package vouches of one signer count in a slot: the last in the log that are not retracted. They have a limit of their own,
+/// because they add up over the years and must not displace an advisory.
+pub const PACKAGE_VOUCHES_OF_A_SIGNER_MAX: usize = 32;
+
 /// The declarations of a log, up to some size.
 #[derive(Clone, Debug, Default)]
 pub struct Declarations {
@@ -23,6 +27,8 @@ pub struct Declarations {
     of_files: BTreeMap<Digest, Vec<u64>>,
     /// Leaves of advisories that name packages.
     of_packages: Vec<u64>,
+    /// Leaves of package vouches, by their package.
+    package_vouches: BTreeMap<Purl, Vec<u64>>,
     revocations: BTreeMap<SignerId, Vec<u64>>,
     /// For each retracted statement and its signer, the leaf of the first retraction.
     retractions: BTreeMap<(Digest, SignerId), u64>,
@@ -43,6 +49,7 @@ impl Declarations {
                 None => self.of_packages.push(leaf),
             },
             Declaration::Vouch(vouch) => self.of_files.entry(vouch.digest).or_default().push(leaf),
+            Declaration::PackageVouch(vouch) => self.package_vouches.entry(vouch.package.clone()).or_default().push(leaf),
             Declaration::Revocation(revocation) => self.revocations.entry(revocation.signer).or_default().push(leaf),
             Declaration::Retraction(back) => {
                 self.retractions.entry((back.statement, back.signer)).or_insert(leaf);
@@ -79,13 +86,14 @@ impl Declarations {
     /// The leaf at which an advisory or a vouch was retracted.
     pub fn retracted_at(&self, declared: &VerifiedDeclaration) -> Option<u64> {
         // A retraction of anything else has no effect here: revocations and retractions are final.
-        let can_be = matches!(declared.declaration(), Declaration::Advisory(_) | Declaration::Vouch(_));
+        let can_be = declared.declaration().id().is_some();
         self.retractions.get(&(declared.digest(), declared.signer())).copied().filter(|_| can_be)
     }
 
     /// Selects the declarations that concern a slot, when the log has `size` leaves:
     ///
     /// - advisories and vouches in force about its files, at most [`DECLARATIONS_OF_A_SIGNER_MAX`] per signer,
+    /// - package vouches about its package, at most [`PACKAGE_VOUCHES_OF_A_SIGNER_MAX`] per signer,
     /// - the first retraction of each of its results,
     /// - for each node with an entry about it, the revocation that covers most.
     ///
@@ -109,6 +117,7 @@ impl Declarations {
         leaves.retain(|leaf| *leaf < size);
         leaves.extend(nodes.iter().filter_map(|(operator, node)| self.revoked(*operator, *node, size)));
         leaves.extend(self.in_force(&files, &slot.package, size));
+        leaves.extend(self.package_vouches(&files, &slot.package, size));
         leaves.iter().filter_map(|leaf| self.at(*leaf).cloned()).collect()
     }
 
@@ -134,13 +143,29 @@ impl Declarations {
         let mut leaves: Vec<_> = of_files.chain(self.of_packages.iter().copied().filter(names)).collect();
         leaves.sort_unstable();
         // The first in the log count, so later declarations of a signer cannot displace earlier ones.
+        self.standing(leaves, size, DECLARATIONS_OF_A_SIGNER_MAX)
+    }
+
+    fn package_vouches(&self, files: &BTreeSet<Digest>, release: &Purl, size: u64) -> Vec<u64> {
+        let concerns = |leaf: &u64| match self.at(*leaf).map(|declared| declared.declaration()) {
+            Some(Declaration::PackageVouch(vouch)) => {
+                !vouch.members.is_empty() || vouch.repository.is_some() || vouch.digest.is_some_and(|file| files.contains(&file))
+            }
+            _ => false,
+        };
+        let newest_first = self.package_vouches.get(&release.without_version()).into_iter().flatten().rev().copied();
+        self.standing(newest_first.filter(concerns).collect(), size, PACKAGE_VOUCHES_OF_A_SIGNER_MAX)
+    }
+
+    /// Keeps the first `count_max` leaves of each signer that are in a log of this size, and not retracted in it.
+    fn standing(&self, mut leaves: Vec<u64>, size: u64, count_max: usize) -> Vec<u64> {
         let mut counts: BTreeMap<SignerId, usize> = BTreeMap::new();
         leaves.retain(|leaf| {
             let stands = self.at(*leaf).filter(|one| *leaf < size && self.retracted_at(one).is_none_or(|back| back >= size));
             stands.is_some_and(|one| {
                 let count = counts.entry(one.signer()).or_default();
                 *count += 1;
-                *count <= DECLARATIONS_OF_A_SIGNER_MAX
+                *count <= count_max
             })
         });
         leaves

@@ -30,7 +30,7 @@ pub enum Engine {
     V10,
     /// `quorate-tally/11`: a build whose way was [ordered](quorate_proto::result::RebuildResult::is_ordered) is evidence, and no vote.
     V11,
-    /// `quorate-tally/12`: the [accounts](crate::finding) of results count, and policies may have version 5.
+    /// `quorate-tally/12`: the [accounts](crate::finding) of results and package vouches count, and policies may have version 5.
     V12,
 }
 
@@ -92,9 +92,10 @@ impl Engine {
             return earliest;
         }
         // The other versions differ only where one operator is enough, or something is revoked, retracted, renamed or ordered, or an
-        // account has something to add.
+        // account or a package vouch has something to add.
         let is_one_enough = policy.rules_for(&artifact.slot.package).threshold < 2;
-        let is_usual = !excludes_anything(policy, circumstances) && !is_renamed(artifact, statements, circumstances);
+        let is_vouched = circumstances.declarations.iter().any(|one| matches!(one.declaration(), Declaration::PackageVouch(_)));
+        let is_usual = !is_vouched && !excludes_anything(policy, circumstances) && !is_renamed(artifact, statements, circumstances);
         if !is_one_enough && is_usual && !statements.iter().any(|result| result.result().is_ordered() || account_matters(result.result())) {
             return earliest;
         }

@@ -6,7 +6,7 @@
 use std::fmt::Write as _;
 use std::sync::Arc;
 
-use quorate_proto::declaration::{Advisory, Declaration, Retraction, Revocation, Vouch};
+use quorate_proto::declaration::{Advisory, Declaration, PackageVouch, Retraction, Revocation, Vouch};
 use quorate_proto::entry::VerifiedCommitment;
 use quorate_proto::verified::VerifiedStatement;
 use quorate_proto::{ArtifactId, ArtifactSlot, Digest, NodeId};
@@ -114,7 +114,7 @@ pub enum Weight {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Entry {
-    /// `advisory` or `vouch`. Declarations can also be a `revocation` or a `retraction`.
+    /// `advisory` or `vouch`. Declarations can also be a `package-vouch`, a `revocation` or a `retraction`.
     pub kind: &'static str,
     /// Its id. A revocation has the revoked key here, a retraction the retracted statement.
     pub id: String,
@@ -182,7 +182,9 @@ fn entries(in_force: &InForce<'_>, artifact: &ArtifactId, verdict: &Verdict) -> 
 impl Entry {
     fn declared(policy: &Policy, declaration: &Declaration, digest: Digest) -> Self {
         let id = match declaration {
-            Declaration::Advisory(Advisory { id, .. }) | Declaration::Vouch(Vouch { id, .. }) => id.clone(),
+            Declaration::Advisory(Advisory { id, .. })
+            | Declaration::Vouch(Vouch { id, .. })
+            | Declaration::PackageVouch(PackageVouch { id, .. }) => id.clone(),
             Declaration::Revocation(Revocation { node: Some(node), since, .. }) => format!("{node} since {since}"),
             Declaration::Revocation(Revocation { signer, .. }) => signer.to_string(),
             Declaration::Retraction(Retraction { statement, .. }) => statement.to_string(),

@@ -36,6 +36,13 @@ pub fn accusation(conclusion: Conclusion) -> String {
     Digest::of(format!("quorate-accusation/v1 {}", conclusion.name()).as_bytes()).to_string()
 }
 
+/// The values of a vouch's `rebuilt` that explain a result. Empty if the result does not speak against the file.
+pub fn vouchable(result: &RebuildResult) -> Vec<String> {
+    let conclusion = result.account.as_ref().map(|account| account.conclusion).unwrap_or_default();
+    let rebuilt = other_file(&result.outcome).filter(|_| conclusion.accuses() || conclusion.admits_a_match());
+    conclusion.accuses().then(|| accusation(conclusion)).into_iter().chain(rebuilt).collect()
+}
+
 /// The first moment at which a result's accusation takes effect. `None`: it has no grace time.
 ///
 /// The grace time lets a publisher push the commit after the upload. An upload time that is missing, or later than the result,
@@ -52,7 +59,8 @@ pub fn grace_end(result: &RebuildResult, grace: Duration) -> Option<Timestamp> {
 impl<'s> Case<'_, 's> {
     /// The conclusion of a result's account, if that decides the ballot instead of the outcome.
     pub(crate) fn conclusion(&self, statement: &VerifiedStatement) -> Option<Conclusion> {
-        self.rules.deciding(self.in_force.engine.account(statement.result())?.conclusion, &statement.result().outcome)
+        let own = self.rules.deciding(self.in_force.engine.account(statement.result())?.conclusion, &statement.result().outcome)?;
+        Some(if self.accepted_move(statement).is_some() { Conclusion::NewRepository } else { own })
     }
 
     /// The results of a vote that count against the file.
@@ -72,9 +80,11 @@ impl<'s> Case<'_, 's> {
     /// Whether a result with an account speaks against the file, and no vouch explains it. Its grade and age do not matter.
     pub(crate) fn is_accused_by(&self, vote: &Vote) -> bool {
         let latest = self.selection.latest(&vote.operator, self.artifact.digest);
-        latest.filter(|statement| self.in_force.engine.account(statement.result()).is_some()).any(|statement| {
+        latest.filter(|statement| !vote.cleared && self.in_force.engine.account(statement.result()).is_some()).any(|statement| {
             let names = self.names_against(statement);
-            !names.is_empty() && names.iter().all(|name| self.in_force.vouches(name, self.circumstances.as_of).is_empty())
+            // Anybody with the registry's token can name an accepted repository. So the file waits for a rebuild, at any age.
+            self.accepted_move(statement).is_some()
+                || (!names.is_empty() && names.iter().all(|name| self.in_force.vouches(name, self.circumstances.as_of).is_empty()))
         })
     }
 
@@ -96,7 +106,11 @@ impl<'s> Case<'_, 's> {
         for (vote, conclusion) in votes.iter().filter_map(|vote| Some((vote, vote.conclusion.filter(explains)?))) {
             let mut latest = self.selection.latest(&vote.operator, self.artifact.digest);
             let statement = latest.find(|statement| self.conclusion(statement) == Some(conclusion))?;
-            let headline = statement.result().account.as_ref()?.headline(version).chars().take(HEADLINE_CHARS_MAX).collect();
+            let headline = match self.accepted_move(statement).and_then(|terms| terms.repository) {
+                Some(address) => format!("{version} names the accepted repository {address}, and awaits a rebuild from there"),
+                None => statement.result().account.as_ref()?.headline(version),
+            };
+            let headline = headline.chars().take(HEADLINE_CHARS_MAX).collect();
             found.entry((conclusion, headline)).or_default().insert(statement.digest());
         }
         let sharing = |conclusion| votes.iter().filter(|vote| vote.conclusion == Some(conclusion)).count();

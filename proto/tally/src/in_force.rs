@@ -11,6 +11,7 @@ use quorate_proto::declaration::{Advisory, Declaration, Revocation, VerifiedDecl
 use quorate_proto::verified::VerifiedStatement;
 use quorate_proto::{ArtifactId, ArtifactSlot, Digest, FileName, NodeId, OperatorId, Purl, SignerId, Timestamp};
 
+use crate::clearing::Terms;
 use crate::engine::Engine;
 use crate::policy::Policy;
 
@@ -30,6 +31,8 @@ pub(crate) struct InForce<'c> {
     /// Sorted by digest.
     advisories: Vec<(Digest, &'c Advisory)>,
     vouches: Vec<(Digest, &'c Vouch)>,
+    /// Those without an end first. Among equals those of the policy, then by digest.
+    package_vouches: Vec<Terms<'c>>,
     revocations: BTreeMap<SignerId, Vec<(Digest, &'c Revocation)>>,
     /// For each retracted statement and its signer, the first retraction.
     retractions: BTreeMap<(Digest, SignerId), Digest>,
@@ -38,12 +41,14 @@ pub(crate) struct InForce<'c> {
 impl<'c> InForce<'c> {
     /// Selects the declarations that count. Their order and duplicates have no effect.
     pub(crate) fn of(engine: Engine, policy: &'c Policy, artifact: &'c ArtifactId, declarations: &'c [Arc<VerifiedDeclaration>]) -> Self {
-        let counted = declarations.iter().map(Arc::as_ref).filter(|one| policy.hears(one.declaration()));
+        let counted = declarations.iter().map(Arc::as_ref).filter(|one| policy.hears_about(one.declaration(), &artifact.slot.package));
         let declarations = counted.map(|one| (one.digest(), one)).collect();
         let none = (Vec::new(), Vec::new(), BTreeMap::new(), BTreeMap::new());
         let (advisories, vouches, revocations, retractions) = none;
         let former = artifact.slot.former().filter(|_| engine >= Engine::V8);
-        let mut in_force = Self { engine, policy, artifact, former, declarations, advisories, vouches, revocations, retractions };
+        let package_vouches = policy.package_vouches(&artifact.slot.package).collect();
+        let mut in_force =
+            Self { engine, policy, artifact, former, declarations, advisories, vouches, package_vouches, revocations, retractions };
         in_force.sort_out();
         in_force
     }
@@ -58,7 +63,7 @@ impl<'c> InForce<'c> {
                 Declaration::Revocation(revocation) => {
                     self.revocations.entry(revocation.signer).or_default().push((*digest, revocation));
                 }
-                Declaration::Advisory(_) | Declaration::Vouch(_) => {}
+                Declaration::Advisory(_) | Declaration::Vouch(_) | Declaration::PackageVouch(_) => {}
             }
         }
         for (digest, one) in &self.declarations {
@@ -66,9 +71,20 @@ impl<'c> InForce<'c> {
                 _ if self.retractions.contains_key(&(*digest, one.signer())) => {}
                 Declaration::Advisory(advisory) if advisory.names(self.artifact) => self.advisories.push((*digest, advisory)),
                 Declaration::Vouch(vouch) if vouch.digest == self.artifact.digest => self.vouches.push((*digest, vouch)),
+                Declaration::PackageVouch(vouch) if self.engine >= Engine::V12 && vouch.names(&self.artifact.slot.package) => {
+                    self.package_vouches.push(Terms {
+                        id: &vouch.id,
+                        by: Some(*digest),
+                        until: vouch.until,
+                        members: &vouch.members,
+                        repository: vouch.repository.as_deref(),
+                        digest: vouch.digest,
+                    });
+                }
                 _ => {}
             }
         }
+        self.package_vouches.sort_by_key(|terms| terms.until.is_some());
         self.advisories.truncate(NAMED_MAX);
     }
 
@@ -89,6 +105,11 @@ impl<'c> InForce<'c> {
         let in_force = |vouch: &Vouch| vouch.rebuilt == rebuilt && as_of.is_some_and(|now| now <= vouch.until);
         let declared = self.vouches.iter().filter(|(_, vouch)| in_force(vouch)).take(NAMED_MAX);
         Cited::of(self.policy.vouches(self.artifact, rebuilt, as_of), declared.map(|(digest, vouch)| (*digest, vouch.id.as_str())))
+    }
+
+    /// The package vouches that are valid at `as_of`. Without a time only those without an end are.
+    pub(crate) fn package_vouches(&self, as_of: Option<Timestamp>) -> impl Iterator<Item = Terms<'c>> {
+        self.package_vouches.iter().copied().filter(move |terms| terms.until.is_none_or(|until| as_of.is_some_and(|now| now <= until)))
     }
 
     /// Whether the verdict depends on the time for which it is computed.

@@ -8,6 +8,7 @@
 //!   rebuilders ([`outside`]).
 //! - Votes: each operator's [`ballot`], and how certain it is that the operator did not copy it ([`mod@grade`]).
 //! - Accounts of releases: accusations without a build, and their grace time ([`finding`]).
+//! - Package vouches: what a person must [`review`] to clear a file, and the [`Proposal`] of such a vouch.
 //! - Results: the [`verdict`] ([`tally_as_of`]), the [`severity`] of a difference, the package's [`mod@history`], the SLSA
 //!   verification summary ([`summary`]), and an explanation ([`mod@explain`]).
 //! - Conduct of operators: broken promises ([`mod@marks`]), drills ([`drills`]), and operators that only follow others
@@ -22,6 +23,7 @@ pub mod advisories;
 mod attribute;
 pub mod ballot;
 mod circumstances;
+mod clearing;
 pub mod conclusion;
 mod count;
 pub mod decision;
@@ -43,6 +45,7 @@ pub mod pack;
 pub mod policy;
 mod quorum;
 pub mod record;
+pub mod review;
 mod selection;
 pub mod severity;
 pub mod share;
@@ -53,6 +56,7 @@ pub mod verdict;
 pub use attribute::Attribute;
 pub use ballot::{Ballot, Vote};
 pub use circumstances::Circumstances;
+pub use clearing::Proposal;
 pub use count::{tally, tally_as_of};
 pub use declarations::Declarations;
 pub use doctor::{Diagnosis, examine};

@@ -1,10 +1,11 @@
 //! Packs: one person's signed list of verdicts on many files, which answers without a server.
 //!
-//! A pack is text: a marker, an envelope with the digest of all that follows, and a line for each advisory and each file. Files are
+//! A pack is text: a marker, an envelope with the digest of all that follows, and a line for each advisory, vouch and file. Files are
 //! sorted by package, so that a reader finds one by bisection and parses only what it needs. Implements `docs/spec/pack.md`.
 
 use std::sync::{Arc, OnceLock};
 
+use quorate_proto::declaration::VerifiedDeclaration;
 use quorate_proto::dsse::{DsseError, Envelope};
 use quorate_proto::format::{Format, FormatError};
 use quorate_proto::result::SourceKind;
@@ -33,6 +34,9 @@ const SUBJECT_V1: &str = "verdicts";
 
 /// The beginning of an advisory's line.
 const ADVISORY: &str = "advisory\t";
+
+/// The beginning of a vouch's line. Its envelope follows.
+const VOUCH: &str = "vouch\t";
 
 /// An empty column.
 const NONE: &str = "-";
@@ -84,6 +88,8 @@ pub struct Pack {
     imprint: Imprint,
     version: u32,
     advisories: Arc<Advisories>,
+    /// Where the vouches begin.
+    vouches_start: usize,
     /// The whole file. To copy the lines out of it would take long.
     text: String,
     /// Where the verdicts begin.
@@ -150,10 +156,23 @@ impl Pack {
 
     /// Makes a pack with the advisories of a log, and returns the bytes of its file.
     pub fn sign_with(imprint: Imprint, advisories: &Advisories, verdicts: &[Conclusion], key: &SecretKey) -> Vec<u8> {
+        Self::sign_with_vouches(imprint, advisories, &[], verdicts, key)
+    }
+
+    /// Makes a pack that also has the vouches of a log, for readers who rebuild files themselves.
+    pub fn sign_with_vouches(
+        imprint: Imprint,
+        advisories: &Advisories,
+        vouches: &[VerifiedDeclaration],
+        verdicts: &[Conclusion],
+        key: &SecretKey,
+    ) -> Vec<u8> {
+        // Outside of its strings, JSON takes a space for any white space.
+        let vouches = vouches.iter().map(|vouch| format!("{VOUCH}{}\n", column(&String::from_utf8_lossy(vouch.bytes()))));
         let mut lines: Vec<String> = verdicts.iter().map(Conclusion::to_line).collect();
         lines.sort_unstable_by(|a, b| sorted_part(a).cmp(sorted_part(b)).then_with(|| a.cmp(b)));
         lines.dedup();
-        let lines = advisories.signed().map(Notice::to_line).chain(lines).collect::<String>();
+        let lines = advisories.signed().map(Notice::to_line).chain(vouches).chain(lines).collect::<String>();
         let subject = Subject::new(SUBJECT, Digest::of(lines.as_bytes()));
         let envelope = Envelope::sign(Statement::new(vec![subject], imprint).to_payload(), key);
         [FORMAT.marker().as_bytes(), b"\n", envelope.bytes(), b"\n", lines.as_bytes()].concat()
@@ -185,14 +204,23 @@ impl Pack {
         let start = bytes.len() - lines.len();
         let text = String::from_utf8(bytes).map_err(|_| PackError::Line("not UTF-8".to_owned()))?;
         let advised: Vec<_> = text[start..].split_inclusive('\n').take_while(|line| version > 1 && line.starts_with(ADVISORY)).collect();
-        let start = start + advised.iter().map(|line| line.len()).sum::<usize>();
+        let vouches_start = start + advised.iter().map(|line| line.len()).sum::<usize>();
+        let vouches = text[vouches_start..].split_inclusive('\n').take_while(|line| version > 1 && line.starts_with(VOUCH));
+        let start = vouches_start + vouches.map(str::len).sum::<usize>();
         let advisories = Arc::new(advised.into_iter().map(Notice::parse).collect::<Result<_, _>>()?);
-        Ok(Self { imprint, version, advisories, text, start, by_digest: OnceLock::new() })
+        Ok(Self { imprint, version, advisories, vouches_start, text, start, by_digest: OnceLock::new() })
     }
 
     /// All advisories of the log that were in force when the pack was made. `None` for a pack of version 1, which lists none.
     pub fn advisories(&self) -> Option<Arc<Advisories>> {
         (self.version > 1).then(|| Arc::clone(&self.advisories))
+    }
+
+    /// Verifies the vouches of the log that were in force when the pack was made. Its verdicts consider them already.
+    pub fn vouches(&self) -> Result<Vec<Arc<VerifiedDeclaration>>, PackError> {
+        let verified =
+            |line: &str| VerifiedDeclaration::verify(&line.as_bytes()[VOUCH.len()..]).map(Arc::new).map_err(|_| unreadable(line));
+        self.text[self.vouches_start..self.start].lines().map(verified).collect()
     }
 
     /// Who made the pack, when, and from what.
@@ -306,15 +334,18 @@ impl Conclusion {
 
 impl Notice {
     fn to_line(&self) -> String {
-        format!("{ADVISORY}{}\t{}\t{}\n", self.scope, column(&self.id), column(&self.reason))
+        let within: String = self.within.iter().flat_map(|pattern| [" ", pattern.as_str()]).collect();
+        format!("{ADVISORY}{}{within}\t{}\t{}\n", self.scope, column(&self.id), column(&self.reason))
     }
 
     fn parse(line: &str) -> Result<Self, PackError> {
         let parts = || {
             let mut columns = line.strip_prefix(ADVISORY)?.strip_suffix('\n')?.splitn(3, '\t');
-            let scope = columns.next()?;
+            let mut words = columns.next()?.split(' ');
+            let scope = words.next()?;
+            let within = words.map(|pattern| pattern.parse().ok()).collect::<Option<_>>()?;
             let scope = Scope::of(scope.parse().ok(), scope.parse().ok().as_ref())?;
-            Some(Self { scope, id: columns.next()?.to_owned(), reason: columns.next()?.to_owned() })
+            Some(Self { scope, within, id: columns.next()?.to_owned(), reason: columns.next()?.to_owned() })
         };
         parts().ok_or_else(|| unreadable(line))
     }

@@ -15,7 +15,6 @@ mod voters;
 
 use std::collections::BTreeSet;
 
-use quorate_proto::declaration::Declaration;
 use quorate_proto::format::Format;
 use quorate_proto::verified::VerifiedStatement;
 use quorate_proto::{ArtifactId, Digest, NodeId, OperatorId, Purl, RebuilderKey, SignerId, Timestamp};
@@ -25,13 +24,15 @@ pub use error::PolicyError;
 pub(crate) use file::May;
 pub use file::{Advisory, Consequence, LogPolicy, Rebuilder};
 pub use gate::{Exception, GateMode, GateRules, Unknown};
+pub(crate) use people::is_within;
 pub(crate) use rules::Rules;
 pub use voters::Voter;
 
 use crate::attribute::Attribute;
+use crate::clearing::Terms;
 use crate::groups::Group;
 use crate::verdict::Verdict;
-use file::{PolicyFile, Revocation, Versioned, Vouch};
+use file::{PackageVouch, PolicyFile, Revocation, Versioned, Vouch};
 
 /// Largest policy, in bytes.
 pub const POLICY_BYTES_MAX: usize = 256 * 1024;
@@ -116,6 +117,10 @@ impl Policy {
         if let Some(advisory) = self.file.advisory.iter().find(|entry| entry.digest.is_some() == entry.package.is_some()) {
             return Err(PolicyError::Advisory(advisory.id.chars().take(100).collect()));
         }
+        let is_void = |entry: &PackageVouch| entry.members.is_empty() && entry.repository.is_none() && entry.digest.is_none();
+        if let Some(vouch) = self.file.package_vouch.iter().find(|entry| entry.package.version().is_some() || is_void(entry)) {
+            return Err(PolicyError::PackageVouch(vouch.id.chars().take(100).collect()));
+        }
         for entry in &self.file.revocation {
             let whole = entry.operator.as_ref().filter(|_| entry.since.is_none()).is_some_and(|name| self.named(name).is_some());
             if entry.node.is_some() == entry.operator.is_some() || (entry.operator.is_some() && !whole) {
@@ -196,19 +201,6 @@ impl Policy {
         voter.map_or_else(|| operator.to_string(), |voter| voter.name.clone())
     }
 
-    /// Whether a declaration counts: a person may declare what the policy allows, an operator what concerns its own
-    /// nodes and results. Whoever may declare something may also retract it.
-    pub fn hears(&self, declaration: &Declaration) -> bool {
-        let signer = declaration.signer();
-        let may = |what| self.file.person_may(signer, what);
-        match declaration {
-            Declaration::Advisory(_) => may(May::Advise),
-            Declaration::Vouch(_) => may(May::Vouch),
-            Declaration::Revocation(_) => self.is_operator(signer),
-            Declaration::Retraction(_) => may(May::Advise) || may(May::Vouch) || self.is_operator(signer),
-        }
-    }
-
     /// The names of people who may declare something.
     pub(crate) fn people_who_may(&self, what: May) -> impl Iterator<Item = &str> {
         self.file.people_who_may(what)
@@ -252,6 +244,17 @@ impl Policy {
         self.file.revocation.push(Revocation { node: None, since: None, operator: name, reason });
         // These are other rules, so they need another name. Otherwise a verdict under the written policy would look false.
         self.digest = Digest::of(format!("{} without {operator}", self.digest).as_bytes());
+        self
+    }
+
+    /// Takes over the vouches of another policy, and its people who may vouch. Everything else stays as it is.
+    #[must_use]
+    pub fn with_vouches_of(mut self, other: &Self) -> Self {
+        let reviewers = other.file.person.iter().filter(|person| person.may.contains(&May::Vouch));
+        self.file.person.extend(reviewers.map(|person| file::Person { may: [May::Vouch].into(), ..person.clone() }));
+        self.file.vouch.extend_from_slice(&other.file.vouch);
+        self.file.package_vouch.extend_from_slice(&other.file.package_vouch);
+        self.digest = Digest::of(format!("{} with the vouches of {}", self.digest, other.digest).as_bytes());
         self
     }
 
@@ -330,7 +333,21 @@ impl Policy {
 
     /// The ids and reasons of all vouches of the policy.
     pub(crate) fn all_vouches(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.file.vouch.iter().map(|vouch| (vouch.id.as_str(), vouch.reason.as_str()))
+        let of_packages = self.file.package_vouch.iter().map(|vouch| (vouch.id.as_str(), vouch.reason.as_str()));
+        self.file.vouch.iter().map(|vouch| (vouch.id.as_str(), vouch.reason.as_str())).chain(of_packages)
+    }
+
+    /// The policy's package vouches about the package of a release.
+    pub(crate) fn package_vouches<'p>(&'p self, release: &'p Purl) -> impl Iterator<Item = Terms<'p>> {
+        let about = move |entry: &&PackageVouch| entry.package.name() == release.name() && entry.package == release.without_version();
+        self.file.package_vouch.iter().filter(about).map(|entry| Terms {
+            id: &entry.id,
+            by: None,
+            until: entry.until,
+            members: &entry.members,
+            repository: entry.repository.as_deref(),
+            digest: entry.digest,
+        })
     }
 
     /// The ids of the policy's vouches for the difference `rebuilt` of an artifact that are valid at `as_of`. Without a time no vouch is

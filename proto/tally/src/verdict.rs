@@ -185,7 +185,7 @@ impl Verdict {
     pub fn dissent(&self) -> impl Iterator<Item = &Vote> {
         self.votes.iter().filter(|vote| match self.state {
             State::Reproduced | State::Equivalent => matches!(vote.ballot, Ballot::Different { .. }),
-            State::Explained if vote.conclusion.is_some() && !self.accused => false,
+            State::Explained if vote.cleared || (vote.conclusion.is_some() && !self.accused) => false,
             State::Explained => matches!(vote.ballot, Ballot::Different { .. }) && !self.is_on_other(vote),
             State::Suspect | State::Unreproducible | State::Unbuildable | State::Unverified => {
                 matches!(vote.ballot, Ballot::Identical | Ballot::Equivalent { .. })
@@ -196,10 +196,11 @@ impl Verdict {
 
     /// Whether any operator speaks against the file, with or without a quorum, and no vouch is known to explain that.
     pub fn is_accused(&self) -> bool {
-        let by_builds = self.votes.iter().filter(|vote| !vote.conclusion.is_some_and(Conclusion::accuses)).map(|vote| &vote.ballot);
+        let open = self.votes.iter().filter(|vote| !vote.cleared || vote.ballot == Ballot::Split);
+        let by_builds = open.filter(|vote| !vote.conclusion.is_some_and(Conclusion::accuses)).map(|vote| &vote.ballot);
         let against: BTreeSet<_> = by_builds.filter(|ballot| matches!(ballot, Ballot::Different { .. } | Ballot::Split)).collect();
         // A verdict does not say which of several differences its vouches explain.
-        self.accused || against.contains(&Ballot::Split) || against.len() > usize::from(!self.vouches.is_empty())
+        self.accused || against.contains(&Ballot::Split) || against.len() > usize::from(!self.vouches.is_empty() && self.cleared() == 0)
     }
 
     /// Whether any operator's rebuild differs too widely to tell what is new.
@@ -231,6 +232,13 @@ impl Verdict {
             State::Reproduced if self.groups.is_empty() => of(self.identical(), "rebuilt the published bytes"),
             State::Reproduced => of(self.agree, "rebuilt the published bytes or contents"),
             State::Equivalent => of(self.agree, "rebuilt the published contents"),
+            State::Explained if self.cleared() > 0 => {
+                let (cleared, all, vouches) = (self.cleared(), self.votes.len(), self.vouches.join(", "));
+                format!(
+                    "{cleared} of {all} operators found only what vouch {vouches} clears; {}",
+                    of(self.agree, "agree with the registry")
+                )
+            }
             State::Explained => {
                 let shared = format!("agree with the registry, {} got the difference of vouch {}", self.shared, self.vouches.join(", "));
                 of(self.agree, &shared)
@@ -282,6 +290,11 @@ impl Verdict {
     /// How many operators rebuilt the published bytes.
     pub fn identical(&self) -> usize {
         self.votes.iter().filter(|vote| vote.ballot == Ballot::Identical).count()
+    }
+
+    /// How many operators found only what package vouches cover.
+    fn cleared(&self) -> usize {
+        self.votes.iter().filter(|vote| vote.cleared).count()
     }
 
     fn numbers(&self) -> String {

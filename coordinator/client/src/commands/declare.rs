@@ -1,7 +1,7 @@
 //! `quorate declare`: signs a declaration, and submits it to a coordinator. `docs/spec/declarations.md` describes
 //! declarations.
 //!
-//! Only this command and `pack` read a secret key. Signing needs no policy, because readers decide whose declarations they
+//! Signing needs no policy, because readers decide whose declarations they
 //! accept.
 
 pub(crate) mod args;

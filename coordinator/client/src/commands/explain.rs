@@ -11,8 +11,8 @@ use quorate_proto::result::{Outcome, RebuildResult};
 use quorate_proto::verified::VerifiedStatement;
 use quorate_proto::{Digest, NodeId, OperatorId};
 use quorate_report::text::Paint;
-use quorate_tally::Vote;
 use quorate_tally::explain::Entry;
+use quorate_tally::{Proposal, Vote};
 use quorate_verify::assess::Assessment;
 use quorate_verify::session::Session;
 use serde::{Deserialize, Serialize};
@@ -53,8 +53,19 @@ pub(crate) struct Explanation<'a> {
     missing: Option<String>,
     /// Advisories, vouches, revocations and retractions that had an effect, with their reasons.
     entries: Vec<Entry>,
+    /// What a reviewer could clear.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    vouch: Option<Remedy>,
     #[serde(skip)]
     assessment: &'a Assessment,
+}
+
+/// A proposed vouch, and the command that signs it.
+#[derive(Debug, Serialize)]
+struct Remedy {
+    command: String,
+    #[serde(flatten)]
+    proposal: Proposal,
 }
 
 /// A result that counts.
@@ -94,7 +105,7 @@ pub(crate) async fn run(session: &Session, targets: &[Target], format: Format, p
         changes::fetch(session, assessment, &mut diffs).await;
     }
     let assessments = found.assessments.iter();
-    let explanations: Vec<_> = assessments.map(|it| Explanation::of(it, &reports, &diffs, entries(session, it))).collect();
+    let explanations: Vec<_> = assessments.map(|it| Explanation::of(session, it, &reports, &diffs)).collect();
     let exit = Exit::from(found.disposition());
     let stdout = match format {
         Format::Human => explanations.iter().map(|explanation| human::text(explanation, paint)).collect::<Vec<_>>().join("\n"),
@@ -105,6 +116,20 @@ pub(crate) async fn run(session: &Session, targets: &[Target], format: Format, p
         ),
     };
     Ok(Answer { stdout, notes: found.notes, exit })
+}
+
+/// The vouch that would change the verdict on a file.
+pub(crate) fn proposal(session: &Session, assessment: &Assessment) -> Option<Proposal> {
+    let (policy, evidence) = (&session.trust.policy, &assessment.evidence);
+    Proposal::of(policy, &assessment.verdict, evidence.statements(), evidence.declarations(), session.times.as_of)
+}
+
+/// The verdict on a file with its changes and differences, as text.
+pub(crate) async fn findings(session: &Session, assessment: &Assessment, paint: Paint) -> String {
+    let (mut reports, mut diffs) = (Reports::new(), Diffs::new());
+    fetch_reports(session, assessment, &mut reports).await;
+    changes::fetch(session, assessment, &mut diffs).await;
+    human::findings(&Explanation::of(session, assessment, &reports, &diffs), paint)
 }
 
 /// What people and the policy have said about an artifact, as far as it had an effect.
@@ -142,7 +167,7 @@ fn voting(assessment: &Assessment) -> impl Iterator<Item = (&Vote, &VerifiedStat
 
 impl<'a> Explanation<'a> {
     /// Explains `assessment`. `reports` and `diffs` add details to its differences and changes.
-    fn of(assessment: &'a Assessment, reports: &Reports, diffs: &'a Diffs, entries: Vec<Entry>) -> Self {
+    fn of(session: &Session, assessment: &'a Assessment, reports: &Reports, diffs: &'a Diffs) -> Self {
         let signed = |(vote, statement): (&'a Vote, &'a VerifiedStatement)| SignedView {
             operator: vote.operator,
             name: &vote.name,
@@ -151,6 +176,7 @@ impl<'a> Explanation<'a> {
             result: statement.result(),
         };
         let differences = differences(assessment, reports);
+        let advisable = proposal(session, assessment).filter(|proposal| proposal.is_advisable(&assessment.verdict));
         Self {
             artifact: ArtifactView::from(assessment),
             results: voting(assessment).map(signed).collect(),
@@ -159,7 +185,8 @@ impl<'a> Explanation<'a> {
             difference_count: difference_count(assessment).max(differences.len()),
             differences,
             missing: assessment.verdict.missing(),
-            entries,
+            entries: entries(session, assessment),
+            vouch: advisable.map(|proposal| Remedy { command: Proposal::command(&assessment.verdict), proposal }),
             assessment,
         }
     }

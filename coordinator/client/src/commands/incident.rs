@@ -141,9 +141,7 @@ pub(crate) async fn run(session: &Session, args: &Args, format: Format, paint: P
     record.answers.push(Count::of(list.asked_at, &decisions));
     let all = declarations::all(&session.server).await?;
     let taken_back = declarations::taken_back(all.iter().map(|said| &said.declared));
-    let is_meant = |said: &LoggedDeclaration| {
-        declarations::id_of(said.declared.declaration()).is_some_and(|id| record.advisory.as_deref() == Some(id))
-    };
+    let is_meant = |said: &LoggedDeclaration| said.declared.declaration().id().is_some_and(|id| record.advisory.as_deref() == Some(id));
     let said = all.into_iter().filter(is_meant).collect();
     let report = Report { record: &record, list: &list, decisions, said, taken_back, policy: &session.trust.policy };
     folder::write(session, folder, &report).await?;

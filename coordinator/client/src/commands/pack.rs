@@ -17,6 +17,7 @@ use serde::Serialize;
 
 use crate::commands::audit::Candidates;
 use crate::input::key;
+use crate::log::declarations;
 use crate::log::files::LogFiles;
 use crate::output::answer::Answer;
 use crate::output::exit::Exit;
@@ -78,7 +79,10 @@ pub(crate) async fn run(session: Session, args: &Args, format: Format) -> anyhow
     let verdicts = try_map(artifacts, async |artifact| Ok(verifier.conclusion(artifact).await?)).await?;
     let verdicts: Vec<Conclusion> = verdicts.into_iter().flatten().collect();
     let advisories = verifier.advisories().await?;
-    let bytes = Pack::sign_with(imprint.clone(), &advisories, &verdicts, &key);
+    let policy = &session.trust.policy;
+    let vouches =
+        if policy.takes_vouches() { declarations::vouches(&session.server, |said| policy.hears(said)).await? } else { Vec::new() };
+    let bytes = Pack::sign_with_vouches(imprint.clone(), &advisories, &vouches, &verdicts, &key);
     let size = bytes.len();
     ensure!(size <= PACK_BYTES_MAX, "the pack would have {size} bytes, and no reader takes so many: name the lock files that you need");
     write_file(&args.output, &bytes)?;

@@ -71,7 +71,7 @@ pub(crate) async fn all(server: &Server) -> Result<Vec<LoggedDeclaration>, Serve
 pub(crate) async fn in_force(server: &Server, signer: SignerId, id: &str) -> Result<Vec<VerifiedDeclaration>, ServerError> {
     let own: Vec<_> = all(server).await?.into_iter().map(|said| said.declared).filter(|declared| declared.signer() == signer).collect();
     let taken_back = taken_back(&own);
-    let is_meant = |declared: &VerifiedDeclaration| id_of(declared.declaration()) == Some(id) && !taken_back.contains(&declared.digest());
+    let is_meant = |declared: &VerifiedDeclaration| declared.declaration().id() == Some(id) && !taken_back.contains(&declared.digest());
     Ok(own.into_iter().filter(is_meant).collect())
 }
 
@@ -86,13 +86,12 @@ pub(crate) fn taken_back<'d>(declared: impl IntoIterator<Item = &'d VerifiedDecl
     retracted.collect()
 }
 
-/// The id of an advisory or vouch.
-pub(crate) fn id_of(declaration: &Declaration) -> Option<&str> {
-    match declaration {
-        Declaration::Advisory(advisory) => Some(&advisory.id),
-        Declaration::Vouch(vouch) => Some(&vouch.id),
-        Declaration::Revocation(_) | Declaration::Retraction(_) => None,
-    }
+/// The vouches of both kinds that are wanted, and that nobody has taken back. Oldest first.
+pub(crate) async fn vouches(server: &Server, is_wanted: impl Fn(&Declaration) -> bool) -> Result<Vec<VerifiedDeclaration>, ServerError> {
+    let all: Vec<_> = all(server).await?.into_iter().map(|said| said.declared).collect();
+    let taken_back = taken_back(&all);
+    let is_vouch = |said: &Declaration| matches!(said, Declaration::Vouch(_) | Declaration::PackageVouch(_)) && is_wanted(said);
+    Ok(all.into_iter().filter(|one| is_vouch(one.declaration()) && !taken_back.contains(&one.digest())).collect())
 }
 
 /// Submits declarations. After an error the same command goes on with the rest, because those in the log are left out.

@@ -139,10 +139,11 @@ pub(crate) fn lines(text: &mut String, label: &str, content: &str) {
 
 /// An operator's vote in words.
 pub(crate) fn vote(vote: &Vote) -> String {
-    match (&vote.ballot, vote.conclusion) {
+    let said = match (&vote.ballot, vote.conclusion) {
         (Ballot::Different { .. }, Some(conclusion)) if conclusion.accuses() => format!("the release {}", conclusion.meaning()),
         (other, _) => ballot(other),
-    }
+    };
+    if vote.cleared { format!("{said}; a vouch clears that") } else { said }
 }
 
 /// A ballot in words.

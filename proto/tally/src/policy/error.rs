@@ -90,6 +90,12 @@ pub enum PolicyError {
     /// Two people with the same key or name, or a person with an empty `may`.
     #[error("person `{0}` needs a name and a key that no other person has, and at least one entry in `may`")]
     Person(String),
+    /// A person with `packages` that could not have the intended effect.
+    #[error("`packages` of person `{0}` must list at least one pattern, without versions. Such a person may not `pack`")]
+    Limit(String),
+    /// A package vouch with a version, or without anything that it clears.
+    #[error("package vouch `{0}` needs a `package` without a version, and `members`, `repository` or `digest`")]
+    PackageVouch(String),
     /// An advisory with neither or both of `digest` and `package`.
     #[error("advisory `{0}` needs either `digest` or `package`, and not both")]
     Advisory(String),

@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU64;
 
 use quorate_proto::comparison::{Level, Risk};
+use quorate_proto::declaration::VouchedMember;
 use quorate_proto::result::SourceKind;
-use quorate_proto::{Digest, NodeId, OperatorId, PurlPattern, RebuilderKey, SignerId, Timestamp};
+use quorate_proto::{Digest, NodeId, OperatorId, Purl, PurlPattern, RebuilderKey, SignerId, Timestamp};
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 
@@ -50,6 +51,8 @@ pub(super) struct PolicyFile {
     pub(super) person: Vec<Person>,
     #[serde(default)]
     pub(super) vouch: Vec<Vouch>,
+    #[serde(default)]
+    pub(super) package_vouch: Vec<PackageVouch>,
     #[serde(default)]
     pub(super) advisory: Vec<Advisory>,
     #[serde(default)]
@@ -162,6 +165,8 @@ pub(super) struct Person {
     pub(super) name: String,
     pub(super) key: SignerId,
     pub(super) may: BTreeSet<May>,
+    /// The only packages on which the person has an effect. All if absent.
+    pub(super) packages: Option<Vec<PurlPattern>>,
 }
 
 /// What a person may declare.
@@ -188,6 +193,20 @@ pub(super) struct Vouch {
     /// The other result that rebuilds give, as in [`Ballot::Different`](crate::Ballot::Different).
     pub(super) rebuilt: String,
     pub(super) until: Timestamp,
+    pub(super) reason: String,
+}
+
+/// Parts of a package that the policy's owner has examined, as in a [signed one](quorate_proto::declaration::PackageVouch).
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct PackageVouch {
+    pub(super) id: String,
+    pub(super) package: Purl,
+    #[serde(default)]
+    pub(super) members: Vec<VouchedMember>,
+    pub(super) repository: Option<String>,
+    pub(super) digest: Option<Digest>,
+    pub(super) until: Option<Timestamp>,
     pub(super) reason: String,
 }
 
@@ -239,6 +258,8 @@ impl PolicyFile {
             (self.grace_minutes.is_some() || self.package.iter().any(|rule| rule.grace_minutes.is_some()), "grace_minutes", 5),
             (self.severities.is_some() || self.package.iter().any(|rule| rule.severities.is_some()), "severities", 5),
             (accepted.chain(meant).any(|state| *state == State::Unverified), "unverified", 5),
+            (!self.package_vouch.is_empty(), "package_vouch", 5),
+            (self.person.iter().any(|person| person.packages.is_some()), "person.packages", 5),
             (!self.rebuilder.is_empty(), "rebuilder", 4),
             (self.gate.is_some(), "gate", 3),
             (has(May::Pack), "person.may = [\"pack\"]", 3),

@@ -177,7 +177,7 @@ impl Rules {
     }
 
     /// The reason why a result's build does not count. `None` if it counts.
-    fn objection(&self, result: &RebuildResult) -> Option<String> {
+    pub(crate) fn objection(&self, result: &RebuildResult) -> Option<String> {
         // A failed build counts as failed, whatever its source was.
         let source = result.source.as_ref().filter(|_| result.outcome.rebuilt().is_some());
         // Since version 5 a file that differs from its own upload is always accused, even where a match would prove nothing.

@@ -145,8 +145,10 @@ fn packs_of_version_1_open() {
 #[test]
 fn a_pack_keeps_advisories_and_details_and_cannot_be_relabelled_to_lose_them() {
     let scopes = [Scope::Digest(Digest::of(b"worm")), Scope::Package("pkg:npm/worm@5.*".parse().unwrap())];
-    let advisories: Advisories =
-        scopes.into_iter().map(|scope| Notice { id: "TEAM-9".to_owned(), scope, reason: "malware".to_owned() }).collect();
+    let advisories: Advisories = scopes
+        .into_iter()
+        .map(|scope| Notice { id: "TEAM-9".to_owned(), scope, reason: "malware".to_owned(), within: Vec::new() })
+        .collect();
     let sources = [SourceKind::Git, SourceKind::SourceArchive].into();
     let mut content = content();
     content[5].details = Details { caveat: Some(Caveat::Accused), severity: Some(Severity::Critical), sources };

@@ -12,7 +12,7 @@ use crate::input::value::{digest, pattern};
 pub(crate) enum Declare {
     /// Declare a file or packages as compromised
     Advisory(DeclareAdvisory),
-    /// Declare one exact difference of a file as harmless until a given time
+    /// Declare one exact difference of a file as harmless. `quorate vouch` is shorter
     Vouch(DeclareVouch),
     /// Revoke a node of your operator, or all of them
     Revocation(DeclareRevocation),

@@ -4,9 +4,17 @@
 //! The answers of the coordinator are not verified: they only decide what the user is told. If one is missing, the
 //! declaration counts as effective.
 
+use std::collections::BTreeSet;
+
 use quorate_proto::declaration::{Advisory, Declaration, Retraction, Revocation, VerifiedDeclaration, Vouch};
+use quorate_proto::dsse::Envelope;
+use quorate_proto::result::{RESULT_ENVELOPE_BYTES_MAX, RebuildResult};
+use quorate_proto::statement::Statement;
+use quorate_proto::verified::FeedItem;
 use quorate_proto::{Digest, PurlPattern};
 use quorate_report::text::plain;
+use quorate_tally::Policy;
+use quorate_tally::finding::vouchable;
 use quorate_verify::server::{OperatorRow, Server};
 
 /// Pages of verdicts that are searched for a pattern.
@@ -30,15 +38,59 @@ pub(super) enum Effect {
 
 /// Finds out what a declaration will change.
 pub(super) async fn of(server: &Server, declared: &VerifiedDeclaration) -> Effect {
+    if let Some(effect) = beyond_limit(server, declared.declaration()).await {
+        return effect;
+    }
     let found = match declared.declaration() {
         Declaration::Advisory(Advisory { digest: Some(digest), .. }) => of_advisory_on_file(server, digest).await,
         Declaration::Advisory(Advisory { package: Some(pattern), .. }) => of_advisory_on_packages(server, pattern).await,
-        Declaration::Advisory(_) => None,
-        Declaration::Vouch(Vouch { digest, .. }) => is_unknown(server, digest).await.map(Effect::NotYet),
+        Declaration::Advisory(_) | Declaration::PackageVouch(_) => None,
+        Declaration::Vouch(vouch) => match is_unknown(server, &vouch.digest).await {
+            Some(unknown) => Some(Effect::NotYet(unknown)),
+            None => of_vouch(server, vouch).await,
+        },
         Declaration::Revocation(revocation) => of_revocation(server, revocation).await,
         Declaration::Retraction(retraction) => of_retraction(server, retraction).await,
     };
     found.unwrap_or(Effect::Some)
+}
+
+/// Finds a declaration about a file of a package on which its signer has no effect. The coordinator accepts it, since it names no package.
+async fn beyond_limit(server: &Server, said: &Declaration) -> Option<Effect> {
+    let (Declaration::Advisory(Advisory { digest: Some(digest), .. }) | Declaration::Vouch(Vouch { digest, .. })) = said else {
+        return None;
+    };
+    let policy = Policy::parse(&String::from_utf8(server.policy().await.ok()??).ok()?).ok().filter(|policy| policy.hears(said))?;
+    policy.limit_of(said.signer())?;
+    let files = server.artifacts(digest).await.ok()??.artifacts;
+    let package = &files.first()?.slot.package;
+    let is_beyond = files.iter().all(|file| !policy.hears_about(said, &file.slot.package));
+    is_beyond.then(|| Effect::Never(format!("the file is of {package}{}", policy.limit_in_words(said.signer()))))
+}
+
+/// Compares `rebuilt` with what the results about the file name.
+async fn of_vouch(server: &Server, vouch: &Vouch) -> Option<Effect> {
+    let files = server.artifacts(&vouch.digest).await.ok()??.artifacts;
+    let (mut named, mut is_unverified) = (BTreeSet::new(), false);
+    for file in &files {
+        for item in server.results(file).await.ok()??.results {
+            let envelope = Envelope::parse(&FeedItem::from(item).envelope, RESULT_ENVELOPE_BYTES_MAX).ok()?;
+            let statement = Statement::<RebuildResult>::parse(envelope.payload()).ok()?;
+            if statement.artifact().digest == vouch.digest {
+                named.extend(vouchable(&statement.predicate));
+                is_unverified |= statement.predicate.account.is_some_and(|account| !account.conclusion.admits_a_match());
+            }
+        }
+    }
+    if named.contains(&vouch.rebuilt) {
+        return None;
+    }
+    let instead = format!("run `quorate vouch {}`", files.first()?.slot.package);
+    Some(match Vec::from_iter(named).join(" or ") {
+        right if !right.is_empty() => Effect::Never(format!("no rebuild gave {}. Pass --rebuilt {right}, or {instead}", vouch.rebuilt)),
+        _ if is_unverified => Effect::Never(format!("the file is not verified, and `--rebuilt` explains only accusations: {instead}")),
+        _ => Effect::NotYet("no rebuild of this file differs from it".to_owned()),
+    })
 }
 
 async fn is_unknown(server: &Server, digest: &Digest) -> Option<String> {

@@ -11,7 +11,7 @@ use quorate_report::text::{Paint, Tone, plain, short};
 use quorate_tally::explain::Entry;
 use quorate_tally::{Ballot, Vote};
 
-use super::{Explanation, SharedChange, SharedDifference, voting};
+use super::{Explanation, Remedy, SharedChange, SharedDifference, voting};
 use crate::output::render::{self, ballot_tone, line, word};
 
 /// Greatest number of differences in the text. The JSON has all of them.
@@ -51,7 +51,17 @@ pub(super) fn text(explanation: &Explanation<'_>, paint: Paint) -> String {
     if explanation.assessment.verdict.votes.iter().any(|vote| matches!(vote.ballot, Ballot::Pending { .. })) {
         text.push_str(GRADES);
     }
+    if let Some(Remedy { command, proposal }) = &explanation.vouch {
+        let _ = writeln!(text, "\n{}:\n  {command}", proposal.instruction());
+    }
     text
+}
+
+/// The verdict with its changes and differences, without the votes.
+pub(super) fn findings(explanation: &Explanation<'_>, paint: Paint) -> String {
+    render::verdict(explanation.assessment, paint)
+        + &changes(&explanation.changes, paint)
+        + &differences(&explanation.differences, explanation.difference_count, paint)
 }
 
 /// The unexplained changes. Each member gets an equal share of the lines.

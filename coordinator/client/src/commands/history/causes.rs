@@ -77,6 +77,7 @@ fn concerns(declaration: &Declaration, artifact: &ArtifactId, results: &[SlotRes
     match declaration {
         Declaration::Advisory(advisory) => advisory.names(artifact),
         Declaration::Vouch(vouch) => vouch.digest == artifact.digest,
+        Declaration::PackageVouch(vouch) => vouch.names(&artifact.slot.package),
         Declaration::Revocation(revocation) => {
             results.iter().any(|SlotResult { result, .. }| revocation.covers(result.operator, result.feed.node, result.feed.sequence))
         }

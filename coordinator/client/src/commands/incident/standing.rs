@@ -15,7 +15,6 @@ use serde::Serialize;
 use crate::commands::affected::list::AffectedArtifact;
 use crate::commands::affected::proof::Prover;
 use crate::input::criteria::Commit;
-use crate::log::declarations;
 
 /// What is known about an affected artifact.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -89,7 +88,7 @@ impl Decision {
 /// Whether a declaration says which results count. Advisories and vouches do not: the incident's own advisory would condemn
 /// everything that it names. Results of other rebuilders stand among the declarations, and nobody knows what their builds used.
 fn says_what_counts(envelope: &[u8]) -> bool {
-    VerifiedDeclaration::verify(envelope).is_ok_and(|declared| declarations::id_of(declared.declaration()).is_none())
+    VerifiedDeclaration::verify(envelope).is_ok_and(|declared| declared.declaration().id().is_none())
 }
 
 impl Standing {

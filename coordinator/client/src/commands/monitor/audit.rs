@@ -341,7 +341,9 @@ impl Audit {
             }
             self.rules.check(leaf, &verdict, |engine| by(Some(engine)))?;
         }
-        if let Some(end) = verdict.grace_until {
+        let known = &self.inputs.declarations;
+        let vouch_ends = verdict.declarations.iter().filter_map(|digest| known.at(known.leaf_of(digest)?)?.declaration().until());
+        for end in vouch_ends.chain(verdict.grace_until) {
             self.candidates.triggers.add_end(end, verdict.artifact.digest);
         }
         self.owners.extend(owners(&verdict));

@@ -135,6 +135,7 @@ impl Scope {
         match declared.declaration() {
             Declaration::Advisory(advisory) => advisory.digest.map(Self::File).or_else(|| advisory.package.clone().map(Self::Packages)),
             Declaration::Vouch(vouch) => Some(Self::File(vouch.digest)),
+            Declaration::PackageVouch(vouch) => vouch.package.to_string().parse().ok().map(Self::Packages),
             Declaration::Revocation(revocation) => {
                 let operator = OperatorId::from_bytes(*revocation.signer.as_bytes()).ok()?;
                 Some(Self::Signer { operator, node: revocation.node, since: revocation.since })
@@ -142,9 +143,7 @@ impl Scope {
             // A retraction affects what the retracted statement affects. If that is no declaration, it must be a
             // result.
             Declaration::Retraction(back) => match known.leaf_of(&back.statement).and_then(|leaf| known.at(leaf)) {
-                Some(earlier) if matches!(earlier.declaration(), Declaration::Advisory(_) | Declaration::Vouch(_)) => {
-                    Self::of(known, earlier)
-                }
+                Some(earlier) if earlier.declaration().id().is_some() => Self::of(known, earlier),
                 // Revocations and retractions are final.
                 Some(_) => None,
                 None => Some(Self::Result(back.statement)),

@@ -129,7 +129,12 @@ async fn an_advisory_in_a_pack_blocks_a_package_without_a_build() {
         format!("{}[[person]]\nname = \"team\"\nkey = \"{signer}\"\nmay = [\"pack\", \"advise\"]\n", policy_v5(1, [&Member::new(1)]));
     let (policy, signed_at) = (Policy::parse(&text).unwrap().digest(), Timestamp::from_unix_seconds(SIGNED_AT));
     let imprint = Imprint { signer, signed_at, policy, log: "quorate.example/log".to_owned(), log_size: 1 };
-    let notice = Notice { id: "TEAM-9".to_owned(), scope: Scope::Package("pkg:pypi/worm".parse().unwrap()), reason: "malware".to_owned() };
+    let notice = Notice {
+        id: "TEAM-9".to_owned(),
+        scope: Scope::Package("pkg:pypi/worm".parse().unwrap()),
+        reason: "malware".to_owned(),
+        within: Vec::new(),
+    };
     home.write("all.pack", &String::from_utf8(Pack::sign_with(imprint, &[notice].into_iter().collect(), &[], &key)).unwrap());
     home.write("policy.toml", &text);
     home.write("requirements.txt", "worm==1.0\n");

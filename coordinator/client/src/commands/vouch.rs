@@ -1,0 +1,170 @@
+//! `quorate vouch`: shows what keeps a release from passing, and signs that it is harmless in all releases of the package.
+//!
+//! The tally proposes what to sign, from verified results under the user's policy. So the user types no digest.
+
+mod draft;
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+use anyhow::{Context as _, bail, ensure};
+use quorate_proto::declaration::{Declaration, Retraction, VerifiedDeclaration};
+use quorate_proto::{Purl, SecretKey};
+use quorate_report::text::{Paint, count, plain};
+use quorate_tally::{Disposition, Proposal};
+use quorate_verify::assess::Assessment;
+use quorate_verify::session::Session;
+use serde::Serialize;
+
+use super::explain;
+use crate::input::consent::agreed;
+use crate::input::moment::Moment;
+use crate::input::target::{Target, find_all};
+use crate::input::{key, settings};
+use crate::log::declarations::{self, Sent};
+use crate::output::answer::Answer;
+use crate::output::exit::Exit;
+use crate::output::format::Format;
+use crate::output::view::json_answer;
+use draft::Draft;
+
+/// The arguments of `vouch`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    /// The release that you have reviewed, such as `click==8.1.8`, or one of its files
+    #[arg(value_name = "PURL|FILE|DIGEST")]
+    target: Target,
+    /// Public reason, in one line
+    #[arg(long, value_name = "TEXT", default_value = "reviewed")]
+    reason: String,
+    /// Your secret key file, as made by `quorate declare key`
+    /// [default: ~/.config/quorate/person.key]
+    #[arg(long, value_name = "FILE", env = "QUORATE_KEY", verbatim_doc_comment)]
+    key: Option<PathBuf>,
+    /// Identifier [default: the release's name and version]
+    #[arg(long)]
+    id: Option<String>,
+    /// Expiry, such as 2027-01-31, or 90d for 90 days from now [default: none]
+    #[arg(long, value_name = "TIME")]
+    until: Option<Moment>,
+    /// Send the vouch without asking
+    #[arg(short, long)]
+    yes: bool,
+    /// Sign nothing, and print the vouch as an entry for your own policy
+    #[arg(long)]
+    entry: bool,
+    /// Take back your vouches that clear this release. Without a version: all for the package
+    #[arg(long, conflicts_with_all = ["id", "until", "entry"])]
+    withdraw: bool,
+}
+
+/// The JSON answer.
+#[derive(Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct VouchView<'a> {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    draft: Option<&'a Draft>,
+    declared: &'a [Sent],
+    notes: &'a [String],
+}
+
+/// Shows the vouch and sends it, or takes earlier ones back.
+pub(crate) async fn run(session: &Session, args: &Args, format: Format, paint: Paint) -> anyhow::Result<Answer> {
+    let found = find_all(session, std::slice::from_ref(&args.target), None).await?;
+    if args.withdraw {
+        return withdraw(session, args, &found.assessments, format).await;
+    }
+    let proposed: Vec<_> = found.assessments.iter().filter_map(|file| Some((file, explain::proposal(session, file)?))).collect();
+    let Some(release) = only_release(&proposed)? else {
+        let state = found.assessments.iter().find(|file| file.disposition != Disposition::Met).map(|file| file.verdict.state);
+        ensure!(found.disposition() == Disposition::Met, "{}", hopeless(state));
+        let view = VouchView { notes: &["this meets your policy, so there is nothing to clear".to_owned()], ..VouchView::default() };
+        return Ok(view.answer(String::new(), Exit::Met, format));
+    };
+    let until = args.until.map(|until| until.expiry(session.times.clock).whole_seconds());
+    ensure!(until.is_none_or(|until| until > session.times.clock), "`--until` lies in the past, so the vouch would have no effect");
+    let draft = Draft::new(release, &proposed, args.id.clone(), until, &args.reason);
+    if args.entry {
+        let notes = ["read the differences with `quorate explain`, then add this to a policy of version 5".to_owned()];
+        return Ok(VouchView { draft: Some(&draft), declared: &[], notes: &notes }.answer(draft.entry()?, Exit::Met, format));
+    }
+    let mut shown = String::new();
+    for (file, _) in &proposed {
+        shown += &explain::findings(session, file, paint).await;
+        shown.push('\n');
+    }
+    send(session, args, &draft, shown + &draft.human(), format).await
+}
+
+async fn send(session: &Session, args: &Args, draft: &Draft, shown: String, format: Format) -> anyhow::Result<Answer> {
+    let (key, policy) = (own_key(args)?, &session.trust.policy);
+    let signed = draft.sign(&key, session.times.clock.whole_seconds()).context("signing the vouch")?;
+    if !args.yes && !agreed(&shown)? {
+        let notes = ["nothing was sent, because nobody agreed: `--yes` sends this without asking".to_owned()];
+        return Ok(VouchView { draft: Some(draft), declared: &[], notes: &notes }.answer(String::new(), Exit::Failed, format));
+    }
+    let sent = declarations::send(&session.server, &signed).await?;
+    let unheard = format!("your own policy does not let {} vouch for this package, so your verdicts stay as they are", key.signer_id());
+    let notes = Vec::from_iter(signed.iter().any(|one| !policy.hears(one.declaration())).then_some(unheard));
+    // Who was asked has seen the draft.
+    let text = if args.yes { shown } else { String::new() } + &draft.outcome(&sent);
+    Ok(VouchView { draft: Some(draft), declared: &sent, notes: &notes }.answer(text, Exit::Met, format))
+}
+
+/// The one release that needs a vouch. With several, a hijacked one could be cleared unseen among the harmless ones.
+fn only_release<'a>(proposed: &[(&'a Assessment, Proposal)]) -> anyhow::Result<Option<&'a Purl>> {
+    let releases: BTreeSet<_> = proposed.iter().map(|(file, _)| &file.verdict.artifact.slot.package).collect();
+    if releases.len() > 1 {
+        let listed: Vec<_> = releases.iter().map(ToString::to_string).collect();
+        bail!("several releases do not pass. Name the one that you have reviewed: {}", listed.join(", "));
+    }
+    Ok(releases.first().copied())
+}
+
+/// Says why no vouch helps a file in this state.
+fn hopeless(state: Option<quorate_tally::State>) -> String {
+    match state {
+        Some(state) if !state.is_undecided() => format!("no vouch changes that the file is `{state}`: see `quorate explain`"),
+        _ => "too few operators have examined this release, so there is no difference to clear: see `quorate explain`".to_owned(),
+    }
+}
+
+async fn withdraw(session: &Session, args: &Args, files: &[Assessment], format: Format) -> anyhow::Result<Answer> {
+    let key = own_key(args)?;
+    let (signer, signed_at) = (key.signer_id(), session.times.clock.whole_seconds());
+    let is_whole_package = matches!(&args.target, Target::Packages(named) if named.iter().all(|package| package.version().is_none()));
+    let is_meant = |one: &VerifiedDeclaration| {
+        files.iter().map(|file| &file.verdict).any(|verdict| match one.declaration() {
+            Declaration::PackageVouch(vouch) if is_whole_package => vouch.names(&verdict.artifact.slot.package),
+            _ => verdict.declarations.contains(&one.digest()),
+        })
+    };
+    let mut own = declarations::vouches(&session.server, |said| said.signer() == signer).await?;
+    own.retain(is_meant);
+    ensure!(!own.is_empty(), "no vouch of this key clears that. To take back all for a package, name it without a version");
+    let retraction = |one: &VerifiedDeclaration| Retraction { signer, signed_at, statement: one.digest(), reason: args.reason.clone() };
+    let signed: Result<Vec<_>, _> = own.iter().map(|one| Declaration::Retraction(retraction(one)).sign(&key)).collect();
+    let sent = declarations::send(&session.server, &signed.context("signing the retractions")?).await?;
+    let ids: BTreeSet<_> = own.iter().filter_map(|one| one.declaration().id()).map(plain).collect();
+    let text = format!("{} of {} taken back\n", count(sent.len(), "signed statement"), Vec::from_iter(ids).join(", "));
+    Ok(VouchView { declared: &sent, ..VouchView::default() }.answer(text, Exit::Met, format))
+}
+
+fn own_key(args: &Args) -> anyhow::Result<SecretKey> {
+    let usual = || Some(settings::user_folder("XDG_CONFIG_HOME", ".config")?.join("person.key")).filter(|path| path.exists());
+    let path = args.key.clone().or_else(usual).context(
+        "no key was found: pass --key FILE, set QUORATE_KEY, or make one with `quorate declare key ~/.config/quorate/person.key`. \
+         `--entry` prints the vouch for your own policy, and needs no key",
+    )?;
+    key::load(&path)
+}
+
+impl VouchView<'_> {
+    fn answer(&self, text: String, exit: Exit, format: Format) -> Answer {
+        let stdout = match format {
+            Format::Human => text,
+            Format::Json => json_answer("vouch", exit, self),
+        };
+        Answer { stdout, notes: self.notes.to_vec(), exit }
+    }
+}

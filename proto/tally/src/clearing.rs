@@ -1,0 +1,200 @@
+//! Clearing: holds the package vouches in force against the results about a file, and proposes the vouch that is missing.
+//!
+//! Implements `docs/spec/tally.md`, section "Package vouches".
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use quorate_proto::account::Conclusion;
+use quorate_proto::declaration::{VerifiedDeclaration, VouchedMember};
+use quorate_proto::result::Outcome;
+use quorate_proto::verified::VerifiedStatement;
+use quorate_proto::{Digest, Timestamp};
+use serde::Serialize;
+
+use crate::ballot::{Ballot, Vote};
+use crate::count::Case;
+use crate::engine::Engine;
+use crate::groups::Side;
+use crate::in_force::InForce;
+use crate::policy::{Policy, Rules};
+use crate::quorum::Quorum;
+use crate::review::{Item, Obstacle, items, other_repository};
+use crate::state::State;
+use crate::verdict::Verdict;
+
+/// A package vouch, from the policy or from a declaration.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Terms<'c> {
+    pub(crate) id: &'c str,
+    /// The envelope digest of the declaration.
+    pub(crate) by: Option<Digest>,
+    pub(crate) until: Option<Timestamp>,
+    pub(crate) members: &'c [VouchedMember],
+    pub(crate) repository: Option<&'c str>,
+    pub(crate) digest: Option<Digest>,
+}
+
+/// What a reviewer would have to vouch for, besides the vouches in force.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(tag = "clears", rename_all = "kebab-case")]
+pub enum Proposal {
+    /// Members and a repository, in all releases of the package.
+    Releases {
+        /// The members that no vouch covers yet.
+        members: Vec<VouchedMember>,
+        /// The repository that no vouch accepts yet.
+        repository: Option<String>,
+    },
+    /// This file as a whole, and no other.
+    File {
+        /// Why it cannot hold for other releases.
+        because: Obstacle,
+    },
+}
+
+impl Terms<'_> {
+    fn covers(&self, item: &Item) -> bool {
+        match item {
+            Item::Member(found) => self.members.iter().any(|member| member.covers(found)),
+            Item::Repository(address) => self.repository.is_some_and(|accepted| accepted.eq_ignore_ascii_case(address)),
+        }
+    }
+}
+
+impl<'c> Case<'c, '_> {
+    /// The vouches that clear an operator's results. `None` unless they clear all that speak against the file.
+    pub(crate) fn clearing(&self, vote: &Vote) -> Option<Vec<Terms<'c>>> {
+        self.in_force.package_vouches(self.circumstances.as_of).next()?;
+        let latest = || self.selection.latest(&vote.operator, self.artifact.digest);
+        let against = latest().filter(|result| !self.names_against(result).is_empty());
+        let mut used = against.map(|result| self.clear(result)).collect::<Option<Vec<_>>>()?.concat();
+        if matches!(vote.ballot, Ballot::Unverified { .. }) {
+            let mut unverified = latest().filter(|result| matches!(self.ballot(result), Ballot::Unverified { .. }));
+            used.extend(unverified.find_map(|result| self.clear(result))?);
+        }
+        (!used.is_empty()).then_some(used)
+    }
+
+    /// The vouch that accepts the repository for which a result accuses the file. Code that runs unasked stays accused.
+    pub(crate) fn accepted_move(&self, statement: &VerifiedStatement) -> Option<Terms<'c>> {
+        let named = other_repository(statement.result())?;
+        let is_calm = statement.result().account.as_ref()?.changes.iter().all(|change| !change.effect.runs_unasked());
+        self.in_force.package_vouches(self.circumstances.as_of).find(|terms| is_calm && terms.covers(&named))
+    }
+
+    /// The vouches that accept the repositories of an operator's results.
+    pub(crate) fn accepted_moves(&self, vote: &Vote) -> impl Iterator<Item = Terms<'c>> {
+        self.selection.latest(&vote.operator, self.artifact.digest).filter_map(|result| self.accepted_move(result))
+    }
+
+    /// For each item of a result the first vouch that covers it, or else the first for the whole file.
+    fn clear(&self, statement: &VerifiedStatement) -> Option<Vec<Terms<'c>>> {
+        let valid = || self.in_force.package_vouches(self.circumstances.as_of);
+        let first = |item: &Item| valid().find(|terms| terms.covers(item));
+        let by_items = items(self.rules, statement).ok().and_then(|items| items.iter().map(first).collect::<Option<Vec<_>>>());
+        by_items.or_else(|| Some(vec![valid().find(|terms| terms.digest == Some(self.artifact.digest))?]))
+    }
+}
+
+impl Proposal {
+    /// Proposes the vouch that would change a verdict. `None` if the file needs none, or if too few operators have examined it.
+    ///
+    /// A single operator could list the payload of a future release. So each proposed item must come from a quorum.
+    pub fn of<'s>(
+        policy: &Policy,
+        verdict: &Verdict,
+        statements: impl IntoIterator<Item = &'s VerifiedStatement>,
+        declarations: &[Arc<VerifiedDeclaration>],
+        now: Timestamp,
+    ) -> Option<Self> {
+        if matches!(verdict.state, State::Compromised | State::Reproduced | State::Equivalent | State::Explained) {
+            return None;
+        }
+        let statements: Vec<_> = statements.into_iter().collect();
+        let in_force = InForce::of(Engine::NEWEST, policy, &verdict.artifact, declarations);
+        let rules = policy.rules_for(&verdict.artifact.slot.package);
+        let is_vouched = |item: &Item| in_force.package_vouches(Some(now)).any(|terms| terms.covers(item));
+        let (mut support, mut open) = (Vec::new(), Vec::new());
+        for (seat, voter) in policy.voters().iter().enumerate() {
+            let Some(vote) = verdict.votes.iter().find(|vote| vote.operator == voter.operator) else { continue };
+            let results = statements.iter().copied().filter(|result| vote.results.contains(&result.digest()));
+            match vote.ballot {
+                Ballot::Different { .. } | Ballot::Unverified { .. } if !vote.cleared => {
+                    open.push((seat, unvouched(rules, results, is_vouched)));
+                }
+                Ballot::Identical | Ballot::Equivalent { .. } | Ballot::Different { .. } | Ballot::Unverified { .. } => support.push(seat),
+                _ => {}
+            }
+        }
+        let is_quorum = |seats: &mut dyn Iterator<Item = usize>| {
+            let mut side = Side::empty(policy.seats());
+            for seat in seats {
+                side.add(seat);
+            }
+            Quorum { policy, rules }.holds(&side)
+        };
+        let listed = || open.iter().filter_map(|(seat, found)| Some((*seat, found.as_ref().ok()?)));
+        let is_shared = |item: &Item| is_quorum(&mut listed().filter(|(_, items)| items.contains(item)).map(|(seat, _)| seat));
+        let shared: Vec<_> = listed().filter(|(_, items)| items.iter().all(is_shared)).collect();
+        let wanted: BTreeSet<_> = shared.iter().flat_map(|(_, items)| *items).collect();
+        if !wanted.is_empty() && is_quorum(&mut shared.iter().map(|(seat, _)| *seat).chain(support.iter().copied())) {
+            return Some(Self::releases(wanted));
+        }
+        let because = open.iter().find_map(|(_, found)| found.as_ref().err().copied()).unwrap_or(Obstacle::Disagreement);
+        (!open.is_empty() && is_quorum(&mut open.iter().map(|(seat, _)| *seat).chain(support))).then_some(Self::File { because })
+    }
+
+    /// Whether to point people to it. A file that is merely not verified has nothing in particular to review.
+    pub fn is_advisable(&self, verdict: &Verdict) -> bool {
+        matches!(self, Self::Releases { .. } | Self::File { because: Obstacle::CutShort | Obstacle::Structure | Obstacle::Disagreement })
+            || verdict.state.is_voted_against()
+    }
+
+    /// What the reviewer would say, as the beginning of an instruction.
+    pub fn instruction(&self) -> &'static str {
+        match self {
+            Self::Releases { repository: Some(_), .. } => "If the publisher confirms the new repository, accept it for all releases",
+            Self::Releases { .. } => "If you have read the differences and they are harmless, clear them for all releases",
+            Self::File { .. } => "If you have read the whole file and it is harmless, clear this one file",
+        }
+    }
+
+    /// The command that signs the proposal for a verdict, quoted for a shell.
+    pub fn command(verdict: &Verdict) -> String {
+        let release = verdict.artifact.slot.package.to_string();
+        let is_plain = release.chars().all(|c| c.is_ascii_alphanumeric() || ":/@.%-_+".contains(c));
+        if is_plain { format!("quorate vouch {release}") } else { format!("quorate vouch '{}'", release.replace('\'', "%27")) }
+    }
+
+    fn releases(items: BTreeSet<&Item>) -> Self {
+        let (mut members, mut repository) = (Vec::new(), None);
+        for item in items {
+            match item {
+                Item::Member(member) => members.push(member.clone()),
+                Item::Repository(address) => repository = Some(address.clone()),
+            }
+        }
+        Self::Releases { members, repository }
+    }
+}
+
+/// The items of an operator's results that no vouch covers.
+fn unvouched<'s>(
+    rules: &Rules,
+    results: impl Iterator<Item = &'s VerifiedStatement>,
+    is_vouched: impl Fn(&Item) -> bool,
+) -> Result<BTreeSet<Item>, Obstacle> {
+    let mut open = BTreeSet::new();
+    for statement in results {
+        let result = statement.result();
+        let objects = result.account.as_ref().is_some_and(|account| account.conclusion != Conclusion::NoObjection);
+        match other_repository(result).filter(|named| !is_vouched(named)) {
+            Some(named) => open.extend([named]),
+            None if objects || matches!(result.outcome, Outcome::Different { .. }) => open.extend(items(rules, statement)?),
+            None => {}
+        }
+    }
+    open.retain(|item| !is_vouched(item));
+    if open.is_empty() { Err(Obstacle::NoSource) } else { Ok(open) }
+}
