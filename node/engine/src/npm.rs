@@ -1,7 +1,9 @@
-//! Rebuilds npm packages: chooses node and npm, installs requirements, runs scripts and packs.
+//! Rebuilds npm packages: chooses node and the package manager, installs requirements, runs scripts and packs.
 
 pub mod account;
+mod action;
 pub mod environment;
+mod equip;
 pub mod fetch;
 mod history;
 pub mod plan;
@@ -14,10 +16,10 @@ pub mod toolchain;
 pub mod watch;
 
 use std::collections::BTreeMap;
-use std::io;
+use std::fmt;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::SystemTime;
 
 use quorate_proto::result::{Assist, NotAttemptedReason, Phase};
@@ -28,34 +30,33 @@ use quorate_registries::cache::{Currency, digest_of};
 use quorate_registries::npm::default_registry;
 use quorate_registries::npm::registry::Registry;
 use quorate_registries::{Download, RegistryError};
-use semver::Version;
 use serde_json::{Value, json};
 use tokio::sync::OnceCell;
 use url::Url;
 
-use crate::build_dir::{BuildDir, BuildError, Failure};
+use crate::build_dir::{BuildDir, BuildError, Failure, SOURCE};
 use crate::definition::Field;
-use crate::ecosystem::{
-    Context, Described, Ecosystem, Given, ListError, Listed, NEAREST_TOOLCHAIN, ToolchainUse, Tried, assist, refuse_environment,
-};
+use crate::ecosystem::{Context, Described, Ecosystem, Given, ListError, Listed, ToolchainUse, Tried, refuse_environment};
 use crate::fetch::Inputs;
 use crate::rebuild::Built;
 use crate::release::Release;
 use crate::resolve::{Candidate, LaidOut, ResolveError, SourceTier};
 use crate::source::tree;
-use crate::toolchain::{Kind, Toolchain};
-use environment::machine;
-use plan::era::{self, Basis, Pair, Zlib};
+use crate::workflow::Tool;
+use action::Located;
+use equip::Choice;
+use plan::attempts::{self, Offers};
+use plan::era::Zlib;
+use plan::manager;
 use plan::packer::{self, Packer};
+use plan::recipe::Recipe;
 use plan::{Attempt, InstalledBy, SourceFiles, View, Work};
 use proxy::{Scope, TimeMachine, Withheld};
 use rebuild::bench::{Bench, Equipment};
 use rebuild::git_archive::GitArchive;
-use rebuild::replay;
 use release::{Archive, Facts, Published};
 use source::Project;
 use source::lock::Pins;
-use toolchain::{Source, ToolchainError, entry_point, tool};
 
 /// The npm ecosystem.
 #[derive(Debug)]
@@ -66,10 +67,23 @@ pub struct Npm {
     replayed: Mutex<BTreeMap<Digest, Option<Zlib>>>,
 }
 
+/// An attempt, and what its source offers for later ones. Only planning reads the source, so the first plan fills that in.
+#[derive(Clone, Debug)]
+pub struct Turn {
+    attempt: Attempt,
+    offers: Arc<OnceLock<Offers>>,
+}
+
+impl fmt::Display for Turn {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.attempt.fmt(f)
+    }
+}
+
 /// One way to make the package, with all details.
 #[derive(Clone, Debug)]
 pub enum BuildPlan {
-    /// npm or pnpm builds and packs.
+    /// A package manager builds and packs.
     Package(Box<PackagePlan>),
     /// `git archive` packs the commit.
     GitArchive(GitArchive),
@@ -80,6 +94,7 @@ pub enum BuildPlan {
 pub struct PackagePlan {
     work: Work,
     bench: Bench,
+    actions: Vec<Located>,
     zlib: Option<Zlib>,
     assists: Vec<Assist>,
     /// The commit of the source. Scripts may ask git for it.
@@ -106,67 +121,6 @@ impl Npm {
         Ok(self.registry.get_or_try_init(|| default_registry(configured)).await?.clone())
     }
 
-    /// Finds the zlib line that compressed the published file: compresses its content again with each line.
-    async fn zlib(&self, release: &Release<Facts>, basis: &Basis, source: &Source) -> Result<Option<Zlib>, BuildError> {
-        let known = || self.replayed.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(zlib) = known().get(&release.digest).copied() {
-            return Ok(zlib);
-        }
-        let mut found = None;
-        // A file that was not packed on Linux may come from another zlib, which cannot be tested here.
-        if !basis.gzip.is_foreign() && release.registry.size_bytes <= replay::REPLAYED_BYTES_MAX {
-            let published = tokio::fs::read(&release.path).await?;
-            for version in era::representatives(basis) {
-                let node = classify(source.get(Kind::Node, &version).await)?;
-                let build_dir = self.context.build_dir(self.context.limits.clone())?;
-                if replay::fits(&build_dir, &equipment(&node, &node)?, &published, basis.gzip).await? {
-                    found = Some(Zlib::of(&version));
-                    break;
-                }
-            }
-        }
-        known().insert(release.digest, found);
-        Ok(found)
-    }
-
-    /// Gets the tools for one attempt, and the assists that describe them.
-    async fn bench(
-        &self,
-        release: &Release<Facts>,
-        date: Option<i64>,
-        rank: usize,
-        work: &Work,
-    ) -> Result<(Bench, Option<Zlib>, Vec<Assist>), BuildError> {
-        let facts = &release.facts;
-        let set = |name: &str| release.settings.get(&Field::Tool(name.to_owned())).and_then(|text| text.parse().ok());
-        let (npm, node) = (set("npm").or(facts.npm_version.clone()), set("node").or(facts.node_version.clone()));
-        let gzip = packer::gzip_of_npm(&facts.archive, &work.packer);
-        let basis = Basis { npm, node, zlib: None, gzip, majors: Some(work.majors.clone()), date };
-        if self.context.toolchains == ToolchainUse::Machine {
-            let own = machine().await?;
-            let words = own.tools.iter().map(|tool| format!("{} {}", tool.name, tool.version)).collect::<Vec<_>>().join(", ");
-            let machine_only = assist(NEAREST_TOOLCHAIN, &words, "only the node and npm of this machine are allowed");
-            return Ok((Bench { build: own.clone(), pack: own }, None, vec![machine_only]));
-        }
-        let base = self.default_registry().await.map_err(|error| BuildError::Registry(error.to_string()))?;
-        let source = Source { registry: Registry::new(self.context.http.clone(), base), cache: self.context.cache.clone() };
-        let (pairs, zlib) = if release.way.newest_tools {
-            (vec![era::of_day(date)], None)
-        } else {
-            let zlib = self.zlib(release, &basis, &source).await?;
-            (era::pairs(&Basis { zlib, ..basis }), zlib)
-        };
-        let pack = pairs.get(rank).ok_or_else(|| Failure::found(Phase::Plan, "no other version of node and npm is left to try"))?;
-        let build = era::builder(pack, date, work.is_linked);
-        let mut assists = Vec::new();
-        let mut packing = pair(&source, pack, &mut assists).await?;
-        let building = if build == *pack { packing.clone() } else { pair(&source, &build, &mut assists).await? };
-        if let Packer::Pnpm(wanted) = &work.packer {
-            packing = with_pnpm(&source, &building, wanted, &mut assists).await?;
-        }
-        Ok((Bench { build: building, pack: packing }, zlib, assists))
-    }
-
     async fn machine(&self, release: &Release<Facts>, work: &Work) -> Result<TimeMachine, BuildError> {
         let lost = |error: AddressError| BuildError::Registry(error.to_string());
         let (pins, scope) = match &work.install {
@@ -186,45 +140,23 @@ impl Npm {
     }
 }
 
-async fn pair(source: &Source, wanted: &Pair, assists: &mut Vec<Assist>) -> Result<Equipment, BuildError> {
-    let node = classify(source.get(Kind::Node, &wanted.node).await)?;
-    let npm = classify(source.get(Kind::Npm, &wanted.npm).await)?;
-    for (got, wanted) in [(&node, &wanted.node), (&npm, &wanted.npm)] {
-        if got.version != wanted.to_string() {
-            let reason = format!("the registry has no {} {wanted}", got.kind);
-            assists.push(assist(NEAREST_TOOLCHAIN, &format!("{} {}", got.kind, got.version), &reason));
-        }
-    }
-    equipment(&node, &npm).map_err(BuildError::Disk)
-}
-
-/// Combines pnpm with the node that was usual at that time.
-async fn with_pnpm(source: &Source, of_day: &Equipment, wanted: &Version, assists: &mut Vec<Assist>) -> Result<Equipment, BuildError> {
-    let pnpm = classify(source.get(Kind::Pnpm, wanted).await)?;
-    let script = std::path::absolute(entry_point(&pnpm)).map_err(BuildError::Disk)?;
-    let folder = std::path::absolute(&pnpm.folder).map_err(BuildError::Disk)?;
-    assists.push(assist("packer", &format!("pnpm {}", pnpm.version), "the published manifest has the form that pnpm writes"));
-    let node = of_day.tools.iter().filter(|tool| tool.name == Kind::Node.name()).cloned();
-    let tools = node.chain([tool(&pnpm)]).collect();
-    let folders = of_day.folders.iter().cloned().chain([folder]).collect();
-    Ok(Equipment { node: of_day.node.clone(), npm: script, folders, tools })
-}
-
-fn equipment(node: &Toolchain, npm: &Toolchain) -> io::Result<Equipment> {
-    let folders = [node, npm].map(|toolchain| std::path::absolute(&toolchain.folder));
-    let [node_program, npm_script] = [entry_point(node), entry_point(npm)].map(std::path::absolute);
-    let mut folders = folders.into_iter().collect::<io::Result<Vec<_>>>()?;
-    folders.dedup();
-    Ok(Equipment { node: node_program?, npm: npm_script?, folders, tools: vec![tool(node), tool(npm)] })
-}
-
-fn classify(got: Result<Toolchain, ToolchainError>) -> Result<Toolchain, BuildError> {
-    got.map_err(|error| match error {
-        ToolchainError::Registry(error) if error.is_temporary() => BuildError::Registry(crate::proxy::describe(&error)),
-        ToolchainError::NotOffered(_) => BuildError::Registry(error.to_string()),
-        ToolchainError::Disk(error) => BuildError::Disk(error),
-        error => Failure::found(Phase::Plan, crate::proxy::describe(&error)).into(),
-    })
+/// The variables that steps of a workflow expect. What they write for later steps is dropped.
+fn variables_of_runner(recipe: &Recipe, candidate: &Candidate) -> BTreeMap<String, String> {
+    let (commit, reference) = (candidate.source.commit.as_deref(), candidate.source.reference.as_deref());
+    let dropped = ["GITHUB_ENV", "GITHUB_OUTPUT", "GITHUB_PATH", "GITHUB_STEP_SUMMARY"].map(|name| (name, Some("/dev/null")));
+    let known = [
+        ("CI", Some("true")),
+        ("GIT_ALLOW_PROTOCOL", Some("file")),
+        ("GITHUB_WORKSPACE", Some(SOURCE)),
+        ("GITHUB_SHA", commit),
+        ("GITHUB_REF", reference),
+        ("GITHUB_REF_NAME", reference.map(|reference| reference.trim_start_matches("refs/tags/"))),
+        ("RUNNER_TEMP", Some("/tmp")),
+        // Otherwise node-gyp downloads the headers of node for other packages of the workspace.
+        ("npm_config_nodedir", Some("/usr")),
+    ];
+    let known = known.into_iter().chain(dropped).filter_map(|(name, value)| Some((name.to_owned(), value?.to_owned())));
+    recipe.variables.clone().into_iter().chain(known).collect()
 }
 
 /// Finds the files of a published package in the source, and which of them have the same content.
@@ -248,7 +180,7 @@ impl Ecosystem for Npm {
     type Listing = Published;
     type Facts = Facts;
     type Manifest = (Project, SourceFiles);
-    type Attempt = Attempt;
+    type Attempt = Turn;
     type Plan = BuildPlan;
 
     const BUILD_TYPE: &'static str = "urn:quorate:build/npm/v1";
@@ -306,11 +238,18 @@ impl Ecosystem for Npm {
         Ok((folder, (project, source_files)))
     }
 
-    fn next_attempt(&self, tried: &[Tried<Attempt>], release: &Release<Facts>, candidate: &Candidate) -> Option<Attempt> {
-        if release.way.newest_tools {
-            return tried.is_empty().then_some(Attempt::Package(plan::attempts::ORDERED));
-        }
-        plan::attempts::next_attempt(tried, &release.facts, &candidate.material, self.context.toolchains)
+    fn next_attempt(&self, tried: &[Tried<Turn>], release: &Release<Facts>, candidate: &Candidate) -> Option<Turn> {
+        let offers = tried.first().map(|first| first.attempt.offers.clone()).unwrap_or_default();
+        let plain =
+            |Tried { attempt, outcome, cause, is_toolless }: Tried<Turn>| Tried { attempt: attempt.attempt, outcome, cause, is_toolless };
+        let tried: Vec<_> = tried.iter().cloned().map(plain).collect();
+        let attempt = if release.way.newest_tools {
+            tried.is_empty().then_some(Attempt::Package(attempts::ORDERED))
+        } else {
+            let usual = || attempts::next_attempt(&tried, &release.facts, &candidate.material, self.context.toolchains);
+            attempts::offered(&tried, offers.get().copied().unwrap_or_default()).or_else(usual)
+        };
+        Some(Turn { attempt: attempt?, offers })
     }
 
     async fn plan(
@@ -318,15 +257,13 @@ impl Ecosystem for Npm {
         release: &Release<Facts>,
         candidate: &Candidate,
         laid_out: &LaidOut<Self::Manifest>,
-        attempt: &Attempt,
+        turn: &Turn,
     ) -> Result<BuildPlan, BuildError> {
         refuse_environment(&release.settings, "an npm build")?;
-        let setup = match attempt {
-            Attempt::Package(setup) => setup,
-            Attempt::GitArchive => {
-                let plan = GitArchive::of(&release.facts.archive, candidate).map(BuildPlan::GitArchive);
-                return plan.ok_or_else(|| Failure::found(Phase::Plan, "`git archive` needs a commit").into());
-            }
+        let attempt = turn.attempt;
+        let Some(setup) = attempt.setup() else {
+            let plan = GitArchive::of(&release.facts.archive, candidate).map(BuildPlan::GitArchive);
+            return plan.ok_or_else(|| Failure::found(Phase::Plan, "`git archive` needs a commit").into());
         };
         let published_at = release.registry.published_at;
         // Use the earliest date. A source is never newer than its artifact, but a mirror may report a later publication date.
@@ -339,33 +276,55 @@ impl Ecosystem for Npm {
             (View::Unlocked, None) => return Err(Failure::found(Phase::Plan, "the source has no lock file").into()),
             _ => {}
         }
-        let packer = match self.context.toolchains {
-            ToolchainUse::Machine => Packer::Npm,
-            ToolchainUse::Exact => packer::packer(&release.facts.archive, project, date),
+        let (packer, manager) = match (self.context.toolchains, packer::packer(&release.facts.archive, project, date)) {
+            (ToolchainUse::Machine, _) => (Packer::Npm, None),
+            (ToolchainUse::Exact, packer) if attempt.is_own() => (packer, manager::own(project, date)),
+            // yarn packs only what it has installed.
+            (ToolchainUse::Exact, Packer::Yarn(_)) => (Packer::Npm, None),
+            (ToolchainUse::Exact, packer) => (packer, None),
         };
-        let context = plan::Context { source_files, commit: candidate.source.commit.as_deref(), packer, published_at, setup: *setup };
+        let recipe = project.publication.as_ref().and_then(|publication| Recipe::of(publication, &laid_out.folder));
+        let has_recipe = recipe.is_some();
+        let recipe = recipe.filter(|_| matches!(attempt, Attempt::Workflow(_)));
+        let commit = candidate.source.commit.clone();
+        let context = plan::Context { source_files, commit: commit.as_deref(), packer, published_at, setup, manager, recipe };
         let work = plan::work(&release.facts, project, &laid_out.folder, context);
+        let is_installer = work.install.as_ref().is_some_and(|install| install.manager.is_some());
+        turn.offers.get_or_init(|| Offers { has_manager: is_installer || matches!(work.packer, Packer::Yarn(_)), has_recipe });
         if let Some(program) = plan::online_program(project, &work.steps) {
             let summary = format!("the build runs `{program}`, which downloads its tools, and builds have no network");
             return Err(Failure::found(Phase::Plan, summary).into());
         }
-        let (bench, zlib, assists) = self.bench(release, date, setup.rank, &work).await?;
+        let mut actions = Vec::new();
+        for action in work.recipe.iter().flat_map(Recipe::actions) {
+            actions.push(Located::find(action, &self.context).await?);
+        }
+        let node = project.publication.as_ref().and_then(|publication| Some(manager::loose(publication.tool(Tool::Node)?)?.major));
+        let (mut bench, zlib, assists) = self.bench(release, Choice { date, rank: setup.rank, node }, &work).await?;
+        bench.variables.extend(work.recipe.iter().flat_map(|recipe| variables_of_runner(recipe, candidate)));
         let assists = [assists, work.assists.clone()].concat();
-        Ok(BuildPlan::Package(Box::new(PackagePlan { assists, work, bench, zlib, commit: candidate.source.commit.clone() })))
+        Ok(BuildPlan::Package(Box::new(PackagePlan { work, bench, actions, zlib, assists, commit })))
     }
 
     fn describe(&self, plan: &BuildPlan) -> Described {
-        let PackagePlan { work, bench, zlib, assists, .. } = match plan {
+        let PackagePlan { work, bench, actions, zlib, assists, .. } = match plan {
             BuildPlan::Package(plan) => &**plan,
             BuildPlan::GitArchive(plan) => return plan.describe(),
         };
-        let names = |equipment: &Equipment| {
-            equipment.tools.iter().map(|tool| format!("{} {}", tool.name, tool.version)).collect::<Vec<_>>().join(", ")
+        // pnpm and yarn take the place of npm.
+        let tools_of = |equipment: &Equipment, is_other: bool| match bench.other.as_ref().filter(|_| is_other) {
+            Some(other) => equipment.tools.iter().take(1).chain([&other.tool]).cloned().collect(),
+            None => equipment.tools.clone(),
         };
-        let steps: Vec<_> = work.steps.iter().map(ToString::to_string).collect();
+        let packing = tools_of(&bench.pack, work.packer != Packer::Npm);
+        let building = tools_of(&bench.build, work.install.as_ref().is_some_and(|install| install.manager.is_some()));
+        let [packed_with, built_with] = [&packing, &building]
+            .map(|tools| tools.iter().map(|tool| format!("{} {}", tool.name, tool.version)).collect::<Vec<_>>().join(", "));
+        let workflow = work.recipe.iter().map(|recipe| recipe.file.display().to_string());
+        let steps: Vec<_> = workflow.chain(work.steps.iter().map(ToString::to_string)).collect();
         let parameters = json!({
-            "packedWith": names(&bench.pack),
-            "builtWith": names(&bench.build),
+            "packedWith": packed_with,
+            "builtWith": built_with,
             "scripts": steps,
             "keptFiles": work.kept.len(),
             "installedBy": work.install.as_ref().map(|install| install.by.to_string()),
@@ -374,15 +333,16 @@ impl Ecosystem for Npm {
             "zlib": zlib.map(Zlib::name),
         });
         let Value::Object(parameters) = parameters else { unreachable!("an object literal") };
-        let mut tools = bench.pack.tools.clone();
-        tools.extend(bench.build.tools.iter().filter(|_| !work.steps.is_empty()).cloned());
+        let mut tools = packing.clone();
+        tools.extend(bench.build.tools.iter().chain(&building).filter(|_| work.is_built()).cloned());
+        tools.extend(actions.iter().map(Located::tool));
         tools.sort();
         tools.dedup();
         Described {
-            words: format!("{}; {}", names(&bench.pack), if steps.is_empty() { "packing only".to_owned() } else { steps.join(", ") }),
+            words: format!("{packed_with}; {}", if steps.is_empty() { "packing only".to_owned() } else { steps.join(", ") }),
             parameters,
             assists: assists.clone(),
-            settings: bench.pack.tools.iter().map(|tool| (Field::Tool(tool.name.clone()), tool.version.clone())).collect(),
+            settings: packing.iter().map(|tool| (Field::Tool(tool.name.clone()), tool.version.clone())).collect(),
             tools,
         }
     }
@@ -392,7 +352,10 @@ impl Ecosystem for Npm {
             BuildPlan::Package(plan) => plan,
             BuildPlan::GitArchive(plan) => return plan.fetch(build_dir).await,
         };
-        let commit = plan.commit.as_deref().filter(|_| !plan.work.steps.is_empty());
+        let commit = plan.commit.as_deref().filter(|_| plan.work.is_built());
+        for action in &plan.actions {
+            action.lay_out(build_dir).await?;
+        }
         fetch::lay_out(build_dir, &plan.bench.build, &plan.work, commit)?;
         match &plan.work.install {
             Some(install) => fetch::install(build_dir, &plan.bench, install, self.machine(release, &plan.work).await?).await,

@@ -1,6 +1,8 @@
 //! Prepares the tools of an npm build and installs its requirements through the recording proxy.
 //!
-//! No script of a package runs while the proxy can be reached.
+//! No script of a package runs while the proxy can be reached. Plugins that the source configures for pnpm or yarn do.
+
+mod own;
 
 use std::fs::{self, Permissions};
 use std::io;
@@ -46,7 +48,7 @@ mkdir /build/tools/called && cd /build/tools/called && echo '{}' > package.json 
 "$@" && mv node_modules "$root/node_modules"
 "#;
 
-/// Replaces yarn, pnpm and bun for scripts that call them. It runs the same scripts with npm.
+/// Replaces yarn, pnpm and bun for scripts that call them, unless that manager installed the project. It runs the same scripts with npm.
 /// The counter stops scripts that call themselves, such as `"build": "yarn build"`.
 const STAND_IN: &str = r#"#!/bin/sh
 QUORATE_CALLS=$((${QUORATE_CALLS:-0} + 1)); export QUORATE_CALLS
@@ -81,7 +83,7 @@ exec npx --no-install "$name" "$@"
 const NPM: &str = r#"name= count=0
 for word in "$@"; do case "$word" in -*) ;; *) count=$((count + 1)); [ "$count" -ne 2 ] || name="$word";; esac; done
 case "$1" in
-  ci|clean-install|i|install) [ "$count" -gt 1 ] || exit 0;;
+  ci|clean-install|i|install) case " $* " in *" -g "*|*" --global "*) exit 0;; esac; [ "$count" -gt 1 ] || exit 0;;
   t|test) ! grep -qx test /build/tools/skipped || exit 0;;
   run|run-script) ! grep -qxF -e "$name" /build/tools/skipped || exit 0;;
 esac
@@ -91,6 +93,9 @@ esac
 const NPX: &str = r#"while :; do case "$1" in --no-install|--no|-y|--yes|-q|--quiet|--) shift;; *) break;; esac; done
 case "$1" in -*) ;; *) ! command -v "$1" >/dev/null || exec "$@";; esac
 "#;
+
+/// Replaces corepack, because the package managers are there already.
+const COREPACK: &str = "#!/bin/sh\ncase \"$1\" in npm|npx|pnpm|yarn) exec \"$@\";; esac\n";
 
 /// Prepares the tools, copies of files that scripts must not change, and a git folder with the source's commit.
 pub fn lay_out(build_dir: &BuildDir, build: &Equipment, work: &Work, commit: Option<&str>) -> Result<(), BuildError> {
@@ -107,9 +112,13 @@ pub fn lay_out(build_dir: &BuildDir, build: &Equipment, work: &Work, commit: Opt
 
 /// Installs the requirements of a build.
 pub async fn install(build_dir: &BuildDir, bench: &Bench, install: &Install, machine: TimeMachine) -> Result<Inputs, BuildError> {
+    let own = bench.other.as_ref().filter(|_| install.manager.is_some());
+    if let Some(own) = own {
+        program(&build_dir.tools().join("bin").join(own.manager.name()), &own::wrapper(own))?;
+    }
     let proxy = Proxy::start(|recorder| machine.routes(recorder))?;
     let network = Network::Proxy { socket: proxy.socket().to_owned(), port: PORT };
-    let argv = command(bench, install);
+    let argv = own.map_or_else(|| command(bench, install), |own| own::command(own, install));
     let task = bench.task(&bench.build, argv, network, Mode::ReadWrite);
     let finished = build_dir.run(task).await?;
     let served = proxy.served();
@@ -118,7 +127,7 @@ pub async fn install(build_dir: &BuildDir, bench: &Bench, install: &Install, mac
     Ok(Inputs { files: served.files, unfiltered, violations, surroundings: None })
 }
 
-/// Whether the registry's publication times affect the result. With a lock file of npm they do not.
+/// Whether the registry's publication times affect the result. With a lock file of the installing tool they do not.
 fn machine_sees_time(install: &Install) -> bool {
     install.by != InstalledBy::Lock
 }
@@ -178,6 +187,7 @@ fn lay_out_tools(tools: &Path, build: &Equipment) -> io::Result<()> {
     let npx = script.replace("npm-cli.js", "npx-cli.js");
     program(&bin.join("npm"), &format!("#!/bin/sh\n{NPM}exec {node} {script} \"$@\"\n"))?;
     program(&bin.join("npx"), &format!("#!/bin/sh\n{NPX}exec {node} {npx} \"$@\"\n"))?;
+    program(&bin.join("corepack"), COREPACK)?;
     ["yarn", "pnpm", "bun"].iter().try_for_each(|name| program(&bin.join(name), STAND_IN))
 }
 

@@ -1,16 +1,18 @@
 //! Plans how to build an npm package: which node and npm, which requirements, and which scripts. Pure.
 //!
-//! Scripts that `npm pack` runs are run. Scripts that only `npm publish` runs are skipped, except for their build
-//! steps. Every setting that the source does not name becomes an [`Assist`].
+//! The scripts that `npm publish` runs are run, as far as they make files. Every setting that the source's manifests do not name
+//! becomes an [`Assist`].
 
 pub mod attempts;
 pub mod era;
+mod install;
+pub mod manager;
 pub mod packer;
+pub mod recipe;
 pub mod rewrite;
 pub mod scripts;
 
 use std::collections::BTreeSet;
-use std::fmt;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::slice;
@@ -23,24 +25,31 @@ use crate::build_dir::SOURCE;
 use crate::ecosystem::assist;
 use crate::npm::release::Facts;
 use crate::npm::source::Project;
-use crate::npm::source::lock::{Choices, LockKind, Pins};
 pub use attempts::{Attempt, Setup, View};
+pub use install::{Install, InstalledBy};
+use manager::Manager;
 use packer::{Packer, stamp};
+use recipe::Recipe;
 use rewrite::{Rewrite, rewrite};
 use scripts::{Owner, Step, steps};
-
-/// Most skipped requirements to list in an assist.
-const ADDRESSED_MAX: usize = 20;
 
 /// The steps for a candidate. They are the same for every toolchain.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Work {
     /// The folder of the package inside the source tree.
     pub folder: PathBuf,
+    /// The name of the tarball, as npm makes it.
+    pub file: String,
     /// What to install, if scripts run.
     pub install: Option<Install>,
+    /// The steps of the release workflow, which run first.
+    pub recipe: Option<Recipe>,
     /// Scripts to run before packing.
     pub steps: Vec<Step>,
+    /// Scripts to run after these, if published files are still missing.
+    pub reserve: Vec<Step>,
+    /// The published files that the source lacks.
+    pub missing: Vec<String>,
     /// Scripts that these run, and that only check files. They are skipped.
     pub skipped: Vec<String>,
     /// The version to write into the manifest, if the source has only a placeholder.
@@ -73,57 +82,15 @@ pub struct Work {
     pub assists: Vec<Assist>,
 }
 
-/// The requirements to install before the scripts run.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Install {
-    /// The folder to install in, inside the source tree.
-    pub root: PathBuf,
-    /// The folder of a package in a workspace, if its own scripts build it. Then other packages are installed only if it needs
-    /// them.
-    pub package: Option<PathBuf>,
-    /// Whether all packages of the workspace are installed, needed or not. Some use each other without saying so.
-    pub is_whole: bool,
-    /// What determines the versions.
-    pub by: InstalledBy,
-    /// Exact versions from a lock file.
-    pub pins: Pins,
-    /// The version of each requirement, from a lock file that npm cannot read.
-    pub choices: Choices,
-    /// Install only these packages, as `name@version`. Empty means everything.
-    pub only: Vec<String>,
-    /// Whether to install the lowest version that each direct requirement allows.
-    pub is_lowest: bool,
-}
-
-/// Says what determines the installed versions.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum InstalledBy {
-    /// A lock file of npm.
-    Lock,
-    /// A lock file that `npm ci` does not accept: one of another tool, or one that lacks requirements. npm is offered only
-    /// the versions in it.
-    ForeignLock(LockKind),
-    /// The date only.
-    Time,
-}
-
-impl fmt::Display for InstalledBy {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Lock => "lock",
-            Self::ForeignLock(kind) => kind.file(),
-            Self::Time => "time",
-        })
+impl Work {
+    /// Whether anything runs before packing.
+    pub fn is_built(&self) -> bool {
+        !self.steps.is_empty() || self.recipe.is_some()
     }
-}
 
-impl Install {
-    /// The lock file to hide during the installation, because npm would rewrite it.
-    pub fn hidden(&self) -> Option<&'static str> {
-        match self.by {
-            InstalledBy::ForeignLock(kind) => Some(kind.file()),
-            InstalledBy::Lock | InstalledBy::Time => None,
-        }
+    /// The package manager besides npm that installs or packs. It is never two different ones.
+    pub fn manager(&self) -> Option<Manager> {
+        self.packer.manager().or_else(|| self.install.as_ref()?.manager.clone())
     }
 }
 
@@ -151,6 +118,10 @@ pub struct Context<'a> {
     pub published_at: Option<Timestamp>,
     /// The tools and the versions that the registry offers.
     pub setup: Setup,
+    /// The project's own package manager, if it may install.
+    pub manager: Option<Manager>,
+    /// The steps of the release workflow, if they build.
+    pub recipe: Option<Recipe>,
 }
 
 /// Plans the steps for a candidate.
@@ -158,13 +129,10 @@ pub fn work(facts: &Facts, project: &Project, folder: &Path, context: Context<'_
     let mut assists = Vec::new();
     let absent = facts.archive.members.keys().filter(|path| !context.source_files.all.contains(*path)).map(String::as_str);
     let (licences, missing): (Vec<_>, Vec<_>) = absent.partition(|path| project.licences.iter().any(|licence| licence == path));
-    let mut steps = steps(&project.manifest, &missing, &mut assists);
-    if let Some(workspace) = project.workspace.as_ref().filter(|_| steps.is_empty() && !missing.is_empty()) {
-        steps = scripts::steps_of_workspace(workspace, &missing, &mut assists);
-    } else if !steps.is_empty() {
-        steps.splice(0..0, scripts::steps_of_siblings(&project.siblings, &mut assists));
-    }
-    let skipped = idle_scripts(project, &steps);
+    let (steps, reserve) = chosen(project, &missing, &context, &mut assists);
+    let mut skipped = idle_scripts(project, &[&steps[..], &reserve].concat());
+    skipped.extend(context.recipe.iter().flat_map(|recipe| recipe.checks.clone()));
+    let skipped: Vec<_> = skipped.into_iter().collect();
     if !skipped.is_empty() {
         assists.push(assist("skipped-script", &skipped.join(" "), "scripts with these names only check files"));
     }
@@ -175,7 +143,10 @@ pub fn work(facts: &Facts, project: &Project, folder: &Path, context: Context<'_
     if is_cleaned {
         assists.push(assist("packer", packer::CLEANER, "the project requires this tool, and what it removes was not published"));
     }
-    let mut install = (is_cleaned || !steps.is_empty()).then(|| install(project, folder, &steps, context.setup, &mut assists));
+    let mut install = install::plan(project, folder, &steps, &context, &mut assists);
+    if is_cleaned && install.is_none() {
+        install = Some(install::by_npm(project, folder, &steps, &context, &mut assists));
+    }
     if let Some(install) = &mut install {
         // The registry hides the release itself, so npm must choose among the earlier ones.
         install.choices.retain(|required, _| !required.starts_with(&format!("{}@", facts.name)));
@@ -186,7 +157,8 @@ pub fn work(facts: &Facts, project: &Project, folder: &Path, context: Context<'_
         assists.push(assist("version", version, "the release process sets the version in the source's manifest"));
     }
     // These tools change the manifest themselves.
-    let is_changed = is_cleaned || matches!(context.packer, Packer::Pnpm(_));
+    let is_made = context.recipe.as_ref().is_some_and(|recipe| recipe.folder.is_some());
+    let is_changed = is_cleaned || is_made || context.packer != Packer::Npm;
     let rewrite = if is_changed { None } else { rewrite(project, &facts.archive.manifest, &mut assists) };
     let stamp = stamp(&facts.archive, project, context.commit);
     if let Some(commit) = &stamp {
@@ -198,10 +170,14 @@ pub fn work(facts: &Facts, project: &Project, folder: &Path, context: Context<'_
     }
     Work {
         folder: folder.to_owned(),
+        file: format!("{}-{}.tgz", facts.name.flat(), facts.version),
         published: facts.archive.members.keys().cloned().collect(),
-        kept: if steps.is_empty() { Vec::new() } else { context.source_files.same.iter().cloned().collect() },
+        kept: if steps.is_empty() && context.recipe.is_none() { Vec::new() } else { context.source_files.same.iter().cloned().collect() },
         install,
+        recipe: context.recipe,
         steps,
+        reserve,
+        missing: missing.into_iter().map(str::to_owned).collect(),
         skipped,
         version,
         licences: licences.into_iter().map(str::to_owned).collect(),
@@ -218,89 +194,49 @@ pub fn work(facts: &Facts, project: &Project, folder: &Path, context: Context<'_
     }
 }
 
-fn install(project: &Project, folder: &Path, steps: &[Step], setup: Setup, assists: &mut Vec<Assist>) -> Install {
-    let Setup { rank, view } = setup;
-    let addressed: BTreeSet<_> =
-        [Some(&project.manifest), project.workspace.as_ref()].into_iter().flatten().flat_map(scripts::addressed).collect();
-    if !addressed.is_empty() && !steps.is_empty() {
-        let names = addressed.into_iter().take(ADDRESSED_MAX).collect::<Vec<_>>().join(" ");
-        assists.push(assist(
-            "left-out-requirements",
-            &names,
-            "they come from addresses outside of the registry, which a build cannot reach",
-        ));
+/// The scripts to run, and those to run if published files are missing after them.
+fn chosen(project: &Project, missing: &[&str], context: &Context<'_>, assists: &mut Vec<Assist>) -> (Vec<Step>, Vec<Step>) {
+    let manifest = &project.manifest;
+    assists.extend(context.recipe.iter().flat_map(Recipe::assists));
+    if let Some(recipe) = context.recipe.as_ref().filter(|recipe| !recipe.chores.is_empty()) {
+        let mut own = Vec::new();
+        if recipe.runs_scripts {
+            own = steps(manifest, &[], assists);
+            scripts::add_publishing(manifest, &mut own);
+        }
+        return (own, Vec::new());
     }
-    let by = installed_by(project, view, assists);
-    let pins = project.lock.as_ref().map(|lock| lock.pins.clone()).unwrap_or_default();
-    let choices = project.lock.as_ref().filter(|_| matches!(by, InstalledBy::ForeignLock(_))).map(|lock| lock.choices.clone());
-    let is_of_workspace = steps.iter().any(|step| step.of == Owner::Workspace);
-    let only = match (view, &project.workspace) {
-        _ if steps.is_empty() => packer::cleaner(project).into_iter().collect(),
-        (View::TodayNeeded, Some(workspace)) if is_of_workspace => scripts::called_packages(workspace, steps),
-        (View::TodayNeeded, workspace) => scripts::called_packages_of(&project.manifest, workspace.as_ref(), steps),
-        (View::AsOfPublication | View::Unlocked | View::Today | View::Ordered | View::TodayLowest, _) => Vec::new(),
-    };
-    if !only.is_empty() && !steps.is_empty() {
-        let reason = "some requirements could not be installed, so only the packages that scripts call are";
-        assists.push(assist("called-packages", &only.join(" "), reason));
+    let mut own = steps(manifest, missing, assists);
+    if let Some(workspace) = project.workspace.as_ref().filter(|_| own.is_empty() && !missing.is_empty()) {
+        return (scripts::steps_of_workspace(workspace, missing, assists), Vec::new());
     }
-    if view == View::TodayLowest {
-        let reason = "the versions from before the publication could not be installed, and the newest gave other contents";
-        assists.push(assist("lowest-build-tools", "the lowest that the source allows", reason));
-    } else if matches!(view, View::Today | View::TodayNeeded) {
-        assists.push(assist("newest-build-tools", "today's", "the versions from before the publication could not be installed"));
+    let SourceFiles { all, same, .. } = context.source_files;
+    if !missing.is_empty() || all.difference(same).any(|path| path != "package.json") {
+        scripts::add_publishing(manifest, &mut own);
     }
-    let package = Some(folder.to_owned()).filter(|folder| !is_of_workspace && *folder != project.root);
-    Install {
-        root: project.root.clone(),
-        package,
-        is_whole: rank > 0,
-        by,
-        pins,
-        choices: choices.unwrap_or_default(),
-        only,
-        is_lowest: view == View::TodayLowest,
+    if own.is_empty() {
+        return (own, Vec::new());
     }
+    let reserve = if missing.is_empty() { Vec::new() } else { scripts::reserve(manifest, &own) };
+    ([scripts::steps_of_siblings(&project.siblings, assists), own].concat(), reserve)
 }
 
 /// The first program of the steps that cannot work without a network. Other packages of the workspace may fail.
 pub fn online_program<'a>(project: &'a Project, steps: &[Step]) -> Option<&'a str> {
-    let mut own = steps.iter().filter(|step| !matches!(step.of, Owner::Sibling(_)));
+    let mut own = steps.iter().filter(|step| matches!(step.of, Owner::Package | Owner::Workspace));
     own.find_map(|step| scripts::online_program(manifest_of(project, &step.of)?, slice::from_ref(step)))
 }
 
-fn idle_scripts(project: &Project, steps: &[Step]) -> Vec<String> {
+fn idle_scripts(project: &Project, steps: &[Step]) -> BTreeSet<String> {
     let of = |step: &Step| manifest_of(project, &step.of).map(|manifest| scripts::idle_scripts(manifest, slice::from_ref(step)));
-    let names: BTreeSet<_> = steps.iter().filter_map(of).flatten().collect();
-    names.into_iter().collect()
+    steps.iter().filter_map(of).flatten().collect()
 }
 
 fn manifest_of<'a>(project: &'a Project, owner: &Owner) -> Option<&'a Value> {
     match owner {
-        Owner::Package => Some(&project.manifest),
+        Owner::Package | Owner::Publishing => Some(&project.manifest),
         Owner::Workspace => project.workspace.as_ref(),
         Owner::Sibling(folder) => project.siblings.iter().find(|sibling| sibling.folder == *folder).map(|sibling| &sibling.manifest),
-    }
-}
-
-/// Decides whether a lock file determines the versions.
-fn installed_by(project: &Project, view: View, assists: &mut Vec<Assist>) -> InstalledBy {
-    let Some(lock) = &project.lock else { return InstalledBy::Time };
-    let file = lock.kind.file();
-    let fits_npm = lock.kind.is_npms() && project.is_locked();
-    if view == View::Unlocked || (fits_npm && !matches!(view, View::AsOfPublication | View::Ordered)) {
-        assists.push(assist("unused-lock", file, "npm could not install from it, so the date determines the versions"));
-        InstalledBy::Time
-    } else if fits_npm {
-        InstalledBy::Lock
-    } else {
-        let reason = if lock.kind.is_npms() {
-            "the lock file lacks some requirements, so npm installs the versions that it has and chooses the others by date"
-        } else {
-            "npm installs the versions from another tool's lock file"
-        };
-        assists.push(assist("foreign-lock", file, reason));
-        InstalledBy::ForeignLock(lock.kind)
     }
 }
 

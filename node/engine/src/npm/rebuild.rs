@@ -13,21 +13,22 @@ use quorate_proto::result::{Assist, Phase};
 use quorate_registries::cache::Cache;
 use serde_json::json;
 
-use crate::build_dir::{BuildDir, BuildError, Failure, OUT, TOOLS, Task, violations};
+use crate::build_dir::{BuildDir, BuildError, Cause, Failure, OUT, SOURCE, TOOLS, Task, violations};
 use crate::ecosystem::assist;
+use crate::npm::action;
 use crate::npm::fetch::KEPT;
+use crate::npm::plan::manager::Manager;
 use crate::npm::plan::packer::Packer;
-use crate::npm::plan::scripts::Owner;
+use crate::npm::plan::recipe::Chore;
+use crate::npm::plan::scripts::{Owner, Step};
 use crate::npm::plan::{Work, inside};
 use crate::rebuild::{BUILT_BYTES_MAX, Built, blocking, take_in};
 use crate::sandbox::{Exit, Mode, Network, wanted_host};
+use crate::source::tree;
 use bench::{Bench, Equipment};
 
 /// Runs a command in a folder.
 const IN_FOLDER: &str = r#"umask 022; cd "$1" && shift && exec "$@""#;
-
-/// Runs a command in a folder. The build goes on if it fails.
-const IF_POSSIBLE: &str = r#"umask 022; cd "$1" && shift && { "$@" || echo "the build goes on without this"; }"#;
 
 /// Runs `clean-publish`, which leaves the package in a new folder, and gives that folder a fixed name. Depending on the version it was
 /// `tmpXXXXXXa1b2c3` or `tmpa1b2c3`.
@@ -64,12 +65,11 @@ fs.writeFileSync(file, text.slice(0, end).replace(/\s+$/, '') + ',\n' + indent +
 
 /// Runs the scripts, then packs.
 pub async fn rebuild(build_dir: &BuildDir, bench: &Bench, work: &Work, cache: &Cache) -> Result<Built, BuildError> {
-    let mut build = Build { dir: build_dir, bench, seen: Vec::new() };
-    build.run_scripts(work).await?;
-    let packed = published_folder(build_dir, work).await?;
+    let mut build = Build { dir: build_dir, bench, seen: Vec::new(), failure: None, assists: Vec::new() };
+    let packed = build.make(work).await?;
     let folder = build.prepare(work, inside(&packed)).await?;
     build.pack(work, &folder).await?;
-    let (out, cache, seen) = (build_dir.out(), cache.clone(), build.seen);
+    let (out, cache, seen, assists) = (build_dir.out(), cache.clone(), build.seen, build.assists);
     let limit = build_dir.limits().file_bytes_max.min(BUILT_BYTES_MAX);
     blocking(move || {
         let failed = |message: &str| BuildError::Failed(Failure { violations: seen.clone(), ..Failure::found(Phase::Build, message) });
@@ -77,21 +77,31 @@ pub async fn rebuild(build_dir: &BuildDir, bench: &Bench, work: &Work, cache: &C
         take_in(&out, name, &cache, seen, limit)
     })
     .await
-    .map(|built| Built { assists: elsewhere(work, &packed).into_iter().collect(), ..built })
+    .map(|built| Built { assists: assists.into_iter().chain(elsewhere(work, &packed)).collect(), ..built })
 }
 
-/// The folder of the source tree that was published. Only a build makes another one than the package's own.
-async fn published_folder(build_dir: &BuildDir, work: &Work) -> Result<PathBuf, BuildError> {
-    let (tree, own, published) = (build_dir.source(), work.folder.clone(), work.published.clone());
-    if work.steps.is_empty() {
-        return Ok(own);
+/// The folder of the source tree that was published, and how many of the files that the source lacks are now in it. Only a build makes
+/// another folder than the package's own.
+async fn published_folder(build_dir: &BuildDir, work: &Work) -> Result<(PathBuf, usize), BuildError> {
+    let (tree, own, published, missing) = (build_dir.source(), work.folder.clone(), work.published.clone(), work.missing.clone());
+    if !work.is_built() {
+        return Ok((own, 0));
     }
-    blocking(move || Ok(packed_folder::packed_folder(&tree, &own, &published)?)).await
+    let named = work.recipe.as_ref().and_then(|recipe| recipe.folder.clone());
+    blocking(move || {
+        let folder = match named {
+            Some(named) if tree::open(&tree, &named.join("package.json"))?.is_some() => named,
+            _ => packed_folder::packed_folder(&tree, &own, &published)?,
+        };
+        let made = packed_folder::count(&tree, &folder, &missing)?;
+        Ok((folder, made))
+    })
+    .await
 }
 
 fn elsewhere(work: &Work, packed: &Path) -> Option<Assist> {
-    let inner = packed.strip_prefix(&work.folder).ok()?.to_str().filter(|inner| !inner.is_empty())?;
-    Some(assist("packed-folder", inner, "the build makes a whole package there, which has more of the published files"))
+    let inner = packed.strip_prefix(&work.folder).unwrap_or(packed).to_str().filter(|inner| !inner.is_empty())?;
+    Some(assist("packed-folder", inner, "the build makes a whole package there, and the workflow or the published files point to it"))
 }
 
 /// A build, and what its commands tried to do against the rules.
@@ -99,29 +109,89 @@ struct Build<'a> {
     dir: &'a BuildDir,
     bench: &'a Bench,
     seen: Vec<String>,
+    /// The last failure of a command that the build may do without.
+    failure: Option<Failure>,
+    assists: Vec<Assist>,
 }
 
 impl Build<'_> {
-    async fn run_scripts(&mut self, work: &Work) -> Result<(), BuildError> {
-        let (folder, root) = (inside(&work.folder), inside(&work.root));
-        let tools = &self.bench.build;
+    /// Runs everything that makes files. Returns the folder to pack.
+    async fn make(&mut self, work: &Work) -> Result<PathBuf, BuildError> {
+        let folder = inside(&work.folder);
         if let Some(version) = &work.version {
-            let args = ["version", "--no-git-tag-version", "--allow-same-version", "--ignore-scripts", version];
-            self.manager(tools, IN_FOLDER, &folder, &args).await?;
+            let args =
+                ["version", "--no-git-tag-version", "--allow-same-version", "--ignore-scripts", "--workspaces-update=false", version];
+            self.manager(&self.bench.build.npm_command(), &folder, &args).await?;
         }
-        for step in &work.steps {
-            // Otherwise npm's own messages hide those of the script.
-            let words = ["run", "--silent", &step.script];
-            match &step.of {
-                Owner::Package => self.manager(tools, IN_FOLDER, &folder, &words).await?,
-                Owner::Workspace => self.manager(tools, IN_FOLDER, &root, &words).await?,
-                Owner::Sibling(other) => self.manager(tools, IF_POSSIBLE, &inside(other), &words).await?,
-            }
+        for chore in work.recipe.iter().flat_map(|recipe| &recipe.chores) {
+            let ended = self.chore(chore).await;
+            self.bear(&chore.to_string(), ended)?;
+        }
+        self.scripts(work, &work.steps).await?;
+        if !work.reserve.is_empty() && published_folder(self.dir, work).await?.1 < work.missing.len() {
+            self.assists.push(assist("build-script", "build", "some published files were missing after the scripts that publishing runs"));
+            self.scripts(work, &work.reserve).await?;
         }
         if let Some(rewrite) = &work.rewrite {
             self.command(&["sh", "-c", IN_FOLDER, "sh", &folder, "node", "-e", REWRITE, &json!(rewrite).to_string()]).await?;
         }
+        // The uploader can add files, but cannot make a build fail that way: one made file is enough for a comparison.
+        match (published_folder(self.dir, work).await?, self.failure.take()) {
+            ((_, 0), Some(failure)) if !work.missing.is_empty() => Err(Failure { violations: self.seen.clone(), ..failure }.into()),
+            ((folder, _), _) => Ok(folder),
+        }
+    }
+
+    async fn scripts(&mut self, work: &Work, steps: &[Step]) -> Result<(), BuildError> {
+        let own = self.bench.other.as_ref().filter(|_| work.install.as_ref().is_some_and(|install| install.manager.is_some()));
+        let program = own.map_or_else(|| self.bench.build.npm_command().to_vec(), |own| own.command.clone());
+        // Otherwise npm's own messages hide those of the script.
+        let run: &[&str] = if own.is_some() { &["run"] } else { &["run", "--silent"] };
+        let runs_prepack = work.packer.manager().is_some_and(|packer| packer.is_berry());
+        for step in steps {
+            let words = [run, &[&step.script]].concat();
+            let folder = match &step.of {
+                Owner::Package if runs_prepack && step.script == "prepack" => continue,
+                Owner::Package | Owner::Publishing => &work.folder,
+                Owner::Workspace => &work.root,
+                Owner::Sibling(other) => other,
+            };
+            let ended = self.manager(&program, &inside(folder), &words).await;
+            match step.of {
+                Owner::Package | Owner::Workspace => ended?,
+                Owner::Publishing | Owner::Sibling(_) => self.bear(&step.to_string(), ended)?,
+            }
+        }
         Ok(())
+    }
+
+    /// Runs a step of the release workflow.
+    async fn chore(&mut self, chore: &Chore) -> Result<(), BuildError> {
+        let (folder, words) = match chore {
+            Chore::Script { text, folder, variables } => {
+                let variables = variables.iter().map(|(name, value)| format!("{name}={value}"));
+                (inside(folder), variables.chain(["bash", "-ec", text].map(str::to_owned)).collect())
+            }
+            Chore::Action(action) => {
+                let other = || Failure::found(Phase::Build, format!("the action {} is not written in JavaScript", action.name));
+                (SOURCE.to_owned(), action::command(self.dir, action).ok_or_else(other)?)
+            }
+        };
+        let argv = ["sh", "-c", IN_FOLDER, "sh", &folder, "env"].into_iter().chain(words.iter().map(String::as_str));
+        self.command(&argv.collect::<Vec<_>>()).await
+    }
+
+    /// Goes on after a command that failed, unless it reached a limit.
+    fn bear(&mut self, what: &str, ended: Result<(), BuildError>) -> Result<(), BuildError> {
+        match ended {
+            Err(BuildError::Failed(mut failure)) if failure.cause != Cause::Stopped => {
+                self.assists.push(assist("failed-step", what, "it failed, and the build went on without it"));
+                self.seen.append(&mut failure.violations);
+                self.failure = Some(failure);
+                Ok(())
+            }
+            ended => ended,
+        }
     }
 
     /// Changes the files in the folder to pack as the publisher's tools did. Returns that folder, or another one that they made.
@@ -152,23 +222,26 @@ impl Build<'_> {
         Ok(folder)
     }
 
-    /// Packs a folder. Runs no scripts, because they could change the files again.
+    /// Packs a folder. Runs no scripts, because they could change the files again. yarn 2 and later cannot be kept from that.
     async fn pack(&mut self, work: &Work, folder: &str) -> Result<(), BuildError> {
-        let tools = &self.bench.pack;
-        match work.packer {
-            Packer::Npm => self.manager(tools, IN_FOLDER, OUT, &["pack", folder, "--ignore-scripts"]).await,
-            Packer::Pnpm(_) => {
-                let words = ["pack", "--pack-destination", OUT, "--config.ignore-scripts=true"];
-                self.manager(tools, IN_FOLDER, folder, &words).await
-            }
-        }
+        let file = format!("{OUT}/{}", work.file);
+        let (Some(other), Packer::Pnpm(_) | Packer::Yarn(_)) = (&self.bench.other, &work.packer) else {
+            let npm = self.bench.pack.npm_command();
+            let argv = vec!["sh", "-c", IN_FOLDER, "sh", OUT, &npm[0], &npm[1], "pack", folder, "--ignore-scripts"];
+            return self.run(&self.bench.pack, argv).await;
+        };
+        let words: &[&str] = match &other.manager {
+            Manager::Pnpm(_) => &["pack", "--pack-destination", OUT, "--config.ignore-scripts=true"],
+            yarn if yarn.is_berry() => &["pack", "--out", &file],
+            Manager::Yarn(_) => &["pack", "--ignore-scripts", "--filename", &file],
+        };
+        self.manager(&other.command, folder, words).await
     }
 
-    /// Runs the package manager in a folder, by one of the scripts above.
-    async fn manager(&mut self, tools: &Equipment, how: &str, folder: &str, words: &[&str]) -> Result<(), BuildError> {
-        let manager = tools.npm_command();
-        let argv = ["sh", "-c", how, "sh", folder].into_iter().chain(manager.iter().map(String::as_str)).chain(words.iter().copied());
-        self.run(tools, argv.collect()).await
+    /// Runs a package manager in a folder.
+    async fn manager(&mut self, program: &[String], folder: &str, words: &[&str]) -> Result<(), BuildError> {
+        let argv = ["sh", "-c", IN_FOLDER, "sh", folder].into_iter().chain(program.iter().map(String::as_str)).chain(words.iter().copied());
+        self.command(&argv.collect::<Vec<_>>()).await
     }
 
     /// Runs another program.

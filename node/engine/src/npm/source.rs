@@ -6,14 +6,17 @@ pub mod siblings;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use quorate_proto::PackageType;
 use quorate_registries::npm::PackageName;
 use quorate_registries::npm::packument::{version, word};
 use semver::Version;
 use serde_json::Value;
 
+use crate::npm::plan::manager::declared_in;
 use crate::npm::release::manifest as release_manifest;
 use crate::resolve::ResolveError;
 use crate::source::tree;
+use crate::workflow::{Publication, publications};
 use lock::{Lock, LockKind};
 use siblings::Sibling;
 
@@ -43,6 +46,10 @@ pub struct Project {
     pub workspace: Option<Value>,
     /// Whether lerna alone links the packages of the workspace. Then the workspace's own scripts do not see them.
     pub is_lerna: bool,
+    /// Whether that folder lists packages for pnpm.
+    pub is_pnpm_workspace: bool,
+    /// The job of the release workflow that publishes the package, if there is one.
+    pub publication: Option<Publication>,
     /// Licence files in that folder.
     pub licences: Vec<String>,
     /// Other packages below that folder that this one needs, in the order in which they must be built.
@@ -82,6 +89,9 @@ pub fn find(tree: &Path, name: &PackageName, wanted: &Version, named: Option<&st
         let (lock, root) = lock_above(tree, &folder)?;
         let has_ignore_file = tree::open(tree, &folder.join(IGNORE_FILE))?.is_some();
         let mut project = Project { manifest, manifest_text: bytes, lock, root, has_ignore_file, is_placeholder, ..Project::default() };
+        let listing = tree::read(tree, project.root.join("pnpm-workspace.yaml"), MANIFEST_BYTES_MAX)?.unwrap_or_default();
+        project.is_pnpm_workspace = String::from_utf8_lossy(&listing).lines().any(|line| line.starts_with("packages:"));
+        project.publication = publication(tree, &folder);
         if project.root != folder {
             let bytes = tree::read(tree, project.root.join("package.json"), MANIFEST_BYTES_MAX)?;
             project.workspace = bytes.map(|bytes| release_manifest(&bytes));
@@ -104,6 +114,13 @@ pub fn chosen(tree: &Path, name: &PackageName, wanted: &Version, folder: &str) -
     let stated = word(&manifest["version"]).and_then(version).unwrap_or_else(|| wanted.clone());
     let (folder, project) = find(tree, name, &stated, Some(folder))?;
     Ok((folder, Project { is_placeholder: project.is_placeholder || stated != *wanted, ..project }))
+}
+
+/// The likeliest job that publishes the package in `folder`. A job that publishes the folder of another package does not count.
+fn publication(tree: &Path, folder: &Path) -> Option<Publication> {
+    let is_other = |named: &Path| !folder.starts_with(named) && matches!(tree::open(tree, &named.join("package.json")), Ok(Some(_)));
+    let found = publications(tree, PackageType::Npm).into_iter().filter(|found| !is_other(&found.publish.folder));
+    found.min_by_key(|found| !found.publish.folder.starts_with(folder))
 }
 
 /// Whether the version in a manifest is only a placeholder.
@@ -131,8 +148,12 @@ fn lock_above(tree: &Path, folder: &Path) -> Result<(Option<Lock>, PathBuf), Res
     Ok((None, workspace.unwrap_or_else(|| folder.to_owned())))
 }
 
+/// The lock file of a folder. Of several, the one of the package manager that the manifest names.
 fn lock_in(tree: &Path, folder: &Path) -> Result<Option<Lock>, ResolveError> {
-    for kind in LockKind::ALL {
+    let manifest = release_manifest(&tree::read(tree, folder.join("package.json"), MANIFEST_BYTES_MAX)?.unwrap_or_default());
+    let mut kinds = LockKind::ALL;
+    kinds.sort_by_key(|kind| declared_in(&manifest).is_none_or(|(name, _)| name == "npm" || !kind.file().starts_with(name)));
+    for kind in kinds {
         if let Some(bytes) = tree::read(tree, folder.join(kind.file()), LOCK_BYTES_MAX)? {
             return Ok(Some(lock::parse(kind, &bytes)));
         }

@@ -1,5 +1,5 @@
-//! Gets the versions of node, npm and pnpm that a publisher used. They come from the registry itself, as the packages
-//! `node-linux-<architecture>`, `npm` and `pnpm`.
+//! Gets the versions of node and of the package manager that a publisher used. They come from the registry itself, where their
+//! makers publish them.
 
 use std::fs;
 use std::io;
@@ -22,6 +22,8 @@ use crate::toolchain::{How, Kind, Provenance, Toolchain, ToolchainCache};
 const TARBALL_BYTES_MAX: u64 = 256 << 20;
 /// How long a cached list of versions may be used. Without a limit, every rebuild that misses a version would ask again.
 const VERSIONS_AGE_MAX: Duration = Duration::from_hours(24);
+/// The first major version of pnpm that is not written in JavaScript.
+const NATIVE_PNPM: u64 = 12;
 
 /// Reasons why a toolchain is not available.
 #[derive(Debug, thiserror::Error)]
@@ -63,7 +65,7 @@ impl Source {
         if let Some(cached) = self.cached(kind, wanted).await? {
             return Ok(cached);
         }
-        let name = package(kind);
+        let name = package(kind, wanted);
         let packument = self.registry.packument(&name, Currency::Within(VERSIONS_AGE_MAX)).await.map_err(|error| match error {
             RegistryError::NotFound { .. } => ToolchainError::NotOffered(name.to_string()),
             error => error.into(),
@@ -92,9 +94,16 @@ impl Source {
 pub fn entry_point(toolchain: &Toolchain) -> PathBuf {
     match toolchain.kind {
         Kind::Npm => toolchain.folder.join("bin/npm-cli.js"),
+        Kind::Pnpm if is_native(toolchain) => toolchain.folder.join("pnpm"),
         Kind::Pnpm => toolchain.folder.join("bin/pnpm.cjs"),
+        Kind::Yarn => toolchain.folder.join("bin/yarn.js"),
         kind => toolchain.folder.join("bin").join(kind.name()),
     }
+}
+
+/// Whether a package manager is a program of its own, which needs no node.
+pub fn is_native(toolchain: &Toolchain) -> bool {
+    toolchain.kind == Kind::Pnpm && packument::version(&toolchain.version).is_some_and(|version| version.major >= NATIVE_PNPM)
 }
 
 /// Describes a toolchain for a result.
@@ -128,17 +137,19 @@ fn unpacked(
     Ok(toolchains.keep(staging, kind, &version, provenance)?)
 }
 
-fn package(kind: Kind) -> PackageName {
+fn package(kind: Kind, version: &Version) -> PackageName {
     let machine = match std::env::consts::ARCH {
         "x86_64" => "x64",
         "aarch64" => "arm64",
         other => other,
     };
     let name = match kind {
-        Kind::Npm | Kind::Pnpm => kind.name().to_owned(),
+        Kind::Pnpm if version.major >= NATIVE_PNPM => format!("@pnpm/exe.linux-{machine}"),
+        Kind::Yarn if version.major > 1 => "@yarnpkg/cli-dist".to_owned(),
+        Kind::Npm | Kind::Pnpm | Kind::Yarn => kind.name().to_owned(),
         kind => format!("{kind}-linux-{machine}"),
     };
-    name.parse().expect("made of letters, digits and hyphens")
+    name.parse().expect("each of these names is valid")
 }
 
 /// The wanted version, else the next older one with the same major number, else the next newer one.

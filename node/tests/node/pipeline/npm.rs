@@ -2,6 +2,7 @@
 
 mod history;
 mod publisher;
+mod steps;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

@@ -20,8 +20,37 @@ const BUILT_MAX: usize = 2;
 pub enum Attempt {
     /// `git archive` packs the commit. No script runs.
     GitArchive,
-    /// npm or pnpm builds and packs.
+    /// The scripts of the manifest build. The project's own package manager installs in the first such attempt, and npm in later ones.
     Package(Setup),
+    /// Like the first attempt, but npm installs in place of the project's own package manager.
+    StandIn,
+    /// The steps of the release workflow build.
+    Workflow(Setup),
+}
+
+/// The further ways to build that a source offers.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Offers {
+    /// Whether pnpm or yarn has a part in the first attempt that npm could take.
+    pub has_manager: bool,
+    /// Whether the release workflow has steps or variables of its own.
+    pub has_recipe: bool,
+}
+
+impl Attempt {
+    /// The tools and requirements. `None` for `git archive`.
+    pub fn setup(self) -> Option<Setup> {
+        match self {
+            Self::GitArchive => None,
+            Self::Package(setup) | Self::Workflow(setup) => Some(setup),
+            Self::StandIn => Some(FIRST),
+        }
+    }
+
+    /// Whether the project's own package manager installs, if it has one.
+    pub fn is_own(self) -> bool {
+        matches!(self, Self::Package(FIRST | ORDERED) | Self::Workflow(FIRST))
+    }
 }
 
 /// The tools and requirements of a build.
@@ -35,7 +64,7 @@ pub struct Setup {
 
 impl fmt::Display for Attempt {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self::Package(setup) = self else { return f.write_str("packer=git-archive") };
+        let Some(setup) = self.setup() else { return f.write_str("packer=git-archive") };
         let view = match setup.view {
             View::AsOfPublication => "as-of-publication",
             View::Unlocked => "as-of-publication-unlocked",
@@ -44,7 +73,12 @@ impl fmt::Display for Attempt {
             View::TodayLowest => "today-lowest",
             View::TodayNeeded => "today-needed",
         };
-        write!(f, "toolchain={} registry={view}", setup.rank + 1)
+        let way = match self {
+            Self::StandIn => " installer=npm",
+            Self::Workflow(_) => " steps=workflow",
+            Self::GitArchive | Self::Package(_) => "",
+        };
+        write!(f, "toolchain={} registry={view}{way}", setup.rank + 1)
     }
 }
 
@@ -89,8 +123,44 @@ pub fn next_attempt(tried: &[Tried<Attempt>], facts: &Facts, material: &Material
             let is_other = matches!(last.outcome, Outcome::Different { .. } | Outcome::BuildFailed { .. });
             is_other.then_some(Attempt::Package(FIRST))
         }
-        Attempt::Package(setup) => next_setup(setup, last, facts, toolchains).map(Attempt::Package),
+        Attempt::Workflow(_) if is_match(&last.outcome) => None,
+        Attempt::Package(_) | Attempt::StandIn | Attempt::Workflow(_) => {
+            let last = last_by_scripts(tried)?;
+            next_setup(last.attempt.setup()?, last, facts, toolchains).map(Attempt::Package)
+        }
     }
+}
+
+/// An attempt that the source offers, and that comes before [`next_attempt`]. Each is made once.
+///
+/// The release workflow follows the first build that could install its requirements. Then npm takes the place of the project's own
+/// package manager, unless that made the right files.
+pub fn offered(tried: &[Tried<Attempt>], offers: Offers) -> Option<Attempt> {
+    let last = last_by_scripts(tried).filter(|last| last.cause != Some(Cause::Stopped))?;
+    if tried.iter().any(|tried| is_match(&tried.outcome)) {
+        return None;
+    }
+    let is_installed = match &last.outcome {
+        Outcome::BuildFailed { phase, .. } | Outcome::SandboxViolation { phase, .. } => *phase == Phase::Build,
+        outcome => matches!(outcome, Outcome::Different { .. }),
+    };
+    let is_new = !tried.iter().any(|tried| matches!(tried.attempt, Attempt::Workflow(_)));
+    match last.attempt {
+        // The needed packages are those of the manifest's scripts.
+        Attempt::Package(Setup { view: View::TodayNeeded, .. }) => None,
+        Attempt::Package(setup) if offers.has_recipe && is_installed && is_new => Some(Attempt::Workflow(setup)),
+        Attempt::StandIn if offers.has_recipe && is_installed && is_new => Some(Attempt::Workflow(Setup { rank: 1, ..FIRST })),
+        Attempt::Package(FIRST) if offers.has_manager && !differs_in_contents_alone(&last.outcome) => Some(Attempt::StandIn),
+        _ => None,
+    }
+}
+
+fn last_by_scripts(tried: &[Tried<Attempt>]) -> Option<&Tried<Attempt>> {
+    tried.iter().rev().find(|tried| matches!(tried.attempt, Attempt::Package(_) | Attempt::StandIn))
+}
+
+fn is_match(outcome: &Outcome) -> bool {
+    matches!(outcome, Outcome::Identical { .. } | Outcome::Equivalent { .. })
 }
 
 fn next_setup(last: Setup, tried: &Tried<Attempt>, facts: &Facts, toolchains: ToolchainUse) -> Option<Setup> {
@@ -181,8 +251,25 @@ mod tests {
         let material = Material::Archive { path: PathBuf::new(), name: String::new() };
         match next_attempt(&tried, &facts, &material, ToolchainUse::Exact)? {
             Attempt::Package(setup) => Some((setup.rank, setup.view)),
-            Attempt::GitArchive => panic!("an archive has no commit"),
+            other => panic!("{other}"),
         }
+    }
+
+    #[test]
+    fn the_workflow_follows_the_first_installation_and_npm_stands_in_last() {
+        let order = |outcomes: &[Outcome]| {
+            let (mut tried, mut attempt) = (Vec::new(), Some(Attempt::Package(FIRST)));
+            for outcome in outcomes.iter().cloned() {
+                tried.push(Tried { attempt: attempt.unwrap(), outcome, cause: None, is_toolless: false });
+                attempt = offered(&tried, Offers { has_manager: true, has_recipe: true });
+            }
+            tried.iter().skip(1).map(|tried| tried.attempt).chain(attempt).collect::<Vec<_>>()
+        };
+        let failed = |phase| Outcome::BuildFailed { phase, summary: String::new() };
+        let workflow = |rank| Attempt::Workflow(Setup { rank, ..FIRST });
+        assert_eq!(order(&[failed(Phase::Build), failed(Phase::Build), failed(Phase::Build)]), [workflow(0), Attempt::StandIn]);
+        assert_eq!(order(&[failed(Phase::Fetch), failed(Phase::Build), failed(Phase::Build)]), [Attempt::StandIn, workflow(1)]);
+        assert_eq!(order(&[differs(DifferenceClass::Content), failed(Phase::Build)]), [workflow(0)]);
     }
 
     #[test]

@@ -72,6 +72,8 @@ const ERAS: [Era; 11] = [
     Era { since: 1_748_736_000, node: [24, 11, 0], npm: [11, 6, 1] }, // 2025-06
 ];
 
+/// A minor version that does not exist. The nearest older one is then the newest of its major version.
+pub const NEWEST: u64 = 999;
 /// The oldest pair that builds: earlier versions of npm have no `npm ci`.
 const OLDEST_BUILDER: Pair = Pair { node: Version::new(8, 17, 0), npm: Version::new(6, 14, 18) };
 /// The first major version of node that the old versions of npm here run on.
@@ -136,6 +138,20 @@ pub fn builder(pack: &Pair, date: Option<i64>, is_linked: bool) -> Pair {
 /// The pair that most publishers used on that day. Without a date, the newest.
 pub fn of_day(date: Option<i64>) -> Pair {
     pair(ERAS.iter().rposition(|era| date.is_none_or(|date| era.since <= date)).unwrap_or_default())
+}
+
+/// Stands for the newest version with this major number.
+pub fn newest_of(major: u64) -> Version {
+    Version::new(major, NEWEST, 0)
+}
+
+/// The pair with the newest node of another major version, and an npm that runs on it. `None` if nothing would change, or if that
+/// node is too old to build with.
+pub fn with_node(own: &Pair, major: u64) -> Option<Pair> {
+    let node = newest_of(major);
+    let mut known = [own.npm.clone()].into_iter().chain((0..ERAS.len()).rev().map(|at| pair(at).npm));
+    let npm = known.find(|npm| runs_on(npm, &node))?;
+    (major != own.node.major && major >= OLDEST_FOR_WORKSPACES.node.major).then_some(Pair { node, npm })
 }
 
 fn pair(at: usize) -> Pair {

@@ -3,14 +3,15 @@
 //! - npm packs the manifest unchanged.
 //! - pnpm rewrites it: without scripts that only publishing runs, with the values of `publishConfig`, and without a
 //!   newline at the end. It uses zlib's default compression, which npm has not used since version 7.
+//! - yarn 1 writes an entry for the top folder. Later versions write a fixed time of their own.
 //! - lerna adds the commit to the manifest and then packs with npm.
 
 use std::ops::RangeInclusive;
 
 use quorate_registries::npm::packument::word;
 use semver::Version;
-use serde_json::Value;
 
+use super::manager::{Manager, own, pnpm};
 use crate::npm::release::{Archive, GzipHeader};
 use crate::npm::source::{IGNORE_FILE, Project};
 
@@ -22,25 +23,33 @@ pub enum Packer {
     Npm,
     /// This version of pnpm, or the nearest one.
     Pnpm(Version),
+    /// This version of yarn, or the nearest one.
+    Yarn(Version),
 }
 
-/// Since when most publishers used each major version of pnpm, in Unix seconds.
-const MAJORS: [(i64, u64); 5] = [
-    (0, 6),
-    (1_651_363_200, 7),  // 2022-05
-    (1_679_875_200, 8),  // 2023-03-27
-    (1_713_225_600, 9),  // 2024-04-16
-    (1_736_294_400, 10), // 2025-01-08
-];
+impl Packer {
+    /// The tool, unless it is npm.
+    pub fn manager(&self) -> Option<Manager> {
+        match self {
+            Self::Npm => None,
+            Self::Pnpm(version) => Some(Manager::Pnpm(version.clone())),
+            Self::Yarn(version) => Some(Manager::Yarn(version.clone())),
+        }
+    }
+}
+
 /// A tool that copies a package without what only its developers need, and publishes the copy.
 pub const CLEANER: &str = "clean-publish";
-/// A minor version that does not exist. The nearest older one is then the newest of its major version.
-const NEWEST_MINOR: u64 = 999;
 
 /// Finds the tool that packed a published tarball of this project.
 pub fn packer(archive: &Archive, project: &Project, date: Option<i64>) -> Packer {
     let is_anew = archive.manifest_text != project.manifest_text && !archive.manifest_text.ends_with(b"\n");
-    if archive.has_npm_times && !archive.gzip.is_strongest() && is_anew { Packer::Pnpm(pnpm(project, date)) } else { Packer::Npm }
+    match own(project, date) {
+        _ if archive.has_npm_times && !archive.gzip.is_strongest() && is_anew => Packer::Pnpm(pnpm(project, date)),
+        Some(Manager::Yarn(version)) if version.major > 1 && archive.has_yarn_times => Packer::Yarn(version),
+        Some(Manager::Yarn(version)) if version.major == 1 && archive.has_top_entry => Packer::Yarn(version),
+        _ => Packer::Npm,
+    }
 }
 
 /// Whether `clean-publish` prepared the package: the project requires it, and what it removes was not published.
@@ -76,23 +85,8 @@ pub fn majors(archive: &Archive, project: &Project) -> RangeInclusive<u64> {
 pub fn gzip_of_npm(archive: &Archive, packer: &Packer) -> GzipHeader {
     match packer {
         Packer::Npm => archive.gzip,
-        Packer::Pnpm(_) => GzipHeader { extra_flags: 2, ..archive.gzip },
+        Packer::Pnpm(_) | Packer::Yarn(_) => GzipHeader { extra_flags: 2, ..archive.gzip },
     }
-}
-
-/// The pnpm version that the project names, else the usual one of the time.
-fn pnpm(project: &Project, date: Option<i64>) -> Version {
-    let asked = [Some(&project.manifest), project.workspace.as_ref()].into_iter().flatten().find_map(asked_for);
-    asked.unwrap_or_else(|| {
-        let of_day = MAJORS.iter().rev().find(|(since, _)| date.is_none_or(|date| *since <= date));
-        Version::new(of_day.map_or(MAJORS[0].1, |(_, major)| *major), NEWEST_MINOR, 0)
-    })
-}
-
-/// Reads a field such as `"packageManager": "pnpm@8.14.0+sha256.…"`.
-fn asked_for(manifest: &Value) -> Option<Version> {
-    let text = word(&manifest["packageManager"])?.strip_prefix("pnpm@")?;
-    Version::parse(text.split('+').next()?).ok()
 }
 
 /// The commit to write into the manifest, if the published manifest names one and the source does not. It is always the
@@ -105,6 +99,7 @@ pub fn stamp(archive: &Archive, project: &Project, commit: Option<&str>) -> Opti
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::npm::plan::era::newest_of;
     use serde_json::json;
 
     fn project(text: &str) -> Project {
@@ -121,8 +116,8 @@ mod tests {
     fn pnpm_is_recognised_by_a_rewritten_manifest() {
         let source = project("{\n  \"name\": \"demo\"\n}\n");
         let anew = "{\n  \"name\": \"demo\"\n}";
-        assert_eq!(packer(&archive(anew, 0), &source, Some(1_700_000_000)), Packer::Pnpm(Version::new(8, NEWEST_MINOR, 0)));
-        assert_eq!(packer(&archive(anew, 0), &source, Some(1_000_000_000)), Packer::Pnpm(Version::new(6, NEWEST_MINOR, 0)));
+        assert_eq!(packer(&archive(anew, 0), &source, Some(1_700_000_000)), Packer::Pnpm(newest_of(8)));
+        assert_eq!(packer(&archive(anew, 0), &source, Some(1_000_000_000)), Packer::Pnpm(newest_of(6)));
         // The newer clients of npm compress otherwise, and the older ones take the manifest as it is.
         assert_eq!(packer(&archive(anew, 2), &source, None), Packer::Npm);
         assert_eq!(packer(&archive(anew, 0), &project(anew), None), Packer::Npm);

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::PathBuf;
+use std::slice;
 
 use quorate_proto::result::Assist;
 use quorate_registries::npm::PackageName;
@@ -14,6 +15,8 @@ use crate::npm::source::siblings::Sibling;
 
 /// Longest name of a script to run, in bytes.
 const NAME_BYTES_MAX: usize = 100;
+/// The scripts that packing runs, in order.
+const PACKING: [&str; 3] = ["prepublish", "prepack", "prepare"];
 /// Programs that only set up a developer's checkout. They make no published files.
 const CHECKOUT_TOOLS: [&str; 8] = ["husky", "is-ci", "pinst", "simple-git-hooks", "lefthook", "git", "patch-package", "not-in-publish"];
 /// Programs that build with tools from a network, which a build has not.
@@ -36,7 +39,7 @@ pub struct Step {
 impl fmt::Display for Step {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.of {
-            Owner::Package | Owner::Workspace => f.write_str(&self.script),
+            Owner::Package | Owner::Publishing | Owner::Workspace => f.write_str(&self.script),
             Owner::Sibling(folder) => write!(f, "{}:{}", folder.display(), self.script),
         }
     }
@@ -47,6 +50,8 @@ impl fmt::Display for Step {
 pub enum Owner {
     /// The package's own.
     Package,
+    /// The package's own, for a script that the build may do without. Some such scripts need the publisher's account.
+    Publishing,
     /// The one of its workspace.
     Workspace,
     /// The one of another package of the workspace, in this folder.
@@ -63,7 +68,7 @@ pub fn is_built(manifest: &Value) -> bool {
 /// These are the scripts that packing runs. If none of them makes files but some are missing, the build steps of
 /// publishing scripts are used instead.
 pub fn steps(manifest: &Value, missing: &[&str], assists: &mut Vec<Assist>) -> Vec<Step> {
-    let packing: Vec<_> = ["prepublish", "prepack", "prepare"].into_iter().filter(|name| script(manifest, name).is_some()).collect();
+    let packing: Vec<_> = PACKING.into_iter().filter(|name| script(manifest, name).is_some()).collect();
     let making: Vec<_> = packing.iter().copied().filter(|name| script(manifest, name).is_some_and(makes)).collect();
     for idle in packing.iter().filter(|name| !making.contains(name)) {
         assists.push(assist("skipped-script", idle, "it only sets up a developer's checkout and makes no published files"));
@@ -92,6 +97,48 @@ pub fn steps(manifest: &Value, missing: &[&str], assists: &mut Vec<Assist>) -> V
     steps.into_iter().filter(|name| name.len() <= NAME_BYTES_MAX).map(|name| Step { script: name.to_owned(), of: Owner::Package }).collect()
 }
 
+/// Adds `prepublishOnly` where `npm publish` runs it: before the scripts of packing.
+///
+/// If it only calls other scripts, those that make files stand for it, unless they run anyway.
+pub fn add_publishing(manifest: &Value, steps: &mut Vec<Step>) {
+    let step = |name: &str| Step { script: name.to_owned(), of: Owner::Publishing };
+    let Some(text) = script(manifest, "prepublishOnly") else { return };
+    let names = if commands(text).any(|command| makes(command) && called(manifest, command).is_empty()) {
+        // `build` would run twice.
+        steps.retain(|known| known.script != "build" || !reaches(manifest, &[step("prepublishOnly")], "build"));
+        vec!["prepublishOnly"]
+    } else {
+        called(manifest, text).into_iter().filter(|name| !is_idle(name) && name.len() <= NAME_BYTES_MAX).collect()
+    };
+    for name in names {
+        if !reaches(manifest, steps, name) {
+            steps.insert(steps.iter().take_while(|known| !PACKING.contains(&known.script.as_str())).count(), step(name));
+        }
+    }
+}
+
+/// The scripts to run if published files are still missing after the steps: `build`, and then the steps again.
+///
+/// Many publishers run `build` themselves, and their `prepare` or `prepack` does something else.
+pub fn reserve(manifest: &Value, steps: &[Step]) -> Vec<Step> {
+    let certain: Vec<_> = steps.iter().filter(|step| step.of == Owner::Package || step.script == "build").cloned().collect();
+    if script(manifest, "build").is_none() || reaches(manifest, &certain, "build") {
+        return Vec::new();
+    }
+    let again = steps.iter().filter(|step| !reaches(manifest, slice::from_ref(step), "build")).map(|step| step.script.as_str());
+    ["build"].into_iter().chain(again).map(|name| Step { script: name.to_owned(), of: Owner::Publishing }).collect()
+}
+
+/// Whether the steps run the commands of this script.
+fn reaches(manifest: &Value, steps: &[Step], name: &str) -> bool {
+    script(manifest, name).is_some_and(|text| texts(manifest, steps).contains(&text))
+}
+
+/// The scripts that a command runs, and that only check files.
+pub fn checks(command: &str) -> Vec<String> {
+    runs(command).into_iter().filter(|name| CHECKS.contains(&first_word(name))).map(str::to_owned).collect()
+}
+
 /// Chooses the workspace's scripts that build a package without build scripts of its own.
 pub fn steps_of_workspace(workspace: &Value, missing: &[&str], assists: &mut Vec<Assist>) -> Vec<Step> {
     // Skipped scripts of the workspace do not concern the package, so their assists are dropped.
@@ -107,7 +154,10 @@ pub fn steps_of_siblings(siblings: &[Sibling], assists: &mut Vec<Assist>) -> Vec
     let of = |sibling: &Sibling| {
         let owner = Owner::Sibling(sibling.folder.clone());
         // Their built files are missing in a source. It does not matter here which ones.
-        steps(&sibling.manifest, &["dist"], &mut Vec::new()).into_iter().map(move |step| Step { of: owner.clone(), ..step })
+        let mut steps = steps(&sibling.manifest, &["dist"], &mut Vec::new());
+        let reserve = reserve(&sibling.manifest, &steps).into_iter().take(1);
+        steps.splice(0..0, reserve);
+        steps.into_iter().map(move |step| Step { of: owner.clone(), ..step })
     };
     let steps: Vec<Step> = siblings.iter().flat_map(of).collect();
     if !steps.is_empty() {
@@ -148,10 +198,12 @@ pub fn called_packages(manifest: &Value, steps: &[Step]) -> Vec<String> {
 /// most likely older than the artifact and does not need it. Tools may be required by the workspace only.
 pub fn called_packages_of<'a>(manifest: &'a Value, workspace: Option<&'a Value>, steps: &[Step]) -> Vec<String> {
     let texts = texts(manifest, steps);
-    let words: Vec<&str> = texts.iter().flat_map(|text| text.split(|c: char| c.is_whitespace() || "&|;()\"'".contains(c))).collect();
+    let words: Vec<&str> = texts.iter().flat_map(|text| text.split(|c: char| c.is_whitespace() || "&|;()[]\"'".contains(c))).collect();
     let is_called = |name: &PackageName| {
         let programs = programs(name.as_str());
-        words.iter().any(|word| *word == name.as_str() || *word == name.bare() || programs.contains(word))
+        // A plugin may be named by one of its files.
+        let is_inside = |word: &str| word.strip_prefix(name.as_str()).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
+        words.iter().any(|word| is_inside(word) || *word == name.bare() || programs.contains(word))
     };
     let kinds = |manifest: &'a Value| ["dependencies", "devDependencies"].map(|kind| &manifest[kind]);
     let required = [Some(manifest), workspace].into_iter().flatten().flat_map(kinds).filter_map(Value::as_object).flatten();
@@ -315,6 +367,25 @@ mod tests {
     }
 
     #[test]
+    fn publishing_runs_its_script_before_those_of_packing() {
+        let planned = |scripts: Value| {
+            let manifest = json!({ "scripts": scripts });
+            let mut steps = steps(&manifest, &["a.js"], &mut Vec::new());
+            add_publishing(&manifest, &mut steps);
+            [&steps, &reserve(&manifest, &steps)].map(|steps| steps.iter().map(Step::to_string).collect::<Vec<_>>().join(" "))
+        };
+        assert_eq!(planned(json!({ "prepublishOnly": "npm run build", "prepare": "hooks", "build": "tsc" })), ["build prepare", ""]);
+        assert_eq!(
+            planned(json!({ "prepublishOnly": "node a.js", "prepare": "b", "prepack": "c" })),
+            ["prepublishOnly prepack prepare", ""]
+        );
+        assert_eq!(planned(json!({ "prepublishOnly": "node docs.js", "build": "tsc" })), ["build prepublishOnly", ""]);
+        assert_eq!(planned(json!({ "prepublishOnly": "yarn build && node docs.js", "build": "tsc" })), ["prepublishOnly", "build"]);
+        assert_eq!(planned(json!({ "prepublishOnly": "npm run build", "prepack": "npm run build", "build": "tsc" })), ["prepack", ""]);
+        assert_eq!(planned(json!({ "prepublishOnly": "git push", "prepare": "hooks", "build": "tsc" })), ["prepare", "build prepare"]);
+    }
+
+    #[test]
     fn checks_are_skipped_unless_something_is_built_before_them() {
         let scripts = json!({
             "prepare": "npm run lint && npm run clean && npm test && npm run test:size", "pretest": "tsc", "test": "x", "lint": "x", "clean": "x",
@@ -360,6 +431,9 @@ mod tests {
         });
         let steps = [Step { script: "prepack".to_owned(), of: Owner::Package }];
         assert_eq!(called_packages(&manifest, &steps), ["npmignore@0.3.0", "rimraf@3"]);
+        let required = json!({ "@s/a": "1", "b": "2", "plugin": "3" });
+        let plugins = json!({ "scripts": { "prepack": "bundle -g [@s/a --keep] -p b/plugin" }, "devDependencies": required });
+        assert_eq!(called_packages(&plugins, &steps), ["@s/a@1", "b@2"]);
     }
 
     #[test]

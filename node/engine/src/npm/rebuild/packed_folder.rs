@@ -10,22 +10,22 @@ const NAMES: [&str; 8] = ["build", "dist", "lib", "npm", "npmDist", "out", "pack
 
 /// The folder that has the most of the published files: `own`, or a folder with a manifest in it.
 pub fn packed_folder(tree: &Path, own: &Path, published: &[String]) -> io::Result<PathBuf> {
-    let has = |folder: &Path, file: &str| tree::open(tree, &folder.join(file)).map(|file| file.is_some());
-    let count = |folder: &Path| {
-        let found = published.iter().map(|file| has(folder, file));
-        found.collect::<io::Result<Vec<_>>>().map(|found| found.into_iter().filter(|is_there| *is_there).count())
-    };
-    let (mut best, mut most) = (own.to_owned(), count(own)?);
+    let (mut best, mut most) = (own.to_owned(), count(tree, own, published)?);
     for name in NAMES {
         let folder = own.join(name);
-        if has(&folder, "package.json")? {
-            let files = count(&folder)?;
+        if tree::open(tree, &folder.join("package.json"))?.is_some() {
+            let files = count(tree, &folder, published)?;
             if files > most {
                 (best, most) = (folder, files);
             }
         }
     }
     Ok(best)
+}
+
+/// How many of the files a folder has.
+pub fn count(tree: &Path, folder: &Path, files: &[String]) -> io::Result<usize> {
+    files.iter().map(|file| Ok(usize::from(tree::open(tree, &folder.join(file))?.is_some()))).sum()
 }
 
 #[cfg(test)]

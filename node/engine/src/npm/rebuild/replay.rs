@@ -32,7 +32,7 @@ pub async fn fits(build_dir: &BuildDir, node: &Equipment, published: &[u8], gzip
     let level = if gzip.is_strongest() { "strongest" } else { "default" };
     let program = node.node.display().to_string();
     let argv = [program.as_str(), "-e", REPLAY, &format!("{SOURCE}/published.tgz"), level].map(str::to_owned).into();
-    let bench = Bench { build: node.clone(), pack: node.clone() };
+    let bench = Bench::new(node.clone(), node.clone());
     let finished = build_dir.run(bench.task(node, argv, Network::None, Mode::ReadOnly)).await?;
     Ok(finished.exit == Exit::Code(SAME))
 }

@@ -25,6 +25,8 @@ const MEMBERS_MAX: usize = 50_000;
 const GLOBAL_BYTES_MAX: u64 = 64 << 10;
 /// The time that npm writes for every file since version 6: 1985-10-26T08:15:00Z.
 const NPM_TIME: u64 = 499_162_500;
+/// The time that yarn writes for every file since version 2: 1984-06-22T21:50:00Z.
+const YARN_TIME: u64 = 456_789_000;
 
 /// Facts from the bytes of a published tarball.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -33,6 +35,10 @@ pub struct Archive {
     pub gzip: GzipHeader,
     /// Whether all files have the fixed time that npm writes.
     pub has_npm_times: bool,
+    /// Whether all files have the fixed time that yarn 2 and later write.
+    pub has_yarn_times: bool,
+    /// Whether the top folder has an entry of its own, as yarn 1 writes it.
+    pub has_top_entry: bool,
     /// `package.json`; null if there is none.
     pub manifest: Value,
     /// The bytes of `package.json`.
@@ -110,6 +116,7 @@ pub fn read_members(tar: impl Read) -> io::Result<Archive> {
             times.insert(entry.header().mtime().unwrap_or_default());
         }
         let name = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
+        archive.has_top_entry |= name == "package";
         // npm names the top folder `package`, but other tools use other names.
         let inside = name.split_once('/').map(|(_, inside)| inside).filter(|inside| !inside.is_empty() && !inside.ends_with('/'));
         if let Some((top, _)) = name.split_once('/').filter(|_| archive.top.is_empty()) {
@@ -132,6 +139,7 @@ pub fn read_members(tar: impl Read) -> io::Result<Archive> {
         io::copy(&mut entry, &mut io::sink())?;
     }
     archive.has_npm_times = times.len() == 1 && times.contains(&NPM_TIME);
+    archive.has_yarn_times = times.len() == 1 && times.contains(&YARN_TIME);
     Ok(archive)
 }
 

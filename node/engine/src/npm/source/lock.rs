@@ -24,6 +24,8 @@ pub type Choices = BTreeMap<String, String>;
 pub struct Lock {
     /// The tool that wrote it.
     pub kind: LockKind,
+    /// The version of its format, as pnpm and yarn 2 or later write it. Else empty.
+    pub format: String,
     /// The versions in it.
     pub pins: Pins,
     /// The version of each requirement, if the file states it. Only yarn's does.
@@ -88,7 +90,14 @@ pub fn parse(kind: LockKind, bytes: &[u8]) -> Lock {
         LockKind::Pnpm => (pnpm_pins(&text), false),
     };
     let names = pins.iter().filter_map(|pin| pin.installed.clone()).collect();
-    let mut lock = Lock { kind, pins: Pins::new(), choices: Choices::new(), names, has_workspaces };
+    let mut lock = Lock {
+        kind,
+        format: format(&text).unwrap_or_default().to_owned(),
+        pins: Pins::new(),
+        choices: Choices::new(),
+        names,
+        has_workspaces,
+    };
     let valid = |pin: Pin| Some((pin.name.parse().ok()?, version(pin.version.as_deref()?)?.to_string(), pin));
     for (name, version, pin) in pins.into_iter().filter_map(valid).take(PINS_MAX) {
         for (required, range) in &pin.requests {
@@ -103,6 +112,12 @@ pub fn parse(kind: LockKind, bytes: &[u8]) -> Lock {
         *pinned = pinned.take().or(pin.integrity.filter(|text| (1..=INTEGRITY_BYTES_MAX).contains(&text.len())));
     }
     lock
+}
+
+fn format(text: &str) -> Option<&str> {
+    let mut lines = text.lines().skip_while(|line| !line.starts_with("lockfileVersion:") && !line.starts_with("__metadata:"));
+    let (_, value) = lines.find(|line| !line.starts_with("__metadata:"))?.split_once(':')?;
+    Some(value.trim_matches([' ', '\'', '"']))
 }
 
 #[cfg(test)]

@@ -38,9 +38,14 @@ pub fn needed(tree: &Path, root: &Path, folder: &Path, manifest: &Value) -> Resu
 
 fn add(manifest: &Value, known: &mut BTreeMap<String, Sibling>, ordered: &mut Vec<Sibling>) {
     let kinds = ["dependencies", "devDependencies"].map(|kind| &manifest[kind]);
-    for name in kinds.into_iter().filter_map(Value::as_object).flat_map(|required| required.keys()) {
+    let required = kinds.into_iter().filter_map(Value::as_object).flat_map(|required| required.keys().cloned());
+    // The task runner nx has further requirements, under names of its own.
+    let implicit = manifest["nx"]["implicitDependencies"].as_array().into_iter().flatten();
+    let named = |wanted: &Value| known.iter().find(|(name, one)| *wanted == **name || one.manifest["nx"]["name"] == *wanted);
+    let names: Vec<String> = required.chain(implicit.filter_map(named).map(|(name, _)| name.clone())).collect();
+    for name in names {
         // Each package is taken once, so packages that need each other end here.
-        if let Some(sibling) = known.remove(name) {
+        if let Some(sibling) = known.remove(&name) {
             add(&sibling.manifest, known, ordered);
             ordered.push(sibling);
         }
@@ -66,5 +71,7 @@ mod tests {
         let found = needed(dir.path(), Path::new("top"), Path::new("top/packages/demo"), &manifest).unwrap();
         let folders: Vec<_> = found.iter().filter_map(|sibling| sibling.folder.to_str()).collect();
         assert_eq!(folders, ["top/packages/c", "top/packages/b", "top/packages/a"]);
+        let implicit = json!({ "nx": { "implicitDependencies": ["a"] } });
+        assert_eq!(needed(dir.path(), Path::new("top"), Path::new("top/packages/demo"), &implicit).unwrap(), found);
     }
 }

@@ -77,7 +77,7 @@ impl GitAccess {
     }
 
     /// Opens the repository at an address if it has a commit, which is copied from a forge if necessary.
-    pub(super) async fn with_commit(&self, address: &str, commit: &str, cache: &Cache) -> Result<Option<Repository>, ResolveError> {
+    pub(crate) async fn with_commit(&self, address: &str, commit: &str, cache: &Cache) -> Result<Option<Repository>, ResolveError> {
         // A commit never changes, so any stored list will do if the copy has it.
         for published_at in [Some(Timestamp::from_unix_seconds(0)), None] {
             let target = match self.locate(address, published_at, cache).await {

@@ -12,7 +12,7 @@ use super::*;
 const MANIFEST: &str = "{\n  \"name\": \"demo\",\n  \"version\": \"1.0.0\",\n  \"repository\": \"github:example/demo\"\n}\n";
 
 /// Writes files into a new repository, with one commit and the tag of version 1.0.0.
-fn commit(repository: &Path, files: &[(&str, &str)]) {
+pub(super) fn commit(repository: &Path, files: &[(&str, &str)]) {
     for (name, text) in files {
         let path = repository.join(name);
         std::fs::create_dir_all(path.parent().unwrap()).unwrap();
@@ -21,12 +21,12 @@ fn commit(repository: &Path, files: &[(&str, &str)]) {
     tagged(repository);
 }
 
-async fn published(bench: Bench, mut listed: Vec<Listed>, package: Vec<u8>) -> Finding {
+pub(super) async fn published(bench: Bench, mut listed: Vec<Listed>, package: Vec<u8>) -> Finding {
     listed.push(Listed::new("demo", "1.0.0", PUBLISHED, package));
     rebuilt(Release { bench, listed }).await.unwrap()
 }
 
-fn assists(finding: &Finding) -> Vec<&str> {
+pub(super) fn assists(finding: &Finding) -> Vec<&str> {
     finding.assists.iter().map(|assist| assist.name.as_str()).filter(|name| *name != "nearest-toolchain").collect()
 }
 
@@ -156,7 +156,7 @@ async fn a_build_that_needs_a_network_is_not_begun() {
 }
 
 /// Serves the packages of `listed`, and leads to this machine's own registry for all others.
-async fn registry_and_beyond(listed: Vec<Listed>, beyond: url::Url) -> String {
+pub(super) async fn registry_and_beyond(listed: Vec<Listed>, beyond: url::Url) -> String {
     let own = registry(listed, &Counted::default()).await;
     let lead = move |uri: Uri| {
         let base = if uri.path().starts_with("/demo") { &own } else { beyond.as_str() };

@@ -1,0 +1,154 @@
+//! Gets the tools for one attempt: node, npm, and the project's own package manager.
+
+use std::io;
+use std::sync::PoisonError;
+
+use quorate_proto::result::{Assist, Phase};
+use quorate_registries::npm::registry::Registry;
+use semver::Version;
+
+use super::Npm;
+use super::environment::machine;
+use super::plan::Work;
+use super::plan::era::{self, Basis, NEWEST, Pair, Zlib};
+use super::plan::manager::Manager;
+use super::plan::packer::{self, Packer};
+use super::rebuild::bench::{Bench, Equipment, Program};
+use super::rebuild::replay;
+use super::release::Facts;
+use super::toolchain::{Source, ToolchainError, entry_point, is_native, tool};
+use crate::build_dir::{BuildError, Failure};
+use crate::definition::Field;
+use crate::ecosystem::{NEAREST_TOOLCHAIN, ToolchainUse, assist};
+use crate::release::Release;
+use crate::toolchain::{Kind, Toolchain};
+
+/// Facts that choose among the versions of node and npm.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Choice {
+    /// When the package was made, in Unix seconds.
+    pub date: Option<i64>,
+    /// The place in the list of likely versions.
+    pub rank: usize,
+    /// The major version of node that the release workflow sets up.
+    pub node: Option<u64>,
+}
+
+impl Npm {
+    /// Finds the zlib line that compressed the published file: compresses its content again with each line.
+    async fn zlib(&self, release: &Release<Facts>, basis: &Basis, source: &Source) -> Result<Option<Zlib>, BuildError> {
+        let known = || self.replayed.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(zlib) = known().get(&release.digest).copied() {
+            return Ok(zlib);
+        }
+        let mut found = None;
+        // A file that was not packed on Linux may come from another zlib, which cannot be tested here.
+        if !basis.gzip.is_foreign() && release.registry.size_bytes <= replay::REPLAYED_BYTES_MAX {
+            let published = tokio::fs::read(&release.path).await?;
+            for version in era::representatives(basis) {
+                let node = classify(source.get(Kind::Node, &version).await)?;
+                let build_dir = self.context.build_dir(self.context.limits.clone())?;
+                if replay::fits(&build_dir, &equipment(&node, &node)?, &published, basis.gzip).await? {
+                    found = Some(Zlib::of(&version));
+                    break;
+                }
+            }
+        }
+        known().insert(release.digest, found);
+        Ok(found)
+    }
+
+    /// Gets the tools for one attempt, and the assists that describe them.
+    pub(super) async fn bench(
+        &self,
+        release: &Release<Facts>,
+        choice: Choice,
+        work: &Work,
+    ) -> Result<(Bench, Option<Zlib>, Vec<Assist>), BuildError> {
+        let Choice { date, rank, .. } = choice;
+        let facts = &release.facts;
+        let set = |name: &str| release.settings.get(&Field::Tool(name.to_owned())).and_then(|text| text.parse().ok());
+        let (npm, node) = (set("npm").or(facts.npm_version.clone()), set("node").or(facts.node_version.clone()));
+        let hinted = choice.node.filter(|_| node.is_none() && work.is_built());
+        let gzip = packer::gzip_of_npm(&facts.archive, &work.packer);
+        let basis = Basis { npm, node, zlib: None, gzip, majors: Some(work.majors.clone()), date };
+        if self.context.toolchains == ToolchainUse::Machine {
+            let own = machine().await?;
+            let words = own.tools.iter().map(|tool| format!("{} {}", tool.name, tool.version)).collect::<Vec<_>>().join(", ");
+            let machine_only = assist(NEAREST_TOOLCHAIN, &words, "only the node and npm of this machine are allowed");
+            return Ok((Bench::new(own.clone(), own), None, vec![machine_only]));
+        }
+        let base = self.default_registry().await.map_err(|error| BuildError::Registry(error.to_string()))?;
+        let source = Source { registry: Registry::new(self.context.http.clone(), base), cache: self.context.cache.clone() };
+        let (pairs, zlib) = if release.way.newest_tools {
+            (vec![era::of_day(date)], None)
+        } else {
+            let zlib = if work.packer == Packer::Npm { self.zlib(release, &basis, &source).await? } else { None };
+            (era::pairs(&Basis { zlib, ..basis }), zlib)
+        };
+        let pack = pairs.get(rank).ok_or_else(|| Failure::found(Phase::Plan, "no other version of node and npm is left to try"))?;
+        let mut build = era::builder(pack, date, work.is_linked);
+        let mut assists = Vec::new();
+        // An older node than usual is only worth its download if the whole workflow is followed.
+        let hinted = hinted.filter(|major| work.recipe.is_some() || *major > build.node.major);
+        if let Some(other) = hinted.and_then(|major| era::with_node(&build, major)) {
+            assists.push(assist("workflow-tool", &format!("node {}", other.node.major), "the release workflow sets it up"));
+            build = other;
+        }
+        let building = pair(&source, &build, &mut assists).await?;
+        let is_same = build == *pack || work.packer != Packer::Npm;
+        let packing = if is_same { building.clone() } else { pair(&source, pack, &mut assists).await? };
+        let mut bench = Bench::new(building, packing);
+        if let Some(manager) = work.manager() {
+            bench.other = Some(program(&source, &bench.build, manager, &mut assists).await?);
+        }
+        if let Some(Program { tool, .. }) = bench.other.as_ref().filter(|_| work.packer != Packer::Npm) {
+            assists.push(assist("packer", &format!("{} {}", tool.name, tool.version), "the published file has the form that it writes"));
+        }
+        Ok((bench, zlib, assists))
+    }
+}
+
+async fn pair(source: &Source, wanted: &Pair, assists: &mut Vec<Assist>) -> Result<Equipment, BuildError> {
+    let node = get(source, Kind::Node, &wanted.node, assists).await?;
+    let npm = get(source, Kind::Npm, &wanted.npm, assists).await?;
+    Ok(equipment(&node, &npm)?)
+}
+
+async fn program(source: &Source, with: &Equipment, manager: Manager, assists: &mut Vec<Assist>) -> Result<Program, BuildError> {
+    let kind = if matches!(manager, Manager::Pnpm(_)) { Kind::Pnpm } else { Kind::Yarn };
+    let got = get(source, kind, manager.version(), assists).await?;
+    let node = (!is_native(&got)).then(|| with.node.clone());
+    let mut command: Vec<_> =
+        node.into_iter().chain([std::path::absolute(entry_point(&got))?]).map(|path| path.display().to_string()).collect();
+    if kind == Kind::Pnpm && manager.version().major >= 9 {
+        // The project's settings win over variables. With this one, pnpm installs again before each script.
+        command.push("--config.verify-deps-before-run=false".to_owned());
+    }
+    Ok(Program { manager, command, folder: std::path::absolute(&got.folder)?, tool: tool(&got) })
+}
+
+async fn get(source: &Source, kind: Kind, wanted: &Version, assists: &mut Vec<Assist>) -> Result<Toolchain, BuildError> {
+    let got = classify(source.get(kind, wanted).await)?;
+    if got.version != wanted.to_string() && wanted.minor != NEWEST {
+        assists.push(assist(NEAREST_TOOLCHAIN, &format!("{kind} {}", got.version), &format!("the registry has no {kind} {wanted}")));
+    }
+    Ok(got)
+}
+
+fn equipment(node: &Toolchain, npm: &Toolchain) -> io::Result<Equipment> {
+    let folders = [node, npm].map(|toolchain| std::path::absolute(&toolchain.folder));
+    let [node_program, npm_script] = [entry_point(node), entry_point(npm)].map(std::path::absolute);
+    let mut folders = folders.into_iter().collect::<io::Result<Vec<_>>>()?;
+    folders.dedup();
+    Ok(Equipment { node: node_program?, npm: npm_script?, folders, tools: vec![tool(node), tool(npm)] })
+}
+
+fn classify(got: Result<Toolchain, ToolchainError>) -> Result<Toolchain, BuildError> {
+    got.map_err(|error| match error {
+        ToolchainError::Registry(error) if error.is_temporary() => BuildError::Registry(crate::proxy::describe(&error)),
+        ToolchainError::NotOffered(_) => BuildError::Registry(error.to_string()),
+        ToolchainError::Disk(error) => BuildError::Disk(error),
+        error => Failure::found(Phase::Plan, crate::proxy::describe(&error)).into(),
+    })
+}
