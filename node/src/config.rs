@@ -212,6 +212,8 @@ pub struct RegistryConfig {
     pub deb: DebConfig,
     /// `[registry.conda]`: a mirror of conda-forge, for toolchains. Default: the one in `.condarc`, else the channel itself.
     pub conda: RegistryAddress,
+    /// `[registry.go]`: the proxy for the modules of Go programs. Default: the one that Go uses.
+    pub go: RegistryAddress,
 }
 
 /// `[registry.deb]`: Debian's archive.
@@ -261,7 +263,8 @@ impl RegistryConfig {
             PackageType::Cargo => &self.cargo.index_url,
             PackageType::Deb => &self.deb.index_url,
         };
-        let others = [(quorate_engine::toolchain::download::REGISTRY, &self.conda.index_url)];
+        let others =
+            [(quorate_engine::toolchain::download::REGISTRY, &self.conda.index_url), (quorate_engine::go::REGISTRY, &self.go.index_url)];
         let all = PackageType::ALL.into_iter().map(|kind| (kind.as_str(), url(kind))).chain(others);
         all.filter_map(|(kind, url)| Some((kind.to_owned(), url.clone()?))).collect()
     }

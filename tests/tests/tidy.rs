@@ -112,7 +112,7 @@ const ENGINE_LAYERS: &[&[&str]] = &[
     &["account", "changes", "doctor", "environment"],
     &["fetch"],
     &["ecosystem"],
-    &["cargo", "deb", "npm", "pypi"],
+    &["cargo", "deb", "go", "npm", "pypi"],
     &["pipeline"],
 ];
 

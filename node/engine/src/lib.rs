@@ -6,6 +6,7 @@
 //! Each ecosystem has one module: [`cargo`], [`deb`], [`npm`], [`pypi`]. It implements the trait in [`ecosystem`] with the
 //! shared stages: `registry` → [`release`] → [`resolve`] → [`account`] → [`fetch`] → [`rebuild`] → [`mod@compare`].
 //! [`pipeline`] runs the stages in this order, and alone knows every ecosystem. No stage calls an earlier one.
+//! [`go`] compiles the Go programs that packages of npm and PyPI contain.
 //!
 //! The sandbox runs its stages by starting the calling program again. So `main` must call [`sandbox::intercept`] first,
 //! before it parses arguments or starts a thread.
@@ -23,6 +24,7 @@ pub mod ecosystem;
 pub mod environment;
 pub mod fetch;
 pub mod finding;
+pub mod go;
 pub mod intermediates;
 pub mod npm;
 pub mod pipeline;

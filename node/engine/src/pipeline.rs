@@ -16,6 +16,7 @@ mod large_files;
 mod lineage;
 mod locate;
 mod ordered;
+mod programs;
 mod record;
 mod shortfall;
 mod survey;

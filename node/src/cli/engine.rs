@@ -36,7 +36,7 @@ pub(crate) struct EngineArgs {
     /// Registry for a package type, such as `npm=http://127.0.0.1:4873/`
     ///
     /// Default: the registry that the machine's own package client uses. `conda` names a mirror of conda-forge, from which
-    /// cargo, Go and Python are downloaded.
+    /// cargo, Go and Python are downloaded. `go` names the proxy for the modules of Go programs.
     #[arg(long, value_name = "TYPE=URL", value_parser = typed)]
     registry: Vec<(String, String)>,
     /// Folder with reviewed definitions, one YAML file each
@@ -97,7 +97,7 @@ impl EngineArgs {
 }
 
 fn typed(text: &str) -> Result<(String, String), String> {
-    let kinds = [KINDS, &[quorate_engine::toolchain::download::REGISTRY]].concat();
+    let kinds = [KINDS, &[quorate_engine::toolchain::download::REGISTRY, quorate_engine::go::REGISTRY]].concat();
     let pair = text.split_once('=').filter(|(kind, _)| kinds.contains(kind));
     let (kind, url) = pair.ok_or_else(|| format!("expected TYPE=URL, where TYPE is one of {}", kinds.join(", ")))?;
     Ok((kind.to_owned(), url.to_owned()))

@@ -177,7 +177,7 @@ impl Engine {
         self.context.build_dir(self.context.limits.clone()).map_err(RebuildError::disk("creating a folder for the build"))
     }
 
-    async fn trial<E: Ecosystem>(
+    pub(super) async fn trial<E: Ecosystem>(
         &self,
         candidate: &Candidate,
         laid_out: &LaidOut<E::Manifest>,
@@ -239,7 +239,7 @@ impl Engine {
         Ok((built?, before))
     }
 
-    async fn compared<F>(&self, release: &Release<F>, built: &Built) -> Result<compare::Comparison, RebuildError> {
+    pub(super) async fn compared<F>(&self, release: &Release<F>, built: &Built) -> Result<compare::Comparison, RebuildError> {
         let (published, digest, name) = (release.path.clone(), release.digest, release.file.to_string());
         let rebuilt: Option<PathBuf> = self.cache().get(built.digest);
         let task = tokio::task::spawn_blocking(move || {
@@ -268,7 +268,7 @@ pub(super) async fn lay_out<E: Ecosystem>(
 }
 
 impl Trial {
-    fn of<M>(candidate: &Candidate, laid_out: &LaidOut<M>) -> Self {
+    pub(super) fn of<M>(candidate: &Candidate, laid_out: &LaidOut<M>) -> Self {
         let lacks = candidate.lacks.iter().map(|lack| Assist {
             name: INCOMPLETE_SOURCE.to_owned(),
             value: lack.to_string(),
@@ -301,7 +301,7 @@ impl Trial {
     }
 
     /// Records a failure. If the build tried to leave the sandbox, it is reported as a violation and not as a failed build.
-    fn failed(mut self, failure: Failure) -> Self {
+    pub(super) fn failed(mut self, failure: Failure) -> Self {
         self.violations.extend(failure.violations);
         self.cause = Some(failure.cause);
         let lacks = self.assists.iter().filter(|assist| assist.name == INCOMPLETE_SOURCE);
@@ -317,7 +317,7 @@ impl Trial {
         self
     }
 
-    fn compared(mut self, built: Built, compared: compare::Comparison) -> Self {
+    pub(super) fn compared(mut self, built: Built, compared: compare::Comparison) -> Self {
         self.violations.extend(built.violations.iter().cloned());
         self.assists.extend(built.assists.iter().cloned());
         let is_built = compared.outcome.rebuilt().is_some();

@@ -71,12 +71,16 @@ impl<E: Accounted> Judged for E {
         let mut ledger = survey.with_evidence(None, Ledger::of);
         record.lap("account");
         let accusation = survey.standing.before_build(&ledger);
+        let mut decided = None;
         let mut finding = match accusation {
             Some(Conclusion::UnexplainedCode) => {
                 record.unbuilt(target.release, Outcome::SourceUnavailable { summary: ONLY_INDEXED.to_owned() })
             }
             Some(_) => record.unbuilt(target.release, Outcome::SourceUnavailable { summary: lack(&survey) }),
-            None => Box::pin(engine.build(target, &survey, &ledger, record)).await?,
+            None => match Box::pin(engine.with_programs(target, (&survey, &ledger), &mut decided, record)).await? {
+                Some(finding) => finding,
+                None => Box::pin(engine.build(target, &survey, &ledger, record)).await?,
+            },
         };
         let kind = finding.source.as_ref().filter(|_| finding.outcome.rebuilt().is_some()).map(|source| source.kind);
         let is_verified = finding.outcome.reproduces() && survey.standing.is_believable;
@@ -93,7 +97,9 @@ impl<E: Accounted> Judged for E {
         }
         let mut conclusion = accusation.unwrap_or_else(|| survey.standing.after_build(&ledger, &finding.outcome, kind));
         let mut control = None;
-        if let Some(rebuilt) = &rebuilt {
+        if let Some(decided) = decided {
+            (conclusion, control) = decided.apply(&mut ledger, &survey.published);
+        } else if let Some(rebuilt) = &rebuilt {
             if survey.standing.must_weigh(conclusion) {
                 let differing = Differing { survey: &survey, finding: &finding, rebuilt, ledger: &ledger };
                 let weights;

@@ -1,6 +1,7 @@
 //! Rebuilds npm packages from a registry and a repository made in the test, with this machine's own npm.
 
 mod history;
+mod programs;
 mod publisher;
 mod steps;
 
