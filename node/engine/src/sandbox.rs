@@ -21,6 +21,7 @@ mod counters;
 mod decoy;
 mod init;
 mod launch;
+mod loader;
 mod log;
 mod output;
 mod relay;

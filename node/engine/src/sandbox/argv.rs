@@ -8,11 +8,15 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use super::init::{InitSpec, RelaySpec};
+use super::loader::Loader;
 use super::root::{self, Part};
 use super::{Command, HOME, Mode, Network, Root, SUBCOMMAND, SandboxError, seccomp};
 
 /// The path inside at which our own binary is mounted.
 const INIT_INSIDE: &str = "/run/quorate/init";
+/// The paths inside of the host's loader and libraries, for our own binary in another root.
+const LOADER_INSIDE: &str = "/run/quorate/loader";
+const LIBRARIES_INSIDE: &str = "/run/quorate/lib";
 /// The path inside at which the proxy's socket is mounted.
 const SOCKET_INSIDE: &str = "/run/quorate/proxy.sock";
 /// The user and group inside. Fixed, because some archives record them and must be equal on every node.
@@ -69,6 +73,8 @@ pub(super) enum Arg {
 /// The host paths that the argument list needs besides the command.
 pub(super) struct Setting<'a> {
     pub(super) init_binary: &'a Path,
+    /// What that binary needs from the host, if the root is another system.
+    pub(super) loader: Option<&'a Loader>,
     /// The host file and the path inside of each decoy.
     pub(super) decoys: &'a [(PathBuf, PathBuf)],
 }
@@ -121,6 +127,12 @@ pub(super) fn build(command: &Command, setting: &Setting<'_>) -> Result<Vec<Arg>
         list.bind(option, &bind.host, &bind.inside)?;
     }
     list.bind("--ro-bind", setting.init_binary, Path::new(INIT_INSIDE))?;
+    if let Some(loader) = setting.loader {
+        list.bind("--ro-bind", &loader.program, Path::new(LOADER_INSIDE))?;
+        for (name, library) in &loader.libraries {
+            list.bind("--ro-bind", library, &Path::new(LIBRARIES_INSIDE).join(name))?;
+        }
+    }
     if let Network::Proxy { socket, .. } = &command.network {
         list.bind("--ro-bind", socket, Path::new(SOCKET_INSIDE))?;
     }
@@ -129,8 +141,11 @@ pub(super) fn build(command: &Command, setting: &Setting<'_>) -> Result<Vec<Arg>
         list.bind("--ro-bind", host, inside)?;
     }
     // Bubblewrap makes `/` and `/dev` as writable tmpfs. They are sealed last, because later mounts need mount points.
-    list.text(&["--remount-ro", "/dev", "--remount-ro", "/", "--chdir", utf8(&command.cwd)?]);
-    list.text(&["--", INIT_INSIDE, SUBCOMMAND, "init", &init_spec(command)?]);
+    list.text(&["--remount-ro", "/dev", "--remount-ro", "/", "--chdir", utf8(&command.cwd)?, "--"]);
+    if setting.loader.is_some() {
+        list.text(&[LOADER_INSIDE, "--library-path", LIBRARIES_INSIDE]);
+    }
+    list.text(&[INIT_INSIDE, SUBCOMMAND, "init", &init_spec(command)?]);
     list.0.extend(command.argv.iter().cloned().map(Arg::Text));
     Ok(list.0)
 }

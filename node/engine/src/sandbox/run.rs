@@ -76,7 +76,13 @@ impl Sandbox {
             std::os::unix::fs::chown(socket, Some(user.uid), Some(user.gid))
                 .map_err(SandboxError::host("giving the proxy's socket to the build user"))?;
         }
-        let setting = Setting { init_binary: &self.init_binary, decoys: &decoys.files };
+        let loader = match command.root {
+            super::Root::Host => None,
+            super::Root::Folder(_) => {
+                super::loader::of(&self.init_binary).await.map_err(SandboxError::host("finding our own libraries"))?
+            }
+        };
+        let setting = Setting { init_binary: &self.init_binary, loader: loader.as_ref(), decoys: &decoys.files };
         let spec = LaunchSpec {
             bwrap: self.bwrap.clone(),
             args: argv::build(command, &setting)?,
