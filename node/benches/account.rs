@@ -73,6 +73,7 @@ fn engine(folder: &Path, git: GitAccess) -> anyhow::Result<Engine> {
         sandbox: sandbox::Config { init_binary: Some(env!("CARGO_BIN_EXE_quorate-node").into()), ..sandbox::Config::default() },
         limits: sandbox::Limits::default(),
         definitions: None,
+        images: Vec::new(),
         secrets: Vec::new(),
     })?)
 }

@@ -2,14 +2,16 @@
 //!
 //! Paths are relative to the folder of the file. Secrets are given as paths to files.
 
+mod deb;
+
 use std::collections::BTreeMap;
 use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use quorate_engine::archive::address::ArchiveSettings;
 use quorate_engine::ecosystem::ToolchainUse;
+use quorate_engine::environment::ImageRule;
 use quorate_engine::pipeline::{DebianUse, EngineConfig};
 use quorate_engine::release::repository::Forge;
 use quorate_engine::resolve::git::{Direct, GitAccess, Mirror, MirrorEnd, SourceKeys};
@@ -22,6 +24,7 @@ use quorate_proto::hold::Terms;
 use quorate_tally::Policy;
 use serde::Deserialize;
 
+pub use self::deb::DebConfig;
 pub use crate::watch::settings::WatchConfig;
 use crate::watch::source::Places;
 pub use crate::witness::WitnessConfig;
@@ -182,6 +185,9 @@ pub struct BuildConfig {
     pub definitions: Option<PathBuf>,
     /// The build tools to use: `exact` (default) gets the original versions, `machine` uses only what is installed.
     pub toolchains: Toolchains,
+    /// Build images as `TAG=PATH`: compiled wheels with this platform tag are built in the root folder or OCI layout at this path.
+    /// Default: none, so such wheels are not verified.
+    pub images: Vec<ImageRule>,
 }
 
 /// The build tools that may be used.
@@ -214,36 +220,6 @@ pub struct RegistryConfig {
     pub conda: RegistryAddress,
     /// `[registry.go]`: the proxy for the modules of Go programs. Default: the one that Go uses.
     pub go: RegistryAddress,
-}
-
-/// `[registry.deb]`: Debian's archive.
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct DebConfig {
-    /// The base address, which contains `dists` and `pool`.
-    pub index_url: Option<String>,
-    /// A keyring. Only its keys may sign the archive. Default: Debian's own keys.
-    pub keyring: Option<PathBuf>,
-    /// The suites to search for a package URL without `distro`, in this order. Default: this machine's suite, then Debian's
-    /// others.
-    pub suites: Vec<String>,
-    /// The suite of apt's archive in which builds run. Needed if `index_url` has only some packages, and so cannot make a
-    /// whole system. Default: the suite that has the package.
-    pub base: Option<String>,
-    /// A folder with `.buildinfo` files, which name the original package versions. Default: none, so builds use today's
-    /// versions.
-    pub buildinfo_dir: Option<PathBuf>,
-}
-
-impl DebConfig {
-    fn settings(&self) -> ArchiveSettings {
-        ArchiveSettings {
-            keyring: self.keyring.clone(),
-            suites: self.suites.clone(),
-            base: self.base.clone(),
-            buildinfo_dir: self.buildinfo_dir.clone(),
-        }
-    }
 }
 
 /// A section such as `[registry.pypi]`.
@@ -290,7 +266,7 @@ pub struct SourceConfig {
     pub git_allowed_signers: Option<PathBuf>,
     /// A keyring for gpgv, for OpenPGP signatures of tags and commits.
     pub git_keyring: Option<PathBuf>,
-    /// Whether to search for sources in Debian: `off`, or `this-machine` (default) with the mirror that apt uses.
+    /// Whether to search for sources in Debian: `off`, or `this-machine` (default) with `registry.deb.mirror_url` or apt's mirror.
     pub debian: DebianSource,
 }
 
@@ -430,6 +406,7 @@ impl Default for BuildConfig {
             cache_bytes_max: 32 << 30,
             definitions: None,
             toolchains: Toolchains::Exact,
+            images: Vec::new(),
         }
     }
 }
@@ -459,7 +436,11 @@ impl Config {
         if watch.deb.suites.is_empty() {
             watch.deb.suites.clone_from(&archive.suites);
         }
-        Places { watch, registries: self.registry.by_type(), python: self.build.python.clone() }
+        let mut registries = self.registry.by_type();
+        if let Some(mirror) = &archive.mirror_url {
+            registries.entry(PackageType::Deb.as_str().to_owned()).or_insert_with(|| mirror.clone());
+        }
+        Places { watch, registries, python: self.build.python.clone() }
     }
 
     fn under(mut self, base: &Path) -> Self {
@@ -474,7 +455,8 @@ impl Config {
         let deb = &mut self.registry.deb;
         let witness_key = self.witness.as_mut().and_then(|witness| witness.key.as_mut());
         let more = optional.into_iter().chain([&mut deb.keyring, &mut deb.buildinfo_dir, &mut self.watch.deb.keyring]).flatten();
-        paths.into_iter().chain(more).chain(witness_key).for_each(|path| *path = base.join(at_home(path)));
+        let images = self.build.images.iter_mut().map(|rule| &mut rule.path);
+        paths.into_iter().chain(more).chain(images).chain(witness_key).for_each(|path| *path = base.join(at_home(path)));
         // Programs are looked for in `PATH`, not in the folder of the file.
         let programs = [Some(&mut self.build.python), self.sandbox.bwrap.as_mut(), self.sandbox.init_binary.as_mut()];
         programs.into_iter().flatten().for_each(|path| *path = at_home(path));
@@ -507,6 +489,7 @@ impl Config {
             return refuse("coordinator.submit", error.to_string());
         }
         self.mirrors()?;
+        self.registry.deb.settings()?;
         Ok(self)
     }
 
@@ -545,7 +528,7 @@ impl Config {
             cache_dir: self.build.cache_dir.clone().unwrap_or_else(|| self.data_dir.join("cache")),
             reuse: Reuse::Kept,
             registries: self.registry.by_type(),
-            deb: self.registry.deb.settings(),
+            deb: self.registry.deb.settings()?,
             toolchains: match self.build.toolchains {
                 Toolchains::Exact => ToolchainUse::Exact,
                 Toolchains::Machine => ToolchainUse::Machine,
@@ -561,6 +544,7 @@ impl Config {
             },
             debian,
             python: self.build.python.clone(),
+            images: self.build.images.clone(),
             definitions: self.build.definitions.clone(),
             sandbox: self.sandbox.clone(),
             limits,

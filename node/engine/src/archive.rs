@@ -12,6 +12,7 @@ pub mod debian;
 pub mod index;
 pub mod release;
 pub mod signature;
+pub mod snapshot;
 pub mod sources_index;
 
 use std::fs;

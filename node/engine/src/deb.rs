@@ -5,6 +5,7 @@ pub mod fetch;
 pub mod plan;
 pub mod proxy;
 pub mod rebuild;
+pub mod recorded;
 pub mod release;
 pub mod resolve;
 pub mod upstream;
@@ -25,6 +26,7 @@ use serde_json::{Value, json};
 
 use crate::archive::address::{self, Family};
 use crate::archive::index::{self, Binary, SourcePackage};
+use crate::archive::snapshot::{OF_THE_PAST, Wanted};
 use crate::archive::{OF_THE_HOUR, Suite};
 use crate::build_dir::{BuildDir, BuildError, Failure};
 use crate::definition::Settings;
@@ -36,7 +38,7 @@ use crate::resolve::{Candidate, LaidOut, Material, ResolveError, SourceTier};
 use crate::source::tree;
 use plan::{Attempt, BuildPlan, Parts, Versions};
 use proxy::OpenSuites;
-use release::{Facts, OpenSuite};
+use release::{BuildInfo, Facts, OpenSuite};
 
 /// Most package indexes to keep in memory. One takes about 30 MiB.
 const INDEXES_MAX: usize = 3;
@@ -85,30 +87,37 @@ impl Deb {
     /// Reads the package index of a suite. `None` if the archive has no such suite or the suite no such index.
     async fn open(&self, suite: &Suite, index: &str, currency: Currency) -> Result<Option<OpenSuite>, RegistryError> {
         let Context { http, cache, .. } = &self.context;
-        let signed = match suite.signed(http, currency).await {
-            Err(RegistryError::NotFound { .. }) => return Ok(None),
-            other => other?,
-        };
-        let Some(digest) = signed.release.digest(index) else { return Ok(None) };
         let held = || self.indexes.lock().unwrap_or_else(PoisonError::into_inner);
-        let known = held().get(&digest).cloned();
-        let packages = if let Some(packages) = known {
-            packages
-        } else {
-            let (_, path) = suite.index(&signed, index, http, cache).await?;
-            let read = tokio::task::spawn_blocking(move || index::binaries(&path)).await;
-            let url = || Box::new(signed.url.clone());
-            let read = read.map_err(|error| RegistryError::Disk { url: url(), source: std::io::Error::other(error) })?;
-            Arc::new(read.map_err(|error| RegistryError::Malformed { url: url(), reason: format!("{index}: {error}") })?)
-        };
+        let known = |digest| held().get(&digest).cloned();
+        let Some(opened) = OpenSuite::read(suite, index, currency, (http, cache), known).await? else { return Ok(None) };
         let mut kept = held();
-        while kept.len() >= INDEXES_MAX && !kept.contains_key(&digest) {
+        while kept.len() >= INDEXES_MAX && !kept.contains_key(&opened.digest) {
             // Any index may go: the disk cache still has it.
             kept.pop_first();
         }
-        kept.insert(digest, Arc::clone(&packages));
+        kept.insert(opened.digest, Arc::clone(&opened.packages));
         drop(kept);
-        Ok(Some(OpenSuite { suite: suite.clone(), signed, index: index.to_owned(), digest, packages }))
+        Ok(Some(opened))
+    }
+
+    /// The recorded build environment of a package that this node builds: from the folder, else from the service.
+    async fn buildinfo(&self, binary: &Binary) -> Result<Option<BuildInfo>, RegistryError> {
+        let Context { deb, http, .. } = &self.context;
+        match (deb.buildinfo_dir.as_deref().and_then(|folder| release::buildinfo(folder, binary)), &deb.buildinfo_url) {
+            (None, Some(service)) if release::refusal(binary).is_none() => recorded::buildinfo(service, binary, http).await,
+            (found, _) => Ok(found),
+        }
+    }
+
+    /// Finds a package that its suite no longer has in the snapshot archive.
+    async fn find_earlier(&self, families: &[Family], package: &Purl, wanted: Option<&FileName>) -> Result<Option<Listing>, ListError> {
+        let snapshots = self.context.deb.snapshots().filter(|_| package.qualifier("repository_url").is_none());
+        let (Some(snapshots), Some(version)) = (snapshots, package.version()) else { return Ok(None) };
+        let releases: Vec<String> = families.iter().filter_map(|family| Some(family.first()?.name.clone())).collect();
+        let architecture = package.qualifier("arch").unwrap_or(release::machine());
+        let earlier =
+            snapshots.first_with(Wanted { package: package.name(), version, architecture }, &releases, &self.context.http).await?;
+        self.find_in(&earlier, package, wanted, OF_THE_PAST).await
     }
 
     /// Finds a package in one Debian release; `None` if the release does not have it.
@@ -128,13 +137,13 @@ impl Deb {
             let Some(opened) = self.open(suite, &index, currency).await? else { continue };
             if let Some(binary) = release::choose(&opened.packages, package, wanted)? {
                 let suites: Vec<_> = base.iter().chain([&opened]).collect();
-                let folder = self.context.deb.buildinfo_dir.as_deref();
+                let buildinfo = self.buildinfo(binary).await?;
                 let facts = Facts {
                     binary: binary.clone(),
                     suites: suites.iter().map(|opened| opened.suite.clone()).collect(),
                     dates: suites.iter().map(|opened| opened.signed.release.date).collect(),
                     is_mixed: release::is_mixed(&opened.packages, binary),
-                    buildinfo: folder.and_then(|folder| release::buildinfo(folder, binary)),
+                    buildinfo,
                     binary_only: None,
                 };
                 return Ok(Some(Listing { suite: opened.suite, facts }));
@@ -195,6 +204,10 @@ impl Ecosystem for Deb {
                 self.find_in(&families, package, wanted, Currency::Now).await?
             }
             found => found?,
+        };
+        let found = match found {
+            None => self.find_earlier(&families, package, wanted).await?,
+            found => found,
         };
         match (found, families.first().and_then(|family| family.first())) {
             (Some(listing), _) => listed(listing, observed_at),
@@ -302,11 +315,17 @@ impl Ecosystem for Deb {
     }
 
     async fn fetch(&self, release: &Release<Facts>, build_dir: &BuildDir, plan: &BuildPlan) -> Result<Inputs, BuildError> {
-        fetch::fetch(build_dir, plan, self.open_all(release).await?).await
+        let mut suites = self.open_all(release).await?;
+        if let Some(buildinfo) = &plan.buildinfo {
+            recorded::complete(&mut suites, buildinfo, self.context.deb.snapshots().as_ref()).await?;
+        }
+        fetch::fetch(build_dir, plan, suites).await
     }
 
     async fn rebuild(&self, release: &Release<Facts>, build_dir: &BuildDir, plan: &BuildPlan) -> Result<Built, BuildError> {
-        rebuild::rebuild(build_dir, plan, &release.file, &self.context.cache).await
+        let built = rebuild::rebuild(build_dir, plan, &release.file, &self.context.cache).await?;
+        let is_substitute = release.facts.buildinfo.is_some() && plan.buildinfo.is_none() && !release.way.newest_tools;
+        if is_substitute { rebuild::unless_different(built, release, &self.context.cache).await } else { Ok(built) }
     }
 }
 
@@ -350,7 +369,6 @@ fn next_attempt(tried: &[Tried<Attempt>], facts: &Facts, is_newest: bool) -> Opt
 
 #[cfg(test)]
 mod tests {
-    use self::release::BuildInfo;
     use super::*;
 
     fn facts(is_mixed: bool, has_buildinfo: bool) -> Facts {
@@ -364,7 +382,7 @@ mod tests {
             size_bytes: 0,
             digest: Digest::of(b""),
         };
-        let buildinfo = has_buildinfo.then(|| BuildInfo { packages: BTreeMap::new(), digest: Digest::of(b"") });
+        let buildinfo = has_buildinfo.then(|| BuildInfo { packages: BTreeMap::new(), built_at: None, digest: Digest::of(b"") });
         Facts { binary, suites: Vec::new(), dates: Vec::new(), is_mixed, buildinfo, binary_only: None }
     }
 

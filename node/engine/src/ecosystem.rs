@@ -23,6 +23,7 @@ use crate::archive::address::ArchiveSettings;
 use crate::archive::debian::Debian;
 use crate::build_dir::{BuildDir, BuildError, Cause, Failure, Tools};
 use crate::definition::{self, Definitions, Settings};
+use crate::environment::ImageRule;
 use crate::fetch::Inputs;
 use crate::rebuild::Built;
 use crate::release::repository::repository;
@@ -55,6 +56,8 @@ pub struct Context {
     pub toolchain_wait: Option<Duration>,
     /// The Python interpreter for builds: a path or a command.
     pub python: PathBuf,
+    /// The publishers' build images, for compiled wheels.
+    pub images: Vec<ImageRule>,
     /// The folder for running builds.
     pub work_dir: PathBuf,
     /// Reviewed definitions.

@@ -1,4 +1,4 @@
-//! Describes build environments: the machine's own tools, or a Debian root. Each has an inventory and its digest.
+//! Describes build environments: the machine's own tools, a Debian root or a build image. Each has an inventory and its digest.
 //!
 //! In scope: finding Python, making roots, listing installed packages, and comparing two lists.
 //! Out of scope: running commands, which the sandbox does, and toolchains that a build adds, which results list
@@ -6,6 +6,7 @@
 
 mod cache_entry;
 mod difference;
+mod image;
 mod inventory;
 mod rootfs;
 
@@ -17,6 +18,7 @@ use serde::Deserialize;
 use tokio::process::Command;
 
 pub use self::difference::{Change, Difference, Item, Part, PartKind};
+pub use self::image::{Image, ImageError, ImageRule, ImageRuleError, Platform};
 pub use self::inventory::{Inventory, InventoryError, InventoryTool, Package, installed};
 pub use self::rootfs::{Rootfs, RootfsError, RootfsSpec};
 use quorate_registries::cache::digest_of_file;
@@ -101,12 +103,18 @@ executable = os.path.realpath(getattr(sys, '_base_executable', None) or sys.exec
 print(json.dumps({'executable': executable, 'prefixes': [sys.base_prefix, sys.base_exec_prefix], 'pip': pip, 'version': '%d.%d.%d' % sys.version_info[:3]}))";
 
 impl Python {
+    /// The program whose output [`Self::from_answer`] reads.
+    pub(crate) const QUESTION: &str = ASK_PYTHON;
+
     /// Finds the interpreter behind the command `python`.
     pub async fn detect(python: &Path) -> Result<Self, EnvironmentError> {
         let answer = output(Command::new(python).args(["-I", "-c", ASK_PYTHON]), python).await?;
-        let failed = |message: String| EnvironmentError::Failed { program: python.display().to_string(), message };
-        let answer: PythonAnswer = serde_json::from_str(&answer).map_err(|error| failed(error.to_string()))?;
-        let pip = answer.pip.ok_or_else(|| failed("it has no pip; install the package python3-pip".to_owned()))?;
+        Self::from_answer(&answer).map_err(|message| EnvironmentError::Failed { program: python.display().to_string(), message })
+    }
+
+    pub(crate) fn from_answer(answer: &str) -> Result<Self, String> {
+        let answer: PythonAnswer = serde_json::from_str(answer).map_err(|error| error.to_string())?;
+        let pip = answer.pip.ok_or("it has no pip; install the package python3-pip")?;
         let outside = |path: &PathBuf| !path.starts_with("/usr") && path.components().count() > 2;
         let mut folders: Vec<_> = answer.prefixes.into_iter().filter(outside).collect();
         folders.sort();

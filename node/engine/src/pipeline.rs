@@ -43,7 +43,7 @@ use crate::cargo::Crates;
 use crate::deb::Deb;
 use crate::definition::{DefinitionError, Definitions, Field, Settings};
 use crate::ecosystem::{Context, Ecosystem, ListError, Listed, ToolchainUse};
-use crate::environment::{EnvironmentError, Host};
+use crate::environment::{EnvironmentError, Host, ImageRule};
 use crate::finding::Finding;
 use crate::npm::Npm;
 use crate::pypi::Pypi;
@@ -78,6 +78,8 @@ pub struct EngineConfig {
     pub debian: DebianUse,
     /// The Python interpreter for builds: a path or a command.
     pub python: PathBuf,
+    /// The publishers' build images, for compiled wheels.
+    pub images: Vec<ImageRule>,
     /// Settings of the sandbox.
     pub sandbox: sandbox::Config,
     /// Resource limits of one build command.
@@ -93,7 +95,7 @@ pub struct EngineConfig {
 pub enum DebianUse {
     /// Do not search in Debian.
     Off,
-    /// Use the mirror that apt uses on this machine, and the usual suites.
+    /// Use the configured mirror or else apt's, and the usual suites.
     #[default]
     OfThisMachine,
     /// Use this mirror and these suites.
@@ -296,7 +298,7 @@ impl Engine {
         let debian = match config.debian {
             DebianUse::Off => None,
             DebianUse::OfThisMachine => {
-                Debian::of_this_machine().map_err(|error| tracing::info!(%error, "cannot search for sources in Debian")).ok()
+                Debian::at(config.deb.mirror.clone()).map_err(|error| tracing::info!(%error, "cannot search for sources in Debian")).ok()
             }
             DebianUse::Mirror { mirror, suites } => {
                 Debian::with(mirror, suites).map_err(|error| tracing::warn!(%error, "cannot search for sources in Debian")).ok()
@@ -313,6 +315,7 @@ impl Engine {
             toolchains: config.toolchains,
             toolchain_wait: config.toolchain_wait,
             python: config.python,
+            images: config.images,
             work_dir: config.work_dir,
             definitions,
             sandbox: Sandbox::detect(&config.sandbox)?,

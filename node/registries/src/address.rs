@@ -22,6 +22,9 @@ pub enum AddressError {
     /// The text is not a valid suite name.
     #[error("`{0}` is not a valid suite name of a Debian archive")]
     Suite(String),
+    /// apt uses no archive of Debian, as on Ubuntu or Fedora.
+    #[error("apt's source lists name no Debian archive; set `registry.deb.mirror_url`, or pass --debian-mirror")]
+    NoDebian,
     /// The package client was led to the gate, and the address from before is lost.
     #[error(
         "the package client uses the gate, and nothing says which registry it used before: add `{0} = \"https://…\"` to ~/.config/quorate/gate/registries.toml"

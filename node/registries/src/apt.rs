@@ -24,6 +24,11 @@ pub const OVER_TLS: &str = "Quorate::Tls::";
 /// The beginning of an address that names a file with one mirror in each line.
 const MIRRORS: &str = "mirror+file:";
 
+/// Debian's releases. No other system has suites of these names.
+const RELEASES: [&str; 7] = ["buster", "bullseye", "bookworm", "trixie", "forky", "duke", "sid"];
+/// Debian's other names for them, which vendors use too.
+const ROLES: [&str; 5] = ["oldoldstable", "oldstable", "stable", "testing", "unstable"];
+
 /// One archive in apt's lists.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Archive {
@@ -33,6 +38,8 @@ pub struct Archive {
     pub signed_by: Option<String>,
     /// Whether the component `main` is used, as Debian's own archives have it.
     pub has_main: bool,
+    /// The suites that are used.
+    pub suites: Vec<String>,
 }
 
 /// The folder of apt's settings, which apt itself knows best.
@@ -43,13 +50,11 @@ pub fn settings() -> PathBuf {
     folder.map_or_else(|| Path::new("/etc/apt/apt.conf.d").to_owned(), PathBuf::from)
 }
 
-/// The first archive in apt's lists that is signed with Debian's keys, else the first that names no keys. Security
-/// archives are skipped, because they have only updates.
+/// The first archive in apt's lists that is signed with Debian's keys, else the first that names no keys and looks like Debian's.
+/// Security archives are skipped, because they have only updates.
 pub fn mirror_in(apt_folder: &Path) -> Option<Url> {
     let archives = archives_in(apt_folder);
-    let known: Vec<_> = archives.iter().filter(|archive| archive.has_main && !is_security(archive)).collect();
-    let chosen =
-        known.iter().copied().find(|archive| is_debian(archive)).or_else(|| known.into_iter().find(|archive| archive.signed_by.is_none()));
+    let chosen = likeliest(archives.iter().filter(|archive| !is_security(archive)));
     addresses_of(chosen?, &over_tls(apt_folder)).into_iter().next()
 }
 
@@ -62,7 +67,7 @@ pub fn addresses_in(apt_folder: &Path) -> Vec<Url> {
 /// The archive of security updates in apt's lists, if any.
 pub fn security_in(apt_folder: &Path) -> Option<Url> {
     let archives = archives_in(apt_folder);
-    let security = archives.iter().find(|archive| archive.has_main && is_security(archive) && is_debian(archive))?;
+    let security = likeliest(archives.iter().filter(|archive| is_security(archive)))?;
     addresses_of(security, &over_tls(apt_folder)).into_iter().next()
 }
 
@@ -117,8 +122,19 @@ fn authority_in(dump: &str, host: &str) -> Option<PathBuf> {
     value(format!("Acquire::https::{host}::CAInfo")).or_else(|| value("Acquire::https::CAInfo".to_owned()))
 }
 
-fn is_debian(archive: &Archive) -> bool {
-    archive.signed_by.as_deref().is_some_and(|key| key.contains("debian-archive"))
+/// The first of the archives that are most likely Debian's own.
+fn likeliest<'a>(archives: impl Iterator<Item = &'a Archive>) -> Option<&'a Archive> {
+    let doubt = |archive: &Archive| {
+        let uses = |names: &[&str]| archive.suites.iter().any(|suite| names.contains(&suite.trim_end_matches("-security")));
+        let is_named = archive.uri.trim_end_matches('/').trim_end_matches("-security").ends_with("/debian");
+        match &archive.signed_by {
+            Some(key) => key.contains("debian-archive").then_some(0),
+            None if is_named && (uses(&RELEASES) || uses(&ROLES)) => Some(1),
+            None => uses(&RELEASES).then_some(2),
+        }
+    };
+    let ranked = archives.filter(|archive| archive.has_main).filter_map(|archive| Some((doubt(archive)?, archive)));
+    ranked.min_by_key(|(doubt, _)| *doubt).map(|(_, archive)| archive)
 }
 
 fn is_security(archive: &Archive) -> bool {
@@ -159,7 +175,8 @@ pub fn archives_in_sources(text: &str) -> Vec<Archive> {
         }
         let has_main = field("Components").is_some_and(|components| components.split_whitespace().any(|component| component == "main"));
         for uri in field("URIs").unwrap_or_default().split_whitespace() {
-            archives.push(Archive { uri: uri.to_owned(), signed_by: field("Signed-By").map(str::to_owned), has_main });
+            let suites = field("Suites").unwrap_or_default().split_whitespace().map(str::to_owned).collect();
+            archives.push(Archive { uri: uri.to_owned(), signed_by: field("Signed-By").map(str::to_owned), has_main, suites });
         }
     }
     archives
@@ -178,9 +195,9 @@ fn archive_in_line(line: &str) -> Option<Archive> {
         None => ("", rest),
     };
     let mut words = rest.split_whitespace();
-    let (uri, _suite) = (words.next()?, words.next()?);
+    let (uri, suite) = (words.next()?, words.next()?);
     let signed_by = options.split_whitespace().find_map(|option| option.strip_prefix("signed-by=")).map(str::to_owned);
-    Some(Archive { uri: uri.to_owned(), signed_by, has_main: words.any(|word| word == "main") })
+    Some(Archive { uri: uri.to_owned(), signed_by, has_main: words.any(|word| word == "main"), suites: vec![suite.to_owned()] })
 }
 
 #[cfg(test)]
@@ -192,11 +209,31 @@ mod tests {
     #[test]
     fn both_forms_of_source_list_are_read() {
         let sources = "Types: deb\n# a remark\nURIs: http://debian.example/debian\nSuites: bookworm bookworm-updates\nComponents: main\nSigned-By: /k.gpg\n\nURIs: http://off.example\nComponents: main\nEnabled: no\n\nURIs: http://other.example\nComponents: extra\n";
-        let archive = |uri: &str, key: Option<&str>, has_main| Archive { uri: uri.to_owned(), signed_by: key.map(str::to_owned), has_main };
-        let debian = archive("http://debian.example/debian", Some("/k.gpg"), true);
-        assert_eq!(archives_in_sources(sources), [debian.clone(), archive("http://other.example", None, false)]);
+        let archive = |uri: &str, key: Option<&str>, has_main, suites: &str| Archive {
+            uri: uri.to_owned(),
+            signed_by: key.map(str::to_owned),
+            has_main,
+            suites: suites.split_whitespace().map(str::to_owned).collect(),
+        };
+        let debian = |suites| archive("http://debian.example/debian", Some("/k.gpg"), true, suites);
+        assert_eq!(archives_in_sources(sources), [debian("bookworm bookworm-updates"), archive("http://other.example", None, false, "")]);
         let list = "# deb http://no.example x main\ndeb [arch=amd64 signed-by=/k.gpg] http://debian.example/debian trixie main contrib\ndeb http://plain.example ./\n";
-        assert_eq!(archives_in_list(list), [debian, archive("http://plain.example", None, false)]);
+        assert_eq!(archives_in_list(list), [debian("trixie"), archive("http://plain.example", None, false, "./")]);
+    }
+
+    #[test]
+    fn a_list_without_keys_is_debians_only_by_its_suite() {
+        let found = |list: &str| {
+            let dir = tempfile::tempdir().unwrap();
+            fs::write(dir.path().join("sources.list"), list).unwrap();
+            [mirror_in(dir.path()), security_in(dir.path())].map(|url| url.map(String::from).unwrap_or_default())
+        };
+        let others = "deb http://u.example/ubuntu jammy main\ndeb http://u.example/ubuntu jammy-security main\ndeb http://v.example/deb stable main\n";
+        assert_eq!(found(others), ["", ""]);
+        assert_eq!(found("deb http://m.example/mirror trixie main\n"), ["http://m.example/mirror", ""]);
+        let debian = "deb http://d.example/debian stable main\ndeb http://d.example/debian-security bookworm-security main\n";
+        let all = format!("{others}deb http://v.example/apt bookworm main\n{debian}");
+        assert_eq!(found(&all), ["http://d.example/debian", "http://d.example/debian-security"]);
     }
 
     #[test]

@@ -6,6 +6,7 @@ use std::process::ExitCode;
 use std::time::SystemTime;
 
 use anyhow::Context as _;
+use quorate_engine::archive::debian::Debian;
 use quorate_engine::doctor::{self, DoctorConfig, Finding, Weight};
 use quorate_node::config::{Config, SourceConfig};
 use quorate_node::daemon::expiry;
@@ -35,12 +36,14 @@ struct Patient {
     dir: Option<PathBuf>,
     certificate: Option<PathBuf>,
     source: Option<SourceConfig>,
+    debian_mirror: Option<url::Url>,
 }
 
 pub(crate) fn run(args: Args) -> anyhow::Result<ExitCode> {
     let format = args.format;
-    let Patient { machine, dir, certificate, source } = patient(args)?;
+    let Patient { machine, dir, certificate, source, debian_mirror } = patient(args)?;
     let mut findings = doctor::examine(&machine);
+    findings.push(debian(debian_mirror));
     findings.extend(source.as_ref().map(cloning));
     findings.extend(certificate.map(|path| expiry::finding(&path, SystemTime::now().into())));
     if let Some(dir) = &dir {
@@ -64,6 +67,16 @@ fn cloning(source: &SourceConfig) -> Finding {
     }
 }
 
+fn debian(mirror: Option<url::Url>) -> Finding {
+    Finding {
+        need: "Debian mirror",
+        weight: Weight::Optional,
+        found: Debian::at(mirror).map(|debian| debian.mirror.to_string()).map_err(|error| error.to_string()),
+        install: None,
+        why: "has Debian's packages, and signed source archives of others",
+    }
+}
+
 fn patient(args: Args) -> anyhow::Result<Patient> {
     if let Some(path) = args.config {
         let config = Config::load(&path).context("loading the configuration")?;
@@ -73,9 +86,16 @@ fn patient(args: Args) -> anyhow::Result<Patient> {
             dir: Some(config.data_dir),
             certificate: Some(config.node.certificate),
             source: Some(config.source),
+            debian_mirror: config.registry.deb.settings()?.mirror,
         });
     }
     // The place in the example configuration. Another one is known only from a configuration.
     let certificate = args.dir.as_ref().map(|dir| dir.join("certificate.json")).filter(|path| path.exists());
-    Ok(Patient { machine: DoctorConfig { python: args.python, ..DoctorConfig::default() }, dir: args.dir, certificate, source: None })
+    Ok(Patient {
+        machine: DoctorConfig { python: args.python, ..DoctorConfig::default() },
+        dir: args.dir,
+        certificate,
+        source: None,
+        debian_mirror: None,
+    })
 }

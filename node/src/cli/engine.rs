@@ -4,12 +4,15 @@ use std::path::{Path, PathBuf};
 
 use quorate_engine::archive::address::ArchiveSettings;
 use quorate_engine::ecosystem::ToolchainUse;
+use quorate_engine::environment::ImageRule;
 use quorate_engine::pipeline::{DebianUse, EngineConfig, KINDS};
 use quorate_engine::release::repository::Forge;
 use quorate_engine::resolve::GitAccess;
 use quorate_engine::resolve::git::{Direct, Mirror, MirrorEnd};
 use quorate_engine::sandbox;
+use quorate_registries::address::{self, AddressError};
 use quorate_registries::cache::Reuse;
+use url::Url;
 
 #[derive(clap::Args)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command line by itself")]
@@ -45,6 +48,23 @@ pub(crate) struct EngineArgs {
     /// Folder with `.buildinfo` files, which state versions for Debian builds
     #[arg(long, value_name = "DIR")]
     buildinfo_dir: Option<PathBuf>,
+    /// Service with `.buildinfo` files, below its folder `buildinfo-pool`
+    #[arg(long, value_name = "URL", value_parser = url)]
+    buildinfo_url: Option<Url>,
+    /// Snapshot archive of Debian, for versions that the suites no longer have
+    #[arg(long, value_name = "URL", value_parser = url)]
+    snapshot_url: Option<Url>,
+    /// Mirror of Debian's archive [default: the one that apt uses]
+    #[arg(long, value_name = "URL", value_parser = url)]
+    debian_mirror: Option<Url>,
+    /// Debian's security archive [default: the one that apt uses]
+    #[arg(long, value_name = "URL", value_parser = url)]
+    debian_security: Option<Url>,
+    /// Image in which compiled wheels with a platform tag are built; can be repeated
+    ///
+    /// PATH is a root folder or an OCI layout. Example: `manylinux_2_28_x86_64=/images/manylinux_2_28`
+    #[arg(long, value_name = "TAG=PATH")]
+    build_image: Vec<ImageRule>,
     /// Use only the installed build tools; do not download other versions
     #[arg(long)]
     machine_toolchains: bool,
@@ -76,7 +96,14 @@ impl EngineArgs {
             cache_dir: cache_dir.unwrap_or_else(|| scratch.join("cache")),
             reuse: if self.refresh { Reuse::Anew } else { Reuse::Kept },
             registries: self.registry.iter().cloned().collect(),
-            deb: ArchiveSettings { buildinfo_dir: self.buildinfo_dir.clone(), ..ArchiveSettings::default() },
+            deb: ArchiveSettings {
+                mirror: self.debian_mirror.clone(),
+                security: self.debian_security.clone(),
+                buildinfo_url: self.buildinfo_url.clone(),
+                snapshot_url: self.snapshot_url.clone(),
+                buildinfo_dir: self.buildinfo_dir.clone(),
+                ..ArchiveSettings::default()
+            },
             toolchains: if self.machine_toolchains { ToolchainUse::Machine } else { ToolchainUse::Exact },
             toolchain_wait: Some(quorate_engine::toolchain::WAIT),
             git: GitAccess {
@@ -88,12 +115,17 @@ impl EngineArgs {
             },
             debian: if self.no_debian { DebianUse::Off } else { DebianUse::OfThisMachine },
             python: self.python.clone(),
+            images: self.build_image.clone(),
             definitions: self.definitions.clone(),
             sandbox: sandbox::Config::default(),
             limits: sandbox::Limits::default(),
             secrets: Vec::new(),
         }
     }
+}
+
+fn url(text: &str) -> Result<Url, AddressError> {
+    address::parse(text, "the command line")
 }
 
 fn typed(text: &str) -> Result<(String, String), String> {

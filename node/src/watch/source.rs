@@ -156,8 +156,8 @@ impl Plan {
         let (archive, usual, keyring) = match (given, &deb.keyring) {
             (Some(archive), Some(keyring)) => (archive, None, keyring.clone()),
             (given, keyring) => {
-                let usual = Archive::of_this_machine()?;
-                (given.unwrap_or(usual.mirror), Some(usual.suites), keyring.clone().unwrap_or(usual.keyring))
+                let usual = Archive::at(given)?;
+                (usual.mirror, Some(usual.suites), keyring.clone().unwrap_or(usual.keyring))
             }
         };
         let suites = if deb.suites.is_empty() { usual.unwrap_or_else(|| vec!["stable".to_owned()]) } else { deb.suites.clone() };

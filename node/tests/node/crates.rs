@@ -126,6 +126,7 @@ fn engine(folder: &Path, index: &str) -> Engine {
         registries: [("cargo".to_owned(), index.to_owned())].into(),
         deb: ArchiveSettings::default(),
         definitions: None,
+        images: Vec::new(),
         toolchains: ToolchainUse::Exact,
         toolchain_wait: Some(quorate_node::toolchain::WAIT),
         git: GitAccess { mirrors: vec![mirror.parse().unwrap()], direct: Direct::Never, ..GitAccess::default() },

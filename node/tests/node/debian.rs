@@ -4,6 +4,7 @@ mod again;
 pub(crate) mod archive;
 mod misbehaviour;
 mod real;
+mod recorded;
 pub(crate) mod roots;
 mod upstream;
 
@@ -33,6 +34,7 @@ fn config(work: &Path, cache: PathBuf) -> EngineConfig {
         git: GitAccess::default(),
         debian: DebianUse::Off,
         definitions: None,
+        images: Vec::new(),
         python: PathBuf::from("python3"),
         sandbox: sandbox::Config { init_binary: Some(env!("CARGO_BIN_EXE_quorate-node").into()), ..sandbox::Config::default() },
         limits: Limits { wall: Duration::from_mins(10), ..Limits::default() },

@@ -55,6 +55,7 @@ impl Bench {
             toolchains: ToolchainUse::Exact,
             toolchain_wait: Some(quorate_node::toolchain::WAIT),
             definitions: None,
+            images: Vec::new(),
             git: GitAccess::default(),
             debian: DebianUse::Off,
             python: PathBuf::from("python3"),

@@ -61,6 +61,7 @@ fn config(folder: &Path, release: &Honest, index: &str, key: Option<&Key>) -> En
         git: GitAccess { mirrors: vec![NO_REPOSITORIES.parse().unwrap()], ..GitAccess::default() },
         debian: DebianUse::Off,
         definitions: None,
+        images: Vec::new(),
         python: PathBuf::from("python3"),
         sandbox: sandbox::Config { init_binary: Some(env!("CARGO_BIN_EXE_quorate-node").into()), ..sandbox::Config::default() },
         limits: Limits::default(),

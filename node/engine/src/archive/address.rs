@@ -3,7 +3,7 @@
 //! The first archive that is known is used: from the package URL's `repository_url`, from the configuration, or from
 //! apt's own lists. Suites come from the package URL's `distro` or from the configuration. Else they are this
 //! machine's own suite and then Debian's others. Each suite is followed by its updates, and by its security archive
-//! if apt knows one.
+//! if one is known.
 
 use std::path::{Path, PathBuf};
 
@@ -14,22 +14,57 @@ use url::Url;
 
 use super::Suite;
 use super::debian::{KEYRING, SUITES};
+use super::snapshot::Snapshots;
 
+const APT: &str = "/etc/apt";
 /// Version numbers of Debian, which package URLs may use instead of names.
 const NUMBERS: &[(&str, &str)] = &[("11", "bullseye"), ("12", "bookworm"), ("13", "trixie"), ("14", "forky")];
 
 /// Settings for the Debian archive besides its address.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ArchiveSettings {
+    /// A mirror of Debian's own archive. The default is the one that apt uses.
+    pub mirror: Option<Url>,
+    /// Debian's security archive. The default is the one that apt uses.
+    pub security: Option<Url>,
     /// The keys that may sign it. The default is Debian's own.
     pub keyring: Option<PathBuf>,
     /// The suites to search, in this order. The default is this machine's own suite, then Debian's others.
     pub suites: Vec<String>,
-    /// The suite of apt's own archive to build in. Needed if the searched archive is incomplete, such as a repository
+    /// The suite of Debian's mirror to build in. Needed if the searched archive is incomplete, such as a repository
     /// with a few packages.
     pub base: Option<String>,
     /// A folder with `.buildinfo` files.
     pub buildinfo_dir: Option<PathBuf>,
+    /// A service with `.buildinfo` files, which is asked if the folder has none.
+    pub buildinfo_url: Option<Url>,
+    /// A snapshot archive, for versions that the suites no longer have.
+    pub snapshot_url: Option<Url>,
+}
+
+impl ArchiveSettings {
+    /// The snapshot archive, if there is one.
+    pub fn snapshots(&self) -> Option<Snapshots> {
+        self.snapshot_url.clone().map(|url| Snapshots { url, keyring: self.keyring() })
+    }
+
+    fn keyring(&self) -> PathBuf {
+        self.keyring.clone().unwrap_or_else(|| KEYRING.into())
+    }
+
+    fn mirror(&self) -> Result<Url, AddressError> {
+        self.mirror.clone().or_else(|| mirror_in(Path::new(APT))).ok_or(AddressError::NoDebian)
+    }
+}
+
+/// Adds parts to the path of an address, and escapes them.
+pub fn below(base: &Url, parts: &[&str]) -> Url {
+    let mut url = base.clone();
+    // Every address with http or https has a path.
+    if let Ok(mut path) = url.path_segments_mut() {
+        path.pop_if_empty().extend(parts);
+    }
+    url
 }
 
 /// One Debian release: its main suite, then its updates. They are searched in this order.
@@ -38,12 +73,11 @@ pub type Family = Vec<Suite>;
 /// Lists the Debian releases in which to look for a package.
 pub fn families(package: &Purl, configured: Option<&str>, settings: &ArchiveSettings) -> Result<Vec<Family>, AddressError> {
     let named = address::named_by(package).or_else(|| configured.map(|text| address::parse(text, "the configuration"))).transpose()?;
-    let unknown = || AddressError::Unknown { client: "apt".to_owned() };
-    let apt = Path::new("/etc/apt");
     // apt's security archive belongs to apt's own mirror, not to an archive that was named.
-    let security = if named.is_none() { security_in(apt) } else { None };
-    let archive = named.or_else(|| mirror_in(apt)).ok_or_else(unknown)?;
-    let keyring = settings.keyring.clone().unwrap_or_else(|| KEYRING.into());
+    let security = settings.security.clone().or_else(|| named.is_none().then(|| security_in(Path::new(APT))).flatten());
+    let security = security.filter(|_| package.qualifier("repository_url").is_none());
+    let archive = named.map_or_else(|| settings.mirror(), Ok)?;
+    let keyring = settings.keyring();
     let family = |name: String| family(&name, &archive, security.as_ref(), &keyring);
     Ok(names(package.qualifier("distro"), settings)?.into_iter().map(family).collect())
 }
@@ -52,8 +86,7 @@ pub fn families(package: &Purl, configured: Option<&str>, settings: &ArchiveSett
 pub fn base(settings: &ArchiveSettings) -> Result<Option<Suite>, AddressError> {
     let Some(name) = &settings.base else { return Ok(None) };
     let [name] = &names(Some(name), settings)?[..] else { return Ok(None) };
-    let archive = mirror_in(Path::new("/etc/apt")).ok_or_else(|| AddressError::Unknown { client: "apt".to_owned() })?;
-    Ok(Some(Suite { archive, name: name.clone(), keyring: KEYRING.into() }))
+    Ok(Some(Suite { archive: settings.mirror()?, name: name.clone(), keyring: KEYRING.into() }))
 }
 
 fn names(distro: Option<&str>, settings: &ArchiveSettings) -> Result<Vec<String>, AddressError> {
@@ -109,6 +142,19 @@ mod tests {
         assert!(names(Some("../x"), &settings).is_err() && names(Some("--mode=root"), &settings).is_err());
         assert_eq!(usual("ID=debian\nVERSION_CODENAME=bookworm\n"), ["bookworm", "trixie"]);
         assert_eq!(usual("VERSION_CODENAME=jammy\n"), SUITES);
+    }
+
+    #[test]
+    fn a_configured_mirror_takes_the_place_of_apts() {
+        let [mirror, security] = ["http://a.example/debian", "http://b.example/security"].map(|text| text.parse::<Url>().ok());
+        let settings = ArchiveSettings { mirror, security, base: Some("trixie".to_owned()), ..ArchiveSettings::default() };
+        let hosts = |package: &str| -> Vec<String> {
+            let found = families(&package.parse().unwrap(), None, &settings).unwrap();
+            found[0].iter().map(|suite| suite.archive.host_str().unwrap().to_owned()).collect()
+        };
+        assert_eq!(hosts("pkg:deb/debian/a@1"), ["a.example", "a.example", "b.example"]);
+        assert_eq!(hosts("pkg:deb/debian/a@1?repository_url=http://c.example"), ["c.example", "c.example"]);
+        assert_eq!(base(&settings).unwrap().map(|suite| suite.archive), settings.mirror);
     }
 
     #[test]

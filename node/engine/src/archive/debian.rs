@@ -32,7 +32,12 @@ pub enum DebianError {
 impl Debian {
     /// Finds the archive that apt uses, with the default suites.
     pub fn of_this_machine() -> Result<Self, DebianError> {
-        Self::with(None, SUITES.iter().map(ToString::to_string).collect())
+        Self::at(None)
+    }
+
+    /// Uses the given mirror, or else the one of apt, with the default suites.
+    pub fn at(mirror: Option<Url>) -> Result<Self, DebianError> {
+        Self::with(mirror, SUITES.iter().map(ToString::to_string).collect())
     }
 
     /// Uses the given mirror, or else the one of apt, with these suites.
@@ -43,7 +48,9 @@ impl Debian {
         }
         let mirror = mirror.or_else(|| mirror_in(Path::new("/etc/apt")));
         let mirror = mirror.ok_or_else(|| {
-            DebianError::Absent("apt's source lists name no Debian archive; add one to /etc/apt/sources.list.d".to_owned())
+            DebianError::Absent(
+                "apt's source lists name no Debian archive; set `registry.deb.mirror_url`, or pass --debian-mirror".to_owned(),
+            )
         })?;
         Ok(Self { mirror, suites, keyring })
     }

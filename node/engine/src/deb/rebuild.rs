@@ -4,12 +4,15 @@ use std::collections::BTreeMap;
 use std::io;
 
 use quorate_proto::FileName;
-use quorate_proto::result::Phase;
+use quorate_proto::result::{Outcome, Phase};
 use quorate_registries::cache::Cache;
 
-use crate::build_dir::{BuildDir, BuildError, BuildRoot, Task};
+use crate::build_dir::{BuildDir, BuildError, BuildRoot, Failure, Task};
+use crate::compare::compare;
 use crate::deb::plan::{BuildPlan, PLACE};
-use crate::rebuild::{Built, store};
+use crate::deb::release::Facts;
+use crate::rebuild::{Built, blocking, store};
+use crate::release::Release;
 use crate::sandbox::{Mode, Network, Root};
 
 /// Environment variables of Debian's own builders. `dpkg-buildpackage` sets `SOURCE_DATE_EPOCH` from the changelog.
@@ -37,4 +40,17 @@ pub async fn rebuild(build_dir: &BuildDir, plan: &BuildPlan, file: &FileName, ca
     let task = Task { argv, variables, network: Network::None, folders: Vec::new(), tools: Mode::ReadOnly };
     let seen = build_dir.check(Phase::Build, &build_dir.run_in(task, &place).await?)?;
     store(build_dir, build_dir.source(), file.clone(), cache, seen).await
+}
+
+/// Fails for a file that differs from the published one. It was built with other versions than the recorded ones, so every node would
+/// get the same difference from a newer compiler.
+pub(super) async fn unless_different(built: Built, release: &Release<Facts>, cache: &Cache) -> Result<Built, BuildError> {
+    let (published, digest, name, cache) = (release.path.clone(), release.digest, release.file.clone(), cache.clone());
+    blocking(move || {
+        let rebuilt = cache.get(built.digest).ok_or_else(|| io::Error::from(io::ErrorKind::NotFound))?;
+        let Outcome::Different { .. } = compare(&published, digest, &rebuilt, name.as_str())?.outcome else { return Ok(built) };
+        let summary = "the versions of the .buildinfo could not be installed, and those of the suite give another file";
+        Err(Failure { violations: built.violations, ..Failure::found(Phase::Build, summary) }.into())
+    })
+    .await
 }

@@ -7,6 +7,9 @@ use std::sync::Arc;
 use quorate_proto::result::NotAttemptedReason;
 use quorate_proto::{Digest, FileName, Purl, Timestamp};
 use quorate_registries::apt::{paragraphs, value};
+use quorate_registries::cache::{Cache, Currency};
+use quorate_registries::http::date::rfc2822;
+use quorate_registries::{Http, RegistryError};
 
 use crate::archive::index::{self, Binary};
 use crate::archive::{Signed, Suite};
@@ -14,7 +17,7 @@ use crate::deb::binary_only::{self, Entry};
 use crate::release::ChoiceError;
 
 /// Largest `.buildinfo` file, in bytes.
-const BUILDINFO_BYTES_MAX: u64 = 4 << 20;
+pub(super) const BUILDINFO_BYTES_MAX: u64 = 4 << 20;
 /// Most packages in a `.buildinfo` file.
 const BUILDINFO_PACKAGES_MAX: usize = 4000;
 
@@ -31,6 +34,33 @@ pub struct OpenSuite {
     pub digest: Digest,
     /// The packages in the index.
     pub packages: Arc<Vec<Binary>>,
+}
+
+impl OpenSuite {
+    /// Reads the package index of a suite, unless it is `known` by its digest. `None` if the archive has no such suite or index.
+    pub async fn read(
+        suite: &Suite,
+        index: &str,
+        currency: Currency,
+        (http, cache): (&Http, &Cache),
+        known: impl FnOnce(Digest) -> Option<Arc<Vec<Binary>>>,
+    ) -> Result<Option<Self>, RegistryError> {
+        let signed = match suite.signed(http, currency).await {
+            Err(RegistryError::NotFound { .. }) => return Ok(None),
+            other => other?,
+        };
+        let Some(digest) = signed.release.digest(index) else { return Ok(None) };
+        let packages = if let Some(packages) = known(digest) {
+            packages
+        } else {
+            let (_, path) = suite.index(&signed, index, http, cache).await?;
+            let read = tokio::task::spawn_blocking(move || index::binaries(&path)).await;
+            let url = || Box::new(signed.url.clone());
+            let read = read.map_err(|error| RegistryError::Disk { url: url(), source: std::io::Error::other(error) })?;
+            Arc::new(read.map_err(|error| RegistryError::Malformed { url: url(), reason: format!("{index}: {error}") })?)
+        };
+        Ok(Some(Self { suite: suite.clone(), signed, index: index.to_owned(), digest, packages }))
+    }
 }
 
 /// Facts about a package from the index.
@@ -55,6 +85,8 @@ pub struct Facts {
 pub struct BuildInfo {
     /// The installed packages and their versions.
     pub packages: BTreeMap<String, String>,
+    /// When the build ran, if the file says so.
+    pub built_at: Option<Timestamp>,
     /// SHA-256 of the `.buildinfo` file.
     pub digest: Digest,
 }
@@ -112,12 +144,17 @@ pub fn package_url(name: &str, version: &str, architecture: &str) -> String {
     text.parse::<Purl>().map_or(text, |url| url.to_string())
 }
 
-/// Finds the `.buildinfo` file that lists exactly this artifact, by its SHA-256.
-pub fn buildinfo(folder: &Path, binary: &Binary) -> Option<BuildInfo> {
+/// The beginning of the names of a package's `.buildinfo` files. The architectures of the build follow.
+pub(super) fn buildinfo_stem(binary: &Binary) -> String {
     let version = binary_only::version(binary).unwrap_or_else(|| binary.source_version.clone());
     // File names leave out the epoch, such as `1:`.
     let version = version.split_once(':').map_or(version.as_str(), |(_, version)| version);
-    let start = format!("{}_{version}_", binary.source);
+    format!("{}_{version}_", binary.source)
+}
+
+/// Finds the `.buildinfo` file that lists exactly this artifact, by its SHA-256.
+pub fn buildinfo(folder: &Path, binary: &Binary) -> Option<BuildInfo> {
+    let start = buildinfo_stem(binary);
     let mut names: Vec<_> = std::fs::read_dir(folder).ok()?.flatten().filter_map(|entry| entry.file_name().into_string().ok()).collect();
     names.retain(|name| name.starts_with(&start) && Path::new(name).extension().is_some_and(|extension| extension == "buildinfo"));
     names.sort();
@@ -147,7 +184,7 @@ pub fn read_buildinfo(bytes: &[u8], binary: &Binary) -> Option<BuildInfo> {
     let all: Option<BTreeMap<_, _>> =
         value(fields, "Installed-Build-Depends")?.split(',').filter(|text| !text.trim().is_empty()).map(one).collect();
     let packages = all.filter(|all| all.len() <= BUILDINFO_PACKAGES_MAX)?;
-    Some(BuildInfo { packages, digest: Digest::of(bytes) })
+    Some(BuildInfo { packages, built_at: value(fields, "Build-Date").and_then(rfc2822), digest: Digest::of(bytes) })
 }
 
 #[cfg(test)]

@@ -179,7 +179,16 @@ impl Rootfs {
     }
 
     async fn get_or_make(cache: &Cache, request: &Request<'_>) -> Result<Self, RootfsError> {
-        let entry = CacheEntry::new(cache, &request.key().to_hex());
+        Self::get_or_fill(cache, request.key(), |dir| async move { fill(request, &dir).await }).await
+    }
+
+    /// Takes the root with this key from the cache. Otherwise `fill` gets a folder, and writes `root` and `inventory.json` in it.
+    pub(super) async fn get_or_fill<E: From<RootfsError>, F: Future<Output = Result<(), E>>>(
+        cache: &Cache,
+        key: Digest,
+        fill: impl FnOnce(PathBuf) -> F,
+    ) -> Result<Self, E> {
+        let entry = CacheEntry::new(cache, &key.to_hex());
         let _lock = blocking(&entry, "waiting for the root's lock", CacheEntry::lock_for_making).await?;
         if let Some(found) = Self::open(&entry)? {
             return Ok(found);
@@ -187,7 +196,7 @@ impl Rootfs {
         let clear = |entry: &CacheEntry| remove_tree(&entry.partial()).and_then(|()| remove_tree(&entry.whole()));
         blocking(&entry, "removing an incomplete root", clear).await?;
         make_private(&entry.partial()).map_err(RootfsError::host("making a folder in the cache"))?;
-        if let Err(error) = fill(request, &entry.partial()).await {
+        if let Err(error) = fill(entry.partial()).await {
             let _ = blocking(&entry, "removing an incomplete root", clear).await;
             return Err(error);
         }
@@ -197,7 +206,7 @@ impl Rootfs {
         if let Err(error) = blocking(&entry, "removing old roots", CacheEntry::tidy).await {
             tracing::warn!(%error, "old roots could not be removed from the cache");
         }
-        made.ok_or_else(|| RootfsError::Host { activity: "reading the root", source: io::ErrorKind::NotFound.into() })
+        Ok(made.ok_or_else(|| RootfsError::Host { activity: "reading the root", source: io::ErrorKind::NotFound.into() })?)
     }
 
     /// Opens a complete root. Refuses one that another user could have changed.

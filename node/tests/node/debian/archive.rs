@@ -99,6 +99,8 @@ impl Parts {
         for (name, text) in indexes {
             let bytes = xz(text);
             writeln!(release, " {} {} {name}", Digest::of(&bytes).to_hex(), bytes.len()).unwrap();
+            // apt reads an index only if its uncompressed form is listed too.
+            writeln!(release, " {} {} {}", Digest::of(text.as_bytes()).to_hex(), text.len(), name.trim_end_matches(".xz")).unwrap();
             files.insert(format!("dists/demo/{name}"), Some(bytes));
         }
         files.insert("dists/demo/InRelease".to_owned(), Some(key.sign(&release)));
@@ -148,11 +150,15 @@ async fn answer(State(files): State<Arc<Files>>, UrlPath(path): UrlPath<String>)
 /// Makes a native source package with dpkg-source: its `.dsc` and its archive. Returns `None` if dpkg-dev is not
 /// installed.
 pub(crate) fn native(folder: &Path, control: &str) -> Option<[PathBuf; 2]> {
+    native_with(folder, &[("control", control), ("rules", "#!/usr/bin/make -f\n%:\n\ttrue\n")])
+}
+
+/// Like [`native`], with these files in the folder `debian`.
+pub(crate) fn native_with(folder: &Path, files: &[(&str, &str)]) -> Option<[PathBuf; 2]> {
     let tree = folder.join("demo-1.0");
     std::fs::create_dir_all(tree.join("debian/source")).unwrap();
     let changelog = "demo (1.0) bookworm; urgency=low\n\n  * First.\n\n -- A B <a@b.example>  Sat, 11 Jul 2026 10:16:37 +0000\n";
-    let rules = "#!/usr/bin/make -f\n%:\n\ttrue\n";
-    for (name, text) in [("control", control), ("changelog", changelog), ("rules", rules), ("source/format", "3.0 (native)\n")] {
+    for (name, text) in [("changelog", changelog), ("source/format", "3.0 (native)\n")].iter().chain(files) {
         std::fs::write(tree.join("debian").join(name), text).unwrap();
     }
     let made = Command::new("dpkg-source").args(["--build", "demo-1.0"]).current_dir(folder).stdout(Stdio::null()).status();

@@ -1,0 +1,134 @@
+//! Opens a build image that the operator has put on this machine: a root folder, or an OCI image layout.
+//!
+//! Nothing is downloaded, and nothing of an image runs here. SPEC: `docs/build-images.md`.
+
+mod folder;
+mod layer;
+mod layout;
+mod rule;
+
+use std::collections::BTreeMap;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use quorate_proto::Digest;
+use quorate_proto::result::EnvironmentClass;
+use quorate_registries::cache::Cache;
+
+use super::{Inventory, InventoryTool, Rootfs, RootfsError, Surroundings};
+use crate::source::unpack::{Limits, UnpackError};
+use layout::Manifest;
+pub use rule::{ImageRule, ImageRuleError, Platform};
+
+/// Most entries and bytes of an image. A manylinux image has about 60,000 entries and 2 GiB.
+const LIMITS: Limits = Limits { entries: 1_000_000, bytes: 16 << 30 };
+/// Part of every key. Increase it when layers are unpacked in another way.
+const RECIPE: u32 = 1;
+/// The search path of container runtimes, for an image that states none.
+const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+
+/// A build image that is ready for builds.
+#[derive(Debug)]
+pub struct Image {
+    /// Its root. Never write to it.
+    pub folder: PathBuf,
+    /// The digest of its manifest, or of the listing of a root folder.
+    pub digest: Digest,
+    /// The environment variables of its commands. `PATH` is always there.
+    pub variables: BTreeMap<String, String>,
+    /// The environment, for results.
+    pub surroundings: Surroundings,
+    _unpacked: Option<Rootfs>,
+}
+
+/// Reasons why a build image cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub enum ImageError {
+    /// The path is neither kind of image.
+    #[error("expected a folder with `oci-layout` or with `etc`; unpack an image archive with `tar` first")]
+    Unknown,
+    /// A document of the layout is not valid, or names no usable image.
+    #[error("{0}")]
+    Layout(String),
+    /// A blob is not the one that its name says.
+    #[error("blob {expected} has the digest {got}; copy the image again")]
+    Damaged {
+        /// The digest in the layout.
+        expected: Digest,
+        /// The digest of the file.
+        got: Digest,
+    },
+    /// An entry is not safe, or the image is too large.
+    #[error(transparent)]
+    Unpack(#[from] UnpackError),
+    /// The cache cannot keep the image.
+    #[error(transparent)]
+    Cache(#[from] RootfsError),
+    /// A file cannot be read.
+    #[error("cannot read {}", path.display())]
+    Read {
+        /// The file.
+        path: PathBuf,
+        /// The cause.
+        #[source]
+        source: io::Error,
+    },
+}
+
+impl ImageError {
+    fn read(path: &Path) -> impl FnOnce(io::Error) -> Self + '_ {
+        move |source| Self::Read { path: path.to_owned(), source }
+    }
+}
+
+impl Image {
+    /// Opens the image at `path`. The layers of a layout are checked and unpacked into the cache once.
+    pub async fn open(path: &Path, cache: &Cache) -> Result<Self, ImageError> {
+        let path = path.canonicalize().map_err(ImageError::read(path))?;
+        if path.join("oci-layout").is_file() {
+            return Self::of_layout(&path, cache).await;
+        }
+        if !path.join("etc").is_dir() {
+            return Err(ImageError::Unknown);
+        }
+        let root = path.clone();
+        let digest = blocking(move || folder::digest(&root, LIMITS)).await?;
+        let surroundings = surroundings("folder", digest);
+        Ok(Self { variables: folder::variables(&path), folder: path, digest, surroundings, _unpacked: None })
+    }
+
+    async fn of_layout(path: &Path, cache: &Cache) -> Result<Self, ImageError> {
+        let layout = path.to_owned();
+        let Manifest { digest, layers, mut variables } = blocking(move || Manifest::read(&layout, LIMITS)).await?;
+        // The sandbox has a home folder of its own.
+        variables.remove("HOME");
+        variables.entry("PATH".to_owned()).or_insert_with(|| PATH.to_owned());
+        let surroundings = surroundings("oci", digest);
+        let (layout, inventory) = (path.to_owned(), surroundings.inventory.clone());
+        let fill = |dir: PathBuf| {
+            blocking(move || {
+                let root = dir.join("root");
+                let mut stack = layer::Stack::new(&root, LIMITS)?;
+                for layer in &layers {
+                    stack.apply(layer.open(&layout)?)?;
+                }
+                Ok(std::fs::write(dir.join("inventory.json"), inventory).map_err(UnpackError::Io)?)
+            })
+        };
+        let key = Digest::of(format!("image {RECIPE} {digest}").as_bytes());
+        let unpacked = Rootfs::get_or_fill(cache, key, fill).await?;
+        Ok(Self { folder: unpacked.folder.clone(), digest, variables, surroundings, _unpacked: Some(unpacked) })
+    }
+}
+
+/// The digest stands for all that the image has, so the inventory lists no packages.
+fn surroundings(kind: &str, digest: Digest) -> Surroundings {
+    let image = InventoryTool { name: "build-image".to_owned(), version: kind.to_owned(), digest: Some(digest) };
+    let system = [("architecture".to_owned(), std::env::consts::ARCH.to_owned())].into();
+    let inventory = Inventory::new(EnvironmentClass::Rootfs, system, Vec::new(), vec![image]);
+    Surroundings { environment: inventory.environment(), inventory: inventory.to_bytes() }
+}
+
+async fn blocking<T: Send + 'static>(work: impl FnOnce() -> Result<T, ImageError> + Send + 'static) -> Result<T, ImageError> {
+    tokio::task::spawn_blocking(work).await.map_err(|error| UnpackError::Io(io::Error::other(error)))?
+}

@@ -1,0 +1,55 @@
+//! `[registry.deb]`: Debian's archive, and the services around it.
+
+use std::path::PathBuf;
+
+use quorate_engine::archive::address::ArchiveSettings;
+use quorate_registries::address;
+use serde::Deserialize;
+
+use super::ConfigError;
+
+/// `[registry.deb]`: Debian's archive.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct DebConfig {
+    /// The base address of the archive whose packages are rebuilt, which contains `dists` and `pool`. Default: `mirror_url`.
+    pub index_url: Option<String>,
+    /// A mirror of Debian's own archive. Default: the one that apt uses, so other systems than Debian have none.
+    pub mirror_url: Option<String>,
+    /// Debian's security archive. Default: the one that apt uses.
+    pub security_url: Option<String>,
+    /// A keyring. Only its keys may sign the archive and its snapshots. Default: Debian's own keys.
+    pub keyring: Option<PathBuf>,
+    /// The suites to search for a package URL without `distro`, in this order. Default: this machine's suite, then Debian's
+    /// others.
+    pub suites: Vec<String>,
+    /// The suite of Debian's mirror in which builds run. Needed if `index_url` has only some packages, and so cannot make a
+    /// whole system. Default: the suite that has the package.
+    pub base: Option<String>,
+    /// A folder with `.buildinfo` files, which name the original package versions. Default: none.
+    pub buildinfo_dir: Option<PathBuf>,
+    /// A service with `.buildinfo` files below `buildinfo-pool`. Default: none. Without such a file, builds use today's versions.
+    pub buildinfo_url: Option<String>,
+    /// A snapshot archive, for versions that the suites no longer have. Default: none.
+    pub snapshot_url: Option<String>,
+}
+
+impl DebConfig {
+    /// The settings for the engine.
+    pub fn settings(&self) -> Result<ArchiveSettings, ConfigError> {
+        let url = |key: &'static str, text: &Option<String>| {
+            let parsed = text.as_deref().map(|text| address::parse(text, "the configuration")).transpose();
+            parsed.map_err(|error| ConfigError::Value { key, reason: error.to_string() })
+        };
+        Ok(ArchiveSettings {
+            mirror: url("registry.deb.mirror_url", &self.mirror_url)?,
+            security: url("registry.deb.security_url", &self.security_url)?,
+            keyring: self.keyring.clone(),
+            suites: self.suites.clone(),
+            base: self.base.clone(),
+            buildinfo_dir: self.buildinfo_dir.clone(),
+            buildinfo_url: url("registry.deb.buildinfo_url", &self.buildinfo_url)?,
+            snapshot_url: url("registry.deb.snapshot_url", &self.snapshot_url)?,
+        })
+    }
+}
