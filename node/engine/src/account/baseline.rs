@@ -7,7 +7,7 @@ use quorate_proto::account::Effect;
 use serde::{Deserialize, Serialize};
 
 use super::inventory::{Declared, Field, Inventory, Member, Packer, Role};
-use super::kinds::{extension, is_compiled, is_inert, is_stamped};
+use super::kinds::{extension, file_name, is_compiled, is_inert, is_stamped};
 use super::tree::Tree;
 
 /// The members and fields of an earlier release.
@@ -65,6 +65,11 @@ impl Baseline {
     /// Whether it had a member at this path.
     pub fn has_path(&self, member: &Member) -> bool {
         self.members.contains_key(&member.key)
+    }
+
+    /// Whether it had a member with this file name, in any folder.
+    pub fn has_name(&self, member: &Member) -> bool {
+        self.members.keys().any(|key| file_name(key) == file_name(&member.key))
     }
 
     /// Whether it generated the member at this path, or else most members of the nearest family.

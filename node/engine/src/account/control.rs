@@ -176,10 +176,13 @@ impl<'a> Scales<'a> {
     fn of_unmade(&self, member: &Member, open: Option<&Open>, has_neighbours: bool) -> Weight {
         let had = |is_it: &dyn Fn(&Member) -> bool| self.earlier.iter().any(|file| file.members.iter().any(is_it));
         let is_alike = |other: &Member| top(other) == top(member) && extension(&other.key) == extension(&member.key);
+        let tree = self.evidence.tree;
         match (open, self.control) {
             (Some(open), _) if !open.is_generated => Weight::New,
             (None, _) => Weight::Unmade,
-            _ if !has_neighbours || self.evidence.tree.lacks(&member.path) || had(&|other| other.key == member.key) => Weight::Unmade,
+            _ if self.evidence.is_leftover(member) => Weight::Unclear,
+            _ if tree.lacks(&member.path) || tree.expects_file(&member.path) => Weight::Unmade,
+            _ if !has_neighbours || had(&|other| other.key == member.key) => Weight::Unmade,
             (_, Some(control)) if control.lacks_alike(member) => Weight::Known,
             (_, Some(_)) => Weight::New,
             (_, None) if had(&is_alike) => Weight::Unclear,

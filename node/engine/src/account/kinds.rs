@@ -2,6 +2,8 @@
 
 /// Extensions of inert data. Everything else is code: JSON and YAML, too, steer programs.
 const INERT: [&str; 12] = ["md", "markdown", "rst", "adoc", "txt", "map", "png", "jpg", "jpeg", "gif", "ico", "webp"];
+/// Extensions of the files that editors, compilers and file managers leave in a publisher's folder.
+const LEFT_BEHIND: [&str; 7] = ["log", "tsbuildinfo", "iml", "swp", "ds_store", "eslintcache", "coverage"];
 /// Beginnings of the names of inert files without an extension.
 const DOCUMENTS: [&str; 8] = ["readme", "license", "licence", "copying", "notice", "authors", "changelog", "changes"];
 /// Parts of the paths of text files that build tools act on.
@@ -27,7 +29,7 @@ pub fn is_inert(path: &str, content: &[u8]) -> bool {
     let is_named_so = match extension(&path) {
         "" => DOCUMENTS.iter().any(|name| file_name(&path).starts_with(name)),
         "txt" => !ACTED_ON.iter().any(|part| file_name(&path).contains(part)) && !path.contains("requirements/"),
-        extension => INERT.contains(&extension),
+        extension => INERT.contains(&extension) || LEFT_BEHIND.contains(&extension),
     };
     is_named_so && !content.starts_with(b"#!") && !is_compiled(&path, content)
 }
@@ -66,7 +68,7 @@ mod tests {
 
     #[test]
     fn inert_data_is_a_short_list() {
-        for path in ["README.md", "docs/a.RST", "LICENSE-MIT", "logo.png", "notes.txt"] {
+        for path in ["README.md", "docs/a.RST", "LICENSE-MIT", "logo.png", "notes.txt", "lib/.DS_Store", "yarn-error.log"] {
             assert!(is_inert(path, b"text") && !is_inert(path, b"#!/bin/sh") && !is_inert(path, b"\x7fELF\0"), "{path}");
         }
         for path in ["a.json", "readme.js", "requirements.txt", "requirements/base.txt", "CMakeLists.txt", "run", "a.pickle"] {

@@ -6,7 +6,7 @@ use quorate_proto::account::{Change, Effect, Origins};
 
 use super::baseline::Baseline;
 use super::inventory::{Declared, Field, Inventory, Member, Packer, REGISTRY_ENTRY, Role};
-use super::kinds::{is_compiled, is_inert, is_stamped};
+use super::kinds::{extension, is_compiled, is_inert, is_stamped};
 use super::tree::Tree;
 
 /// Everything that can explain a member.
@@ -175,6 +175,11 @@ impl Evidence<'_> {
         }])
     }
 
+    /// Whether Python has cached a module of a source distribution while the publisher packed it.
+    pub(super) fn is_leftover(&self, member: &Member) -> bool {
+        self.published.has_top_folder && extension(&member.path) == "pyc" && member.path.rsplit('/').nth(1) == Some("__pycache__")
+    }
+
     fn is_generated(&self, member: &Member, made: Option<&Member>) -> bool {
         let has_history = self.alike().next().is_some();
         let always = |generates: &dyn Fn(&Baseline) -> bool| has_history && self.alike().all(generates);
@@ -185,6 +190,9 @@ impl Evidence<'_> {
             true
         } else if member.role != Role::Plain || self.tree.originals.contains_key(&member.path) {
             false
+        } else if self.is_leftover(member) || (self.tree.expects_file(&member.path) && always(&|known| known.has_name(member))) {
+            // The project may have stopped committing a file that it generates.
+            true
         } else if is_compiled(&member.path, member.content()) {
             let is_first_of_its_kind = match self.rebuilt {
                 Some(rebuilt) => self.tree.compiles && self.baselines.is_empty() && !rebuilt.has_compiled(),

@@ -80,6 +80,11 @@ impl Tree {
         path.split('/').any(|part| self.outputs.contains(part))
     }
 
+    /// Whether the source names this very file as one that it does not contain.
+    pub fn expects_file(&self, path: &str) -> bool {
+        self.outputs.contains(file_name(path))
+    }
+
     /// Whether the path may lie in a submodule that could not be had.
     pub fn lacks(&self, path: &str) -> bool {
         path.rsplit('/').skip(1).any(|folder| self.missing.contains(folder))

@@ -11,7 +11,7 @@ use super::lineage::release_of;
 use super::record::Record;
 use super::survey::{Controlled, Survey, published};
 use super::{Engine, Found, Job, RebuildError, Step, now};
-use crate::account::control::{Control, Rebuild, Scales, Weights};
+use crate::account::control::{Control, Rebuild, Scales, Weight, Weights};
 use crate::account::inventory::Inventory;
 use crate::account::ledger::Ledger;
 use crate::account::memory::Precedent;
@@ -46,22 +46,25 @@ impl Engine {
     ) -> Result<(Weights, Option<Controlled>), RebuildError> {
         let is_alike = |(_, one): &(usize, &Precedent)| one.baseline.has_top_folder == survey.published.has_top_folder;
         let predecessors: Vec<_> = survey.predecessors.iter().enumerate().filter(is_alike).collect();
+        let anomalies = only_published(finding);
+        let release = Rebuild { published: &survey.published, rebuilt, anomalies: &anomalies };
+        let weigh = |earlier: &[Inventory], built: Option<&Earlier>| {
+            let control = built.map(|built| Control::of(built.rebuild(), &survey.published, E::PACKER));
+            survey.with_evidence(Some(rebuilt), |evidence| Scales { release, evidence, ledger, earlier, control: control.as_ref() }.weigh())
+        };
+        // Earlier files only make a difference lighter, and large ones take long to read.
+        let alone = weigh(&[], None);
+        if alone.heaviest() <= Weight::Unmade {
+            return Ok((alone, None));
+        }
         let mut earlier = Vec::new();
         for (_, one) in &predecessors {
             earlier.extend(self.cached::<E>(Some((one.digest, &one.file, &one.version))).await?);
         }
-        let anomalies = only_published(finding);
-        let release = Rebuild { published: &survey.published, rebuilt, anomalies: &anomalies };
-        let weigh = |built: Option<&Earlier>| {
-            let control = built.map(|built| Control::of(built.rebuild(), &survey.published, E::PACKER));
-            survey.with_evidence(Some(rebuilt), |evidence| {
-                Scales { release, evidence, ledger, earlier: &earlier, control: control.as_ref() }.weigh()
-            })
-        };
-        let alone = weigh(None);
+        let alone = weigh(&earlier, None);
         for (predecessor, precedent) in predecessors.into_iter().take(if alone.want_a_control() { CONTROLS_MAX } else { 0 }) {
             if let Some(built) = Box::pin(self.control(target, precedent)).await? {
-                return Ok((weigh(Some(&built)), Some(Controlled { predecessor, digest: built.digest })));
+                return Ok((weigh(&earlier, Some(&built)), Some(Controlled { predecessor, digest: built.digest })));
             }
         }
         Ok((alone, None))

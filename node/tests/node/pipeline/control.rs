@@ -90,3 +90,17 @@ async fn a_build_without_a_submodule_or_a_compiler_is_not_different() {
         );
     }
 }
+
+#[tokio::test]
+async fn a_file_that_the_project_has_stopped_committing_is_generated_if_the_commit_names_it() {
+    for (ignored, expected) in [("zones.bin", "incomplete-source, generated code"), ("other", "unexplained-code, changed code")] {
+        let mut project = Project::new();
+        let (folder, old) = (project.bench.folder.path().join("example"), [("demo/zones.bin", "old")]);
+        committed(&folder, &old, 99);
+        project.release(("1.0", 90), &old, &old);
+        git(&folder, &["rm", "-q", old[0].0]);
+        committed(&folder, &[(".gitignore", ignored)], 9);
+        project.release(("1.1", 1), &[(old[0].0, "new"), (BUNDLE, "made")], &[(BUNDLE, "made")]);
+        assert_eq!(answer(&project.rebuild("1.1", PURE).await.unwrap()), format!("{expected} zones.bin"));
+    }
+}
