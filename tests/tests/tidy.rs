@@ -94,6 +94,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "quorate-verify",
             "quorate-manual",
             "quorate-gate",
+            "quorate-registries",
         ],
     ),
     ("quorate-devnet", &["quorate-proto"]),

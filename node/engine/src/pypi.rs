@@ -102,6 +102,12 @@ impl Pypi {
         Ok(all)
     }
 
+    /// The files of a release whose digests the index names.
+    pub async fn files(&self, package: &Purl) -> Result<Vec<(FileName, Digest)>, ListError> {
+        let project = self.registry(package).await?.project(&release::project_of(package)?, Currency::Now).await?;
+        Ok(release::files_of(&project, package)?.into_iter().filter_map(|file| Some((file.name.clone(), file.sha256?))).collect())
+    }
+
     /// The files of a release with these digests, see [`release::rebuildable`].
     pub async fn pinned(&self, package: &Purl, digests: &BTreeSet<Digest>) -> Result<Vec<FileName>, ListError> {
         let project = self.registry(package).await?.project(&release::project_of(package)?, Currency::Now).await?;

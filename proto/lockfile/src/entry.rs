@@ -8,6 +8,7 @@ use serde::{Serialize, Serializer};
 use url::Url;
 
 use crate::digest::Digest;
+use crate::installation::Installation;
 
 /// A package that a dependency file names.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
@@ -59,6 +60,9 @@ pub struct Entry {
     /// When the newest of its files was published. Absent if the file does not record it for all of them. Not printed.
     #[serde(skip)]
     pub published: Option<Timestamp>,
+    /// Which machines install it, and the names of its files. Not printed.
+    #[serde(skip)]
+    pub installation: Installation,
 }
 
 /// The kind of place that a package is to come from.
@@ -127,6 +131,7 @@ impl Entry {
     fn join(&mut self, other: Self) {
         self.digests.extend(other.digests);
         self.hosts.extend(other.hosts);
+        self.installation.join(other.installation);
         self.other_digests.extend(other.other_digests);
         self.dev = both(self.dev, other.dev);
         self.optional = both(self.optional, other.optional);

@@ -1,7 +1,7 @@
 //! The packages that a dependency file names: lock files, requirements, bills of materials, lists of installed packages.
 //!
 //! [`read`] takes a file's name and bytes, and returns its entries. It opens nothing and asks nobody: what a file includes is
-//! named in [`Reading::includes`], and the caller decides.
+//! named in [`Reading::includes`], and the caller decides. A [`Target`] tells which of their files a machine installs.
 
 mod cargo;
 mod cyclonedx;
@@ -13,16 +13,20 @@ mod format;
 mod go;
 mod gradle;
 mod hosts;
+mod installation;
 mod npm;
 pub mod project;
 mod python;
 mod spdx;
+pub mod target;
 mod text;
 
 pub use digest::Digest;
 pub use entry::{Entry, Source};
 pub use format::Format;
+pub use installation::Installation;
 pub use npm::{Pin, lock::pins as npm_pins, pnpm::pins as pnpm_pins, yarn::pins as yarn_pins};
+pub use target::Target;
 
 use entry::merged;
 

@@ -9,11 +9,14 @@ pub(crate) mod requirements;
 pub(crate) mod uv;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
+use percent_encoding::percent_decode_str;
 use quorate_proto::Timestamp;
 use serde::Deserialize;
 use url::Url;
 
+use crate::installation::{self, Condition};
 use crate::{Digest, Entry, Source};
 
 /// A published file, as most of these formats list it.
@@ -21,12 +24,56 @@ use crate::{Digest, Entry, Source};
 struct File {
     #[serde(default)]
     hash: Option<String>,
+    #[serde(alias = "filename")]
+    file: Option<String>,
+    url: Option<String>,
+    path: Option<String>,
     #[serde(rename = "upload-time")]
     uploaded: Option<toml::Value>,
 }
 
-fn digests<'f>(files: impl IntoIterator<Item = &'f File>) -> impl Iterator<Item = Digest> {
-    files.into_iter().filter_map(|file| Digest::prefixed(file.hash.as_deref()?))
+impl Entry {
+    /// Pins files with their names.
+    fn with_files<'f>(self, files: impl IntoIterator<Item = &'f File>) -> Self {
+        files.into_iter().fold(self, |entry, File { hash, file, url, path, .. }| {
+            entry.with_file(url.as_deref().or(path.as_deref()).or(file.as_deref()), hash.as_deref().and_then(Digest::prefixed))
+        })
+    }
+
+    /// Pins one file. `place` is its name, path or address.
+    fn with_file(mut self, place: Option<&str>, digests: impl IntoIterator<Item = Digest>) -> Self {
+        let digests: Vec<_> = digests.into_iter().collect();
+        let name = place.and_then(|place| place.split(['#', '?']).next()?.rsplit(['/', '\\']).next());
+        let name = name.map(|name| percent_decode_str(name).decode_utf8_lossy().into_owned());
+        let sha256 = digests.iter().find_map(|digest| digest.as_str().parse().ok());
+        self.installation.files.insert(installation::File { name, sha256 });
+        self.with(digests)
+    }
+
+    /// Pins one file for each hash, without a name.
+    fn with_hashes(self, digests: impl IntoIterator<Item = Digest>) -> Self {
+        digests.into_iter().fold(self, |entry, digest| entry.with_file(None, [digest]))
+    }
+
+    /// Limits the package to the environments in which one of the markers holds.
+    fn only_if(mut self, markers: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        self.installation.conditions.extend(markers.into_iter().map(|marker| Condition::Marker(marker.into())));
+        self
+    }
+}
+
+/// The spelling under which installers compare names.
+fn normal(name: &str) -> String {
+    pep508_rs::PackageName::new(name.to_owned()).map_or_else(|_| name.to_owned(), |name| name.to_string())
+}
+
+/// Notes the versions of Python that the project allows.
+fn for_python(mut entries: Vec<Entry>, range: Option<&str>) -> Vec<Entry> {
+    let range: Option<Arc<str>> = range.map(Arc::from);
+    for entry in &mut entries {
+        entry.installation.requires_python.clone_from(&range);
+    }
+    entries
 }
 
 /// The time when the newest file was published, if it is known of all. uv writes times as text, `pylock.toml` as times.

@@ -9,4 +9,4 @@ mod row;
 pub mod text;
 
 pub use report::{Format, Report, accept};
-pub use row::{Facts, FileVerdict, Outcome, Row};
+pub use row::{Facts, FileVerdict, OtherFile, Outcome, Row};

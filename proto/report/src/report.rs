@@ -3,12 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
+use quorate_lockfile::Target;
 use quorate_proto::Digest;
 use quorate_tally::Severity;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use crate::row::{Outcome, Row};
+use crate::row::{NOT_INSTALLED, Outcome, Row};
 use crate::text::{Paint, Tone, count, csv_cell, json_line, plain};
 
 /// Version of the JSON output.
@@ -59,6 +60,9 @@ pub struct Report {
     #[serde(rename = "exit", serialize_with = "as_code")]
     outcome: Outcome,
     policy: Digest,
+    /// The machines whose files were judged. Absent if all files were.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    target: Option<String>,
     /// Number of packages by state.
     totals: BTreeMap<String, usize>,
     packages: Vec<Row>,
@@ -101,7 +105,13 @@ impl Report {
         let is_held = |row: &Row| row.outcome == Outcome::NotEnoughEvidence && !row.may_pass_as_unknown();
         let is_allowed = allow_unknown && worst == Outcome::NotEnoughEvidence && !packages.iter().any(is_held);
         let outcome = if is_allowed { Outcome::Ignored } else { worst };
-        Self { schema_version: SCHEMA_VERSION, command: "audit", outcome, policy, totals, packages }
+        Self { schema_version: SCHEMA_VERSION, command: "audit", outcome, policy, target: None, totals, packages }
+    }
+
+    /// Names the machines whose files were judged.
+    #[must_use]
+    pub fn for_target(self, target: &Target) -> Self {
+        Self { target: target.name(), ..self }
     }
 
     /// The worst outcome, which decides the exit code.
@@ -149,6 +159,21 @@ impl Report {
         if kinds.is_empty() { String::new() } else { format!("passed   rebuilt from {}\n", kinds.join(", ")) }
     }
 
+    /// The packages that the target leaves out, or of which it leaves out pinned files.
+    fn left_out(&self) -> impl Iterator<Item = &Row> {
+        self.packages.iter().filter(|row| row.state == NOT_INSTALLED || !row.other_files.is_empty())
+    }
+
+    /// Counts what the target leaves out, if anything.
+    fn apart(&self) -> Option<String> {
+        let (whole, partly): (Vec<&Row>, Vec<&Row>) = self.left_out().partition(|row| row.state == NOT_INSTALLED);
+        let files: usize = partly.iter().map(|row| row.other_files.len()).sum();
+        let numbers = [(whole.len(), "package"), (files, "other pinned file")].into_iter().filter(|(number, _)| *number > 0);
+        let numbers: Vec<_> = numbers.map(|(number, noun)| count(number, noun)).collect();
+        let target = self.target.as_ref().filter(|_| !numbers.is_empty())?;
+        Some(format!("{}, not installed on {target}; --all-files judges them too", numbers.join(" and ")))
+    }
+
     fn human(&self, paint: Paint) -> String {
         let mut text = String::new();
         let width = self.troubles().take(SHOWN_MAX).map(|row| row.package.chars().count()).max().unwrap_or_default().min(48);
@@ -173,7 +198,8 @@ impl Report {
             let _ = writeln!(text, "{}  and {} more: {state}", paint.tone(Tone::Unsure, "warning"), number - SHOWN_MAX);
         }
         let tone = if self.outcome <= Outcome::Warning { Tone::Good } else { Tone::Head };
-        text + &self.sources() + &paint.tone(tone, &self.summary()) + "\n"
+        let apart = self.apart().map(|apart| format!("apart    {apart}\n")).unwrap_or_default();
+        text + &self.sources() + &apart + &paint.tone(tone, &self.summary()) + "\n"
     }
 
     fn sarif(&self) -> serde_json::Value {
@@ -190,12 +216,14 @@ impl Report {
             })
         };
         let rules: Vec<_> = self.totals.keys().map(|state| json!({ "id": state })).collect();
+        let left_out = |row: &Row| json!({ "package": row.package, "state": row.state, "otherFiles": row.other_files });
         json!({
             "version": "2.1.0",
             "$schema": "https://json.schemastore.org/sarif-2.1.0.json",
             "runs": [{
                 "tool": { "driver": { "name": "quorate", "version": env!("CARGO_PKG_VERSION"), "rules": rules } },
                 "results": self.troubles().map(result).collect::<Vec<_>>(),
+                "properties": { "target": self.target, "notInstalled": self.left_out().map(left_out).collect::<Vec<_>>() },
             }],
         })
     }
@@ -210,6 +238,13 @@ impl Report {
             let _ = write!(text, "  <testcase classname=\"{}\" name=\"{}\">", markup(&row.file), markup(&row.package));
             if row.outcome > Outcome::Warning {
                 let _ = write!(text, "<failure type=\"{}\">{}{}</failure>", row.state, markup(&row.reason), row.source_suffix());
+            }
+            if row.state == NOT_INSTALLED {
+                text.push_str("<skipped message=\"not installed on the target\"/>");
+            }
+            if !row.other_files.is_empty() {
+                let names: Vec<_> = row.other_files.iter().map(|file| markup(&file.label())).collect();
+                let _ = write!(text, "<system-out>not installed: {}</system-out>", names.join(", "));
             }
             text.push_str("</testcase>\n");
         }
@@ -226,6 +261,14 @@ impl Report {
             let (severity, source) = (details.severity.map_or("", Severity::name), details.source());
             let _ = writeln!(text, "| {} | {state} | {} | {} | {severity} | {source} |", cell(package), cell(reason), cell(file));
         }
+        if let Some(apart) = self.apart() {
+            let _ = writeln!(text, "\n<details><summary>{apart}</summary>\n");
+            for row in self.left_out() {
+                let what = if row.state == NOT_INSTALLED { "not installed".to_owned() } else { count(row.other_files.len(), "other file") };
+                let _ = writeln!(text, "- {}: {what}", markup(&row.package));
+            }
+            text += "\n</details>\n";
+        }
         text
     }
 
@@ -234,9 +277,9 @@ impl Report {
             let outcome = serde_json::to_value(row.outcome).expect("a word");
             let (severity, source) = (row.details.severity.map_or("", Severity::name), row.details.source());
             let cells = [&row.package, &row.state, outcome.as_str().unwrap_or_default(), &row.reason, &row.file, severity, &source];
-            cells.map(|cell| csv_cell(&plain(cell))).join(",") + "\r\n"
+            cells.map(|cell| csv_cell(&plain(cell))).join(",") + "," + &csv_cell(&row.other_labels()) + "\r\n"
         };
-        "package,state,outcome,reason,file,severity,source\r\n".to_owned() + &self.packages.iter().map(row).collect::<String>()
+        "package,state,outcome,reason,file,severity,source,other_files\r\n".to_owned() + &self.packages.iter().map(row).collect::<String>()
     }
 }
 
@@ -257,7 +300,7 @@ mod tests {
     fn a_baseline_accepts_only_what_was_wrong_in_the_same_way() {
         let row = |package: &str, state: &str, outcome, reason: &str| {
             let [file, package, state, reason] = ["lock", package, state, reason].map(str::to_owned);
-            Row { file, package, state, outcome, reason, details: Details::default() }
+            Row { file, package, state, outcome, reason, details: Details::default(), other_files: Vec::new() }
         };
         let (good, bad) = (Outcome::Met, Outcome::Violated);
         let before = [row("a", "reproduced", good, ""), row("b", "suspect", bad, "1 of 3"), row("c", "git", bad, "from one.example")];
@@ -273,7 +316,7 @@ mod tests {
     fn another_host_is_accepted_by_its_name_only() {
         let row = |state: &str, reason: &str| {
             let [file, package, state, reason] = ["lock", "a", state, reason].map(str::to_owned);
-            Row { file, package, state, outcome: Outcome::NotEnoughEvidence, reason, details: Details::default() }
+            Row { file, package, state, outcome: Outcome::NotEnoughEvidence, reason, details: Details::default(), other_files: Vec::new() }
         };
         let report = |row: Row| Report::new(vec![row], true, Digest::of(b""));
         assert_eq!(report(row("unknown", "")).outcome(), Outcome::Ignored);

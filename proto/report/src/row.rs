@@ -1,6 +1,9 @@
 //! One package of an audit.
 
-use quorate_lockfile::{Entry, Source};
+use std::collections::BTreeSet;
+
+use quorate_lockfile::target::{Choice, Names};
+use quorate_lockfile::{Entry, Source, Target};
 use quorate_proto::{Digest, Purl, Timestamp};
 use quorate_tally::advisories::Advisories;
 use quorate_tally::conclusion::{Caveat, Conclusion, Details};
@@ -8,8 +11,13 @@ use quorate_tally::decision::{Decision, Ground, Question, decide};
 use quorate_tally::{Disposition, Policy, State};
 use serde::{Deserialize, Serialize};
 
+use crate::text::plain;
+
 /// The state of a package from another host than most of its file, whose bytes nobody compared.
 pub(crate) const OTHER_HOST: &str = "other-host";
+
+/// The state of a package that the target leaves out.
+pub(crate) const NOT_INSTALLED: &str = "not-installed";
 
 /// One line of the report.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -18,8 +26,8 @@ pub struct Row {
     pub file: String,
     /// The package.
     pub package: String,
-    /// The verdict's state, or `unknown`, `partly`, `other-bytes`, `unpinned`, `other-host`, or the kind of source: `git`,
-    /// `path`, `url`.
+    /// The verdict's state, or `unknown`, `partly`, `other-bytes`, `unpinned`, `other-host`, `not-installed`, or the kind of
+    /// source: `git`, `path`, `url`.
     pub state: String,
     /// What the line means for the exit code.
     pub outcome: Outcome,
@@ -28,6 +36,21 @@ pub struct Row {
     /// The kinds of source, the severity, and what holds the package back.
     #[serde(flatten)]
     pub details: Details,
+    /// The pinned files that the target does not install.
+    #[serde(rename = "otherFiles", default, skip_serializing_if = "Vec::is_empty")]
+    pub other_files: Vec<OtherFile>,
+}
+
+/// A pinned file that the target does not install.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OtherFile {
+    /// Its name, if that is known.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    /// Its SHA-256.
+    pub digest: Digest,
+    /// The verdict's state, or `unknown`.
+    pub state: String,
 }
 
 /// What an audit knows about one package.
@@ -82,7 +105,51 @@ impl From<Disposition> for Outcome {
     }
 }
 
+impl OtherFile {
+    /// Its name, or else its digest.
+    pub(crate) fn label(&self) -> String {
+        self.name.clone().unwrap_or_else(|| self.digest.to_string())
+    }
+}
+
+impl FileVerdict {
+    /// Whether it speaks against the file, and not only of a lack of evidence that the policy forbids.
+    fn is_bad(&self) -> bool {
+        let lacking = [State::Unbuildable, State::Unverified, State::Inconclusive, State::Pending];
+        self.outcome == Outcome::Violated && lacking.iter().all(|state| state.name() != self.state)
+    }
+}
+
 impl Facts<'_> {
+    /// Divides a package's files. Names come from the entry, from `listed` by the registry, and from results.
+    pub fn choice(self, entry: &Entry, target: &Target, listed: &Names) -> Choice {
+        let is_of_release = |file: &Conclusion| {
+            let other = &file.artifact.slot.package;
+            entry
+                .purl
+                .as_ref()
+                .is_some_and(|own| file.artifact.slot.is_of(own) || (own.name(), own.version()) == (other.name(), other.version()))
+        };
+        // One operator may claim any name for a file, so only a quorum says that it is for another machine.
+        let seen = self.known.iter().filter(|file| file.state.is_seen() && is_of_release(file));
+        let mut names = listed.clone();
+        names.extend(seen.map(|file| (file.artifact.digest, file.artifact.slot.file.to_string())));
+        let choice = target.choose(entry, &names);
+        // An installer does not find the file of another release, and takes the next best one.
+        let is_misled = self.known.iter().any(|file| choice.installed.contains(&file.artifact.digest) && !is_of_release(file));
+        if is_misled { Choice::of_all(entry) } else { choice }
+    }
+
+    fn verdict(self, file: &str, entry: &Entry, digest: Digest) -> Option<FileVerdict> {
+        let Decision { disposition, ground, reason, details, .. } = self.decide(entry, Some(digest));
+        let state = match ground {
+            Ground::NoVerdict if details.caveat.is_none() => return None,
+            Ground::OtherBytes(published) => Row::other_bytes(file, entry, published)?.state,
+            _ => ground.state().map_or("unknown", State::name).to_owned(),
+        };
+        Some(FileVerdict { digest, state, outcome: disposition.into(), reason, details })
+    }
+
     fn decide(self, entry: &Entry, digest: Option<Digest>) -> Decision {
         let question = Question { package: entry.purl.as_ref(), file: None, digest };
         decide(question, &self.advisories.against(self.policy, question), self.known)
@@ -103,6 +170,11 @@ impl Outcome {
 impl Row {
     /// The line of a package. Each file that may be installed is decided about: those that the entry pins, or else all known ones.
     pub fn of(file: &str, entry: &Entry, facts: Facts<'_>) -> Self {
+        Self::of_choice(file, entry, facts, &Choice::of_all(entry))
+    }
+
+    /// The line of a package, by the files that a target installs. Another file counts only if it is known to be bad.
+    pub fn of_choice(file: &str, entry: &Entry, facts: Facts<'_>, choice: &Choice) -> Self {
         let pinned = entry.sha256();
         let release = facts.decide(entry, pinned.first().copied());
         let outside = Self::outside(file, entry);
@@ -113,20 +185,30 @@ impl Row {
                 ..Self::new(file, entry, State::Compromised.name(), Outcome::Violated, release.reason)
             };
         }
-        if let Some(row) = outside {
-            return row;
-        }
         let known = facts.known.iter().map(|known| known.artifact.digest).filter(|_| pinned.is_empty());
-        let verdict = |digest| {
-            let Decision { disposition, ground, reason, details, .. } = facts.decide(entry, Some(digest));
-            let state = match ground {
-                Ground::NoVerdict if details.caveat.is_none() => return None,
-                Ground::OtherBytes(published) => Self::other_bytes(file, entry, published)?.state,
-                _ => ground.state().map_or("unknown", State::name).to_owned(),
-            };
-            Some(FileVerdict { digest, state, outcome: disposition.into(), reason, details })
+        let digests: BTreeSet<_> = choice.installed.iter().chain(choice.apart.keys()).copied().chain(known).collect();
+        let verdicts = digests.into_iter().filter_map(|digest| facts.verdict(file, entry, digest));
+        let (apart, installed): (Vec<_>, _) = verdicts.partition(|one| choice.is_left_out || choice.apart.contains_key(&one.digest));
+        let other = |digest: &Digest| OtherFile {
+            name: choice.apart.get(digest).cloned().flatten(),
+            digest: *digest,
+            state: apart.iter().find(|one| one.digest == *digest).map_or("unknown", |one| one.state.as_str()).to_owned(),
         };
-        Self::judge(file, entry, pinned.iter().copied().chain(known).filter_map(verdict).collect())
+        let mut row = match outside {
+            _ if choice.is_left_out => Self::new(file, entry, NOT_INSTALLED, Outcome::Ignored, "is for other machines".to_owned()),
+            Some(row) => return row,
+            None => Self::weigh(file, entry, choice, installed),
+        };
+        if let Some(bad) = apart.iter().find(|one| one.is_bad()).filter(|_| row.outcome != Outcome::Violated) {
+            let reason = format!("{} is not installed here, but blocks its release: {}", other(&bad.digest).label(), bad.reason);
+            row = Self { details: bad.details.clone(), ..Self::new(file, entry, &bad.state, Outcome::Violated, reason) };
+        }
+        Self { other_files: choice.apart.keys().filter(|digest| pinned.contains(digest)).map(other).collect(), ..row }
+    }
+
+    /// `a.whl, b.tar.gz`: the pinned files that the target does not install.
+    pub(crate) fn other_labels(&self) -> String {
+        self.other_files.iter().map(|file| plain(&file.label())).collect::<Vec<_>>().join(", ")
     }
 
     /// Whether `--allow-unknown` accepts the line, if it lacks evidence.
@@ -174,7 +256,15 @@ impl Row {
     pub fn new(file: &str, entry: &Entry, state: &str, outcome: Outcome, reason: String) -> Self {
         let name = || entry.name.clone().or(entry.location.clone()).unwrap_or_default();
         let package = entry.purl.as_ref().map_or_else(name, Purl::to_string);
-        Self { file: file.to_owned(), package, state: state.to_owned(), outcome, reason, details: Details::default() }
+        Self {
+            file: file.to_owned(),
+            package,
+            state: state.to_owned(),
+            outcome,
+            reason,
+            details: Details::default(),
+            other_files: Vec::new(),
+        }
     }
 
     /// The line of a package that nobody can be asked about: it comes from no registry, or has no version. `None` for others.
@@ -209,15 +299,19 @@ impl Row {
     /// Weighs the verdicts on a package's files. The worst one decides. Each file that the entry pins must have one, because
     /// any of them may be installed. Good verdicts on a release do not count for a file from an unusual host.
     pub fn judge(file: &str, entry: &Entry, verdicts: Vec<FileVerdict>) -> Self {
-        let row = Self::of_release(file, entry, verdicts);
+        Self::weigh(file, entry, &Choice::of_all(entry), verdicts)
+    }
+
+    fn weigh(file: &str, entry: &Entry, choice: &Choice, verdicts: Vec<FileVerdict>) -> Self {
+        let row = Self::of_release(file, entry, choice, verdicts);
         let Some(host) = entry.other_host().filter(|_| row.outcome != Outcome::Violated) else { return row };
         let reason = format!("comes from {host}, unlike most packages here, and its bytes cannot be compared without a SHA-256");
         Self { state: OTHER_HOST.to_owned(), outcome: Outcome::NotEnoughEvidence, reason, ..row }
     }
 
-    fn of_release(file: &str, entry: &Entry, verdicts: Vec<FileVerdict>) -> Self {
-        let pinned = entry.sha256();
-        let missing = pinned.iter().filter(|digest| verdicts.iter().all(|verdict| verdict.digest != **digest)).count();
+    fn of_release(file: &str, entry: &Entry, choice: &Choice, verdicts: Vec<FileVerdict>) -> Self {
+        let judged: BTreeSet<_> = verdicts.iter().map(|verdict| verdict.digest).collect();
+        let missing = choice.installed.difference(&judged).count() + choice.unhashed;
         let sources = verdicts.iter().flat_map(|verdict| &verdict.details.sources).copied().collect();
         let gravity = |verdict: &FileVerdict| {
             (verdict.outcome, verdict.state == State::Compromised.name(), verdict.details.caveat, verdict.details.severity)
@@ -227,7 +321,7 @@ impl Row {
         };
         let details = Details { sources, ..worst.details };
         if missing > 0 && worst.outcome == Outcome::Met {
-            let reason = format!("{missing} of its {} files are not known; {}", pinned.len(), worst.reason);
+            let reason = format!("{missing} of its {} files are not known; {}", choice.installed.len() + choice.unhashed, worst.reason);
             return Self { details, ..Self::new(file, entry, "partly", Outcome::NotEnoughEvidence, reason) };
         }
         Self { details, ..Self::new(file, entry, &worst.state, worst.outcome, worst.reason) }

@@ -1,14 +1,17 @@
 //! `quorate audit`: checks all packages of dependency files, or those that are installed.
 
 mod check;
+#[cfg(unix)]
+mod index;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::SystemTime;
 
 use anyhow::Context as _;
-use quorate_lockfile::project::{self, Project};
-use quorate_lockfile::{Entry, Reading};
+use quorate_lockfile::project::{self, Item, Project};
+use quorate_lockfile::target::{Machine, Names, Platform, Wish};
+use quorate_lockfile::{Entry, Reading, Target};
 use quorate_report::text::{Paint, json_line};
 use quorate_report::{Outcome, Report, accept};
 use quorate_tally::advisories::Scope;
@@ -34,6 +37,19 @@ pub(crate) struct Args {
     /// Check what this package manager has installed. Can be repeated
     #[arg(long, value_enum, value_name = "pip|npm|dpkg", hide_possible_values = true)]
     pub(crate) installed: Vec<Installer>,
+    /// Judge what this platform installs, such as macos-arm64. Can be repeated
+    #[arg(long, value_name = "PLATFORM")]
+    pub(crate) platform: Vec<Platform>,
+    /// Judge what this Python installs: a version such as 3.12, or an interpreter
+    #[arg(long, value_name = "PYTHON")]
+    pub(crate) python: Option<String>,
+    /// Judge every pinned file, not only what this machine installs
+    #[arg(long, conflicts_with_all = ["platform", "python"])]
+    pub(crate) all_files: bool,
+    /// Ask pip's index, or this one, which file each hash stands for
+    #[arg(long, value_name = "URL", require_equals = true)]
+    #[expect(clippy::option_option, reason = "clap's form of an option whose value may be left out")]
+    pub(crate) ask_index: Option<Option<String>>,
     /// Print the packages that the files name, and check nothing
     #[arg(long)]
     pub(crate) entries: bool,
@@ -82,7 +98,14 @@ pub(crate) async fn run(verifier: &Verifier, args: &Args, format: FormatName, pa
     let latest = args.min_age.map(|age| age.since(SystemTime::now().into()));
     let advisories = verifier.advisories().await?;
     let has_no_digest: Vec<_> = items.iter().map(|item| item.entry.sha256().is_empty()).collect();
-    let mut rows = try_map(items, async |item| check::check(verifier, &advisories, item, latest).await).await?;
+    let (target, names) = (target(args, &items, &mut notes)?, names(args, &items).await?);
+    let may_ask = args.ask_index.is_none() && !args.all_files;
+    let lacks_names: Vec<_> = items.iter().map(|item| item.entry.lacks_names()).collect();
+    let checker = check::Checker { verifier, advisories: &advisories, target: &target, latest };
+    let mut rows = try_map(items.iter().zip(&names), async |(item, names)| checker.check(item, names).await).await?;
+    if may_ask && rows.iter().zip(lacks_names).any(|(row, lacks_names)| lacks_names && row.state == "partly") {
+        notes.push("a hash that nobody knows may be the file that is installed: pass --ask-index to learn its name".to_owned());
+    }
     let unchecked = rows.iter().zip(has_no_digest).filter(|(row, has_none)| *has_none && row.state == "unknown").count();
     let in_policy = verifier.policy().all_advisories().iter().any(|advisory| advisory.digest.is_some());
     if unchecked > 0 && (in_policy || advisories.signed().any(|notice| matches!(notice.scope, Scope::Digest(_)))) {
@@ -96,7 +119,7 @@ pub(crate) async fn run(verifier: &Verifier, args: &Args, format: FormatName, pa
         let text = text_of(&std::fs::read(path).with_context(reading)?).context("it is not a text").with_context(reading)?;
         accept(&mut rows, &text).with_context(reading)?;
     }
-    let report = Report::new(rows, args.allow_unknown, verifier.policy().digest());
+    let report = Report::new(rows, args.allow_unknown, verifier.policy().digest()).for_target(&target);
     for (format, path) in &args.report {
         write_file(path, report.render(*format, Paint::Plain).as_bytes())?;
     }
@@ -106,6 +129,28 @@ pub(crate) async fn run(verifier: &Verifier, args: &Args, format: FormatName, pa
         Outcome::Violated => Exit::Violated,
     };
     Ok(Answer { stdout: report.render(format, paint), exit, notes })
+}
+
+fn target(args: &Args, items: &[Item], notes: &mut Vec<String>) -> anyhow::Result<Target> {
+    if args.all_files {
+        return Ok(Target::default());
+    }
+    let machine = Machine { run: &|program, argument| Command::new(program).arg(argument).output(), open: &|path| std::fs::read(path) };
+    Ok(Target::find(Wish { platforms: &args.platform, python: args.python.as_deref() }, items, machine, notes)?)
+}
+
+/// For each package, the names of its files that the index lists, if the user lets it be asked.
+async fn names(args: &Args, items: &[Item]) -> anyhow::Result<Vec<Names>> {
+    match &args.ask_index {
+        None => Ok(vec![Names::new(); items.len()]),
+        #[cfg(unix)]
+        Some(address) => {
+            let index = index::Index::open(address.as_deref()).await?;
+            try_map(items, async |item| if item.entry.lacks_names() { index.names(&item.entry).await } else { Ok(Names::new()) }).await
+        }
+        #[cfg(not(unix))]
+        Some(_) => anyhow::bail!("--ask-index works on Linux and macOS: here, audit a lock file that names its files, such as pylock.toml"),
+    }
 }
 
 /// Reads what the arguments name, or the lock files of this folder.

@@ -20,6 +20,7 @@ pub(crate) fn write_files(world: &World) {
     world.file("constraints.txt", b"click==8.1.7\nnever-asked==1.0\n");
     // Of `click` the network knows one of these two files.
     world.file("part.txt", format!("click==8.1.8 --hash=sha256:{click} --hash=sha256:{}\n", "0".repeat(64)).as_bytes());
+    world.file("beside.txt", format!("click==8.1.8 --hash=sha256:{click} --hash={}\n", Digest::of(b"evil")).as_bytes());
     let left_pad = |content: &[u8]| {
         let integrity = format!("sha256-{}", data_encoding::BASE64.encode(Digest::of(content).as_bytes()));
         format!(r#"{{"packages": {{"node_modules/left-pad": {{"version": "1.3.0", "integrity": "{integrity}"}}}}}}"#)
@@ -50,6 +51,10 @@ fn packages_of_lock_files() {
         (&["audit", "changed.json"], 1, "other-bytes: not the published file: that is sha256:"),
         (&["audit", "part.txt"], 3, "partly: 1 of its 2 files are not known"),
         (&["audit", "part.txt", "--allow-unknown"], 0, "partly"),
+        // The second hash is that of another package's suspect file.
+        (&["audit", "beside.txt", "--allow-unknown"], 1, "BLOCKED  pkg:pypi/click@8.1.8  suspect"),
+        (&["audit", "requirements.txt", "--platform", "beos"], 2, ""),
+        (&["audit", "requirements.txt", "--python", "2.7"], 2, ""),
         (&["audit", "requirements.txt", "--allow-unknown"], 1, "BLOCKED"),
         (&["audit", "requirements.txt", "--baseline", "earlier.json"], 0, "2 of 6 packages meet the policy"),
         (&["audit", "requirements.txt", "--format", "sarif"], 1, r#""level":"error""#),

@@ -1,12 +1,20 @@
-//! Reads the file of a job from the qualifier `file_name` of its package URL.
+//! Finds the file of a job: in the qualifier `file_name` of its package URL, or among the files of its release.
 
-use quorate_proto::FileName;
+use quorate_proto::{Digest, FileName, Purl};
 
-use super::{Job, RebuildError};
+use super::{Engine, Job, RebuildError};
 use crate::release::ChoiceError;
 
 /// The qualifier that chooses one file of a release.
 const FILE_NAME: &str = "file_name";
+
+impl Engine {
+    /// The files of a Python release, with the digests that its index names.
+    pub async fn python_files(&self, package: &Purl) -> Result<Vec<(FileName, Digest)>, RebuildError> {
+        let package = &quorate_registries::address::without_secret(package);
+        self.pypi.files(package).await.map_err(|source| RebuildError::List { package: Box::new(package.clone()), source })
+    }
+}
 
 impl Job {
     /// The job with the file that its package URL chooses. The qualifier is removed, because results on a file count together

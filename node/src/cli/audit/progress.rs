@@ -16,6 +16,8 @@ const WORDS_CHARS_MAX: usize = 80;
 pub(super) struct Progress {
     lines: MultiProgress,
     bar: ProgressBar,
+    /// Packages that end at once, and say nothing about the time that the others take.
+    instant: u64,
 }
 
 /// The line of a package at work.
@@ -25,14 +27,16 @@ pub(super) struct Line {
 }
 
 impl Progress {
-    pub(super) fn begin(all: usize) -> Self {
-        let left = |state: &ProgressState, to: &mut dyn std::fmt::Write| {
-            let _ = to.write_str(&time_left(state.elapsed(), state.pos(), state.len().unwrap_or_default()));
+    pub(super) fn begin(all: usize, instant: usize) -> Self {
+        let instant = instant as u64;
+        let left = move |state: &ProgressState, to: &mut dyn std::fmt::Write| {
+            let _ =
+                to.write_str(&time_left(state.elapsed(), state.pos().saturating_sub(instant), state.len().unwrap_or_default() - instant));
         };
         let lines = MultiProgress::new();
         let bar = lines.add(ProgressBar::new(all as u64).with_style(style("{pos}/{len} {bar:30} {left}").with_key("left", left)));
         bar.enable_steady_tick(Duration::from_secs(1));
-        Self { lines, bar }
+        Self { lines, bar, instant }
     }
 
     /// Adds the line of a package.
@@ -42,13 +46,26 @@ impl Progress {
         Line { package: package.clone(), bar }
     }
 
+    /// Counts the account of a package, and prints its alarm.
+    pub(super) fn accounted(&self, alarm: Option<String>) {
+        self.bar.inc(1);
+        if let Some(alarm) = alarm {
+            self.lines.suspend(|| eprintln!("{alarm}"));
+        }
+    }
+
     /// Counts a package, and prints its outcome.
     pub(super) fn ended(&self, package: &Purl, words: &str) {
         self.bar.inc(1);
         let words: String = plain(words).chars().take(WORDS_CHARS_MAX).collect();
         if self.bar.is_hidden() {
             let (done, all) = (self.bar.position(), self.bar.length().unwrap_or_default());
-            eprintln!("[{done} of {all}, {}] {package}  {words}", time_left(self.bar.elapsed(), done, all));
+            let left = if done == all {
+                "done".to_owned()
+            } else {
+                time_left(self.bar.elapsed(), done.saturating_sub(self.instant), all - self.instant)
+            };
+            eprintln!("[{done} of {all}{}{left}] {package}  {words}", if left.is_empty() { "" } else { ", " });
         } else {
             self.bar.println(format!("{package}  {words}"));
         }

@@ -14,9 +14,9 @@ use quorate_node::blob::BlobStore;
 use quorate_node::feed::{self, FeedError, Feeds, Own, record};
 use quorate_node::key;
 use quorate_proto::entry::VerifiedEntry;
-use quorate_proto::result::{Outcome, RebuildResult, SourceKind};
+use quorate_proto::result::{NotAttemptedReason, Outcome, RebuildResult, SourceKind};
 use quorate_proto::verified::{FeedItem, VerifiedStatement};
-use quorate_proto::{ArtifactId, Digest, FileName, OperatorId, Purl, SecretKey, Timestamp};
+use quorate_proto::{ArtifactId, Digest, OperatorId, Purl, SecretKey, Timestamp};
 use quorate_tally::conclusion::Conclusion;
 use quorate_tally::{Circumstances, Policy, tally_as_of};
 
@@ -115,11 +115,6 @@ impl Results {
         if pinned.is_empty() { !settled.is_empty() && settled.len() == self.artifacts(package).len() } else { pinned.is_subset(&settled) }
     }
 
-    /// Whether there is a lasting result about a file of the release, with a pinned digest if there are any.
-    pub(super) fn has_file(&self, package: &Purl, file: &FileName, pinned: &BTreeSet<Digest>) -> bool {
-        self.settled(package).any(|artifact| artifact.slot.file == *file && (pinned.is_empty() || pinned.contains(&artifact.digest)))
-    }
-
     /// The files of the release whose last result is not due to be repeated.
     fn settled(&self, package: &Purl) -> impl Iterator<Item = ArtifactId> {
         let is_settled =
@@ -146,7 +141,9 @@ impl Results {
         // With one operator, its finding says more than the numbers.
         let last = own.iter().rfind(|statement| statement.artifact() == artifact).map(|statement| statement.result());
         let unaccused = last.filter(|result| result.account.as_ref().is_none_or(|account| !account.conclusion.accuses()));
-        let parts: Vec<_> = verdict.headline().into_iter().chain(unaccused.and_then(|result| why(&result.outcome))).collect();
+        let headline = verdict.headline();
+        let telling = unaccused.filter(|result| headline.is_none() || !matches!(result.outcome, Outcome::NotAttempted { .. }));
+        let parts: Vec<_> = headline.into_iter().chain(telling.and_then(|result| why(&result.outcome))).collect();
         if parts.is_empty() || verdict.grace_until.is_some() { conclusion } else { Conclusion { reason: parts.join("; "), ..conclusion } }
     }
 
@@ -212,17 +209,35 @@ fn why(outcome: &Outcome) -> Option<String> {
             let more = if more > 0 { format!(", and {more} more") } else { String::new() };
             format!("its source gives another {}{more}", named.join(", "))
         }
-        Outcome::BuildFailed { phase, summary } => {
-            let phase = serde_json::to_value(phase).unwrap_or_default();
-            format!("build failed in {}: {}", phase.as_str().unwrap_or_default(), last(summary))
-        }
+        Outcome::BuildFailed { phase, summary } => format!("build failed in {phase}: {}", last(summary)),
         // Each kind of source has a line.
         Outcome::SourceUnavailable { summary } => format!("no source: {}", summary.trim().replace('\n', "; ")),
         Outcome::ArtifactUnavailable { summary } => format!("not in the registry: {}", last(summary)),
-        Outcome::SandboxViolation { summary, .. } => format!("broke out of the sandbox's rules: {}", last(summary)),
-        Outcome::NotAttempted { reason } => {
-            let reason = serde_json::to_value(reason).unwrap_or_default();
-            format!("not attempted: {}", reason.as_str().unwrap_or_default())
+        // The first line says what the sandbox saw. Most such builds only looked for a tool or a download.
+        Outcome::SandboxViolation { phase, summary } => {
+            let (seen, log) = summary.split_once('\n').unwrap_or((summary, ""));
+            format!("build failed in {phase}, without network and without this machine's files: {} ({seen})", last(log))
         }
+        Outcome::NotAttempted { reason } => match reason {
+            NotAttemptedReason::UnsupportedKind => "not built: files of this kind are not rebuilt",
+            NotAttemptedReason::ForeignPlatform => "not built: it is compiled, and this machine lacks the publisher's build environment",
+            NotAttemptedReason::TooLarge => "not built: it is too large",
+        }
+        .to_owned(),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_proto::result::Phase;
+
+    use super::*;
+
+    #[test]
+    fn a_build_that_looked_for_a_network_has_failed_and_nothing_else() {
+        let outcome =
+            Outcome::SandboxViolation { phase: Phase::Build, summary: "2 connections\nlooking for cargo\ncargo not found\n".into() };
+        let words = "build failed in build, without network and without this machine's files: cargo not found (2 connections)";
+        assert_eq!(why(&outcome).as_deref(), Some(words));
+    }
 }

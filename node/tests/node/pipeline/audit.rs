@@ -1,6 +1,7 @@
 //! `quorate-node audit` as a person types it, and what others can do with its results.
 
 mod stored;
+mod target;
 
 use std::path::{Path, PathBuf};
 use std::process::{Output, Stdio};
@@ -96,6 +97,7 @@ async fn a_person_without_any_setup_audits_a_file_and_hands_the_results_on() {
     );
     assert_eq!(code, Some(1), "{notes}");
     assert!(notes.contains("[2 of 2, done]"), "{notes}");
+    assert!(notes.find("First answer").unwrap() < notes.find("[1 of 2").unwrap(), "{notes}");
 
     // The printed commands, word by word.
     let commands: Vec<_> = notes.lines().filter_map(|line| line.trim().strip_prefix("quorate ")).collect();
@@ -146,7 +148,7 @@ async fn what_cannot_be_rebuilt_says_why_and_is_tried_again_only_on_request() {
     assert!(table.contains("unbuildable: build failed in"), "{table}");
     assert!(table.contains("pkg:pypi/absent@1.0  unknown: cannot find pkg:pypi/absent@1.0 in its registry"), "{table}");
     let (_, same, notes) = said(&home.audit(&index, &[]).output().await.unwrap());
-    assert!(notes.contains("[1 of 1, done] pkg:pypi/absent@1.0"), "{notes}");
+    assert!(notes.contains("no result for 1 package; `--again` tries now") && !notes.contains("done]"), "{notes}");
     assert_eq!(same, table);
     let (_, _, notes) = said(&home.audit(&index, &["--again"]).output().await.unwrap());
     assert!(notes.contains("[2 of 2, done]"), "{notes}");

@@ -6,6 +6,7 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 
 use super::{entry, split};
+use crate::installation::{Installation, Machines};
 use crate::{Digest, Entry, from_yaml};
 
 #[derive(Deserialize)]
@@ -20,6 +21,7 @@ struct Lock {
 #[serde(untagged)]
 enum Part {
     Text(String),
+    Machines(Machines),
     Other(IgnoredAny),
 }
 
@@ -36,5 +38,11 @@ fn of_package(path: &str, parts: &[Part]) -> Result<Entry, String> {
     let registry = rest.first().copied().filter(|text| text.contains("://"));
     let integrity = rest.last().copied().unwrap_or_default();
     let installed = if path.ends_with(name) { name } else { path.rsplit('/').next().unwrap_or(path) };
-    Ok(entry(installed, name, version, registry).with(Digest::integrity(integrity)))
+    let condition = parts.iter().find_map(|part| match part {
+        // Bun does not look at the C library.
+        Part::Machines(machines) => Machines { libc: Vec::new(), ..machines.clone() }.condition(),
+        _ => None,
+    });
+    let entry = entry(installed, name, version, registry).with(Digest::integrity(integrity));
+    Ok(Entry { installation: Installation::when(condition), ..entry })
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 
 use super::{Pin, entry, split};
+use crate::installation::{Installation, Machines};
 use crate::{Digest, Entry, Source, from_json};
 
 #[derive(Deserialize)]
@@ -35,6 +36,8 @@ struct Package {
     dev_optional: bool,
     #[serde(default)]
     in_bundle: bool,
+    #[serde(flatten)]
+    machines: Machines,
 }
 
 #[derive(Deserialize)]
@@ -103,6 +106,8 @@ fn of_folder(folder: &str, package: &Package) -> Option<Entry> {
         dev: Some(package.dev || package.dev_optional),
         optional: Some(package.optional || package.dev_optional),
         bundled: package.in_bundle,
+        // npm leaves out optional packages only.
+        installation: Installation::when(package.machines.clone().condition().filter(|_| package.optional)),
         ..entry
     })
 }

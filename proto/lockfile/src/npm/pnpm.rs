@@ -6,6 +6,7 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 
 use super::{Pin, entry, split};
+use crate::installation::{Installation, Machines, words};
 use crate::{Digest, Entry, Source, from_yaml};
 
 #[derive(Deserialize)]
@@ -53,6 +54,12 @@ struct Package {
     version: Option<String>,
     dev: Option<bool>,
     optional: Option<bool>,
+    #[serde(default, deserialize_with = "words")]
+    os: Vec<String>,
+    #[serde(default, deserialize_with = "words")]
+    cpu: Vec<String>,
+    #[serde(default, deserialize_with = "words")]
+    libc: Vec<String>,
 }
 
 #[derive(Deserialize)]
@@ -94,10 +101,14 @@ fn of_document(lock: &Lock) -> Vec<Entry> {
     }
     let packages = lock.packages.iter().flatten().map(|(key, package)| {
         let found = of_package(key, package, &lock.lockfile_version);
-        if lock.snapshots.is_empty() {
-            return Entry { dev: Some(package.dev.unwrap_or(false)), optional: Some(package.optional.unwrap_or(false)), ..found };
-        }
-        Entry { optional: Some(optional.get(key.as_str()).copied().unwrap_or(false)), ..found }
+        let (dev, is_optional) = if lock.snapshots.is_empty() {
+            (Some(package.dev.unwrap_or(false)), package.optional.unwrap_or(false))
+        } else {
+            (found.dev, optional.get(key.as_str()).copied().unwrap_or(false))
+        };
+        let machines = Machines { os: package.os.clone(), cpu: package.cpu.clone(), libc: package.libc.clone() };
+        let installation = Installation::when(machines.condition().filter(|_| is_optional));
+        Entry { dev, optional: Some(is_optional), installation, ..found }
     });
     lock.importers.values().chain([&lock.root]).flat_map(links).chain(packages).collect()
 }

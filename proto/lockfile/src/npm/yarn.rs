@@ -7,6 +7,7 @@ use serde::Deserialize;
 use url::form_urlencoded;
 
 use super::{Pin, entry, split};
+use crate::installation::{Installation, Machines};
 use crate::{Digest, Entry, Source, from_yaml};
 
 /// Reads the format of Yarn 1, which only resembles YAML: a line of requests at the margin, and members below it.
@@ -79,6 +80,7 @@ struct Locked {
     /// Absent in `__metadata`.
     resolution: Option<String>,
     checksum: Option<String>,
+    conditions: Option<String>,
 }
 
 /// Reads the format of Yarn 2 and later.
@@ -89,9 +91,29 @@ pub(crate) fn berry(text: &str) -> Result<Vec<Entry>, String> {
         let installed = split(requests).0;
         let checksum = locked.checksum.iter().map(|checksum| format!("yarn-cache-zip:{checksum}"));
         let alias = (installed != name).then(|| installed.to_owned());
-        Some(Entry { alias, other_digests: checksum.collect(), ..of_resolution(name, place) })
+        // Yarn writes no checksum for the optional packages that it may leave out.
+        let conditions = locked.conditions.as_deref().filter(|_| locked.checksum.is_none());
+        let installation = Installation::when(conditions.and_then(machines).and_then(Machines::condition));
+        Some(Entry { alias, other_digests: checksum.collect(), installation, ..of_resolution(name, place) })
     };
     Ok(locked.iter().flatten().filter_map(entry).collect())
+}
+
+/// Reads conditions such as `(os=linux | os=darwin) & !cpu=ia32`.
+fn machines(conditions: &str) -> Option<Machines> {
+    let mut machines = Machines::default();
+    for term in conditions.split(['&', '|', '(', ')', ' ']).filter(|term| !term.is_empty()) {
+        let (key, value) = term.split_once('=')?;
+        let (not, key) = key.strip_prefix('!').map_or(("", key), |key| ("!", key));
+        let list = match key {
+            "os" => &mut machines.os,
+            "cpu" => &mut machines.cpu,
+            "libc" => &mut machines.libc,
+            _ => return None,
+        };
+        list.push(format!("{not}{value}"));
+    }
+    Some(machines)
 }
 
 /// `npm:1.0.0`, `workspace:.`, `patch:NAME@…`, or an address.

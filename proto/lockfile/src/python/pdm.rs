@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
-use super::{File, digests};
+use super::File;
 use crate::{Entry, Source, from_toml};
 
 #[derive(Deserialize)]
@@ -45,15 +45,20 @@ pub(crate) fn lock(text: &str) -> Result<Vec<Entry>, String> {
     Ok(lock.package.iter().map(|package| entry(package, &lock.metadata)).collect())
 }
 
+fn below<'m>(table: &'m BTreeMap<String, Metadata>, key: &str) -> &'m [File] {
+    match table.get(key) {
+        Some(Metadata::Files(files)) => files,
+        _ => &[],
+    }
+}
+
 fn entry(package: &Package, metadata: &BTreeMap<String, Metadata>) -> Entry {
     let key = format!("{} {}", package.name.to_lowercase(), package.version.as_deref().unwrap_or_default());
-    let below = |table: &BTreeMap<String, Metadata>| match table.get(&key) {
-        Some(Metadata::Files(files)) => digests(files).collect(),
-        _ => Vec::new(),
-    };
-    let mut entry = Entry::new("pypi", &package.name, package.version.as_deref()).with(digests(&package.files)).with(below(metadata));
+    let mut entry =
+        Entry::new("pypi", &package.name, package.version.as_deref()).with_files(&package.files).with_files(below(metadata, &key));
+    entry = entry.only_if(package.marker.as_deref());
     if let Some(Metadata::Table(files)) = metadata.get("files") {
-        entry = entry.with(below(files));
+        entry = entry.with_files(below(files, &key));
     }
     entry.dev = package.groups.as_ref().map(|groups| !groups.iter().any(|group| group == "default"));
     entry.marker.clone_from(&package.marker);

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
-use super::told_apart;
+use super::{for_python, told_apart};
 use crate::{Digest, Entry, Source, from_json};
 
 #[derive(Deserialize)]
@@ -21,6 +21,8 @@ struct Lock {
 struct Meta {
     #[serde(default)]
     sources: Vec<Index>,
+    #[serde(default)]
+    requires: serde_json::Value,
 }
 
 #[derive(Deserialize)]
@@ -74,13 +76,14 @@ pub(crate) fn lock(text: &str) -> Result<Vec<Entry>, String> {
             entries.push((index.filter(|_| entry.source == Some(Source::Registry)).map(|index| index.url.clone()), entry));
         }
     }
-    Ok(told_apart(entries))
+    let python = meta.requires["python_version"].as_str().map(|version| format!("=={version}.*"));
+    Ok(for_python(told_apart(entries), python.as_deref()))
 }
 
 fn entry(name: &str, pinned: Pinned) -> (Option<String>, Entry) {
     let version = pinned.version.as_deref().map(|version| version.trim_start_matches('='));
     let digests = pinned.hashes.iter().filter_map(|hash| Digest::prefixed(hash));
-    let mut entry = Entry::new("pypi", name, version).with(digests);
+    let mut entry = Entry::new("pypi", name, version).with_hashes(digests).only_if(pinned.markers.as_deref());
     entry.marker = pinned.markers;
     let entry = match (pinned.git, pinned.path.or(pinned.file)) {
         (Some(git), _) => entry.from(Source::Git, Some(&pinned.r#ref.map_or_else(|| git.clone(), |commit| format!("{git}#{commit}")))),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 
-use super::{File, digests};
+use super::{File, for_python};
 use crate::{Digest, Entry, Source, from_toml};
 
 #[derive(Deserialize)]
@@ -23,6 +23,8 @@ struct Metadata {
     /// Bare SHA-256 by package name, before Poetry 1.0.
     #[serde(default)]
     hashes: BTreeMap<String, Vec<String>>,
+    #[serde(rename = "python-versions")]
+    python: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -35,6 +37,8 @@ struct Package {
     #[serde(default)]
     files: Vec<File>,
     source: Option<Origin>,
+    /// One marker, or one for each group that has any.
+    markers: Option<toml::Value>,
 }
 
 #[derive(Deserialize)]
@@ -48,15 +52,21 @@ struct Origin {
 
 pub(crate) fn lock(text: &str) -> Result<Vec<Entry>, String> {
     let lock: Lock = from_toml(text)?;
-    Ok(lock.package.iter().map(|package| entry(package, &lock.metadata)).collect())
+    let python = lock.metadata.python.as_ref().map(|range| range.replace('^', ">="));
+    Ok(for_python(lock.package.iter().map(|package| entry(package, &lock.metadata)).collect(), python.as_deref()))
 }
 
 fn entry(package: &Package, metadata: &Metadata) -> Entry {
-    let Package { name, version, category, groups, optional, files, source } = package;
+    let Package { name, version, category, groups, optional, files, source, markers } = package;
     // If several versions of a package are locked, the old lists have their files together, and do not tell them apart.
     let old_files = metadata.files.get(name).into_iter().flatten();
     let old_hashes = metadata.hashes.get(name).into_iter().flatten().filter_map(|hash| Digest::prefixed(hash));
-    let mut entry = Entry::new("pypi", name, Some(version)).with(digests(files)).with(digests(old_files)).with(old_hashes);
+    let markers: Option<Vec<_>> = match markers {
+        Some(toml::Value::Table(by_group)) => groups.iter().flatten().map(|group| by_group.get(group)?.as_str()).collect(),
+        one => one.iter().map(toml::Value::as_str).collect(),
+    };
+    let entry = Entry::new("pypi", name, Some(version)).with_files(files).with_files(old_files).with_hashes(old_hashes);
+    let mut entry = entry.only_if(markers.unwrap_or_default());
     entry.dev =
         category.as_ref().map(|category| category == "dev").or(groups.as_ref().map(|groups| !groups.iter().any(|group| group == "main")));
     entry.optional = *optional;

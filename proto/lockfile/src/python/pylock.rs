@@ -4,13 +4,15 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 
-use super::{newest, told_apart};
+use super::{for_python, newest, told_apart};
 use crate::{Digest, Entry, Source, from_toml};
 
 #[derive(Deserialize)]
 struct Lock {
     #[serde(default)]
     packages: Vec<Package>,
+    #[serde(rename = "requires-python")]
+    python: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -29,6 +31,7 @@ struct Package {
 
 #[derive(Deserialize)]
 struct File {
+    name: Option<String>,
     #[serde(default)]
     hashes: BTreeMap<String, String>,
     #[serde(rename = "upload-time")]
@@ -47,13 +50,16 @@ struct Place {
 
 pub(crate) fn lock(text: &str) -> Result<Vec<Entry>, String> {
     let lock: Lock = from_toml(text)?;
-    Ok(told_apart(lock.packages.into_iter().map(entry).collect()))
+    Ok(for_python(told_apart(lock.packages.into_iter().map(entry).collect()), lock.python.as_deref()))
 }
 
 fn entry(package: Package) -> (Option<String>, Entry) {
     let files = || package.sdist.iter().chain(&package.wheels).chain(&package.archive);
-    let digests = files().flat_map(|file| &file.hashes).filter_map(|(algorithm, hex)| Digest::hex(algorithm, hex));
-    let mut entry = Entry::new("pypi", &package.name, package.version.as_deref()).with(digests);
+    let mut entry = Entry::new("pypi", &package.name, package.version.as_deref()).only_if(package.marker.as_deref());
+    for File { name, hashes, place, .. } in files() {
+        let digests = hashes.iter().filter_map(|(algorithm, hex)| Digest::hex(algorithm, hex));
+        entry = entry.with_file(name.as_deref().or(place.url.as_deref()).or(place.path.as_deref()), digests);
+    }
     entry.published = newest(files().map(|file| file.uploaded.as_ref()));
     entry.marker = package.marker;
     if let Some(Place { url, path, commit }) = package.vcs {

@@ -1,10 +1,12 @@
 //! pip's requirements files.
 
+use std::collections::BTreeSet;
 use std::str::FromStr;
 
 use pep508_rs::{MarkerTree, PackageName, Requirement, VersionOrUrl};
 use url::Url;
 
+use super::normal;
 use crate::{Digest, Entry, Fault, Include, Parts, Source};
 
 /// Options of pip that stand in a line of their own and name no package.
@@ -29,11 +31,16 @@ const OPTIONS: [&str; 16] = [
 
 /// Reads every line. One that is no requirement becomes a fault, and the others count.
 pub(crate) fn parse(text: &str) -> Parts {
-    let mut parts = Parts::default();
+    let (mut parts, mut from_source) = (Parts::default(), BTreeSet::new());
     for (number, line) in logical_lines(text) {
+        from_source.extend(line.split("--no-binary").skip(1).flat_map(|rest| rest.split([' ', '\t', '=', ','])).map(normal));
         if let Err(reason) = read_line(&line, &mut parts) {
             parts.faults.push(Fault { line: number, reason });
         }
+    }
+    for entry in &mut parts.entries {
+        let is_named = entry.name.as_deref().is_some_and(|name| from_source.contains(&normal(name)));
+        entry.installation.is_from_source = is_named || from_source.contains(":all:");
     }
     parts
 }
@@ -78,7 +85,7 @@ fn requirement(line: &str) -> Result<Entry, String> {
     let digests = options.split_whitespace().filter_map(|word| Digest::prefixed(word.rsplit('=').next()?));
     let what = what.trim();
     let entry = if is_place(what) { place(what) } else { named(what)? };
-    Ok(entry.with(digests))
+    Ok(entry.with_hashes(digests).only_if(what.split_once(';').map(|(_, marker)| marker.trim())))
 }
 
 /// Whether a line begins with an address or a path, where names stand in others.

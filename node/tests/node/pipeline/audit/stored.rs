@@ -114,7 +114,9 @@ async fn a_result_without_a_source_is_tried_again_and_stands_until_it_is_replace
     let [no_commit, ..] = kinds(&deleted);
     store(&home, vec![(old.clone(), from_upload(&old)), (deleted, no_commit)]);
     home.write("requirements.txt", "old==1.0\ndeleted==1.0\n");
-    for (option, tried) in [("--allow-unknown", "[2 of 2, done]"), ("--again", "[1 of 1, done] pkg:pypi/deleted@1.0")] {
+    let runs =
+        [("--allow-unknown", "[2 of 2, done]"), ("--allow-unknown", "`--again` tries now"), ("--again", "[1 of 1, done] pkg:pypi/deleted")];
+    for (option, tried) in runs {
         let (code, table, notes) = said(&home.audit(&index, &["--dir=auditor", option]).output().await.unwrap());
         assert!(code == Some(1) && notes.contains(tried), "{table}{notes}");
         assert!(table.contains("suspect (critical): 1.0 has no commit") && table.contains("rebuilt from git (1)"), "{table}");

@@ -1,0 +1,200 @@
+//! The work on one package: chooses its files, accounts for them, and builds those whose account is not their result.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::{Duration, Instant, SystemTime};
+
+use quorate_engine::pipeline::{Disposition, Engine, Job, RebuildError};
+use quorate_lockfile::target::Choice;
+use quorate_lockfile::{Entry, Target};
+use quorate_node::attest::Finding;
+use quorate_proto::account::Conclusion;
+use quorate_proto::result::{NotAttemptedReason, Outcome};
+use quorate_proto::{Digest, Purl, Timestamp};
+use quorate_report::Facts;
+use quorate_tally::advisories::Advisories;
+
+use super::first::Sighting;
+use super::memo::{Memo, Try};
+use super::progress::Line;
+use super::results::Results;
+
+/// What all tasks of an audit share.
+pub(super) struct Audit {
+    pub(super) results: Results,
+    pub(super) memo: Memo,
+    pub(super) target: Target,
+    /// The options that can change an answer, in any form.
+    pub(super) settings: String,
+    /// The time for both passes over one package.
+    pub(super) time_limit: Duration,
+}
+
+/// One package, however many files name it.
+pub(super) struct Task {
+    audit: Arc<Audit>,
+    pub(super) package: Purl,
+    entries: Vec<Entry>,
+    /// The files that wait for a build.
+    builds: Vec<Job>,
+    /// The gravest of the files' accounts.
+    pub(super) sighting: Sighting,
+    /// A guess of the time that the builds take: whether they generate members, and the size of the files.
+    pub(super) weight: (bool, u64),
+    spent: Duration,
+    published: Option<Timestamp>,
+    /// The outcomes so far, in a few words.
+    words: BTreeSet<&'static str>,
+    failure: Option<anyhow::Error>,
+}
+
+impl Audit {
+    /// Divides the files of a package.
+    pub(super) fn choice(&self, entry: &Entry) -> Choice {
+        let (known, names) = entry.purl.as_ref().map(|purl| (self.results.conclusions(purl), self.memo.names(purl))).unwrap_or_default();
+        Facts { policy: self.results.policy(), advisories: &Advisories::default(), known: &known }.choice(entry, &self.target, &names)
+    }
+}
+
+impl Task {
+    pub(super) fn new(audit: Arc<Audit>, package: Purl, entries: Vec<Entry>) -> Self {
+        let (builds, words, sighting) = (Vec::new(), BTreeSet::new(), Sighting::Stored);
+        Self { audit, package, entries, builds, sighting, weight: (false, 0), spent: Duration::ZERO, published: None, words, failure: None }
+    }
+
+    /// Whether each installed file has a lasting result.
+    pub(super) fn is_settled(&self) -> bool {
+        let may_have_more = self.entries.iter().any(|entry| entry.has_several_files() && entry.sha256().is_empty());
+        self.audit.results.has(&self.package, &self.installed()) && (!may_have_more || self.audit.memo.is_listed(&self.package, now()))
+    }
+
+    /// Whether the same try was made a short while ago.
+    pub(super) fn waits(&self) -> bool {
+        self.audit.memo.waits(&self.package, self.settings(), now())
+    }
+
+    /// Whether nothing is left to build.
+    pub(super) fn has_ended(&self) -> bool {
+        self.builds.is_empty()
+    }
+
+    /// The first pass. Signs the accounts that no build can change.
+    pub(super) async fn account(mut self, engine: Arc<Engine>, _line: Line) -> Self {
+        let began = Instant::now();
+        let ended = tokio::time::timeout(self.audit.time_limit, self.account_files(&engine)).await;
+        self.spent = began.elapsed();
+        if let Err(error) = ended.unwrap_or_else(|_| Err(self.stopped())) {
+            self.sighting = self.sighting.clone().max(Sighting::Failed);
+            self.failure = Some(error);
+        }
+        self
+    }
+
+    /// The second pass. Each result is signed and on disk before the next build begins.
+    pub(super) async fn build(mut self, engine: Arc<Engine>, line: Line) -> Self {
+        let ended = tokio::time::timeout(self.audit.time_limit.saturating_sub(self.spent), async {
+            for job in std::mem::take(&mut self.builds) {
+                self.sign(engine.rebuild(&job, &line).await?)?;
+            }
+            anyhow::Ok(())
+        });
+        let ended = ended.await;
+        if let Err(error) = ended.unwrap_or_else(|_| Err(self.stopped())) {
+            self.failure = Some(error);
+        }
+        self
+    }
+
+    /// Notes when the package is to be tried again. Returns its outcomes in a few words, and why it has no result.
+    pub(super) fn close(&self) -> (String, Option<String>) {
+        let failure = self.failure.as_ref().map(|error| format!("{error:#}"));
+        // The user mends this machine, and runs the command again at once.
+        let is_own_fault = matches!(
+            self.failure.as_ref().and_then(anyhow::Error::downcast_ref::<RebuildError>),
+            Some(RebuildError::Sandbox(_) | RebuildError::Environment(_) | RebuildError::Disk { .. })
+        );
+        if is_own_fault || self.is_settled() {
+            self.audit.memo.release(&self.package);
+        } else {
+            let tried = Try { settings: self.settings(), at: now(), published: self.published, failure: failure.clone() };
+            self.audit.memo.postpone(&self.package, tried);
+        }
+        let words = if self.words.is_empty() { "as before".to_owned() } else { Vec::from_iter(self.words.iter().copied()).join(", ") };
+        (failure.clone().unwrap_or(words), failure)
+    }
+
+    async fn account_files(&mut self, engine: &Engine) -> anyhow::Result<()> {
+        for job in self.jobs(engine).await? {
+            let finding = match engine.account(&job).await {
+                Ok(finding) => finding,
+                Err(error) if error.disposition() == Disposition::Reject => return Err(error.into()),
+                // The second pass asks again, and also takes a source from Debian.
+                Err(_) => {
+                    self.sighting = self.sighting.clone().max(Sighting::Failed);
+                    self.builds.push(job);
+                    continue;
+                }
+            };
+            // The first pass has no other reason to refuse a build.
+            let is_final = finding.outcome != Outcome::NotAttempted { reason: NotAttemptedReason::UnsupportedKind };
+            let sighting = if is_final { Sighting::of_result(&finding) } else { Sighting::before_build(&finding) };
+            self.weight = (self.weight.0 || sighting != Sighting::AllSource, self.weight.1 + finding.registry.size_bytes);
+            self.sighting = self.sighting.clone().max(sighting);
+            if is_final {
+                self.sign(finding)?;
+            } else {
+                self.builds.push(job);
+            }
+        }
+        Ok(())
+    }
+
+    /// One job for each installed file without a lasting result.
+    async fn jobs(&self, engine: &Engine) -> anyhow::Result<Vec<Job>> {
+        let (Audit { results, memo, .. }, usual) = (&*self.audit, Job::of(self.package.clone()));
+        if self.package.kind() != Some(quorate_proto::PackageType::Pypi) || self.package.qualifier("file_name").is_some() {
+            return Ok(vec![usual]);
+        }
+        let files = engine.python_files(&self.package).await?;
+        memo.listed(&self.package, files.iter().map(|(name, digest)| (*digest, name.to_string())).collect(), now());
+        let installed = self.installed();
+        if files.is_empty() && self.entries.iter().all(|entry| entry.sha256().is_empty()) {
+            // The index names no digests, or lacks the version. The engine finds out which.
+            return Ok(if results.has(&self.package, &installed) { Vec::new() } else { vec![usual] });
+        }
+        anyhow::ensure!(!installed.is_empty(), "none of its files can be installed on the target");
+        let files: Vec<_> = files.into_iter().filter(|(_, digest)| installed.contains(digest)).collect();
+        anyhow::ensure!(!files.is_empty(), "its registry has none of the pinned files that would be installed");
+        let open = files.into_iter().filter(|(_, digest)| !results.has(&self.package, &[*digest].into()));
+        Ok(open.map(|(name, _)| Job { file: Some(name), ..usual.clone() }).collect())
+    }
+
+    fn sign(&mut self, finding: Finding) -> anyhow::Result<()> {
+        if let Outcome::ArtifactUnavailable { summary } = &finding.outcome {
+            anyhow::bail!("its registry does not serve the file: {summary}");
+        }
+        let accusation = finding.account.as_ref().map(|account| account.conclusion).filter(|conclusion| conclusion.accuses());
+        self.words.insert(accusation.map_or(finding.outcome.class(), Conclusion::name));
+        self.published = self.published.max(finding.registry.published_at);
+        self.audit.results.sign(finding)
+    }
+
+    /// The digests of the files to judge. Empty if the release has one file, and that is not pinned by SHA-256.
+    fn installed(&self) -> BTreeSet<Digest> {
+        let of = |entry: &Entry| if entry.has_several_files() { self.audit.choice(entry).installed } else { entry.sha256() };
+        self.entries.iter().flat_map(of).collect()
+    }
+
+    fn settings(&self) -> Digest {
+        let pinned: Vec<_> = self.entries.iter().map(Entry::sha256).collect();
+        Digest::of(format!("{} {:?} {pinned:?}", self.audit.settings, self.audit.target.name()).as_bytes())
+    }
+
+    fn stopped(&self) -> anyhow::Error {
+        anyhow::anyhow!("stopped after {} seconds: pass a longer --time-limit", self.audit.time_limit.as_secs())
+    }
+}
+
+fn now() -> Timestamp {
+    SystemTime::now().into()
+}

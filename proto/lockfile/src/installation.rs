@@ -1,0 +1,127 @@
+//! What a dependency file says about the machines that install a package, and about the names of its files.
+//!
+//! In doubt a package is installed: a condition that cannot be read, or that the target does not decide, counts as true.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use quorate_proto::Digest;
+use serde::Deserialize;
+
+/// Dependencies that are followed for one package. A package beyond that counts as installed.
+const STEPS_MAX: usize = 1000;
+
+/// The facts from which a [`Target`](crate::Target) chooses files.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Installation {
+    /// The package is installed if one of these holds, or if there is none.
+    pub(crate) conditions: Vec<Condition>,
+    /// The pinned files, as far as the format describes them.
+    pub(crate) files: BTreeSet<File>,
+    /// The versions of Python that the project allows, such as `>=3.12`.
+    pub(crate) requires_python: Option<Arc<str>>,
+    /// Whether the installer is told to use no wheel.
+    pub(crate) is_from_source: bool,
+}
+
+/// A file of a release.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct File {
+    pub(crate) name: Option<String>,
+    pub(crate) sha256: Option<Digest>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Condition {
+    /// An environment marker of Python.
+    Marker(String),
+    /// The project depends on the package with this number.
+    Required(Arc<Dependants>, usize),
+    /// The machines of an npm package.
+    Machines(Machines),
+}
+
+/// For each package of a lock file, the dependencies that lead to it.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Dependants(pub(crate) Vec<Vec<Dependant>>);
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Dependant {
+    /// The number of the package that depends. `None` is the project itself.
+    pub(crate) package: Option<usize>,
+    pub(crate) marker: Option<Arc<str>>,
+}
+
+/// npm's lists of allowed values. `!` forbids a value.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[serde(default)]
+pub(crate) struct Machines {
+    #[serde(deserialize_with = "words")]
+    pub(crate) os: Vec<String>,
+    #[serde(deserialize_with = "words")]
+    pub(crate) cpu: Vec<String>,
+    #[serde(deserialize_with = "words")]
+    pub(crate) libc: Vec<String>,
+}
+
+/// Reads one word or a list of words. Anything else restricts nothing.
+pub(crate) fn words<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Vec<String>, D::Error> {
+    Ok(match serde_json::Value::deserialize(deserializer)? {
+        serde_json::Value::String(word) => vec![word],
+        list => serde_json::from_value(list).unwrap_or_default(),
+    })
+}
+
+impl Installation {
+    pub(crate) fn when(condition: Option<Condition>) -> Self {
+        Self { conditions: condition.into_iter().collect(), ..Self::default() }
+    }
+
+    /// Takes over what another mention of the same package says.
+    pub(crate) fn join(&mut self, other: Self) {
+        if self.conditions.is_empty() || other.conditions.is_empty() {
+            self.conditions.clear();
+        } else {
+            self.conditions.extend(other.conditions);
+        }
+        self.files.extend(other.files);
+        self.is_from_source |= other.is_from_source;
+    }
+}
+
+impl Dependants {
+    /// Whether a chain of dependencies whose markers hold leads from the project to a package. One without dependants is a project.
+    pub(crate) fn reach(&self, package: usize, holds: impl Fn(&str) -> bool) -> bool {
+        let (mut seen, mut left, mut steps) = (BTreeSet::from([package]), vec![package], 0);
+        while let Some(package) = left.pop() {
+            let dependants = &self.0[package];
+            steps += dependants.len();
+            if dependants.is_empty() || steps > STEPS_MAX {
+                return true;
+            }
+            for dependant in dependants.iter().filter(|dependant| dependant.marker.as_deref().is_none_or(&holds)) {
+                let Some(next) = dependant.package else { return true };
+                left.extend(seen.insert(next).then_some(next));
+            }
+        }
+        false
+    }
+}
+
+impl Machines {
+    /// The condition of a package, if it has one.
+    pub(crate) fn condition(self) -> Option<Condition> {
+        (self != Self::default()).then_some(Condition::Machines(self))
+    }
+
+    /// Whether a machine is allowed, by the rules of `npm-install-checks`. Only Linux has a `libc`.
+    pub(crate) fn allow(&self, os: &str, cpu: &str, libc: Option<&str>) -> bool {
+        let allows = |list: &[String], value: &str| {
+            let is_forbidden = list.iter().any(|word| word.strip_prefix('!') == Some(value));
+            let is_listed = list.iter().any(|word| word == value || word == "any");
+            !is_forbidden && (is_listed || list.iter().all(|word| word.starts_with('!')))
+        };
+        // npm leaves out such a package on other systems. pnpm and Yarn do not.
+        allows(&self.os, os) && allows(&self.cpu, cpu) && libc.is_none_or(|libc| allows(&self.libc, libc))
+    }
+}
