@@ -241,6 +241,7 @@ fn compare_at(input: &Input<'_>, limits: &Limits, depth: u32) -> Result<(Compari
     work.members = work.members.max(Work::of(&rebuilt).members);
     let nested = nested::compare(input, &work.rest_of(limits), depth, [&mut published, &mut rebuilt])?;
     work.add(nested.work);
+    manifest::list_nested([&mut published, &mut rebuilt], format);
     let mut comparison = Sides { input, limits, published: &published, rebuilt: &rebuilt, nested, renamed }.compare();
     if depth == 0 && matches!(comparison.level, Level::Normal | Level::Manifest) {
         comparison.header_replay = replay::of(tape, input, limits, [&published, &rebuilt]);

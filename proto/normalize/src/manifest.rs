@@ -13,7 +13,7 @@ use crate::limits::{LimitError, Limits, Quantity};
 use crate::pass::Pass;
 use crate::reading::{Format, Kind, Member, Reading, Summary};
 use files::Files;
-pub(crate) use pairs::reconcile;
+pub(crate) use pairs::{list_nested, reconcile};
 use record::Record;
 
 mod cargo_lock;

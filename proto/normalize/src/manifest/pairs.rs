@@ -13,7 +13,8 @@ struct Equal {
     canonical: Summary,
 }
 
-/// Canonicalises files that differ, as far as the two archives together allow it. Then frees the contents.
+/// Canonicalises files that differ, as far as the two archives together allow it. Then frees the contents, except
+/// for `RECORD`, which [`list_nested`] needs.
 pub(crate) fn reconcile<'a>(published: &mut Reading<'a>, rebuilt: &mut Reading<'a>, format: Format) {
     match format {
         Format::Crate => reconcile_vcs_info(published, rebuilt, format),
@@ -23,8 +24,18 @@ pub(crate) fn reconcile<'a>(published: &mut Reading<'a>, rebuilt: &mut Reading<'
         }
         Format::Npm | Format::Other => {}
     }
-    for member in published.members.iter_mut().chain(&mut rebuilt.members) {
+    for member in published.members.iter_mut().chain(&mut rebuilt.members).filter(|member| known(format, member) != Some(Generated::Record))
+    {
         member.content.held = None;
+    }
+}
+
+/// Canonicalises the `RECORD` of two wheels again, if it lists nested archives that were found to be equal.
+pub(crate) fn list_nested(readings: [&mut Reading<'_>; 2], format: Format) {
+    for reading in readings {
+        if format == Format::Wheel && reading.members.iter().any(|member| member.manifest_pass() == Some(Pass::NestedArchive)) {
+            list_again(reading, Pass::NestedArchive);
+        }
     }
 }
 

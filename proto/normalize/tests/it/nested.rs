@@ -1,12 +1,15 @@
 //! Nested archives.
 
+use data_encoding::BASE64URL_NOPAD;
 use quorate_normalize::{Input, Limits, compare};
 use quorate_proto::comparison::{AnomalyKind, DifferenceClass, Level, Risk};
+use sha2::{Digest as _, Sha256};
 
 use crate::attack::compared;
 use crate::build_formats::{deb_files, deb_of};
 use crate::build_tar::{Entry, gzip, tar};
 use crate::build_zip::{Member, zip};
+use crate::tampered_wheel::{WHEEL, files, record};
 
 /// A zip archive with one file and the given DOS time.
 pub(crate) fn inner(content: &[u8], time: u16) -> Vec<u8> {
@@ -25,6 +28,22 @@ fn a_nested_archive_is_compared_as_an_archive() {
     assert_eq!(names, ["zip-times", "gzip-compression", "nested-archive"]);
     assert_eq!(comparison.passes[2].risk, Risk::Low);
     assert_eq!(comparison.published.shared(), comparison.rebuilt.shared());
+}
+
+#[test]
+fn the_record_of_a_wheel_follows_its_nested_archives() {
+    let wheel = |packed: &[u8], listed: &[u8]| {
+        let row = format!("p/a.json.gz,sha256={},{}\n", BASE64URL_NOPAD.encode(&Sha256::digest(listed)), listed.len());
+        let record = row + &record(&files());
+        let texts = files().into_iter().map(|(name, text)| (name, text.as_bytes()));
+        let all = texts.chain([("p/a.json.gz", packed), ("p-1.dist-info/RECORD", record.as_bytes())]);
+        zip(&all.map(|(name, content)| Member::deflated(name, content)).collect::<Vec<_>>())
+    };
+    let (own, same, other) = (gzip(&[b'a'; 99], 6), gzip(&[b'a'; 99], 0), gzip(&[b'b'; 99], 0));
+    let level = |published: Vec<u8>| compared(&published, &wheel(&own, &own), WHEEL).level;
+    assert_eq!(level(wheel(&same, &same)), Level::Manifest);
+    assert_eq!(level(wheel(&other, &other)), Level::Different);
+    assert_eq!(level(wheel(&same, &other)), Level::Different);
 }
 
 #[test]
