@@ -8,9 +8,10 @@ use super::remote::Depth;
 use super::{GitError, Repository};
 
 /// Options for the sending side: it may send any commit, whoever owns the repository's folder, and may omit file contents.
-/// The files are in the tree already, and a mirror may lack some contents.
-const UPLOAD_PACK: &str =
-    "--upload-pack=git -c safe.directory=* -c uploadpack.allowAnySHA1InWant=true -c uploadpack.allowFilter=true upload-pack";
+/// The files are in the tree already, and a mirror may lack some contents. Both sides are on this machine, so it looks for no
+/// deltas and does not compress, which would take six times as long.
+const UPLOAD_PACK: &str = "--upload-pack=git -c safe.directory=* -c uploadpack.allowAnySHA1InWant=true -c uploadpack.allowFilter=true \
+                           -c pack.window=0 -c pack.compression=0 upload-pack";
 const FETCH: [&str; 4] = ["fetch", "--quiet", "--no-recurse-submodules", UPLOAD_PACK];
 const ALONE: [&str; 2] = ["--depth=1", "--no-tags"];
 /// With history, git also sends the tags of older commits if the commit is stored under a name.
