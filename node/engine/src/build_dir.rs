@@ -138,6 +138,11 @@ impl BuildDir {
         sandbox::remove_abandoned(work_dir, PREFIX)
     }
 
+    /// Makes another empty build directory beside this one.
+    pub(crate) fn another(&self) -> io::Result<Self> {
+        Self::new(self.folder().parent().ok_or(io::ErrorKind::NotFound)?, self.tools.clone())
+    }
+
     /// The folder, as a path on the host.
     pub fn folder(&self) -> &Path {
         self.folder.path()

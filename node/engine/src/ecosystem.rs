@@ -267,6 +267,11 @@ pub trait Ecosystem: Sync {
     /// Chooses the next attempt for a candidate. `None` ends the attempts.
     fn next_attempt(&self, tried: &[Tried<Self::Attempt>], release: &Release<Self::Facts>, candidate: &Candidate) -> Option<Self::Attempt>;
 
+    /// An attempt that the source itself suggests after those in `tried`. It goes before [`Self::next_attempt`].
+    fn hinted_attempt(&self, _tried: &[Tried<Self::Attempt>], _: &Release<Self::Facts>, _: &Self::Manifest) -> Option<Self::Attempt> {
+        None
+    }
+
     /// Plans one attempt. Downloads or builds toolchains if it needs them.
     fn plan(
         &self,

@@ -1,8 +1,12 @@
 //! Rebuilds Python packages: wheels for every platform, and source distributions.
 
 pub mod account;
+mod attempts;
+mod compressed;
 pub mod fetch;
+pub mod hints;
 mod history;
+mod interpreter;
 pub mod plan;
 pub mod proxy;
 pub mod rebuild;
@@ -16,8 +20,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use pep440_rs::Version;
-use quorate_proto::comparison::{DifferenceClass, Level};
-use quorate_proto::result::{NotAttemptedReason, Outcome, Phase, SourceKind};
+use quorate_proto::result::{NotAttemptedReason, Phase, SourceKind};
 use quorate_proto::{Digest, FileName, PackageType, Purl, Timestamp};
 use quorate_registries::address;
 use quorate_registries::attestation::Attestation;
@@ -29,8 +32,8 @@ use quorate_registries::{Download, RegistryError};
 use serde_json::{Value, json};
 use tokio::sync::OnceCell;
 
-use crate::build_dir::{BuildDir, BuildError, Cause, Failure};
-use crate::ecosystem::{Context, Described, Ecosystem, Given, ListError, Listed, Tried, tool};
+use crate::build_dir::{BuildDir, BuildError, Failure};
+use crate::ecosystem::{Context, Described, Ecosystem, Given, ListError, Listed, Tried, assist, tool};
 use crate::environment::{EnvironmentError, Python};
 use crate::fetch::Inputs;
 use crate::rebuild::Built;
@@ -39,7 +42,10 @@ use crate::resolve::{Candidate, LaidOut, Material, ResolveError, SourceTier};
 use crate::source::git::adopt::Head;
 use crate::source::git::remote::Depth;
 use crate::source::manifest::{self, Manifest};
-use plan::{Attempt, Basis, BuildPlan, Generator, Route, Toolchain};
+use crate::workflow;
+use hints::Hints;
+use interpreter::{Interpreter, Needs};
+use plan::{Attempt, Basis, BuildPlan, Generator, Toolchain};
 use proxy::{TimeMachine, Withheld};
 use registry::Registry;
 use release::{Facts, Metadata, Target};
@@ -60,6 +66,15 @@ pub struct Listing {
     source_distribution: Option<PublishedFile>,
     wheel: Option<PublishedFile>,
     newest: Option<PublishedFile>,
+}
+
+/// What a source tree says about the build of one published file.
+#[derive(Clone, Debug)]
+pub struct Source {
+    manifest: Manifest,
+    hints: Hints,
+    /// Data files of the tree that were published compressed.
+    compressed: Vec<PathBuf>,
 }
 
 /// Largest file to download only to find the source of another one.
@@ -163,6 +178,20 @@ impl Pypi {
         Ok(files)
     }
 
+    async fn interpreter(&self, release: &Release<Facts>, hints: &Hints, toolchain: Toolchain) -> Result<Interpreter, BuildError> {
+        let machine = self.python().await.map_err(|error| BuildError::Disk(std::io::Error::other(error)))?;
+        let needs =
+            Needs { requires: release.facts.metadata.requires_python.as_deref(), file: release.file.as_str(), hinted: hints.python };
+        let is_hinted = toolchain == Toolchain::OfWorkflowWithPython;
+        let minor = if is_hinted { hints.python } else { needs.instead_of(&machine.version) };
+        let mut chosen = Interpreter::get(&self.context, machine, minor).await?;
+        if chosen.digest.is_some() && minor == hints.python {
+            chosen.assist =
+                Some(assist("workflow-python", &chosen.python.version, "the release workflow of the commit sets up this Python"));
+        }
+        Ok(chosen)
+    }
+
     async fn machine(&self, release: &Release<Facts>, cutoff: Option<Timestamp>) -> Result<TimeMachine, BuildError> {
         let lost = |error: &dyn std::fmt::Display| BuildError::Registry(error.to_string());
         let withheld = Withheld {
@@ -180,7 +209,7 @@ impl Pypi {
 impl Ecosystem for Pypi {
     type Listing = Listing;
     type Facts = Facts;
-    type Manifest = Manifest;
+    type Manifest = Source;
     type Attempt = Attempt;
     type Plan = BuildPlan;
 
@@ -243,29 +272,40 @@ impl Ecosystem for Pypi {
         facts.attestation.as_ref()
     }
 
-    fn find(&self, release: &Release<Facts>, candidate: &Candidate, tree: &Path) -> Result<(PathBuf, Manifest), ResolveError> {
-        if let Some(folder) = &candidate.directory {
-            return Ok((folder.clone(), Manifest::read(tree, folder)?));
-        }
-        Ok(manifest::find(tree, release.package.name(), &release.facts.version)?)
+    fn find(&self, release: &Release<Facts>, candidate: &Candidate, tree: &Path) -> Result<(PathBuf, Source), ResolveError> {
+        let (folder, manifest) = match &candidate.directory {
+            Some(folder) => (folder.clone(), Manifest::read(tree, folder)?),
+            None => manifest::find(tree, release.package.name(), &release.facts.version)?,
+        };
+        let publications =
+            if candidate.source.kind == SourceKind::Git { workflow::publications(tree, PackageType::Pypi) } else { Vec::new() };
+        let hints = Hints::of(&publications, release.facts.target, &folder);
+        let compressed = compressed::find(tree, &folder, &manifest.text, &release.facts.metadata.compressed);
+        Ok((folder, Source { manifest, hints, compressed }))
     }
 
     fn next_attempt(&self, tried: &[Tried<Attempt>], release: &Release<Facts>, candidate: &Candidate) -> Option<Attempt> {
-        next_attempt(tried, release, candidate.source.kind)
+        attempts::next_attempt(tried, release, candidate.source.kind)
+    }
+
+    fn hinted_attempt(&self, tried: &[Tried<Attempt>], release: &Release<Facts>, source: &Source) -> Option<Attempt> {
+        let machine = self.python.get().and_then(|python| python.version.split('.').nth(1)?.parse().ok());
+        attempts::hinted_attempt(tried, release.facts.target, source, machine)
     }
 
     async fn plan(
         &self,
         release: &Release<Facts>,
         candidate: &Candidate,
-        laid_out: &LaidOut<Manifest>,
+        laid_out: &LaidOut<Source>,
         attempt: &Attempt,
     ) -> Result<BuildPlan, BuildError> {
         let generator_until = match attempt.toolchain {
             Toolchain::AsOfGenerator => self.generator_until(release).await,
             _ => None,
         };
-        let python = self.python().await.map_err(|error| BuildError::Disk(std::io::Error::other(error)))?;
+        let Source { manifest, hints, compressed } = &laid_out.manifest;
+        let interpreter = self.interpreter(release, hints, attempt.toolchain).await?;
         let head = match &candidate.material {
             Material::Commit { repository, commit, .. } => {
                 let (repository, commit, tag) = (repository.clone(), commit.clone(), candidate.source.reference.clone());
@@ -283,11 +323,19 @@ impl Ecosystem for Pypi {
             settings: &release.settings,
             generator_until,
             source_kind: candidate.source.kind,
-            laid_out,
-            python,
+            laid_out: &LaidOut { folder: laid_out.folder.clone(), manifest: manifest.clone(), time: laid_out.time },
+            python: &interpreter.python,
             head: head.as_ref(),
         };
         let mut plan = plan::plan(&basis, *attempt).map_err(|error| Failure::found(Phase::Plan, error.to_string()))?;
+        plan.python_digest = interpreter.digest;
+        plan.assists.extend(interpreter.assist);
+        hints.apply(&mut plan, attempt.toolchain, &manifest.text);
+        if !compressed.is_empty() {
+            let reason = "the published wheel has these data files of the source compressed, and the source's manifest packs such files";
+            plan.assists.push(assist("compressed-data", &format!("{} files", compressed.len()), reason));
+            plan.compressed.clone_from(compressed);
+        }
         // Only a tool that the build was not to use leaves its name to be written.
         plan.names.generator = release.facts.metadata.generator.clone().filter(|text| {
             let is_forbidden = |tool: Generator| without::named(&release.way.without, &tool.project, &tool.version).is_some();
@@ -308,13 +356,17 @@ impl Ecosystem for Pypi {
             "settings": plan.settings,
             "variables": plan.variables,
         });
-        let Value::Object(parameters) = parameters else { unreachable!("an object literal") };
+        let Value::Object(mut parameters) = parameters else { unreachable!("an object literal") };
+        if !plan.scripts.is_empty() {
+            let scripts = plan.scripts.iter().map(|script| json!({ "folder": script.folder.to_string_lossy(), "run": script.text }));
+            parameters.insert("commands".to_owned(), scripts.collect());
+        }
         Described {
             words: plan.build.requires.join(", "),
             parameters,
             assists: plan.assists.clone(),
             settings: plan.inferred(),
-            tools: vec![tool("python", &plan.python.version, None), tool("pip", &plan.python.pip, None)],
+            tools: vec![tool("python", &plan.python.version, plan.python_digest), tool("pip", &plan.python.pip, None)],
         }
     }
 
@@ -322,8 +374,12 @@ impl Ecosystem for Pypi {
         fetch::fetch(build_dir, plan, self.machine(release, plan.cutoff).await?).await
     }
 
-    async fn rebuild(&self, _release: &Release<Facts>, build_dir: &BuildDir, plan: &BuildPlan) -> Result<Built, BuildError> {
-        rebuild::rebuild(build_dir, plan, &self.context.cache).await
+    async fn rebuild(&self, release: &Release<Facts>, build_dir: &BuildDir, plan: &BuildPlan) -> Result<Built, BuildError> {
+        let built = rebuild::rebuild(build_dir, plan, &self.context.cache).await?;
+        match wrong_file(&built.name, &release.file) {
+            Some(summary) => Err(Failure { violations: built.violations, ..Failure::found(Phase::Build, summary) }.into()),
+            None => Ok(built),
+        }
     }
 }
 
@@ -332,205 +388,14 @@ async fn metadata(path: PathBuf, target: Target) -> Metadata {
     read.await.ok().and_then(Result::ok).unwrap_or_default()
 }
 
-/// Whether another setuptools may help: `bdist_wheel` wrote the wheel, which does not name setuptools, and only generated
-/// metadata differs.
-fn is_guess(release: &Release<Facts>, outcome: &Outcome) -> bool {
-    let generator = release.facts.metadata.generator.as_deref().and_then(Generator::parse);
-    let is_metadata = |member: &str| member.contains(".dist-info/") || member.ends_with("/PKG-INFO");
-    generator.is_some_and(|generator| generator.project == "wheel")
-        && match outcome {
-            Outcome::Equivalent { level, .. } => *level == Level::Manifest,
-            Outcome::Different { differences, .. } => {
-                let is_whole = usize::try_from(differences.count).is_ok_and(|count| count == differences.members.len());
-                is_whole && differences.members.iter().all(|difference| is_metadata(&difference.member))
-            }
-            _ => false,
-        }
-}
-
-/// Whether flit's command may help: a source distribution by flit lacks some files, and nothing else differs.
-fn lacks_of_flit(release: &Release<Facts>, outcome: &Outcome) -> bool {
-    let Outcome::Different { differences, .. } = outcome else { return false };
-    let generator = release.facts.metadata.generator.as_deref().and_then(Generator::parse);
-    release.facts.target == Target::SourceDistribution
-        && generator.is_some_and(|generator| generator.project == "flit-core")
-        && differences.members.iter().all(|difference| difference.class == DifferenceClass::OnlyPublished)
-}
-
-/// Chooses the next attempt for a candidate from the outcomes so far. Pure.
-fn next_attempt(tried: &[Tried<Attempt>], release: &Release<Facts>, kind: SourceKind) -> Option<Attempt> {
-    let direct = |toolchain| Some(Attempt { route: Route::Direct, toolchain });
-    let first = if release.way.newest_tools { Toolchain::Ordered } else { Toolchain::AsPublished };
-    let Some(Tried { attempt: last, outcome, cause, is_toolless }) = tried.last() else { return direct(first) };
-    let is_whole_source = release.facts.target == Target::Wheel && kind != SourceKind::SourceDistribution;
-    if release.way.newest_tools {
-        let is_next = last.route == Route::Direct && is_whole_source && matches!(outcome, Outcome::Different { .. });
-        return is_next.then_some(Attempt { route: Route::ThroughSourceDistribution, toolchain: first });
-    }
-    match (last.toolchain, outcome) {
-        // The registry may no longer have the versions that the file names.
-        (Toolchain::AsPublished, Outcome::BuildFailed { phase: Phase::Fetch, .. }) => direct(Toolchain::AsOfUpload),
-        // Newer tools help only if the build itself gave up, and only if other versions can be chosen at all.
-        (Toolchain::AsPublished | Toolchain::AsOfUpload, Outcome::BuildFailed { phase: Phase::Build | Phase::Fetch, .. })
-            if *cause == Some(Cause::ExitCode) && (!is_toolless || last.toolchain == Toolchain::AsOfUpload) =>
-        {
-            direct(Toolchain::Newest)
-        }
-        (Toolchain::AsPublished, outcome) if last.route == Route::Direct && is_guess(release, outcome) => {
-            let hint = release.facts.metadata.setuptools_hint;
-            direct(if hint.is_some() { Toolchain::OlderSetuptools } else { Toolchain::AsOfGenerator })
-        }
-        (Toolchain::OlderSetuptools, outcome) if is_guess(release, outcome) || matches!(outcome, Outcome::BuildFailed { .. }) => {
-            direct(Toolchain::AsOfGenerator)
-        }
-        // Common front ends build a wheel from a source distribution, which can leave out files. A setuptools from the time of
-        // the generator may not run on this machine's Python, but the versions before it did.
-        (Toolchain::AsPublished | Toolchain::AsOfGenerator, Outcome::Different { .. })
-        | (Toolchain::AsOfGenerator, Outcome::BuildFailed { .. })
-            if last.route == Route::Direct && is_whole_source =>
-        {
-            Some(Attempt { route: Route::ThroughSourceDistribution, toolchain: Toolchain::AsPublished })
-        }
-        (Toolchain::AsPublished, outcome) if last.route == Route::Direct && kind == SourceKind::Git && lacks_of_flit(release, outcome) => {
-            Some(Attempt { route: Route::FlitCommand, toolchain: Toolchain::AsPublished })
-        }
-        // setuptools adds `dist` to this list if the folder exists during the build.
-        (Toolchain::AsPublished, Outcome::Different { differences, .. })
-            if last.route == Route::Direct
-                && release.facts.target == Target::SourceDistribution
-                && differences.members.iter().all(|difference| difference.member.ends_with(".egg-info/top_level.txt")) =>
-        {
-            Some(Attempt { route: Route::IntoDist, toolchain: Toolchain::AsPublished })
-        }
+/// Says why a built file cannot stand for the published one, judged by their names. Comparing them would blame the release.
+fn wrong_file(built: &FileName, published: &FileName) -> Option<String> {
+    let (got, wanted) = (Distribution::parse(built)?.version, Distribution::parse(published)?.version);
+    let is_pure = |name: &FileName| name.as_str().ends_with("-any.whl");
+    match (is_pure(built), is_pure(published)) {
+        _ if got != wanted => Some(format!("the build made version {got}, and the published file has version {wanted}")),
+        (false, true) => Some(format!("the build made the compiled wheel {built}, and the published wheel is pure Python")),
+        (true, false) => Some(format!("the build made the pure wheel {built}, and the published wheel is compiled")),
         _ => None,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    #![expect(clippy::unwrap_used, reason = "tests")]
-    use super::*;
-    use quorate_proto::Digest;
-    use quorate_proto::comparison::{Difference, Executable};
-    use quorate_proto::order::way::BuildOverrides;
-    use quorate_proto::result::{DifferenceList, RebuiltFile, RegistryView};
-
-    fn release() -> Release<Facts> {
-        let now = Timestamp::from_unix_seconds(0);
-        Release {
-            package: "pkg:pypi/demo@1.0".parse().unwrap(),
-            file: "demo-1.0-py3-none-any.whl".parse().unwrap(),
-            digest: Digest::of(b""),
-            path: PathBuf::new(),
-            registry: RegistryView { url: String::new(), size_bytes: 0, index_checksum: None, published_at: None, observed_at: now },
-            settings: crate::definition::Settings::new(),
-            way: BuildOverrides::default(),
-            facts: Facts {
-                version: "1.0".parse().unwrap(),
-                target: Target::Wheel,
-                metadata: Metadata { generator: Some("bdist_wheel (0.41.0)".to_owned()), ..Metadata::default() },
-                source_distribution: None,
-                newest: None,
-                attestation: None,
-            },
-        }
-    }
-
-    fn failed(phase: Phase) -> Outcome {
-        Outcome::BuildFailed { phase, summary: "ended with code 1".to_owned() }
-    }
-
-    fn differs_in(member: &str) -> Outcome {
-        let class = DifferenceClass::Content;
-        let difference = Difference { member: member.to_owned(), class, executable: Executable::Data, published: None, rebuilt: None };
-        Outcome::Different {
-            rebuilt: RebuiltFile { digest: Digest::of(b""), size_bytes: 0, normal: None },
-            published_normal: None,
-            differences: DifferenceList { count: 1, members: vec![difference], report: None },
-        }
-    }
-
-    fn next(route: Route, toolchain: Toolchain, outcome: Outcome, toolless: bool) -> Option<(Route, Toolchain)> {
-        let cause = matches!(outcome, Outcome::BuildFailed { .. }).then_some(Cause::ExitCode);
-        let tried = [Tried { attempt: Attempt { route, toolchain }, outcome, cause, is_toolless: toolless }];
-        next_attempt(&tried, &release(), SourceKind::SourceArchive).map(|attempt| (attempt.route, attempt.toolchain))
-    }
-
-    #[test]
-    fn other_tools_are_used_only_if_tools_are_at_fault() {
-        let first = |outcome, toolless| next(Route::Direct, Toolchain::AsPublished, outcome, toolless);
-        assert_eq!(first(failed(Phase::Fetch), true), Some((Route::Direct, Toolchain::AsOfUpload)));
-        assert_eq!(first(failed(Phase::Build), false), Some((Route::Direct, Toolchain::Newest)));
-        assert_eq!(first(failed(Phase::Build), true), None);
-        assert_eq!(first(failed(Phase::Plan), false), None);
-        let attempt = Attempt { route: Route::Direct, toolchain: Toolchain::AsPublished };
-        let stopped = Tried { attempt, outcome: failed(Phase::Build), cause: Some(Cause::Stopped), is_toolless: false };
-        assert_eq!(next_attempt(&[stopped], &release(), SourceKind::SourceArchive), None);
-        let escaped = Outcome::SandboxViolation { phase: Phase::Build, summary: String::new() };
-        assert_eq!(first(escaped, false), None);
-    }
-
-    #[test]
-    fn an_older_setuptools_is_tried_when_only_metadata_differs() {
-        let metadata = || differs_in("demo-1.0.dist-info/METADATA");
-        let direct = |outcome| next(Route::Direct, Toolchain::AsPublished, outcome, false);
-        assert_eq!(direct(metadata()), Some((Route::Direct, Toolchain::AsOfGenerator)));
-        assert_eq!(direct(differs_in("demo/__init__.py")), Some((Route::ThroughSourceDistribution, Toolchain::AsPublished)));
-        let last = next(Route::Direct, Toolchain::AsOfGenerator, metadata(), false);
-        assert_eq!(last, Some((Route::ThroughSourceDistribution, Toolchain::AsPublished)));
-        assert_eq!(next(Route::ThroughSourceDistribution, Toolchain::AsPublished, metadata(), false), None);
-    }
-
-    #[test]
-    fn a_hint_at_an_older_setuptools_is_followed_first() {
-        let mut release = release();
-        release.facts.metadata.setuptools_hint = Some("<41.4");
-        let next = |toolchain, outcome| {
-            let tried = [Tried { attempt: Attempt { route: Route::Direct, toolchain }, outcome, cause: None, is_toolless: false }];
-            next_attempt(&tried, &release, SourceKind::Git).map(|attempt| (attempt.route, attempt.toolchain))
-        };
-        let metadata = || differs_in("demo-1.0.dist-info/METADATA");
-        assert_eq!(next(Toolchain::AsPublished, metadata()), Some((Route::Direct, Toolchain::OlderSetuptools)));
-        for outcome in [metadata(), failed(Phase::Build)] {
-            assert_eq!(next(Toolchain::OlderSetuptools, outcome), Some((Route::Direct, Toolchain::AsOfGenerator)));
-        }
-        let through = Some((Route::ThroughSourceDistribution, Toolchain::AsPublished));
-        assert_eq!(next(Toolchain::AsOfGenerator, failed(Phase::Build)), through);
-        assert_eq!(next(Toolchain::AsPublished, differs_in("demo/__init__.py")), through);
-    }
-
-    #[test]
-    fn a_folder_for_the_distribution_is_tried_when_only_its_name_may_be_missing() {
-        let mut release = release();
-        release.facts.target = Target::SourceDistribution;
-        let next = |release: &Release<Facts>, member: &str, route| {
-            let attempt = Attempt { route, toolchain: Toolchain::AsPublished };
-            let tried = [Tried { attempt, outcome: differs_in(member), cause: None, is_toolless: false }];
-            next_attempt(&tried, release, SourceKind::Git).map(|attempt| attempt.route)
-        };
-        assert_eq!(next(&release, "demo-1.0/demo.egg-info/top_level.txt", Route::Direct), Some(Route::IntoDist));
-        assert_eq!(next(&release, "demo-1.0/demo.egg-info/top_level.txt", Route::IntoDist), None);
-        assert_eq!(next(&release, "demo-1.0/demo/top_level.txt", Route::Direct), None);
-        release.facts.target = Target::Wheel;
-        assert_ne!(next(&release, "demo-1.0/demo.egg-info/top_level.txt", Route::Direct), Some(Route::IntoDist));
-    }
-
-    #[test]
-    fn flits_own_command_is_tried_when_its_backend_packs_too_little() {
-        let mut release = release();
-        release.facts.target = Target::SourceDistribution;
-        let next = |release: &Release<Facts>, kind, class| {
-            let mut outcome = differs_in("demo-1.0/.gitignore");
-            if let Outcome::Different { differences, .. } = &mut outcome {
-                differences.members[0].class = class;
-            }
-            let attempt = Attempt { route: Route::Direct, toolchain: Toolchain::AsPublished };
-            next_attempt(&[Tried { attempt, outcome, cause: None, is_toolless: false }], release, kind).map(|attempt| attempt.route)
-        };
-        assert_eq!(next(&release, SourceKind::Git, DifferenceClass::OnlyPublished), None);
-        release.facts.metadata.generator = Some("flit 3.9.0".to_owned());
-        assert_eq!(next(&release, SourceKind::Git, DifferenceClass::OnlyPublished), Some(Route::FlitCommand));
-        assert_eq!(next(&release, SourceKind::Git, DifferenceClass::OnlyRebuilt), None);
-        assert_eq!(next(&release, SourceKind::SourceArchive, DifferenceClass::OnlyPublished), None);
     }
 }

@@ -12,6 +12,7 @@ mod left;
 mod npm;
 mod ordered;
 mod publisher;
+mod python;
 mod real;
 pub(crate) mod release;
 mod setup;

@@ -144,7 +144,8 @@ impl Engine {
         search: &mut Search,
     ) -> Result<(), RebuildError> {
         let mut tried: Vec<Tried<E::Attempt>> = Vec::new();
-        while let Some(attempt) = target.ecosystem.next_attempt(&tried, target.release, candidate) {
+        let mut hinted = None;
+        while let Some(attempt) = hinted.take().or_else(|| target.ecosystem.next_attempt(&tried, target.release, candidate)) {
             let build_dir = self.build_dir()?;
             let laid_out = lay_out(candidate, target.ecosystem, target.release, &build_dir).await;
             record.lap("resolve");
@@ -166,6 +167,7 @@ impl Engine {
                 continue;
             }
             tried.push(Tried { attempt, outcome: trial.outcome, cause: trial.cause, is_toolless: trial.inputs.files.is_empty() });
+            hinted = target.ecosystem.hinted_attempt(&tried, target.release, &laid_out.manifest);
             if search.is_identical() {
                 break;
             }

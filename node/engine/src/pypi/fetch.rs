@@ -1,7 +1,10 @@
 //! Installs the build requirements of a Python package through the recording proxy.
 //!
 //! There are two rounds: requirements that the source declares, then those that the build backend adds when it is called.
-//! The installer runs in the sandbox and can reach only the proxy.
+//! A plain [`choice`] of wheels gets a kept [`environment`]. Otherwise pip runs in the sandbox and can reach only the proxy.
+
+mod choice;
+mod environment;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::str::FromStr as _;
@@ -10,30 +13,45 @@ use pep440_rs::Version;
 use pep508_rs::VersionOrUrl;
 use quorate_proto::result::Phase;
 
-use crate::build_dir::{BuildDir, BuildError, Failure, TOOLS, Task};
+use crate::build_dir::{BuildDir, BuildError, Failure, SOURCE, Task, violations};
 use crate::fetch::{Inputs, check_out};
 use crate::proxy::{Failed, FetchedFile, Proxy, blame_or};
+use crate::pypi::compressed;
 use crate::pypi::plan::{BuildPlan, PlanError, REQUIREMENTS_MAX, Route, checked_requirement, requirement};
 use crate::pypi::proxy::TimeMachine;
 use crate::pypi::rebuild::backend::{self, Hook, python_variables};
 use crate::pypi::release::Target;
-use crate::sandbox::{Mode, Network, SandboxError};
+use crate::rebuild::blocking;
+use crate::sandbox::{Exit, Mode, Network, SandboxError};
 
 /// The proxy's port inside the sandbox.
 const PORT: u16 = 3141;
 
-/// Makes the virtual environment, then runs pip if there is anything to install.
-/// The environment has no pip of its own. The machine's pip installs into it.
-const MAKE_VENV: &str = "\
-import os, sys
-if not os.path.exists('/build/tools/pyvenv.cfg'):
-    import venv
-    venv.EnvBuilder(with_pip=False, symlinks=True).create('/build/tools')
+/// Runs the interpreter's pip in the virtual environment, which has none of its own. A downloaded Python has pip only as a wheel.
+const PIP: &str = "\
+import importlib.util, os, sys
 with open('/tmp/constraints.txt', 'w') as file:
     file.write(sys.argv[1])
-if sys.argv[2:]:
-    os.execv(sys.executable, [sys.executable, '-I', '-m', 'pip'] + sys.argv[2:])
+found = importlib.util.find_spec('pip')
+if found:
+    pip = os.path.join(os.path.dirname(found.origin), '__pip-runner__.py')
+else:
+    import glob
+    pip = glob.glob(os.path.dirname(os.__file__) + '/ensurepip/_bundled/pip-*.whl')[0] + '/pip'
+os.execv('/build/tools/bin/python', ['/build/tools/bin/python', pip] + sys.argv[2:])
 ";
+
+/// The state of the rounds.
+struct Rounds<'a> {
+    build_dir: &'a BuildDir,
+    plan: &'a BuildPlan,
+    machine: TimeMachine,
+    proxy: Proxy,
+    /// The requirements so far. `None` once pip has installed something.
+    plain: Option<Vec<String>>,
+    /// The files that were installed without the proxy, and the violations of all rounds.
+    inputs: Inputs,
+}
 
 /// Installs everything that the plan needs. A tree from a repository becomes a git checkout first.
 ///
@@ -45,49 +63,101 @@ pub async fn fetch(build_dir: &BuildDir, plan: &BuildPlan, machine: TimeMachine)
     if plan.route == Route::IntoDist {
         // Create it before any code of the source runs, which could replace a folder by a symbolic link.
         std::fs::create_dir_all(build_dir.source().join(&plan.folder).join("dist"))?;
-        build_dir.hand_over()?;
     }
-    let proxy = Proxy::start(|recorder| machine.routes(recorder))?;
-    let mut seen = Vec::new();
-    match rounds(build_dir, plan, &proxy, &mut seen).await {
-        Ok(()) => {
-            let served = proxy.served();
-            let unfiltered = served.unfiltered.into_iter().collect();
-            Ok(Inputs { files: served.files, unfiltered, violations: seen, surroundings: None })
-        }
-        Err(BuildError::Failed(failure)) => {
-            seen.extend(failure.violations);
-            Err(BuildError::Failed(Failure { violations: seen, ..failure }))
-        }
+    let (source, files) = (build_dir.source(), plan.compressed.clone());
+    blocking(move || Ok(compressed::compress(&source, &files)?)).await?;
+    environment::link(&build_dir.tools(), &plan.python)?;
+    build_dir.hand_over()?;
+    let proxy = Proxy::start(|recorder| machine.clone().routes(recorder))?;
+    let mut rounds = Rounds { build_dir, plan, machine, proxy, plain: Some(Vec::new()), inputs: Inputs::default() };
+    let (ended, inputs) = (rounds.run().await, rounds.inputs());
+    match ended {
+        Ok(()) => Ok(inputs),
+        Err(BuildError::Failed(failure)) => Err(Failure { violations: [inputs.violations, failure.violations].concat(), ..failure }.into()),
         // Report violations before registry failures: they are about the package.
-        Err(BuildError::Registry(summary) | BuildError::Contradiction(summary)) if !seen.is_empty() => {
-            Err(BuildError::Failed(Failure { violations: seen, ..Failure::found(Phase::Fetch, summary) }))
+        Err(BuildError::Registry(summary) | BuildError::Contradiction(summary)) if !inputs.violations.is_empty() => {
+            Err(Failure { violations: inputs.violations, ..Failure::found(Phase::Fetch, summary) }.into())
         }
         Err(error) => Err(error),
     }
 }
 
-async fn rounds(build_dir: &BuildDir, plan: &BuildPlan, proxy: &Proxy, seen: &mut Vec<String>) -> Result<(), BuildError> {
-    install(build_dir, plan, proxy, &plan.build.requires, seen).await?;
-    let mut more = Vec::new();
-    for hook in hooks(plan) {
-        let answer = backend::requires(build_dir, plan, *hook).await?;
-        seen.extend(answer.violations);
-        for text in answer.value {
-            let text = checked_requirement(&text).map_err(|error| BuildError::Failed(Failure::found(Phase::Plan, error.to_string())))?;
-            if !more.contains(&text) && !is_met(&text, &proxy.served().files) {
-                more.push(text);
-            }
-            if more.len() > REQUIREMENTS_MAX {
-                let error = PlanError::Requirements { got: more.len() };
-                return Err(BuildError::Failed(Failure::found(Phase::Plan, error.to_string())));
+impl Rounds<'_> {
+    async fn run(&mut self) -> Result<(), BuildError> {
+        let Self { build_dir, plan, .. } = *self;
+        self.install(&plan.build.requires).await?;
+        self.prepare().await?;
+        let mut more = Vec::new();
+        for hook in hooks(plan) {
+            let answer = backend::requires(build_dir, plan, *hook).await?;
+            self.inputs.violations.extend(answer.violations);
+            let installed = self.inputs().files;
+            for text in answer.value {
+                let text = checked_requirement(&text).map_err(|error| Failure::found(Phase::Plan, error.to_string()))?;
+                if !more.contains(&text) && !is_met(&text, &installed) {
+                    more.push(text);
+                }
+                if more.len() > REQUIREMENTS_MAX {
+                    return Err(Failure::found(Phase::Plan, PlanError::Requirements { got: more.len() }.to_string()).into());
+                }
             }
         }
+        self.install(&more).await
     }
-    if !more.is_empty() {
-        install(build_dir, plan, proxy, &more, seen).await?;
+
+    /// Everything that the build got so far, with or without the proxy.
+    fn inputs(&self) -> Inputs {
+        let (mut inputs, mut served) = (self.inputs.clone(), self.proxy.served());
+        inputs.files.extend(served.files);
+        served.unfiltered.extend(inputs.unfiltered);
+        Inputs { unfiltered: served.unfiltered.into_iter().collect(), ..inputs }
     }
-    Ok(())
+
+    async fn install(&mut self, requirements: &[String]) -> Result<(), BuildError> {
+        if requirements.is_empty() {
+            return Ok(());
+        }
+        if let Some(all) = self.plain.take().map(|earlier| [earlier.as_slice(), requirements].concat())
+            && let Some(wheels) = choice::choose(&self.machine, self.plan, &all).await
+        {
+            match environment::provide(self.build_dir, &self.plan.python, &wheels, &self.machine.cache).await {
+                Err(error @ (BuildError::Failed(_) | BuildError::Sandbox(SandboxError::NotStarted { .. }))) => {
+                    tracing::debug!(%error, "cannot install the wheels without pip");
+                }
+                provided => {
+                    self.inputs
+                        .unfiltered
+                        .extend(wheels.iter().filter(|wheel| wheel.is_unfiltered).map(|wheel| wheel.file.project.clone()));
+                    self.inputs.files.extend(wheels.into_iter().map(|wheel| (wheel.file.name.to_string(), wheel.file)));
+                    self.plain = Some(all);
+                    return provided;
+                }
+            }
+        }
+        install(self.build_dir, self.plan, &self.proxy, requirements, &mut self.inputs.violations).await
+    }
+
+    /// Runs the commands of the release workflow. They were written for a machine with a network and more tools, so they may
+    /// fail or look for a server. The comparison shows whether the build needed them.
+    async fn prepare(&mut self) -> Result<(), BuildError> {
+        let tag = self.plan.head.as_ref().and_then(|head| head.tag.as_deref()).unwrap_or_default();
+        for script in &self.plan.scripts {
+            let mut variables = script.variables.clone();
+            variables.extend(python_variables());
+            let fixed = [("GITHUB_REF", tag), ("GITHUB_REF_NAME", tag.trim_start_matches("refs/tags/")), ("PIP_NO_INDEX", "1")];
+            variables.extend(fixed.into_iter().chain([("GITHUB_WORKSPACE", SOURCE)]).map(|(name, value)| (name.into(), value.into())));
+            variables.insert("SOURCE_DATE_EPOCH".to_owned(), self.plan.epoch.to_string());
+            let folder = format!("{SOURCE}/{}", script.folder.display()).replace('\0', "");
+            let argv = ["/usr/bin/env", "--chdir", &folder, "bash", "-c", &script.text].map(str::to_owned).into();
+            let task = Task { argv, variables, network: Network::None, folders: self.plan.python.folders.clone(), tools: Mode::ReadOnly };
+            let finished = self.build_dir.run(task).await?;
+            self.inputs.violations.extend(violations(&finished).into_iter().filter(|violation| !violation.starts_with("network:")));
+            if !matches!(finished.exit, Exit::Code(_)) {
+                return Err(Failure::of(Phase::Build, &finished, self.build_dir.limits()).into());
+            }
+        }
+        Ok(())
+    }
 }
 
 fn hooks(plan: &BuildPlan) -> &'static [Hook] {
@@ -111,7 +181,7 @@ async fn install(
     let mut needed: BTreeSet<_> = proxy.served().asked.difference(&before).cloned().collect();
     needed.extend(requirements.iter().filter_map(|text| Some(requirement(text)?.name.to_string())));
     // Some requirements were published only as source. pip builds them, still with access to the proxy only.
-    if last.is_err() && !requirements.is_empty() {
+    if last.is_err() {
         seen.extend(last.err().map(|failure| failure.violations).unwrap_or_default());
         last = pip(build_dir, plan, proxy, requirements, Kinds::All).await?;
     }
@@ -141,29 +211,14 @@ async fn pip(
     kinds: Kinds,
 ) -> Result<Result<Vec<String>, Failure>, SandboxError> {
     let python = plan.python.executable.to_string_lossy().into_owned();
-    let mut argv = vec![python, "-I".to_owned(), "-c".to_owned(), MAKE_VENV.to_owned(), plan.constraints.join("\n") + "\n"];
-    if !requirements.is_empty() {
-        let index = format!("http://127.0.0.1:{PORT}/simple/");
-        let interpreter = format!("{TOOLS}/bin/python");
-        let fixed = [
-            "--python",
-            &interpreter,
-            "install",
-            "--quiet",
-            "--index-url",
-            &index,
-            "--no-compile",
-            "--no-cache-dir",
-            "--constraint",
-            "/tmp/constraints.txt",
-        ];
-        argv.extend(fixed.map(str::to_owned));
-        if kinds == Kinds::WheelsOnly {
-            argv.extend(["--only-binary", ":all:"].map(str::to_owned));
-        }
-        argv.push("--".to_owned());
-        argv.extend(requirements.iter().cloned());
+    let (index, constraints) = (format!("http://127.0.0.1:{PORT}/simple/"), plan.constraints.join("\n") + "\n");
+    let options = ["--quiet", "--index-url", &index, "--no-compile", "--no-cache-dir", "--constraint", "/tmp/constraints.txt"];
+    let mut argv: Vec<_> = [&python, "-I", "-c", PIP, &constraints, "install"].into_iter().chain(options).map(str::to_owned).collect();
+    if kinds == Kinds::WheelsOnly {
+        argv.extend(["--only-binary", ":all:"].map(str::to_owned));
     }
+    argv.push("--".to_owned());
+    argv.extend(requirements.iter().cloned());
     let network = Network::Proxy { socket: proxy.socket().to_owned(), port: PORT };
     let task = Task { argv, variables: python_variables(), network, folders: plan.python.folders.clone(), tools: Mode::ReadWrite };
     Ok(build_dir.check(Phase::Fetch, &build_dir.run(task).await?))

@@ -14,12 +14,13 @@ use std::str::FromStr as _;
 
 use pep440_rs::Version;
 use pep508_rs::{Requirement, VerbatimUrl, VersionOrUrl};
-use quorate_proto::Timestamp;
 use quorate_proto::result::{Assist, SourceKind};
+use quorate_proto::{Digest, Timestamp};
 
 use crate::definition::{Field, Settings};
 use crate::ecosystem::assist;
 use crate::environment::Python;
+use crate::pypi::hints::Script;
 use crate::pypi::release::{Metadata, Names, Target};
 use crate::resolve::LaidOut;
 use crate::source::git::adopt::Head;
@@ -65,6 +66,12 @@ pub struct BuildPlan {
     pub names: Names,
     /// Whether the build gets a setuptools that needs names which Python has removed.
     pub is_old: bool,
+    /// The digest of the interpreter's files, if it was downloaded.
+    pub python_digest: Option<Digest>,
+    /// Commands of the release workflow that run before the build.
+    pub scripts: Vec<Script>,
+    /// Data files of the tree that are compressed before the build.
+    pub compressed: Vec<PathBuf>,
 }
 
 /// The way from the source to the published kind of file.
@@ -109,6 +116,10 @@ pub enum Toolchain {
     Newest,
     /// The newest versions, because somebody ordered that.
     Ordered,
+    /// Like `AsPublished`, with all variables and commands of the release workflow.
+    OfWorkflow,
+    /// Like `OfWorkflow`, and with the workflow's version of Python.
+    OfWorkflowWithPython,
 }
 
 /// One way to build the package.
@@ -129,6 +140,8 @@ impl fmt::Display for Attempt {
             Toolchain::AsOfUpload => "as-of-upload",
             Toolchain::Newest => "newest",
             Toolchain::Ordered => "ordered-newest",
+            Toolchain::OfWorkflow => "of-workflow",
+            Toolchain::OfWorkflowWithPython => "of-workflow-with-python",
         };
         write!(f, "route={} tools={toolchain}", self.route.name())
     }
@@ -184,6 +197,9 @@ pub enum PlanError {
         /// The number of requirements.
         got: usize,
     },
+    /// A backend that runs cargo.
+    #[error("the build needs Rust and the project's crates, which this node does not give to Python builds")]
+    Rust,
     /// A backend that is not a Python object path, or that has invalid folders.
     #[error("build backend {text:?} is not valid")]
     Backend {
@@ -209,13 +225,13 @@ pub fn plan(basis: &Basis<'_>, attempt: Attempt) -> Result<BuildPlan, PlanError>
         _ => basis.facts.setuptools.as_deref(),
     };
     let pins = generator
-        .filter(|_| matches!(attempt.toolchain, Toolchain::AsPublished | Toolchain::OlderSetuptools | Toolchain::AsOfGenerator))
+        .filter(|_| !matches!(attempt.toolchain, Toolchain::AsOfUpload | Toolchain::Newest | Toolchain::Ordered))
         .map(|generator| generator.pins(setuptools))
         .unwrap_or_default();
     let cutoff = match attempt.toolchain {
-        Toolchain::AsPublished | Toolchain::OlderSetuptools | Toolchain::AsOfUpload => basis.uploaded_at,
         Toolchain::AsOfGenerator => basis.uploaded_at.min(basis.generator_until.or(basis.uploaded_at)),
         Toolchain::Newest | Toolchain::Ordered => None,
+        _ => basis.uploaded_at,
     };
     let (cutoff, is_old) = age::runnable(cutoff, &mut build, &mut assists);
     if attempt.toolchain == Toolchain::Newest && basis.uploaded_at.is_some() {
@@ -251,6 +267,9 @@ pub fn plan(basis: &Basis<'_>, attempt: Attempt) -> Result<BuildPlan, PlanError>
         head: basis.head.map(|head| Head { depth: depth(basis), ..head.clone() }),
         names: basis.facts.names.checked(basis.package, basis.version),
         is_old,
+        python_digest: None,
+        scripts: Vec::new(),
+        compressed: Vec::new(),
     })
 }
 
@@ -338,6 +357,9 @@ fn checked(build: BuildSystem) -> Result<BuildSystem, PlanError> {
     if build.requires.len() > REQUIREMENTS_MAX {
         return Err(PlanError::Requirements { got: build.requires.len() });
     }
+    if build.backend == "maturin" {
+        return Err(PlanError::Rust);
+    }
     let requires = build.requires.iter().map(|text| checked_requirement(text)).collect::<Result<_, _>>()?;
     Ok(BuildSystem { requires, ..build })
 }
@@ -402,168 +424,4 @@ fn version_variables(basis: &Basis<'_>, assists: &mut Vec<Assist>) -> BTreeMap<S
 }
 
 #[cfg(test)]
-mod tests {
-    #![expect(clippy::unwrap_used, reason = "tests")]
-    use super::*;
-
-    const DIRECT: Attempt = Attempt { route: Route::Direct, toolchain: Toolchain::AsPublished };
-
-    fn planned(pyproject: &str, generator: &str, uniform: Option<i64>, own: Option<i64>) -> Result<BuildPlan, PlanError> {
-        planned_at(None, pyproject, generator, uniform, own)
-    }
-
-    fn planned_at(
-        head: Option<&Head>,
-        pyproject: &str,
-        generator: &str,
-        uniform: Option<i64>,
-        own: Option<i64>,
-    ) -> Result<BuildPlan, PlanError> {
-        let facts = Metadata { generator: Some(generator.to_owned()), uniform_time: uniform, ..Metadata::default() };
-        let manifest = Manifest::parse(pyproject, "", "").unwrap();
-        let python = Python { executable: PathBuf::new(), folders: Vec::new(), version: String::new(), pip: String::new() };
-        let laid_out = LaidOut { folder: PathBuf::new(), manifest, time: own };
-        let basis = Basis {
-            facts: &facts,
-            target: Target::Wheel,
-            file: "demo-1.0-py2.py3-none-any.whl",
-            package: "demo",
-            version: "1.0",
-            uploaded_at: Some(Timestamp::from_unix_seconds(1_700_000_000)),
-            settings: &Settings::new(),
-            generator_until: None,
-            source_kind: SourceKind::SourceArchive,
-            laid_out: &laid_out,
-            python: &python,
-            head,
-        };
-        plan(&basis, DIRECT)
-    }
-
-    #[test]
-    fn the_published_generator_pins_the_backend() {
-        for (generator, expected) in [
-            ("flit 3.10.1", vec!["flit-core==3.10.1"]),
-            ("pdm-backend (2.4.3)", vec!["pdm-backend==2.4.3"]),
-            ("setuptools (75.6.0)", vec!["setuptools==75.6.0"]),
-            ("bdist_wheel (0.43.0)", vec!["wheel==0.43.0", "setuptools<70.1"]),
-            ("pdm-backend (0.0.0+local)", vec![]),
-            ("hand made", vec![]),
-        ] {
-            assert_eq!(planned("", generator, None, None).unwrap().constraints, expected, "{generator}");
-        }
-        let by_wheel = Generator::parse("bdist_wheel (0.43.0)").unwrap();
-        assert_eq!(by_wheel.pins(Some(">=57,<62")).iter().map(ToString::to_string).collect::<Vec<_>>()[1], "setuptools<70.1,>=57,<62");
-    }
-
-    #[test]
-    fn a_uniform_time_becomes_the_epoch_and_an_assist() {
-        let plan = planned("", "x", Some(1_600_000_000), Some(1)).unwrap();
-        assert_eq!((plan.epoch, plan.assists[0].name.as_str()), (1_600_000_000, "source-date-epoch"));
-        let plan = planned("", "x", Some(1_600_000_000), Some(1_600_000_000)).unwrap();
-        assert!(plan.assists.iter().all(|assist| assist.name != "source-date-epoch"));
-        assert_eq!(planned("", "x", None, None).unwrap().epoch, 1_700_000_000);
-    }
-
-    #[test]
-    fn tools_that_read_git_get_the_version_if_there_is_no_tag() {
-        let pyproject = "[build-system]\nrequires=['hatchling','hatch-vcs']\nbuild-backend='hatchling.build'\n";
-        let at = |head: Option<&Head>| planned_at(head, pyproject, "hatchling 1.2.3", None, None).unwrap();
-        let folder = tempfile::tempdir().unwrap();
-        std::fs::create_dir(folder.path().join("objects")).unwrap();
-        std::fs::write(folder.path().join("HEAD"), "").unwrap();
-        let repository = crate::source::git::Repository::open(folder.path()).unwrap();
-        let untagged = Head { repository, commit: "1".repeat(40), tag: None, depth: Depth::Tips };
-        for head in [None, Some(&untagged)] {
-            let plan = at(head);
-            assert_eq!(plan.variables["SETUPTOOLS_SCM_PRETEND_VERSION"], "1.0");
-            assert_eq!(plan.assists[0].name, "scm-version");
-        }
-        let tagged = Head { tag: Some("refs/tags/v1.0".to_owned()), ..untagged };
-        let plan = at(Some(&tagged));
-        assert_eq!((plan.variables.len(), plan.assists.len()), (0, 0));
-        assert_eq!(plan.head.as_ref(), Some(&tagged));
-    }
-
-    #[test]
-    fn another_generator_than_the_source_names_is_an_assist() {
-        let plan = planned("", "poetry-core 1.9.0", None, None).unwrap();
-        assert_eq!(plan.build.backend, "poetry.core.masonry.api");
-        assert_eq!(plan.assists[0].name, "build-backend");
-    }
-
-    #[test]
-    fn a_backend_that_was_built_by_an_older_one_is_built_by_that() {
-        let own = "[build-system]\nrequires=[]\nbuild-backend='poetry.core.masonry.api'\nbackend-path=['src']\n";
-        let facts = |version: &str| Metadata { generator: Some(format!("poetry-core {version}")), ..Metadata::default() };
-        let python = Python { executable: PathBuf::new(), folders: Vec::new(), version: String::new(), pip: String::new() };
-        let laid_out = LaidOut { folder: PathBuf::new(), manifest: Manifest::parse(own, "", "").unwrap(), time: None };
-        let with = |facts: &Metadata| {
-            let file = "poetry_core-1.9.0-py3-none-any.whl";
-            let (target, source_kind) = (Target::Wheel, SourceKind::Git);
-            let basis = Basis {
-                facts,
-                target,
-                file,
-                package: "poetry-core",
-                version: "1.9.0",
-                uploaded_at: None,
-                settings: &Settings::new(),
-                generator_until: None,
-                source_kind,
-                laid_out: &laid_out,
-                python: &python,
-                head: None,
-            };
-            plan(&basis, DIRECT).unwrap()
-        };
-        let (older, same, unknown) = (with(&facts("1.8.1")), with(&facts("1.9.0")), with(&facts("0.0.0+local")));
-        assert_eq!((older.constraints, older.build.backend_path.len()), (vec!["poetry-core==1.8.1".to_owned()], 0));
-        for in_tree in [same, unknown] {
-            assert_eq!((in_tree.constraints.len(), in_tree.build.backend_path.len(), in_tree.assists.len()), (0, 1, 0));
-        }
-    }
-
-    #[test]
-    fn a_universal_wheel_that_the_source_does_not_ask_for_is_an_assist() {
-        let plan = planned("", "bdist_wheel (0.41.0)", None, None).unwrap();
-        assert_eq!((plan.settings["--build-option"][0].as_str(), plan.assists[0].name.as_str()), ("--universal", "build-option"));
-    }
-
-    #[test]
-    fn a_generator_cannot_inject_a_line_of_constraints() {
-        for generator in ["--index-url=http://x 1.0", "a==9\u{b}b 1.0", "a;b 1.0", "a@http://x 1.0"] {
-            assert_eq!(planned("", generator, None, None).unwrap().constraints, [""; 0], "{generator}");
-        }
-    }
-
-    #[test]
-    fn requirements_that_do_not_fit_a_command_line_are_a_fault_of_the_source() {
-        let long = format!("setuptools{}", (0..30_000).map(|k| format!("!={k}.99")).collect::<Vec<_>>().join(","));
-        let of = |requires: &str, path: &str| {
-            planned(&format!("[build-system]\nrequires=[{requires}]\nbuild-backend='x'\nbackend-path=['{path}']\n"), "x", None, None)
-        };
-        assert!(matches!(of(&format!("'{long}'"), "."), Err(PlanError::Requirement { .. })));
-        assert!(matches!(of(&"'a',".repeat(129), "."), Err(PlanError::Requirements { got: 129 })));
-        assert!(matches!(of("'a'", &"x".repeat(301)), Err(PlanError::Backend { .. })));
-        let nul = "[build-system]\nrequires=['a']\nbuild-backend='x'\nbackend-path=[\"\\u0000\"]\n";
-        assert!(matches!(planned(nul, "x", None, None), Err(PlanError::Backend { .. })));
-    }
-
-    #[test]
-    fn requirements_that_would_end_the_process_are_refused() {
-        let deep = format!("a; {}", "(".repeat(200_000));
-        for text in ["pip-", "pip. >=1", "a_ ; python_version > '3'", "a[b-]", " a [b, c. ]", "a[b- x]", "a-\u{e9}", "a; p\u{e9}'", &deep] {
-            assert!(requirement(text).is_none(), "{text:.20}");
-        }
-        assert!(["a[b-c, d_e]==1.0.*", "a-b.c_d", "a [x] (>=1)"].iter().all(|text| requirement(text).is_some()));
-    }
-
-    #[test]
-    fn requirements_that_are_options_or_addresses_are_refused() {
-        let with = |text: &str| planned(&format!("[build-system]\nrequires=['{text}']\nbuild-backend='x'\n"), "x", None, None);
-        assert!(matches!(with("--index-url=http://x"), Err(PlanError::Requirement { .. })));
-        assert!(matches!(with("a @ https://x.example/a.whl"), Err(PlanError::AddressedRequirement { .. })));
-        assert!(with("flit_core >=3,<4; python_version > \"3\"").is_ok());
-    }
-}
+mod tests;

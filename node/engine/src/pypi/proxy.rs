@@ -68,18 +68,14 @@ impl TimeMachine {
         let shared = Arc::new(Shared { machine: self, recorder, offered: Mutex::default() });
         Router::new().route("/simple/{project}/", get(project)).route("/files/{digest}/{name}", get(file)).with_state(shared)
     }
-}
 
-impl Shared {
     /// Fetches a project from the first registry that has it. Mixing registries would let one of them add files to a project
     /// of the other.
-    async fn project(&self, name: &ProjectName) -> Result<Option<Project>, ServeError> {
-        let _permit = self.recorder.ask(name.as_str()).await?;
-        for registry in &self.machine.registries {
+    pub(super) async fn project(&self, name: &ProjectName) -> Result<Option<Project>, RegistryError> {
+        for registry in &self.registries {
             match self.then(registry, name).await {
-                Ok(project) => return Ok(Some(project)),
                 Err(RegistryError::NotFound { .. }) => {}
-                Err(error) => return Err(error.into()),
+                answer => return answer.map(Some),
             }
         }
         Ok(None)
@@ -87,9 +83,16 @@ impl Shared {
 
     /// Fetches a project's page. If it has no upload times, a cached copy cannot show what is missing, so it is fetched again.
     async fn then(&self, registry: &Registry, name: &ProjectName) -> Result<Project, RegistryError> {
-        let project = registry.project(name, Currency::before(self.machine.cutoff)).await?;
-        let tells = self.machine.cutoff.is_none() || project.files.iter().any(|file| file.uploaded_at.is_some());
+        let project = registry.project(name, Currency::before(self.cutoff)).await?;
+        let tells = self.cutoff.is_none() || project.files.iter().any(|file| file.uploaded_at.is_some());
         if tells { Ok(project) } else { registry.project(name, Currency::Now).await }
+    }
+}
+
+impl Shared {
+    async fn project(&self, name: &ProjectName) -> Result<Option<Project>, ServeError> {
+        let _permit = self.recorder.ask(name.as_str()).await?;
+        Ok(self.machine.project(name).await?)
     }
 
     fn offer(&self, name: &ProjectName, visible: &page::Visible<'_>) -> Result<(), ServeError> {
@@ -141,13 +144,17 @@ async fn bring(shared: &Shared, file: &PublishedFile, digest: Digest) -> Result<
     let path = shared.recorder.bring(&file.url, digest, &shared.machine.http, &shared.machine.cache).await?;
     let opened = tokio::fs::File::open(&path).await?;
     let size_bytes = opened.metadata().await?.len();
+    shared.recorder.hand_out(file.name.as_str(), fetched(file, digest, size_bytes))?;
+    Ok(stream_of(opened))
+}
+
+/// Describes a file that a build gets, for its provenance.
+pub(super) fn fetched(file: &PublishedFile, digest: Digest, size_bytes: u64) -> FetchedFile {
     let distribution = Distribution::parse(&file.name);
     let project = distribution.as_ref().map(|d| d.project.clone()).unwrap_or_default();
     let version = distribution.map(|d| d.version.to_string()).unwrap_or_default();
     let uri = Purl::pypi(&project, &version).map_or_else(|_| file.url.to_string(), |purl| purl.to_string());
-    let fetched = FetchedFile { name: file.name.clone(), project, version, uri, url: file.url.clone(), digest, size_bytes };
-    shared.recorder.hand_out(file.name.as_str(), fetched)?;
-    Ok(stream_of(opened))
+    FetchedFile { name: file.name.clone(), project, version, uri, url: file.url.clone(), digest, size_bytes }
 }
 
 #[cfg(test)]

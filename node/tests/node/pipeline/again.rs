@@ -56,8 +56,8 @@ async fn a_changed_digest_is_noticed_although_everything_is_cached() {
 #[tokio::test]
 async fn a_damaged_file_in_the_cache_is_downloaded_again() {
     let (bench, counted) = rebuilt_once().await;
-    // The wheel, its source distribution, and what that requires.
-    assert_eq!(damage(&bench.config.cache_dir), 3);
+    // The wheel, its source distribution, what that requires, and the environment in which that is installed.
+    assert_eq!(damage(&bench.config.cache_dir), 4);
     let finding = bench.rebuild().await.unwrap();
     assert!(matches!(finding.outcome, Outcome::Identical { .. }), "{:?}", finding.outcome);
     let mut asked = counted.asked();

@@ -35,6 +35,19 @@ pub struct Metadata {
     pub names: Names,
     /// The time of all members, in Unix seconds; `None` if they differ.
     pub uniform_time: Option<i64>,
+    /// The `Requires-Python` field.
+    pub requires_python: Option<String>,
+    /// The members of a wheel that end in `.gz`.
+    pub compressed: Vec<String>,
+}
+
+/// What a wheel needs to run.
+#[derive(Debug)]
+pub(crate) struct WheelNeeds {
+    /// Its `Requires-Python`.
+    pub python: Option<String>,
+    /// Each `Requires-Dist`.
+    pub projects: Vec<String>,
 }
 
 /// Reasons why a published file cannot be read.
@@ -110,7 +123,24 @@ pub fn wheel_facts(bytes: &[u8]) -> Option<Metadata> {
         setuptools_hint: setuptools::hint(&metadata),
         names: Names::of_wheel(names.iter().map(String::as_str)),
         uniform_time: first.filter(|_| times.iter().all(|time| *time == first)).and_then(unix_seconds),
+        requires_python: requires_python(&metadata),
+        compressed: names.iter().filter(|name| Path::new(name).extension().is_some_and(|ending| ending == "gz")).cloned().collect(),
     })
+}
+
+/// Reads the requirements of a wheel. `None` unless it has exactly one `METADATA`.
+pub(crate) fn wheel_needs(path: &Path) -> Option<WheelNeeds> {
+    let bytes = fs::read(path).ok()?;
+    let (mut zip, names) = open_wheel(&bytes)?;
+    let is_metadata = |name: &str| name.split_once('/').is_some_and(|(dir, file)| dir.ends_with(".dist-info") && file == "METADATA");
+    let found: Vec<_> = (0..names.len()).filter(|index| is_metadata(&names[*index])).collect();
+    let [index] = found[..] else { return None };
+    let metadata = String::from_utf8(content(&mut zip, index)?).ok()?;
+    Some(WheelNeeds { python: requires_python(&metadata), projects: fields(&metadata, "requires-dist").collect() })
+}
+
+fn requires_python(metadata: &str) -> Option<String> {
+    fields(metadata, "requires-python").next().filter(|text| text.len() <= 200 && text.is_ascii())
 }
 
 type Wheel<'a> = ZipArchive<Cursor<&'a [u8]>>;
@@ -158,6 +188,7 @@ pub fn sdist_facts(tar: impl Read) -> Option<Metadata> {
         std::io::copy(&mut entry, &mut std::io::sink()).ok()?;
     }
     let own = own.unwrap_or_default();
+    metadata.requires_python = requires_python(&own);
     // A source distribution has its entry points in a folder that every tool names in its own way.
     metadata.setuptools =
         setuptools::bounds(Traces { metadata: &own, entry_points: None, target: Target::SourceDistribution, has_licence });
