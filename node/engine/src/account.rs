@@ -15,3 +15,4 @@ pub mod ledger;
 pub mod memory;
 pub mod report;
 pub mod tree;
+pub mod unstamped;

@@ -4,6 +4,8 @@
 //! the node inferred at the review. So a reader sees the difference, and the node notices when it no longer applies. A result
 //! names the definition that it used. Only [`Definitions::open`] and [`read`] do I/O.
 
+mod moves;
+
 use std::collections::BTreeMap;
 use std::fmt;
 use std::fs;
@@ -88,6 +90,8 @@ pub struct Drift {
 #[derive(Clone, Debug, Default)]
 pub struct Definitions {
     all: Vec<Definition>,
+    /// Reviewed moves of repositories. They come from vouches, and change while the engine runs.
+    pub(crate) moves: moves::Moves,
 }
 
 /// Why definitions cannot be used.
@@ -250,7 +254,7 @@ impl Definitions {
         if let Some(pair) = all.windows(2).find(|pair| pair[0].package == pair[1].package && pair[0].artifact == pair[1].artifact) {
             return Err(DefinitionError::Twice { package: Box::new(pair[0].package.clone()), artifact: pair[0].artifact.clone() });
         }
-        Ok(Self { all })
+        Ok(Self { all, ..Self::default() })
     }
 
     /// Finds the definition for an artifact. One for the file wins over one for the whole release.

@@ -26,6 +26,7 @@ use super::expiry::Reminder;
 use super::figures::Results;
 use super::health::Certified;
 use super::identity::Identity;
+use super::moves::Moves;
 use super::spans;
 use crate::attest::{self, Binding, Finding, Place};
 use crate::blob::BlobError;
@@ -64,13 +65,14 @@ pub(super) struct Work {
     held: HashMap<JobId, (TaskId, Timestamp)>,
     /// Created with the first build, because a node that only relays needs no sandbox.
     engine: Arc<OnceCell<Engine>>,
+    moves: Arc<Moves>,
     builds: Builds,
     warned_at: Option<Instant>,
     reminder: Reminder,
 }
 
 impl Work {
-    pub(super) fn new(shared: Shared, identity: Identity, terms: Option<Terms>) -> Self {
+    pub(super) fn new(shared: Shared, identity: Identity, terms: Option<Terms>, moves: Moves) -> Self {
         let Shared { feeds, backlog, mesh, signed, kept, results } = shared;
         let (engine, builds, reminder) = (Arc::default(), Builds::default(), Reminder::default());
         Self {
@@ -84,6 +86,7 @@ impl Work {
             terms,
             held: HashMap::new(),
             engine,
+            moves: Arc::new(moves),
             builds,
             warned_at: None,
             reminder,
@@ -134,8 +137,10 @@ impl Work {
     fn build(&mut self, claim: Claim, job: Job, config: &Config) -> Result<(), DaemonError> {
         let (engine, engine_config, cache_bytes_max) = (Arc::clone(&self.engine), config.engine()?, config.build.cache_bytes_max);
         tracing::info!(package = %job.package, job = %claim.id(), "build begins");
+        let moves = Arc::clone(&self.moves);
         self.builds.begin(claim, async move {
             let engine = engine.get_or_try_init(|| prepare(engine_config)).await?;
+            engine.accept_moves(moves.current().await);
             rebuild(engine, &job, cache_bytes_max).await
         });
         Ok(())

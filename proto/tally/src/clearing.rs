@@ -6,10 +6,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use quorate_proto::account::Conclusion;
-use quorate_proto::declaration::{VerifiedDeclaration, VouchedMember};
+use quorate_proto::declaration::{Declaration, VerifiedDeclaration, VouchedMember};
 use quorate_proto::result::Outcome;
 use quorate_proto::verified::VerifiedStatement;
-use quorate_proto::{Digest, Timestamp};
+use quorate_proto::{Digest, Purl, Timestamp};
 use serde::Serialize;
 
 use crate::ballot::{Ballot, Vote};
@@ -59,6 +59,25 @@ impl Terms<'_> {
             Item::Member(found) => self.members.iter().any(|member| member.covers(found)),
             Item::Repository(address) => self.repository.is_some_and(|accepted| accepted.eq_ignore_ascii_case(address)),
         }
+    }
+}
+
+impl Policy {
+    /// The new repositories that vouches accept at a time, each with its package. Nodes look for releases there.
+    pub fn accepted_moves(&self, declarations: &[Arc<VerifiedDeclaration>], now: Timestamp) -> Vec<(Purl, String)> {
+        let retracted = |one: &Arc<VerifiedDeclaration>| match one.declaration() {
+            Declaration::Retraction(back) => Some((back.statement, back.signer)),
+            _ => None,
+        };
+        let retracted: BTreeSet<_> = declarations.iter().filter_map(retracted).collect();
+        let standing =
+            declarations.iter().filter(|one| self.hears(one.declaration()) && !retracted.contains(&(one.digest(), one.signer())));
+        let signed = standing.filter_map(|one| match one.declaration() {
+            Declaration::PackageVouch(vouch) => Some((&vouch.package, vouch.repository.as_ref()?, vouch.until)),
+            _ => None,
+        });
+        let valid = self.own_moves().chain(signed).filter(|(.., until)| until.is_none_or(|until| now <= until));
+        valid.map(|(package, address, _)| (package.clone(), address.clone())).collect()
     }
 }
 

@@ -337,6 +337,11 @@ impl Policy {
         self.file.vouch.iter().map(|vouch| (vouch.id.as_str(), vouch.reason.as_str())).chain(of_packages)
     }
 
+    /// The repositories that the policy's own entries accept, each with its package and its end.
+    pub(crate) fn own_moves(&self) -> impl Iterator<Item = (&Purl, &String, Option<Timestamp>)> {
+        self.file.package_vouch.iter().filter_map(|entry| Some((&entry.package, entry.repository.as_ref()?, entry.until)))
+    }
+
     /// The policy's package vouches about the package of a release.
     pub(crate) fn package_vouches<'p>(&'p self, release: &'p Purl) -> impl Iterator<Item = Terms<'p>> {
         let about = move |entry: &&PackageVouch| entry.package.name() == release.name() && entry.package == release.without_version();

@@ -86,7 +86,7 @@ impl Standing {
         let matched = if ledger.only_indexed().next().is_some() { Conclusion::IncompleteSource } else { Conclusion::NoObjection };
         match self.presence {
             _ if outcome.reproduces() && source == Some(SourceKind::SourceArchive) => matched,
-            Presence::Commit(_) if outcome.reproduces() && self.address == Address::New => Conclusion::NewRepository,
+            Presence::Commit(_) if outcome.reproduces() && self.is_believable && self.address == Address::New => Conclusion::NewRepository,
             Presence::Commit(_) if outcome.reproduces() && self.is_believable => matched,
             Presence::Commit(_) if outcome.reproduces() => Conclusion::NotInRepository,
             Presence::Commit(tie) => self.accusation(tie, ledger, outcome).unwrap_or_else(|| self.doubt(tie, ledger, outcome)),

@@ -16,6 +16,7 @@ use crate::account::conclusion::{Presence, Tie};
 use crate::account::inventory::Inventory;
 use crate::account::ledger::Ledger;
 use crate::account::report::{attach, report};
+use crate::account::unstamped::unstamped;
 use crate::deb::Deb;
 use crate::ecosystem::{Accounted, Ecosystem};
 use crate::finding::Finding;
@@ -115,6 +116,9 @@ impl<E: Accounted> Judged for E {
         if finding.outcome.reproduces() && conclusion.admits_a_match() {
             ledger.settle();
         } else if finding.outcome.reproduces() {
+            if matches!(conclusion, Conclusion::NewRepository | Conclusion::IncompleteSource) {
+                settle_file(&mut ledger);
+            }
             let outcome = Outcome::SourceUnavailable { summary: unproven(conclusion, &survey) };
             finding = Finding { outcome, provenance: None, intermediates: None, ..finding };
         }
@@ -126,6 +130,7 @@ impl<E: Accounted> Judged for E {
         let report = survey.with_evidence(rebuilt.as_ref(), |evidence| report(&ledger, conclusion, evidence, earlier.as_ref()));
         let mut account = survey.account(conclusion, &ledger, control);
         finding.blobs.extend(attach(&mut account, report));
+        account.unstamped = survey.with_evidence(rebuilt.as_ref(), |all| unstamped(all, &ledger, &account.changes, &finding.outcome));
         record.lap("account");
         Ok(Finding { account: Some(Box::new(account)), ..finding })
     }
@@ -169,6 +174,15 @@ impl Engine {
         };
         inventory::<E>(&path, name, version).await.map(Some)
     }
+}
+
+/// Records that a rebuild gave the whole file. What only the registry's entry has stays unexplained.
+fn settle_file(ledger: &mut Ledger) {
+    let entry: Vec<_> = ledger.only_indexed().cloned().collect();
+    ledger.settle();
+    ledger.origins.unexplained = u32::from(!entry.is_empty());
+    ledger.origins.rebuilt -= ledger.origins.unexplained;
+    ledger.open = entry;
 }
 
 /// Says why a release has no source.

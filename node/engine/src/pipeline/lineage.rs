@@ -44,6 +44,11 @@ pub(super) struct Predecessor {
 }
 
 impl Engine {
+    /// Replaces the new repositories that reviewers have accepted, each with its package. Releases that name one are looked for there.
+    pub fn accept_moves(&self, moves: Vec<(Purl, String)>) {
+        self.context.definitions.moves.replace(moves);
+    }
+
     pub(super) fn memory(&self, package: &Purl) -> Memory<'_> {
         Memory::of(self.cache(), package, self.context.registries.get(package.package_type()).map(String::as_str))
     }
@@ -79,19 +84,21 @@ impl<'a, E: Accounted> Lineage<'a, E> {
         }
         let named = self.named().first();
         let has_stood = self.at().is_some_and(|at| at.plus(ESTABLISHED) <= now());
+        let is_accepted = named.is_some_and(|named| self.engine.context.definitions.moves.accept(&self.release.package, named));
         if let Some(named) = named.filter(|named| !has(&self.established, named)) {
             let has_moved = self.has_moved_to(named, &located).await?;
             // A registry token makes no repository beside the established one. That proves no move, but it is no sign of a theft.
-            if has_moved || self.established.iter().any(|old| owner(old).eq_ignore_ascii_case(owner(named))) {
+            if has_moved || is_accepted || self.established.iter().any(|old| owner(old).eq_ignore_ascii_case(owner(named))) {
                 let there = self.search(std::slice::from_ref(named)).await?;
-                if has_moved || (there.tie() == Some(Tie::Versioned) && there.manifest == Rewrite::Kept) {
+                let may_be_there = is_accepted && (there.tie() == Some(Tie::Versioned) || there.obstacle().is_some());
+                if has_moved || may_be_there || (there.tie() == Some(Tie::Versioned) && there.manifest == Rewrite::Kept) {
                     self.established.insert(0, named.clone());
                     return Ok((there, if has_moved || has_stood { Address::Established } else { Address::New }));
                 }
             }
         }
         let home = self.predecessors().await?.first().map(|nearest| nearest.precedent.repository.clone());
-        let is_other = named.is_some_and(|named| !has(&self.established, named) && !has(home.as_slice(), named));
+        let is_other = !is_accepted && named.is_some_and(|named| !has(&self.established, named) && !has(home.as_slice(), named));
         let located = match &home {
             // Only the predecessor's repository can lack the release, whatever keeps this node from other ones.
             Some(home) if self.established != [home.as_str()] => self.search(std::slice::from_ref(home)).await?,

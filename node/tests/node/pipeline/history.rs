@@ -1,5 +1,7 @@
 //! Holds Python releases against their repository and their predecessors.
 
+mod vouched;
+
 use std::path::Path;
 use std::time::SystemTime;
 

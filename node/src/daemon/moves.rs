@@ -1,0 +1,102 @@
+//! Learns which new repositories reviewers have accepted: from the node's policy, and from the declarations in the coordinator's log.
+//!
+//! Only vouches of people count whom the node's own policy lists. A coordinator can withhold one, but cannot make one.
+
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+use quorate_proto::Purl;
+use quorate_proto::declaration::{Declaration, VerifiedDeclaration};
+use quorate_registries::cache::Currency;
+use quorate_registries::{Http, RegistryError};
+use quorate_tally::Policy;
+use serde::Deserialize;
+use tokio::sync::Mutex;
+use url::Url;
+
+/// The longest time that a build waits for the coordinator.
+const PATIENCE: Duration = Duration::from_secs(10);
+
+/// Declarations that are asked for at once, and the size of the largest such page.
+const PAGE_ROWS: usize = 500;
+const PAGE_BYTES_MAX: u64 = 16 << 20;
+
+/// The accepted repositories, as far as the log was read.
+pub(super) struct Moves {
+    policy: Policy,
+    /// The list of declarations. `None` without a coordinator, or without anybody who may vouch.
+    list: Option<(Http, Url)>,
+    read: Mutex<Read>,
+}
+
+#[derive(Default)]
+struct Read {
+    /// The log index of the newest declaration that was read.
+    newest: Option<u64>,
+    /// Vouches for repositories, and retractions.
+    kept: Vec<Arc<VerifiedDeclaration>>,
+}
+
+/// The answer of a coordinator, newest first. Only the envelopes are trusted.
+#[derive(Deserialize)]
+struct Page {
+    declarations: Vec<Row>,
+    next: Option<u64>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Row {
+    log_index: u64,
+    envelope: String,
+}
+
+impl Moves {
+    pub(super) fn new(policy: &Policy, coordinator: Option<&str>) -> Self {
+        let url = |address: &str| Url::parse(&format!("{}/api/v1/declarations", address.trim_end_matches('/'))).ok();
+        let list = coordinator.filter(|_| policy.takes_vouches()).and_then(|address| Some((Http::new().ok()?, url(address)?)));
+        Self { policy: policy.clone(), list, read: Mutex::default() }
+    }
+
+    /// The moves in force. Takes one small request if nothing was declared since the last call. Without an answer the known ones hold.
+    pub(super) async fn current(&self) -> Vec<(Purl, String)> {
+        let mut read = self.read.lock().await;
+        if let Ok(Err(error)) = tokio::time::timeout(PATIENCE, self.catch_up(&mut read)).await {
+            // The task that submits results reports a coordinator that does not answer.
+            tracing::debug!(error = &error as &dyn std::error::Error, "no list of declarations");
+        }
+        self.policy.accepted_moves(&read.kept, SystemTime::now().into())
+    }
+
+    async fn catch_up(&self, read: &mut Read) -> Result<(), RegistryError> {
+        let Some((http, list)) = &self.list else { return Ok(()) };
+        let (mut newest, mut kept, mut before) = (read.newest, Vec::new(), None::<u64>);
+        loop {
+            let mut url = list.clone();
+            let limit = if before.is_none() { 1 } else { PAGE_ROWS };
+            url.query_pairs_mut().append_pair("limit", &limit.to_string()).extend_pairs(before.map(|at| ("before", at.to_string())));
+            let answer = http.bytes(&url, "application/json", Currency::Now, PAGE_BYTES_MAX).await?;
+            let page: Page = serde_json::from_slice(&answer.bytes)
+                .map_err(|error| RegistryError::Unreadable { url: Box::new(url.clone()), reason: error.to_string() })?;
+            for row in page.declarations.iter().filter(|row| Some(row.log_index) > read.newest) {
+                newest = newest.max(Some(row.log_index));
+                kept.extend(VerifiedDeclaration::verify(row.envelope.as_bytes()).ok().filter(|one| self.matters(one)).map(Arc::new));
+            }
+            // A server whose pages do not advance would keep the node here.
+            before = page.next.filter(|next| Some(*next) > read.newest && before.is_none_or(|before| *next < before));
+            if before.is_none() {
+                read.newest = newest;
+                read.kept.extend(kept);
+                return Ok(());
+            }
+        }
+    }
+
+    fn matters(&self, declared: &VerifiedDeclaration) -> bool {
+        self.policy.hears(declared.declaration())
+            && match declared.declaration() {
+                Declaration::PackageVouch(vouch) => vouch.repository.is_some(),
+                other => matches!(other, Declaration::Retraction(_)),
+            }
+    }
+}
