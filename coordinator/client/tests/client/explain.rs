@@ -89,6 +89,9 @@ fn an_explanation_fits_on_one_screen() {
         | @@ -1 +1,2 @@
         | +import \u{1b}[2Jsocket
         |  def f():
+
+    If you have read the whole file and it is harmless, clear this one file:
+      quorate vouch pkg:pypi/click@8.1.8
     "#);
 }
 

@@ -33,6 +33,7 @@ mod results;
 mod revocation;
 mod terminal;
 mod verify;
+mod vouch;
 mod watch;
 mod web;
 mod world;

@@ -17,3 +17,4 @@ mod rules;
 mod shares;
 mod vectors;
 mod votes;
+mod vouches;

@@ -1,0 +1,105 @@
+//! `quorate vouch` against a real coordinator: one review, and the releases that come after it.
+
+use quorate_proto::account::{Conclusion, Effect};
+use quorate_proto::{ArtifactId, Digest, SecretKey};
+use quorate_tests::accounts::{account, policy_v5};
+use quorate_tests::{Member, artifact, different};
+
+use crate::advise::key_file;
+use crate::network::Network;
+use crate::world::{ORIGIN, Ran};
+
+/// A coordinator whose reviewer is limited to `click`. The user's policy names the log, and has the reviewer's key at its usual place.
+fn network() -> Network {
+    let members: Vec<_> = (1..=2).map(Member::new).collect();
+    let [reviewer, packer] = [60, 61].map(|seed| SecretKey::from_seed(&[seed; 32]).signer_id());
+    let text = format!(
+        "{}\n[[person]]\nname = \"reviewer\"\nkey = \"{reviewer}\"\nmay = [\"vouch\"]\npackages = [\"pkg:pypi/click\"]\n\
+         [[person]]\nname = \"packer\"\nkey = \"{packer}\"\nmay = [\"pack\"]\n",
+        policy_v5(2, &members)
+    );
+    let network = Network::new(members, &text);
+    let log = std::fs::read_to_string(network.world.path("coordinator/log.vkey")).expect("written by `init`");
+    network.world.file("policy.toml", format!("{text}\n[log]\norigin = \"{ORIGIN}\"\nkey = \"{}\"\n", log.trim()).as_bytes());
+    std::fs::create_dir_all(network.world.path(".config/quorate")).expect("made");
+    std::fs::rename(key_file(&network, 60), network.world.path(".config/quorate/person.key")).expect("moved");
+    network
+}
+
+/// Both operators find this member in a release, and not in its commit.
+fn publish(network: &mut Network, (name, version): (&str, &str), member: &str, conclusion: Conclusion, state: &str) -> ArtifactId {
+    let file = artifact(name, version, format!("{name} {version}").as_bytes());
+    let says = |one: &mut Member| one.accounts(&file, different(version, member), account(conclusion, &[(Effect::AddedCode, member)]));
+    let items: Vec<_> = network.world.members.iter_mut().map(says).collect();
+    network.submit(&items);
+    await_logged(network, &file, state);
+    file
+}
+
+fn await_logged(network: &Network, file: &ArtifactId, state: &str) {
+    network.until(&["history", &file.digest.to_string(), "--format", "json"], |ran| {
+        ran.json()["artifacts"][0]["verdicts"].as_array().and_then(|all| all.last()).is_some_and(|last| last["state"] == state)
+    });
+    network.await_state(file, state);
+}
+
+#[track_caller]
+fn says(ran: &Ran, code: i32, text: &str) {
+    assert!(ran.code == code && (ran.stdout.contains(text) || ran.stderr.contains(text)), "{}: {}{}", ran.code, ran.stdout, ran.stderr);
+}
+
+#[test]
+fn one_short_command_clears_later_releases_until_it_is_withdrawn() {
+    let mut network = network();
+    let first = publish(&mut network, ("click", "1.1"), "click/extra.py", Conclusion::UnexplainedCode, "suspect");
+    says(&network.ask(&["explain", "click==1.1"]), 1, "\n  quorate vouch pkg:pypi/click@1.1\n");
+    says(&network.ask(&["vouch", "pkg:pypi/click@1.1"]), 2, "nothing was sent");
+    says(&network.ask(&["vouch", "pkg:pypi/click@1.1", "--yes"]), 0, "click/extra.py with content");
+    await_logged(&network, &first, "explained");
+
+    let later = publish(&mut network, ("click", "1.2"), "click/extra.py", Conclusion::LikePredecessor, "explained");
+    publish(&mut network, ("click", "1.3"), "click/payload.py", Conclusion::UnexplainedCode, "suspect");
+    says(&network.ask(&["verify", "click==1.2"]), 0, "found only what vouch click@1.1 clears");
+    says(&network.ask(&["vouch", "click==1.2"]), 0, "nothing to clear");
+    network.world.file("requirements.txt", b"click==1.2\n");
+    says(&network.ask(&["bundle", "click==1.2", "-o", "later.quorate"]), 0, "later.quorate");
+    says(&network.ask(&["pack", "--key", &key_file(&network, 61), "-o", "team.pack"]), 0, "team.pack");
+    let offline = |arguments: &[&str]| network.world.run(&[arguments, &["--policy", "policy.toml"]].concat());
+    says(&offline(&["verify", "--bundle", "later.quorate"]), 0, "explained");
+    says(&offline(&["audit", "requirements.txt", "--pack", "team.pack"]), 0, "1 ");
+    says(&network.ask(&["audit", "requirements.txt"]), 0, "1 ");
+
+    says(&network.ask(&["vouch", "click==1.3", "--withdraw"]), 2, "no vouch of this key clears that");
+    says(&network.ask(&["vouch", "click==1.2", "--withdraw"]), 0, "1 signed statement of click@1.1 taken back");
+    await_logged(&network, &first, "suspect");
+    await_logged(&network, &later, "unverified");
+    says(&network.ask(&["vouch", "pkg:pypi/click", "--yes"]), 2, "several releases do not pass");
+    says(&network.ask(&["monitor", "--once"]), 0, "verdicts");
+
+    // An entry of the user's own policy has the same effect.
+    let entry = network.ask(&["vouch", "click==1.1", "--entry"]).stdout;
+    let text = policy_v5(2, &network.world.members) + &entry;
+    network.world.file("own.toml", text.as_bytes());
+    says(&network.ask(&["verify", "click==1.2", "--policy", "own.toml"]), 0, "explained");
+    says(&network.ask(&["verify", "click==1.3", "--policy", "own.toml"]), 1, "suspect");
+}
+
+#[test]
+fn a_vouch_that_would_have_no_effect_is_refused_with_what_is_right() {
+    let mut network = network();
+    let own = publish(&mut network, ("click", "1.1"), "click/extra.py", Conclusion::NoObjection, "suspect");
+    let unverified = publish(&mut network, ("click", "1.2"), "click/extra.py", Conclusion::LikePredecessor, "unverified");
+    let other = publish(&mut network, ("flask", "1.1"), "flask/extra.py", Conclusion::NoObjection, "suspect");
+    let declare = |file: &ArtifactId, rebuilt: &str| {
+        let (digest, rebuilt) = (file.digest.to_string(), Digest::of(rebuilt.as_bytes()).to_string());
+        let usual = ["--until", "9d", "--id", "V", "--reason", "r", "--key", ".config/quorate/person.key"];
+        network.ask(&[&["declare", "vouch", "--digest", &digest, "--rebuilt", &rebuilt][..], &usual].concat())
+    };
+    says(&declare(&own, "wrong"), 2, &format!("Pass --rebuilt {}, or run `quorate vouch pkg:pypi/click@1.1`", Digest::of(b"1.1")));
+    says(&declare(&unverified, "1.2"), 2, "run `quorate vouch pkg:pypi/click@1.2`");
+    says(&declare(&other, "1.1"), 2, "limited to pkg:pypi/click");
+    says(&network.ask(&["vouch", "flask==1.1", "--yes"]), 2, "limited to pkg:pypi/click");
+    says(&network.ask(&["vouch", "click==9", "--yes"]), 2, "too few operators");
+    says(&declare(&own, "1.1"), 0, "log index");
+    await_logged(&network, &own, "explained");
+}
