@@ -416,7 +416,7 @@ impl Engine {
                     Some(definition) => self.defined(definition, ecosystem, *release, &mut record).await?,
                     None => (*release, Vec::new()),
                 };
-                let target = Target { ecosystem, release: &release, refusal: own.or(refusal), progress };
+                let target = Target { ecosystem, release: &release, refusal: own.or(refusal), deferral: refusal, progress };
                 let mut finding = match (&job.way.commit, target.refusal) {
                     (None, _) => Box::pin(E::judge(self, &target, &mut record)).await?,
                     // An ordered commit is not the release's own, so there is nothing to account for.

@@ -88,7 +88,7 @@ impl Engine {
             return Ok(None);
         }
         located.candidates.truncate(1);
-        let target = Target { ecosystem, release: &release, refusal: None, progress };
+        let target = Target { ecosystem, release: &release, refusal: None, deferral: None, progress };
         let finding = self.search(&target, Sources { first: Some(located.found()), fallbacks: &[] }, &mut record).await?;
         let is_from_git = finding.source.as_ref().is_some_and(|source| source.kind == SourceKind::Git);
         let Some(digest) = finding.outcome.rebuilt().filter(|_| is_from_git).map(|rebuilt| rebuilt.digest) else { return Ok(None) };

@@ -77,6 +77,8 @@ pub(super) struct Target<'a, E: Ecosystem> {
     pub(super) release: &'a Release<E::Facts>,
     /// Why the file is not built, if it is not.
     pub(super) refusal: Option<NotAttemptedReason>,
+    /// Why the caller wants no build now. It also holds for Go programs, which compile for every platform.
+    pub(super) deferral: Option<NotAttemptedReason>,
     pub(super) progress: &'a dyn Progress,
 }
 

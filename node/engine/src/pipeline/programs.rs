@@ -68,6 +68,12 @@ impl Engine {
         if !is_explained && (!has_packer || ledger.has_new_code()) {
             return Ok(None);
         }
+        if let Some(reason) = target.deferral {
+            return Ok(Some(Finding {
+                source: Some(candidate.source.clone()),
+                ..record.unbuilt(target.release, Outcome::NotAttempted { reason })
+            }));
+        }
         target.progress.step(Step::Build, "Go programs");
         let request = Request { candidate, version: &survey.published.version, programs: &programs };
         let compiled = self.compile(&request).await?;

@@ -167,6 +167,9 @@ async fn a_wheel_is_verified_only_with_the_compiled_program_and_the_committed_co
     let honest = project.rebuild(("pypi", &index), "demo@1.0").await;
     assert_eq!(answer(&honest), "reproduced", "{:?}", honest.outcome);
     assert!(has_assist(&honest, "packed-by-node"));
+    // An account alone compiles nothing, and does not end with the wheel's platform as the reason.
+    let accounted = Engine::new(project.bench.config.clone()).unwrap().account(&Job::of(honest.package.clone())).await.unwrap();
+    assert_eq!(accounted.outcome, Outcome::NotAttempted { reason: quorate_proto::result::NotAttemptedReason::UnsupportedKind });
     assert_eq!(answer(&project.rebuild(("pypi", &index), "demo@1.1").await), "unexplained-code, changed code demo");
     assert_eq!(
         answer(&project.rebuild(("pypi", &index), "demo@1.2").await),
