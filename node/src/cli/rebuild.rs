@@ -76,13 +76,7 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(args: Args) -> anyhow::Result<ExitCode> {
     let scratch = tempfile::Builder::new().prefix("quorate-rebuild-").tempdir().context("making a scratch folder")?;
-    let mut config = args.engine.config(scratch.path());
-    if args.list.is_some() {
-        // `None` does not wait for toolchains. The batch first builds everything with the tools at hand, then fetches the
-        // missing ones and builds the affected artifacts again.
-        config.toolchain_wait = None;
-    }
-    let engine = Engine::new(config)?;
+    let engine = Engine::new(args.engine.config(scratch.path()))?;
     let _in_use = engine.cache().lock_for_use().context("locking the cache")?;
     if let (Some(list), Some(out)) = (&args.list, &args.out) {
         let options = batch::Options { jobs: args.jobs, time_limit: Duration::from_secs(args.time_limit) };

@@ -129,3 +129,16 @@ async fn a_package_with_another_digest_and_a_missing_version_are_refused() {
     }
     assert!(!home.path().join("cache/derived/toolchains/go").exists());
 }
+
+#[tokio::test]
+#[ignore = "foreign: conda-forge"]
+async fn the_real_python_loads_its_libraries_with_default_settings() {
+    let cache = tempfile::tempdir().unwrap();
+    let mut fetch = tokio::process::Command::new(env!("CARGO_BIN_EXE_quorate-node"));
+    fetch.args(["toolchains", "fetch", "python", "3.12", "--format", "json", "--cache-dir"]).arg(cache.path());
+    let python = fetched(&fetch.output().await.unwrap());
+    let folder = python["folder"].as_str().unwrap();
+    let code = "import bz2, ctypes, lzma, pyexpat, sqlite3, ssl, sysconfig, zlib; print(sysconfig.get_config_var('prefix'))";
+    let output = std::process::Command::new(format!("{folder}/bin/python")).args(["-I", "-B", "-c", code]).output().unwrap();
+    assert_eq!(String::from_utf8_lossy(&output.stdout).trim(), folder, "{}", String::from_utf8_lossy(&output.stderr));
+}

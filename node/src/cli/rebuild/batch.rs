@@ -1,10 +1,5 @@
 //! Rebuilds a list of artifacts, several at a time. Each result is on disk before the next one counts.
-//!
-//! Downloading a missing toolchain takes longer than most artifacts. So everything is built with the available tools first.
-//! Then the missing toolchains are fetched, the most needed first. After each, the artifacts that used another version are
-//! built again.
 
-use std::collections::BTreeSet;
 use std::io::IsTerminal as _;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
@@ -16,7 +11,6 @@ use anyhow::Context as _;
 use futures::{StreamExt as _, stream};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use quorate_durable::{Access, Draft, Flush, parent};
-use quorate_engine::ecosystem::NEAREST_TOOLCHAIN;
 use quorate_engine::pipeline::{Disposition, Engine, Job, Silent};
 use quorate_engine::resolve::git::{MirrorEnd, mirror};
 use quorate_proto::{Digest, PackageType};
@@ -67,7 +61,6 @@ pub(super) async fn run(engine: Arc<Engine>, list: &Path, out: &Path, options: O
     let jobs = options.jobs.map_or_else(usual, NonZeroUsize::get);
     let batch = Batch { engine, results: &results, bar: &bar, jobs, time_limit: options.time_limit };
     batch.build(left).await.with_context(|| format!("writing {}", out.display()))?;
-    batch.fetch_missing_toolchains(&entries).await.with_context(|| format!("writing {}", out.display()))?;
     bar.finish_and_clear();
     let rows = results.of(&entries);
     match format {
@@ -96,34 +89,6 @@ impl Batch<'_> {
             self.bar.inc(1);
         }
         Ok(())
-    }
-
-    /// Fetches missing toolchains and builds the affected artifacts again. Tries each toolchain once, so it always ends.
-    async fn fetch_missing_toolchains(&self, entries: &[Entry]) -> anyhow::Result<()> {
-        let cargos = self.engine.crates().cargos();
-        let mut asked = BTreeSet::new();
-        while self.fetch_one_toolchain(&mut asked, cargos.take_lacked()).await {
-            let again: Vec<_> = entries.iter().filter(|entry| self.results.used_nearest_toolchain(entry)).collect();
-            self.bar.inc_length(again.len() as u64);
-            self.build(again).await?;
-        }
-        Ok(())
-    }
-
-    /// Fetches the first missing cargo that can be fetched and was not tried yet. Returns false if there is none.
-    async fn fetch_one_toolchain(&self, asked: &mut BTreeSet<u64>, lacked: Vec<u64>) -> bool {
-        for minor in lacked {
-            if !asked.insert(minor) {
-                continue;
-            }
-            self.bar.set_message(format!("cargo 1.{minor}"));
-            self.print_line(&format!("fetching cargo 1.{minor}"));
-            match self.engine.crates().cargos().download(minor).await {
-                Ok(_) => return true,
-                Err(error) => self.print_line(&format!("cannot get cargo 1.{minor}: {:#}", anyhow::Error::from(error))),
-            }
-        }
-        false
     }
 
     fn print_line(&self, line: &str) {
@@ -237,15 +202,6 @@ impl Results {
         self.rows.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
     }
 
-    /// Whether the artifact was built with another cargo than the wanted one, and did not come out identical.
-    fn used_nearest_toolchain(&self, entry: &Entry) -> bool {
-        let is_nearest = |assist: &Value| assist["name"] == NEAREST_TOOLCHAIN;
-        let is_crate = |row: &Value| row["package"].as_str().is_some_and(|package| package.starts_with("pkg:cargo/"));
-        let nearest =
-            |row: &Value| is_crate(row) && row["level"] != "byte" && row["assists"].as_array().into_iter().flatten().any(is_nearest);
-        self.rows().iter().any(|row| entry.is(row) && nearest(row))
-    }
-
     fn has(&self, entry: &Entry) -> bool {
         self.rows().iter().any(|row| entry.is(row))
     }
@@ -308,22 +264,6 @@ mod tests {
         }
         assert!(entry("maven", "a", "1", "a.jar").job().is_err());
         assert!(entry("npm", "a", "1", "../a.tgz").job().is_err());
-    }
-
-    #[test]
-    fn a_result_from_another_cargo_version_is_built_again_and_replaced() {
-        let folder = tempfile::tempdir().unwrap();
-        let results = Results::open(&folder.path().join("results.json")).unwrap();
-        let entry = entry("crates.io", "a", "1.0.0", "a-1.0.0.crate");
-        let row = |level: &str, assists: Value| {
-            let row = json!({ "package": "pkg:cargo/a@1.0.0", "artifact": entry.artifact, "level": level, "assists": assists });
-            named(row, &entry)
-        };
-        results.put(row("manifest", json!([{ "name": NEAREST_TOOLCHAIN, "value": "cargo 1.95.0", "reason": "" }]))).unwrap();
-        assert!(results.used_nearest_toolchain(&entry));
-        results.put(row("byte", json!([]))).unwrap();
-        assert!(!results.used_nearest_toolchain(&entry));
-        assert_eq!(Results::open(&folder.path().join("results.json")).unwrap().of(std::slice::from_ref(&entry)), [row("byte", json!([]))]);
     }
 
     #[test]
