@@ -8,5 +8,6 @@ pub mod git;
 pub mod line_endings;
 pub mod manifest;
 pub mod meter;
+pub(crate) mod recent;
 pub mod tree;
 pub mod unpack;

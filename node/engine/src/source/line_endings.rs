@@ -20,9 +20,12 @@ const TREE_BYTES_MAX: u64 = 1 << 30;
 /// Converts a text to its other line endings, LF to CR LF or back, as git does at a checkout. The result converts back to
 /// `text`. `None` for binary files, for texts that mix both forms, and for texts without a line end.
 pub fn converted(text: &[u8]) -> Option<Vec<u8>> {
+    if text.contains(&0) {
+        return None;
+    }
     let count = |form: &[u8]| text.windows(form.len()).filter(|found| *found == form).count();
     let (ends, returns, pairs) = (count(b"\n"), count(b"\r"), count(b"\r\n"));
-    if ends == 0 || text.contains(&0) {
+    if ends == 0 {
         return None;
     }
     match (returns, pairs) {

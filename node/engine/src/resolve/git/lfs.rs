@@ -12,9 +12,9 @@ pub fn pointer(content: &[u8]) -> Option<(Digest, u64)> {
     Some((Digest::from_hex(digest).ok()?, size.parse().ok()?))
 }
 
-/// The pointer that a repository has in place of `content`. The format allows only one spelling.
-pub(super) fn pointer_to(content: &[u8]) -> String {
-    format!("{BEGINNING}{}\nsize {}\n", Digest::of(content).to_hex(), content.len())
+/// The pointer that a repository has in place of a content. The format allows only one spelling.
+pub(super) fn pointer_to(digest: Digest, size_bytes: usize) -> String {
+    format!("{BEGINNING}{}\nsize {size_bytes}\n", digest.to_hex())
 }
 
 #[cfg(test)]
@@ -23,7 +23,7 @@ mod tests {
 
     #[test]
     fn only_a_whole_pointer_names_a_content() {
-        let text = pointer_to(b"abc");
+        let text = pointer_to(Digest::of(b"abc"), 3);
         assert_eq!(pointer(text.as_bytes()), Some((Digest::of(b"abc"), 3)));
         for other in [format!("{text}more\n"), format!(" {text}"), text.replace("size 3", "size -3"), text.replace("sha256:b", "sha256:")] {
             assert_eq!(pointer(other.as_bytes()), None, "{other}");

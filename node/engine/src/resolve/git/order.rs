@@ -3,8 +3,11 @@
 
 use std::collections::HashSet;
 
+use quorate_proto::Digest;
+
 use crate::source::git::Entry;
 use crate::source::line_endings::converted;
+use crate::source::recent::Recent;
 
 /// A member of the published archive.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,12 +29,21 @@ pub(super) const EMPTY_BLOB: &str = "e69de29bb2d1d6434b8b29ae775ad8c2e48c5391";
 /// Folders that packaging tools remove from the start of a path.
 const LAYOUTS: [&str; 3] = ["", "src/", "lib/"];
 
+/// The object names of recent contents, by SHA-256, which is much faster to compute. Most members recur in each predecessor.
+static NAMES: Recent<PublishedMember> = Recent::new(32 << 20);
+
 impl PublishedMember {
     /// Makes a member from its content.
     pub fn of(path: impl Into<String>, content: &[u8], executable: bool) -> Self {
-        let lf = Some(content).filter(|content| content.contains(&b'\r')).and_then(converted);
-        let lfs_blob = blob_id(super::lfs::pointer_to(content).as_bytes());
-        Self { path: path.into(), blob: blob_id(content), lf_blob: lf.as_deref().map(blob_id), lfs_blob, executable }
+        let digest = Digest::of(content);
+        let names = NAMES.get(digest).unwrap_or_else(|| {
+            let lf_blob = Some(content).filter(|content| content.contains(&b'\r')).and_then(converted).as_deref().map(blob_id);
+            let lfs_blob = blob_id(super::lfs::pointer_to(digest, content.len()).as_bytes());
+            let names = Self { path: String::new(), blob: blob_id(content), lf_blob, lfs_blob, executable: false };
+            NAMES.keep(digest, names.clone(), 3 * EMPTY_BLOB.len());
+            names
+        });
+        Self { path: path.into(), executable, ..names }
     }
 
     /// The object name that a repository most likely has.

@@ -6,7 +6,7 @@
 //! [`GitError::is_temporary`] decides from git's messages whether the network, this machine or the repository is at fault.
 
 use std::ffi::OsStr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
@@ -219,7 +219,7 @@ impl<'a> Call<'a> {
     }
 
     fn command(&self) -> Command {
-        let mut command = Command::new("git");
+        let mut command = Command::new(program());
         command.env_clear().envs(std::env::vars_os().filter(|(key, _)| KEPT.iter().any(|kept| key == kept))).envs(FIXED.iter().copied());
         command.env("GIT_ALLOW_PROTOCOL", self.reach.protocols());
         command.envs(self.envs.iter().copied());
@@ -264,6 +264,14 @@ impl<'a> Call<'a> {
         }
         Ok((status.success(), answer, complaint))
     }
+}
+
+/// Git's full path. With a bare name and an environment of its own, the standard library starts a program by copying this whole process,
+/// which takes longer than most git commands.
+fn program() -> PathBuf {
+    let is_program = |path: &PathBuf| path.is_absolute() && path.is_file() && rustix::fs::access(path, rustix::fs::Access::EXEC_OK).is_ok();
+    let folders = std::env::var_os("PATH").unwrap_or_default();
+    std::env::split_paths(&folders).map(|folder| folder.join("git")).find(is_program).unwrap_or_else(|| "git".into())
 }
 
 /// Runs a command. Reads at most one byte more than the limit. Then the pipe closes, which ends the command.

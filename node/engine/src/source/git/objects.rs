@@ -5,8 +5,11 @@
 
 use std::time::Duration;
 
+use quorate_proto::Digest;
+
 use super::command::{Call, GitError, words};
 use super::{Repository, fits};
+use crate::source::recent::Recent;
 
 /// A file, link or submodule of a commit.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -46,6 +49,9 @@ pub struct Logged {
 /// Most bytes of all objects that are read together.
 const OBJECTS_BYTES_MAX: u64 = 48 << 20;
 
+/// What recent searches through a history have found.
+static SEARCHES: Recent<Vec<Logged>> = Recent::new(4 << 20);
+
 impl Repository {
     /// Lists every file of a commit.
     pub async fn entries(&self, commit: &str) -> Result<Vec<Entry>, GitError> {
@@ -58,6 +64,9 @@ impl Repository {
 
     /// Returns the sizes of objects, with `None` for those that the repository does not have.
     pub async fn sizes(&self, ids: &[&str]) -> Result<Vec<Option<u64>>, GitError> {
+        if ids.is_empty() {
+            return Ok(Vec::new());
+        }
         let args = words(&["cat-file", "--batch-check=%(objectsize)", "--buffer"]);
         let text = Call::new(&args).within(&self.git_dir).input(lines(ids).as_bytes()).text().await?;
         let mut sizes: Vec<_> = text.lines().map(|line| line.parse().ok()).collect();
@@ -80,6 +89,9 @@ impl Repository {
             })
             .collect();
         let taken: Vec<&str> = ids.iter().zip(&is_taken).filter(|(_, taken)| **taken).map(|(id, _)| *id).collect();
+        if taken.is_empty() {
+            return Ok(vec![None; ids.len()]);
+        }
         let args = words(&["cat-file", "--batch=%(objectsize)", "--buffer"]);
         let answer = Call::new(&args).within(&self.git_dir).input(lines(&taken).as_bytes()).bytes().await?;
         let mut rest = answer.as_slice();
@@ -91,13 +103,21 @@ impl Repository {
         Ok(self.objects(&[id], limit).await?.pop().flatten())
     }
 
-    /// Runs `git log` with these arguments, for at most `limit`.
+    /// Runs `git log` with these arguments, for at most `limit`. The answer is used again while the history is the same.
     pub async fn log(&self, args: &[&str], limit: Duration) -> Result<Vec<Logged>, GitError> {
         let fixed =
             ["log", "--no-show-signature", "--no-color", "--no-ext-diff", "--no-textconv", "--no-renames", "--format=%H %ct %P", "-s"];
         let all = [&fixed[..], args].concat();
+        // A copy gets more history without a change of its branches and tags.
+        let [head, shallow] = ["HEAD", "shallow"].map(|name| std::fs::read(self.git_dir.join(name)).ok());
+        let question = Digest::of(format!("{:?}", (&self.git_dir, &all, self.references().await?, head, shallow)).as_bytes());
+        if let Some(found) = SEARCHES.get(question) {
+            return Ok(found);
+        }
         let text = Call::new(&words(&all)).within(&self.git_dir).limit(limit).text().await?;
-        Ok(logged(&text))
+        let found = logged(&text);
+        SEARCHES.keep(question, found.clone(), 2 * text.len());
+        Ok(found)
     }
 
     /// Lists all branches and tags with their objects, as text. Compare two texts to see whether anything changed.
