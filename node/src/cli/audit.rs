@@ -43,7 +43,7 @@ pub(crate) struct Args {
     /// Lock files, requirements or bills of materials [default: the lock files of this folder]
     #[arg(value_name = "FILE")]
     files: Vec<PathBuf>,
-    /// Judge what this platform installs, such as macos-arm64; can be repeated [default: this machine]
+    /// Platform to judge for, such as macos-arm64; can be repeated [default: this machine]
     #[arg(long, value_name = "PLATFORM")]
     platform: Vec<Platform>,
     /// Judge every pinned file, whichever machine would install it

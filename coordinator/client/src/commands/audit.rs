@@ -37,10 +37,10 @@ pub(crate) struct Args {
     /// Check what this package manager has installed. Can be repeated
     #[arg(long, value_enum, value_name = "pip|npm|dpkg", hide_possible_values = true)]
     pub(crate) installed: Vec<Installer>,
-    /// Judge what this platform installs, such as macos-arm64. Can be repeated
+    /// Judge what this platform installs (macos-arm64). Can be repeated
     #[arg(long, value_name = "PLATFORM")]
     pub(crate) platform: Vec<Platform>,
-    /// Judge what this Python installs: a version such as 3.12, or an interpreter
+    /// Judge what this Python installs: 3.12, or an interpreter
     #[arg(long, value_name = "PYTHON")]
     pub(crate) python: Option<String>,
     /// Judge every pinned file, not only what this machine installs
