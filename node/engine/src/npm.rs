@@ -1,4 +1,6 @@
 //! Rebuilds npm packages: chooses node and the package manager, installs requirements, runs scripts and packs.
+//!
+//! See `docs/spec/build-npm.md`.
 
 pub mod account;
 mod action;
@@ -339,7 +341,7 @@ impl Ecosystem for Npm {
         tools.sort();
         tools.dedup();
         Described {
-            words: format!("{packed_with}; {}", if steps.is_empty() { "packing only".to_owned() } else { steps.join(", ") }),
+            words: if steps.is_empty() { format!("{packed_with}; packing only") } else { format!("{built_with}; {}", steps.join(", ")) },
             parameters,
             assists: assists.clone(),
             settings: packing.iter().map(|tool| (Field::Tool(tool.name.clone()), tool.version.clone())).collect(),

@@ -92,7 +92,7 @@ impl Npm {
         // An older node than usual is only worth its download if the whole workflow is followed.
         let hinted = hinted.filter(|major| work.recipe.is_some() || *major > build.node.major);
         if let Some(other) = hinted.and_then(|major| era::with_node(&build, major)) {
-            assists.push(assist("workflow-tool", &format!("node {}", other.node.major), "the release workflow sets it up"));
+            assists.push(assist("workflow-node", &other.node.major.to_string(), "the release workflow sets up this node"));
             build = other;
         }
         let building = pair(&source, &build, &mut assists).await?;

@@ -38,6 +38,10 @@ use scripts::{Owner, Step, steps};
 pub struct Work {
     /// The folder of the package inside the source tree.
     pub folder: PathBuf,
+    /// The package's name.
+    pub name: String,
+    /// The folder from which the package is published, if the source names one that a build makes.
+    pub named_folder: Option<PathBuf>,
     /// The name of the tarball, as npm makes it.
     pub file: String,
     /// What to install, if scripts run.
@@ -170,6 +174,8 @@ pub fn work(facts: &Facts, project: &Project, folder: &Path, context: Context<'_
     }
     Work {
         folder: folder.to_owned(),
+        name: facts.name.to_string(),
+        named_folder: named_folder(project, folder, &context.packer),
         file: format!("{}-{}.tgz", facts.name.flat(), facts.version),
         published: facts.archive.members.keys().cloned().collect(),
         kept: if steps.is_empty() && context.recipe.is_none() { Vec::new() } else { context.source_files.same.iter().cloned().collect() },
@@ -191,6 +197,16 @@ pub fn work(facts: &Facts, project: &Project, folder: &Path, context: Context<'_
         root: project.root.clone(),
         cutoff: context.published_at.filter(|_| matches!(context.setup.view, View::AsOfPublication | View::Unlocked)),
         assists,
+    }
+}
+
+/// The folder in `publishConfig`, else the one in which the release workflow publishes.
+fn named_folder(project: &Project, own: &Path, packer: &Packer) -> Option<PathBuf> {
+    match project.manifest["publishConfig"]["directory"].as_str() {
+        // pnpm goes there itself.
+        Some(_) if matches!(packer, Packer::Pnpm(_)) => Some(own.to_owned()),
+        Some(inner) => Some(own.join(inner).components().collect()),
+        None => Some(project.publication.as_ref()?.publish.folder.clone()).filter(|named| !own.starts_with(named)),
     }
 }
 
@@ -218,7 +234,10 @@ fn chosen(project: &Project, missing: &[&str], context: &Context<'_>, assists: &
         return (own, Vec::new());
     }
     let reserve = if missing.is_empty() { Vec::new() } else { scripts::reserve(manifest, &own) };
-    ([scripts::steps_of_siblings(&project.siblings, assists), own].concat(), reserve)
+    if !scripts::is_delegated(manifest, &own) {
+        own.splice(0..0, scripts::steps_of_siblings(&project.siblings, assists));
+    }
+    (own, reserve)
 }
 
 /// The first program of the steps that cannot work without a network. Other packages of the workspace may fail.

@@ -24,7 +24,6 @@ use crate::npm::plan::scripts::{Owner, Step};
 use crate::npm::plan::{Work, inside};
 use crate::rebuild::{BUILT_BYTES_MAX, Built, blocking, take_in};
 use crate::sandbox::{Exit, Mode, Network, wanted_host};
-use crate::source::tree;
 use bench::{Bench, Equipment};
 
 /// Runs a command in a folder.
@@ -87,10 +86,10 @@ async fn published_folder(build_dir: &BuildDir, work: &Work) -> Result<(PathBuf,
     if !work.is_built() {
         return Ok((own, 0));
     }
-    let named = work.recipe.as_ref().and_then(|recipe| recipe.folder.clone());
+    let (named, name) = (work.named_folder.clone(), work.name.clone());
     blocking(move || {
         let folder = match named {
-            Some(named) if tree::open(&tree, &named.join("package.json"))?.is_some() => named,
+            Some(named) if packed_folder::has_package(&tree, &named, &name) => named,
             _ => packed_folder::packed_folder(&tree, &own, &published)?,
         };
         let made = packed_folder::count(&tree, &folder, &missing)?;

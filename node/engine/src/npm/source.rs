@@ -23,7 +23,7 @@ use siblings::Sibling;
 /// The file that names what npm leaves out of a package.
 pub const IGNORE_FILE: &str = ".npmignore";
 
-const MANIFEST_BYTES_MAX: u64 = 4 << 20;
+pub(super) const MANIFEST_BYTES_MAX: u64 = 4 << 20;
 const LOCK_BYTES_MAX: u64 = 64 << 20;
 /// Limits for the search for a package: depth and number of folders.
 const DEPTH_MAX: usize = 4;

@@ -113,14 +113,15 @@ impl Recipe {
             let name = match chore {
                 Chore::Script { variables, .. } => {
                     all.extend(variables.clone());
-                    "workflow-command"
+                    "workflow-commands"
                 }
                 Chore::Action(_) => "workflow-action",
             };
             assists.push(assist(name, &chore.to_string(), &format!("{file} runs it before it publishes")));
         }
-        let set = all.iter().map(|(name, value)| assist("workflow-variable", &format!("{name}={value}"), &format!("{file} sets it")));
-        assists.into_iter().chain(set).collect()
+        let set: Vec<_> = all.iter().map(|(name, value)| format!("{name}={value}")).collect();
+        assists.extend((!set.is_empty()).then(|| assist("workflow-variables", &set.join(" "), &format!("{file} sets them"))));
+        assists
     }
 }
 

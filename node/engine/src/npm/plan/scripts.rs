@@ -239,12 +239,21 @@ fn programs(package: &str) -> &'static [&'static str] {
 
 /// The first program of the steps that cannot work without a network, because it downloads its own tools.
 pub fn online_program<'a>(manifest: &'a Value, steps: &[Step]) -> Option<&'a str> {
-    let texts = texts(manifest, steps);
-    let mut programs = texts.into_iter().flat_map(commands).filter_map(|command| {
+    started(manifest, steps).find(|program| ONLINE_PROGRAMS.contains(program))
+}
+
+/// Whether the steps leave the build to a task runner, which builds the needed packages of the workspace itself.
+pub fn is_delegated(manifest: &Value, steps: &[Step]) -> bool {
+    started(manifest, steps).any(|program| matches!(program, "nx" | "turbo"))
+}
+
+/// The programs that the steps start.
+fn started<'a>(manifest: &'a Value, steps: &[Step]) -> impl Iterator<Item = &'a str> {
+    texts(manifest, steps).into_iter().flat_map(commands).filter_map(|command| {
+        let command = command.split_once(" exec ").map_or(command, |(_, started)| started);
         let mut words = command.split_whitespace().filter(|word| !word.contains('='));
         words.find(|word| !matches!(*word, "npx" | "exec") && !word.starts_with('-'))
-    });
-    programs.find(|program| ONLINE_PROGRAMS.contains(program))
+    })
 }
 
 /// The texts of the steps' scripts, and of all scripts that these run.
@@ -454,5 +463,6 @@ mod tests {
         assert_eq!(program("CI=1 npx bazelisk build //packages/demo").as_deref(), Some("bazelisk"));
         assert_eq!(program("tsc && docker run x").as_deref(), Some("docker"));
         assert_eq!(program("node bazel.js && echo docker"), None);
+        assert_eq!(program("pnpm -w exec bazel build").as_deref(), Some("bazel"));
     }
 }

@@ -3,6 +3,8 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use crate::npm::release::manifest;
+use crate::npm::source::MANIFEST_BYTES_MAX;
 use crate::source::tree;
 
 /// Usual names of such folders.
@@ -21,6 +23,11 @@ pub fn packed_folder(tree: &Path, own: &Path, published: &[String]) -> io::Resul
         }
     }
     Ok(best)
+}
+
+/// Whether a folder has the manifest of this package.
+pub fn has_package(tree: &Path, folder: &Path, name: &str) -> bool {
+    matches!(tree::read(tree, folder.join("package.json"), MANIFEST_BYTES_MAX), Ok(Some(text)) if manifest(&text)["name"] == name)
 }
 
 /// How many of the files a folder has.

@@ -44,6 +44,15 @@ async fn an_added_file_does_not_turn_a_changed_one_into_a_failed_build() {
     assert_eq!(assists(&finding), ["failed-step"]);
 }
 
+#[tokio::test]
+async fn the_folder_that_the_manifest_names_is_packed() {
+    let build = "mkdir made && cp package.json made && echo 1 > made/index.js";
+    let own = manifest(&json!({ "scripts": { "build": build }, "publishConfig": { "directory": "made" } }));
+    let source = [("package.json", own.as_str())];
+    let Some(finding) = rebuilt_from(&source, &[source[0], ("index.js", "1\n")], Vec::new()).await else { return };
+    assert_eq!(judged(&finding, "packed-folder"), (true, true), "{:?}", finding.outcome);
+}
+
 const WORKFLOW: &str = ".github/workflows/release.yml";
 
 #[tokio::test]
@@ -56,7 +65,7 @@ async fn the_commands_of_the_release_workflow_build_with_its_variables() {
     for (index, is_same) in [("leanhelped by 1.0.0\n\n", true), ("leanhelped by 1.0.0\n\nchanged\n", false)] {
         let files = [source[0], ("index.js", index)];
         let Some(finding) = rebuilt_from(&source, &files, vec![helper("1.0.0", BEFORE)]).await else { return };
-        assert_eq!(assists(&finding), ["workflow-command", "workflow-variable", "skipped-script", "packed-folder"]);
+        assert_eq!(assists(&finding), ["workflow-commands", "workflow-variables", "skipped-script", "packed-folder"]);
         assert_eq!(judged(&finding, "packed-folder").0, is_same, "{:?}", finding.outcome);
         assert!(is_same || differing(&finding) == ["package/index.js"]);
     }
