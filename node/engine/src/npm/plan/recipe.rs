@@ -15,8 +15,10 @@ use crate::workflow::{Command, Job, Publication, Step, Variables, Work};
 
 /// Most steps that are run.
 const STEPS_MAX: usize = 32;
-/// Programs that make no published files, or that need a network.
-const IDLE_PROGRAMS: &str = "[ [[ apt-get cat corepack curl docker echo exit gh git ls pwd set sleep sudo test true wget";
+/// Programs that make no published files.
+const IDLE_PROGRAMS: &str = "[ [[ cat corepack echo exit git ls pwd set sleep test true";
+/// Programs that need a network, so that a step with one of them cannot succeed.
+const ONLINE_PROGRAMS: &str = "apt apt-get curl docker gh pip rustup sudo wget";
 /// Subcommands of package managers that make no published files.
 const IDLE_SUBCOMMANDS: &str = "add audit ci clean-install config i info install set view whoami";
 /// Parts of the names of actions that prepare the runner. The node does that itself.
@@ -138,7 +140,7 @@ fn chores(step: &Step) -> Vec<Chore> {
     };
     match &step.work {
         Work::Run { shell: Some(shell), .. } if !shell.starts_with("bash") && shell != "sh" => Vec::new(),
-        Work::Run { commands, .. } if !commands.iter().any(makes) => Vec::new(),
+        Work::Run { commands, .. } if !commands.iter().any(makes) || commands.iter().any(is_online) => Vec::new(),
         Work::Run { script: Some(text), folder, .. } => vec![script(text, folder, &step.variables)],
         Work::Run { script: None, commands, .. } => {
             let known = commands.iter().filter(|command| makes(command) && !command.text.contains("${{"));
@@ -151,8 +153,15 @@ fn chores(step: &Step) -> Vec<Chore> {
     }
 }
 
+fn among(list: &str, word: &str) -> bool {
+    list.split(' ').any(|known| known == word)
+}
+
+fn is_online(command: &Command) -> bool {
+    command.words.first().is_some_and(|program| among(ONLINE_PROGRAMS, program))
+}
+
 fn makes(command: &Command) -> bool {
-    let among = |list: &str, word: &str| list.split(' ').any(|known| known == word);
     let mut words = command.words.iter().map(String::as_str).filter(|word| !word.starts_with('-'));
     let is_idle = match words.next().unwrap_or("true") {
         "npm" | "pnpm" | "yarn" | "bun" => words.next().is_none_or(|subcommand| among(IDLE_SUBCOMMANDS, subcommand)),
@@ -182,7 +191,7 @@ mod tests {
     fn installations_and_checks_are_left_out() {
         let idle = "run: npm ci, run: yarn --immutable, run: npm i -g npm@11, run: pnpm lint, run: npm test, run: git push, run: echo a > ~/.npmrc";
         assert_eq!(assists(&format!("out: {{ steps: [{idle}, run: npm publish] }}")), [""; 0]);
-        let building = "{ run: pnpm build, env: { MODE: a } }, run: echo 1 > VERSION, { run: make, shell: pwsh }";
+        let building = "{ run: pnpm build, env: { MODE: a } }, run: echo 1 > VERSION, { run: make, shell: pwsh }, run: wget a && tar xf a";
         assert_eq!(
             assists(&format!("out: {{ steps: [{idle}, {building}, run: npm publish] }}")),
             ["pnpm build", "echo 1 > VERSION", "MODE=a"]

@@ -14,7 +14,7 @@ use crate::npm::source::lock::Choices;
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Visible<'a> {
     pub(super) versions: Vec<&'a str>,
-    /// The version that npm takes if a requirement allows it: the pinned one, else the newest.
+    /// The version that npm takes if a requirement allows it: the pinned one, else the one with the tag `latest`, else the newest.
     pub(super) latest: Option<&'a str>,
     /// Whether nothing was hidden because of its time: there is no moment, or the registry reports no times.
     pub(super) is_unfiltered: bool,
@@ -36,7 +36,9 @@ pub(super) fn visible<'a>(name: &PackageName, packument: &'a Packument, machine:
     let checkable = packument.versions.iter().filter(|(_, entry)| !entry.integrity().is_empty());
     let versions: Vec<_> = checkable.map(|(text, _)| text.as_str()).filter(|text| is_visible(text)).collect();
     let offered: Vec<_> = versions.iter().copied().filter(|text| pinned.is_some_and(|pinned| pinned.contains_key(*text))).collect();
-    let latest = latest(&offered).or_else(|| latest(&versions));
+    // A publisher can keep a newer version from being the default.
+    let tagged = versions.iter().copied().find(|text| packument.tags.get("latest").is_some_and(|tagged| tagged == text));
+    let latest = latest(&offered).or(tagged).or_else(|| latest(&versions));
     Visible { is_unfiltered: is_unfiltered && !versions.is_empty(), versions, latest }
 }
 
@@ -146,6 +148,17 @@ mod tests {
         // npm prefers this version to newer ones.
         let (_folder, today) = machine(None, &[("a", "1.0.0")], Scope::All);
         assert_eq!(visible(&"a".parse().unwrap(), &packument(&TIMES), &today).latest, Some("1.0.0"));
+    }
+
+    #[test]
+    fn the_registrys_latest_counts_once_it_is_published() {
+        let latest_at = |cutoff, tagged: &str| {
+            let mut packument = packument(&TIMES);
+            packument.tags.insert("latest".to_owned(), tagged.to_owned());
+            visible(&"a".parse().unwrap(), &packument, &machine(Some(cutoff), &[], Scope::All).1).latest.map(str::to_owned)
+        };
+        assert_eq!(latest_at("2025-01-01T00:00:00Z", "1.0.0").as_deref(), Some("1.0.0"));
+        assert_eq!(latest_at("2024-05-01T00:00:00Z", "1.1.0").as_deref(), Some("1.0.0"));
     }
 
     #[test]
