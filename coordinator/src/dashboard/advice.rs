@@ -62,7 +62,7 @@ fn steps(verdict: &Verdict, proposal: Option<&Proposal>) -> Vec<Step> {
         ],
         _ => Vec::new(),
     };
-    steps.extend(proposal.map(|proposal| run(&format!("{}:", proposal.instruction()), Proposal::command(verdict))));
+    steps.extend(proposal.map(|proposal| run(&format!("{}:", proposal.instruction()), proposal.command(&verdict.artifact))));
     if verdict.flags.contains(&Flag::RegistrySplit) || verdict.flags.contains(&Flag::Mutated) {
         steps.push(run("Find out which of the files you have. Its digest must be the one on this page:", "sha256sum FILE".to_owned()));
     }

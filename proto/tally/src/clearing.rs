@@ -9,7 +9,7 @@ use quorate_proto::account::Conclusion;
 use quorate_proto::declaration::{Declaration, VerifiedDeclaration, VouchedMember};
 use quorate_proto::result::Outcome;
 use quorate_proto::verified::VerifiedStatement;
-use quorate_proto::{Digest, Purl, Timestamp};
+use quorate_proto::{ArtifactId, Digest, Purl, Timestamp};
 use serde::Serialize;
 
 use crate::ballot::{Ballot, Vote};
@@ -179,11 +179,12 @@ impl Proposal {
         }
     }
 
-    /// The command that signs the proposal for a verdict, quoted for a shell.
-    pub fn command(verdict: &Verdict) -> String {
-        let release = verdict.artifact.slot.package.to_string();
+    /// The command that signs the proposal. It names the release, unless it is about one file or a shell would need quotes.
+    pub fn command(&self, artifact: &ArtifactId) -> String {
+        let release = artifact.slot.package.to_string();
         let is_plain = release.chars().all(|c| c.is_ascii_alphanumeric() || ":/@.%-_+".contains(c));
-        if is_plain { format!("quorate vouch {release}") } else { format!("quorate vouch '{}'", release.replace('\'', "%27")) }
+        let target = if is_plain && matches!(self, Self::Releases { .. }) { release } else { artifact.digest.to_string() };
+        format!("quorate vouch {target}")
     }
 
     fn releases(items: BTreeSet<&Item>) -> Self {

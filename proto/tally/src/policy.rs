@@ -250,6 +250,9 @@ impl Policy {
     /// Takes over the vouches of another policy, and its people who may vouch. Everything else stays as it is.
     #[must_use]
     pub fn with_vouches_of(mut self, other: &Self) -> Self {
+        if !other.takes_vouches() && other.all_vouches().next().is_none() {
+            return self;
+        }
         let reviewers = other.file.person.iter().filter(|person| person.may.contains(&May::Vouch));
         self.file.person.extend(reviewers.map(|person| file::Person { may: [May::Vouch].into(), ..person.clone() }));
         self.file.vouch.extend_from_slice(&other.file.vouch);

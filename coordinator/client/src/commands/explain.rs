@@ -186,7 +186,7 @@ impl<'a> Explanation<'a> {
             differences,
             missing: assessment.verdict.missing(),
             entries: entries(session, assessment),
-            vouch: advisable.map(|proposal| Remedy { command: Proposal::command(&assessment.verdict), proposal }),
+            vouch: advisable.map(|proposal| Remedy { command: proposal.command(&assessment.verdict.artifact), proposal }),
             assessment,
         }
     }

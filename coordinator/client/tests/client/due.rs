@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use quorate_proto::account::{Conclusion, Effect};
-use quorate_proto::declaration::{Advisory, Declaration, VerifiedDeclaration, Vouch};
+use quorate_proto::declaration::{Advisory, Declaration, PackageVouch, VerifiedDeclaration, Vouch};
 use quorate_proto::dsse::Envelope;
 use quorate_proto::feed::EquivocationProof;
 use quorate_proto::verified::VerifiedStatement;
@@ -208,6 +208,26 @@ fn a_verdict_is_overdue_when_its_vouch_has_ended() {
             Verdict { as_of: Some(Timestamp::from_unix_seconds(now() - ended_before + 1)), ..log.verdict(Circumstances::default()) };
         log.judge(&after);
         assert!(!log.is_due());
+    }
+}
+
+#[test]
+fn a_verdict_is_overdue_when_it_ignores_a_package_vouch_or_its_end() {
+    let vouch = |until: Option<i64>| {
+        let Vouch { signer, signed_at, id, reason, .. } = vouch(person().signer_id(), "V-1", click().digest, "");
+        let (package, digest, until) =
+            (click().slot.package.without_version(), Some(click().digest), until.map(Timestamp::from_unix_seconds));
+        let said = PackageVouch { signer, signed_at, id, package, members: Vec::new(), repository: None, digest, until, reason };
+        by(&person(), Declaration::PackageVouch(said))
+    };
+    assert!(Log::new().with(&[&vouch(None)]).goes_on(now() - 700).is_due());
+    for (until, is_due) in [(None, false), (Some(now() - 60), false), (Some(now() - 700), true)] {
+        let (mut log, vouch) = (Log::new(), vouch(until));
+        let explained = log.verdict_hearing(&[&vouch]);
+        assert_eq!(explained.vouches, ["V-1"]);
+        log.entries.push(vouch);
+        log.judge(&explained);
+        assert_eq!(log.is_due(), is_due, "{until:?}");
     }
 }
 

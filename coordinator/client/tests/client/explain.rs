@@ -91,7 +91,7 @@ fn an_explanation_fits_on_one_screen() {
         |  def f():
 
     If you have read the whole file and it is harmless, clear this one file:
-      quorate vouch pkg:pypi/click@8.1.8
+      quorate vouch sha256:<hex>
     "#);
 }
 

@@ -6,6 +6,8 @@ use quorate_tests::accounts::{account, policy_v5};
 use quorate_tests::{Member, artifact, different};
 
 use crate::advise::key_file;
+use crate::consumers::{YOUNG, refusal, registry, wheel};
+use crate::gate::Gate;
 use crate::network::Network;
 use crate::world::{ORIGIN, Ran};
 
@@ -28,7 +30,7 @@ fn network() -> Network {
 
 /// Both operators find this member in a release, and not in its commit.
 fn publish(network: &mut Network, (name, version): (&str, &str), member: &str, conclusion: Conclusion, state: &str) -> ArtifactId {
-    let file = artifact(name, version, format!("{name} {version}").as_bytes());
+    let file = if version == "1.0" { wheel(name) } else { artifact(name, version, format!("{name} {version}").as_bytes()) };
     let says = |one: &mut Member| one.accounts(&file, different(version, member), account(conclusion, &[(Effect::AddedCode, member)]));
     let items: Vec<_> = network.world.members.iter_mut().map(says).collect();
     network.submit(&items);
@@ -69,10 +71,15 @@ fn one_short_command_clears_later_releases_until_it_is_withdrawn() {
     says(&offline(&["audit", "requirements.txt", "--pack", "team.pack"]), 0, "1 ");
     says(&network.ask(&["audit", "requirements.txt"]), 0, "1 ");
 
+    publish(&mut network, ("click", "1.0"), "click/extra.py", Conclusion::UnexplainedCode, "explained");
+    let index = registry(&[("click", YOUNG)]);
+    assert_eq!(refusal(&Gate::start(&network, &index), "click"), None);
+
     says(&network.ask(&["vouch", "click==1.3", "--withdraw"]), 2, "no vouch of this key clears that");
     says(&network.ask(&["vouch", "click==1.2", "--withdraw"]), 0, "1 signed statement of click@1.1 taken back");
     await_logged(&network, &first, "suspect");
     await_logged(&network, &later, "unverified");
+    assert!(refusal(&Gate::start_with(&network, &index, &["--server", &network.server, "--data", "other"]), "click").is_some());
     says(&network.ask(&["vouch", "pkg:pypi/click", "--yes"]), 2, "several releases do not pass");
     says(&network.ask(&["monitor", "--once"]), 0, "verdicts");
 
@@ -95,8 +102,8 @@ fn a_vouch_that_would_have_no_effect_is_refused_with_what_is_right() {
         let usual = ["--until", "9d", "--id", "V", "--reason", "r", "--key", ".config/quorate/person.key"];
         network.ask(&[&["declare", "vouch", "--digest", &digest, "--rebuilt", &rebuilt][..], &usual].concat())
     };
-    says(&declare(&own, "wrong"), 2, &format!("Pass --rebuilt {}, or run `quorate vouch pkg:pypi/click@1.1`", Digest::of(b"1.1")));
-    says(&declare(&unverified, "1.2"), 2, "run `quorate vouch pkg:pypi/click@1.2`");
+    says(&declare(&own, "wrong"), 2, &format!("Pass --rebuilt {}, or run `quorate vouch {}`", Digest::of(b"1.1"), own.digest));
+    says(&declare(&unverified, "1.2"), 2, &format!("run `quorate vouch {}`", unverified.digest));
     says(&declare(&other, "1.1"), 2, "limited to pkg:pypi/click");
     says(&network.ask(&["vouch", "flask==1.1", "--yes"]), 2, "limited to pkg:pypi/click");
     says(&network.ask(&["vouch", "click==9", "--yes"]), 2, "too few operators");

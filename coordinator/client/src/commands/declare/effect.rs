@@ -85,7 +85,7 @@ async fn of_vouch(server: &Server, vouch: &Vouch) -> Option<Effect> {
     if named.contains(&vouch.rebuilt) {
         return None;
     }
-    let instead = format!("run `quorate vouch {}`", files.first()?.slot.package);
+    let instead = format!("run `quorate vouch {}`", vouch.digest);
     Some(match Vec::from_iter(named).join(" or ") {
         right if !right.is_empty() => Effect::Never(format!("no rebuild gave {}. Pass --rebuilt {right}, or {instead}", vouch.rebuilt)),
         _ if is_unverified => Effect::Never(format!("the file is not verified, and `--rebuilt` explains only accusations: {instead}")),
