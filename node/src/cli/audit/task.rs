@@ -119,7 +119,7 @@ impl Task {
             let tried = Try { settings: self.settings(), at: now(), published: self.published, failure: failure.clone() };
             self.audit.memo.postpone(&self.package, tried);
         }
-        let words = if self.words.is_empty() { "as before".to_owned() } else { Vec::from_iter(self.words.iter().copied()).join(", ") };
+        let words = if self.words.is_empty() { "as before".to_owned() } else { self.words.iter().copied().collect::<Vec<_>>().join(", ") };
         (failure.clone().unwrap_or(words), failure)
     }
 
