@@ -309,6 +309,7 @@ const MOVES: &[(&str, usize)] = &[
     ("coordinator/src/store/index.rs", 2),
     ("node/engine/src/build_dir.rs", 1),
     ("node/engine/src/environment/cache_entry.rs", 1),
+    ("node/engine/src/environment/image/layer.rs", 1),
     ("node/engine/src/environment/rootfs.rs", 1),
     ("node/engine/src/sandbox/removal.rs", 1),
     ("node/engine/src/toolchain.rs", 2),

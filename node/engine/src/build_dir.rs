@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
 
 use quorate_proto::result::Phase;
 
@@ -42,7 +43,19 @@ pub struct Tools {
 pub struct BuildDir {
     folder: tempfile::TempDir,
     tools: Tools,
+    system: OnceLock<System>,
     _in_use: File,
+}
+
+/// A system that takes the place of this machine for a whole build.
+#[derive(Debug)]
+pub(crate) struct System {
+    /// The folder of its root.
+    pub(crate) root: PathBuf,
+    /// The path of the source tree inside.
+    pub(crate) source: PathBuf,
+    /// Its environment variables. A command's own go before them.
+    pub(crate) variables: BTreeMap<String, String>,
 }
 
 /// The former name of [`BuildDir`].
@@ -130,7 +143,7 @@ impl BuildDir {
         for part in ["src", "tools", "out"] {
             fs::create_dir(folder.path().join(part))?;
         }
-        Ok(Self { folder, tools, _in_use: in_use })
+        Ok(Self { folder, tools, system: OnceLock::new(), _in_use: in_use })
     }
 
     /// Removes the build directories below `work_dir` that killed processes have left.
@@ -185,9 +198,32 @@ impl BuildDir {
         if finished.exit == Exit::Code(0) { Ok(violations(finished)) } else { Err(Failure::of(phase, finished, self.limits())) }
     }
 
-    /// Runs a command with this machine's own tools.
-    pub async fn run(&self, task: Task) -> Result<Finished, SandboxError> {
-        self.run_in(task, &BuildRoot { root: Root::Host, source: SOURCE.into() }).await
+    /// Makes [`Self::run`] use another system from now on. Only the first call counts.
+    pub(crate) fn enter(&self, mut system: System) {
+        if let Some(path) = system.variables.get_mut("PATH") {
+            path.insert_str(0, &format!("{TOOLS}/bin:"));
+        }
+        self.system.get_or_init(|| system);
+    }
+
+    /// Whether [`Self::run`] uses this machine's own tools.
+    pub(crate) fn is_on_host(&self) -> bool {
+        self.system.get().is_none()
+    }
+
+    /// The source tree, as a path for the commands of [`Self::run`].
+    pub(crate) fn source_inside(&self) -> &Path {
+        self.system.get().map_or(Path::new(SOURCE), |system| &system.source)
+    }
+
+    /// Runs a command with this machine's own tools, unless the build has entered another system.
+    pub async fn run(&self, mut task: Task) -> Result<Finished, SandboxError> {
+        let mut root = Root::Host;
+        if let Some(system) = self.system.get() {
+            root = Root::Folder(system.root.clone());
+            task.variables = system.variables.clone().into_iter().chain(task.variables).collect();
+        }
+        self.run_in(task, &BuildRoot { root, source: self.source_inside().to_owned() }).await
     }
 
     /// Runs a command in another system, or with the source tree at another path.

@@ -1,4 +1,4 @@
-//! Rebuilds Python packages: wheels for every platform, and source distributions.
+//! Rebuilds Python packages: wheels for every platform, source distributions, and compiled wheels in their build images.
 
 pub mod account;
 mod attempts;
@@ -6,6 +6,7 @@ mod compressed;
 pub mod fetch;
 pub mod hints;
 mod history;
+mod image;
 mod interpreter;
 pub mod plan;
 pub mod proxy;
@@ -56,6 +57,7 @@ pub struct Pypi {
     context: Context,
     python: OnceCell<Python>,
     indexes: OnceCell<Indexes>,
+    images: image::Images,
 }
 
 /// Files of one release from a project's index page.
@@ -83,7 +85,7 @@ const ASIDE_BYTES_MAX: u64 = 16 << 20;
 impl Pypi {
     /// Creates the ecosystem. Asks the registry and Python nothing yet.
     pub fn new(context: Context) -> Self {
-        Self { context, python: OnceCell::new(), indexes: OnceCell::new() }
+        Self { context, python: OnceCell::new(), indexes: OnceCell::new(), images: image::Images::default() }
     }
 
     async fn python(&self) -> Result<&Python, EnvironmentError> {
@@ -179,6 +181,9 @@ impl Pypi {
     }
 
     async fn interpreter(&self, release: &Release<Facts>, hints: &Hints, toolchain: Toolchain) -> Result<Interpreter, BuildError> {
+        if let Some(builder) = self.images.builder(&release.file, &self.context).await? {
+            return Ok(Interpreter { python: builder.python.clone(), digest: None, assist: Some(builder.assist()) });
+        }
         let machine = self.python().await.map_err(|error| BuildError::Disk(std::io::Error::other(error)))?;
         let needs =
             Needs { requires: release.facts.metadata.requires_python.as_deref(), file: release.file.as_str(), hinted: hints.python };
@@ -224,7 +229,9 @@ impl Ecosystem for Pypi {
         let files = release::files_of(&project, package)?;
         let file = release::choose(&files, wanted, package, registry.index().as_str())?;
         let is_large = file.size_bytes.is_some_and(|size| size > ARTIFACT_BYTES_MAX);
-        let refusal = release::target_of(&file.name).err().or(is_large.then_some(NotAttemptedReason::TooLarge));
+        // The plan reports an image that is broken.
+        let has_image = !matches!(self.images.builder(&file.name, &self.context).await, Ok(None));
+        let refusal = release::target_of(&file.name).err().filter(|_| !has_image).or(is_large.then_some(NotAttemptedReason::TooLarge));
         let source_distribution = release::source_distribution(&files, &file.name);
         let wheel = release::sibling_wheel(&files, &file.name);
         let version = release::version_of(package)?;
@@ -371,15 +378,19 @@ impl Ecosystem for Pypi {
     }
 
     async fn fetch(&self, release: &Release<Facts>, build_dir: &BuildDir, plan: &BuildPlan) -> Result<Inputs, BuildError> {
-        fetch::fetch(build_dir, plan, self.machine(release, plan.cutoff).await?).await
+        let surroundings = self.images.builder(&release.file, &self.context).await?.map(|builder| builder.enter(build_dir));
+        let inputs = fetch::fetch(build_dir, plan, self.machine(release, plan.cutoff).await?).await?;
+        Ok(Inputs { surroundings, ..inputs })
     }
 
     async fn rebuild(&self, release: &Release<Facts>, build_dir: &BuildDir, plan: &BuildPlan) -> Result<Built, BuildError> {
         let built = rebuild::rebuild(build_dir, plan, &self.context.cache).await?;
-        match wrong_file(&built.name, &release.file) {
-            Some(summary) => Err(Failure { violations: built.violations, ..Failure::found(Phase::Build, summary) }.into()),
-            None => Ok(built),
+        if let Some(summary) = wrong_file(&built.name, &release.file) {
+            return Err(Failure { violations: built.violations, ..Failure::found(Phase::Build, summary) }.into());
         }
+        let Some(builder) = self.images.builder(&release.file, &self.context).await? else { return Ok(built) };
+        let wanted = image::Wanted { name: &release.file, path: release.path.clone(), epoch: plan.epoch };
+        builder.finish(built, wanted, build_dir, &self.context.cache).await
     }
 }
 

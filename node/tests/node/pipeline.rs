@@ -7,6 +7,7 @@ mod audit;
 mod bad_input;
 mod control;
 mod history;
+mod images;
 mod index;
 mod left;
 mod npm;

@@ -13,7 +13,7 @@ use pep440_rs::Version;
 use pep508_rs::VersionOrUrl;
 use quorate_proto::result::Phase;
 
-use crate::build_dir::{BuildDir, BuildError, Failure, SOURCE, Task, violations};
+use crate::build_dir::{BuildDir, BuildError, Failure, Task, violations};
 use crate::fetch::{Inputs, check_out};
 use crate::proxy::{Failed, FetchedFile, Proxy, blame_or};
 use crate::pypi::compressed;
@@ -69,7 +69,9 @@ pub async fn fetch(build_dir: &BuildDir, plan: &BuildPlan, machine: TimeMachine)
     environment::link(&build_dir.tools(), &plan.python)?;
     build_dir.hand_over()?;
     let proxy = Proxy::start(|recorder| machine.clone().routes(recorder))?;
-    let mut rounds = Rounds { build_dir, plan, machine, proxy, plain: Some(Vec::new()), inputs: Inputs::default() };
+    // Kept environments are those of this machine's interpreters. In a build image, its own pip installs.
+    let plain = build_dir.is_on_host().then(Vec::new);
+    let mut rounds = Rounds { build_dir, plan, machine, proxy, plain, inputs: Inputs::default() };
     let (ended, inputs) = (rounds.run().await, rounds.inputs());
     match ended {
         Ok(()) => Ok(inputs),
@@ -141,13 +143,15 @@ impl Rounds<'_> {
     /// fail or look for a server. The comparison shows whether the build needed them.
     async fn prepare(&mut self) -> Result<(), BuildError> {
         let tag = self.plan.head.as_ref().and_then(|head| head.tag.as_deref()).unwrap_or_default();
+        let source = self.build_dir.source_inside().display().to_string();
         for script in &self.plan.scripts {
             let mut variables = script.variables.clone();
             variables.extend(python_variables());
             let fixed = [("GITHUB_REF", tag), ("GITHUB_REF_NAME", tag.trim_start_matches("refs/tags/")), ("PIP_NO_INDEX", "1")];
-            variables.extend(fixed.into_iter().chain([("GITHUB_WORKSPACE", SOURCE)]).map(|(name, value)| (name.into(), value.into())));
+            variables
+                .extend(fixed.into_iter().chain([("GITHUB_WORKSPACE", source.as_str())]).map(|(name, value)| (name.into(), value.into())));
             variables.insert("SOURCE_DATE_EPOCH".to_owned(), self.plan.epoch.to_string());
-            let folder = format!("{SOURCE}/{}", script.folder.display()).replace('\0', "");
+            let folder = format!("{source}/{}", script.folder.display()).replace('\0', "");
             let argv = ["/usr/bin/env", "--chdir", &folder, "bash", "-c", &script.text].map(str::to_owned).into();
             let task = Task { argv, variables, network: Network::None, folders: self.plan.python.folders.clone(), tools: Mode::ReadOnly };
             let finished = self.build_dir.run(task).await?;

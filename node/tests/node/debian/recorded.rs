@@ -182,7 +182,7 @@ fn packed(folder: &Path, name: &str, version: &str, text: &str) -> Vec<u8> {
 async fn a_package_is_rebuilt_with_the_recorded_tool_and_not_accused_with_a_newer_one() {
     assert!(can_make_roots());
     let (key, folder) = (Key::make().unwrap(), tempfile::tempdir().unwrap());
-    let control = "Source: demo\nMaintainer: A B <a@b.example>\nBuild-Depends: tool\nRules-Requires-Root: no\n\nPackage: demo\nArchitecture: all\nDescription: d\n";
+    let control = "Source: demo\nSection: misc\nPriority: optional\nMaintainer: A B <a@b.example>\nBuild-Depends: tool\nRules-Requires-Root: no\n\nPackage: demo\nArchitecture: all\nDescription: d\n";
     let source = native_with(folder.path(), &[("control", control), ("rules", RULES), ("pack", PACK)]).unwrap();
     let debs = [("demo", "1.0", "old"), ("tool", "2", "new"), ("tool", "1", "old")].map(|(name, version, text)| {
         let bytes = packed(folder.path(), name, version, text);

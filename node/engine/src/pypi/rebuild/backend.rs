@@ -6,7 +6,7 @@ use quorate_proto::FileName;
 use quorate_proto::result::Phase;
 use serde::{Deserialize, Serialize};
 
-use crate::build_dir::{BuildDir, BuildError, Failure, OUT, SOURCE, TOOLS, Task};
+use crate::build_dir::{BuildDir, BuildError, Failure, OUT, TOOLS, Task};
 use crate::pypi::plan::BuildPlan;
 use crate::pypi::rebuild::names::{Changed, RENAME, Wanted};
 use crate::pypi::rebuild::old_setuptools::OLD_SETUPTOOLS;
@@ -132,7 +132,7 @@ pub async fn build(build_dir: &BuildDir, plan: &BuildPlan, hook: Hook) -> Result
 
 async fn call<T: for<'de> Deserialize<'de>>(build_dir: &BuildDir, plan: &BuildPlan, hook: Hook) -> Result<Answer<T>, BuildError> {
     let spec = Spec {
-        directory: inside(plan),
+        directory: inside(build_dir, plan),
         backend: &plan.build.backend,
         backend_path: &plan.build.backend_path,
         is_old: plan.is_old,
@@ -178,7 +178,7 @@ pub fn python_variables() -> BTreeMap<String, String> {
     .into()
 }
 
-fn inside(plan: &BuildPlan) -> String {
-    let folder = plan.folder.to_string_lossy();
-    if folder.is_empty() { SOURCE.to_owned() } else { format!("{SOURCE}/{folder}") }
+fn inside(build_dir: &BuildDir, plan: &BuildPlan) -> String {
+    let (source, folder) = (build_dir.source_inside().display(), plan.folder.to_string_lossy());
+    if folder.is_empty() { source.to_string() } else { format!("{source}/{folder}") }
 }

@@ -1,0 +1,174 @@
+//! Builds compiled wheels in the publisher's build image, if the operator has given it to the node.
+//!
+//! The image supplies Python, the compiler and auditwheel. Everything else is as for other wheels. SPEC: `docs/build-images.md`.
+
+mod compilers;
+mod tags;
+
+use std::collections::BTreeMap;
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use quorate_proto::FileName;
+use quorate_proto::result::{Assist, Phase};
+use quorate_registries::cache::Cache;
+use tokio::sync::Mutex;
+
+use crate::build_dir::{BuildDir, BuildError, Failure, OUT, System, Task};
+use crate::ecosystem::{Context, assist};
+use crate::environment::{Image, Platform, Python, Surroundings};
+use crate::proxy::describe;
+use crate::rebuild::{Built, blocking, store};
+use crate::sandbox::{Exit, Mode, Network};
+use tags::Tags;
+
+/// Where cibuildwheel puts the source. Debugging information contains this path.
+const PROJECT: &str = "/project";
+
+/// Runs the program `$0` with the first of the interpreters `$@` that the image has.
+const FIRST_PYTHON: &str = r#"for python; do command -v "$python" >/dev/null && exec "$python" -I -c "$0"; done; exit 99"#;
+/// How that script ends if the image has none of them.
+const NO_PYTHON: Exit = Exit::Code(99);
+
+/// Repairs the wheel `$2` for the platform `$1`, and leaves the result alone in the folder `$3`.
+const REPAIR: &str = r#"command -v auditwheel >/dev/null || { echo "the build image has no auditwheel, which $1 needs"; exit 1; }
+rm -rf "$3" && exec auditwheel repair --plat "$1" --wheel-dir "$3" "$2""#;
+/// The folder of the repaired wheel, in the build's result.
+const REPAIRED: &str = "repaired";
+
+/// The operator's images. Each is opened when the first wheel needs it.
+#[derive(Debug, Default)]
+pub(super) struct Images {
+    opened: Mutex<Opened>,
+}
+
+#[derive(Debug, Default)]
+struct Opened {
+    images: BTreeMap<PathBuf, Arc<Image>>,
+    builders: BTreeMap<Tags, Option<Arc<Builder>>>,
+}
+
+/// An image, and its Python for wheels with certain tags.
+#[derive(Debug)]
+pub(super) struct Builder {
+    image: Arc<Image>,
+    platform: Platform,
+    pub(super) python: Python,
+}
+
+impl Images {
+    /// The builder of a compiled wheel. `None` if no image is for its platform, or if that image lacks its Python.
+    pub(super) async fn builder(&self, wheel: &FileName, context: &Context) -> Result<Option<Arc<Builder>>, BuildError> {
+        let Some(tags) = Tags::of(wheel) else { return Ok(None) };
+        let Some(rule) = context.images.iter().find(|rule| rule.platform == tags.platform()) else { return Ok(None) };
+        // A broken image is a fault of the node, and gives no result.
+        let unusable = |why: String| io::Error::other(format!("cannot use the build image {}: {why}", rule.path.display()));
+        let mut opened = self.opened.lock().await;
+        // The node may have removed an unpacked image from its cache, between two builds.
+        if opened.images.values().any(|image| !image.folder.is_dir()) {
+            *opened = Opened::default();
+        }
+        if let Some(known) = opened.builders.get(&tags) {
+            return Ok(known.clone());
+        }
+        let image = match opened.images.get(&rule.path) {
+            Some(image) => Arc::clone(image),
+            None => Arc::new(Box::pin(Image::open(&rule.path, &context.cache)).await.map_err(|error| unusable(describe(&error)))?),
+        };
+        opened.images.insert(rule.path.clone(), Arc::clone(&image));
+        let python = Box::pin(python_in(&image, &tags, context)).await?.map_err(unusable)?;
+        let python = python.filter(|python| tags.are_made_by(&python.version));
+        if python.is_none() {
+            tracing::warn!(image = %rule.path.display(), %wheel, "the build image lacks the Python of this wheel, so it is not built");
+        }
+        let builder = python.map(|python| Arc::new(Builder { image, platform: rule.platform, python }));
+        opened.builders.insert(tags, builder.clone());
+        Ok(builder)
+    }
+}
+
+/// Asks the image for its Python, in the sandbox. The inner error says why that does not work.
+async fn python_in(image: &Image, tags: &Tags, context: &Context) -> Result<Result<Option<Python>, String>, BuildError> {
+    let build_dir = context.build_dir(context.limits.clone())?;
+    build_dir.enter(system(image));
+    build_dir.hand_over()?;
+    let finished = build_dir.run(shell(FIRST_PYTHON, Python::QUESTION, &tags.interpreters())).await?;
+    let said = finished.log_tail.lines().last().unwrap_or_default();
+    Ok(match finished.exit {
+        // Its folders are in the image, and not on this machine.
+        Exit::Code(0) => Python::from_answer(said).map(|python| Some(Python { folders: Vec::new(), ..python })),
+        NO_PYTHON => Ok(None),
+        _ => Err(format!("its Python does not run: {said}")),
+    })
+}
+
+fn system(image: &Image) -> System {
+    System { root: image.folder.clone(), source: PROJECT.into(), variables: image.variables.clone() }
+}
+
+fn shell(script: &str, name: &str, arguments: &[String]) -> Task {
+    let argv = ["/bin/sh", "-c", script, name].map(str::to_owned).into_iter().chain(arguments.iter().cloned()).collect();
+    Task { argv, variables: BTreeMap::new(), network: Network::None, folders: Vec::new(), tools: Mode::ReadOnly }
+}
+
+/// The published wheel, and the time of its build.
+pub(super) struct Wanted<'a> {
+    pub(super) name: &'a FileName,
+    pub(super) path: PathBuf,
+    pub(super) epoch: i64,
+}
+
+impl Builder {
+    /// Names the image in the result.
+    pub(super) fn assist(&self) -> Assist {
+        let reason = "the wheel has compiled members; it was built in the image that the operator has for its platform";
+        assist("build-image", &format!("{} {}", self.platform, self.image.digest), reason)
+    }
+
+    /// Makes all further commands of a build run in the image.
+    pub(super) fn enter(&self, build_dir: &BuildDir) -> Surroundings {
+        build_dir.enter(system(&self.image));
+        self.image.surroundings.clone()
+    }
+
+    /// Repairs a built wheel. Fails if it shows that the image is not the publisher's, because its differences would prove nothing.
+    pub(super) async fn finish(&self, built: Built, wanted: Wanted<'_>, build_dir: &BuildDir, cache: &Cache) -> Result<Built, BuildError> {
+        let is_bare = Tags::of(&built.name).is_some_and(|tags| tags.platform() == Platform::Linux);
+        let built =
+            if is_bare && self.platform != Platform::Linux { self.repair(built, wanted.epoch, build_dir, cache).await? } else { built };
+        let failed = |summary: String| Failure { violations: built.violations.clone(), ..Failure::found(Phase::Build, summary) };
+        if Tags::of(&built.name) != Tags::of(wanted.name) {
+            return Err(failed(format!("the build image made {}, which has other tags than the published wheel", built.name)).into());
+        }
+        let (published, cache, digest) = (wanted.path, cache.clone(), built.digest);
+        let lacking = blocking(move || {
+            let rebuilt = cache.get(digest).ok_or_else(|| io::Error::from(io::ErrorKind::NotFound))?;
+            Ok(compilers::lacking(&published, &rebuilt)?)
+        });
+        match lacking.await? {
+            Some(compiler) => {
+                Err(failed(format!("the published wheel was compiled by `{compiler}`, which the build in the image did not use")).into())
+            }
+            None => Ok(built),
+        }
+    }
+
+    async fn repair(&self, built: Built, epoch: i64, build_dir: &BuildDir, cache: &Cache) -> Result<Built, BuildError> {
+        let arguments = [self.platform.to_string(), format!("{OUT}/{}", built.name), format!("{OUT}/{REPAIRED}")];
+        let task = Task { variables: [("SOURCE_DATE_EPOCH".to_owned(), epoch.to_string())].into(), ..shell(REPAIR, "sh", &arguments) };
+        let with_earlier =
+            |failure: Failure| Failure { violations: [built.violations.as_slice(), &failure.violations].concat(), ..failure };
+        let seen = build_dir.check(Phase::Build, &build_dir.run(task).await?).map_err(with_earlier)?;
+        // The build chose what is at this path, and a link would lead to a folder of this machine.
+        let folder = Some(build_dir.out().join(REPAIRED)).filter(|folder| folder.symlink_metadata().is_ok_and(|data| data.is_dir()));
+        let made = folder.and_then(|folder| {
+            let name: FileName = std::fs::read_dir(&folder).ok()?.next()?.ok()?.file_name().to_str()?.parse().ok()?;
+            Some((folder, name))
+        });
+        let (folder, name) = made.ok_or_else(|| with_earlier(Failure::found(Phase::Build, "auditwheel made no wheel")))?;
+        let repaired = store(build_dir, folder, name, cache, [built.violations, seen].concat()).await?;
+        let repair = assist("auditwheel", &self.platform.to_string(), "the published wheel has this platform tag, which auditwheel gives");
+        Ok(Built { assists: [built.assists, vec![repair]].concat(), ..repaired })
+    }
+}

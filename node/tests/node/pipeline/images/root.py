@@ -1,0 +1,47 @@
+"""Makes a small root in the folder argv[1] from this machine's shell, Python, pip and C compiler."""
+
+import glob, os, re, shutil, subprocess, sys, sysconfig
+from importlib.metadata import distribution
+
+import pip
+
+root, name = sys.argv[1], "python%d.%d" % sys.version_info[:2]
+programs = []
+
+
+def copy(source, to):
+    os.makedirs(os.path.dirname(root + to), exist_ok=True)
+    shutil.copy2(source, root + to)
+    programs.append(source)
+
+
+def said(*command):
+    return subprocess.run(command, capture_output=True, text=True).stdout.strip()
+
+
+copy(shutil.which("sh"), "/bin/sh")
+for tool in "gcc", "as", "ld", "rm":
+    copy(shutil.which(tool), "/usr/bin/" + tool)
+for part in "cc1", "collect2":
+    path = os.path.normpath(said("gcc", "-print-prog-name=" + part))
+    copy(path, path)
+
+copy(os.path.realpath(getattr(sys, "_base_executable", sys.executable)), "/opt/_internal/bin/" + name)
+library = f"{root}/opt/_internal/{sys.platlibdir}/{name}"
+unused = "test site-packages idlelib tkinter lib2to3 ensurepip config-* sitecustomize.* _tkinter* _test* *.opt-?.pyc".split()
+shutil.copytree(sysconfig.get_path("stdlib"), library, ignore=shutil.ignore_patterns(*unused), ignore_dangling_symlinks=True)
+shutil.copytree(pip.__path__[0], library + "/pip")
+os.mkdir(library + "/pip.dist-info")
+with open(library + "/pip.dist-info/METADATA", "w") as file:
+    file.write("Name: pip\nVersion: %s\n" % distribution("pip").version)
+
+needed = said("ldd", *programs, *glob.glob(library + "/lib-dynload/*.so"))
+for soname, path in set(re.findall(r"(\S+) => (/\S+)", needed)):
+    # The node needs this library, and must bring its own.
+    if not soname.startswith("libgcc_s"):
+        copy(path, "/usr/lib/" + soname)
+for loader in set(re.findall(r"^\s+(/\S+) \(", needed, re.M)):
+    copy(loader, loader)
+
+os.mkdir(root + "/etc")
+print("cp%d%d" % sys.version_info[:2], "/opt/_internal/bin/" + name)
