@@ -2,7 +2,7 @@
 //!
 //! No script of a package runs while the proxy can be reached. Plugins that the source configures for pnpm or yarn do.
 
-mod own;
+pub(super) mod own;
 
 use std::fs::{self, Permissions};
 use std::io;
@@ -12,17 +12,20 @@ use std::path::Path;
 use quorate_proto::result::Phase;
 use serde_json::json;
 
-use crate::build_dir::{BuildDir, BuildError};
+use crate::build_dir::{BuildDir, BuildError, violations};
 use crate::fetch::Inputs;
 use crate::npm::plan::{Install, InstalledBy, Work, inside};
 use crate::npm::proxy::{PORT, TimeMachine};
 use crate::npm::rebuild::bench::{Bench, Equipment};
 use crate::proxy::{Proxy, blame_or};
-use crate::sandbox::{Mode, Network};
+use crate::sandbox::{Exit, Mode, Network};
 use crate::source::tree;
 
 /// The folder for copies of the files in [`Work::kept`], below the tools folder.
 pub const KEPT: &str = "kept";
+
+/// Most locked versions that an installation may go without. Each takes another run.
+const LACKING_MAX: usize = 4;
 
 /// Runs the installation. Hides a lock file that `npm ci` does not accept, because npm would rewrite it.
 const INSTALL: &str = r#"
@@ -118,9 +121,17 @@ pub async fn install(build_dir: &BuildDir, bench: &Bench, install: &Install, mac
     }
     let proxy = Proxy::start(|recorder| machine.routes(recorder))?;
     let network = Network::Proxy { socket: proxy.socket().to_owned(), port: PORT };
-    let argv = own.map_or_else(|| command(bench, install), |own| own::command(own, install));
-    let task = bench.task(&bench.build, argv, network, Mode::ReadWrite);
-    let finished = build_dir.run(task).await?;
+    let mut lacking = Vec::new();
+    let finished = loop {
+        let argv = own.map_or_else(|| command(bench, install), |own| own::command(own, install, &lacking));
+        let finished = build_dir.run(bench.task(&bench.build, argv, network.clone(), Mode::ReadWrite)).await?;
+        // A registry that fails must not look like one that lacks a version.
+        let may_go_on = finished.exit == Exit::Code(1) && violations(&finished).is_empty() && proxy.served().failures.is_empty();
+        match own::lacking_in(install, &finished.log_tail).filter(|one| may_go_on && !lacking.contains(one)) {
+            Some(one) if lacking.len() < LACKING_MAX => lacking.push(one),
+            _ => break finished,
+        }
+    };
     let served = proxy.served();
     let violations = build_dir.check(Phase::Fetch, &finished).map_err(|failure| blame_or(failure, served.failures.values()))?;
     let unfiltered = if machine_sees_time(install) { served.unfiltered.into_iter().collect() } else { Vec::new() };

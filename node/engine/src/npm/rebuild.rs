@@ -17,6 +17,7 @@ use crate::build_dir::{BuildDir, BuildError, Cause, Failure, OUT, SOURCE, TOOLS,
 use crate::ecosystem::assist;
 use crate::npm::action;
 use crate::npm::fetch::KEPT;
+use crate::npm::fetch::own::LACKING;
 use crate::npm::plan::manager::Manager;
 use crate::npm::plan::packer::Packer;
 use crate::npm::plan::recipe::Chore;
@@ -24,6 +25,7 @@ use crate::npm::plan::scripts::{Owner, Step};
 use crate::npm::plan::{Work, inside};
 use crate::rebuild::{BUILT_BYTES_MAX, Built, blocking, take_in};
 use crate::sandbox::{Exit, Mode, Network, wanted_host};
+use crate::source::tree;
 use bench::{Bench, Equipment};
 
 /// Runs a command in a folder.
@@ -64,7 +66,7 @@ fs.writeFileSync(file, text.slice(0, end).replace(/\s+$/, '') + ',\n' + indent +
 
 /// Runs the scripts, then packs.
 pub async fn rebuild(build_dir: &BuildDir, bench: &Bench, work: &Work, cache: &Cache) -> Result<Built, BuildError> {
-    let mut build = Build { dir: build_dir, bench, seen: Vec::new(), failure: None, assists: Vec::new() };
+    let mut build = Build { dir: build_dir, bench, seen: Vec::new(), failure: None, assists: lacking(build_dir).into_iter().collect() };
     let packed = build.make(work).await?;
     let folder = build.prepare(work, inside(&packed)).await?;
     build.pack(work, &folder).await?;
@@ -96,6 +98,11 @@ async fn published_folder(build_dir: &BuildDir, work: &Work) -> Result<(PathBuf,
         Ok((folder, made))
     })
     .await
+}
+
+fn lacking(build_dir: &BuildDir) -> Option<Assist> {
+    let listed = tree::read(&build_dir.tools(), LACKING, 2048).ok()??;
+    Some(assist("left-out-requirements", String::from_utf8_lossy(&listed).trim(), "the lock file has them, and the registry does not"))
 }
 
 fn elsewhere(work: &Work, packed: &Path) -> Option<Assist> {

@@ -7,10 +7,24 @@ use crate::npm::plan::{Install, InstalledBy, inside};
 use crate::npm::proxy::PORT;
 use crate::npm::rebuild::bench::Program;
 
+/// The file that lists the locked versions which the registry lacks, below the tools folder.
+pub(in crate::npm) const LACKING: &str = "lacking";
+
 /// Runs pnpm with a store of its own. The store is in the source tree, because hard links do not cross mounts.
+///
+/// Versions that the registry lacks are marked as optional in the lock file during the installation, so that pnpm goes on without them.
 const PNPM: &str = r#"
-umask 022; cd "$1" && shift && "$@" --store-dir "$PWD/.quorate-store"; code=$?
+umask 022; cd "$1" && lacking=$2 && shift 2 || exit 1
+if [ -n "$lacking" ]; then
+  echo "$lacking" > /build/tools/lacking && cp pnpm-lock.yaml /build/tools/hidden-lock || exit 1
+  for one in $lacking; do
+    key=$(echo "${one%@*}[@/]${one##*@}" | sed 's/[.+]/\\&/g')
+    sed -i -E "s#^(  '?/?$key([(_].*)?'?:)( \{\})?\r?\$#\1\n    optional: true#" pnpm-lock.yaml
+  done
+fi
+"$@" --store-dir "$PWD/.quorate-store"; code=$?
 rm -rf .quorate-store
+[ -z "$lacking" ] || cp /build/tools/hidden-lock pnpm-lock.yaml
 exit $code
 "#;
 
@@ -33,7 +47,7 @@ case "$name" in ""|i|install|ci) exit 0;; esac
 "#;
 
 /// The command that installs exactly the versions of the lock file, and runs no script of a package.
-pub(super) fn command(program: &Program, install: &Install) -> Vec<String> {
+pub(super) fn command(program: &Program, install: &Install, lacking: &[String]) -> Vec<String> {
     let is_locked = install.by == InstalledBy::Lock;
     let (script, words): (_, &[&str]) = match &program.manager {
         Manager::Pnpm(_) => (PNPM, &["--ignore-scripts", if is_locked { "--frozen-lockfile" } else { "--no-frozen-lockfile" }]),
@@ -44,6 +58,7 @@ pub(super) fn command(program: &Program, install: &Install) -> Vec<String> {
         },
     };
     let mut argv: Vec<String> = ["sh", "-c", script, "sh", &inside(&install.root)].map(str::to_owned).into();
+    argv.extend((script == PNPM).then(|| lacking.join(" ")));
     argv.extend(program.command.iter().cloned());
     argv.extend(["install"].iter().chain(words).map(|word| (*word).to_owned()));
     if matches!(program.manager, Manager::Pnpm(_)) {
@@ -55,6 +70,18 @@ pub(super) fn command(program: &Program, install: &Install) -> Vec<String> {
         argv.extend(install.filters.iter().map(|folder| filter(folder)));
     }
     argv
+}
+
+/// The locked version, as `name@version`, for which pnpm's output says that the registry lacks it.
+pub(super) fn lacking_in(install: &Install, log: &str) -> Option<String> {
+    if !matches!(install.manager, Some(Manager::Pnpm(_))) || !log.contains("404") {
+        return None;
+    }
+    // pnpm 12 breaks long lines.
+    let log = log.replace([' ', '\n', '│'], "");
+    let pinned = install.pins.iter().flat_map(|(name, versions)| versions.keys().map(move |version| (name, version)));
+    let mut named = pinned.filter(|(name, version)| log.contains(&format!("{PORT}/{name}/-/{}-{version}.tgz", name.bare())));
+    named.next().map(|(name, version)| format!("{name}@{version}"))
 }
 
 /// The script that stands in `PATH` under the manager's name.

@@ -108,7 +108,8 @@ fn workspace(name: &str, version: &str) -> Vec<(&'static str, String)> {
         "name": "sibling", "version": "1.0.0", "devDependencies": { "ms": "2.1.3" },
         "scripts": { "build": write("'module.exports = ' + require('ms')('1s')") },
     });
-    let root = json!({ "private": true, "workspaces": ["packages/*"], "packageManager": format!("{name}@{version}") });
+    let mut root = json!({ "private": true, "workspaces": ["packages/*"], "packageManager": format!("{name}@{version}") });
+    root["devDependencies"] = if name == "pnpm" { json!({ "ee-first": "1.1.1" }) } else { json!({}) };
     vec![
         (".gitignore", "node_modules\n.yarn\n.pnp.*\nindex.js\n*.tgz\n".to_owned()),
         ("package.json", format!("{root:#}\n")),
@@ -143,6 +144,16 @@ async fn a_workspace_is_installed_built_and_packed_by_its_own_manager() {
         publisher.env("CI", "false").env("YARN_ENABLE_IMMUTABLE_INSTALLS", "0").env("YARN_GLOBAL_FOLDER", shared.path().join("yarn"));
         let output = publisher.envs(["YARN_REGISTRY", "YARN_NPM_REGISTRY_SERVER"].map(|name| (name, beyond.as_str()))).output().unwrap();
         assert!(output.status.success(), "{output:?}");
+        if name == "pnpm" {
+            // The lock file gets a version that the registry lacks.
+            for file in ["package.json", "pnpm-lock.yaml"].map(|file| repository.join(file)) {
+                std::fs::write(
+                    &file,
+                    std::fs::read_to_string(&file).unwrap().replace("1.1.1", "1.1.99").replace("sha512-WMwm", "sha512-AAAA"),
+                )
+                .unwrap();
+            }
+        }
         git(&repository, &["add", "."]);
         git(&repository, &["-c", "user.name=t", "-c", "user.email=t@example.org", "commit", "--quiet", "-m", "lock"]);
         git(&repository, &["tag", "--force", "v1.0.0"]);
@@ -152,7 +163,8 @@ async fn a_workspace_is_installed_built_and_packed_by_its_own_manager() {
         bench.config.registries = [("npm".to_owned(), registry_and_beyond(listed, beyond.clone()).await)].into();
         let finding = (Release { bench, listed: Vec::new() }).rebuild().await.unwrap();
         assert!(matches!(finding.outcome, Outcome::Identical { .. } | Outcome::Equivalent { .. }), "{version} {:?}", finding.outcome);
-        assert_eq!(assists(&finding), ["packer", "build-script", "sibling-scripts"], "{version}");
+        let named = ["packer", "build-script", "sibling-scripts", "left-out-requirements"];
+        assert_eq!(assists(&finding), named[..if name == "pnpm" { 4 } else { 3 }], "{version}");
         assert!(finding.toolchain.iter().any(|tool| tool.name == name && tool.version == version && tool.digest.is_some()));
         // Only pnpm installs a part of a workspace.
         let expected = ["pkg:npm/ms@2.1.3", "pkg:npm/vary@1.1.2"];
