@@ -89,11 +89,11 @@ pub(crate) async fn run(args: Args) -> anyhow::Result<ExitCode> {
     }
     anyhow::ensure!(!items.is_empty(), "no file names a package");
     let advised = args.advisories.load()?;
-    let results = Results::open(&dir).with_context(|| format!("opening `{}`", dir.display()))?;
+    let results = Results::open(&dir, advised.as_ref()).with_context(|| format!("opening `{}`", dir.display()))?;
     if args.again {
         results.retry_failures();
     }
-    let (policy, advisories) = advised.unwrap_or_else(|| (results.policy().clone(), Arc::default()));
+    let (policy, advisories) = advised.map_or_else(|| (results.policy().clone(), Arc::default()), |it| (it.policy, it.advisories));
     let facts = Facts { policy: &policy, advisories: &advisories, known: &[] };
     let settings = format!("{} {} {config:?}", env!("CARGO_PKG_VERSION"), args.time_limit);
     let audit = Arc::new(Audit { results, memo: Memo::open(&dir), target, settings, time_limit: Duration::from_secs(args.time_limit) });
@@ -153,7 +153,7 @@ async fn work(args: &Args, config: EngineConfig, audit: &Arc<Audit>, packages: B
         waiting.into_iter().filter_map(|task| Some((task.package.clone(), audit.memo.failure(&task.package)?))).collect();
     if !due.is_empty() {
         let jobs = args.jobs.or_else(|| std::thread::available_parallelism().ok()).map_or(1, NonZeroUsize::get);
-        let ended = passes::run(due, config, jobs).await;
+        let ended = passes::run(due, config, audit.results.accepted_moves(), jobs).await;
         audit.memo.save()?;
         failures.extend(ended?);
     }
@@ -165,7 +165,7 @@ fn row(Item { file, entry }: &Item, facts: Facts<'_>, audit: &Audit, failures: &
     let mut known = entry.purl.as_ref().map(|package| audit.results.conclusions(package)).unwrap_or_default();
     // This operator's own tally knows no advisories, but a compromised file holds back the rest of its release.
     for file in &mut known {
-        let question = Question { digest: Some(file.artifact.digest), ..Question::default() };
+        let question = Question { package: Some(&file.artifact.slot.package), digest: Some(file.artifact.digest), file: None };
         if let Some(advisory) = facts.advisories.against(facts.policy, question).first() {
             (file.state, file.disposition, file.reason) = (State::Compromised, Disposition::Violated, advisory.to_string());
         }

@@ -1,10 +1,11 @@
-//! The advisories that an audit obeys: those of the user's policy, and those of a log as a pack has them.
+//! The advisories and vouches that an audit obeys: those of the user's policy, and those of a log as a pack has them.
 
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::Context as _;
+use quorate_proto::declaration::VerifiedDeclaration;
 use quorate_tally::advisories::Advisories;
 use quorate_tally::pack::PACK_BYTES_MAX;
 use quorate_tally::policy::POLICY_BYTES_MAX;
@@ -12,17 +13,24 @@ use quorate_tally::{Pack, Policy};
 
 #[derive(clap::Args)]
 pub(super) struct AdvisoryArgs {
-    /// Policy whose advisories block packages [default: that of `quorate`, if there is one]
+    /// Policy whose advisories and vouches count [default: that of `quorate`, if there is one]
     #[arg(long, value_name = "FILE")]
     policy: Option<PathBuf>,
-    /// Pack with the advisories of a log, made by `quorate pack` under that policy
+    /// Pack with the advisories and vouches of a log, made by `quorate pack` under that policy
     #[arg(long, value_name = "FILE")]
     pack: Option<PathBuf>,
 }
 
+/// The user's policy, with the signed advisories and vouches that it accepts.
+pub(super) struct Advice {
+    pub(super) policy: Policy,
+    pub(super) advisories: Arc<Advisories>,
+    pub(super) vouches: Vec<Arc<VerifiedDeclaration>>,
+}
+
 impl AdvisoryArgs {
-    /// Reads the user's policy, and the signed advisories that it accepts. `None` if the user has no policy.
-    pub(super) fn load(&self) -> anyhow::Result<Option<(Policy, Arc<Advisories>)>> {
+    /// Reads the policy and the pack. `None` if the user has no policy.
+    pub(super) fn load(&self) -> anyhow::Result<Option<Advice>> {
         // CI services set variables without a value to an empty text.
         let named = || std::env::var_os("QUORATE_POLICY").filter(|path| !path.is_empty()).map(PathBuf::from);
         let usual = || crate::cli::user_folder("XDG_CONFIG_HOME", ".config", "quorate/policy.toml").filter(|path| path.exists());
@@ -32,11 +40,12 @@ impl AdvisoryArgs {
         };
         let policy = read(&path, POLICY_BYTES_MAX, |bytes| Ok(Policy::parse(&String::from_utf8(bytes)?)?))?;
         let pack = self.pack.as_ref().map(|path| read(path, PACK_BYTES_MAX, |bytes| Ok(Pack::open(bytes, &policy)?))).transpose()?;
+        let vouches = pack.as_ref().map(Pack::vouches).transpose().context("reading the vouches of the pack")?.unwrap_or_default();
         let signed = pack.and_then(|pack| pack.advisories());
         if signed.is_none() && Advisories::can_be_signed(&policy) {
             eprintln!("note: advisories in a log are not checked: make a pack with `quorate pack`, and pass it with --pack");
         }
-        Ok(Some((policy, signed.unwrap_or_default())))
+        Ok(Some(Advice { policy, advisories: signed.unwrap_or_default(), vouches }))
     }
 }
 

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::SystemTime;
 
 use anyhow::Context as _;
@@ -13,13 +13,15 @@ use quorate_node::attest::{Finding, Place};
 use quorate_node::blob::BlobStore;
 use quorate_node::feed::{self, FeedError, Feeds, Own, record};
 use quorate_node::key;
+use quorate_proto::declaration::VerifiedDeclaration;
 use quorate_proto::entry::VerifiedEntry;
 use quorate_proto::result::{NotAttemptedReason, Outcome, RebuildResult, SourceKind};
 use quorate_proto::verified::{FeedItem, VerifiedStatement};
 use quorate_proto::{ArtifactId, Digest, OperatorId, Purl, SecretKey, Timestamp};
 use quorate_tally::conclusion::Conclusion;
-use quorate_tally::{Circumstances, Policy, tally_as_of};
+use quorate_tally::{Circumstances, Policy, State, tally_as_of};
 
+use super::advisories::Advice;
 use crate::cli::operator::{CERTIFICATE_DAYS_MAX, certificate};
 
 /// Most members that the reason of a difference names.
@@ -31,6 +33,7 @@ pub(super) struct Results {
     operator: OperatorId,
     certificate: Vec<u8>,
     policy: Policy,
+    vouches: Vec<Arc<VerifiedDeclaration>>,
     signed: Mutex<Vec<Signed>>,
 }
 
@@ -43,8 +46,8 @@ struct Signed {
 }
 
 impl Results {
-    /// Opens the folder, and makes the keys if it has none.
-    pub(super) fn open(dir: &Path) -> anyhow::Result<Self> {
+    /// Opens the folder, and makes the keys if it has none. The vouches of `advice` count in all verdicts.
+    pub(super) fn open(dir: &Path, advice: Option<&Advice>) -> anyhow::Result<Self> {
         std::fs::create_dir_all(dir)?;
         let root = own_key(&dir.join("operator.key"), |_| Ok(()))?;
         let key = own_key(&dir.join("node.key"), |key| feed::begin(dir, &key.node_id()))?;
@@ -54,9 +57,18 @@ impl Results {
         let (certificate, _) = certificate(&root, own.node, CERTIFICATE_DAYS_MAX)?;
         let text = format!("version = 5\nthreshold = 1\n\n[[operator]]\nname = {:?}\nkey = \"{operator}\"\n", name());
         let policy = Policy::parse(&text).context("making the policy of this operator")?;
+        let (policy, vouches) = match advice {
+            Some(advice) => (policy.with_vouches_of(&advice.policy), advice.vouches.clone()),
+            None => (policy, Vec::new()),
+        };
         let items = feeds.own_items(0, usize::MAX)?;
         let signed = items.into_iter().filter_map(|item| Signed::verify(item, operator)).collect();
-        Ok(Self { feeds, key, operator, certificate: certificate.bytes().to_vec(), policy, signed: Mutex::new(signed) })
+        Ok(Self { feeds, key, operator, certificate: certificate.bytes().to_vec(), policy, vouches, signed: Mutex::new(signed) })
+    }
+
+    /// The new repositories that the user's reviewers have accepted.
+    pub(super) fn accepted_moves(&self) -> Vec<(Purl, String)> {
+        self.policy.accepted_moves(&self.vouches, SystemTime::now().into())
     }
 
     /// The policy in which this operator stands alone.
@@ -135,7 +147,8 @@ impl Results {
     fn conclusion(&self, artifact: &ArtifactId) -> Conclusion {
         let signed = self.signed();
         let own: Vec<_> = signed.iter().map(|one| &one.statement).filter(|statement| statement.artifact().slot == artifact.slot).collect();
-        let now = Circumstances { as_of: Some(Timestamp::from(SystemTime::now())), ..Circumstances::default() };
+        let now =
+            Circumstances { as_of: Some(Timestamp::from(SystemTime::now())), declarations: &self.vouches, ..Circumstances::default() };
         let verdict = tally_as_of(&self.policy, artifact, own.iter().copied(), now);
         let conclusion = Conclusion::of(&self.policy, &verdict, own.iter().copied());
         // With one operator, its finding says more than the numbers.
@@ -144,7 +157,8 @@ impl Results {
         let headline = verdict.headline();
         let telling = unaccused.filter(|result| headline.is_none() || !matches!(result.outcome, Outcome::NotAttempted { .. }));
         let parts: Vec<_> = headline.into_iter().chain(telling.and_then(|result| why(&result.outcome))).collect();
-        if parts.is_empty() || verdict.grace_until.is_some() { conclusion } else { Conclusion { reason: parts.join("; "), ..conclusion } }
+        let is_told = parts.is_empty() || verdict.grace_until.is_some() || verdict.state == State::Explained;
+        if is_told { conclusion } else { Conclusion { reason: parts.join("; "), ..conclusion } }
     }
 
     /// Writes the results about these packages as a file, and returns their number.

@@ -12,12 +12,13 @@ use quorate_node::feed::{self, Feeds, Own};
 use quorate_node::key;
 use quorate_proto::account::{Conclusion, Effect};
 use quorate_proto::certificate::NodeCertificate;
+use quorate_proto::declaration::{Declaration, PackageVouch, VouchedMember};
 use quorate_proto::dsse::Envelope;
 use quorate_proto::result::{RebuildResult, SourceKind};
 use quorate_proto::statement::{Statement, Subject};
 use quorate_proto::verified::FeedItem;
-use quorate_proto::{ArtifactId, SecretKey, Timestamp};
-use quorate_tally::advisories::{Notice, Scope};
+use quorate_proto::{ArtifactId, Digest, SecretKey, Timestamp};
+use quorate_tally::advisories::{Advisories, Notice, Scope};
 use quorate_tally::pack::Imprint;
 use quorate_tally::{Pack, Policy};
 use quorate_tests::accounts::{account, no_source, policy_v5};
@@ -145,4 +146,32 @@ async fn an_advisory_in_a_pack_blocks_a_package_without_a_build() {
     assert!(code == Some(0) && notes.contains("advisories in a log are not checked"), "{notes}");
     let (code, table, notes) = said(&audit().arg("--pack=all.pack").output().await.unwrap());
     assert!(code == Some(1) && table.contains("compromised: advisory TEAM-9: malware") && notes.is_empty(), "{table}{notes}");
+}
+
+#[tokio::test]
+async fn a_vouch_in_a_pack_or_in_the_policy_clears_an_own_rebuild() {
+    let (home, index, key) = (Home::new(), serve(&[]).await, SecretKey::from_seed(&[60; 32]));
+    let (file, signer, content) = (artifact("demo", "1.4", b"demo"), key.signer_id(), Digest::of(b"extra.py"));
+    let [_, _, _, _, differs, ..] = kinds(&file);
+    let text = store(&home, vec![(file.clone(), differs)]);
+    let text = format!("{text}[[person]]\nname = \"team\"\nkey = \"{signer}\"\nmay = [\"pack\", \"vouch\"]\n");
+    let (policy, signed_at) = (Policy::parse(&text).unwrap().digest(), Timestamp::from_unix_seconds(SIGNED_AT));
+    let members = vec![VouchedMember { member: "extra.py".to_owned(), content: Some(content), unstamped: None, metadata: false }];
+    let (id, package, reason) = ("V-1".to_owned(), file.slot.package.without_version(), "reviewed".to_owned());
+    let vouch = PackageVouch { signer, signed_at, id, package, members, repository: None, digest: None, until: None, reason };
+    let imprint = Imprint { signer, signed_at, policy, log: "quorate.example/log".to_owned(), log_size: 1 };
+    let pack = Pack::sign_with_vouches(imprint, &Advisories::default(), &[Declaration::PackageVouch(vouch).sign(&key).unwrap()], &[], &key);
+    let entry = "[[package_vouch]]\nid = \"V-2\"\npackage = \"pkg:pypi/demo\"\nreason = \"reviewed\"";
+    home.write("all.pack", &String::from_utf8(pack).unwrap());
+    home.write("policy.toml", &text);
+    home.write("own.toml", &format!("{text}{entry}\nmembers = [{{ member = \"extra.py\", content = \"{content}\" }}]\n"));
+    home.write("requirements.txt", "demo==1.4\n");
+    for (options, expected, shown) in [
+        (&["--policy=policy.toml"][..], 1, "suspect"),
+        (&["--policy=policy.toml", "--pack=all.pack"], 0, "vouch V-1"),
+        (&["--policy=own.toml"], 0, "vouch V-2"),
+    ] {
+        let (code, report, notes) = said(&home.audit(&index, &["--dir=auditor", "--format=json"]).args(options).output().await.unwrap());
+        assert!(code == Some(expected) && report.contains(shown), "{options:?}: {report}{notes}");
+    }
 }
