@@ -1,10 +1,11 @@
 //! Python builds: hints of the release workflow, files that are the wrong thing, and kept build environments.
 
 use quorate_node::attest::Finding;
+use quorate_node::ecosystem::ToolchainUse;
 use quorate_proto::result::{Outcome, Phase};
 
 use super::index::{Answer, Index};
-use super::release::{self, COMMITTED, COPY, SDIST, WHEEL, packed, sdist_requiring, unhosted, wheel, wheel_files};
+use super::release::{self, COMMITTED, COPY, SDIST, WHEEL, packed, sdist_requiring, unhosted, unhosted_files, wheel, wheel_files};
 use super::{Bench, built_by, failure, quick, says, version};
 
 /// A backend that makes a compiled wheel, unless a variable says otherwise.
@@ -64,8 +65,7 @@ async fn a_build_that_makes_another_version_is_not_compared() {
 }
 
 /// An index in which the release needs `tool`. Version 2 of that needs `lib` as `needs` says.
-async fn with_tools(needs: &str, backend: &str) -> Index {
-    let published = unhosted("print('demo')\n");
+async fn with_tools(needs: &str, backend: &str, published: Vec<u8>) -> Index {
     let source = sdist_requiring(&format!("import tool, lib\n{backend}{COPY}"), &published, &["tool[more]", "absent; os_name == 'nt'"]);
     let mut index = Index::new(vec![(WHEEL, Answer::Bytes(published)), (SDIST, Answer::Bytes(source))]);
     let fields = format!("Provides-Extra: more\nRequires-Dist: {needs}; extra == 'more'\nRequires-Dist: absent; extra == 'test'\n");
@@ -96,7 +96,7 @@ def get_requires_for_build_wheel(_): return ['late']
     let mut inputs = Vec::new();
     // For plain `lib`, pip has to go back from the newest version.
     for (needs, runs, kept) in [("lib<2", 2, 2), ("lib", 1, 0)] {
-        let index = with_tools(needs, backend).await;
+        let index = with_tools(needs, backend, unhosted("print('demo')\n")).await;
         let (bench, mut before) = (Bench::new(Some(&index)), None);
         for _ in 0..runs {
             let finding = bench.rebuild().await.unwrap();
@@ -110,4 +110,35 @@ def get_requires_for_build_wheel(_): return ['late']
     assert_eq!(inputs[0], inputs[1]);
     let lib = |at: usize| inputs[at].iter().find(|input| input.name == "lib-1-py3-none-any.whl").map(|input| (&input.uri, &input.digest));
     assert!(lib(0).is_some() && lib(0) == lib(2), "{inputs:?}");
+}
+
+/// A wheel that needs a Python in this range.
+fn needing_python(range: &str) -> Vec<u8> {
+    let mut files = unhosted_files("print('demo')\n");
+    files[1].1.extend(["Requires-Python: ", range, "\n"]);
+    packed(files)
+}
+
+#[tokio::test]
+async fn a_python_that_may_not_be_downloaded_is_named() {
+    let index = with_tools("lib<2", "", needing_python("==3.30.*")).await;
+    let mut bench = Bench::new(Some(&index));
+    bench.config.toolchains = ToolchainUse::Machine;
+    let finding = bench.rebuild().await.unwrap();
+    let nearest = finding.assists.iter().find(|assist| assist.name == "nearest-toolchain").unwrap();
+    assert!(nearest.reason.contains("needs Python 3.30"), "{nearest:?}");
+}
+
+#[tokio::test]
+#[ignore = "foreign: real registries"]
+async fn a_release_is_built_with_the_python_that_it_needs() {
+    let mut bench = Bench::new(None);
+    // The second set of tools needs the pip of that Python.
+    for needs in ["lib<2", "lib"] {
+        let index = with_tools(needs, "import sys\nassert sys.version_info[:2] == (3, 14)\n", needing_python("==3.14.*")).await;
+        bench.config.registries.insert("pypi".to_owned(), index.url());
+        let finding = bench.rebuild().await.unwrap();
+        assert!(matches!(finding.outcome, Outcome::Identical { .. }), "{:?}", finding.attempts);
+        assert!(version(&finding, "python").unwrap().starts_with("3.14.") && version(&finding, "pip").is_some_and(|pip| !pip.is_empty()));
+    }
 }
