@@ -178,7 +178,7 @@ mod tests {
         for entry in entries {
             let kinds = [("->", EntryType::Symlink), ("=>", EntryType::Link), ("=", EntryType::Regular)];
             let found = kinds.into_iter().find_map(|(mark, kind)| Some((entry.split_once(mark)?, kind)));
-            let ((name, rest), kind) = found.unwrap_or(((entry, ""), EntryType::Directory));
+            let ((name, rest), kind) = found.unwrap_or(((*entry, ""), EntryType::Directory));
             let (content, target) = if kind == EntryType::Regular { (rest, "") } else { ("", rest) };
             let mut header = tar::Header::new_old();
             header.as_old_mut().name[..name.len()].copy_from_slice(name.as_bytes());
