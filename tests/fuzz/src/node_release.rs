@@ -35,7 +35,7 @@ fn account(bytes: &[u8], file: &str) {
     for packer in [&CargoPacker as &dyn Packer, &NpmPacker, &PythonPacker] {
         let (published, tree) = (&Inventory::of(bytes, file, "1.0", packer), &Tree::default());
         let baselines = &[&Baseline::of(published, tree, packer)];
-        let Ledger { origins, open } = Ledger::of(&Evidence { packer, published, tree, baselines, rebuilt: None });
+        let Ledger { origins, open, .. } = Ledger::of(&Evidence { packer, published, tree, baselines, rebuilt: None });
         assert_eq!((origins.packer + origins.unchanged + origins.unexplained) as usize, published.members.len());
         assert!(open.iter().all(|open| open.change.field.is_none()));
     }
