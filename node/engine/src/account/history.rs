@@ -63,11 +63,15 @@ impl<F> History<F> {
     }
 
     /// The releases whose address is the established one: the last ones that are a year older, or else the package's first ones.
+    /// A first release that only reserves the name has no address. So those of the next 14 days follow it, once they have settled.
     pub fn founders(&self, at: Option<Timestamp>) -> Vec<&Other<F>> {
         let earlier = self.earlier(at);
         let is_old = |other: &&Other<F>| at.is_some() && other.published_at.is_some() && other.precedes(at, ESTABLISHED);
         let old: Vec<_> = earlier.iter().rev().copied().filter(is_old).take(FOUNDERS_MAX).collect();
-        if old.is_empty() { earlier.into_iter().take(1).collect() } else { old }
+        let Some((first, later)) = earlier.split_first().filter(|_| old.is_empty()) else { return old };
+        let is_early = |other: &&Other<F>| other.published_at.is_some() && !first.precedes(other.published_at, SETTLED);
+        let early = later.iter().copied().filter(is_early).filter(|other| other.precedes(at, SETTLED));
+        [*first].into_iter().chain(early).take(FOUNDERS_MAX).collect()
     }
 
     /// The releases to try as predecessors, best first. The founders come last, so that no number of uploads uses up the walk.
@@ -130,6 +134,11 @@ mod tests {
     #[test]
     fn a_young_package_uses_its_first_release() {
         assert_eq!(chosen(&[(1, 998), (2, 999)]), ["1", "1"]);
+    }
+
+    #[test]
+    fn the_releases_of_the_first_two_weeks_follow_the_first_one() {
+        assert_eq!(chosen(&[(1, 900), (2, 903), (3, 914)])[0], "1 2");
     }
 
     #[test]

@@ -184,13 +184,15 @@ impl<'a, E: Accounted> Lineage<'a, E> {
     async fn establish(&mut self) -> Result<(), RebuildError> {
         let mut established: Vec<String> = self.remembered.iter().map(|known| known.repository.clone()).collect();
         for founder in self.founders() {
+            let is_young = founder.published_at.zip(self.at()).is_some_and(|(own, at)| at < own.plus(ESTABLISHED));
             let Some(founder) = self.download(founder).await? else { continue };
             for address in E::repositories(&founder.facts) {
                 if !has(&established, address) {
                     established.push(address.clone());
                 }
             }
-            if self.named().first().is_some_and(|named| has(&established, named)) {
+            // Of a young package only the first address counts.
+            if (is_young && !established.is_empty()) || self.named().first().is_some_and(|named| has(&established, named)) {
                 break;
             }
         }

@@ -288,3 +288,12 @@ async fn a_link_in_a_mirror_is_a_redirect() {
     package.upload("1.1.1", &json!({ "repository": "heir/demo" }), &[INDEX], 1);
     assert_eq!(package.answers(["1.1.1"]).await, ["not-in-repository"]);
 }
+
+#[tokio::test]
+async fn a_release_that_only_reserves_the_name_leaves_the_address_to_the_next_one() {
+    for (first, expected) in [(json!({ "repository": null }), "reproduced"), (json!({ "repository": "gone/demo" }), "new-repository")] {
+        let mut package = Package::honest();
+        package.upload("0.0.1", &first, &[], 95);
+        assert_eq!(package.answers(["1.1.0"]).await, [expected]);
+    }
+}
