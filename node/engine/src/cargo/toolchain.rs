@@ -5,6 +5,7 @@
 //! such a server it comes from conda-forge.
 
 mod dist;
+mod former;
 mod installed;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,12 +18,13 @@ use quorate_proto::result::Tool;
 use semver::Version;
 use tokio::sync::OnceCell;
 
+use crate::build_dir::BuildError;
 use crate::ecosystem::{Context, ToolchainUse};
 use crate::toolchain::download::DownloadError;
 use crate::toolchain::{How, Kind, Provenance, Toolchain, ToolchainCache};
+pub use former::Building;
 pub use installed::{Installed, installed};
 use quorate_registries::cache::digest_of_file;
-use quorate_registries::cargo::index::Registry;
 
 /// Largest cargo program to keep, in bytes.
 const PROGRAM_BYTES_MAX: u64 = 1 << 30;
@@ -80,6 +82,15 @@ pub enum ToolchainError {
         /// The cause.
         #[source]
         source: Box<DownloadError>,
+    },
+    /// No longer occurs, because cargo is not compiled.
+    #[error("building cargo 1.{minor} failed")]
+    Build {
+        /// The minor version.
+        minor: u64,
+        /// The cause.
+        #[source]
+        source: Box<BuildError>,
     },
     /// The cache of toolchains could not be read or written.
     #[error("reading or writing a cached toolchain failed")]
@@ -155,16 +166,6 @@ impl Cargos {
             DownloadError::NotOffered { .. } => ToolchainError::NotOffered { minor, reason: error.to_string() },
             source => ToolchainError::Download { minor, source: Box::new(source) },
         })
-    }
-
-    /// The former name of [`Self::version`].
-    pub async fn exact(&self, minor: u64, _: &Registry) -> Result<Cargo, ToolchainError> {
-        self.version(minor).await
-    }
-
-    /// The former name of [`Self::download`].
-    pub async fn bring(&self, minor: u64, _: &Registry) -> Result<Toolchain, ToolchainError> {
-        self.download(minor).await
     }
 
     /// The available cargo that is nearest to a minor version: the first at or after it, else the last.
