@@ -118,6 +118,13 @@ impl Standing {
         }
     }
 
+    /// Keeps an old commit under a new version from looking like a harmless difference, which a standing vouch could clear.
+    pub fn as_far_as_believable(self, conclusion: Conclusion) -> Conclusion {
+        use Conclusion::{IncompleteSource, InertData, LikePredecessor, OtherPacking};
+        let is_harmless = matches!(conclusion, InertData | LikePredecessor | IncompleteSource | OtherPacking);
+        if is_harmless && !self.is_believable { Conclusion::NotInRepository } else { conclusion }
+    }
+
     fn accusation(self, tie: Tie, ledger: &Ledger, outcome: &Outcome) -> Option<Conclusion> {
         // Without a predecessor, a build that did not finish might have made anything.
         let is_comparable = self.has_manifest && matches!(outcome, Outcome::Different { .. } | Outcome::NotAttempted { .. });

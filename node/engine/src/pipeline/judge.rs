@@ -109,6 +109,7 @@ impl<E: Accounted> Judged for E {
                 ledger.narrow(weights.new_in(&survey.published));
                 record.lap("control");
             }
+            conclusion = survey.standing.as_far_as_believable(conclusion);
             if let Some(shortfall) = Shortfall::of(&survey, (&ledger, conclusion), &finding.outcome, rebuilt) {
                 (conclusion, finding) = shortfall.instead_of(finding);
             }

@@ -219,7 +219,10 @@ async fn an_old_commit_does_not_pass_because_the_uploader_names_it() {
     }
     package.upload("1.2.1", &Value::Null, &[INDEX], 1);
     package.release.listed[3].commit = package.release.listed[0].commit.clone();
-    assert_eq!(package.answers(["1.2.0", "1.2.1"]).await, ["reproduced", "not-in-repository"]);
+    package.upload("1.2.2", &Value::Null, &[INDEX, ("NOTES.md", "Hello")], 1);
+    package.release.listed[4].commit = package.release.listed[0].commit.clone();
+    let expected = ["reproduced", "not-in-repository", "not-in-repository, data NOTES.md"];
+    assert_eq!(package.answers(["1.2.0", "1.2.1", "1.2.2"]).await, expected);
 }
 
 #[tokio::test]
