@@ -311,6 +311,7 @@ const MOVES: &[(&str, usize)] = &[
     ("node/engine/src/environment/cache_entry.rs", 1),
     ("node/engine/src/environment/image/layer.rs", 1),
     ("node/engine/src/environment/rootfs.rs", 1),
+    ("node/engine/src/pypi/fetch/environment.rs", 1),
     ("node/engine/src/sandbox/removal.rs", 1),
     ("node/engine/src/toolchain.rs", 2),
     ("node/src/daemon/disk.rs", 1),

@@ -279,10 +279,9 @@ impl Ecosystem for Npm {
             _ => {}
         }
         let (packer, manager) = match (self.context.toolchains, packer::packer(&release.facts.archive, project, date)) {
-            (ToolchainUse::Machine, _) => (Packer::Npm, None),
             (ToolchainUse::Exact, packer) if attempt.is_own() => (packer, manager::own(project, date)),
             // yarn packs only what it has installed.
-            (ToolchainUse::Exact, Packer::Yarn(_)) => (Packer::Npm, None),
+            (ToolchainUse::Machine, _) | (ToolchainUse::Exact, Packer::Yarn(_)) => (Packer::Npm, None),
             (ToolchainUse::Exact, packer) => (packer, None),
         };
         let recipe = project.publication.as_ref().and_then(|publication| Recipe::of(publication, &laid_out.folder));

@@ -23,7 +23,7 @@ pub(crate) enum Command {
     /// List the installed and the cached build tools
     List(List),
     /// Download a build tool into the cache
-    Fetch(Fetch),
+    Fetch(Box<Fetch>),
     /// Remove cached build tools that were not used for some time
     Prune(Prune),
 }

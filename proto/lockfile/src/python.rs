@@ -21,6 +21,7 @@ use crate::{Digest, Entry, Source};
 
 /// A published file, as most of these formats list it.
 #[derive(Deserialize)]
+#[expect(clippy::struct_field_names, reason = "the formats name the keys")]
 struct File {
     #[serde(default)]
     hash: Option<String>,

@@ -68,8 +68,8 @@ impl Target {
     /// Divides the files that an entry pins, or else those in `names`.
     pub fn choose(&self, entry: &Entry, names: &Names) -> Choice {
         let pinned = entry.sha256();
-        let named = |(digest, name): &(Digest, String)| File { name: Some(name.clone()), sha256: Some(*digest) };
-        let published: Vec<_> = names.iter().filter(|(digest, _)| pinned.is_empty() || pinned.contains(digest)).map(named).collect();
+        let file = |(digest, name): &(Digest, String)| File { name: Some(name.clone()), sha256: Some(*digest) };
+        let published: Vec<_> = names.iter().filter(|(digest, _)| pinned.is_empty() || pinned.contains(digest)).map(file).collect();
         let locked: Vec<_> = entry.installation.files.iter().filter(|_| !pinned.is_empty()).cloned().collect();
         // uv believes the names in its lock file, and pip and Poetry those of the registry.
         let views = [completed(&locked, &published, &pinned), completed(&published, &locked, &pinned)];

@@ -107,7 +107,7 @@ async fn send(session: &Session, args: &Args, draft: &Draft, shown: String, form
     let unheard = format!("your own policy does not let {} vouch for this package, so your verdicts stay as they are", key.signer_id());
     let notes = Vec::from_iter(signed.iter().any(|one| !policy.hears(one.declaration())).then_some(unheard));
     // Who was asked has seen the draft.
-    let text = if args.yes { shown } else { String::new() } + &draft.outcome(&sent);
+    let text = if args.yes { shown } else { String::new() } + &Draft::outcome(&sent);
     Ok(VouchView { draft: Some(draft), declared: &sent, notes: &notes }.answer(text, Exit::Met, format))
 }
 
@@ -143,8 +143,8 @@ async fn withdraw(session: &Session, args: &Args, files: &[Assessment], format: 
     own.retain(is_meant);
     ensure!(!own.is_empty(), "no vouch of this key clears that. To take back all for a package, name it without a version");
     let retraction = |one: &VerifiedDeclaration| Retraction { signer, signed_at, statement: one.digest(), reason: args.reason.clone() };
-    let signed: Result<Vec<_>, _> = own.iter().map(|one| Declaration::Retraction(retraction(one)).sign(&key)).collect();
-    let sent = declarations::send(&session.server, &signed.context("signing the retractions")?).await?;
+    let retractions: Result<Vec<_>, _> = own.iter().map(|one| Declaration::Retraction(retraction(one)).sign(&key)).collect();
+    let sent = declarations::send(&session.server, &retractions.context("signing the retractions")?).await?;
     let ids: BTreeSet<_> = own.iter().filter_map(|one| one.declaration().id()).map(plain).collect();
     let text = format!("{} of {} taken back\n", count(sent.len(), "signed statement"), Vec::from_iter(ids).join(", "));
     Ok(VouchView { declared: &sent, ..VouchView::default() }.answer(text, Exit::Met, format))

@@ -38,8 +38,8 @@ impl Recipes {
             names.retain(|name| FOLDERS.iter().any(|known| folder.ends_with(known)) || is_build_file(&name.to_ascii_lowercase()));
             names.sort();
             recipes.has_goreleaser |= names.iter().any(|name| name.contains("goreleaser"));
-            let room = FILES_MAX - recipes.texts.len();
-            recipes.texts.extend(names.into_iter().filter_map(|name| text(folder.join(name))).take(room));
+            let left = FILES_MAX - recipes.texts.len();
+            recipes.texts.extend(names.into_iter().filter_map(|name| text(folder.join(name))).take(left));
         }
         recipes
     }

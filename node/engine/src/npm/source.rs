@@ -33,6 +33,7 @@ const LICENCES: [&str; 6] = ["LICENSE", "LICENSE.md", "LICENSE.txt", "LICENCE", 
 
 /// An npm package in a source tree.
 #[derive(Clone, Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub struct Project {
     /// Its `package.json`.
     pub manifest: Value,

@@ -70,8 +70,7 @@ pub async fn fetch(build_dir: &BuildDir, plan: &BuildPlan, machine: TimeMachine)
     build_dir.hand_over()?;
     let proxy = Proxy::start(|recorder| machine.clone().routes(recorder))?;
     // Kept environments are those of this machine's interpreters. In a build image, its own pip installs.
-    let plain = build_dir.is_on_host().then(Vec::new);
-    let mut rounds = Rounds { build_dir, plan, machine, proxy, plain, inputs: Inputs::default() };
+    let mut rounds = Rounds { build_dir, plan, machine, proxy, plain: build_dir.is_on_host().then(Vec::new), inputs: Inputs::default() };
     let (ended, inputs) = (rounds.run().await, rounds.inputs());
     match ended {
         Ok(()) => Ok(inputs),

@@ -116,8 +116,8 @@ impl Product {
         if let Some(own) = chosen.iter().find(|package| package.name == name) {
             return vec![own];
         }
-        let texts = chosen.iter().flat_map(|package| self.requirements(package)).filter(|text| name_of(text) == name);
-        let tests: Vec<_> = texts.map(meets).collect();
+        let required = chosen.iter().flat_map(|package| self.requirements(package)).filter(|text| name_of(text) == name);
+        let tests: Vec<_> = required.map(meets).collect();
         index.iter().filter(|package| package.name == name && tests.iter().all(|test| test(package))).collect()
     }
 }

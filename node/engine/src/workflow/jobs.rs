@@ -195,9 +195,9 @@ fn version_in(text: &str, tool: Tool) -> Option<String> {
         _ => &[],
     };
     let lines = || text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
-    let named = lines().find_map(|line| line.split_once(' ').filter(|(name, _)| names.contains(name)).map(|(_, version)| version.trim()));
+    let stated = lines().find_map(|line| line.split_once(' ').filter(|(name, _)| names.contains(name)).map(|(_, version)| version.trim()));
     let is_version = |word: &&str| word.len() <= 32 && word.chars().all(|c| c.is_ascii_alphanumeric() || "./*-".contains(c));
-    named.or_else(|| lines().next()).filter(is_version).map(str::to_owned)
+    stated.or_else(|| lines().next()).filter(is_version).map(str::to_owned)
 }
 
 /// The package managers that a command such as `npm install -g npm@11` or `corepack prepare pnpm@9` installs.

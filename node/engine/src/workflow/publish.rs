@@ -78,8 +78,8 @@ pub(super) fn all(file: &Path, jobs: &[Linked], kind: PackageType) -> Vec<(Rank,
         let named = cut(&linked.job, signs.actions, |words| signs.publishes(words));
         let is_script = named.is_none();
         let (job, publish) = named.or_else(|| cut(&linked.job, &[], is_script_call).filter(|_| signs.equips(&linked.job)))?;
-        let names = format!("{} {}", file.display(), job.name).to_ascii_lowercase();
-        let rank = Rank { is_aside: ASIDE.iter().any(|word| names.contains(word)), is_script };
+        let label = format!("{} {}", file.display(), job.name).to_ascii_lowercase();
+        let rank = Rank { is_aside: ASIDE.iter().any(|word| label.contains(word)), is_script };
         let mut needed = Vec::new();
         collect(linked, jobs, &mut BTreeSet::from([linked.job.name.as_str()]), &mut needed);
         Some((rank, Publication { file: file.to_owned(), needed, job, publish }))

@@ -99,7 +99,7 @@ impl Draft {
     }
 
     /// Says where the vouch is, and how to take it back.
-    pub(super) fn outcome(&self, sent: &[Sent]) -> String {
+    pub(super) fn outcome(sent: &[Sent]) -> String {
         let mut text = String::new();
         line(&mut text, "log index", &sent.iter().map(|one| one.log_index.to_string()).collect::<Vec<_>>().join(", "));
         let _ = writeln!(text, "To take it back, run the same command with --withdraw.");

@@ -30,6 +30,7 @@ const YARN_TIME: u64 = 456_789_000;
 
 /// Facts from the bytes of a published tarball.
 #[derive(Clone, Debug, Default, PartialEq)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub struct Archive {
     /// The gzip header.
     pub gzip: GzipHeader,

@@ -41,8 +41,8 @@ fn add(manifest: &Value, known: &mut BTreeMap<String, Sibling>, ordered: &mut Ve
     let required = kinds.into_iter().filter_map(Value::as_object).flat_map(|required| required.keys().cloned());
     // The task runner nx has further requirements, under names of its own.
     let implicit = manifest["nx"]["implicitDependencies"].as_array().into_iter().flatten();
-    let named = |wanted: &Value| known.iter().find(|(name, one)| *wanted == **name || one.manifest["nx"]["name"] == *wanted);
-    let names: Vec<String> = required.chain(implicit.filter_map(named).map(|(name, _)| name.clone())).collect();
+    let find = |wanted: &Value| known.iter().find(|(name, one)| *wanted == **name || one.manifest["nx"]["name"] == *wanted);
+    let names: Vec<String> = required.chain(implicit.filter_map(find).map(|(name, _)| name.clone())).collect();
     for name in names {
         // Each package is taken once, so packages that need each other end here.
         if let Some(sibling) = known.remove(&name) {

@@ -38,8 +38,8 @@ impl PublishedMember {
         let digest = Digest::of(content);
         let names = NAMES.get(digest).unwrap_or_else(|| {
             let lf_blob = Some(content).filter(|content| content.contains(&b'\r')).and_then(converted).as_deref().map(blob_id);
-            let lfs_blob = blob_id(super::lfs::pointer_to(digest, content.len()).as_bytes());
-            let names = Self { path: String::new(), blob: blob_id(content), lf_blob, lfs_blob, executable: false };
+            let pointer = blob_id(super::lfs::pointer_to(digest, content.len()).as_bytes());
+            let names = Self { path: String::new(), blob: blob_id(content), lf_blob, lfs_blob: pointer, executable: false };
             NAMES.keep(digest, names.clone(), 3 * EMPTY_BLOB.len());
             names
         });
