@@ -49,7 +49,7 @@ use action::Located;
 use equip::Choice;
 use plan::attempts::{self, Offers};
 use plan::era::Zlib;
-use plan::manager;
+use plan::installer;
 use plan::packer::{self, Packer};
 use plan::recipe::Recipe;
 use plan::{Attempt, InstalledBy, SourceFiles, View, Work};
@@ -279,7 +279,7 @@ impl Ecosystem for Npm {
             _ => {}
         }
         let (packer, manager) = match (self.context.toolchains, packer::packer(&release.facts.archive, project, date)) {
-            (ToolchainUse::Exact, packer) if attempt.is_own() => (packer, manager::own(project, date)),
+            (ToolchainUse::Exact, packer) if attempt.is_own() => (packer, installer::own(project, date)),
             // yarn packs only what it has installed.
             (ToolchainUse::Machine, _) | (ToolchainUse::Exact, Packer::Yarn(_)) => (Packer::Npm, None),
             (ToolchainUse::Exact, packer) => (packer, None),
@@ -300,7 +300,7 @@ impl Ecosystem for Npm {
         for action in work.recipe.iter().flat_map(Recipe::actions) {
             actions.push(Located::find(action, &self.context).await?);
         }
-        let node = project.publication.as_ref().and_then(|publication| Some(manager::loose(publication.tool(Tool::Node)?)?.major));
+        let node = project.publication.as_ref().and_then(|publication| Some(installer::loose(publication.tool(Tool::Node)?)?.major));
         let (mut bench, zlib, assists) = self.bench(release, Choice { date, rank: setup.rank, node }, &work).await?;
         bench.variables.extend(work.recipe.iter().flat_map(|recipe| variables_of_runner(recipe, candidate)));
         let assists = [assists, work.assists.clone()].concat();

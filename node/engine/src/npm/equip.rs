@@ -11,7 +11,7 @@ use super::Npm;
 use super::environment::machine;
 use super::plan::Work;
 use super::plan::era::{self, Basis, NEWEST, Pair, Zlib};
-use super::plan::manager::Manager;
+use super::plan::installer::Manager;
 use super::plan::packer::{self, Packer};
 use super::rebuild::bench::{Bench, Equipment, Program};
 use super::rebuild::replay;

@@ -6,7 +6,7 @@
 pub mod attempts;
 pub mod era;
 mod install;
-pub mod manager;
+pub mod installer;
 pub mod packer;
 pub mod recipe;
 pub mod rewrite;
@@ -27,7 +27,7 @@ use crate::npm::release::Facts;
 use crate::npm::source::Project;
 pub use attempts::{Attempt, Setup, View};
 pub use install::{Install, InstalledBy};
-use manager::Manager;
+use installer::Manager;
 use packer::{Packer, stamp};
 use recipe::Recipe;
 use rewrite::{Rewrite, rewrite};

@@ -18,7 +18,7 @@ use crate::ecosystem::assist;
 use crate::npm::action;
 use crate::npm::fetch::KEPT;
 use crate::npm::fetch::own::LACKING;
-use crate::npm::plan::manager::Manager;
+use crate::npm::plan::installer::Manager;
 use crate::npm::plan::packer::Packer;
 use crate::npm::plan::recipe::Chore;
 use crate::npm::plan::scripts::{Owner, Step};

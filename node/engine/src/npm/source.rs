@@ -12,7 +12,7 @@ use quorate_registries::npm::packument::{version, word};
 use semver::Version;
 use serde_json::Value;
 
-use crate::npm::plan::manager::declared_in;
+use crate::npm::plan::installer::declared_in;
 use crate::npm::release::manifest as release_manifest;
 use crate::resolve::ResolveError;
 use crate::source::tree;

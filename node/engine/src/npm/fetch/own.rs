@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::npm::plan::manager::Manager;
+use crate::npm::plan::installer::Manager;
 use crate::npm::plan::{Install, InstalledBy, inside};
 use crate::npm::proxy::PORT;
 use crate::npm::rebuild::bench::Program;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use quorate_proto::result::Assist;
 
-use super::manager::{self, Manager};
+use super::installer::{self, Manager};
 use super::packer::{self, Packer};
 use super::recipe::Recipe;
 use super::scripts::{self, Owner, Step};
@@ -81,7 +81,7 @@ pub(super) fn plan(project: &Project, folder: &Path, steps: &[Step], context: &C
     let is_run = !steps.is_empty() || context.recipe.as_ref().is_some_and(Recipe::has_scripts);
     match context.manager.clone().filter(|manager| context.packer.manager().is_none_or(|packs| packs == *manager)) {
         Some(manager) if is_run || packs_installed(&manager, project, &context.packer) => {
-            assists.extend(manager::guess(project, &manager));
+            assists.extend(installer::guess(project, &manager));
             Some(own_install(project, folder, steps, context, manager))
         }
         _ => is_run.then(|| by_npm(project, folder, steps, context, assists)),

@@ -11,7 +11,7 @@ use std::ops::RangeInclusive;
 use quorate_registries::npm::packument::word;
 use semver::Version;
 
-use super::manager::{Manager, own, pnpm};
+use super::installer::{Manager, own, pnpm};
 use crate::npm::release::{Archive, GzipHeader};
 use crate::npm::source::{IGNORE_FILE, Project};
 

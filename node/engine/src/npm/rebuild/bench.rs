@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use quorate_proto::result::Tool;
 
 use crate::build_dir::{TOOLS, Task};
-use crate::npm::plan::manager::Manager;
+use crate::npm::plan::installer::Manager;
 use crate::npm::proxy::PORT;
 use crate::sandbox::{Mode, Network};
 
