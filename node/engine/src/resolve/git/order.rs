@@ -4,6 +4,7 @@
 use std::collections::HashSet;
 
 use quorate_proto::Digest;
+use sha1::Digest as _;
 
 use crate::source::git::Entry;
 use crate::source::line_endings::converted;
@@ -54,10 +55,10 @@ impl PublishedMember {
 
 /// Computes git's object name of a content, for repositories that use SHA-1.
 pub fn blob_id(content: &[u8]) -> String {
-    let mut hasher = ring::digest::Context::new(&ring::digest::SHA1_FOR_LEGACY_USE_ONLY);
+    let mut hasher = sha1::Sha1::new();
     hasher.update(format!("blob {}\0", content.len()).as_bytes());
     hasher.update(content);
-    data_encoding::HEXLOWER.encode(hasher.finish().as_ref())
+    data_encoding::HEXLOWER.encode(&hasher.finalize())
 }
 
 /// The match between a commit's tree and the published members.
