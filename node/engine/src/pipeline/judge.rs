@@ -20,7 +20,7 @@ use crate::account::unstamped::unstamped;
 use crate::deb::Deb;
 use crate::ecosystem::{Accounted, Ecosystem};
 use crate::finding::Finding;
-use crate::resolve::SourceTier;
+use crate::resolve::{ResolveError, SourceTier};
 
 const ONLY_INDEXED: &str = "no source has what the registry's entry adds to the file";
 
@@ -162,7 +162,10 @@ impl Engine {
                 &[SourceKind::SourceArchive, SourceKind::SourceDistribution]
             }
         };
-        self.search(target, Sources { first: Some(located.found()), fallbacks }, record).await
+        // The job will wait, whatever a commit gives that cannot verify the release.
+        let first =
+            obstacle.clone().filter(|_| !standing.is_believable).map_or_else(|| located.found(), |why| Err(ResolveError::None(why)));
+        self.search(target, Sources { first: Some(first), fallbacks }, record).await
     }
 
     /// Lists the members of a file with this digest, name and version, if the cache has it.
