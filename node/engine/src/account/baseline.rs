@@ -67,6 +67,11 @@ impl Baseline {
         self.members.contains_key(&member.key)
     }
 
+    /// SHA-256 of its content at the member's path, with a placeholder for the version.
+    pub fn unstamped(&self, member: &Member) -> Option<Digest> {
+        self.members.get(&member.key).map(|known| known.unstamped)
+    }
+
     /// Whether it had a member with this file name, in any folder.
     pub fn has_name(&self, member: &Member) -> bool {
         self.members.keys().any(|key| file_name(key) == file_name(&member.key))

@@ -40,10 +40,10 @@ pub enum Weight {
     /// It is not in code.
     #[default]
     Packing,
-    /// The package has always generated such code, and the rebuild makes none.
-    Unmade,
     /// The predecessor has it too.
     Known,
+    /// The package has always generated such code, and the rebuild makes none.
+    Unmade,
     /// It is in code, and may be the recipe's fault or not.
     Unclear,
     /// It is new code, unless a control says otherwise.
@@ -90,7 +90,7 @@ impl Weights {
 
     /// Whether the answer depends on a control.
     pub fn want_a_control(&self) -> bool {
-        (Weight::Known..Weight::New).contains(&self.heaviest())
+        matches!(self.heaviest(), Weight::Known | Weight::Unclear | Weight::Suspected)
     }
 }
 
@@ -180,10 +180,10 @@ impl<'a> Scales<'a> {
         match (open, self.control) {
             (Some(open), _) if !open.is_generated => Weight::New,
             (None, _) => Weight::Unmade,
-            _ if self.evidence.is_leftover(member) => Weight::Unclear,
+            _ if self.evidence.is_leftover(member) || self.was_constant(member) => Weight::Unclear,
             _ if tree.lacks(&member.path) || tree.expects_file(&member.path) => Weight::Unmade,
             _ if !has_neighbours || had(&|other| other.key == member.key) => Weight::Unmade,
-            (_, Some(control)) if control.lacks_alike(member) => Weight::Known,
+            (_, Some(control)) if control.lacks_alike(member) => Weight::Unmade,
             (_, Some(_)) => Weight::New,
             (_, None) if had(&is_alike) => Weight::Unclear,
             (_, None) => Weight::Suspected,
@@ -203,6 +203,12 @@ impl<'a> Scales<'a> {
             Some(_) => Weight::New,
             None => Weight::Unclear,
         }
+    }
+
+    /// Whether several predecessors had one content at the member's path, apart from their versions.
+    fn was_constant(&self, member: &Member) -> bool {
+        let contents: Vec<_> = self.evidence.baselines.iter().map(|baseline| baseline.unstamped(member)).collect();
+        matches!(&contents[..], [first @ Some(_), others @ ..] if !others.is_empty() && others.iter().all(|other| other == first))
     }
 
     fn is_misplaced(&self, member: &Member) -> bool {

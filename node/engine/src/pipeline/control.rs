@@ -54,7 +54,7 @@ impl Engine {
         };
         // Earlier files only make a difference lighter, and large ones take long to read.
         let alone = weigh(&[], None);
-        if alone.heaviest() <= Weight::Unmade {
+        if !alone.want_a_control() && alone.heaviest() != Weight::New {
             return Ok((alone, None));
         }
         let mut earlier = Vec::new();

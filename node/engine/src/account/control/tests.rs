@@ -80,7 +80,7 @@ fn only_what_is_new_accuses() {
         (comments, ["//alpha\n//juliet\nnew()", "new()"], Unclear),
         (["a\0a", "a\0b"], ["a\0c", "a\0d"], Unclear),
         (typed, ["new()|a.ts=new", "new()"], Unmade),
-        (typed, ["new()|a.ts=new|b.ts=new", "new()"], Known),
+        (typed, ["new()|a.ts=new|b.ts=new", "new()"], Unmade),
         (typed, ["new()|a.ts=new|b.js=steal()", "new()"], New),
     ] {
         assert_eq!(weighed(control, release, None)[0], expected, "{release:?} after {control:?}");
@@ -100,4 +100,12 @@ fn a_payload_that_the_control_has_too_stays_new_while_one_predecessor_lacks_it()
     let (control, release) = (["old();steal()", "old()"], ["new();steal()", "new()"]);
     assert_eq!(weighed(control, release, Some("first()"))[0], Weight::New);
     assert_eq!(weighed(control, control, Some("first()"))[0], Weight::New);
+}
+
+#[test]
+fn a_change_in_a_member_that_no_rebuild_makes_is_not_like_the_predecessor() {
+    let control = ["/* built */ ;old()|b.js=constant()", "old()"];
+    let release = ["/* built */ ;new()|b.js=constant();steal()", "new()"];
+    assert_eq!(weighed(control, release, None)[0], Weight::Unmade);
+    assert_eq!(weighed(control, release, Some(control[0]))[0], Weight::Unclear);
 }
