@@ -100,6 +100,9 @@ async fn dispatch(setup: &Setup<'_>) -> anyhow::Result<Answer> {
         },
         Command::History(args) => history::run(&setup.session()?, args, format?, paint).await,
         Command::Advise(args) => advise::run(&setup.session()?, args, format?).await,
+        Command::Vouch(args) if !args.results.is_empty() => {
+            vouch::from_results(&setup.trust()?, Times { clock: setup.now, as_of: setup.now }, args, format?)
+        }
         Command::Vouch(args) => vouch::run(&setup.session()?, args, format?, paint).await,
         Command::Order(args) => order::run(&setup.session()?, args, format?, paint).await,
         Command::Incident(args) => incident::run(&setup.session()?, args, format?, paint).await,

@@ -8,10 +8,12 @@ use quorate_proto::{ArtifactId, OperatorId, Timestamp};
 use quorate_tally::pack::Conclusion;
 use quorate_tally::{Disposition, tally_as_of};
 
+use crate::assess::{Gathered, Subject, Times, assess};
 use crate::error::Error;
 use crate::evidence::{Admission, Evidence, named_operator};
 use crate::feed_file::FeedFile;
 use crate::file::read_file;
+use crate::session::{Found, Query};
 use crate::trust::Trust;
 
 /// Longest file that is read: about 50,000 results.
@@ -32,18 +34,7 @@ pub(crate) struct Results {
 impl Results {
     /// Reads and verifies the files.
     pub(crate) fn open(files: &[impl AsRef<Path>], trust: &Trust, now: Timestamp) -> Result<Self, Error> {
-        let (mut items, mut notes) = (Vec::new(), Vec::new());
-        for path in files.iter().map(AsRef::as_ref) {
-            let bytes = read_file(path, FILE_BYTES_MAX)?;
-            if bytes.len() > FILE_BYTES_MAX {
-                return Err(Error::TooLarge(path.to_owned(), FILE_BYTES_MAX));
-            }
-            let file = FeedFile::parse(&bytes).map_err(|source| Error::Results(path.to_owned(), source))?;
-            if file.is_cut {
-                notes.push(format!("`{}` ends within a result: the rest of the file is missing", path.display()));
-            }
-            items.extend(file.items);
-        }
+        let (items, mut notes) = read(files)?;
         let enrolled = trust.policy.enrolled();
         let evidence = Evidence::check(&items, &[], &[], Admission { enrolled, certificates: &trust.certificates, now });
         notes.extend(strangers(&items, enrolled));
@@ -63,6 +54,38 @@ impl Results {
         let best = if log.is_some() { Disposition::NotEnoughEvidence } else { Disposition::Met };
         Conclusion::of(policy, &verdict, evidence.statements()).at_best(best)
     }
+}
+
+impl Found {
+    /// Assesses the artifacts that a query names in files of results, without a server.
+    pub fn in_results(trust: &Trust, files: &[impl AsRef<Path>], query: Query<'_>, times: Times) -> Result<Self, Error> {
+        let Results { notes, files: artifacts, .. } = Results::open(files, trust, times.clock)?;
+        let gathered = Gathered { items: read(files)?.0, ..Gathered::default() };
+        let is_meant = |artifact: &ArtifactId| match query {
+            Query::Packages(purls) => purls.iter().any(|purl| artifact.slot.is_of(purl)),
+            Query::File(digest, _) => artifact.digest == digest,
+        };
+        let assessments =
+            artifacts.into_iter().filter(is_meant).map(|one| assess(trust, Subject::Artifact(one), &gathered, times)).collect();
+        Ok(Self { assessments, notes, ..Self::default() })
+    }
+}
+
+/// The entries of all files, and notes on those that are cut.
+fn read(files: &[impl AsRef<Path>]) -> Result<(Vec<FeedItem>, Vec<String>), Error> {
+    let (mut items, mut notes) = (Vec::new(), Vec::new());
+    for path in files.iter().map(AsRef::as_ref) {
+        let bytes = read_file(path, FILE_BYTES_MAX)?;
+        if bytes.len() > FILE_BYTES_MAX {
+            return Err(Error::TooLarge(path.to_owned(), FILE_BYTES_MAX));
+        }
+        let file = FeedFile::parse(&bytes).map_err(|source| Error::Results(path.to_owned(), source))?;
+        if file.is_cut {
+            notes.push(format!("`{}` ends within a result: the rest of the file is missing", path.display()));
+        }
+        items.extend(file.items);
+    }
+    Ok((items, notes))
 }
 
 /// Names the operators that the policy does not enrol.

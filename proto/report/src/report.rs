@@ -153,7 +153,8 @@ impl Report {
     fn sources(&self) -> String {
         let mut kinds: BTreeMap<String, usize> = BTreeMap::new();
         for row in self.packages.iter().filter(|row| row.outcome == Outcome::Met && !row.details.sources.is_empty()) {
-            *kinds.entry(row.details.source()).or_default() += 1;
+            let vouched = if row.state == "explained" { " with a vouched difference" } else { "" };
+            *kinds.entry(row.details.source() + vouched).or_default() += 1;
         }
         let kinds: Vec<_> = kinds.iter().map(|(kind, number)| format!("{kind} ({number})")).collect();
         if kinds.is_empty() { String::new() } else { format!("passed   rebuilt from {}\n", kinds.join(", ")) }

@@ -14,7 +14,9 @@ use quorate_report::text::Paint;
 use quorate_tally::explain::Entry;
 use quorate_tally::{Proposal, Vote};
 use quorate_verify::assess::Assessment;
+use quorate_verify::assess::Times;
 use quorate_verify::session::Session;
+use quorate_verify::trust::Trust;
 use serde::{Deserialize, Serialize};
 
 use crate::input::target::{TARGETS, Target, find_all};
@@ -119,9 +121,9 @@ pub(crate) async fn run(session: &Session, targets: &[Target], format: Format, p
 }
 
 /// The vouch that would change the verdict on a file.
-pub(crate) fn proposal(session: &Session, assessment: &Assessment) -> Option<Proposal> {
-    let (policy, evidence) = (&session.trust.policy, &assessment.evidence);
-    Proposal::of(policy, &assessment.verdict, evidence.statements(), evidence.declarations(), session.times.as_of)
+pub(crate) fn proposal(trust: &Trust, times: Times, assessment: &Assessment) -> Option<Proposal> {
+    let evidence = &assessment.evidence;
+    Proposal::of(&trust.policy, &assessment.verdict, evidence.statements(), evidence.declarations(), times.as_of)
 }
 
 /// The verdict on a file with its changes and differences, as text.
@@ -176,7 +178,7 @@ impl<'a> Explanation<'a> {
             result: statement.result(),
         };
         let differences = differences(assessment, reports);
-        let advisable = proposal(session, assessment).filter(|proposal| proposal.is_advisable(&assessment.verdict));
+        let advisable = proposal(&session.trust, session.times, assessment).filter(|proposal| proposal.is_advisable(&assessment.verdict));
         Self {
             artifact: ArtifactView::from(assessment),
             results: voting(assessment).map(signed).collect(),

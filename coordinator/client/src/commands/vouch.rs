@@ -12,8 +12,9 @@ use quorate_proto::declaration::{Declaration, Retraction, VerifiedDeclaration};
 use quorate_proto::{Purl, SecretKey};
 use quorate_report::text::{Paint, count, plain};
 use quorate_tally::{Disposition, Proposal};
-use quorate_verify::assess::Assessment;
-use quorate_verify::session::Session;
+use quorate_verify::assess::{Assessment, Times};
+use quorate_verify::session::{Found, Session};
+use quorate_verify::trust::Trust;
 use serde::Serialize;
 
 use super::explain;
@@ -53,6 +54,9 @@ pub(crate) struct Args {
     /// Sign nothing, and print the vouch as an entry for your own policy
     #[arg(long)]
     entry: bool,
+    /// With --entry: ask no server, and read this file of `quorate-node audit`
+    #[arg(long, value_name = "FILE", requires = "entry")]
+    pub(crate) results: Vec<PathBuf>,
     /// Take back your vouches that clear this release. Without a version: all for the package
     #[arg(long, conflicts_with_all = ["id", "until", "entry"])]
     withdraw: bool,
@@ -74,26 +78,49 @@ pub(crate) async fn run(session: &Session, args: &Args, format: Format, paint: P
     if args.withdraw {
         return withdraw(session, args, &found.assessments, format).await;
     }
-    let proposed: Vec<_> = found.assessments.iter().filter_map(|file| Some((file, explain::proposal(session, file)?))).collect();
-    let Some(release) = only_release(&proposed)? else {
-        let state = found.assessments.iter().find(|file| file.disposition != Disposition::Met).map(|file| file.verdict.state);
-        ensure!(found.disposition() == Disposition::Met, "{}", hopeless(state));
-        let view = VouchView { notes: &["this meets your policy, so there is nothing to clear".to_owned()], ..VouchView::default() };
-        return Ok(view.answer(String::new(), Exit::Met, format));
+    let proposed = proposals(&session.trust, session.times, &found);
+    let draft = match drafted(args, &found, &proposed, session.times)? {
+        Some(draft) if !args.entry => draft,
+        draft => return unsent(draft.as_ref(), format),
     };
-    let until = args.until.map(|until| until.expiry(session.times.clock).whole_seconds());
-    ensure!(until.is_none_or(|until| until > session.times.clock), "`--until` lies in the past, so the vouch would have no effect");
-    let draft = Draft::new(release, &proposed, args.id.clone(), until, &args.reason);
-    if args.entry {
-        let notes = ["read the differences with `quorate explain`, then add this to a policy of version 5".to_owned()];
-        return Ok(VouchView { draft: Some(&draft), declared: &[], notes: &notes }.answer(draft.entry()?, Exit::Met, format));
-    }
     let mut shown = String::new();
     for (file, _) in &proposed {
         shown += &explain::findings(session, file, paint).await;
         shown.push('\n');
     }
     send(session, args, &draft, shown + &draft.human(), format).await
+}
+
+/// Prints the entry for a policy, from files of results.
+pub(crate) fn from_results(trust: &Trust, times: Times, args: &Args, format: Format) -> anyhow::Result<Answer> {
+    let found = Found::in_results(trust, &args.results, args.target.query()?, times)?;
+    ensure!(!found.assessments.is_empty(), "the files have no result about this release that counts. {}", found.notes.join(". "));
+    unsent(drafted(args, &found, &proposals(trust, times, &found), times)?.as_ref(), format)
+}
+
+fn proposals<'a>(trust: &Trust, times: Times, found: &'a Found) -> Vec<(&'a Assessment, Proposal)> {
+    found.assessments.iter().filter_map(|file| Some((file, explain::proposal(trust, times, file)?))).collect()
+}
+
+/// The vouch that the release needs. `None` if it meets the policy.
+fn drafted(args: &Args, found: &Found, proposed: &[(&Assessment, Proposal)], times: Times) -> anyhow::Result<Option<Draft>> {
+    let Some(release) = only_release(proposed)? else {
+        let state = found.assessments.iter().find(|file| file.disposition != Disposition::Met).map(|file| file.verdict.state);
+        ensure!(found.disposition() == Disposition::Met, "{}", hopeless(state));
+        return Ok(None);
+    };
+    let until = args.until.map(|until| until.expiry(times.clock).whole_seconds());
+    ensure!(until.is_none_or(|until| until > times.clock), "`--until` lies in the past, so the vouch would have no effect");
+    Ok(Some(Draft::new(release, proposed, args.id.clone(), until, &args.reason)))
+}
+
+/// The answer that sends nothing: the entry for a policy, or that none is needed.
+fn unsent(draft: Option<&Draft>, format: Format) -> anyhow::Result<Answer> {
+    let (note, text) = match draft {
+        Some(draft) => ("read the differences, then add this to a policy of version 5", draft.entry()?),
+        None => ("this meets your policy, so there is nothing to clear", String::new()),
+    };
+    Ok(VouchView { draft, declared: &[], notes: &[note.to_owned()] }.answer(text, Exit::Met, format))
 }
 
 async fn send(session: &Session, args: &Args, draft: &Draft, shown: String, format: Format) -> anyhow::Result<Answer> {

@@ -221,7 +221,7 @@ fn why(outcome: &Outcome) -> Option<String> {
             let named: Vec<_> = differences.members.iter().take(MEMBERS_NAMED_MAX).map(|difference| difference.member.as_str()).collect();
             let more = (differences.count as usize).saturating_sub(named.len());
             let more = if more > 0 { format!(", and {more} more") } else { String::new() };
-            format!("its source gives another {}{more}", named.join(", "))
+            format!("its rebuild differs in {}{more}", named.join(", "))
         }
         Outcome::BuildFailed { phase, summary } => format!("build failed in {phase}: {}", last(summary)),
         // Each kind of source has a line.

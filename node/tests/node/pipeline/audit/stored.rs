@@ -175,3 +175,21 @@ async fn a_vouch_in_a_pack_or_in_the_policy_clears_an_own_rebuild() {
         assert!(code == Some(expected) && report.contains(shown), "{options:?}: {report}{notes}");
     }
 }
+
+#[tokio::test]
+async fn the_results_of_an_audit_are_enough_to_write_a_vouch() {
+    let (home, index, file) = (Home::new(), serve(&[]).await, artifact("demo", "1.4", b"demo"));
+    let [_, _, _, _, differs, ..] = kinds(&file);
+    let policy = store(&home, vec![(file, differs)]);
+    home.write("policy.toml", &policy);
+    home.write("requirements.txt", "demo==1.4\n");
+    let options = ["--policy=policy.toml", "--results=audit.results"];
+    let audit = async || said(&home.audit(&index, &options).arg("--dir=auditor").output().await.unwrap());
+    assert_eq!(audit().await.0, Some(1));
+    let quorate = quorate_tests::programs::program(Path::new(env!("CARGO_BIN_EXE_quorate-node")).parent().unwrap(), "quorate");
+    let vouch = async |release| said(&home.command(quorate.clone(), &["vouch", release, "--entry"]).args(options).output().await.unwrap());
+    assert_eq!(vouch("demo==1.5").await.0, Some(2));
+    home.write("policy.toml", &(policy + &vouch("demo==1.4").await.1));
+    let (code, table, notes) = audit().await;
+    assert!(code == Some(0) && table.contains("with a vouched difference (1)"), "{table}{notes}");
+}
