@@ -154,7 +154,9 @@ impl<'a> Scales<'a> {
         match (self.control.map(|control| control.noise(member)), surplus) {
             (_, None) if is_of_source => Weight::New,
             _ if is_of_source && foreign > 0 => Weight::New,
-            _ if is_old => Weight::Known,
+            (Some(Some(_)), _) if is_old => Weight::Known,
+            // A publisher can forget to generate a member anew. An old file of the commit takes a fix back.
+            _ if is_old && !self.evidence.tree.originals.contains_key(&member.path) => Weight::Unclear,
             // The rebuild is exact, but for some inserted words that no predecessor had.
             (None, Some(surplus)) if is_of_source || (foreign > 0 && surplus.is_insertion) => Weight::Suspected,
             (None, _) | (Some(Some(_)), None) => Weight::Unclear,

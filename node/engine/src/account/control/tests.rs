@@ -67,6 +67,8 @@ fn only_what_is_new_accuses() {
         (exact, ["new()|b.cjs=steal()", "new()"], New),
         (exact, ["a\0b", "a\0c"], New),
         (exact, ["one();two()", "two();one()"], Unclear),
+        (exact, ["old()", "new()"], Unclear),
+        (banner, ["/* built 2024 */ ;old()", "old()"], Known),
         (exact, ["new()", "new()|b.js=left()"], Packing),
         (banner, ["/* built 2025 */ ;new()", "new()"], Known),
         (banner, ["/* built 2025 */ ;new();steal()", "new()"], New),
