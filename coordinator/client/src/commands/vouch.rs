@@ -32,7 +32,7 @@ use draft::Draft;
 /// The arguments of `vouch`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// The release that you have reviewed, such as `click==8.1.8`, or one of its files
+    /// The reviewed release, such as `click==8.1.8`, or one of its files
     #[arg(value_name = "PURL|FILE|DIGEST")]
     target: Target,
     /// Public reason, in one line
@@ -57,7 +57,7 @@ pub(crate) struct Args {
     /// With --entry: ask no server, and read this file of `quorate-node audit`
     #[arg(long, value_name = "FILE", requires = "entry")]
     pub(crate) results: Vec<PathBuf>,
-    /// Take back your vouches that clear this release. Without a version: all for the package
+    /// Take back your vouches for this release, or for a whole package
     #[arg(long, conflicts_with_all = ["id", "until", "entry"])]
     withdraw: bool,
 }
