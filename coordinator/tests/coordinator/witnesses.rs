@@ -174,12 +174,12 @@ async fn a_checkpoint_is_published_once_a_quorum_has_cosigned_it_and_results_do_
     witnesses.iter().for_each(Stand::wake);
     let after = await_published(&running, |note| note.unverified_text() != before.unverified_text()).await;
     assert!(parsed.accept_of(&place.vkey, &after).is_ok());
-    let said = fs::read_to_string(place.folder.path().join("stderr")).unwrap();
-    let (lost, back) = (said.rfind("the previous checkpoint stays published"), said.rfind("checkpoints are published again"));
-    assert!(lost.is_some() && lost < back, "{said}");
     // All three answer. The late cosignatures are added to the published checkpoint.
     await_published(&running, |note| note.signatures().len() == 4).await;
     running.stop();
+    let said = fs::read_to_string(place.folder.path().join("stderr")).unwrap();
+    let (lost, back) = (said.rfind("the previous checkpoint stays published"), said.rfind("checkpoints are published again"));
+    assert!(lost.is_some() && lost < back, "{said}");
     place.check().unwrap();
 }
 
