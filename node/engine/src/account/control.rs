@@ -84,7 +84,9 @@ impl Weights {
 
     /// The members and fields of the published file that accuse it.
     pub fn new_in<'a>(&'a self, published: &'a Inventory) -> impl Iterator<Item = (&'a Member, Option<&'a Field>)> {
-        let new = self.members.iter().filter(|(_, weight)| **weight >= Weight::Suspected);
+        // Once one is certain, no control is built that could clear the others.
+        let least = self.members.values().copied().fold(Weight::Suspected, Weight::max);
+        let new = self.members.iter().filter(move |(_, weight)| **weight == least);
         new.filter_map(|((place, field), _)| Some((published.members.get(*place)?, field.as_ref())))
     }
 
