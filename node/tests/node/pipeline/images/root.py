@@ -1,21 +1,29 @@
 """Makes a small root in the folder argv[1] from this machine's shell, Python, pip and C compiler."""
 
-import glob, os, re, shutil, subprocess, sys, sysconfig
+import glob
+import os
+import re
+import shutil
+import subprocess
+import sys
+import sysconfig
 from importlib.metadata import distribution
 
 import pip
 
-root, name = sys.argv[1], "python%d.%d" % sys.version_info[:2]
-programs = []
+major, minor = sys.version_info[:2]
+root, name = sys.argv[1], f"python{major}.{minor}"
+programs: list[str] = []
 
 
-def copy(source, to):
+def copy(source: str | None, to: str) -> None:
+    assert source, f"this machine lacks {to}"
     os.makedirs(os.path.dirname(root + to), exist_ok=True)
     shutil.copy2(source, root + to)
     programs.append(source)
 
 
-def said(*command):
+def said(*command: str) -> str:
     return subprocess.run(command, capture_output=True, text=True).stdout.strip()
 
 
@@ -28,12 +36,12 @@ for part in "cc1", "collect2":
 
 copy(os.path.realpath(getattr(sys, "_base_executable", sys.executable)), "/opt/_internal/bin/" + name)
 library = f"{root}/opt/_internal/{sys.platlibdir}/{name}"
-unused = "test site-packages idlelib tkinter lib2to3 ensurepip config-* sitecustomize.* _tkinter* _test* *.opt-?.pyc".split()
-shutil.copytree(sysconfig.get_path("stdlib"), library, ignore=shutil.ignore_patterns(*unused), ignore_dangling_symlinks=True)
+unused = "test site-packages idlelib tkinter lib2to3 ensurepip config-* sitecustomize.* _tkinter* _test* *.opt-?.pyc"
+shutil.copytree(sysconfig.get_path("stdlib"), library, ignore=shutil.ignore_patterns(*unused.split()), ignore_dangling_symlinks=True)
 shutil.copytree(pip.__path__[0], library + "/pip")
 os.mkdir(library + "/pip.dist-info")
 with open(library + "/pip.dist-info/METADATA", "w") as file:
-    file.write("Name: pip\nVersion: %s\n" % distribution("pip").version)
+    file.write(f"Name: pip\nVersion: {distribution('pip').version}\n")
 
 needed = said("ldd", *programs, *glob.glob(library + "/lib-dynload/*.so"))
 for soname, path in set(re.findall(r"(\S+) => (/\S+)", needed)):
@@ -44,4 +52,4 @@ for loader in set(re.findall(r"^\s+(/\S+) \(", needed, re.M)):
     copy(loader, loader)
 
 os.mkdir(root + "/etc")
-print("cp%d%d" % sys.version_info[:2], "/opt/_internal/bin/" + name)
+print(f"cp{major}{minor}", "/opt/_internal/bin/" + name)
