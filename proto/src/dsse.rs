@@ -187,8 +187,8 @@ impl Envelope {
 }
 
 /// The bytes that a signature over `payload` covers.
-pub(crate) fn signed_bytes(payload: Vec<u8>) -> Vec<u8> {
-    Message::of(payload).bytes
+pub(crate) fn signed_bytes(payload_type: &str, payload: &[u8]) -> Vec<u8> {
+    [&Message::begin(payload_type, payload.len()).bytes, payload].concat()
 }
 
 impl Message {

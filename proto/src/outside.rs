@@ -178,6 +178,9 @@ fn written(rebuilder: &RebuilderKey, signature: &[u8], message: &[u8]) -> Vec<u8
     [head.as_bytes(), message].concat()
 }
 
+/// The payload types of attestations. OSS Rebuild signed the second one until September 2025.
+const PAYLOAD_TYPES: [&str; 2] = [dsse::IN_TOTO_JSON, "https://in-toto.io/Statement/v1"];
+
 /// The signed bytes of an attestation, and the signatures beside them.
 #[derive(Default)]
 struct Attestation {
@@ -196,7 +199,8 @@ impl Attestation {
         }
         let signatures = signatures.filter_map(|text| base64::decode(text.as_bytes())).collect();
         let payload = base64::decode(json.get("payload")?.as_str()?.as_bytes())?;
-        Some(Self { message: dsse::signed_bytes(payload), signatures })
+        let payload_type = json.get("payloadType").and_then(Value::as_str).filter(|named| PAYLOAD_TYPES.contains(named));
+        Some(Self { message: dsse::signed_bytes(payload_type.unwrap_or(PAYLOAD_TYPES[0]), &payload), signatures })
     }
 }
 
@@ -211,7 +215,11 @@ type Said = (FileName, Digest, Agreement);
 /// Reads signed bytes. Those of a DSSE envelope have a few words before the JSON.
 fn said(message: &[u8]) -> Option<Said> {
     let json = &message[message.iter().position(|byte| *byte == b'{')?..];
-    if dsse::signed_bytes(json.to_vec()) == message { of_provenance(json) } else { of_link(message) }
+    if PAYLOAD_TYPES.iter().any(|payload_type| dsse::signed_bytes(payload_type, json) == message) {
+        of_provenance(json)
+    } else {
+        of_link(message)
+    }
 }
 
 #[derive(Deserialize)]

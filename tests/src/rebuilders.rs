@@ -42,6 +42,11 @@ impl OssRebuild {
 
     /// The attestation bundle about a published file: the comparison with the file that was rebuilt, and the build.
     pub fn bundle(&self, artifact: &ArtifactId, rebuilt: Digest) -> String {
+        self.bundle_as("application/vnd.in-toto+json", artifact, rebuilt)
+    }
+
+    /// The same, signed with this payload type.
+    pub fn bundle_as(&self, kind: &str, artifact: &ArtifactId, rebuilt: Digest) -> String {
         let (file, published, rebuilt) = (&artifact.slot.file, artifact.digest.to_hex(), rebuilt.to_hex());
         let address = format!("https://registry.example/files/{file}");
         let of_kind = |kind: &str| format!(r#""buildType":"https://docs.oss-rebuild.dev/builds/{kind}@v0.1""#);
@@ -52,12 +57,11 @@ impl OssRebuild {
         );
         let built = format!(r#"{},"externalParameters":{{"artifact":"{file}"}},"resolvedDependencies":[]"#, of_kind("Rebuild"));
         [(subject(file.as_str(), &published), compared), (subject(&format!("rebuild/{file}"), &rebuilt), built)]
-            .map(|(subject, definition)| self.sign(&subject, &definition) + "\n")
+            .map(|(subject, definition)| self.sign(kind, &subject, &definition) + "\n")
             .concat()
     }
 
-    fn sign(&self, subject: &str, definition: &str) -> String {
-        let kind = "application/vnd.in-toto+json";
+    fn sign(&self, kind: &str, subject: &str, definition: &str) -> String {
         let payload = format!(
             r#"{{"_type":"https://in-toto.io/Statement/v1","predicateType":"https://slsa.dev/provenance/v1",{subject},"predicate":{{"buildDefinition":{{{definition}}}}}}}"#
         );

@@ -67,3 +67,14 @@ fn an_attestation_counts_for_the_named_file_with_these_bytes_only() {
     assert_eq!(of_build, Err(OutsideError::SaysNothing));
     assert_eq!(OutsideResult::verify(&vec![b'a'; OUTSIDE_BYTES_MAX + 1]).unwrap_err().name(), "oversized");
 }
+
+#[test]
+fn older_attestations_of_oss_rebuild_count_and_those_of_other_types_do_not() {
+    let (click, service) = (artifact("click", "8.1.8", b"click"), OssRebuild::new());
+    let counts = |kind: &str| {
+        let bundle = service.bundle_as(kind, &click, click.digest);
+        let bytes = OutsideResult::assemble(&service.key(), bundle.lines().next().unwrap());
+        OutsideResult::verify(&bytes).is_ok_and(|result| result.is_about(&click))
+    };
+    assert!(counts("https://in-toto.io/Statement/v1") && !counts("application/json"));
+}
