@@ -31,7 +31,7 @@ const ALERTS_MAX: usize = 20_000;
 const RECORDS_MAX: usize = 65_534;
 
 /// The version of the schema that the records follow.
-const SCHEMA_VERSION: &str = "1.7.0";
+const SCHEMA_VERSION: &str = "1.7.5";
 
 /// What a record says about one file of its release, or about one advisory.
 struct Found {
@@ -134,11 +134,14 @@ fn by_release(files: Vec<Found>) -> BTreeMap<Purl, Vec<Found>> {
 fn record(files: &[Found]) -> (String, Vec<u8>) {
     let release = &files[0].release;
     let (ecosystem, name) = release.to_osv().unzip();
-    let id = format!("QUORATE-{}", &Digest::of(unqualified(release).as_bytes()).to_hex()[..16]);
+    // The schema wants `x_` before a prefix that is not registered. Scanners' lists of ignored ids may have the one without.
+    let alias = format!("QUORATE-{}", &Digest::of(unqualified(release).as_bytes()).to_hex()[..16]);
+    let id = format!("x_{alias}");
     let times = || files.iter().map(|file| file.time);
     let mut record = json!({
         "schema_version": SCHEMA_VERSION,
         "id": id,
+        "aliases": [alias],
         "published": times().min(),
         "modified": times().max(),
         "summary": files.iter().max_by_key(|file| file.rank).map(|file| &file.summary),

@@ -197,11 +197,16 @@ impl Receiver {
         }
     }
 
-    /// Sends news until it is accepted.
+    /// Sends news until it is accepted. For a receiver that is gone it never returns.
     async fn deliver(&self, news: &News) {
         let (refused, mut pause) = (self.metrics.alerts_refused.get_or_create(&self.label()).clone(), PAUSE_MIN);
         while let Err(refusal) = self.way.send(news, self.address.as_deref()).await {
             refused.inc();
+            // The Standard Webhooks specification says so. The place stays, so nothing is lost.
+            if matches!(refusal, Refusal::Status { status: 410, .. }) {
+                tracing::error!(receiver = self.name, "the webhook is gone (status 410) and is disabled: correct its address, and restart");
+                return std::future::pending().await;
+            }
             tracing::warn!(receiver = self.name, id = news.id(), error = &refusal as &dyn std::error::Error, "an alert is sent again");
             let asked = if let Refusal::Status { wait, .. } = refusal { wait.unwrap_or_default() } else { Duration::ZERO };
             sleep(pause.max(asked.min(ASKED_PAUSE_MAX))).await;

@@ -108,14 +108,14 @@ impl ArtifactData {
                 h2 id="votes" { "Votes" }
                 table class="list votes-table" {
                     (columns(&["Operator", "Result", "Source", "Tools", "Finished (UTC)", "Log entry"], &["Log entry"]))
-                    tbody { @for vote in verdict.votes.iter().take(VOTES_SHOWN) { (self.vote_row(vote)) } }
+                    tbody { @for vote in verdict.votes.iter().take(VOTES_SHOWN) { (self.vote_row(verdict, vote)) } }
                 }
             }
         }
     }
 
-    fn vote_row(&self, vote: &Vote) -> Markup {
-        let (style, mark, says) = words::ballot(&vote.ballot);
+    fn vote_row(&self, verdict: &Verdict, vote: &Vote) -> Markup {
+        let (style, mark, says) = words::ballot_on(verdict, &vote.ballot);
         let rests_on = self.result_of(vote);
         html! {
             tr class={ "v-" (style) } {

@@ -1,5 +1,6 @@
 //! Renders declarations: advisories, vouches, revocations and retractions, with their effect under this coordinator's policy.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use maud::{Markup, html};
@@ -8,7 +9,7 @@ use quorate_proto::verified::VerifiedStatement;
 use quorate_proto::{Digest, OperatorId, Purl, PurlPattern, Timestamp};
 use quorate_tally::{Declarations, Policy};
 
-use super::layout::{columns, package_path};
+use super::layout::{advisory_path, columns, package_path, signer};
 use super::words;
 use crate::store::Store;
 
@@ -18,6 +19,8 @@ const DECLARED_SHOWN: usize = 25;
 /// The newest declarations of some kind.
 pub(super) struct Declared {
     rows: Vec<(u64, Arc<VerifiedDeclaration>)>,
+    /// For the row of an advisory with several statements, the number of the others.
+    others: BTreeMap<u64, usize>,
     more: bool,
     known: Arc<Declarations>,
 }
@@ -25,11 +28,26 @@ pub(super) struct Declared {
 impl Declared {
     pub(super) fn load(store: &Store, is_meant: impl Fn(&VerifiedDeclaration) -> bool) -> Self {
         let known = store.declarations();
-        let newest = known.all().rev().filter(|(_, one)| is_meant(one)).take(DECLARED_SHOWN + 1);
-        let mut rows: Vec<_> = newest.map(|(leaf, one)| (leaf, Arc::clone(one))).collect();
-        let more = rows.len() > DECLARED_SHOWN;
-        rows.truncate(DECLARED_SHOWN);
-        Self { rows, more, known }
+        let (mut rows, mut others, mut groups, mut more) = (Vec::new(), BTreeMap::new(), BTreeMap::new(), false);
+        for (leaf, one) in known.all().rev().filter(|(_, one)| is_meant(one)) {
+            // One row stands for all statements of an advisory, and one for all their retractions.
+            let said = match one.declaration() {
+                Declaration::Retraction(back) => known.leaf_of(&back.statement).and_then(|leaf| known.at(leaf)).map(|it| it.declaration()),
+                said => Some(said),
+            };
+            let id = said
+                .and_then(|said| if let Declaration::Advisory(advisory) = said { Some((&advisory.id, &advisory.reason)) } else { None });
+            let group = id.map(|id| (id, one.signer(), one.declaration().kind(), known.retracted_at(one).is_some()));
+            match group.as_ref().and_then(|group| groups.get(group)) {
+                Some(first) => *others.entry(*first).or_default() += 1,
+                None if rows.len() == DECLARED_SHOWN => more = true,
+                None => {
+                    groups.extend(group.map(|group| (group, leaf)));
+                    rows.push((leaf, Arc::clone(one)));
+                }
+            }
+        }
+        Self { rows, others, more, known }
     }
 
     /// What an operator declared: keys that it revoked, and results that it took back.
@@ -59,9 +77,12 @@ impl Declared {
                     @let said = one.declaration();
                     tr {
                         td data-label="Declared" { strong { (said.kind()) } span class="detail" { (self.effect(one, policy, now)) } }
-                        td data-label="About" class="break" { (self.about(said)) }
+                        td data-label="About" class="break" {
+                            (self.about(said))
+                            @if let Some(others) = self.others.get(leaf) { span class="detail" { "and " (others) " more of this advisory" } }
+                        }
                         td data-label="Reason" class="break" { (words::plain(said.reason(), 200)) }
-                        td data-label="By" class="break" { (words::plain(&policy.name_of_signer(&one.signer()), 80)) }
+                        td data-label="By" class="break" { (signer(policy, one.signer())) }
                         td data-label="Signed (UTC)" class="time" { (words::time(said.signed_at())) span class="detail" { "log entry " (words::number(*leaf)) } }
                     }
                 } }
@@ -87,7 +108,7 @@ impl Declared {
     fn about(&self, said: &Declaration) -> Markup {
         html! { @match said {
             Declaration::Advisory(Advisory { id, digest, package, .. }) => {
-                (words::plain(id, 64)) ": "
+                a href=(advisory_path(id)) { (words::plain(id, 64)) } ": "
                 @if let Some(digest) = digest { (file(digest)) }
                 @if let Some(pattern) = package { (packages(pattern)) }
             }

@@ -114,7 +114,7 @@ impl Incidents {
             }
         }
         let (drills, all_drills) = in_log(store, policy, DRILLS_SHOWN)?;
-        let advised = Advised::without_verdicts(store, policy)?;
+        let advised = Advised::about(store, policy, |_| true);
         Ok(Self { advised, urgent, more: page.next.is_some(), declared: Declared::load(store, |_| true), drills, all_drills })
     }
 

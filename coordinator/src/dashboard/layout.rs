@@ -1,9 +1,9 @@
 //! Renders the frame around every page, and the pieces that several pages use.
 
 use maud::{DOCTYPE, Markup, html};
-use quorate_proto::{ArtifactId, OperatorId, Purl};
+use quorate_proto::{ArtifactId, OperatorId, Purl, SignerId};
 use quorate_report::page;
-use quorate_tally::{Flag, State, Verdict};
+use quorate_tally::{Flag, Policy, State, Verdict};
 
 use super::words;
 
@@ -91,11 +91,17 @@ pub(super) fn votes(verdict: &Verdict) -> Markup {
     html! {
         span class="votes" role="img" aria-label=(counted) title=(counted) {
             @for vote in verdict.votes.iter().take(DOTS_SHOWN) {
-                span class={ "dot v-" (words::ballot(&vote.ballot).0) } {}
+                span class={ "dot v-" (words::ballot_on(verdict, &vote.ballot).0) } {}
             }
         }
         (tally(verdict))
     }
+}
+
+/// Renders the name that the policy has for a key, or else its first digits.
+pub(super) fn signer(policy: &Policy, key: SignerId) -> Markup {
+    let name = policy.name_of_signer(&key);
+    html! { @if name == key.to_string() { code title=(name) { (words::short(&name)) "…" } } @else { (words::plain(&name, 80)) } }
 }
 
 /// Renders the numbers of votes.
@@ -111,6 +117,11 @@ pub(super) fn package_path(package: &Purl) -> String {
 /// Returns the address of the feed of alerts about a package.
 pub(super) fn feed_path(package: &Purl) -> String {
     format!("/api/v1/alerts.atom?package={}", encoded(&package.to_string()))
+}
+
+/// Returns the address at which an advisory is shown with all that it names.
+pub(super) fn advisory_path(id: &str) -> String {
+    format!("/search?q={}", encoded(id))
 }
 
 /// Returns the address of an operator's page.

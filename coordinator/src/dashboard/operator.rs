@@ -145,7 +145,7 @@ impl Operator {
                 table class="list" {
                     (columns(&["Result", "File", "Verdict", "Finished (UTC)", "Log entry"], &["Log entry"]))
                     tbody { @for (leaf, statement, state) in &self.results {
-                        @let (style, mark, says) = words::outcome(statement.result());
+                        @let (style, mark, says) = words::on_state(state.unwrap_or(State::Pending), words::outcome(statement.result()));
                         tr {
                             td data-label="Result" { span class={ "says v-" (style) } { span class="mark" aria-hidden="true" { (mark) } (says) } @if self.declared.silence(statement) { span class="detail" { "does not count any more" } } }
                             td data-label="File" class="pkg" { a class="break" href=(artifact_path(statement.artifact())) { (words::plain(statement.artifact().slot.file.as_str(), 120)) } }

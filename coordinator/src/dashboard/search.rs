@@ -28,12 +28,13 @@ const NAMED_LOOKS_MAX: usize = 5_000;
 const NAMES_MAX: usize = 50_000;
 
 /// What people can type, for the empty page.
-const EXAMPLES: [(&str, &str); 5] = [
+const EXAMPLES: [(&str, &str); 6] = [
     ("click", "a package, in every registry"),
     ("click 8.1.8", "a release; also click==8.1.8, npm:left-pad@1.3.0 or @babel/parser@7.23.0"),
     ("pkg:pypi/click@8.1.8", "a package URL"),
     ("click-8.1.8-py3-none-any.whl", "a published file"),
     ("sha256:63c132bb…", "the SHA-256 of a published file, or its first eight digits"),
+    ("TEAM-9", "the id of an advisory"),
 ];
 
 #[derive(Deserialize)]
@@ -50,6 +51,8 @@ pub(super) struct Search {
     files: Vec<ArtifactId>,
     table: Chooser,
     advised: Advised,
+    /// Whether the text is the id of that advisory.
+    is_advisory: bool,
     /// Packages with similar names. Only if nothing was found.
     similar: Vec<Purl>,
 }
@@ -83,6 +86,10 @@ impl Search {
             let is_file = bulletin.digest().zip(typed.digest.as_ref()).is_some_and(|(named, first)| named.as_bytes().starts_with(first));
             is_file || typed.packages.iter().any(|package| bulletin.concerns(package))
         });
+        let with_id = Advised::with_id(store, policy, &search.text);
+        if !with_id.is_empty() {
+            (search.advised, search.is_advisory) = (with_id, true);
+        }
         search.table = Chooser::load(store, search.files.clone())?;
         Ok(search)
     }
@@ -90,6 +97,7 @@ impl Search {
     /// The address of the page that was meant, if nothing else can be.
     pub(super) fn only(&self) -> Option<String> {
         match (self.packages.as_slice(), self.files.as_slice()) {
+            _ if self.is_advisory => None,
             ([package], []) => Some(package_path(package)),
             ([], [file]) => Some(artifact_path(file)),
             _ => None,
@@ -147,6 +155,8 @@ impl Search {
             (self.advised.render())
             @if self.text.is_empty() {
                 (examples())
+            } @else if self.is_advisory && self.is_empty() {
+                p class="quiet" { "To find what was built with these, use " code { "quorate affected --advisory " (words::plain(&self.text, 64)) } "." }
             } @else if self.is_empty() {
                 (self.nearest())
             } @else {
@@ -159,6 +169,7 @@ impl Search {
     fn heading(&self) -> &'static str {
         match (self.text.is_empty(), self.is_empty()) {
             (true, _) => "Search",
+            _ if self.is_advisory => "Advisory",
             (_, true) if !self.advised.is_empty() => "Named by an advisory",
             (_, true) => "Nothing found",
             _ => "Several matches",

@@ -244,6 +244,16 @@ pub(super) fn anomaly(kind: AnomalyKind) -> String {
     word(&kind).replace('-', " ")
 }
 
+/// Like [`ballot`], but agreement with a compromised file is not shown as good: its source is as bad as the file.
+pub(super) fn ballot_on(verdict: &Verdict, cast: &Ballot) -> (&'static str, &'static str, &'static str) {
+    on_state(verdict.state, ballot(cast))
+}
+
+/// Takes the colour and the tick from the words of an agreeing vote or result, if the file is compromised.
+pub(super) fn on_state(state: State, words: (&'static str, &'static str, &'static str)) -> (&'static str, &'static str, &'static str) {
+    if state == State::Compromised && words.0 == "agree" { ("absent", "=", words.2) } else { words }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

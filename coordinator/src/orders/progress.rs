@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use quorate_proto::order::{Order, VerifiedOrder};
-use quorate_proto::{ArtifactId, ArtifactSlot, Digest, FileName, Purl, Timestamp};
+use quorate_proto::{ArtifactId, ArtifactSlot, Digest, FileName, Purl};
 use quorate_tally::share::Kind;
 use serde::Serialize;
 
@@ -42,15 +42,15 @@ struct FileRow {
     state: Option<&'static str>,
     /// Those that have committed to a result since the order was signed, and have not revealed it.
     committed: usize,
-    /// Those with a result.
+    /// Those with a result, other than one that was built in the way of another order.
     results: usize,
-    /// Those with a result that is newer than the order.
+    /// Those with a result that is newer than the order, and was built as it says.
     new: usize,
 }
 
 impl Progress {
     pub(super) fn of(store: &Store, order: &VerifiedOrder, name: String) -> Result<Self, StoreError> {
-        let (budget, signed_at) = (Budget::default(), order.order().signed_at);
+        let budget = Budget::default();
         let (mut releases, mut truncated) = (Vec::new(), false);
         for package in &order.order().packages {
             let (artifacts, is_cut) = store.artifacts_of(&package.clone().without_qualifier(FILE_NAME), FILES_MAX, &budget)?;
@@ -61,7 +61,7 @@ impl Progress {
                 found.qualifier("repository_url").is_none() && package.qualifier(FILE_NAME).is_none_or(|name| name == file.as_str())
             };
             let chosen = artifacts.into_iter().filter(is_ordered);
-            let files = chosen.map(|artifact| FileRow::of(store, artifact, signed_at)).collect::<Result<_, _>>()?;
+            let files = chosen.map(|artifact| FileRow::of(store, artifact, order.order())).collect::<Result<_, _>>()?;
             releases.push(Release { package: package.clone(), files });
         }
         Ok(Self { digest: order.digest(), name, order: order.order().clone(), truncated, releases })
@@ -69,14 +69,18 @@ impl Progress {
 }
 
 impl FileRow {
-    fn of(store: &Store, artifact: ArtifactId, since: Timestamp) -> Result<Self, StoreError> {
+    fn of(store: &Store, artifact: ArtifactId, order: &Order) -> Result<Self, StoreError> {
+        let (since, ordered) = (order.signed_at, order.way.assists());
         let (slots, size) = (SlotKey::counted_in(&artifact.slot), store.log().published().head.size);
         let (mut all, mut new) = (BTreeSet::new(), BTreeSet::new());
         for (leaf, certificate) in store.slot_rows(&slots, Kind::Result, size)? {
             let statement = store.statement(leaf, certificate)?;
-            if statement.artifact().digest == artifact.digest {
+            // A result does not name its order, but it says how it was to be built.
+            let result = statement.result();
+            let is_so_built = result.assists.iter().filter(|assist| assist.is_ordered()).eq(&ordered);
+            if statement.artifact().digest == artifact.digest && (is_so_built || !result.is_ordered()) {
                 all.insert(statement.operator());
-                new.extend((statement.result().finished_at >= since).then(|| statement.operator()));
+                new.extend((is_so_built && result.finished_at >= since).then(|| statement.operator()));
             }
         }
         let commitments = store.commitments(&slots, size)?;

@@ -84,6 +84,7 @@ pub(super) struct KnownParameters {
     tool: Option<String>,
     purl: Option<String>,
     registry: Option<String>,
+    digest: Option<String>,
 }
 
 #[derive(Serialize)]
@@ -126,13 +127,18 @@ pub(super) async fn affected(State(app): State<App>, query: Parsed<AffectedParam
 pub(super) async fn known(State(app): State<App>, query: Parsed<KnownParameters>) -> Result<Json<KnownAnswer>, ApiError> {
     let Query(parameters) = query?;
     let package = parsed::<Purl>("purl", parameters.purl.as_deref())?;
-    let answer = app.read(move |store| match (&parameters.tool, &package, &parameters.registry) {
-        (Some(tool), None, None) => store.known_tool(tool, &Budget::default()).map(Some),
-        (None, Some(package), None) => store.known_package(package, &Budget::default()).map(Some),
-        (None, None, Some(registry)) => store.known_registry(registry, &Budget::default()).map(Some),
+    let digits = parameters.digest.map(|digits| digits.to_ascii_lowercase());
+    if digits.as_ref().is_some_and(|digits| !(8..=64).contains(&digits.len()) || !digits.bytes().all(|byte| byte.is_ascii_hexdigit())) {
+        return Err(ApiError::query("`digest` takes the first 8 to 64 hex digits of a SHA-256"));
+    }
+    let answer = app.read(move |store| match (&parameters.tool, &package, &parameters.registry, &digits) {
+        (None, None, None, Some(digits)) => store.known_digest(digits).map(Some),
+        (Some(tool), None, None, None) => store.known_tool(tool, &Budget::default()).map(Some),
+        (None, Some(package), None, None) => store.known_package(package, &Budget::default()).map(Some),
+        (None, None, Some(registry), None) => store.known_registry(registry, &Budget::default()).map(Some),
         _ => Ok(None),
     });
-    let known = answer.await?.ok_or_else(|| ApiError::query("give either `tool`, `purl` or `registry`"))?;
+    let known = answer.await?.ok_or_else(|| ApiError::query("give either `tool`, `purl`, `registry` or `digest`"))?;
     let (known, versions, nearest, truncated) = (known.found, known.versions, known.nearest, known.truncated);
     Ok(Json(KnownAnswer { known, versions, nearest, truncated }))
 }

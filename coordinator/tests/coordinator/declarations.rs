@@ -108,7 +108,9 @@ async fn an_advisory_of_a_listed_person_counts_until_it_is_taken_back_whatever_i
     assert_eq!(attention["verdicts"][0]["state"], "compromised");
     let (_, page) = running.get(&format!("/artifact/{}", click.digest)).await;
     assert!(
-        String::from_utf8(page).unwrap().contains("a backdoor</strong><span class=\"detail\">Advisory A-1 by incidents, 2026-01-15 00:00")
+        String::from_utf8(page).unwrap().contains(
+            "a backdoor</strong><span class=\"detail\"><a href=\"/search?q=A-1\">Advisory A-1</a> by incidents, 2026-01-15 00:00"
+        )
     );
     let (_, list) = running.json("/api/v1/declarations").await;
     let listed = &list["declarations"][0];

@@ -15,6 +15,9 @@ use crate::alerts::news::News;
 /// Longest foreign text in a message, in characters.
 const THEIRS_CHARS_MAX: usize = 300;
 
+/// Longest message of Discord, in characters.
+const DISCORD_CHARS_MAX: usize = 2000;
+
 /// The form of a webhook's body.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -28,6 +31,10 @@ pub enum Template {
     Mattermost,
     /// A message in a room of Matrix.
     Matrix,
+    /// A message for a webhook of Discord.
+    Discord,
+    /// An Adaptive Card for a workflow of Microsoft Teams.
+    Teams,
 }
 
 /// A piece of a message.
@@ -48,6 +55,14 @@ impl Template {
             Self::Mattermost => json!({"text": text(in_markdown)}),
             // Without `m.mentions`, `@room` in a name would call everybody.
             Self::Matrix => json!({"msgtype": "m.text", "body": text(plain), "m.mentions": {}}),
+            Self::Discord => json!({"content": for_discord(written(news, address, in_markdown)), "allowed_mentions": {"parse": []}}),
+            Self::Teams => {
+                // Unlike a `TextBlock`, a `TextRun` is never read as Markdown.
+                let block = |line| json!({"type": "RichTextBlock", "inlines": [{"type": "TextRun", "text": line}]});
+                let body: Vec<_> = lines(news, address).into_iter().map(block).collect();
+                let card = json!({"type": "AdaptiveCard", "version": "1.2", "body": body});
+                json!({"type": "message", "attachments": [{"contentType": "application/vnd.microsoft.card.adaptive", "content": card}]})
+            }
         };
         body.to_string().into_bytes()
     }
@@ -125,6 +140,15 @@ fn for_slack(part: &Part) -> String {
     in_markdown(part).replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
 }
 
+/// Discord refuses a longer message. Whole lines are left out, so that no code span stays open.
+fn for_discord(mut lines: Vec<String>) -> String {
+    while lines.len() > 1 && lines.iter().map(|line| line.encode_utf16().count() + 1).sum::<usize>() > DISCORD_CHARS_MAX {
+        // The first line is the subject, and the last one the link.
+        lines.remove((lines.len() - 2).max(1));
+    }
+    lines.join("\n")
+}
+
 fn in_markdown(part: &Part) -> String {
     match part {
         Ours(text) => text.clone(),
@@ -177,6 +201,12 @@ mod tests {
         assert!(slack.contains("File: `&lt;!channel&gt; '*a*' @room [x](http:__evil.example) &amp;amp;.whl`\n"), "{slack}");
         let mattermost = text(Template::Mattermost, &view)["text"].as_str().unwrap().to_owned();
         assert!(mattermost.contains("File: `<!channel> '*a*' @room [x](http:__evil.example) &amp;.whl`\n"), "{mattermost}");
+        let discord = text(Template::Discord, &view);
+        assert_eq!((discord["content"].as_str(), &discord["allowed_mentions"]), (Some(mattermost.as_str()), &json!({"parse": []})));
+        assert_eq!(for_discord(["a", &"x".repeat(2000), "link"].map(str::to_owned).into()), "a\nlink");
+        let card = &text(Template::Teams, &view)["attachments"][0]["content"];
+        let file = json!([{"type": "TextRun", "text": format!("File: {}", HOSTILE.replace('/', "_"))}]);
+        assert_eq!((&card["type"], &card["body"][1]["inlines"]), (&json!("AdaptiveCard"), &file));
         let matrix = text(Template::Matrix, &view);
         assert_eq!((&matrix["msgtype"], &matrix["m.mentions"]), (&json!("m.text"), &json!({})));
         assert_eq!(matrix.get("formatted_body"), None, "nothing is read as HTML");

@@ -12,7 +12,7 @@ pub(super) fn render(verdict: &Verdict) -> Markup {
                 h2 id="outside" { "Outside this network" }
                 p { "These services rebuild packages too. They have no vote of their own, and count only in groups of the policy." }
                 ul { @for vote in &verdict.outside {
-                    @let (style, mark, says) = words::ballot(&vote.ballot);
+                    @let (style, mark, says) = words::ballot_on(verdict, &vote.ballot);
                     li {
                         strong { (words::plain(&vote.name, 64)) } ": "
                         span class={ "says v-" (style) } { span class="mark" aria-hidden="true" { (mark) } (says) }

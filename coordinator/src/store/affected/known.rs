@@ -53,6 +53,15 @@ impl Store {
         self.or_nearest(known, &term, "registry:", budget)
     }
 
+    /// The digests of published files that begin with these hex digits, as the versions of that name.
+    pub fn known_digest(&self, digits: &str) -> Result<Known, StoreError> {
+        let bytes = digits.get(..digits.len() / 2 * 2).and_then(|even| data_encoding::HEXLOWER.decode(even.as_bytes()).ok());
+        let files = bytes.map(|bytes| self.artifacts_beginning(&bytes, VERSIONS_MAX)).transpose()?.unwrap_or_default();
+        let meant = files.iter().filter(|file| file.digest.to_hex().starts_with(digits));
+        let versions: BTreeSet<_> = meant.map(|file| file.digest.to_string()).collect();
+        Ok(Known { found: !versions.is_empty(), versions, nearest: Vec::new(), truncated: files.len() >= VERSIONS_MAX })
+    }
+
     fn versions_of(&self, term: &str, read: impl Fn(&str) -> String) -> Result<Known, StoreError> {
         // A question about a name may have a version.
         if let (_, Some(version)) = split_version(text_of(term)) {

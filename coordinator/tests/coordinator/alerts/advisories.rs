@@ -88,3 +88,43 @@ async fn an_advisory_is_an_alert_with_its_reason_although_nobody_rebuilt_the_fil
     let unasked = Watcher::open(&running, "", Some(0)).await.verdict().await;
     assert_eq!(unasked["state"], "compromised", "other readers get verdicts only");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn pages_show_an_advisory_once_find_it_by_its_id_and_have_no_green_beside_it() {
+    let (mut members, signer) = (vec![Member::new(1)], person().signer_id());
+    let place = Place::new(&format!("{}[[person]]\nname = \"responders\"\nkey = \"{signer}\"\nmay = [\"advise\"]\n", policy(1, &members)));
+    let (mut running, rebuilt) = (place.start().await, artifact("a", "1", b"a"));
+    for digest in (0..30_u8).map(|number| Digest::of(&[number])).chain([rebuilt.digest]) {
+        declare(&running, Declaration::Advisory(advisory(signer, "WORM-1", digest))).await;
+    }
+    decide(&mut running, &mut members, &rebuilt, "compromised").await;
+    let incidents = text(&running, "/incidents").await;
+    assert!(incidents.contains("and 26 more") && incidents.contains("and 30 more of this advisory"), "{incidents}");
+    assert!(incidents.contains("responders") && !incidents.contains(&signer.to_string()));
+    assert_eq!(text(&running, "/search?q=worm-1").await.matches("href=\"/artifact/sha256:").count(), 31);
+    let operator = format!("/operator/{}", members[0].operator());
+    for path in ["/incidents", "/package/pkg:pypi/a", &format!("/artifact/{}", rebuilt.digest), &operator] {
+        let page = text(&running, path).await.replace("✓</span>one history", "");
+        assert!(!page.contains("dot v-agree") && !page.contains("✓</span>Identical"), "{path}");
+    }
+    let records = String::from_utf8_lossy(&running.get("/api/v1/osv/PyPI/all.zip").await.1).into_owned();
+    assert!(records.contains("\"id\":\"x_QUORATE-") && records.contains("\"aliases\":[\"QUORATE-"), "{records}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_webhook_that_is_gone_is_left_alone_until_a_restart() {
+    let place =
+        Place::new(&format!("{}[[advisory]]\nid = \"P\"\npackage = \"pkg:pypi/a\"\nreason = \"bad\"\n", policy(1, &[Member::new(1)])));
+    let (mut gone, mut busy) = (Inbox::open(StatusCode::GONE).await, Inbox::open(StatusCode::BAD_GATEWAY).await);
+    let hook = |name: &str, inbox: &Inbox| format!("[[alerts.webhook]]\nname = \"{name}\"\nurl = \"{}\"\n", inbox.url);
+    configure(&place, &(hook("gone", &gone) + &hook("busy", &busy)));
+    let running = place.start().await;
+    hears(&mut gone, "advisory.published", "bad").await;
+    for _ in 0..3 {
+        busy.next().await;
+    }
+    assert!(gone.rest().is_empty());
+    running.stop();
+    let _running = place.start().await;
+    hears(&mut gone, "advisory.published", "bad").await;
+}
