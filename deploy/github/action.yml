@@ -18,13 +18,31 @@ inputs:
   arguments:
     description: Lock files and other options of `quorate audit`, such as `--pack all.pack` or `--min-age 14d`. No spaces within one
     default: ""
+  binary:
+    description: Address of the released `quorate` for the runner. Without it, the action builds the program unless the machine has it
+    default: ""
+  sha256:
+    description: SHA-256 of that file
+    default: ""
 
 runs:
   using: composite
   steps:
-    - name: Build quorate, unless this machine has it
+    - name: Get quorate
       shell: bash
-      run: command -v quorate || { cd "$GITHUB_ACTION_PATH/../.." && cargo install --locked --path coordinator/client; }
+      env:
+        BINARY: ${{ inputs.binary }}
+        SHA256: ${{ inputs.sha256 }}
+      run: |
+        if [ -n "$BINARY" ]; then
+          mkdir -p "$RUNNER_TEMP/quorate" && cd "$RUNNER_TEMP/quorate"
+          curl --fail --silent --show-error --location --output download "$BINARY"
+          echo "${SHA256:?set the input sha256}  download" | shasum --algorithm 256 --check --strict
+          install download quorate
+          echo "$PWD" >>"$GITHUB_PATH"
+        elif ! command -v quorate; then
+          cd "$GITHUB_ACTION_PATH/../.." && cargo install --locked --path coordinator/client
+        fi
 
     - name: Audit
       shell: bash

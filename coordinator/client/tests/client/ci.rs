@@ -82,6 +82,7 @@ fn run(world: &World, scripts: &[Script]) -> Ran {
         let mut shell = Command::new("bash");
         shell.args(["--noprofile", "--norc", "-eo", "pipefail", "-c", lines]).current_dir(&world.home).env_clear();
         shell.envs(environment).env("PATH", format!("{programs}:/usr/bin:/bin")).env("GITHUB_STEP_SUMMARY", world.path("summary.md"));
+        shell.env("RUNNER_TEMP", world.home.path()).env("TMPDIR", world.home.path()).env("GITHUB_PATH", world.path("path"));
         shell.output().expect("bash runs").into()
     };
     let (last, first) = scripts.split_last().expect("a script");
@@ -107,4 +108,24 @@ fn a_job_fails_for_what_is_new() {
         assert_eq!(ran.code, 0, "{}{}", ran.stdout, ran.stderr);
     }
     assert!(read("summary.md").starts_with("2 of 6 packages meet the policy"));
+}
+
+#[test]
+fn a_job_takes_a_released_program_only_with_its_digest() {
+    let (world, program) = (World::new(), b"#!/bin/sh\necho released\n");
+    let address = crate::web::serve([("/quorate".to_owned(), crate::web::Reply::Bytes(program.to_vec()))].into()) + "/quorate";
+    let job = |service: fn(&[(&str, &str)]) -> Vec<Script>, digest: &str| {
+        let scripts = service(&[("policy", "policy.toml"), ("binary", &address), ("sha256", digest)]);
+        run(&world, &scripts[..1])
+    };
+    let (right, wrong) = (quorate_proto::Digest::of(program).to_hex(), quorate_proto::Digest::of(b"other").to_hex());
+    for digest in [wrong.as_str(), ""] {
+        for ran in [job(github, digest), job(gitlab, digest)] {
+            assert!(ran.code != 0 && !ran.stdout.contains("released") && !Path::new(&world.path("path")).exists(), "{}", ran.stdout);
+        }
+    }
+    assert!(job(gitlab, &right).stdout.ends_with("released\n"));
+    assert_eq!(job(github, &right).code, 0);
+    let folder = std::fs::read_to_string(world.path("path")).expect("written");
+    assert_eq!(std::fs::read(Path::new(folder.trim()).join("quorate")).expect("installed"), program);
 }
