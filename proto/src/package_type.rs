@@ -3,6 +3,8 @@
 //! Code that differs by ecosystem matches on [`PackageType`] without a wildcard, so the compiler lists what a new one needs.
 //! Package URLs of other types are valid too, and have no [`Purl::kind`].
 
+use std::cmp::Ordering;
+
 use serde::Deserialize;
 
 use crate::Purl;
@@ -117,6 +119,20 @@ impl Purl {
     /// The order of the package's versions, if its type has a known one.
     pub fn version_order(&self) -> Option<VersionOrder> {
         ecosystem_of(self).map(|(.., order)| order)
+    }
+
+    /// Whether both name one release, as the package's own client compares versions: for pip, `1.0` is `1.0.0`. A Debian version may
+    /// lack its epoch, as names of files do. Qualifiers are not compared.
+    pub fn is_same_release(&self, other: &Self) -> bool {
+        let is_same = |one: &str, other: &str| match self.kind() {
+            Some(PackageType::Pypi) => VersionOrder::Pep440.compare(one, other) == Some(Ordering::Equal),
+            Some(PackageType::Cargo) => one.split('+').next() == other.split('+').next(),
+            Some(PackageType::Deb) if one.contains(':') != other.contains(':') => one.splitn(2, ':').last() == other.splitn(2, ':').last(),
+            Some(PackageType::Deb) => VersionOrder::Dpkg.compare(one, other) == Some(Ordering::Equal),
+            Some(PackageType::Npm) | None => false,
+        };
+        (self.name(), self.package_type(), self.namespace()) == (other.name(), other.package_type(), other.namespace())
+            && self.version().zip(other.version()).is_some_and(|(one, other)| one == other || is_same(one, other))
     }
 
     /// The package with this name in an ecosystem of OSV. `None` if the ecosystem is unknown.

@@ -9,7 +9,7 @@ use std::str::FromStr;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::purl::PurlError;
-use crate::{Purl, text};
+use crate::{PackageType, Purl, text};
 
 /// Most `*` in a pattern. It limits the work of matching.
 const STARS_MAX: usize = 8;
@@ -32,12 +32,17 @@ pub enum PatternError {
     NotCanonical {
         /// The given pattern.
         pattern: String,
-        /// The canonical form, with `x` in place of each `*`.
+        /// The canonical form, or an example.
         canonical: String,
     },
 }
 
 impl PurlPattern {
+    /// Reads a pattern as people write it: `pkg:npm/@team/*`, `pkg:pypi/Young==1.1.0`, `npm:left-pad@1.*`.
+    pub fn as_typed(text: &str) -> Result<Self, PatternError> {
+        text.parse().or_else(|error| respelt(text).and_then(|text| text.parse().ok()).ok_or(error))
+    }
+
     /// Whether the pattern matches a release.
     pub fn matches(&self, package: &Purl) -> bool {
         matches(&self.0, &package.to_string()) || matches(&self.0, &package.without_version().to_string())
@@ -69,6 +74,7 @@ impl FromStr for PurlPattern {
             let example = text.replace('*', "x");
             let canonical = example.parse::<Purl>()?.to_string();
             if canonical != example {
+                let canonical = respelt(text).unwrap_or_else(|| "pkg:pypi/name@1.0".to_owned());
                 return Err(PatternError::NotCanonical { pattern: text.to_owned(), canonical });
             }
         }
@@ -92,6 +98,20 @@ impl<'de> Deserialize<'de> for PurlPattern {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         text::parse(deserializer)
     }
+}
+
+/// The canonical text of what a pattern means. `None` if it has a range of versions, or names no registry.
+fn respelt(text: &str) -> Option<String> {
+    const STAR: &str = "0star0";
+    let text = text.replace(char::is_whitespace, "").replace('*', STAR);
+    let (path, qualifiers) = text.split_at(text.find('?').unwrap_or(text.len()));
+    let path = match path.split_once(':') {
+        Some(("pkg", _)) => path.to_owned(),
+        Some((registry, name)) => format!("pkg:{}/{name}", PackageType::from_alias(registry)?.path()),
+        None => path.contains("==").then(|| format!("pkg:pypi/{path}"))?,
+    };
+    let path = Some(path.replacen("==", "@", 1)).filter(|path| !path.contains(['=', '<', '>', '^', ',']))?;
+    Some((path + qualifiers).parse::<Purl>().ok()?.to_string().replace(STAR, "*"))
 }
 
 /// Matches the pieces between the stars from left to right. Taking the leftmost match of each piece is always right: it leaves
@@ -128,6 +148,20 @@ mod tests {
             ("pkg:npm/*pad@1.2.3*3", false),
         ] {
             assert_eq!(pattern.parse::<PurlPattern>().expect(pattern).matches(&package), expected, "{pattern}");
+        }
+    }
+
+    #[test]
+    fn people_write_patterns_as_their_clients_do() {
+        for (typed, pattern) in [
+            ("pkg:npm/@team/*", Some("pkg:npm/%40team/*")),
+            ("pkg:pypi/Young==1.1.0", Some("pkg:pypi/young@1.1.0")),
+            ("Flit_Core == 3.*", Some("pkg:pypi/flit-core@3.*")),
+            ("npm:@team/a@1.0.0", Some("pkg:npm/%40team/a@1.0.0")),
+            ("pkg:pypi/young>=1", None),
+            ("young@1.1.0", None),
+        ] {
+            assert_eq!(PurlPattern::as_typed(typed).ok().as_ref().map(PurlPattern::as_str), pattern, "{typed}");
         }
     }
 

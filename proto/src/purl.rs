@@ -96,8 +96,14 @@ impl Purl {
 
     /// Adds the address of a registry other than the type's usual one.
     #[must_use]
-    pub fn in_repository(mut self, repository_url: &str) -> Self {
-        Arc::make_mut(&mut self.0).qualifiers.insert("repository_url".to_owned(), repository_url.to_owned());
+    pub fn in_repository(self, repository_url: &str) -> Self {
+        self.with_qualifier("repository_url", repository_url)
+    }
+
+    /// Sets a qualifier. Its key must be in lower case.
+    #[must_use]
+    pub fn with_qualifier(mut self, key: &'static str, value: &str) -> Self {
+        Arc::make_mut(&mut self.0).qualifiers.insert(key.to_owned(), value.to_owned());
         self
     }
 

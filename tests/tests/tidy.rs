@@ -41,6 +41,7 @@ const EDGES: &[(&str, &[&str])] = &[
         ],
     ),
     ("quorate-registries", &["quorate-proto", "quorate-durable", "quorate-lockfile"]),
+    ("quorate-projects", &["quorate-lockfile"]),
     ("quorate-traces", &[]),
     ("quorate-engine", &["quorate-proto", "quorate-lockfile", "quorate-normalize", "quorate-registries"]),
     (
@@ -57,6 +58,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "quorate-gossip",
             "quorate-listen",
             "quorate-manual",
+            "quorate-projects",
             "quorate-registries",
             "quorate-traces",
         ],
@@ -79,7 +81,16 @@ const EDGES: &[(&str, &[&str])] = &[
     ("quorate-verify", &["quorate-proto", "quorate-report", "quorate-tally", "quorate-tlog"]),
     (
         "quorate-gate",
-        &["quorate-durable", "quorate-proto", "quorate-report", "quorate-tally", "quorate-listen", "quorate-registries", "quorate-verify"],
+        &[
+            "quorate-durable",
+            "quorate-proto",
+            "quorate-lockfile",
+            "quorate-report",
+            "quorate-tally",
+            "quorate-listen",
+            "quorate-registries",
+            "quorate-verify",
+        ],
     ),
     (
         "quorate-client",
@@ -94,6 +105,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "quorate-verify",
             "quorate-manual",
             "quorate-gate",
+            "quorate-projects",
             "quorate-registries",
         ],
     ),

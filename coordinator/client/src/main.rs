@@ -84,6 +84,7 @@ async fn dispatch(setup: &Setup<'_>) -> anyhow::Result<Answer> {
         }
         Command::Explain(args) => explain::run(&setup.session()?, &args.targets, format?, paint).await,
         Command::Audit(args) if args.entries => audit::entries(args),
+        Command::Audit(args) if !args.against.is_empty() => audit::against::run(args, cli.format, paint),
         Command::Audit(args) => audit::run(&setup.verifier(args)?, args, cli.format, paint).await,
         Command::Bundle(args) => bundle::run(&setup.session()?, args, cli.format, paint).await,
         Command::Pack(args) => pack::run(setup.session()?, args, format?).await,

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use quorate_proto::{Digest, Purl, Timestamp};
 use quorate_registries::cache::Cache;
+use quorate_tally::Policy;
 use quorate_tally::advisories::{Advisories, Notice};
 use serde::{Deserialize, Serialize};
 
@@ -31,8 +32,9 @@ pub(crate) struct Answers {
     advisories: Mutex<Arc<Advisories>>,
     /// Has all of them, also after a restart.
     cache: Cache,
-    /// Answers under another policy say nothing.
-    policy: Digest,
+    /// Answers under another policy say nothing, unless only the rules of the gate differ.
+    policy: Arc<Policy>,
+    basis: Digest,
 }
 
 /// An answer, and when it was given.
@@ -46,9 +48,11 @@ struct Kept {
 }
 
 impl Answers {
-    pub(crate) fn new(cache: Cache, policy: Digest) -> Self {
-        let kept = cache.own_derived_bytes(&advisories_name(policy)).and_then(|bytes| serde_json::from_slice::<Vec<Notice>>(&bytes).ok());
-        Self { recent: Mutex::default(), advisories: Mutex::new(Arc::new(kept.into_iter().flatten().collect())), cache, policy }
+    pub(crate) fn new(cache: Cache, policy: Arc<Policy>) -> Self {
+        let kept = policy.find_stored(|digest| cache.own_derived_bytes(&advisories_name(digest)));
+        let kept = kept.and_then(|bytes| serde_json::from_slice::<Vec<Notice>>(&bytes).ok());
+        let advisories = Mutex::new(Arc::new(kept.into_iter().flatten().collect()));
+        Self { recent: Mutex::default(), advisories, cache, basis: policy.basis(), policy }
     }
 
     pub(crate) fn advisories(&self) -> Arc<Advisories> {
@@ -66,14 +70,14 @@ impl Answers {
     /// Writes the advisories again if trimming the cache has removed them. Answers that outlive them would let their files pass.
     pub(crate) fn restore_advisories(&self) {
         let held = self.advisories.lock().unwrap_or_else(PoisonError::into_inner);
-        if self.cache.own_derived_bytes(&advisories_name(self.policy)).is_none() {
+        if self.cache.own_derived_bytes(&advisories_name(self.basis)).is_none() {
             self.store_advisories(&held);
         }
     }
 
     fn store_advisories(&self, advisories: &Advisories) {
         let kept = serde_json::to_vec(&advisories.signed().collect::<Vec<_>>()).expect("advisories are plain data");
-        if let Err(error) = self.cache.put_own_derived(&advisories_name(self.policy), &[&kept]) {
+        if let Err(error) = self.cache.put_own_derived(&advisories_name(self.basis), &[&kept]) {
             tracing::warn!(%error, "the advisories could not be kept: check the disk");
         }
     }
@@ -86,7 +90,8 @@ impl Answers {
 
     /// The last answer, for a time in which nobody can be asked.
     pub(crate) fn last(&self, release: &Purl) -> Option<Vec<Known>> {
-        let kept: Kept = serde_json::from_slice(&self.cache.own_derived_bytes(&self.name(release))?).ok()?;
+        let kept: Kept =
+            serde_json::from_slice(&self.policy.find_stored(|digest| self.cache.own_derived_bytes(&name(digest, release)))?).ok()?;
         (now() <= kept.at.plus(STALE)).then(|| {
             tracing::warn!(%release, since = %kept.at, "nobody can be asked: the last answer decides");
             if kept.version.is_some() { kept.known } else { kept.known.into_iter().map(Known::upgraded).collect() }
@@ -101,14 +106,14 @@ impl Answers {
         recent.insert(release.clone(), (Instant::now(), known.into()));
         drop(recent);
         let kept = serde_json::to_vec(&Kept { version: Some(VERSION), at: now(), known: known.to_vec() }).expect("an answer is plain data");
-        if let Err(error) = self.cache.put_own_derived(&self.name(release), &[&kept]) {
+        if let Err(error) = self.cache.put_own_derived(&name(self.basis, release), &[&kept]) {
             tracing::warn!(%error, "an answer could not be kept: check the disk");
         }
     }
+}
 
-    fn name(&self, release: &Purl) -> String {
-        format!("answer-{}", Digest::of(format!("{} {release}", self.policy).as_bytes()).to_hex())
-    }
+fn name(policy: Digest, release: &Purl) -> String {
+    format!("answer-{}", Digest::of(format!("{policy} {release}").as_bytes()).to_hex())
 }
 
 fn advisories_name(policy: Digest) -> String {
@@ -123,9 +128,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_answer_without_a_version_opens_with_its_accusing_votes() {
+    fn an_answer_without_a_version_opens_with_its_accusing_votes_also_under_new_rules() {
         let folder = tempfile::tempdir().unwrap();
-        let answers = Answers::new(Cache::open(folder.path().join("cache")).unwrap(), Digest::of(b"policy"));
+        let text = quorate_tests::policy(1, &[quorate_tests::Member::new(1)]).replace("version = 1", "version = 3");
+        let with_rules = Policy::parse(&format!("{text}\n[gate]\nunknown = \"warn\"\n")).unwrap();
+        let answers = Answers::new(Cache::open(folder.path().join("cache")).unwrap(), Arc::new(with_rules));
         let release: Purl = "pkg:pypi/a@1".parse().unwrap();
         let kept = serde_json::json!({"at": now(), "known": [{
             "artifact": {"package": release, "file": "a-1.whl", "digest": Digest::of(b"a")},
@@ -133,7 +140,7 @@ mod tests {
             "disposition": "not-enough-evidence",
             "reason": "0 agree, 2 differ, 0 could not build; 2 of 3 operators have answered, threshold 3",
         }]});
-        answers.cache.put_own_derived(&answers.name(&release), &[kept.to_string().as_bytes()]).unwrap();
+        answers.cache.put_own_derived(&name(Digest::of(text.as_bytes()), &release), &[kept.to_string().as_bytes()]).unwrap();
         assert_eq!(answers.last(&release).unwrap()[0].details.caveat, Some(Caveat::Accused));
     }
 }

@@ -8,10 +8,10 @@
 
 use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::{Path, State};
 use axum::response::Response;
-use axum::routing::get;
+use axum::routing::{get, post};
+use axum::{Json, Router};
 use quorate_proto::PackageType;
 use quorate_registries::RegistryError;
 use quorate_registries::cache::Currency;
@@ -23,6 +23,7 @@ use url::Url;
 use crate::decide::Offer;
 use crate::files::Origin;
 use crate::gate::{Asked, Gate};
+use crate::held::{self, Pinned};
 use crate::index::answer;
 use crate::refusal::{missing, unavailable};
 
@@ -36,7 +37,16 @@ struct Crates {
 pub(crate) fn routes(gate: Arc<Gate>, index: Url) -> Router {
     let registry = Arc::new(Registry::new(gate.http.clone(), index));
     let routes = Router::new().route("/config.json", get(config)).route("/files/{name}/{version}/download", get(file));
-    routes.route("/{*path}", get(versions)).with_state(Crates { gate, registry })
+    routes.route(held::PATH, post(held)).route("/{*path}", get(versions)).with_state(Crates { gate, registry })
+}
+
+async fn held(State(crates): State<Crates>, Json(asked): Json<Vec<Pinned>>) -> Json<Vec<String>> {
+    let crates = &crates;
+    let offers = |release: quorate_proto::Purl| async move {
+        let Ok(name) = release.name().parse() else { return Vec::new() };
+        crates.lines(&name).await.unwrap_or_default().iter().filter_map(offer).filter(|offer| offer.package == release).collect()
+    };
+    held::answer(&crates.gate, asked, offers).await
 }
 
 async fn config(asked: Asked) -> Response {

@@ -4,6 +4,7 @@ pub mod address;
 pub mod doctor;
 mod edit;
 pub mod environment;
+pub mod held;
 mod private;
 mod record;
 pub(crate) mod setting;

@@ -10,14 +10,14 @@ use std::time::{Duration, SystemTime};
 use axum::body::Body;
 use axum::http::{HeaderMap, header};
 use axum::response::Response;
-use futures::future::{Either, join, select};
+use futures::future::{BoxFuture, Either, join, ready, select, try_join_all};
 use futures::{StreamExt as _, stream};
 use quorate_proto::{Purl, Timestamp};
 use quorate_registries::Http;
 use quorate_registries::cache::{Cache, Currency, Reuse};
 use quorate_tally::advisories::Notice;
 use quorate_tally::policy::{GateMode, GateRules, Unknown};
-use quorate_tally::{Policy, State};
+use quorate_tally::{Disposition, Policy, State};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 use url::Url;
@@ -54,7 +54,7 @@ pub struct Gate {
     bytes_max: u64,
     policy: Arc<Policy>,
     rules: GateRules,
-    judge: Box<dyn Judge>,
+    pub(crate) judge: Box<dyn Judge>,
     rebuild: Rebuild,
     pub(crate) http: Http,
     files: Files,
@@ -99,22 +99,27 @@ impl Gate {
         let cache = Cache::open(folder.join("cache"))?;
         let http = Http::new()?.keeping(cache.clone(), Reuse::Kept);
         let journal = Arc::new(Journal::open(&folder.join("decisions.jsonl"))?);
+        let policy = Arc::new(policy.clone());
         Ok(Arc::new(Self {
             bytes_max,
-            policy: Arc::new(policy.clone()),
+            policy: Arc::clone(&policy),
             rules: policy.gate(),
             judge,
             rebuild,
-            answers: Answers::new(cache.clone(), policy.digest()),
+            answers: Answers::new(cache.clone(), policy),
             files: Files::new(http.clone(), cache),
             http,
             journal,
         }))
     }
 
-    /// Keeps the folder small. Ends never.
+    /// Keeps the folder small, and logs the judge's warnings when they change. Ends never.
     pub(crate) async fn tidy(self: Arc<Self>) {
+        let mut logged = Vec::new();
         loop {
+            let warnings = self.judge.warnings();
+            warnings.iter().filter(|warning| !logged.contains(*warning)).for_each(|warning| tracing::warn!("{warning}"));
+            logged = warnings;
             let (files, bytes_max) = (self.files.clone(), self.bytes_max);
             if let Ok(Err(error)) = spawn_blocking(move || files.trim(bytes_max)).await {
                 tracing::warn!(%error, "old downloads cannot be removed");
@@ -125,18 +130,24 @@ impl Gate {
     }
 
     /// Answers with a file, or with the reason why it is refused.
-    pub(crate) async fn file(&self, mut offer: Offer, origin: Origin, asked: Asked) -> Response {
+    pub(crate) async fn file(&self, offer: Offer, origin: Origin, asked: Asked) -> Response {
+        self.file_made_at(None, offer, origin, asked).await
+    }
+
+    /// The same for a file whose author chose the time `made_at`. A registry that only repeats this time says nothing about its age.
+    pub(crate) async fn file_made_at(&self, made_at: Option<Timestamp>, mut offer: Offer, origin: Origin, asked: Asked) -> Response {
+        let is_own = |changed_at: &Timestamp| made_at.is_none_or(|made_at| *changed_at > made_at);
         if let Some(reason) = self.files.spoilt(&origin.url) {
             return refused(&reason);
         }
         if let Some(noted) = self.files.noted(&origin).await {
             offer.digest = offer.digest.or(Some(noted.digest));
-            offer.published = offer.published.or(noted.changed_at);
+            offer.published = offer.published.or(noted.changed_at.filter(is_own));
         }
         // The download begins before the answer about the file is there. Without a time in the index, the file's own age decides.
         let opening = pin!(self.files.open(&origin));
         let (decision, flow) = if offer.published.is_some() {
-            match select(pin!(self.decide(&offer)), opening).await {
+            match select(pin!(self.decide(&offer, Some(&origin.url))), opening).await {
                 Either::Left((decision, opening)) if decision.passes() => (decision, Some(opening.await)),
                 Either::Left((decision, _)) => (decision, None),
                 Either::Right((flow, deciding)) => (deciding.await, Some(flow)),
@@ -144,12 +155,12 @@ impl Gate {
         } else {
             let flow = opening.await;
             if let Ok(flow) = &flow {
-                offer.published = Some(match flow.changed_at {
+                offer.published = Some(match flow.changed_at.filter(is_own) {
                     Some(changed_at) => changed_at,
                     None => self.files.first_asked(&origin).await,
                 });
             }
-            (self.decide(&offer).await, Some(flow))
+            (self.decide(&offer, Some(&origin.url)).await, Some(flow))
         };
         let check = self.check(offer.clone(), decision.clone());
         let (journal, package) = (Arc::clone(&self.journal), offer.package.clone());
@@ -245,8 +256,9 @@ impl Gate {
         advised.and(answer)
     }
 
-    async fn decide(&self, offer: &Offer) -> Decision {
-        let known = self.known(&offer.package).await;
+    /// Decides about a file, which the registry has at `address`.
+    pub(crate) async fn decide(&self, offer: &Offer, address: Option<&Url>) -> Decision {
+        let known = self.known_with_others(offer, address).await;
         let decision = decide_with(&self.rules, offer, &self.against(offer), known.as_deref(), now());
         if decision.action == Action::Rebuild && self.rules.mode == GateMode::Enforce {
             (self.rebuild)(&offer.package);
@@ -256,15 +268,45 @@ impl Gate {
     }
 
     async fn known(&self, release: &Purl) -> Result<Vec<Known>, Away> {
-        if let Some(known) = self.answers.newest(release) {
+        self.remembered(release, self.judge.release(release)).await.map(|(known, _)| known)
+    }
+
+    /// What is known of a release, and else of the same file as a package of another registry, which may be the one behind the gate.
+    async fn known_with_others(&self, offer: &Offer, address: Option<&Url>) -> Result<Vec<Known>, Away> {
+        let release = &offer.package;
+        let (mut known, is_away) = self.remembered(release, self.judge.release(release)).await?;
+        if known.iter().any(|file| offer.digest.is_none_or(|digest| digest == file.artifact.digest)) {
             return Ok(known);
         }
-        match self.ask(self.judge.release(release)).await {
+        // npm names no SHA-256, but has its files below the registry's address.
+        let registry = address.and_then(|address| Some(address.as_str().split_once(&format!("/{}/-/", name_of(release)))?.0));
+        let spellings = registry.into_iter().flat_map(|registry| [registry.to_owned(), format!("{registry}/")]);
+        let questions: Vec<_> = match offer.digest {
+            Some(digest) => vec![release.clone().with_qualifier("checksum", &digest.to_string())],
+            None => spellings.map(|registry| release.clone().in_repository(&registry)).collect(),
+        };
+        let answers = questions.iter().map(|question| match offer.digest {
+            _ if is_away => Either::Left(ready(Ok((self.answers.last(question).unwrap_or_default(), is_away)))),
+            Some(digest) => Either::Right(self.remembered(question, self.judge.bytes(digest))),
+            None => Either::Right(self.remembered(question, self.judge.release(question))),
+        });
+        let others = try_join_all(answers.collect::<Vec<_>>()).await?.into_iter().flat_map(|(known, _)| known);
+        known
+            .extend(others.filter(|file| file.artifact.slot.package.is_same_release(release) || file.disposition == Disposition::Violated));
+        Ok(known)
+    }
+
+    /// A recent answer, a new one, or else the last one. Also returns whether nobody could be asked.
+    async fn remembered(&self, name: &Purl, question: BoxFuture<'_, Result<Vec<Known>, Away>>) -> Result<(Vec<Known>, bool), Away> {
+        if let Some(known) = self.answers.newest(name) {
+            return Ok((known, false));
+        }
+        match self.ask(question).await {
             Ok(known) => {
-                self.answers.keep(release, &known);
-                Ok(known)
+                self.answers.keep(name, &known);
+                Ok((known, false))
             }
-            Err(away) => self.answers.last(release).ok_or(away),
+            Err(away) => Ok((self.answers.last(name).ok_or(away)?, true)),
         }
     }
 
@@ -313,10 +355,13 @@ impl Gate {
 }
 
 /// `click 8.1.8: nobody has rebuilt it yet`.
-fn named(package: &Purl, reason: &str) -> String {
+pub(crate) fn named(package: &Purl, reason: &str) -> String {
+    format!("{} {}: {reason}", name_of(package), package.version().unwrap_or_default())
+}
+
+fn name_of(package: &Purl) -> String {
     let scope = package.namespace();
-    let name = if scope.is_empty() { package.name().to_owned() } else { format!("{scope}/{}", package.name()) };
-    format!("{name} {}: {reason}", package.version().unwrap_or_default())
+    if scope.is_empty() { package.name().to_owned() } else { format!("{scope}/{}", package.name()) }
 }
 
 pub(crate) fn now() -> Timestamp {

@@ -8,10 +8,10 @@
 
 use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::{Path, State};
 use axum::response::Response;
-use axum::routing::get;
+use axum::routing::{get, post};
+use axum::{Json, Router};
 use futures::future::join_all;
 use quorate_proto::{Purl, Timestamp};
 use quorate_registries::RegistryError;
@@ -25,6 +25,7 @@ use url::Url;
 use crate::decide::Offer;
 use crate::files::Origin;
 use crate::gate::{Asked, Gate};
+use crate::held::{self, Pinned};
 use crate::index::answer;
 use crate::refusal::{missing, unavailable};
 
@@ -49,7 +50,15 @@ struct Info {
 
 /// The routes below the address of the gate's module proxy.
 pub(crate) fn routes(gate: Arc<Gate>, proxy: Url) -> Router {
-    Router::new().route("/{*path}", get(any)).with_state(Modules { gate, proxy: with_slash(proxy) })
+    Router::new().route(held::PATH, post(held)).route("/{*path}", get(any)).with_state(Modules { gate, proxy: with_slash(proxy) })
+}
+
+async fn held(State(modules): State<Modules>, Json(asked): Json<Vec<Pinned>>) -> Json<Vec<String>> {
+    let offers = |release: Purl| {
+        let module = format!("{}/{}", release.namespace(), release.name());
+        std::future::ready(release.version().and_then(|version| offer(&module, version)).into_iter().collect())
+    };
+    held::answer(&modules.gate, asked, offers).await
 }
 
 async fn any(State(modules): State<Modules>, Path(path): Path<String>, asked: Asked) -> Response {
@@ -64,10 +73,11 @@ async fn any(State(modules): State<Modules>, Path(path): Path<String>, asked: As
 
 impl Modules {
     async fn zip(&self, module: &str, version: &str, url: Url, asked: Asked) -> Result<Response, RegistryError> {
-        let Some(mut offer) = offer(module, &unescaped(version)) else { return Ok(missing("this is not a version of a module")) };
-        offer.published = self.time(module, version).await;
+        let Some(offer) = offer(module, &unescaped(version)) else { return Ok(missing("this is not a version of a module")) };
+        // The time in `.info` is that of the commit, which its author chooses. The age counts from when the proxy or the gate got it.
+        let made_at = self.time(module, version).await;
         // The proxy has no checksums. Go compares the module with its database.
-        Ok(self.gate.file(offer, Origin { url, integrity: Integrity::default() }, asked).await)
+        Ok(self.gate.file_made_at(made_at, offer, Origin { url, integrity: Integrity::default() }, asked).await)
     }
 
     async fn list(&self, module: &str, url: &Url, asked: &Asked) -> Result<Response, RegistryError> {
@@ -85,7 +95,7 @@ impl Modules {
         Ok(answer(&asked.headers, TEXT, passing.flat_map(|version| [version, "\n"]).collect::<String>().into_bytes()))
     }
 
-    /// When a version was made. The proxy keeps this for ever.
+    /// When the commit of a version says that it was made. The version is no older than that.
     async fn time(&self, module: &str, version: &str) -> Option<Timestamp> {
         let url = below(&self.proxy, &format!("{module}/@v/{version}.info"))?;
         let body = self.gate.http.bytes(&url, "application/json", Currency::Latest, PAGE_BYTES_MAX).await.ok()?;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use quorate_proto::Purl;
+use quorate_proto::{Digest, Purl, Timestamp};
 use quorate_tally::State;
 use quorate_tally::advisories::Advisories;
 pub use quorate_tally::conclusion::Conclusion as Known;
@@ -34,5 +34,20 @@ pub trait Judge: Send + Sync + 'static {
     /// The signed advisories in force. A judge without a log has none. Those of the policy hold in any case.
     fn advisories(&self) -> BoxFuture<'_, Result<Arc<Advisories>, Away>> {
         Box::pin(async { Ok(Arc::default()) })
+    }
+
+    /// The known files with these bytes, under whatever name and from whatever registry.
+    fn bytes(&self, _digest: Digest) -> BoxFuture<'_, Result<Vec<Known>, Away>> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
+
+    /// What people should know about the answers, such as that they come from an old pack.
+    fn warnings(&self) -> Vec<String> {
+        Vec::new()
+    }
+
+    /// When the pack was made, if the answers come from one.
+    fn packed_at(&self) -> Option<Timestamp> {
+        None
     }
 }

@@ -23,6 +23,7 @@ mod deliver;
 mod files;
 mod gate;
 mod go;
+mod held;
 mod index;
 mod journal;
 pub mod judge;

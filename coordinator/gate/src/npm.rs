@@ -3,6 +3,8 @@
 //! | address | answer |
 //! |---|---|
 //! | `NAME` | the package's document, with addresses of this gate |
+//! | `NAME/VERSION`, `NAME/TAG`, `-/package/NAME/dist-tags` | a part of that document, for Corepack and `npm dist-tag ls` |
+//! | `-/ping`, `-/v1/search`, `-/npm/v1/keys`, `-/npm/v1/attestations/…` | the registry's own answer |
 //! | `NAME/-/FILE.tgz` | the tarball |
 //! | `-/npm/v1/security/…` | what the registry knows about weaknesses, for `npm audit` |
 
@@ -10,13 +12,13 @@ mod document;
 
 use std::sync::Arc;
 
-use axum::Router;
 use axum::body::Bytes;
-use axum::extract::{DefaultBodyLimit, Path, State};
+use axum::extract::{DefaultBodyLimit, Path, RawQuery, State};
 use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::{get, post};
-use quorate_proto::FileName;
+use axum::{Json, Router};
+use quorate_proto::{FileName, Purl};
 use quorate_registries::RegistryError;
 use quorate_registries::address::below;
 use quorate_registries::cache::Currency;
@@ -29,8 +31,10 @@ use url::Url;
 use crate::decide::Offer;
 use crate::files::Origin;
 use crate::gate::{Asked, Gate};
+use crate::held::{self, Pinned};
 use crate::index::answer;
 use crate::refusal::{failed, missing, unavailable};
+use document::Part;
 
 /// The shorter form of a document, which is enough for an installation.
 const SHORT: &str = "application/vnd.npm.install-v1+json";
@@ -38,6 +42,9 @@ const SHORT: &str = "application/vnd.npm.install-v1+json";
 /// The questions of `npm audit`, `pnpm audit` and `yarn npm audit`. Others could change something at the registry.
 const QUESTIONS: [&str; 3] = ["advisories/bulk", "audits", "audits/quick"];
 const SECURITY: &str = "-/npm/v1/security/";
+/// What clients read at a registry besides packages. `-/whoami` would tell the gate's own login.
+const PAGES: [&str; 3] = ["-/ping", "-/v1/search", "-/npm/v1/keys"];
+const ATTESTATIONS: &str = "-/npm/v1/attestations/";
 /// Longest question about weaknesses: it names every package of a project.
 const QUESTION_BYTES_MAX: usize = 16 << 20;
 const ANSWER_BYTES_MAX: u64 = 64 << 20;
@@ -52,7 +59,8 @@ struct Npm {
 pub(crate) fn routes(gate: Arc<Gate>, registry: Url) -> Router {
     let registry = Registry::new(gate.http.clone(), registry);
     let security = post(audit).layer(DefaultBodyLimit::max(QUESTION_BYTES_MAX));
-    Router::new().route(&format!("/{SECURITY}{{*path}}"), security).route("/{*path}", get(package)).with_state(Npm { gate, registry })
+    let routes = Router::new().route(held::PATH, post(held));
+    routes.route(&format!("/{SECURITY}{{*path}}"), security).route("/{*path}", get(package)).with_state(Npm { gate, registry })
 }
 
 /// Passes a question of `npm audit` on to the registry that the gate stands for.
@@ -68,18 +76,39 @@ async fn audit(State(npm): State<Npm>, Path(path): Path<String>, headers: Header
     }
 }
 
-async fn package(State(npm): State<Npm>, Path(path): Path<String>, asked: Asked) -> Response {
-    let (name, file) = path.split_once("/-/").map_or((&*path, None), |(name, file)| (name, Some(file)));
-    let Ok(name) = name.parse::<PackageName>() else { return missing("the gate has packages only, and this is not the name of one") };
-    let answered = match file {
-        Some(file) => npm.tarball(&name, file, asked).await,
-        None => npm.document(&name, &asked).await,
+async fn held(State(npm): State<Npm>, Json(asked): Json<Vec<Pinned>>) -> Json<Vec<String>> {
+    let npm = &npm;
+    held::answer(&npm.gate, asked, |release| async move { npm.offer_of(&release).await.into_iter().collect() }).await
+}
+
+async fn package(State(npm): State<Npm>, Path(path): Path<String>, RawQuery(query): RawQuery, asked: Asked) -> Response {
+    if let Some(mut url) = below(npm.registry.base(), &path).filter(|_| PAGES.contains(&&*path) || path.starts_with(ATTESTATIONS)) {
+        url.set_query(query.as_deref());
+        return npm.gate.through(&url).await;
+    }
+    let tagged = path.strip_prefix("-/package/").and_then(|rest| rest.strip_suffix("/dist-tags"));
+    let whole = tagged.unwrap_or(&path);
+    let (name, rest) = whole.split_at(whole.match_indices('/').nth(usize::from(whole.starts_with('@'))).map_or(whole.len(), |(at, _)| at));
+    let Some(name) = name.parse::<PackageName>().ok().filter(|_| name != "-") else {
+        return missing("the gate has packages only, and this is not the name of one: ask the registry itself, with --registry");
+    };
+    let answered = match (rest.strip_prefix("/-/"), rest.trim_start_matches('/')) {
+        (Some(file), _) => npm.tarball(&name, file, asked).await,
+        _ if tagged.is_some() => npm.document(&name, Part::Tags, &asked).await,
+        (None, "") => npm.document(&name, Part::Whole, &asked).await,
+        (None, version) => npm.document(&name, Part::Version(version.to_owned()), &asked).await,
     };
     answered.unwrap_or_else(|error| unavailable(&error))
 }
 
 impl Npm {
-    async fn document(&self, name: &PackageName, asked: &Asked) -> Result<Response, RegistryError> {
+    async fn offer_of(&self, release: &Purl) -> Option<Offer> {
+        let (name, version) = (PackageName::of(release).ok()?, release.version()?);
+        let listed = self.registry.packument(&name, Currency::Latest).await.ok()?;
+        offer(&listed, &name, version, listed.versions.get(version)?)
+    }
+
+    async fn document(&self, name: &PackageName, part: Part, asked: &Asked) -> Result<Response, RegistryError> {
         let (bytes, listed) = self.registry.document(name, Currency::Latest).await?;
         let offers: Vec<Offer> = listed.versions.iter().filter_map(|(version, entry)| offer(&listed, name, version, entry)).collect();
         let refusals = match name.package() {
@@ -89,12 +118,12 @@ impl Npm {
         let refused =
             offers.iter().zip(refusals).filter_map(|(offer, refusal)| Some((offer.package.version()?.to_owned(), refusal?))).collect();
         let view = document::View { files: format!("{}/npm/{name}/-/", asked.base()), refused, is_short: asked.accepts(SHORT) };
-        let marked = spawn_blocking(move || view.of(&bytes)).await.expect("writing does not panic");
+        let marked = spawn_blocking(move || part.of(view.of(&bytes)?)).await.expect("writing does not panic");
         let kind = if asked.accepts(SHORT) { SHORT } else { "application/json" };
         // It was read before, so only members that no client reads can be malformed.
         Ok(marked.map_or_else(
             |error| failed(&format!("the registry's document of {name} is not valid: {error}")),
-            |text| answer(&asked.headers, kind, text),
+            |text| text.map_or_else(|| missing("the registry lists no such version or tag"), |text| answer(&asked.headers, kind, text)),
         ))
     }
 

@@ -11,10 +11,10 @@ mod page;
 
 use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::{Path, State};
 use axum::response::Response;
-use axum::routing::get;
+use axum::routing::{get, post};
+use axum::{Json, Router};
 use percent_encoding::percent_decode_str;
 use quorate_proto::{FileName, PackageType};
 use quorate_registries::RegistryError;
@@ -28,6 +28,7 @@ use quorate_registries::pypi::simple::{ACCEPT, INDEX_BYTES_MAX};
 use crate::decide::Offer;
 use crate::files::Origin;
 use crate::gate::{Asked, Gate};
+use crate::held::{self, Pinned};
 use crate::index::answer;
 use crate::refusal::{missing, unavailable};
 use page::Project;
@@ -54,7 +55,17 @@ pub(crate) fn routes(gate: Arc<Gate>, indexes: Indexes) -> Router {
 
 fn of(gate: Arc<Gate>, indexes: Indexes) -> Router {
     let routes = Router::new().route("/simple/{project}/", get(project)).route("/simple/{project}", get(project));
-    routes.route("/files/{*path}", get(file)).with_state(PyPi { gate, indexes: Arc::new(indexes) })
+    routes.route(held::PATH, post(held)).route("/files/{*path}", get(file)).with_state(PyPi { gate, indexes: Arc::new(indexes) })
+}
+
+async fn held(State(pypi): State<PyPi>, Json(asked): Json<Vec<Pinned>>) -> Json<Vec<String>> {
+    let pypi = &pypi;
+    let offers = |release: quorate_proto::Purl| async move {
+        let Ok(name) = release.name().parse() else { return Vec::new() };
+        let Ok(project) = pypi.read(name).await else { return Vec::new() };
+        project.files().filter_map(|file| project.offer(file)).filter(|offer| offer.package.is_same_release(&release)).collect()
+    };
+    held::answer(&pypi.gate, asked, offers).await
 }
 
 async fn project(State(pypi): State<PyPi>, Path(name): Path<String>, asked: Asked) -> Response {

@@ -10,7 +10,7 @@ use maud::{DOCTYPE, Markup, html};
 use quorate_report::page;
 
 use crate::decide::Action;
-use crate::gate::Gate;
+use crate::gate::{Gate, now};
 use crate::journal::Line;
 
 const STYLE: &str = include_str!("status.css");
@@ -29,6 +29,7 @@ pub(crate) async fn page(State(gate): State<Arc<Gate>>) -> Response {
             body {
                 main {
                     h1 { "Gate" }
+                    @for warning in gate.judge.warnings() { article.warn { p { "Warning: " (warning) "." } } }
                     p {
                         @for (action, count) in counts {
                             span.count { b { (count) } " " (word(action)) } " "
@@ -84,6 +85,10 @@ pub(crate) async fn metrics(State(gate): State<Arc<Gate>>, asked: HeaderMap) -> 
     for (action, count) in gate.journal.counts() {
         let name = serde_json::to_value(action).expect("a word");
         let _ = writeln!(text, "quorate_gate_decisions_total{{action={name}}} {count}");
+    }
+    if let Some(packed_at) = gate.judge.packed_at() {
+        let (name, age) = ("quorate_gate_pack_age_seconds", now().unix_seconds() - packed_at.unix_seconds());
+        let _ = writeln!(text, "# HELP {name} Age of the pack that the verdicts come from.\n# TYPE {name} gauge\n{name} {age}");
     }
     quorate_listen::metrics(&asked, text)
 }

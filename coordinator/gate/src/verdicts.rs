@@ -6,7 +6,7 @@ use std::time::SystemTime;
 
 use anyhow::Context as _;
 use futures::future::BoxFuture;
-use quorate_proto::Purl;
+use quorate_proto::{Digest, Purl, Timestamp};
 use quorate_tally::advisories::Advisories;
 use quorate_verify::{Error, Server, Trust, Verifier};
 
@@ -72,6 +72,24 @@ impl Judge for Verdicts {
             let listed = verifier.unverified_states(&package).await?;
             Ok(listed.into_iter().map(|(artifact, state)| Listed { release: artifact.slot.package, state }).collect())
         }))
+    }
+
+    fn bytes(&self, digest: Digest) -> BoxFuture<'_, Result<Vec<Known>, Away>> {
+        Box::pin(self.ask(move |verifier| async move {
+            let mut known = Vec::new();
+            for artifact in verifier.files_with(digest).await? {
+                known.extend(verifier.conclusion(artifact).await?);
+            }
+            Ok(known)
+        }))
+    }
+
+    fn warnings(&self) -> Vec<String> {
+        if let Source::Pack(file) = &self.0 { file.newest().notes() } else { Vec::new() }
+    }
+
+    fn packed_at(&self) -> Option<Timestamp> {
+        if let Source::Pack(file) = &self.0 { file.newest().packed_at() } else { None }
     }
 }
 

@@ -47,7 +47,8 @@ pub fn split_name(text: &str) -> (&str, &str) {
 pub fn versions(text: &str) -> Result<Versions, VersionsError> {
     let trimmed = text.trim();
     let bare = trimmed.strip_prefix('@').unwrap_or(trimmed);
-    let bare = bare.strip_prefix('(').and_then(|inner| inner.strip_suffix(')')).unwrap_or(bare).trim();
+    let bare =
+        bare.strip_prefix('(').and_then(|inner| inner.strip_suffix(')')).filter(|inner| !inner.starts_with(',')).unwrap_or(bare).trim();
     if trimmed.is_empty() { Ok(Versions::Any) } else { bare.parse() }
 }
 

@@ -23,6 +23,9 @@ use crate::trust::Trust;
 /// Seconds after which users are told how old a pack is.
 const PACK_IS_OLD: i64 = 24 * 60 * 60;
 
+/// Most files that a coordinator lists of one package.
+const LISTED_MAX: usize = 500;
+
 /// A policy and a source of evidence.
 ///
 /// Threads can share a verifier, and a service can keep it: each question reads the clock, and asks a server again. Files are read once.
@@ -88,6 +91,11 @@ impl Verifier {
         &self.trust.policy
     }
 
+    /// When the pack was made, if the source is one.
+    pub fn packed_at(&self) -> Option<quorate_proto::Timestamp> {
+        if let Source::Pack(pack) = &self.source { Some(pack.imprint().signed_at) } else { None }
+    }
+
     /// Warnings about the source, such as the age of a pack.
     pub fn notes(&self) -> Vec<String> {
         match &self.source {
@@ -98,7 +106,8 @@ impl Verifier {
                 let old = is_old.then(|| format!("the pack is {} days old, and has no newer verdicts", age / PACK_IS_OLD));
                 let is_lacking = pack.advisories().is_none() && Advisories::can_be_signed(self.policy());
                 let lacking = "a pack of version 1 lacks the log's advisories about files that nobody rebuilt: make a new one";
-                old.into_iter().chain(is_lacking.then(|| lacking.to_owned())).collect()
+                let partial = "the pack has only some verdicts of its log, so a file that it does not know may be a suspect one";
+                old.into_iter().chain(is_lacking.then(|| lacking.to_owned())).chain(pack.is_partial().then(|| partial.to_owned())).collect()
             }
             Source::Results(results) => results.notes.clone(),
         }
@@ -156,17 +165,40 @@ impl Verifier {
         })
     }
 
+    /// The files of a release, also if the registry spells its version otherwise: for pip, `1.0` is `1.0.0`.
+    pub async fn files_meant_by(&self, release: &Purl) -> Result<Vec<ArtifactId>, Error> {
+        let files = self.files_of(release).await?;
+        let has_spellings = matches!(release.kind(), Some(PackageType::Pypi | PackageType::Deb | PackageType::Cargo));
+        let Some(version) = release.version().filter(|_| files.is_empty() && has_spellings) else { return Ok(files) };
+        let mut files = self.files_of(&release.without_version()).await?;
+        // A coordinator cuts a long list, so the usual spellings are asked for by themselves.
+        let is_cut = files.len() >= LISTED_MAX;
+        files.retain(|file| file.slot.package.is_same_release(release));
+        let short = version.trim_end_matches(".0");
+        for spelling in [short.to_owned(), format!("{short}.0"), format!("{short}.0.0")] {
+            let other = Releases::from(release).release(&spelling).ok().filter(|other| other.is_same_release(release));
+            if let Some(other) = other.filter(|_| is_cut && files.is_empty()) {
+                files = self.files_of(&other).await?;
+            }
+        }
+        Ok(files)
+    }
+
     /// A listed file with these bytes, under whatever name.
     pub async fn file_with(&self, digest: Digest) -> Result<Option<ArtifactId>, Error> {
-        let is_meant = |artifact: &&ArtifactId| artifact.digest == digest;
-        Ok(match &self.source {
-            Source::Server(session) => {
-                session.server.artifacts(&digest).await?.unwrap_or_default().artifacts.iter().find(is_meant).cloned()
-            }
-            Source::Pack(pack) => pack.files_with(digest)?.into_iter().next().map(|file| file.artifact),
-            Source::Bundle(bundle) => Some(&bundle.artifact).filter(is_meant).cloned(),
-            Source::Results(results) => results.files.iter().find(is_meant).cloned(),
-        })
+        Ok(self.files_with(digest).await?.into_iter().next())
+    }
+
+    /// The listed files with these bytes, under whatever names.
+    pub async fn files_with(&self, digest: Digest) -> Result<Vec<ArtifactId>, Error> {
+        let mut files = match &self.source {
+            Source::Server(session) => session.server.artifacts(&digest).await?.unwrap_or_default().artifacts,
+            Source::Pack(pack) => pack.files_with(digest)?.into_iter().map(|file| file.artifact).collect(),
+            Source::Bundle(bundle) => vec![bundle.artifact.clone()],
+            Source::Results(results) => results.files.iter().filter(|file| file.digest == digest).cloned().collect(),
+        };
+        files.retain(|file| file.digest == digest);
+        Ok(files)
     }
 
     /// The listed files of a package with the states that the source claims. They are a hint: nothing was verified.

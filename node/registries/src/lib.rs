@@ -30,6 +30,7 @@ pub mod go;
 pub mod http;
 pub mod integrity;
 pub mod maven;
+pub mod mirrors;
 pub mod netrc;
 pub mod npm;
 pub mod pypi;

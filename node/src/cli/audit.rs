@@ -18,7 +18,7 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use quorate_engine::pipeline::EngineConfig;
-use quorate_lockfile::project::{self, Item, Project};
+use quorate_lockfile::project::{Item, Project};
 use quorate_lockfile::target::{Machine, Platform, Python, Wish};
 use quorate_lockfile::{Entry, Target};
 use quorate_proto::Purl;
@@ -40,9 +40,15 @@ const PYTHON: &str = "python3";
 #[derive(clap::Args)]
 #[command(mut_arg("python", |arg| arg.help("Python to judge for: a version such as 3.12, or an interpreter, which also builds")))]
 pub(crate) struct Args {
-    /// Lock files, requirements or bills of materials [default: the lock files of this folder]
-    #[arg(value_name = "FILE")]
+    /// Lock files, requirements, bills of materials, or folders [default: this folder]
+    #[arg(value_name = "PATH")]
     files: Vec<PathBuf>,
+    /// Leave out what this pattern of `.gitignore` matches; can be repeated
+    #[arg(long, value_name = "PATTERN")]
+    exclude: Vec<String>,
+    /// This registry, or host, has the files of the public one; can be repeated
+    #[arg(long, value_name = "URL")]
+    mirror: Vec<String>,
     /// Platform to judge for, such as macos-arm64; can be repeated [default: this machine]
     #[arg(long, value_name = "PLATFORM")]
     platform: Vec<Platform>,
@@ -79,8 +85,11 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: Args) -> anyhow::Result<ExitCode> {
-    let open = |path: &Path| std::fs::read(path);
-    let Project { items, mut notes } = Project::of(project::open(&args.files, &open)?, &open)?;
+    let Project { mut items, mut notes } = quorate_projects::project(&args.files, &args.exclude)?;
+    let mirrors = [args.mirror.clone(), quorate_registries::mirrors::for_items(&items).await].concat();
+    for item in &mut items {
+        item.entry.take_as_public(&mirrors);
+    }
     let dir = args.dir.clone().or_else(|| Some(super::data_home()?.join("audit"))).context("there is no home folder: pass --dir DIR")?;
     let mut config = args.engine.config(&dir);
     let target = target(&args, &mut config, &items, &mut notes)?;
@@ -109,7 +118,7 @@ pub(crate) async fn run(args: Args) -> anyhow::Result<ExitCode> {
     if audit.results.write(&path, &packages)? > 0 {
         hand_over(&path, &args.files, &audit, &items);
     }
-    Ok(ExitCode::from(report.outcome().code()))
+    Ok(ExitCode::from(report.exit()))
 }
 
 /// Finds the target. If `--python` is a version, builds get the usual interpreter.
@@ -121,7 +130,7 @@ fn target(args: &Args, config: &mut EngineConfig, items: &[Item], notes: &mut Ve
     if args.all_files {
         return Ok(Target::default());
     }
-    let machine = Machine { run: &|program, argument| Command::new(program).arg(argument).output(), open: &|path| std::fs::read(path) };
+    let machine = Machine { run: &|program, argument| Command::new(program).arg(argument).output(), open: &quorate_projects::open };
     let wish = Wish { platforms: &args.platform, python: Some(python.as_str()).filter(|python| *python != PYTHON) };
     Ok(Target::find(wish, items, machine, notes)?)
 }
@@ -171,6 +180,9 @@ fn row(Item { file, entry }: &Item, facts: Facts<'_>, audit: &Audit, failures: &
         }
     }
     let mut row = Row::of_choice(file, entry, Facts { known: &known, ..facts }, &audit.choice(entry));
+    if let Some(addressed) = entry.addressed().filter(|_| entry.sha256().is_empty()) {
+        row = row.or_addressed(Row::of(file, &addressed, facts));
+    }
     let is_open = row.outcome == Standing::NotEnoughEvidence && Row::outside(file, entry).is_none();
     if let Some(failure) = entry.purl.as_ref().and_then(|package| failures.get(package)).filter(|_| is_open) {
         let is_unknown = row.state == "unknown" && row.details.caveat.is_none();

@@ -1,14 +1,38 @@
 //! Bills of materials in `CycloneDX`, as JSON and as XML.
 
-use roxmltree::{Document, Node};
+use roxmltree::{Document, Node, ParsingOptions};
 use serde::Deserialize;
+use serde_json::value::RawValue;
 
-use crate::{Digest, Entry, from_json};
+use crate::format::unwrapped;
+use crate::met::{Met, Parts};
+use crate::syntax::{Lines, check_version, from_json, from_value, too_deep};
+use crate::{DEPTH_MAX, Digest, Entry};
+
+/// Most elements and texts of an XML file. Each takes about 70 bytes.
+const NODES_MAX: u32 = 2_000_000;
 
 #[derive(Deserialize)]
-struct Bill {
-    #[serde(default)]
-    components: Vec<Component>,
+#[serde(rename_all = "camelCase")]
+struct Bill<'t> {
+    spec_version: Option<String>,
+    #[serde(borrow)]
+    metadata: Option<Metadata<'t>>,
+    #[serde(borrow)]
+    components: Option<Vec<&'t RawValue>>,
+}
+
+#[derive(Deserialize)]
+struct Metadata<'t> {
+    /// What the bill is about.
+    #[serde(borrow)]
+    component: Option<Whole<'t>>,
+}
+
+#[derive(Deserialize)]
+struct Whole<'t> {
+    #[serde(borrow)]
+    components: Option<Vec<&'t RawValue>>,
 }
 
 #[derive(Deserialize)]
@@ -22,8 +46,6 @@ struct Component {
     hashes: Vec<Hash>,
     #[serde(default)]
     external_references: Vec<Reference>,
-    #[serde(default)]
-    components: Vec<Component>,
 }
 
 #[derive(Deserialize)]
@@ -39,44 +61,51 @@ struct Reference {
     hashes: Vec<Hash>,
 }
 
-pub(crate) fn json(text: &str) -> Result<Vec<Entry>, String> {
-    let bill: Bill = from_json(text)?;
-    let mut entries = Vec::new();
-    add(&bill.components, &mut entries);
-    Ok(entries)
+pub(crate) fn json(text: &str) -> Result<Parts, String> {
+    let bill: Bill = from_json(unwrapped(text))?;
+    check_version("specVersion", bill.spec_version, 1)?;
+    let of_root = bill.metadata.and_then(|metadata| metadata.component?.components);
+    let mut left: Vec<_> = [bill.components, of_root].into_iter().flatten().flatten().map(|component| (component, 1)).rev().collect();
+    let lines = Lines::of(text);
+    let all = std::iter::from_fn(|| {
+        let (value, depth) = left.pop()?;
+        let parts = if depth > DEPTH_MAX { Err(too_deep()) } else { from_value::<Whole>(value) };
+        let parts = parts.map(|whole| left.extend(whole.components.into_iter().flatten().rev().map(|part| (part, depth + 1))));
+        Some(Met::at(lines.of_json(value), parts.and_then(|()| entry(&from_value(value)?))))
+    });
+    Ok(all.collect())
 }
 
-pub(crate) fn xml(text: &str) -> Result<Vec<Entry>, String> {
-    let document = Document::parse(text).map_err(|error| error.to_string())?;
+pub(crate) fn xml(text: &str) -> Result<Parts, String> {
+    let options = ParsingOptions { nodes_limit: NODES_MAX, ..ParsingOptions::default() };
+    let document = Document::parse_with_options(text, options).map_err(|error| error.to_string())?;
     let bill = document.root_element();
     if bill.tag_name().name() != "bom" {
         return Err(format!("its first element is `{}`, not `bom`", bill.tag_name().name()));
     }
-    // A component can have components. Those in `metadata` are the tools that wrote the file.
-    let lists = bill.children().filter(|node| node.tag_name().name() == "components");
+    check_version("xmlns", bill.tag_name().namespace().and_then(|namespace| Some(namespace.rsplit_once("/bom/")?.1)), 1)?;
+    // A component can have components, and so can the one that the bill is about. The rest of `metadata` has the tools that wrote it.
+    let wholes = children(bill, "metadata", "component").chain([bill]);
+    let lists = wholes.flat_map(|whole| whole.children()).filter(|node| node.tag_name().name() == "components");
     let components = lists.flat_map(|list| list.descendants()).filter(|node| node.tag_name().name() == "component");
-    Ok(components.map(|node| entry(&component(node))).collect())
+    let lines = Lines::of(text);
+    Ok(components.map(|node| Met::at(lines.at(node.range().start), entry(&component(node)))).collect())
 }
 
-fn add(components: &[Component], entries: &mut Vec<Entry>) {
-    for component in components {
-        entries.push(entry(component));
-        add(&component.components, entries);
-    }
-}
-
-fn entry(component: &Component) -> Entry {
-    let Component { name, group, version, purl, hashes, external_references, .. } = component;
+fn entry(component: &Component) -> Result<Entry, String> {
+    let Component { name, group, version, purl, hashes, external_references } = component;
     // Tools for Python list the digests of a release's files beside their addresses.
     let files = external_references.iter().filter(|reference| reference.r#type == "distribution").flat_map(|reference| &reference.hashes);
     let digests = hashes.iter().chain(files).filter_map(|hash| Digest::hex(&hash.alg, &hash.content));
     let name = group.as_ref().filter(|group| !group.is_empty()).map_or_else(|| name.clone(), |group| format!("{group}/{name}"));
-    Entry::of_bill(name, version.clone(), purl.as_deref()).with(digests)
+    Ok(Entry::of_bill(&name, version.clone(), purl.as_deref())?.with(digests))
 }
 
 fn component(node: Node) -> Component {
     let text = |name: &str| {
-        node.children().find(|child| child.tag_name().name() == name).and_then(|child| child.text()).map(|text| text.trim().to_owned())
+        // A comment can divide a text.
+        let pieces = node.children().find(|child| child.tag_name().name() == name)?.children().filter(Node::is_text);
+        Some(pieces.filter_map(|piece| piece.text()).collect::<String>().trim().to_owned()).filter(|text| !text.is_empty())
     };
     let reference = |node: Node| Reference { r#type: node.attribute("type").unwrap_or_default().to_owned(), hashes: hashes(node) };
     Component {
@@ -86,7 +115,6 @@ fn component(node: Node) -> Component {
         purl: text("purl"),
         hashes: hashes(node),
         external_references: children(node, "externalReferences", "reference").map(reference).collect(),
-        components: Vec::new(),
     }
 }
 

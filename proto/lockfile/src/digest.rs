@@ -36,6 +36,17 @@ impl Digest {
         Self::hex(algorithm, hex)
     }
 
+    /// Like [`Self::prefixed`], for a hash that an installer checks. One of an algorithm that is not known here pins nothing.
+    pub(crate) fn pinned(text: &str) -> Result<Option<Self>, String> {
+        let algorithm = text.split_once([':', '=']).map_or("sha256", |(algorithm, _)| algorithm);
+        let digest = Self::prefixed(text);
+        if digest.is_none() && algorithm.eq_ignore_ascii_case("sha256") {
+            Err("one of its hashes is not valid".to_owned())
+        } else {
+            Ok(digest)
+        }
+    }
+
     /// Reads npm's `integrity`: one or more of `sha512-base64`, each perhaps followed by `?options`. Clients compare the
     /// strongest algorithm only, so a SHA-256 beside a stronger digest is left out.
     pub(crate) fn integrity(text: &str) -> impl Iterator<Item = Self> {

@@ -1,12 +1,14 @@
 //! One package of a dependency file.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
+use std::sync::Arc;
 
-use quorate_proto::Timestamp;
-use quorate_proto::purl::Purl;
+use quorate_proto::version::without_v;
+use quorate_proto::{PackageType, Purl, Timestamp};
 use serde::{Serialize, Serializer};
 use url::Url;
 
+use crate::address::{self, without_secrets};
 use crate::digest::Digest;
 use crate::installation::Installation;
 
@@ -63,10 +65,24 @@ pub struct Entry {
     /// Which machines install it, and the names of its files. Not printed.
     #[serde(skip)]
     pub installation: Installation,
+    /// The line of its first mention. Not printed.
+    #[serde(skip)]
+    pub line: Option<usize>,
+    /// The addresses that it may come from, other than the public registry. Not printed.
+    #[serde(skip)]
+    pub indexes: Vec<Arc<str>>,
+    /// The source package of a Debian package, which advisories name. Not printed.
+    #[serde(skip)]
+    pub source_package: Option<Purl>,
+    /// Why it could not be read. In a [project](crate::project), such an entry stands for a line or for a whole file. Not printed.
+    #[serde(skip)]
+    pub unread: Option<String>,
 }
 
+type Identity<'e> = (&'e Option<Purl>, &'e Option<String>, &'e Option<String>, Option<Source>, &'e Option<String>, bool);
+
 /// The kind of place that a package is to come from.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Source {
     /// The ecosystem's public registry, or an address of the same form.
@@ -94,16 +110,90 @@ impl Entry {
     }
 
     /// Begins an entry of a bill of materials, which gives package URLs itself and does not say where packages come from.
-    pub(crate) fn of_bill(name: String, version: Option<String>, purl: Option<&str>) -> Self {
-        let purl: Option<Purl> = purl.and_then(|purl| purl.parse().ok());
+    pub(crate) fn of_bill(name: &str, version: Option<String>, purl: Option<&str>) -> Result<Self, String> {
+        let purl = purl.map(str::trim).filter(|purl| !purl.is_empty()).map(str::parse::<Purl>);
+        let mut purl = purl.transpose().map_err(|_| "its package URL is not valid".to_owned())?;
+        for key in ["repository_url", "vcs_url", "download_url"] {
+            let cleaned = purl.as_ref().and_then(|purl| purl.qualifier(key)).map(without_secrets);
+            purl = purl.map(|purl| cleaned.iter().fold(purl, |purl, address| purl.with_qualifier(key, address)));
+        }
         let version = version.or_else(|| purl.as_ref()?.version().map(str::to_owned));
-        Self { purl, name: Some(name), version, ..Self::default() }
+        Ok(Self { purl, name: Some(without_secrets(name)), version, ..Self::default() })
     }
 
     pub(crate) fn from(mut self, source: Source, location: Option<&str>) -> Self {
         self.source = Some(source);
-        self.location = location.map(str::to_owned);
-        if source == Source::OtherRegistry { self.at(location.unwrap_or_default()) } else { self }
+        self.location = location.map(without_secrets);
+        if source != Source::OtherRegistry {
+            return self;
+        }
+        self.indexes = self.location.as_deref().map(Arc::from).into_iter().collect();
+        self.at(location.unwrap_or_default())
+    }
+
+    /// Refuses a package of a registry whose name or version no package URL can hold.
+    pub(crate) fn checked(self) -> Result<Self, String> {
+        let is_of_registry = matches!(self.source, Some(Source::Registry | Source::OtherRegistry));
+        if is_of_registry && self.purl.is_none() { Err("its name or version is not valid".to_owned()) } else { Ok(self) }
+    }
+
+    /// Gives the package URL the spelling under which the package's own client would ask for it, without what only describes it.
+    #[must_use]
+    pub fn respelt(mut self) -> Self {
+        let Some(purl) = &self.purl else { return self };
+        let path = [purl.namespace().as_str(), purl.name()].join("/");
+        let path = path.trim_start_matches('/');
+        // Package URLs of npm are in lower case, but old packages are not.
+        let name = self.name.as_deref().filter(|name| purl.kind() == Some(PackageType::Npm) && name.eq_ignore_ascii_case(path));
+        let version = purl.version().or(self.version.as_deref()).map(str::trim).filter(|it| !["", "NOASSERTION", "UNKNOWN"].contains(it));
+        let version = version.map(|version| match (purl.kind(), purl.qualifier("epoch")) {
+            (Some(PackageType::Npm), _) => without_v(version.trim_start_matches('=')).split('+').next().unwrap_or(version).to_owned(),
+            (Some(PackageType::Pypi | PackageType::Cargo), _) => without_v(version).to_owned(),
+            (Some(PackageType::Deb), Some(epoch)) if epoch != "0" && !version.contains(':') => format!("{epoch}:{version}"),
+            (None, _) if purl.package_type() == "golang" => format!("v{}", without_v(version)),
+            (Some(PackageType::Deb) | None, _) => version.to_owned(),
+        });
+        let Ok(mut respelt) = Purl::of(purl.package_type(), name.unwrap_or(path), version.as_deref()) else { return self };
+        let own = match purl.kind() {
+            Some(PackageType::Deb) => Some("arch"),
+            Some(PackageType::Pypi) => Some("file_name"),
+            Some(PackageType::Npm | PackageType::Cargo) | None => None,
+        };
+        for (key, value) in own.into_iter().chain(["repository_url"]).filter_map(|key| Some((key, purl.qualifier(key)?))) {
+            respelt = respelt.with_qualifier(key, value);
+        }
+        if let Some(source) = purl.qualifier("upstream").filter(|_| purl.kind() == Some(PackageType::Deb)) {
+            let (name, own) = source.split_once('@').map_or((source, version.as_deref()), |(name, version)| (name, Some(version)));
+            self.source_package = Purl::of("deb", &format!("{}/{name}", purl.namespace()), own).ok();
+        }
+        self.version = self.version.filter(|_| version.is_some());
+        self.purl = Some(respelt);
+        self
+    }
+
+    /// The release whose published file has the name that ends the entry's address or path, whatever the entry is called.
+    pub fn addressed(&self) -> Option<Self> {
+        let location = self.location.as_deref().filter(|_| matches!(self.source, Some(Source::Url | Source::Path)))?;
+        let release = address::release_at(location).filter(|it| self.purl.as_ref().is_none_or(|own| own.kind() == it.kind()))?;
+        let version = release.version().map(str::to_owned);
+        Some(Self { purl: Some(release), version, source: Some(Source::Registry), line: self.line, ..Self::default() })
+    }
+
+    /// The host of an index other than the public one that it may come from, if there is no SHA-256 to compare its bytes with.
+    pub fn other_index(&self) -> Option<&str> {
+        self.indexes.first().filter(|_| self.sha256().is_empty()).map(|index| address::host(index))
+    }
+
+    /// Treats these registries as the public one. Each is an address or a host.
+    pub fn take_as_public(&mut self, mirrors: &[String]) {
+        let is_mirror = |address: &str| mirrors.iter().any(|mirror| address::is_below(address, mirror));
+        let had_index = !self.indexes.is_empty();
+        self.indexes.retain(|index| !is_mirror(index));
+        if self.indexes.is_empty() {
+            self.hosts.retain(|host| !had_index && !is_mirror(host));
+        }
+        let of_mirror = self.purl.take_if(|purl| purl.qualifier("repository_url").is_some_and(is_mirror));
+        self.purl = self.purl.take().or(of_mirror.map(|purl| purl.without_qualifier("repository_url")));
     }
 
     /// Adds the host of an address at which a registry has the package.
@@ -127,8 +217,16 @@ impl Entry {
         self.hosts.first().filter(|_| self.sha256().is_empty()).map(String::as_str)
     }
 
+    /// What two mentions of one package share. A mention without SHA-256 stays apart: the digest of another one says nothing about its
+    /// bytes.
+    pub(crate) fn identity(&self) -> Identity<'_> {
+        let has_sha256 = self.digests.iter().any(|digest| digest.as_str().starts_with("sha256:"));
+        (&self.purl, &self.name, &self.version, self.source, &self.location, has_sha256)
+    }
+
     /// Takes over what another mention of the same package says.
-    fn join(&mut self, other: Self) {
+    pub(crate) fn join(&mut self, other: Self) {
+        self.line = self.line.into_iter().chain(other.line).min();
         self.digests.extend(other.digests);
         self.hosts.extend(other.hosts);
         self.installation.join(other.installation);
@@ -168,21 +266,4 @@ fn both(one: Option<bool>, other: Option<bool>) -> Option<bool> {
         (Some(one), Some(other)) => Some(one && other),
         (one, other) => one.or(other),
     }
-}
-
-/// Merges the mentions of one package, version and address, and keeps the order of the first ones. A mention without SHA-256 stays apart:
-/// the digest of another one says nothing about its bytes.
-pub(crate) fn merged(entries: Vec<Entry>) -> Vec<Entry> {
-    let mut places = BTreeMap::new();
-    let mut merged: Vec<Entry> = Vec::with_capacity(entries.len());
-    for entry in entries {
-        let place = (entry.source, entry.location.clone());
-        let key = (entry.purl.clone(), entry.name.clone(), entry.version.clone(), place, entry.sha256().is_empty());
-        let next = merged.len();
-        match *places.entry(key).or_insert(next) {
-            place if place == next => merged.push(entry),
-            place => merged[place].join(entry),
-        }
-    }
-    merged
 }

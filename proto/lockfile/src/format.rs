@@ -2,6 +2,12 @@
 
 use std::fmt;
 
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+use serde_json::value::RawValue;
+
+use crate::debian;
+
 /// A format of dependency files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 #[expect(missing_docs, reason = "each is named after its file, and `Display` spells it out")]
@@ -62,8 +68,8 @@ impl fmt::Display for Format {
 }
 
 impl Format {
-    /// Finds the format. People rename files, so the content's own marks come first; the name decides where there are none, as
-    /// in an empty or damaged file.
+    /// Finds the format. People rename files, so the content's own marks come first. The name decides where there are none, as
+    /// in an empty or damaged file, and where the content could be of several formats: a client reads its file whatever else is in it.
     pub fn of(file_name: &str, text: &str) -> Self {
         let file_name = file_name.rsplit(['/', '\\']).next().unwrap_or(file_name).to_ascii_lowercase();
         let has_line = |begin: &str| text.lines().any(|line| line.starts_with(begin));
@@ -79,35 +85,69 @@ impl Format {
             _ if has_line("lockfileVersion:") => Self::PnpmLock,
             _ if has_line("SPDXVersion:") => Self::SpdxTags,
             _ if has_line("Package: ") && has_line("Status: ") => Self::DpkgStatus,
-            _ if has_line("module ") && !has_line("module ==") => Self::GoMod,
+            _ if text.lines().any(is_module_line) => Self::GoMod,
             _ if has_line("# This is a Gradle generated file") => Self::GradleLock,
             _ => by_first_entry(text).unwrap_or_else(|| by_name(&file_name)),
         }
     }
 }
 
+/// The members at the top of a JSON file that tell its format.
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Marks<'t> {
+    lockfile_version: Option<IgnoredAny>,
+    #[serde(rename = "_meta")]
+    meta: Option<IgnoredAny>,
+    bom_format: Option<IgnoredAny>,
+    spdx_version: Option<IgnoredAny>,
+    #[serde(rename = "@graph")]
+    graph: Option<IgnoredAny>,
+    /// A bill within an attestation, or within the answer of a forge's API.
+    #[serde(borrow, alias = "sbom", alias = "Data")]
+    predicate: Option<&'t RawValue>,
+}
+
+/// The bill of materials within a text of JSON, or the whole text.
+pub(crate) fn unwrapped(text: &str) -> &str {
+    // Older releases of cosign wrap it twice.
+    (0..2).fold(text, |text, _| match serde_json::from_str(text) {
+        Ok(Marks { bom_format: None, spdx_version: None, graph: None, predicate: Some(inner), .. }) => inner.get(),
+        _ => text,
+    })
+}
+
 fn json(file_name: &str, text: &str) -> Format {
-    // Only a bun.lock has commas after the last member.
-    let has_last_comma = || text.split_inclusive(",\n").skip(1).any(|rest| rest.trim_start().starts_with(['}', ']']));
-    if text.contains("\"bomFormat\"") {
-        Format::CycloneDxJson
-    } else if text.contains("\"spdxVersion\"") {
-        Format::SpdxJson
-    } else if text.contains("\"@graph\"") {
-        Format::SpdxGraph
-    } else if text.contains("\"_meta\"") {
-        Format::PipfileLock
-    } else if text.trim_start().starts_with('[') {
-        Format::PipList
-    } else if file_name == "bun.lock" || (text.contains("\"lockfileVersion\"") && has_last_comma()) {
-        Format::BunLock
-    } else {
-        Format::NpmLock
+    if let named @ (Format::NpmLock | Format::BunLock | Format::PipfileLock) = by_name(file_name) {
+        return named;
+    }
+    if text.trim_start().starts_with('[') {
+        return Format::PipList;
+    }
+    match serde_json::from_str(unwrapped(text)) {
+        Ok(Marks { lockfile_version: Some(_), .. }) => Format::NpmLock,
+        Ok(Marks { meta: Some(_), .. }) => Format::PipfileLock,
+        Ok(Marks { bom_format: Some(_), .. }) => Format::CycloneDxJson,
+        Ok(Marks { spdx_version: Some(_), .. }) => Format::SpdxJson,
+        Ok(Marks { graph: Some(_), .. }) => Format::SpdxGraph,
+        // Only a bun.lock has commas after the last member.
+        Err(_) if text.split_inclusive(",\n").skip(1).any(|rest| rest.trim_start().starts_with(['}', ']'])) => Format::BunLock,
+        // The file is damaged, and this only chooses the words of the message.
+        Err(_) if text.contains("\"bomFormat\"") => Format::CycloneDxJson,
+        Err(_) if text.contains("\"spdxVersion\"") => Format::SpdxJson,
+        _ => Format::NpmLock,
     }
 }
 
+/// `module PATH` of a `go.mod`, and not a requirement of the Python package `module`.
+fn is_module_line(line: &str) -> bool {
+    line.strip_prefix("module ").is_some_and(|path| path.trim_start().starts_with(|c: char| c.is_alphanumeric() || "\"`(".contains(c)))
+}
+
 fn toml(file_name: &str, has_line: &dyn Fn(&str) -> bool) -> Format {
-    if has_line("[[packages]]") {
+    if let named @ (Format::CargoLock | Format::PdmLock | Format::PoetryLock | Format::Pylock | Format::UvLock) = by_name(file_name) {
+        named
+    } else if has_line("[[packages]]") {
         Format::Pylock
     } else if has_line("content_hash =") || has_line("lock_version =") || has_line("meta_version =") {
         Format::PdmLock
@@ -116,21 +156,24 @@ fn toml(file_name: &str, has_line: &dyn Fn(&str) -> bool) -> Format {
     } else if has_line("source = {") {
         Format::UvLock
     } else {
-        match by_name(file_name) {
-            named @ (Format::PdmLock | Format::PoetryLock | Format::Pylock | Format::UvLock) => named,
-            _ => Format::CargoLock,
-        }
+        Format::CargoLock
     }
 }
 
 /// Formats without any mark show in the form of their first entry.
 fn by_first_entry(text: &str) -> Option<Format> {
     let first = text.lines().find(|line| !line.trim().is_empty() && !line.starts_with(['#', '/']))?;
-    let words: Vec<&str> = first.split_whitespace().collect();
+    let words: Vec<&str> = first.split_whitespace().take(4).collect();
     match (words.as_slice(), first.split_once('\t')) {
         ([_, _, hash], _) if hash.starts_with("h1:") => Some(Format::GoSum),
-        ([_, _], Some(_)) => Some(Format::DpkgQuery),
-        ([line], _) if line.splitn(3, ':').count() == 3 && line.contains('=') && !line.contains("//") => Some(Format::GradleLock),
+        (_, Some((name, rest)))
+            if debian::is_name(name.trim_matches('"')) && rest.starts_with(|c: char| c.is_ascii_digit() || c == '"') =>
+        {
+            Some(Format::DpkgQuery)
+        }
+        ([line], _) if line.splitn(3, ':').count() == 3 && line.contains('=') && !line.contains("//") && !line.starts_with('-') => {
+            Some(Format::GradleLock)
+        }
         _ => None,
     }
 }
@@ -150,6 +193,7 @@ fn by_name(file_name: &str) -> Format {
         "go.sum" => Format::GoSum,
         "status" => Format::DpkgStatus,
         name if name.starts_with("pylock.") => Format::Pylock,
+        name if name.ends_with(".py.lock") => Format::UvLock,
         name if name.ends_with(".lockfile") => Format::GradleLock,
         _ => Format::Requirements,
     }

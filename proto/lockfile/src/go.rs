@@ -2,38 +2,26 @@
 
 use std::collections::BTreeMap;
 
+use crate::met::{Met, Parts};
 use crate::{Entry, Source};
 
+/// Directives of `go.mod` that add no module.
+const VERBS: [&str; 8] = ["module", "go", "toolchain", "godebug", "exclude", "retract", "tool", "ignore"];
+
+/// Most words of a line that are looked at. No directive has so many.
+const WORDS_MAX: usize = 16;
+
 /// Reads what `go.mod` requires, with its replacements.
-pub(crate) fn module(text: &str) -> Result<Vec<Entry>, String> {
-    let mut required = Vec::new();
+pub(crate) fn module(text: &str) -> Parts {
     let mut replaced: BTreeMap<(&str, Option<&str>), Vec<&str>> = BTreeMap::new();
-    let mut block = None;
-    for (number, line) in (1..).zip(text.lines()) {
-        let words: Vec<&str> =
-            line.split("//").next().unwrap_or_default().split_whitespace().map(|word| word.trim_matches(['"', '`'])).collect();
-        let (verb, words) = match (block, words.as_slice()) {
-            (_, []) => continue,
-            (None, [verb, "("]) => {
-                block = Some(*verb);
-                continue;
-            }
-            (Some(_), [")"]) => {
-                block = None;
-                continue;
-            }
-            (Some(verb), words) => (verb, words),
-            (None, [verb, words @ ..]) => (*verb, words),
+    for (_, words) in directives(text) {
+        match words.as_slice() {
+            ["replace", module, "=>", place @ ..] => replaced.insert((module, None), place.to_vec()),
+            ["replace", module, version, "=>", place @ ..] => replaced.insert((module, Some(version)), place.to_vec()),
+            _ => None,
         };
-        match (verb, words) {
-            ("require", [module, version]) => required.push((*module, *version)),
-            ("replace", [module, "=>", place @ ..]) => _ = replaced.insert((module, None), place.to_vec()),
-            ("replace", [module, version, "=>", place @ ..]) => _ = replaced.insert((module, Some(version)), place.to_vec()),
-            ("require" | "replace", _) => return Err(format!("line {number}: `{}` names no module and version", line.trim())),
-            _ => {}
-        }
     }
-    let entry = |(module, version): (&str, &str)| {
+    let entry = |module: &str, version: &str| {
         let place = replaced.get(&(module, Some(version))).or_else(|| replaced.get(&(module, None)));
         match place.map(Vec::as_slice) {
             Some([module, version]) => Entry::new("golang", module, Some(version)),
@@ -41,17 +29,67 @@ pub(crate) fn module(text: &str) -> Result<Vec<Entry>, String> {
             _ => Entry::new("golang", module, Some(version)),
         }
     };
-    Ok(required.into_iter().map(entry).collect())
+    let met = |(number, words): (usize, Vec<&str>)| match words.as_slice() {
+        ["require" | "replace", words @ ..] if words.iter().any(|word| word.contains('\\') && !word.starts_with('.')) => {
+            Met::not_read(number, "names with escapes are not read: run `go mod edit -fmt`")
+        }
+        ["require", module, version] => Met::at(number, Ok(entry(module, version))),
+        ["replace", _, "=>", _] | ["replace", _, _, "=>", _] | ["replace", _, "=>", _, _] | ["replace", _, _, "=>", _, _] => Met::Nothing,
+        ["require" | "replace", ..] => Met::not_read(number, "it names no module and version"),
+        [verb, ..] if VERBS.contains(verb) => Met::Nothing,
+        _ => Met::not_read(number, "it is not a known directive of go.mod"),
+    };
+    directives(text).map(met).collect()
+}
+
+/// The words of each directive. A line of a block begins with the block's verb.
+fn directives(text: &str) -> impl Iterator<Item = (usize, Vec<&str>)> {
+    let mut block = None;
+    (1..).zip(text.lines()).filter_map(move |(number, line)| {
+        let words = words(line);
+        match (block, words.as_slice()) {
+            (_, []) | (None, [_, "(", ")"]) => {}
+            (None, [verb, "("]) => block = Some(*verb),
+            (Some(_), [")"]) => block = None,
+            // A block that was not closed would hide the directives after it.
+            (Some(_), [_, "("] | ["require" | "replace", _, _, ..]) => return Some((number, Vec::new())),
+            _ => return Some((number, block.into_iter().chain(words).collect())),
+        }
+        None
+    })
+}
+
+/// Splits a line as Go does: a bracket needs no space around it, and a word may be quoted.
+fn words(mut line: &str) -> Vec<&str> {
+    let next = std::iter::from_fn(|| {
+        line = line.trim_start();
+        let first = line.chars().next().filter(|_| !line.starts_with("//"))?;
+        let (word, rest) = match first {
+            '"' | '`' => line[1..].split_once(first).unwrap_or((line, "")),
+            '(' | ')' => line.split_at(1),
+            _ => {
+                let word = line.split(|c: char| c.is_whitespace() || "()".contains(c)).next().unwrap_or(line);
+                line.split_at(word.find("//").unwrap_or(word.len()))
+            }
+        };
+        line = rest;
+        Some(word)
+    });
+    next.take(WORDS_MAX).collect()
 }
 
 /// Reads `go.sum`. Go hashes a list of files, so none of its hashes is an archive's digest.
-pub(crate) fn sums(text: &str) -> Result<Vec<Entry>, String> {
-    let entry = |(number, line): (usize, &str)| match line.split_whitespace().collect::<Vec<_>>().as_slice() {
-        [module, version, hash] => Ok(match version.strip_suffix("/go.mod") {
-            Some(version) => Entry { gomod_only: true, ..Entry::new("golang", module, Some(version)) },
-            None => Entry { other_digests: [(*hash).to_owned()].into(), ..Entry::new("golang", module, Some(version)) },
-        }),
-        _ => Err(format!("line {number} has not three fields")),
+pub(crate) fn sums(text: &str) -> Parts {
+    let met = |(number, line): (usize, &str)| match line.split_whitespace().take(4).collect::<Vec<_>>().as_slice() {
+        [] => Met::Nothing,
+        [module, version, hash] => {
+            let entry = match version.strip_suffix("/go.mod") {
+                Some(version) => Entry { gomod_only: true, ..Entry::new("golang", module, Some(version)) },
+                None => Entry { other_digests: [(*hash).to_owned()].into(), ..Entry::new("golang", module, Some(version)) },
+            };
+            Met::at(number, Ok(entry))
+        }
+        _ => Met::not_read(number, "it is not a module, a version and a hash"),
     };
-    (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty()).map(entry).collect()
+    (1..).zip(text.lines()).map(met).collect()
 }

@@ -1,18 +1,16 @@
 //! Gradle's lock files: one for a project, or one for each of its configurations before Gradle 7.
 
 use crate::Entry;
+use crate::met::{Met, Parts};
 
-pub(crate) fn lock(text: &str) -> Result<Vec<Entry>, String> {
-    let lines = (1..).zip(text.lines().map(str::trim));
-    let packages = lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#') && !line.starts_with("empty="));
-    let entry = |(number, line): (usize, &str)| {
-        let coordinates = line.split('=').next().unwrap_or(line);
-        match coordinates.split(':').collect::<Vec<_>>().as_slice() {
-            [group, name, version] => {
-                Ok(Entry { name: Some((*name).to_owned()), ..Entry::new("maven", &format!("{group}/{name}"), Some(version)) })
-            }
-            _ => Err(format!("line {number}: `{coordinates}` is not group:name:version")),
+pub(crate) fn lock(text: &str) -> Parts {
+    let met = |(number, line): (usize, &str)| match line.split('=').next().unwrap_or(line).splitn(4, ':').collect::<Vec<_>>().as_slice() {
+        _ if line.is_empty() || line.starts_with('#') || line.starts_with("empty=") => Met::Nothing,
+        [group, name, version] => {
+            let entry = Entry::new("maven", &format!("{group}/{name}"), Some(version));
+            Met::at(number, Ok(Entry { name: Some((*name).to_owned()), ..entry }))
         }
+        _ => Met::not_read(number, "it is not group:name:version"),
     };
-    packages.map(entry).collect()
+    (1..).zip(text.lines().map(str::trim)).map(met).collect()
 }

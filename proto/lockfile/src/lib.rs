@@ -3,6 +3,7 @@
 //! [`read`] takes a file's name and bytes, and returns its entries. It opens nothing and asks nobody: what a file includes is
 //! named in [`Reading::includes`], and the caller decides. A [`Target`] tells which of their files a machine installs.
 
+mod address;
 mod cargo;
 mod cyclonedx;
 pub mod deb822;
@@ -14,13 +15,16 @@ mod go;
 mod gradle;
 mod hosts;
 mod installation;
+mod met;
 mod npm;
 pub mod project;
 mod python;
 mod spdx;
+mod syntax;
 pub mod target;
 mod text;
 
+pub use address::without_secrets;
 pub use digest::Digest;
 pub use entry::{Entry, Source};
 pub use format::Format;
@@ -28,10 +32,18 @@ pub use installation::Installation;
 pub use npm::{Pin, lock::pins as npm_pins, pnpm::pins as pnpm_pins, yarn::pins as yarn_pins};
 pub use target::Target;
 
-use entry::merged;
+pub use text::decode;
+
+use met::Parts;
 
 /// Longest file that is read, in bytes. Reading one can need 20 times its size in memory.
 pub const FILE_BYTES_MAX: usize = 16 << 20;
+
+/// Most different packages and faults of one file.
+pub const ENTRIES_MAX: usize = 150_000;
+
+/// Most levels of brackets, dependencies or components within each other.
+pub const DEPTH_MAX: usize = 64;
 
 /// What a dependency file says.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -40,10 +52,12 @@ pub struct Reading {
     pub format: Format,
     /// One entry for each package, version and source.
     pub entries: Vec<Entry>,
-    /// Lines that are no entry. The rest of the file was read.
+    /// Lines and entries that could not be read. The rest of the file was read.
     pub faults: Vec<Fault>,
     /// Files that this one includes.
     pub includes: Vec<Include>,
+    /// The indexes and folders that a requirements file lets pip search.
+    pub indexes: Vec<String>,
 }
 
 /// A file that a requirements file includes.
@@ -73,6 +87,9 @@ pub enum Unreadable {
         /// Its length in bytes.
         got: usize,
     },
+    /// Has more than [`ENTRIES_MAX`] entries.
+    #[error("has too many entries; at most {ENTRIES_MAX} are read from one file: split it")]
+    TooMany,
     /// Holds bytes that no text has.
     #[error("is not a text file")]
     NoText,
@@ -93,28 +110,17 @@ pub fn read(file_name: &str, bytes: &[u8]) -> Result<Reading, Unreadable> {
     }
     let text = text::decode(bytes).ok_or(Unreadable::NoText)?;
     let format = Format::of(file_name, &text);
-    let parts = parse(format, &text).map_err(|reason| Unreadable::Malformed { format, reason })?;
-    let mut entries = merged(parts.entries);
-    hosts::keep_unusual(&mut entries);
-    Ok(Reading { format, entries, faults: parts.faults, includes: parts.includes })
-}
-
-/// What a parser found, before repeats are merged.
-#[derive(Default)]
-struct Parts {
-    entries: Vec<Entry>,
-    faults: Vec<Fault>,
-    includes: Vec<Include>,
-}
-
-impl From<Vec<Entry>> for Parts {
-    fn from(entries: Vec<Entry>) -> Self {
-        Self { entries, ..Self::default() }
+    let parts = parse(format, &text).map_err(|reason| Unreadable::Malformed { format, reason: without_secrets(&reason) })?;
+    if parts.are_too_many() {
+        return Err(Unreadable::TooMany);
     }
+    let Parts { mut entries, faults, includes, indexes } = parts;
+    hosts::keep_unusual(&mut entries);
+    Ok(Reading { format, entries, faults, includes, indexes })
 }
 
 fn parse(format: Format, text: &str) -> Result<Parts, String> {
-    let entries = match format {
+    match format {
         Format::CargoLock => cargo::lock(text),
         Format::PoetryLock => python::poetry::lock(text),
         Format::PdmLock => python::pdm::lock(text),
@@ -122,41 +128,21 @@ fn parse(format: Format, text: &str) -> Result<Parts, String> {
         Format::Pylock => python::pylock::lock(text),
         Format::PipfileLock => python::pipfile::lock(text),
         Format::PipList => python::installed::list(text),
-        Format::Requirements => return Ok(python::requirements::parse(text)),
+        Format::Requirements => Ok(python::requirements::parse(text)),
         Format::NpmLock => npm::lock::parse(text),
-        Format::YarnClassic => npm::yarn::classic(text),
+        Format::YarnClassic => Ok(npm::yarn::classic(text)),
         Format::YarnBerry => npm::yarn::berry(text),
         Format::PnpmLock => npm::pnpm::lock(text),
         Format::BunLock => npm::bun::lock(text),
-        Format::GoMod => go::module(text),
-        Format::GoSum => go::sums(text),
-        Format::GradleLock => gradle::lock(text),
+        Format::GoMod => Ok(go::module(text)),
+        Format::GoSum => Ok(go::sums(text)),
+        Format::GradleLock => Ok(gradle::lock(text)),
         Format::CycloneDxJson => cyclonedx::json(text),
         Format::CycloneDxXml => cyclonedx::xml(text),
         Format::SpdxJson => spdx::json(text),
         Format::SpdxGraph => spdx::graph(text),
         Format::SpdxTags => spdx::tags(text),
-        Format::DpkgStatus => debian::status(text),
-        Format::DpkgQuery => debian::query(text),
-    };
-    entries.map(Parts::from)
-}
-
-fn from_json<'t, T: serde::Deserialize<'t>>(text: &'t str) -> Result<T, String> {
-    serde_json::from_str(text).map_err(|error| error.to_string())
-}
-
-fn from_toml<T: serde::de::DeserializeOwned>(text: &str) -> Result<T, String> {
-    toml::from_str(text).map_err(|error| {
-        let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
-        let line = 1 + before.matches('\n').count();
-        format!("line {line}: {}", error.message())
-    })
-}
-
-/// Reads each document of a YAML file. Without aliases, which no package manager writes, it has at most one node a byte.
-fn from_yaml<T: serde::de::DeserializeOwned>(text: &str) -> Result<Vec<T>, String> {
-    let budget = serde_saphyr::budget! { max_events: text.len() + 16, max_nodes: text.len() + 16, max_total_scalar_bytes: text.len(), max_aliases: 0 };
-    serde_saphyr::from_str_multiple_with_options(text, serde_saphyr::options! { budget: budget })
-        .map_err(|error| error.without_snippet().to_string())
+        Format::DpkgStatus => Ok(debian::status(text)),
+        Format::DpkgQuery => Ok(debian::query(text)),
+    }
 }

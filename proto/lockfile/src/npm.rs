@@ -6,8 +6,10 @@ pub(crate) mod pnpm;
 pub(crate) mod yarn;
 
 use percent_encoding::percent_decode_str;
+use quorate_proto::version::without_v;
 use url::Url;
 
+use crate::address::npm_release;
 use crate::{Digest, Entry, Source};
 
 /// A package in the lock file's own words, for a program that installs from the file. Nothing in it is validated.
@@ -34,13 +36,20 @@ fn split(spec: &str) -> (&str, &str) {
 /// Begins the entry of a package that is installed under a name. Its version can be an address, and `resolved` is where its
 /// archive was found.
 fn entry(installed: &str, name: &str, version: &str, resolved: Option<&str>) -> Entry {
-    let is_version = version.starts_with(|c: char| c.is_ascii_digit()) && !version.contains('/');
-    let place = resolved.or((!is_version).then_some(version)).filter(|place| !place.is_empty());
+    let resolved = resolved.filter(|place| !place.is_empty());
+    let addressed = resolved.filter(|_| version.is_empty()).and_then(npm_release);
+    let version = addressed.as_ref().map_or_else(|| without_v(version.trim().trim_start_matches('=')), |(_, version)| version);
+    let is_version = version.starts_with(|c: char| c.is_ascii_digit()) && !version.contains(['/', ' ']);
+    let place = resolved.or((version.contains([':', '/']) || is_local(version)).then_some(version));
+    // pnpm 5 and 6 write an address below the registry without the registry's own part.
+    let is_relative =
+        |place: &&str| !place.contains(':') && !is_local(place) && npm_release(place).is_some_and(|(a, b)| a == name && b == version);
+    let place = place.filter(|place| !is_relative(place));
     let published = place.and_then(|place| published_name(place, version));
     let name = published.as_deref().unwrap_or(name);
     let alias = (name != installed).then(|| installed.to_owned());
     let entry = Entry { alias, ..Entry::new("npm", name, is_version.then_some(version)) };
-    let Some(place) = place else { return entry };
+    let Some(place) = place else { return Entry { constraint: (!is_version).then(|| version.to_owned()), ..entry } };
     let digest = place.rsplit_once('#').and_then(|(_, fragment)| Digest::hex("sha1", fragment));
     match source(name, version, place) {
         _ if published.is_some() => entry.with(digest).at(place),
@@ -77,10 +86,16 @@ fn source(name: &str, version: &str, place: &str) -> Source {
     match web_address(place).map(|address| percent_decode_str(address.path()).decode_utf8_lossy().into_owned()) {
         Some(path) if path.rsplit('.').next() == Some("git") => Source::Git,
         Some(path) if is_release_in(&path, name, version) => Source::OtherRegistry,
-        Some(_) => Source::Url,
         None if ["git", "bitbucket:", "gist:", "ssh:"].iter().any(|begin| place.starts_with(begin)) || is_shorthand(place) => Source::Git,
-        None => Source::Path,
+        None if is_local(place) || (!place.contains(':') && place.contains('/') && !place.contains("/-/")) => Source::Path,
+        _ => Source::Url,
     }
+}
+
+/// Whether a place is marked as a folder or file of this machine.
+fn is_local(place: &str) -> bool {
+    let is_archive = !place.contains([':', '/']) && place.strip_suffix(".tgz").is_some();
+    is_archive || ["file:", "link:", "workspace:", "portal:", "root:", ".", "/", "~/"].iter().any(|begin| place.starts_with(begin))
 }
 
 /// Whether a path leads to an archive of this version below a folder of the package. `/@scope/NAME/` is another package's.

@@ -2,16 +2,17 @@
 //!
 //! The caller opens files. Addresses are never fetched.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet, HashSet, VecDeque};
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
+use std::sync::Arc;
 
 use quorate_proto::Purl;
 
-use crate::{Entry, Reading, Unreadable};
+use crate::{ENTRIES_MAX, Entry, Format, Reading, Source, Unreadable};
 
 /// Names of lock files that are found without being named. `requirements.txt` is the only one that may pin nothing.
-const NAMES: [&str; 15] = [
+pub const NAMES: [&str; 15] = [
     "Cargo.lock",
     "requirements.txt",
     "uv.lock",
@@ -32,6 +33,9 @@ const NAMES: [&str; 15] = [
 /// Files that include each other are read once, and never more than this number.
 const INCLUDES_MAX: usize = 100;
 
+/// Most indexes that the files of one installation may name.
+const INDEXES_MAX: usize = 32;
+
 /// Opens a file.
 pub type Open<'a> = &'a dyn Fn(&Path) -> io::Result<Vec<u8>>;
 
@@ -47,9 +51,9 @@ pub struct Item {
 /// The packages of a project.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 pub struct Project {
-    /// The packages in the order of the files.
+    /// The packages in the order of the files, and an item for each line or file that [was not read](Entry::unread).
     pub items: Vec<Item>,
-    /// Lines and files that were left out, for people.
+    /// Remarks for people.
     pub notes: Vec<String>,
 }
 
@@ -83,6 +87,9 @@ pub enum ProjectError {
     /// The files include too many others.
     #[error("more than {INCLUDES_MAX} files include each other")]
     Includes,
+    /// The files name too many indexes.
+    #[error("`{}` names more than {INDEXES_MAX} indexes", .0.display())]
+    Indexes(PathBuf),
 }
 
 /// Reads the named files. If there are none, reads the lock files of the folder.
@@ -120,53 +127,127 @@ pub fn faults(path: &Path, reading: &Reading) -> Option<String> {
     Some(format!("{}: {lines} no package, first line {}: {}", path.display(), first.line, first.reason))
 }
 
-impl Project {
-    /// Collects the packages of all readings and of the files that they include. Constraints choose versions where none is
-    /// pinned.
-    pub fn of(readings: Vec<(PathBuf, Reading)>, open: Open<'_>) -> Result<Self, ProjectError> {
-        let mut seen: Vec<PathBuf> = readings.iter().map(|(path, _)| path.clone()).collect();
-        let (mut project, mut versions) = (Self::default(), BTreeMap::new());
-        let mut left: Vec<_> = readings.into_iter().map(|(path, reading)| (path, reading, false)).collect();
-        while let Some((path, reading, only_constrains)) = left.pop() {
-            let is_sound = reading.faults.is_empty() || !reading.entries.is_empty() || !reading.includes.is_empty();
-            if !is_sound {
-                return Err(ProjectError::Foreign(path));
-            }
-            project.notes.extend(faults(&path, &reading));
-            for include in reading.includes {
-                if include.path.contains("://") {
-                    project.notes.push(format!("{} includes {}, which is not fetched", path.display(), include.path));
-                    continue;
-                }
-                let included = path.with_file_name("").join(&include.path);
-                if !seen.contains(&included) {
-                    if seen.len() >= INCLUDES_MAX {
-                        return Err(ProjectError::Includes);
-                    }
-                    seen.push(included.clone());
-                    let reading = open_one(&included, open)?;
-                    left.push((included, reading, only_constrains || include.only_constrains));
-                }
-            }
-            if only_constrains {
-                versions.extend(reading.entries.into_iter().filter_map(|entry| Some((entry.purl?.without_version(), entry.version?))));
-            } else {
-                let file = path.display().to_string();
-                project.items.extend(reading.entries.into_iter().map(|entry| Item { file: file.clone(), entry }));
-            }
-        }
-        for Item { entry, .. } in &mut project.items {
-            constrain(entry, &versions);
-        }
-        Ok(project)
+impl Item {
+    /// Stands for a line that was not read, or for a whole file.
+    pub fn unread(path: &Path, line: Option<usize>, reason: String) -> Self {
+        Self { file: shown(path), entry: Entry { line, unread: Some(reason), ..Entry::default() } }
+    }
+
+    /// `FILE:LINE`.
+    pub fn place(&self) -> String {
+        self.entry.line.map_or_else(|| self.file.clone(), |line| format!("{}:{line}", self.file))
     }
 }
 
-fn constrain(entry: &mut Entry, versions: &BTreeMap<Purl, String>) {
-    let Some((purl, version)) = entry.purl.as_ref().filter(|_| entry.version.is_none()).and_then(|purl| versions.get_key_value(purl))
-    else {
-        return;
+impl Project {
+    /// Collects the packages of all readings and of the files that they include. Each reading is one installation: its constraints
+    /// choose versions where none is pinned, and its indexes count for all of its packages.
+    pub fn of(readings: Vec<(PathBuf, Reading)>, open: Open<'_>) -> Result<Self, ProjectError> {
+        let installations = readings.into_iter().map(|(path, reading)| installation(path, reading, open));
+        Ok(installations.collect::<Result<Vec<_>, _>>()?.into_iter().flatten().collect())
+    }
+
+    /// A note for each file of which something was not read, for commands that print no row for it.
+    pub fn unread(&self) -> Vec<String> {
+        let mut files = BTreeSet::new();
+        let first = self.items.iter().filter(|item| item.entry.unread.is_some() && files.insert(&item.file));
+        first.map(|item| format!("{} was not read: {}", item.place(), item.entry.unread.as_deref().unwrap_or_default())).collect()
+    }
+}
+
+/// Keeps one of equal items: several files can include the same one.
+impl FromIterator<Item> for Project {
+    fn from_iter<I: IntoIterator<Item = Item>>(items: I) -> Self {
+        let mut items: Vec<_> = items.into_iter().collect();
+        let mut seen = HashSet::new();
+        let keys = items.iter().map(|Item { file, entry }| (file, entry.line, entry.identity(), &entry.indexes, &entry.unread));
+        let are_new: Vec<_> = keys.map(|key| seen.insert(key)).collect();
+        let mut are_new = are_new.into_iter();
+        items.retain(|_| are_new.next().unwrap_or(true));
+        Self { items, notes: Vec::new() }
+    }
+}
+
+/// The items of one file and of those that it includes.
+pub fn installation(root: PathBuf, reading: Reading, open: Open<'_>) -> Result<Vec<Item>, ProjectError> {
+    if let Some(first) = reading.faults.first().filter(|_| reading.entries.is_empty() && reading.includes.is_empty()) {
+        let reason = format!("no line names a package that can be checked; line {}: {}", first.line, first.reason);
+        return Err(match reading.format {
+            Format::Requirements if !shown(&root).contains("requirements") => ProjectError::Foreign(root),
+            format => ProjectError::Unreadable { path: root, source: Unreadable::Malformed { format, reason } },
+        });
+    }
+    // A file that constrains in one place may be required in another.
+    let mut seen = BTreeSet::from([(root.clone(), false)]);
+    let (mut items, mut indexes, mut pins) = (Vec::new(), BTreeSet::new(), BTreeMap::<_, Vec<_>>::new());
+    let mut left = VecDeque::from([(root.clone(), Some(reading), false)]);
+    while let Some((path, reading, only_constrains)) = left.pop_front() {
+        let reading = reading.map_or_else(|| open_one(&path, open), Ok)?;
+        indexes.extend(reading.indexes.into_iter().map(Arc::<str>::from));
+        items.extend(reading.faults.into_iter().map(|fault| Item::unread(&path, Some(fault.line), fault.reason)));
+        for include in reading.includes {
+            let included = (path.with_file_name("").join(&include.path), include.only_constrains);
+            // An address is a fault of its line already.
+            if !include.path.contains("://") && seen.insert(included.clone()) {
+                left.push_back((included.0, None, included.1));
+            }
+        }
+        let file = shown(&path);
+        let own = reading.entries.into_iter().map(|entry| Item { file: file.clone(), entry: entry.respelt() });
+        if only_constrains {
+            for pin in own.filter(|item| !is_unpinned(&item.entry)) {
+                pins.entry(pin.entry.purl.as_ref().map(Purl::without_version)).or_default().push(pin);
+            }
+        } else {
+            items.extend(own);
+        }
+        if seen.len() > INCLUDES_MAX {
+            return Err(ProjectError::Includes);
+        } else if indexes.len() > INDEXES_MAX {
+            return Err(ProjectError::Indexes(root));
+        } else if items.len() + pins.len() > ENTRIES_MAX {
+            return Err(ProjectError::Unreadable { path: root, source: Unreadable::TooMany });
+        }
+    }
+    if !pins.is_empty() {
+        items = items.into_iter().flat_map(|item| constrained(item, &mut pins)).collect();
+    }
+    for Item { entry, .. } in items.iter_mut().filter(|item| item.entry.source == Some(Source::Registry)) {
+        entry.indexes.extend(indexes.iter().cloned());
+    }
+    Ok(items)
+}
+
+fn is_unpinned(entry: &Entry) -> bool {
+    entry.source == Some(Source::Registry) && entry.version.is_none()
+}
+
+/// Replaces a requirement without a version by each constraint on it. All count, whatever their markers are. A constraint that was
+/// used is left empty, so that further mentions of the package add nothing.
+fn constrained(item: Item, pins: &mut BTreeMap<Option<Purl>, Vec<Item>>) -> Vec<Item> {
+    let Some(pins) = pins.get_mut(&item.entry.purl).filter(|_| is_unpinned(&item.entry)).map(std::mem::take) else { return vec![item] };
+    // Where its only marker does not hold, any version may be installed.
+    let stays_open = matches!(pins.as_slice(), [only] if only.entry.marker.is_some() && only.entry.marker != item.entry.marker);
+    let unconditional = |mut pin: Item| {
+        pin.entry.installation.conditions.clear();
+        pin.entry.installation.is_from_source |= item.entry.installation.is_from_source;
+        pin.entry.installation.files.extend(item.entry.installation.files.iter().cloned());
+        pin.entry.digests.extend(item.entry.digests.iter().cloned());
+        pin
     };
-    entry.purl = Purl::of(purl.package_type(), purl.name(), Some(version)).ok();
-    entry.version = Some(version.clone());
+    let pinned: Vec<_> = pins.into_iter().map(unconditional).collect();
+    pinned.into_iter().chain(stays_open.then_some(item)).collect()
+}
+
+/// A path as reports have it: with `/`, and without `.` and needless `..`.
+fn shown(path: &Path) -> String {
+    let mut plain = PathBuf::new();
+    for component in path.components() {
+        match component {
+            Component::CurDir => {}
+            Component::ParentDir if plain.file_name().is_some() => _ = plain.pop(),
+            other => plain.push(other),
+        }
+    }
+    plain.to_string_lossy().replace(std::path::MAIN_SEPARATOR, "/")
 }

@@ -5,6 +5,7 @@ pub(crate) mod pdm;
 pub(crate) mod pipfile;
 pub(crate) mod poetry;
 pub(crate) mod pylock;
+mod requirement;
 pub(crate) mod requirements;
 pub(crate) mod uv;
 
@@ -17,7 +18,8 @@ use serde::Deserialize;
 use url::Url;
 
 use crate::installation::{self, Condition};
-use crate::{Digest, Entry, Source};
+use crate::met::{Met, Parts};
+use crate::{Digest, Entry, Source, without_secrets};
 
 /// A published file, as most of these formats list it.
 #[derive(Deserialize)]
@@ -35,9 +37,10 @@ struct File {
 
 impl Entry {
     /// Pins files with their names.
-    fn with_files<'f>(self, files: impl IntoIterator<Item = &'f File>) -> Self {
-        files.into_iter().fold(self, |entry, File { hash, file, url, path, .. }| {
-            entry.with_file(url.as_deref().or(path.as_deref()).or(file.as_deref()), hash.as_deref().and_then(Digest::prefixed))
+    fn with_files<'f>(self, files: impl IntoIterator<Item = &'f File>) -> Result<Self, String> {
+        files.into_iter().try_fold(self, |entry, File { hash, file, url, path, .. }| {
+            let digest = hash.as_deref().filter(|hash| !hash.is_empty()).map(Digest::pinned).transpose()?;
+            Ok(entry.with_file(url.as_deref().or(path.as_deref()).or(file.as_deref()), digest.flatten()))
         })
     }
 
@@ -52,8 +55,13 @@ impl Entry {
     }
 
     /// Pins one file for each hash, without a name.
-    fn with_hashes(self, digests: impl IntoIterator<Item = Digest>) -> Self {
-        digests.into_iter().fold(self, |entry, digest| entry.with_file(None, [digest]))
+    fn with_hashes(self, hashes: impl IntoIterator<Item = impl AsRef<str>>) -> Result<Self, String> {
+        hashes.into_iter().try_fold(self, |entry, hash| Ok(entry.with_file(None, Digest::pinned(hash.as_ref())?)))
+    }
+
+    /// Notes the index that a lock file names for the package.
+    fn of_index(self, index: Option<&str>) -> Self {
+        Self { indexes: index.map(|index| without_secrets(index).into()).into_iter().collect(), ..self }
     }
 
     /// Limits the package to the environments in which one of the markers holds.
@@ -69,12 +77,12 @@ fn normal(name: &str) -> String {
 }
 
 /// Notes the versions of Python that the project allows.
-fn for_python(mut entries: Vec<Entry>, range: Option<&str>) -> Vec<Entry> {
+fn for_python(mut parts: Parts, range: Option<&str>) -> Parts {
     let range: Option<Arc<str>> = range.map(Arc::from);
-    for entry in &mut entries {
+    for entry in &mut parts.entries {
         entry.installation.requires_python.clone_from(&range);
     }
-    entries
+    parts
 }
 
 /// The time when the newest file was published, if it is known of all. uv writes times as text, `pylock.toml` as times.
@@ -93,16 +101,15 @@ fn has_public_form(index: &str) -> bool {
 }
 
 /// Marks the entries of an index that is not the public one. That is the index of most entries, if it has the public form.
-fn told_apart(entries: Vec<(Option<String>, Entry)>) -> Vec<Entry> {
-    let mut uses: BTreeMap<String, usize> = BTreeMap::new();
-    for index in entries.iter().filter_map(|(index, _)| index.as_ref()) {
-        *uses.entry(index.clone()).or_default() += 1;
+fn told_apart(all: Vec<Met>) -> Parts {
+    let mut uses: BTreeMap<Arc<str>, usize> = BTreeMap::new();
+    for index in all.iter().filter_map(|met| if let Met::Package(entry) = met { entry.indexes.first() } else { None }) {
+        *uses.entry(Arc::clone(index)).or_default() += 1;
     }
-    let public = uses.into_iter().filter(|(index, _)| has_public_form(index)).max_by_key(|(_, uses)| *uses);
-    let is_public = |index: &str| public.as_ref().is_some_and(|(public, _)| public == index);
-    let mark = |(index, entry): (Option<String>, Entry)| match index {
-        Some(index) if !is_public(&index) => entry.from(Source::OtherRegistry, Some(&index)),
+    let public = uses.into_iter().filter(|(index, _)| has_public_form(index)).max_by_key(|(_, uses)| *uses).map(|(index, _)| index);
+    let mark = |entry: Entry| match entry.indexes.first().cloned() {
+        Some(index) if Some(&index) != public.as_ref() => entry.from(Source::OtherRegistry, Some(&index)),
         _ => entry,
     };
-    entries.into_iter().map(mark).collect()
+    all.into_iter().map(|met| met.map(mark)).collect()
 }

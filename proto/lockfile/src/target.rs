@@ -12,6 +12,7 @@ use quorate_proto::{Digest, PackageType};
 
 pub use machine::{Machine, UnknownPython, Wish};
 pub use platform::{Platform, UnknownPlatform};
+pub(crate) use python::MARKER_BYTES_MAX;
 pub use python::Python;
 
 use crate::installation::{Condition, File};

@@ -2,7 +2,7 @@
 
 /// Decodes UTF-8 and UTF-16, with or without a byte-order mark, and the Latin letters of old Windows programs. Line ends become
 /// `\n`. Returns `None` for what is no text.
-pub(crate) fn decode(bytes: &[u8]) -> Option<String> {
+pub fn decode(bytes: &[u8]) -> Option<String> {
     let text = match bytes {
         [0xEF, 0xBB, 0xBF, rest @ ..] => utf8_or_latin(rest),
         [0xFF, 0xFE, rest @ ..] => utf16(rest, u16::from_le_bytes)?,

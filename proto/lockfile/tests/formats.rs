@@ -241,7 +241,7 @@ six=1.17=py_0
     );
     let reading = read("requirements.txt", text.as_bytes()).unwrap();
     assert_eq!(reading.includes, [Include { path: "base.txt".to_owned(), only_constrains: false }]);
-    assert_eq!(reading.faults.iter().map(|fault| fault.line).collect::<Vec<_>>(), [12, 13]);
+    assert_eq!(reading.faults.iter().map(|fault| fault.line).collect::<Vec<_>>(), [5, 12, 13]);
     says("pip.json", r#"[{"name": "six", "version": "1.17.0"}]"#, &["pkg:pypi/six@1.17.0 registry 0"]);
 }
 
@@ -375,8 +375,7 @@ fn yarn_1_has_quoted_texts_of_json() {
         says("yarn.lock", &lock(member), &["pkg:npm/c@1.0.0 url 0 https://r.example/c.tgz"]);
     }
     for member in [r#"resolved "\x68ttps://r.example/c.tgz""#, r#"integrity, resolved "https://r.example/c.tgz""#] {
-        let error = read("yarn.lock", lock(member).as_bytes()).unwrap_err().to_string();
-        assert!(error.contains("line 5: "), "{error}");
+        assert_eq!(read("yarn.lock", lock(member).as_bytes()).unwrap().faults[0].line, 5, "{member}");
     }
 }
 
@@ -503,11 +502,9 @@ fn damaged_files_are_refused_with_the_place() {
         reason("package-lock.json", b"{\"packages\": {"),
         "cannot be read as npm's lock file: EOF while parsing an object at line 1 column 14"
     );
-    assert_eq!(
-        reason("yarn.lock", b"# yarn lockfile v1\n\na@^1:\n  resolved \"\"\n"),
-        "cannot be read as yarn.lock of Yarn 1: line 3: the package has no version"
-    );
-    assert_eq!(reason("go.sum", b"a v1 h1:AA=\na v1\n"), "cannot be read as go.sum: line 2 has not three fields");
+    let fault = |name: &str, bytes: &[u8]| read(name, bytes).unwrap().faults.pop().map(|it| format!("{}: {}", it.line, it.reason)).unwrap();
+    assert_eq!(fault("yarn.lock", b"# yarn lockfile v1\n\na@^1:\n  resolved \"\"\n"), "3: the package has no version");
+    assert_eq!(fault("go.sum", b"a v1 h1:AA=\na v1\n"), "2: it is not a module, a version and a hash");
     assert_eq!(read("a.zip", b"PK\x03\x04\0\0").unwrap_err(), Unreadable::NoText);
     assert!(matches!(read("a", &vec![b' '; FILE_BYTES_MAX + 1]), Err(Unreadable::TooLong { .. })));
 }
@@ -520,5 +517,30 @@ proptest! {
         rest in "[-a-z0-9@/:=\"'{}\\[\\],.# \n]{0,80}",
     ) {
         let _ = read("unknown", format!("{begin}{rest}").as_bytes());
+    }
+}
+
+#[test]
+fn every_format_says_in_which_line_a_package_is() {
+    for (name, text) in [
+        ("Cargo.lock", "\n[[package]]\nname = \"a\"\nversion = \"1.0.0\""),
+        ("poetry.lock", "\n[[package]]\nname = \"a\"\nversion = \"1\""),
+        ("pdm.lock", "\n[[package]]\nname = \"a\"\nversion = \"1\""),
+        ("uv.lock", "\n[[package]]\nname = \"a\"\nsource = { virtual = \".\" }"),
+        ("pylock.toml", "\n[[packages]]\nname = \"a\"\nversion = \"1\""),
+        ("Pipfile.lock", "{\n\"default\": {\n\"a\": {\"version\": \"==1\"}}}"),
+        ("list.json", "[\n\n{\"name\": \"a\", \"version\": \"1\"}]"),
+        ("npm-shrinkwrap.json", "{\n\"dependencies\": {\n\"a\": {\"version\": \"1.0.0\"}}}"),
+        ("yarn.lock", "__metadata:\n  version: 8\n\"a@npm:1\":\n  resolution: \"a@npm:1.0.0\""),
+        ("pnpm-lock.yaml", "lockfileVersion: '9.0'\npackages:\n  a@1.0.0:\n    resolution: {}"),
+        ("bun.lock", "{\"lockfileVersion\": 1,\n\"packages\": {\n\"a\": [\"a@1.0.0\"],\n}}"),
+        ("gradle.lockfile", "# a\n\na:b:1=compile"),
+        ("bom.xml", "<bom>\n<components>\n<component><name>a</name></component></components></bom>"),
+        ("a.spdx.json", "{\"spdxVersion\": \"SPDX-2.3\",\n\"packages\": [\n{\"name\": \"a\"}]}"),
+        ("a.spdx", "SPDXVersion: SPDX-2.3\n\nPackageName: a\nPackageComment: <text>b\nFileName: c</text>\nPackageVersion: 1"),
+        ("status", "\n\nPackage: a\nStatus: install ok installed\nVersion: 1"),
+    ] {
+        let reading = read(name, text.as_bytes()).unwrap();
+        assert_eq!((reading.entries.iter().map(|entry| entry.line).collect(), reading.faults), (vec![Some(3)], Vec::new()), "{name}");
     }
 }

@@ -3,10 +3,12 @@
 //! In scope: what the verdicts on a package's files mean for the package, and the report in every format.
 //! Out of scope: the origin of verdicts. `quorate` counts the results of others, `quorate-node` its own.
 
+mod baseline;
 pub mod page;
 mod report;
 mod row;
 pub mod text;
 
-pub use report::{Format, Report, accept};
+pub use baseline::accept;
+pub use report::{Checked, Format, Report};
 pub use row::{Facts, FileVerdict, OtherFile, Outcome, Row};

@@ -1,19 +1,23 @@
 //! The report of an audit, for people and for other programs.
 
+mod sarif;
+mod tables;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use quorate_lockfile::Target;
 use quorate_proto::Digest;
-use quorate_tally::Severity;
-use serde::{Deserialize, Serialize};
-use serde_json::json;
+use serde::Serialize;
 
-use crate::row::{NOT_INSTALLED, Outcome, Row};
-use crate::text::{Paint, Tone, count, csv_cell, json_line, plain};
+use crate::row::{LISTED, NOT_INSTALLED, NOT_READ, Outcome, Row};
+use crate::text::{Paint, Tone, count, json_line, plain};
 
 /// Version of the JSON output.
-const SCHEMA_VERSION: u32 = 1;
+pub(crate) const SCHEMA_VERSION: u32 = 1;
+
+/// Files that people see by name. Of more, they see the number.
+const FILES_SHOWN_MAX: usize = 4;
 
 /// Packages of one state that people see by name. The others are counted.
 const SHOWN_MAX: usize = 20;
@@ -57,9 +61,16 @@ impl std::str::FromStr for Format {
 pub struct Report {
     schema_version: u32,
     command: &'static str,
-    #[serde(rename = "exit", serialize_with = "as_code")]
+    exit: u8,
+    #[serde(skip)]
     outcome: Outcome,
-    policy: Digest,
+    #[serde(skip)]
+    allow_unknown: bool,
+    /// Absent if the packages were held against a list.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    policy: Option<Digest>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    checked: Option<Checked>,
     /// The machines whose files were judged. Absent if all files were.
     #[serde(skip_serializing_if = "Option::is_none")]
     target: Option<String>,
@@ -68,35 +79,31 @@ pub struct Report {
     packages: Vec<Row>,
 }
 
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes references")]
-fn as_code<S: serde::Serializer>(outcome: &Outcome, serializer: S) -> Result<S::Ok, S::Error> {
-    serializer.serialize_u8(outcome.code())
-}
-
-/// What an earlier report had, as far as it matters here.
-#[derive(Deserialize)]
-struct Baseline {
-    packages: Vec<Row>,
-}
-
-/// Accepts what an earlier report already had: the same package in the same state, and from the same address if it has one. What was
-/// good then is not accepted when it is no longer.
-pub fn accept(rows: &mut [Row], earlier: &str) -> Result<(), serde_json::Error> {
-    let earlier: Baseline = serde_json::from_str(earlier)?;
-    let known: BTreeSet<_> = earlier.packages.iter().filter(|known| known.outcome != Outcome::Met).map(Row::identity).collect();
-    for row in rows.iter_mut().filter(|row| row.outcome > Outcome::Ignored) {
-        if known.contains(&row.identity()) {
-            row.outcome = Outcome::Ignored;
-        }
-    }
-    Ok(())
+/// What was held against a list. Only the findings have rows.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Checked {
+    /// The number of dependency files.
+    pub files: usize,
+    /// The number of packages in them.
+    pub packages: usize,
+    /// The number of releases, ranges and digests in the list.
+    pub listed: usize,
 }
 
 impl Report {
     /// Makes a report under the policy with this digest. With `allow_unknown`, packages without enough evidence are warnings
-    /// that do not change the exit code, except those from another host and those that an operator voted against.
-    pub fn new(mut packages: Vec<Row>, allow_unknown: bool, policy: Digest) -> Self {
-        packages.sort_by(|a, b| b.outcome.cmp(&a.outcome).then_with(|| a.state.cmp(&b.state)).then_with(|| a.package.cmp(&b.package)));
+    /// that do not change the exit code, except those from another host, those that an operator voted against, and what was not read.
+    pub fn new(packages: Vec<Row>, allow_unknown: bool, policy: Digest) -> Self {
+        Self { policy: Some(policy), ..Self::of(packages, allow_unknown) }
+    }
+
+    /// Makes the report of a comparison with a list.
+    pub fn against_list(findings: Vec<Row>, checked: Checked) -> Self {
+        Self { checked: Some(checked), ..Self::of(findings, false) }
+    }
+
+    fn of(mut packages: Vec<Row>, allow_unknown: bool) -> Self {
+        packages.sort_by(|a, b| b.outcome.cmp(&a.outcome).then_with(|| a.order().cmp(&b.order())));
         let mut totals = BTreeMap::new();
         for package in &packages {
             *totals.entry(package.state.clone()).or_default() += 1;
@@ -105,7 +112,21 @@ impl Report {
         let is_held = |row: &Row| row.outcome == Outcome::NotEnoughEvidence && !row.may_pass_as_unknown();
         let is_allowed = allow_unknown && worst == Outcome::NotEnoughEvidence && !packages.iter().any(is_held);
         let outcome = if is_allowed { Outcome::Ignored } else { worst };
-        Self { schema_version: SCHEMA_VERSION, command: "audit", outcome, policy, target: None, totals, packages }
+        // A finding matters more than a file that could not be read.
+        let has_failed = outcome != Outcome::Violated && packages.iter().any(|row| row.state == NOT_READ && row.line.is_none());
+        let exit = if has_failed { 2 } else { outcome.code() };
+        Self {
+            schema_version: SCHEMA_VERSION,
+            command: "audit",
+            exit,
+            outcome,
+            allow_unknown,
+            policy: None,
+            checked: None,
+            target: None,
+            totals,
+            packages,
+        }
     }
 
     /// Names the machines whose files were judged.
@@ -114,7 +135,12 @@ impl Report {
         Self { target: target.name(), ..self }
     }
 
-    /// The worst outcome, which decides the exit code.
+    /// The exit code: that of the worst outcome, or 2 if a whole file could not be read.
+    pub const fn exit(&self) -> u8 {
+        self.exit
+    }
+
+    /// The worst outcome.
     pub const fn outcome(&self) -> Outcome {
         self.outcome
     }
@@ -146,7 +172,28 @@ impl Report {
         }
         let others: Vec<String> = others.iter().map(|(state, number)| format!("{number} {state}")).collect();
         let rest = if others.is_empty() { String::new() } else { format!("; {}", others.join(", ")) };
-        format!("{met} of {} meet the policy{rest}", count(self.packages.len(), "package"))
+        let Some(Checked { files, packages, listed }) = self.checked else {
+            let packages = self.packages.iter().filter(|row| row.state != NOT_READ).count();
+            return format!("{met} of {} meet the policy{rest}", count(packages, "package"));
+        };
+        let rest = if self.totals.contains_key(LISTED) { rest } else { format!("; none is listed{}", rest.replacen(';', ", but", 1)) };
+        format!("{} in {} held against a list of {listed}{rest}", count(packages, "package"), count(files, "file"))
+    }
+
+    /// The line `read     uv.lock, web/package-lock.json`. Empty for a single file.
+    fn files(&self) -> String {
+        let files: BTreeSet<_> = self.packages.iter().filter(|row| row.state != NOT_READ).map(|row| plain(&row.file)).collect();
+        match files.len() {
+            number if number < 2 || self.checked.is_some() => String::new(),
+            ..=FILES_SHOWN_MAX => format!("read     {}\n", Vec::from_iter(files).join(", ")),
+            number => format!("read     {number} files; `--format csv` names that of each package\n"),
+        }
+    }
+
+    /// Whether a row makes the audit fail.
+    fn fails(&self, row: &Row) -> bool {
+        row.outcome == Outcome::Violated
+            || (row.outcome == Outcome::NotEnoughEvidence && !(self.allow_unknown && row.may_pass_as_unknown()))
     }
 
     /// The line `passed   rebuilt from git (210), signed source archive (2)`, about the packages that meet the policy. Empty without any.
@@ -162,7 +209,9 @@ impl Report {
 
     /// The packages that the target leaves out, or of which it leaves out pinned files.
     fn left_out(&self) -> impl Iterator<Item = &Row> {
-        self.packages.iter().filter(|row| row.state == NOT_INSTALLED || !row.other_files.is_empty())
+        // Go leaves out a module on every machine.
+        let is_for_others = |row: &Row| row.state == NOT_INSTALLED && !row.package.starts_with("pkg:golang/");
+        self.packages.iter().filter(move |row| is_for_others(row) || !row.other_files.is_empty())
     }
 
     /// Counts what the target leaves out, if anything.
@@ -177,7 +226,14 @@ impl Report {
 
     fn human(&self, paint: Paint) -> String {
         let mut text = String::new();
-        let width = self.troubles().take(SHOWN_MAX).map(|row| row.package.chars().count()).max().unwrap_or_default().min(48);
+        let width = self
+            .troubles()
+            .filter(|row| row.state != NOT_READ)
+            .take(SHOWN_MAX)
+            .map(|row| row.package.chars().count())
+            .max()
+            .unwrap_or_default()
+            .min(48);
         let mut shown: BTreeMap<&str, usize> = BTreeMap::new();
         for row in self.troubles() {
             if row.outcome < Outcome::Violated && row.details.may_pass_as_unknown() {
@@ -187,149 +243,24 @@ impl Report {
                     continue;
                 }
             }
+            if row.state == NOT_READ {
+                let _ = writeln!(text, "{} {}: {}", paint.tone(Tone::Bad, "NOT READ"), plain(&row.place()), plain(&row.reason));
+                continue;
+            }
             let (word, tone) = match row.outcome {
                 Outcome::Violated => ("BLOCKED", Tone::Bad),
                 _ if row.details.may_pass_as_unknown() => ("warning", Tone::Unsure),
                 _ => ("HELD   ", Tone::Bad),
             };
             let (word, package) = (paint.tone(tone, word), plain(&row.package));
-            let _ = writeln!(text, "{word}  {package:<width$}  {}: {}{}", row.graded_state(), plain(&row.reason), row.source_suffix());
+            let (state, place) = (row.graded_state(), paint.tone(Tone::Faint, &format!("({})", plain(&row.place()))));
+            let _ = writeln!(text, "{word}  {package:<width$}  {state}: {}{} {place}", plain(&row.reason), row.source_suffix());
         }
         for (state, number) in shown.iter().filter(|(_, number)| **number > SHOWN_MAX) {
             let _ = writeln!(text, "{}  and {} more: {state}", paint.tone(Tone::Unsure, "warning"), number - SHOWN_MAX);
         }
         let tone = if self.outcome <= Outcome::Warning { Tone::Good } else { Tone::Head };
         let apart = self.apart().map(|apart| format!("apart    {apart}\n")).unwrap_or_default();
-        text + &self.sources() + &apart + &paint.tone(tone, &self.summary()) + "\n"
-    }
-
-    fn sarif(&self) -> serde_json::Value {
-        let level = |outcome| if outcome == Outcome::Violated { "error" } else { "warning" };
-        let result = |row: &Row| {
-            json!({
-                "ruleId": row.state,
-                "level": level(row.outcome),
-                "message": { "text": format!("{}: {}{}", row.package, row.reason, row.source_suffix()) },
-                "properties": row.details,
-                "locations": [{ "physicalLocation": { "artifactLocation": { "uri": row.file } } }],
-                // GitHub tells the findings in one file apart by this member.
-                "partialFingerprints": { "primaryLocationLineHash": Digest::of(row.package.as_bytes()).to_hex() },
-            })
-        };
-        let rules: Vec<_> = self.totals.keys().map(|state| json!({ "id": state })).collect();
-        let left_out = |row: &Row| json!({ "package": row.package, "state": row.state, "otherFiles": row.other_files });
-        json!({
-            "version": "2.1.0",
-            "$schema": "https://json.schemastore.org/sarif-2.1.0.json",
-            "runs": [{
-                "tool": { "driver": { "name": "quorate", "version": env!("CARGO_PKG_VERSION"), "rules": rules } },
-                "results": self.troubles().map(result).collect::<Vec<_>>(),
-                "properties": { "target": self.target, "notInstalled": self.left_out().map(left_out).collect::<Vec<_>>() },
-            }],
-        })
-    }
-
-    fn junit(&self) -> String {
-        let failures = self.packages.iter().filter(|row| row.outcome > Outcome::Warning).count();
-        let mut text = format!(
-            "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuite name=\"quorate\" tests=\"{}\" failures=\"{failures}\">\n",
-            self.packages.len()
-        );
-        for row in &self.packages {
-            let _ = write!(text, "  <testcase classname=\"{}\" name=\"{}\">", markup(&row.file), markup(&row.package));
-            if row.outcome > Outcome::Warning {
-                let _ = write!(text, "<failure type=\"{}\">{}{}</failure>", row.state, markup(&row.reason), row.source_suffix());
-            }
-            if row.state == NOT_INSTALLED {
-                text.push_str("<skipped message=\"not installed on the target\"/>");
-            }
-            if !row.other_files.is_empty() {
-                let names: Vec<_> = row.other_files.iter().map(|file| markup(&file.label())).collect();
-                let _ = write!(text, "<system-out>not installed: {}</system-out>", names.join(", "));
-            }
-            text.push_str("</testcase>\n");
-        }
-        text + "</testsuite>\n"
-    }
-
-    fn markdown(&self) -> String {
-        let mut text = format!("{}\n", self.summary());
-        if self.troubles().next().is_some() {
-            text += "\n| package | state | reason | file | severity | source |\n|---|---|---|---|---|---|\n";
-        }
-        for Row { file, package, state, reason, details, .. } in self.troubles() {
-            let cell = |text: &str| markup(&plain(text)).replace('|', "\\|");
-            let (severity, source) = (details.severity.map_or("", Severity::name), details.source());
-            let _ = writeln!(text, "| {} | {state} | {} | {} | {severity} | {source} |", cell(package), cell(reason), cell(file));
-        }
-        if let Some(apart) = self.apart() {
-            let _ = writeln!(text, "\n<details><summary>{apart}</summary>\n");
-            for row in self.left_out() {
-                let what = if row.state == NOT_INSTALLED { "not installed".to_owned() } else { count(row.other_files.len(), "other file") };
-                let _ = writeln!(text, "- {}: {what}", markup(&row.package));
-            }
-            text += "\n</details>\n";
-        }
-        text
-    }
-
-    fn csv(&self) -> String {
-        let row = |row: &Row| {
-            let outcome = serde_json::to_value(row.outcome).expect("a word");
-            let (severity, source) = (row.details.severity.map_or("", Severity::name), row.details.source());
-            let cells = [&row.package, &row.state, outcome.as_str().unwrap_or_default(), &row.reason, &row.file, severity, &source];
-            cells.map(|cell| csv_cell(&plain(cell))).join(",") + "," + &csv_cell(&row.other_labels()) + "\r\n"
-        };
-        "package,state,outcome,reason,file,severity,source,other_files\r\n".to_owned() + &self.packages.iter().map(row).collect::<String>()
-    }
-}
-
-/// Text for XML, and for Markdown that may hold HTML.
-fn markup(text: &str) -> String {
-    plain(text).replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
-}
-
-#[cfg(test)]
-mod tests {
-    #![expect(clippy::unwrap_used, reason = "tests")]
-    use quorate_tally::conclusion::Details;
-
-    use super::*;
-    use crate::row::OTHER_HOST;
-
-    #[test]
-    fn a_baseline_accepts_only_what_was_wrong_in_the_same_way() {
-        let row = |package: &str, state: &str, outcome, reason: &str| {
-            let [file, package, state, reason] = ["lock", package, state, reason].map(str::to_owned);
-            Row { file, package, state, outcome, reason, details: Details::default(), other_files: Vec::new() }
-        };
-        let (good, bad) = (Outcome::Met, Outcome::Violated);
-        let before = [row("a", "reproduced", good, ""), row("b", "suspect", bad, "1 of 3"), row("c", "git", bad, "from one.example")];
-        let earlier = Report::new(before.to_vec(), false, Digest::of(b"")).render(Format::Json, Paint::Plain);
-        // The log of the first one is wrong now, and the last one comes from elsewhere.
-        let mut rows =
-            [row("a", "reproduced", bad, "the log"), row("b", "suspect", bad, "2 of 3"), row("c", "git", bad, "from two.example")];
-        accept(&mut rows, &earlier).unwrap();
-        assert_eq!(rows.map(|row| row.outcome), [bad, Outcome::Ignored, bad]);
-    }
-
-    #[test]
-    fn another_host_is_accepted_by_its_name_only() {
-        let row = |state: &str, reason: &str| {
-            let [file, package, state, reason] = ["lock", "a", state, reason].map(str::to_owned);
-            Row { file, package, state, outcome: Outcome::NotEnoughEvidence, reason, details: Details::default(), other_files: Vec::new() }
-        };
-        let report = |row: Row| Report::new(vec![row], true, Digest::of(b""));
-        assert_eq!(report(row("unknown", "")).outcome(), Outcome::Ignored);
-        assert_eq!(report(row(OTHER_HOST, "from one.example")).outcome(), Outcome::NotEnoughEvidence, "with `--allow-unknown`");
-        for (earlier, outcome) in [
-            (row("unknown", ""), Outcome::NotEnoughEvidence),
-            (row(OTHER_HOST, "from two.example"), Outcome::NotEnoughEvidence),
-            (row(OTHER_HOST, "from one.example"), Outcome::Ignored),
-        ] {
-            let mut rows = [row(OTHER_HOST, "from one.example")];
-            accept(&mut rows, &report(earlier).render(Format::Json, Paint::Plain)).unwrap();
-            assert_eq!(rows[0].outcome, outcome);
-        }
+        text + &self.files() + &self.sources() + &apart + &paint.tone(tone, &self.summary()) + "\n"
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use quorate_lockfile::target::{Choice, Names};
-use quorate_lockfile::{Entry, Source, Target};
+use quorate_lockfile::{Entry, Source, Target, without_secrets};
 use quorate_proto::{Digest, Purl, Timestamp};
 use quorate_tally::advisories::Advisories;
 use quorate_tally::conclusion::{Caveat, Conclusion, Details};
@@ -19,15 +19,30 @@ pub(crate) const OTHER_HOST: &str = "other-host";
 /// The state of a package that the target leaves out.
 pub(crate) const NOT_INSTALLED: &str = "not-installed";
 
+/// The state of a line or file that was not read.
+pub(crate) const NOT_READ: &str = "not-read";
+
+/// The state of a package that a list of bad releases has.
+pub(crate) const LISTED: &str = "listed";
+
+/// The state of a package that such a list may have.
+pub(crate) const UNCLEAR: &str = "unclear";
+
+/// The states that speak of a lack of evidence, and not against a file.
+const LACKING: [State; 4] = [State::Unbuildable, State::Unverified, State::Inconclusive, State::Pending];
+
 /// One line of the report.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Row {
     /// The dependency file.
     pub file: String,
-    /// The package.
+    /// The line in it. Absent if the row is about the whole file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub line: Option<usize>,
+    /// The package, or else the place that was not read.
     pub package: String,
-    /// The verdict's state, or `unknown`, `partly`, `other-bytes`, `unpinned`, `other-host`, `not-installed`, or the kind of
-    /// source: `git`, `path`, `url`.
+    /// The verdict's state, or `unknown`, `partly`, `other-bytes`, `unpinned`, `other-host`, `not-installed`, `not-read`,
+    /// `listed`, `unclear`, or the kind of source: `git`, `path`, `url`.
     pub state: String,
     /// What the line means for the exit code.
     pub outcome: Outcome,
@@ -115,8 +130,7 @@ impl OtherFile {
 impl FileVerdict {
     /// Whether it speaks against the file, and not only of a lack of evidence that the policy forbids.
     fn is_bad(&self) -> bool {
-        let lacking = [State::Unbuildable, State::Unverified, State::Inconclusive, State::Pending];
-        self.outcome == Outcome::Violated && lacking.iter().all(|state| state.name() != self.state)
+        self.outcome == Outcome::Violated && LACKING.iter().all(|state| state.name() != self.state)
     }
 }
 
@@ -125,10 +139,7 @@ impl Facts<'_> {
     pub fn choice(self, entry: &Entry, target: &Target, listed: &Names) -> Choice {
         let is_of_release = |file: &Conclusion| {
             let other = &file.artifact.slot.package;
-            entry
-                .purl
-                .as_ref()
-                .is_some_and(|own| file.artifact.slot.is_of(own) || (own.name(), own.version()) == (other.name(), other.version()))
+            entry.purl.as_ref().is_some_and(|own| file.artifact.slot.is_of(own) || own.is_same_release(other))
         };
         // One operator may claim any name for a file, so only a quorum says that it is for another machine.
         let seen = self.known.iter().filter(|file| file.state.is_seen() && is_of_release(file));
@@ -178,7 +189,7 @@ impl Row {
         let pinned = entry.sha256();
         let release = facts.decide(entry, pinned.first().copied());
         let outside = Self::outside(file, entry);
-        // A folder of this machine is the user's own, whatever its name is.
+        // A folder of this machine is the user's own, whatever its name is, and Go does not download what it only looks at.
         if release.ground == Ground::Advisory && outside.as_ref().is_none_or(|row| row.outcome != Outcome::Ignored) {
             return Self {
                 details: release.details,
@@ -213,7 +224,17 @@ impl Row {
 
     /// Whether `--allow-unknown` accepts the line, if it lacks evidence.
     pub(crate) fn may_pass_as_unknown(&self) -> bool {
-        self.state != OTHER_HOST && self.details.may_pass_as_unknown()
+        ![OTHER_HOST, NOT_READ].contains(&&*self.state) && self.details.may_pass_as_unknown()
+    }
+
+    /// `FILE:LINE`.
+    pub fn place(&self) -> String {
+        self.line.map_or_else(|| self.file.clone(), |line| format!("{}:{line}", self.file))
+    }
+
+    /// The order of rows with one outcome.
+    pub(crate) fn order(&self) -> impl Ord {
+        (&self.state, Some(&self.package).filter(|_| self.state != NOT_READ), &self.file, self.line)
     }
 
     /// The state with its severity: `suspect (critical)`.
@@ -228,15 +249,22 @@ impl Row {
 
     /// What must be the same in two reports. The reason has the address or host of a package whose bytes nobody compared.
     pub(crate) fn identity(&self) -> (String, String, Option<String>, Option<Caveat>) {
-        let address = ["git", "url", OTHER_HOST].contains(&&*self.state).then(|| self.reason.clone());
-        (self.package.clone(), self.state.clone(), address, self.details.caveat.filter(|_| !self.details.may_pass_as_unknown()))
+        let address = ["git", "url", OTHER_HOST].contains(&&*self.state).then(|| without_secrets(&self.reason));
+        // Earlier reports have passwords, and qualifiers that only describe a package.
+        let purl = self.package.parse().ok().and_then(|purl| Entry { purl: Some(purl), ..Entry::default() }.respelt().purl);
+        (
+            purl.map_or_else(|| without_secrets(&self.package), |purl| purl.to_string()),
+            self.state.clone(),
+            address,
+            self.details.caveat.filter(|_| !self.details.may_pass_as_unknown()),
+        )
     }
 
     /// Decides by its age about a package without enough results: accepts one that was published until `latest`, and blocks a
     /// younger one. One of unknown age counts as too young. Age never accepts a package that an operator voted against.
     #[must_use]
     pub fn by_age(mut self, published: Option<Timestamp>, latest: Timestamp) -> Self {
-        if self.outcome != Outcome::NotEnoughEvidence {
+        if self.outcome != Outcome::NotEnoughEvidence || self.state == NOT_READ {
             return self;
         }
         let day = |time: Timestamp| time.to_string().chars().take(10).collect::<String>();
@@ -258,6 +286,7 @@ impl Row {
         let package = entry.purl.as_ref().map_or_else(name, Purl::to_string);
         Self {
             file: file.to_owned(),
+            line: entry.line,
             package,
             state: state.to_owned(),
             outcome,
@@ -267,13 +296,28 @@ impl Row {
         }
     }
 
-    /// The line of a package that nobody can be asked about: it comes from no registry, or has no version. `None` for others.
+    /// The line of a package that a list of bad releases has.
+    pub fn listed(file: &str, entry: &Entry, reason: String) -> Self {
+        Self::new(file, entry, LISTED, Outcome::Violated, reason)
+    }
+
+    /// The line of a package that such a list may have.
+    pub fn unclear(file: &str, entry: &Entry, reason: String) -> Self {
+        Self::new(file, entry, UNCLEAR, Outcome::NotEnoughEvidence, reason)
+    }
+
+    /// The line of what nobody can be asked about: it was not read, comes from no registry, or has no version. `None` for others.
     pub fn outside(file: &str, entry: &Entry) -> Option<Self> {
+        if let Some(reason) = &entry.unread {
+            let row = Self::new(file, entry, NOT_READ, Outcome::NotEnoughEvidence, reason.clone());
+            return Some(Self { package: row.place(), ..row });
+        }
         if !entry.sha256().is_empty() {
             return None;
         }
         let from = entry.location.as_deref().map_or_else(String::new, |location| format!(" {location}"));
         let (state, outcome, reason) = match entry.source {
+            _ if entry.gomod_only => (NOT_INSTALLED, Outcome::Ignored, "Go reads only its go.mod".to_owned()),
             Some(Source::Path) => ("path", Outcome::Ignored, format!("a folder or file of this machine{from}")),
             Some(Source::Git) => ("git", Outcome::NotEnoughEvidence, format!("comes from the repository{from}")),
             Some(Source::Url) => ("url", Outcome::NotEnoughEvidence, format!("comes from the address{from}")),
@@ -282,6 +326,18 @@ impl Row {
             _ => return None,
         };
         Some(Self::new(file, entry, state, outcome, reason))
+    }
+
+    /// This row, unless the row of the release that the entry's address names speaks against that release.
+    #[must_use]
+    pub fn or_addressed(self, addressed: Self) -> Self {
+        if self.outcome == Outcome::Violated
+            || addressed.outcome != Outcome::Violated
+            || LACKING.iter().any(|it| it.name() == addressed.state)
+        {
+            return self;
+        }
+        Self { reason: format!("{} names the file of this release; {}", self.package, addressed.reason), ..addressed }
     }
 
     /// The line of a package if `published` is known to be the file of its release. `None` if that is what the entry pins, or if
@@ -304,8 +360,10 @@ impl Row {
 
     fn weigh(file: &str, entry: &Entry, choice: &Choice, verdicts: Vec<FileVerdict>) -> Self {
         let row = Self::of_release(file, entry, choice, verdicts);
-        let Some(host) = entry.other_host().filter(|_| row.outcome != Outcome::Violated) else { return row };
-        let reason = format!("comes from {host}, unlike most packages here, and its bytes cannot be compared without a SHA-256");
+        let unusual = entry.other_host().map(|host| format!("comes from {host}, unlike most packages here"));
+        let origin = unusual.or_else(|| Some(format!("may come from {}, which is not known as a mirror", entry.other_index()?)));
+        let Some(origin) = origin.filter(|_| row.outcome != Outcome::Violated) else { return row };
+        let reason = format!("{origin}, and its bytes cannot be compared without a SHA-256");
         Self { state: OTHER_HOST.to_owned(), outcome: Outcome::NotEnoughEvidence, reason, ..row }
     }
 

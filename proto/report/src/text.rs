@@ -115,6 +115,16 @@ pub fn csv_cell(text: &str) -> String {
     format!("\"{guard}{}\"", text.replace('"', "\"\""))
 }
 
+/// A code span of Markdown, in which nothing has a meaning. Its fence is longer than any run of backticks in the text. A pipe would end the cell
+/// of a table, even in a code span.
+pub fn code_span(text: &str) -> String {
+    let text = visible(text).replace('|', "\\u{7c}");
+    let longest = text.split(|c| c != '`').map(str::len).max().unwrap_or_default();
+    let fence = "`".repeat(longest + 1);
+    let space = if text.starts_with('`') || text.ends_with('`') || text.is_empty() { " " } else { "" };
+    format!("{fence}{space}{text}{space}{fence}")
+}
+
 /// A number with its noun, in singular or plural.
 pub fn count(number: usize, noun: &str) -> String {
     if number == 1 { format!("1 {noun}") } else { format!("{number} {noun}s") }
@@ -168,6 +178,14 @@ mod tests {
         ] {
             assert_eq!(csv_cell(text), cell);
         }
+    }
+
+    #[test]
+    fn no_text_ends_its_code_span_or_its_cell() {
+        assert_eq!(code_span("flit-core"), "`flit-core`");
+        assert_eq!(code_span("a`b``c"), "```a`b``c```");
+        assert_eq!(code_span("`x`"), "`` `x` ``");
+        assert_eq!(code_span("a\\|b\n| c"), "`a\\\\u{7c}b\\n\\u{7c} c`");
     }
 
     #[test]

@@ -1,12 +1,13 @@
-//! Versions that a question means: any, one, or a range such as `>=3.9,<3.11`.
+//! Versions that a question means: any, one, several, or a range such as `>=3.9,<3.11`.
 //!
 //! People leave out Debian's epoch and revision: `12.2` and `>=12,<13` mean `4:12.2.0-3` too.
 //!
 //! A range is an interval of the ecosystem's order, as in OSV. So it holds pre-releases, which an installer would pass over.
 
+mod spelling;
+
 use std::cmp::Ordering;
 use std::fmt;
-use std::str::FromStr;
 
 use super::{Version, VersionOrder, as_written, is_meant, without_v};
 
@@ -18,7 +19,7 @@ pub enum Versions {
     Any,
     /// One version.
     One(String),
-    /// All versions within these bounds.
+    /// All versions within these bounds, which may be those of several ranges.
     Range(Vec<Bound>),
 }
 
@@ -29,6 +30,8 @@ pub struct Bound {
     version: String,
     /// Whether the version is complete, so that a missing epoch is 0.
     is_literal: bool,
+    /// Whether another range begins with it.
+    follows_or: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,30 +55,38 @@ const SIGNS: [(&str, Relation); 7] = [
     ("=", Relation::Equal),
 ];
 
-/// A text that is neither a version nor a range.
+/// A text that is neither a version nor a range, or a range in which no version can be.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
-#[error("`{0}` is not a version: write one like `3.10.1`, or a range like `>=3.9,<3.11`")]
-pub struct VersionsError(String);
+#[error("`{0}` {1}")]
+pub struct VersionsError(String, &'static str);
 
 /// A version that cannot be compared with a bound, because one of them is not valid in the ecosystem.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 #[error("version `{0}` cannot be compared with `{1}`")]
 pub struct UnorderedError(String, String);
 
-impl FromStr for Versions {
-    type Err = VersionsError;
+impl Versions {
+    /// The versions from `first` on, and before `fixed` or up to `last`. These are complete versions, as advisories write them.
+    pub fn between(first: Option<&str>, fixed: Option<&str>, last: Option<&str>) -> Self {
+        let ends = [(Relation::AtLeast, first), (Relation::Less, fixed), (Relation::AtMost, last)];
+        let bounds: Vec<_> = ends.into_iter().filter_map(|(relation, version)| Some(Bound::new(relation, version?))).collect();
+        if bounds.is_empty() { Self::Any } else { Self::Range(bounds).literal() }
+    }
 
-    fn from_str(text: &str) -> Result<Self, VersionsError> {
-        let bounds = text.split(',').map(str::trim).map(Bound::parse).collect::<Option<Vec<_>>>();
-        let bounds = bounds.ok_or_else(|| VersionsError(text.to_owned()))?;
-        Ok(match bounds.as_slice() {
+    /// Each range or single version by itself.
+    pub fn alternatives(&self) -> Vec<Self> {
+        let Self::Range(bounds) = self else { return vec![self.clone()] };
+        let first = |bound: &Bound| Bound { follows_or: false, ..bound.clone() };
+        bounds.chunk_by(|_, next| !next.follows_or).map(|bounds| Self::of(bounds.iter().map(first).collect())).collect()
+    }
+
+    fn of(bounds: Vec<Bound>) -> Self {
+        match bounds.as_slice() {
             [Bound { relation: Relation::Equal, version, .. }] if !version.ends_with('*') => Self::One(version.clone()),
             _ => Self::Range(bounds),
-        })
+        }
     }
-}
 
-impl Versions {
     /// Takes the bounds as complete versions, which is how advisories write them.
     #[must_use]
     pub fn literal(self) -> Self {
@@ -98,6 +109,10 @@ impl Versions {
                 Some(VersionOrder::Semver) if version.split('+').nth(1) != wanted.split('+').nth(1) => false,
                 Some(order) => order.compare(version, wanted).map_or_else(|| Version::of(version) == Version::of(wanted), Ordering::is_eq),
             }),
+            Self::Range(bounds) if bounds.iter().any(|bound| bound.follows_or) => {
+                let answers: Vec<_> = self.alternatives().iter().map(|one| one.check(order, version)).collect();
+                if answers.contains(&Ok(true)) { Ok(true) } else { answers.into_iter().find(Result::is_err).unwrap_or(Ok(false)) }
+            }
             Self::Range(bounds) => {
                 let answers: Vec<_> = bounds.iter().map(|bound| bound.check(order, version)).collect();
                 if answers.contains(&Ok(false)) { Ok(false) } else { answers.into_iter().find(Result::is_err).unwrap_or(Ok(true)) }
@@ -113,28 +128,23 @@ impl fmt::Display for Versions {
             Self::One(version) => write!(f, "@{version}"),
             Self::Range(bounds) => {
                 let sign = |relation| SIGNS.iter().find(|(_, known)| *known == relation).map_or("", |(sign, _)| *sign);
-                let texts: Vec<_> = bounds.iter().map(|bound| format!("{}{}", sign(bound.relation), bound.version)).collect();
-                f.write_str(&texts.join(","))
+                bounds.iter().enumerate().try_for_each(|(at, bound)| {
+                    let between = if bound.follows_or { "||" } else { "," };
+                    write!(f, "{}{}{}", if at == 0 { "" } else { between }, sign(bound.relation), bound.version)
+                })
             }
         }
     }
 }
 
 impl Bound {
-    /// Parses a version, with or without a sign before it. `None` for anything else.
-    fn parse(text: &str) -> Option<Self> {
-        let sign = SIGNS.iter().find(|(sign, _)| text.starts_with(sign));
-        let (relation, version) = sign.map_or((Relation::Equal, text), |(sign, relation)| (*relation, text[sign.len()..].trim_start()));
-        let plain = |c: char| c.is_alphanumeric() || ".-_+:!~".contains(c);
-        let stem = version.strip_suffix(".*").unwrap_or(version);
-        let begins = stem.starts_with(|c: char| c.is_alphanumeric());
-        let is_stem_allowed = stem == version || matches!(relation, Relation::Equal | Relation::Different);
-        (begins && is_stem_allowed && stem.chars().all(plain)).then(|| Self { relation, version: version.to_owned(), is_literal: false })
+    fn new(relation: Relation, version: &str) -> Self {
+        Self { relation, version: version.to_owned(), is_literal: false, follows_or: false }
     }
 
     fn check(&self, order: Option<VersionOrder>, version: &str) -> Result<bool, UnorderedError> {
         let unordered = || UnorderedError(version.to_owned(), self.version.clone());
-        // People mean a wildcard by `12.x`, but dpkg would sort it after every `12.N`.
+        // People mean a wildcard by `<12.x`, but dpkg would sort it after every `12.N`.
         if self.version.split('.').any(|part| part.eq_ignore_ascii_case("x")) && !self.is_literal {
             return Err(unordered());
         }
@@ -220,12 +230,30 @@ mod tests {
             (">=12.2.0-3", "4:12.2.0-14", "4:12.2.0-2"),
             (">=4:12", "4:12.2.0-3", "12.2.0-3"),
             ("2.0.0", "2.0.0", "2.0.0-rc.1"),
+            ("3.10.0,3.10.1", "3.10.1", "3.10.2"),
+            ("3.10.0 3.10.1", "3.10.0", "3.10.2"),
+            ("==3.10.0,==3.10.1", "3.10.1", "3.10.2"),
+            ("= 8.1.7 || = 8.1.8", "8.1.8", "8.1.6"),
+            ("[1.0.1], [1.0.3]", "1.0.3", "1.0.2"),
+            ("1.0.1, >=2,<3", "1.0.1", "1.5"),
+            ("<1.2 || >=2.0.0 <2.4", "2.1.0", "1.3.0"),
+            ("==1.5,>=1", "1.5", "1.6"),
+            ("^3.9", "3.10.1", "4.0.1"),
+            ("^0.2.3", "0.2.9", "0.3.0"),
+            ("^0.0.3", "0.0.3", "0.0.4"),
+            ("~3.9", "3.9.7", "3.10.0"),
+            ("~=3.10", "3.12", "4.0"),
+            ("~=3.10.1", "3.10.4", "3.11"),
+            ("3.x", "3.10.1", "4.0"),
+            ("1.2.0 - 1.4.0", "1.4.0", "1.4.1"),
+            ("[1.0,2.0)", "1.5", "2.0"),
+            ("(,1.0]", "0.5", "1.1"),
         ] {
             let versions: Versions = text.parse().unwrap();
             assert!(versions.include(None, meant) && !versions.include(None, others), "{text}");
             assert_eq!(versions.to_string().trim_start_matches('@').parse(), Ok(versions), "{text}");
         }
-        for text in ["", "~=3.9", "^1.2", ">=", "3.9 beta", ">=3.*", "*", "3.9;", ">=3.9,,<4", "@3"] {
+        for text in ["", "~=3", "^x", ">=", "3.9 beta", ">=3.*", "3.9;", ">=3.9,,<4", "@3", ">=3.11,<3.9", ">3,<3", "==2,<1", "2 - 1"] {
             assert!(text.parse::<Versions>().is_err(), "{text}");
         }
     }

@@ -185,6 +185,9 @@ fn covers(pattern: &PurlPattern, package: &Purl) -> bool {
     if is_other_architecture || named.qualifier(REGISTRY) != package.qualifier(REGISTRY) {
         return false;
     }
+    if named.is_same_release(package) {
+        return true;
+    }
     let (pattern, package) = (bare(pattern.as_str()), bare(&package.to_string()));
     let pattern = pattern.strip_suffix("@*").unwrap_or(&pattern).parse::<PurlPattern>();
     pattern.is_ok_and(|pattern| package.parse().is_ok_and(|package| pattern.matches(&package)))
@@ -208,6 +211,9 @@ mod tests {
             ("npm/worm@5.6.1", "npm/worm@5.6.1", true),
             ("npm/worm@5.6.1", "npm/worm@5.6.10", false),
             ("npm/worm@5.6.1", "npm/worm", false),
+            ("pypi/worm@1.0", "pypi/worm@1.0.0", true),
+            ("pypi/worm@1.0.0rc1", "pypi/worm@1.0-RC1", true),
+            ("pypi/worm@1.0", "pypi/worm@1.0.post0", false),
             ("npm/worm@*", "npm/worm", true),
             ("npm/worm@5.*", "npm/worm@5.6.1?checksum=sha1:00", true),
             ("npm/worm", "npm/worm@5.6.1?repository_url=https://own.example", false),

@@ -32,6 +32,9 @@ const FORMAT: Format = Format { name: "quorate-pack", version: 2 };
 const SUBJECT: &str = "advisories-and-verdicts";
 const SUBJECT_V1: &str = "verdicts";
 
+/// The subject of a pack that lacks verdicts of its log.
+const SUBJECT_PARTIAL: &str = "advisories-and-some-verdicts";
+
 /// The beginning of an advisory's line.
 const ADVISORY: &str = "advisory\t";
 
@@ -74,7 +77,7 @@ pub struct Imprint {
     pub signer: SignerId,
     /// The time at which the first verdict was fetched.
     pub signed_at: Timestamp,
-    /// The policy under which the verdicts were computed.
+    /// The policy under which the verdicts were computed: its [basis](Policy::basis), or its digest.
     pub policy: Digest,
     /// The origin of the coordinator's log.
     pub log: String,
@@ -82,11 +85,25 @@ pub struct Imprint {
     pub log_size: u64,
 }
 
+/// What a new pack has.
+#[derive(Clone, Copy, Debug)]
+pub struct Contents<'a> {
+    /// The advisories of the log.
+    pub advisories: &'a Advisories,
+    /// The vouches of the log.
+    pub vouches: &'a [VerifiedDeclaration],
+    /// The verdicts.
+    pub verdicts: &'a [Conclusion],
+    /// Whether the log has further verdicts.
+    pub is_partial: bool,
+}
+
 /// A pack with a valid signature of somebody whose packs the policy takes.
 #[derive(Debug)]
 pub struct Pack {
     imprint: Imprint,
     version: u32,
+    is_partial: bool,
     advisories: Arc<Advisories>,
     /// Where the vouches begin.
     vouches_start: usize,
@@ -139,7 +156,7 @@ impl Predicate for Imprint {
     const TYPE: &'static str = "urn:quorate:pack/v1";
 
     fn check(&self, subject: &[Subject]) -> Result<(), String> {
-        let is_known = |subject: &Subject| [SUBJECT, SUBJECT_V1].contains(&subject.name.as_str());
+        let is_known = |subject: &Subject| [SUBJECT, SUBJECT_PARTIAL, SUBJECT_V1].contains(&subject.name.as_str());
         match subject {
             [subject] if is_known(subject) && self.signed_at.is_whole_seconds() => Ok(()),
             [subject] if is_known(subject) => Err("`signedAt` has a fraction of a second".to_owned()),
@@ -167,18 +184,27 @@ impl Pack {
         verdicts: &[Conclusion],
         key: &SecretKey,
     ) -> Vec<u8> {
+        Self::sign_contents(imprint, Contents { advisories, vouches, verdicts, is_partial: false }, key)
+    }
+
+    /// Makes a pack, and returns the bytes of its file.
+    pub fn sign_contents(
+        imprint: Imprint,
+        Contents { advisories, vouches, verdicts, is_partial }: Contents<'_>,
+        key: &SecretKey,
+    ) -> Vec<u8> {
         // Outside of its strings, JSON takes a space for any white space.
         let vouches = vouches.iter().map(|vouch| format!("{VOUCH}{}\n", column(&String::from_utf8_lossy(vouch.bytes()))));
         let mut lines: Vec<String> = verdicts.iter().map(Conclusion::to_line).collect();
         lines.sort_unstable_by(|a, b| sorted_part(a).cmp(sorted_part(b)).then_with(|| a.cmp(b)));
         lines.dedup();
         let lines = advisories.signed().map(Notice::to_line).chain(vouches).chain(lines).collect::<String>();
-        let subject = Subject::new(SUBJECT, Digest::of(lines.as_bytes()));
+        let subject = Subject::new(if is_partial { SUBJECT_PARTIAL } else { SUBJECT }, Digest::of(lines.as_bytes()));
         let envelope = Envelope::sign(Statement::new(vec![subject], imprint).to_payload(), key);
         [FORMAT.marker().as_bytes(), b"\n", envelope.bytes(), b"\n", lines.as_bytes()].concat()
     }
 
-    /// Opens a pack. It must have been made under this very policy, because states and dispositions follow from the policy.
+    /// Opens a pack. It must have been made under this policy, but for the rules of the gate: states and dispositions follow from it.
     pub fn open(bytes: Vec<u8>, policy: &Policy) -> Result<Self, PackError> {
         if bytes.len() > PACK_BYTES_MAX {
             return Err(PackError::TooLarge { got: bytes.len() });
@@ -192,11 +218,13 @@ impl Pack {
         let Statement { subject, predicate: imprint, .. } =
             Statement::<Imprint>::parse(envelope.payload()).map_err(PackError::Statement)?;
         envelope.verify(&imprint.signer).map_err(PackError::Envelope)?;
-        if subject != [Subject::new(if version == 1 { SUBJECT_V1 } else { SUBJECT }, Digest::of(lines))] {
+        let is_partial = subject.iter().any(|subject| subject.name == SUBJECT_PARTIAL);
+        let name = if is_partial { SUBJECT_PARTIAL } else { SUBJECT };
+        if subject != [Subject::new(if version == 1 { SUBJECT_V1 } else { name }, Digest::of(lines))] {
             return Err(PackError::Changed);
         }
-        if imprint.policy != policy.digest() {
-            return Err(PackError::Policy { made: imprint.policy, yours: policy.digest() });
+        if policy.find_stored(|digest| (digest == imprint.policy).then_some(())).is_none() {
+            return Err(PackError::Policy { made: imprint.policy, yours: policy.basis() });
         }
         if !policy.takes_packs_of(imprint.signer) {
             return Err(PackError::Signer(imprint.signer));
@@ -208,7 +236,7 @@ impl Pack {
         let vouches = text[vouches_start..].split_inclusive('\n').take_while(|line| version > 1 && line.starts_with(VOUCH));
         let start = vouches_start + vouches.map(str::len).sum::<usize>();
         let advisories = Arc::new(advised.into_iter().map(Notice::parse).collect::<Result<_, _>>()?);
-        Ok(Self { imprint, version, advisories, vouches_start, text, start, by_digest: OnceLock::new() })
+        Ok(Self { imprint, version, is_partial, advisories, vouches_start, text, start, by_digest: OnceLock::new() })
     }
 
     /// All advisories of the log that were in force when the pack was made. `None` for a pack of version 1, which lists none.
@@ -221,6 +249,11 @@ impl Pack {
         let verified =
             |line: &str| VerifiedDeclaration::verify(&line.as_bytes()[VOUCH.len()..]).map(Arc::new).map_err(|_| unreadable(line));
         self.text[self.vouches_start..self.start].lines().map(verified).collect()
+    }
+
+    /// Whether it says that it lacks verdicts of its log. A pack of version 1 does not say.
+    pub const fn is_partial(&self) -> bool {
+        self.is_partial
     }
 
     /// Who made the pack, when, and from what.

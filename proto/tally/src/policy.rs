@@ -6,6 +6,7 @@
 //! Vouches, advisories, retractions and revocations are either entries of the file, or signed
 //! [declarations](quorate_proto::declaration) of people and operators that the policy names.
 
+mod basis;
 mod error;
 mod file;
 mod gate;
@@ -53,6 +54,7 @@ pub struct Policy {
     rules: Vec<Rules>,
     retracted: BTreeSet<Digest>,
     digest: Digest,
+    text: std::sync::Arc<str>,
 }
 
 /// What a verdict means for the owner of the policy.
@@ -91,6 +93,7 @@ impl Policy {
             version,
             retracted: file.retraction.iter().map(|retraction| retraction.result).collect(),
             digest: Digest::of(text.as_bytes()),
+            text: text.into(),
             voters,
             rebuilders,
             file,

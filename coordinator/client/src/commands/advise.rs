@@ -1,24 +1,28 @@
 //! `quorate advise`: signs one advisory about everything that a question finds.
 //!
-//! A signed advisory names one file. So that every reader of the log understands it, this command signs one for each file, all with
-//! the same id, and `declare retraction --id` takes them back together.
+//! A signed advisory names one file or one pattern. So that every reader of the log understands it, this command signs one for each
+//! file, and for each release of a list, all with the same id, and `declare retraction --id` takes them back together.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::path::PathBuf;
 use std::time::SystemTime;
 
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
+use quorate_lockfile::Entry;
 use quorate_proto::declaration::{Advisory, Declaration, VerifiedDeclaration};
-use quorate_proto::{Digest, SecretKey, SignerId, Timestamp};
+use quorate_proto::version::Versions;
+use quorate_proto::{PackageType, SecretKey, SignerId, Timestamp};
 use quorate_report::text::{count, plain};
+use quorate_tally::advisories::Scope;
 use quorate_verify::session::Session;
 use serde::Serialize;
 
 use crate::commands::affected::list::List;
+use crate::commands::affected::query::QueryError;
 use crate::commands::affected::search;
 use crate::input::consent::agreed;
-use crate::input::key;
+use crate::input::{key, list};
 use crate::log::declarations::{self, Sent};
 use crate::output::answer::Answer;
 use crate::output::exit::Exit;
@@ -72,18 +76,31 @@ struct Draft<'a> {
     signer: SignerId,
     list: &'a List,
     already: usize,
+    /// The releases and packages among `declared`.
+    packages: Vec<String>,
     declared: Vec<VerifiedDeclaration>,
 }
 
 /// Asks the question, shows the advisory, and sends it.
 pub(crate) async fn run(session: &Session, args: &Args, format: Format) -> anyhow::Result<Answer> {
     let key = key::load(&args.key)?;
-    let list = search::ask(session, &args.question).await?;
-    let draft = Draft::new(session, args, &key, &list).await?;
-    let (mut notes, mut sent) = (list.notes(), Vec::new());
+    let listed = args.question.listed()?;
+    // With further criteria, only what matches them all is meant.
+    let whole = listed.as_ref().filter(|_| args.question.is_list_alone(session).unwrap_or(false));
+    let (scopes, left_out) = whole.map(scopes_of).transpose()?.unwrap_or_default();
+    let list = match search::ask_about(session, &args.question, listed.as_ref()).await {
+        Err(error) if let Some(path) = whole.and(args.question.list.as_ref()) => {
+            List { question: format!("packages in {}", path.display()), ..List::of_unknown(session, error.downcast::<QueryError>()?)? }
+        }
+        list => list?,
+    };
+    let draft = Draft::new(session, args, &key, &list, scopes).await?;
     // Other than with `affected`, finding something is what was asked for.
-    let mut exit = if list.exit() == Exit::Failed { Exit::Failed } else { Exit::Met };
-    if list.artifacts.is_empty() {
+    let has_failed = if whole.is_some() { !left_out.is_empty() } else { list.exit() == Exit::Failed };
+    let mut exit = if has_failed { Exit::Failed } else { Exit::Met };
+    let found = if whole.is_some() && list.artifacts.is_empty() { Vec::new() } else { list.notes() };
+    let (mut notes, mut sent) = ([found, left_out].concat(), Vec::new());
+    if draft.declared.is_empty() && draft.already == 0 {
         notes.push("nothing is affected, so there is nothing to declare".to_owned());
     } else if draft.declared.is_empty() {
         notes.push(format!("{} names all of these files already", args.id));
@@ -102,25 +119,62 @@ pub(crate) async fn run(session: &Session, args: &Args, format: Format) -> anyho
     Ok(Answer { stdout, notes, exit })
 }
 
+/// What a list names, whether or not anybody rebuilt it, and notes about what an advisory cannot name.
+fn scopes_of(list: &list::List) -> anyhow::Result<(Vec<Scope>, Vec<String>)> {
+    let (mut scopes, mut left_out) = (Vec::new(), Vec::new());
+    for named in &list.named {
+        // The same name in another registry is somebody else's honest package.
+        ensure!(named.registry.is_some(), "{} does not say in which registry `{}` is: pass --ecosystem", named.origin, named.name);
+        let releases = named.releases().pop().filter(|_| named.versions.is_some());
+        // OSV names Debian's source packages, and an advisory binary ones.
+        let releases = releases.filter(|releases| !list.has_records || releases.package.kind() != Some(PackageType::Deb));
+        let release = releases
+            .and_then(|releases| releases.purl().ok())
+            .and_then(|purl| Entry { purl: Some(purl), ..Entry::default() }.respelt().purl);
+        match release.and_then(|release| release.to_string().parse().ok()) {
+            Some(pattern) => scopes.push(Scope::Package(pattern)),
+            None => left_out.push(format!("{}{} ({})", named.name, named.versions.as_ref().unwrap_or(&Versions::Any), named.origin)),
+        }
+    }
+    scopes.extend(list.digests.iter().filter_map(|(digest, _)| digest.parse().ok()).map(Scope::Digest));
+    let ranges = left_out.first().map(|first| {
+        let entries = count(left_out.len(), "range");
+        format!("{entries} signed only for the files that somebody rebuilt, such as {first}: an advisory names one version, or all")
+    });
+    let unread = list.unread.first().map(|first| {
+        let (lines, reason) = (count(list.unread.len(), "line"), first.entry.unread.as_deref().unwrap_or_default());
+        format!("{lines} of the list not read and not signed, such as {}: {reason}", first.place())
+    });
+    Ok((scopes, ranges.into_iter().chain(unread).collect()))
+}
+
 impl<'a> Draft<'a> {
-    /// Signs an advisory for each file that this id does not name yet.
-    async fn new(session: &Session, args: &'a Args, key: &SecretKey, list: &'a List) -> anyhow::Result<Self> {
+    /// Signs an advisory for each affected file and each of `listed` that this id does not name yet.
+    async fn new(session: &Session, args: &'a Args, key: &SecretKey, list: &'a List, listed: Vec<Scope>) -> anyhow::Result<Self> {
         let signer = key.signer_id();
-        let files: BTreeSet<Digest> = list.artifacts.iter().map(|affected| affected.artifact.digest).collect();
+        let files = list.artifacts.iter().map(|affected| Scope::Digest(affected.artifact.digest));
+        let wanted: BTreeMap<_, _> = files.chain(listed).map(|scope| (scope.to_string(), scope)).collect();
         let earlier = declarations::in_force(&session.server, signer, &args.id).await?;
         let named = earlier.iter().filter_map(|declared| match declared.declaration() {
-            Declaration::Advisory(advisory) => advisory.digest,
+            Declaration::Advisory(advisory) => Scope::of(advisory.digest, advisory.package.as_ref()),
             _ => None,
         });
-        let named: BTreeSet<Digest> = named.collect();
+        let named: BTreeSet<_> = named.map(|scope| scope.to_string()).collect();
         // Signed times have whole seconds.
         let signed_at = Timestamp::from(SystemTime::now()).whole_seconds();
-        let sign = |digest: &Digest| {
+        let sign = |(_, scope): (&String, &Scope)| {
             let (id, reason) = (args.id.clone(), args.reason.clone());
-            Declaration::Advisory(Advisory { signer, signed_at, id, digest: Some(*digest), package: None, reason }).sign(key)
+            let (digest, package) = match scope {
+                Scope::Digest(digest) => (Some(*digest), None),
+                Scope::Package(pattern) => (None, Some(pattern.clone())),
+            };
+            Declaration::Advisory(Advisory { signer, signed_at, id, digest, package, reason }).sign(key)
         };
-        let declared = files.difference(&named).map(sign).collect::<Result<_, _>>().context("signing the advisory")?;
-        Ok(Self { args, signer, list, already: files.intersection(&named).count(), declared })
+        let declared = wanted.iter().filter(|(name, _)| !named.contains(*name)).map(sign);
+        let declared: Vec<_> = declared.collect::<Result<_, _>>().context("signing the advisory")?;
+        let packages = wanted.iter().filter(|(name, scope)| matches!(scope, Scope::Package(_)) && !named.contains(*name));
+        let packages = packages.map(|(name, _)| name.clone()).collect();
+        Ok(Self { args, signer, list, already: wanted.len() - declared.len(), packages, declared })
     }
 
     /// What the advisory says.
@@ -137,12 +191,17 @@ impl<'a> Draft<'a> {
         if self.list.artifacts.len() > SHOWN_MAX {
             let _ = writeln!(text, "    and {} more", self.list.artifacts.len() - SHOWN_MAX);
         }
+        if !self.packages.is_empty() {
+            line(&mut text, "packages", &self.packages.len().to_string());
+            text.extend(self.packages.iter().take(SHOWN_MAX).flat_map(|package| ["    ", package, "\n"]));
+            text.extend(self.packages.len().checked_sub(SHOWN_MAX + 1).map(|more| format!("    and {} more\n", more + 1)));
+        }
         text
     }
 
     fn files(&self) -> String {
         let already = if self.already > 0 { format!(", and {} that it names already", self.already) } else { String::new() };
-        format!("{}{already}", self.declared.len())
+        format!("{}{already}", self.declared.len() - self.packages.len())
     }
 
     fn outcome(&self, sent: &[Sent]) -> String {

@@ -11,6 +11,7 @@ mod builds;
 pub(crate) mod export;
 pub(crate) mod list;
 mod listed;
+mod parts;
 mod print;
 pub(crate) mod proof;
 pub(crate) mod query;

@@ -1,10 +1,13 @@
 //! `quorate audit`: checks all packages of dependency files, or those that are installed.
 
+pub(crate) mod against;
 mod check;
 #[cfg(unix)]
 mod index;
+#[cfg(unix)]
+mod times;
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Command;
 use std::time::SystemTime;
 
@@ -12,8 +15,10 @@ use anyhow::Context as _;
 use quorate_lockfile::project::{self, Item, Project};
 use quorate_lockfile::target::{Machine, Names, Platform, Wish};
 use quorate_lockfile::{Entry, Reading, Target};
+use quorate_projects::File;
+use quorate_proto::Timestamp;
 use quorate_report::text::{Paint, json_line};
-use quorate_report::{Outcome, Report, accept};
+use quorate_report::{Report, Row, accept};
 use quorate_tally::advisories::Scope;
 use quorate_verify::Verifier;
 
@@ -31,9 +36,18 @@ pub(crate) use check::Candidates;
 #[derive(Debug, clap::Args)]
 #[command(after_help = "`--format` also takes sarif, junit, markdown and csv.")]
 pub(crate) struct Args {
-    /// Lock files, requirements or bills of materials [default: the lock files of this folder]
-    #[arg(value_name = "FILE")]
+    /// Lock files, requirements, bills of materials, or folders [default: this folder]
+    #[arg(value_name = "PATH")]
     pub(crate) files: Vec<PathBuf>,
+    /// Leave out this pattern, as in `.gitignore`. Can be repeated
+    #[arg(long, value_name = "PATTERN")]
+    pub(crate) exclude: Vec<String>,
+    /// Only look for the releases of this list. Can be repeated
+    #[arg(long, value_name = "LIST", conflicts_with_all = ["pack", "results", "min_age", "ask_index", "entries", "platform", "python"])]
+    pub(crate) against: Vec<PathBuf>,
+    /// Take this registry for the public one. Can be repeated
+    #[arg(long, value_name = "URL")]
+    pub(crate) mirror: Vec<String>,
     /// Check what this package manager has installed. Can be repeated
     #[arg(long, value_enum, value_name = "pip|npm|dpkg", hide_possible_values = true)]
     pub(crate) installed: Vec<Installer>,
@@ -83,8 +97,15 @@ pub(crate) enum Installer {
 
 /// Prints what the files name. Needs neither a server nor a policy.
 pub(crate) fn entries(args: &Args) -> anyhow::Result<Answer> {
-    let readings = read(args)?;
-    let notes = readings.iter().filter_map(|(path, reading)| project::faults(path, reading)).collect();
+    let mut readings = args.installed.iter().map(|installer| installed(*installer)).collect::<Result<Vec<_>, _>>()?;
+    let mut notes = Vec::new();
+    for file in files(args)? {
+        match file.reading()? {
+            Some(reading) => readings.push((file.path, reading)),
+            None => notes.extend(file.items()?.into_iter().collect::<Project>().unread()),
+        }
+    }
+    notes.extend(readings.iter().filter_map(|(path, reading)| project::faults(path, reading)));
     let entries: Vec<Entry> = readings.into_iter().flat_map(|(_, reading)| reading.entries).collect();
     Ok(Answer { stdout: json_line(&entries), notes, exit: Exit::Met })
 }
@@ -92,8 +113,10 @@ pub(crate) fn entries(args: &Args) -> anyhow::Result<Answer> {
 /// Checks every package.
 pub(crate) async fn run(verifier: &Verifier, args: &Args, format: FormatName, paint: Paint) -> anyhow::Result<Answer> {
     let format = format.of_audit()?;
-    let Project { items, mut notes } = Project::of(read(args)?, &|path| std::fs::read(path))?;
+    let found = files(args)?.iter().map(File::items).collect::<Result<Vec<_>, _>>()?;
+    let Project { mut items, mut notes } = installed_items(args)?.into_iter().chain(found.into_iter().flatten()).collect();
     anyhow::ensure!(!items.is_empty(), "no file names a package");
+    take_mirrors(args, &mut items).await;
     notes.extend(verifier.notes());
     let latest = args.min_age.map(|age| age.since(SystemTime::now().into()));
     let advisories = verifier.advisories().await?;
@@ -101,8 +124,12 @@ pub(crate) async fn run(verifier: &Verifier, args: &Args, format: FormatName, pa
     let (target, names) = (target(args, &items, &mut notes)?, names(args, &items).await?);
     let may_ask = args.ask_index.is_none() && !args.all_files;
     let lacks_names: Vec<_> = items.iter().map(|item| item.entry.lacks_names()).collect();
-    let checker = check::Checker { verifier, advisories: &advisories, target: &target, latest };
-    let mut rows = try_map(items.iter().zip(&names), async |(item, names)| checker.check(item, names).await).await?;
+    let judge = check::Checker { verifier, advisories: &advisories, target: &target };
+    let checked = try_map(items.iter().zip(&names), async |(item, names)| judge.check(item, names).await).await?;
+    let mut rows = match latest {
+        Some(latest) => by_age(&items, checked, latest, &mut notes).await?,
+        None => checked.into_iter().map(|(row, _)| row).collect(),
+    };
     if may_ask && rows.iter().zip(lacks_names).any(|(row, lacks_names)| lacks_names && row.state == "partly") {
         notes.push("a hash that nobody knows may be the file that is installed: pass --ask-index to learn its name".to_owned());
     }
@@ -114,28 +141,56 @@ pub(crate) async fn run(verifier: &Verifier, args: &Args, format: FormatName, pa
              `quorate-node audit` and the gate check the bytes"
         ));
     }
-    if let Some(path) = &args.baseline {
-        let reading = || format!("reading `{}`", path.display());
-        let text = text_of(&std::fs::read(path).with_context(reading)?).context("it is not a text").with_context(reading)?;
-        accept(&mut rows, &text).with_context(reading)?;
-    }
+    apply_baseline(args, &mut rows)?;
     let report = Report::new(rows, args.allow_unknown, verifier.policy().digest()).for_target(&target);
+    Ok(Answer { stdout: report.render(format, paint), exit: conclude(args, &report)?, notes })
+}
+
+fn apply_baseline(args: &Args, rows: &mut [Row]) -> anyhow::Result<()> {
+    let Some(path) = &args.baseline else { return Ok(()) };
+    let reading = || format!("reading `{}`", path.display());
+    let text = text_of(&std::fs::read(path).with_context(reading)?).context("it is not a text").with_context(reading)?;
+    accept(rows, &text).with_context(reading)
+}
+
+/// Writes the files of `--report`, and returns the exit code.
+fn conclude(args: &Args, report: &Report) -> anyhow::Result<Exit> {
     for (format, path) in &args.report {
         write_file(path, report.render(*format, Paint::Plain).as_bytes())?;
     }
-    let exit = match report.outcome() {
-        Outcome::Met | Outcome::Ignored | Outcome::Warning => Exit::Met,
-        Outcome::NotEnoughEvidence => Exit::NotEnoughEvidence,
-        Outcome::Violated => Exit::Violated,
-    };
-    Ok(Answer { stdout: report.render(format, paint), exit, notes })
+    let known = [Exit::Met, Exit::NotEnoughEvidence, Exit::Violated];
+    Ok(known.into_iter().find(|exit| exit.code() == report.exit()).unwrap_or(Exit::Failed))
+}
+
+/// Lets the registries of `--mirror` and of this machine's clients count as the public ones.
+#[cfg_attr(not(unix), expect(clippy::unused_async, reason = "only Unix asks the clients"))]
+async fn take_mirrors(args: &Args, items: &mut [Item]) {
+    let take = |items: &mut [Item], mirrors: &[String]| items.iter_mut().for_each(|item| item.entry.take_as_public(mirrors));
+    take(items, &args.mirror);
+    #[cfg(unix)]
+    take(items, &quorate_registries::mirrors::for_items(items).await);
+}
+
+/// Decides by their age about the packages that lack evidence. The registry is asked where nobody else knows the time.
+#[cfg_attr(not(unix), expect(clippy::unused_async, unused_variables, clippy::ptr_arg, reason = "only Unix asks registries"))]
+async fn by_age(
+    items: &[Item],
+    checked: Vec<(Row, Option<Timestamp>)>,
+    latest: Timestamp,
+    notes: &mut Vec<String>,
+) -> anyhow::Result<Vec<Row>> {
+    #[cfg(unix)]
+    let checked = times::completed(items, checked, notes).await?;
+    // What comes from no registry has no age.
+    let has_age = items.iter().map(|Item { file, entry }| Row::outside(file, entry).is_none());
+    Ok(checked.into_iter().zip(has_age).map(|((row, time), has_age)| if has_age { row.by_age(time, latest) } else { row }).collect())
 }
 
 fn target(args: &Args, items: &[Item], notes: &mut Vec<String>) -> anyhow::Result<Target> {
     if args.all_files {
         return Ok(Target::default());
     }
-    let machine = Machine { run: &|program, argument| Command::new(program).arg(argument).output(), open: &|path| std::fs::read(path) };
+    let machine = Machine { run: &|program, argument| Command::new(program).arg(argument).output(), open: &quorate_projects::open };
     Ok(Target::find(Wish { platforms: &args.platform, python: args.python.as_deref() }, items, machine, notes)?)
 }
 
@@ -153,31 +208,30 @@ async fn names(args: &Args, items: &[Item]) -> anyhow::Result<Vec<Names>> {
     }
 }
 
-/// Reads what the arguments name, or the lock files of this folder.
-fn read(args: &Args) -> anyhow::Result<Vec<(PathBuf, Reading)>> {
-    let mut readings = Vec::new();
-    for installer in &args.installed {
-        let (name, output) = installed(*installer)?;
-        readings.push((PathBuf::from(&name), project::parse(Path::new(&name), &output)?));
-    }
-    if !args.files.is_empty() || args.installed.is_empty() {
-        readings.extend(project::open(&args.files, &|path| std::fs::read(path))?);
-    }
-    Ok(readings)
+/// The files that the arguments name, and those of their folders.
+fn files(args: &Args) -> anyhow::Result<Vec<File>> {
+    let is_wanted = !args.files.is_empty() || args.installed.is_empty();
+    Ok(if is_wanted { quorate_projects::find(&args.files, &args.exclude)? } else { Vec::new() })
+}
+
+fn installed_items(args: &Args) -> anyhow::Result<Vec<Item>> {
+    let readings = args.installed.iter().map(|installer| installed(*installer)).collect::<Result<_, _>>()?;
+    Ok(Project::of(readings, &quorate_projects::open)?.items)
 }
 
 /// Asks a package manager what is installed.
-fn installed(installer: Installer) -> anyhow::Result<(String, Vec<u8>)> {
+fn installed(installer: Installer) -> anyhow::Result<(PathBuf, Reading)> {
     let (program, arguments): (_, &[&str]) = match installer {
         Installer::Pip => ("pip", &["list", "--format", "json", "--disable-pip-version-check"]),
         Installer::Npm => ("npm", &["ls", "--all", "--json"]),
-        Installer::Dpkg => ("dpkg-query", &["-W"]),
+        Installer::Dpkg => ("dpkg-query", &["-W", "-f", "${binary:Package}\t${Version}\tSource: ${source:Package} (${source:Version})\n"]),
     };
     let output = Command::new(program).args(arguments).output().with_context(|| format!("running `{program}`"))?;
     // npm prints the list and fails if one package lacks another.
     let has_failed = !output.status.success() && (output.stdout.is_empty() || program != "npm");
     anyhow::ensure!(!has_failed, "`{program}` failed: {}", String::from_utf8_lossy(&output.stderr).trim());
-    Ok((format!("installed by {program}"), output.stdout))
+    let name = PathBuf::from(format!("installed by {program}"));
+    Ok((name.clone(), project::parse(&name, &output.stdout)?))
 }
 
 fn report(text: &str) -> Result<(quorate_report::Format, PathBuf), &'static str> {

@@ -40,7 +40,7 @@ pub(crate) enum Command {
     Setup(setup::Args),
     /// Find settings and lock files that go past the gate
     Doctor(doctor::Args),
-    /// Run one command through the gate, and change nothing on the machine
+    /// Run one command through the gate, and change no setting
     Run(run::Args),
 }
 

@@ -3,6 +3,7 @@
 //! [`record`] is the memory: the question, its answers over time, the advisory and the orders. [`standing`] decides which affected
 //! artifacts are cleared or condemned by builds without what the question is about. [`folder`] writes everything.
 
+mod advice;
 mod folder;
 mod page;
 mod paths;
@@ -53,14 +54,12 @@ enum Command {
 /// `incident new`.
 #[derive(Debug, clap::Args)]
 #[group(skip)]
+#[command(mut_arg("advisory", |arg| arg.help("Advisory of the incident. Alone, it also says what is affected")))]
 #[command(override_usage = "quorate incident new [OPTIONS] <NAME> <CRITERIA>...")]
 struct New {
     /// Name of the incident, and path of its new folder
     #[arg(value_name = "NAME")]
     folder: PathBuf,
-    /// Identifier of the advisory, as in `quorate advise --id`
-    #[arg(long, value_name = "ID")]
-    advisory: Option<String>,
     #[command(flatten)]
     question: Question,
 }
@@ -114,9 +113,12 @@ struct Report<'a> {
 pub(crate) async fn run(session: &Session, args: &Args, format: Format, paint: Paint) -> anyhow::Result<Answer> {
     let (folder, mut record) = match &args.command {
         Command::New(new) => {
-            let New { folder, advisory, question } = &**new;
+            let New { folder, question } = &**new;
             folder::refuse_used(folder)?;
-            (folder, Record::new(folder, &question.typed, advisory.clone())?)
+            // Beside criteria, an advisory is only a name, and may not be signed yet.
+            let others: Vec<_> = question.typed.iter().filter(|option| !option.starts_with("--advisory=")).cloned().collect();
+            let typed = if others.iter().all(|option| option == "--direct") { &question.typed } else { &others };
+            (folder, Record::new(folder, typed, question.args.advisory.clone())?)
         }
         Command::Update(Update { folder, advisory, order, good_commit }) => {
             let mut record = Record::read(folder)?;
@@ -141,6 +143,7 @@ pub(crate) async fn run(session: &Session, args: &Args, format: Format, paint: P
     record.answers.push(Count::of(list.asked_at, &decisions));
     let all = declarations::all(&session.server).await?;
     let taken_back = declarations::taken_back(all.iter().map(|said| &said.declared));
+    list.notes.extend(advice::on_cleared(&list, &decisions, &all, &session.trust.policy));
     let is_meant = |said: &LoggedDeclaration| said.declared.declaration().id().is_some_and(|id| record.advisory.as_deref() == Some(id));
     let said = all.into_iter().filter(is_meant).collect();
     let report = Report { record: &record, list: &list, decisions, said, taken_back, policy: &session.trust.policy };
@@ -148,10 +151,30 @@ pub(crate) async fn run(session: &Session, args: &Args, format: Format, paint: P
     Ok(report.answer(folder, format, paint))
 }
 
-/// Decides about each artifact.
+/// Decides about each artifact. When one is cleared, those that were built with it are decided again.
 async fn decide(session: &Session, list: &List, good: &BTreeSet<Commit>) -> anyhow::Result<Vec<Decision>> {
-    let prover = Prover::of(session, list);
-    try_map(&list.artifacts, async |affected| Decision::about(session, &prover, affected, good).await).await
+    let mut cleared = BTreeSet::new();
+    let prover = Prover::of(session, list, &cleared);
+    let mut decisions = try_map(&list.artifacts, async |affected| Decision::about(session, &prover, affected, good).await).await?;
+    loop {
+        let files = |is_cleared: bool| -> BTreeSet<Digest> {
+            let all = list.artifacts.iter().zip(&decisions).filter(|(_, it)| (it.standing == Standing::Cleared) == is_cleared);
+            all.map(|(affected, _)| affected.artifact.digest).collect()
+        };
+        let now = &files(true) - &files(false);
+        if now.is_subset(&cleared) {
+            return Ok(decisions);
+        }
+        cleared.extend(now);
+        let prover = Prover::of(session, list, &cleared);
+        let open =
+            list.artifacts.iter().zip(&mut decisions).filter(|(affected, it)| it.standing == Standing::Open && !affected.path.is_empty());
+        try_map(open.collect::<Vec<_>>(), async |(affected, decision)| {
+            *decision = Decision::about(session, &prover, affected, good).await?;
+            Ok(())
+        })
+        .await?;
+    }
 }
 
 impl Report<'_> {

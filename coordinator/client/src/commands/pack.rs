@@ -1,14 +1,13 @@
 //! `quorate pack`: signs the verdicts on many files, for use without a server.
 
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use anyhow::{Context as _, ensure};
-use quorate_lockfile::project::{self, Project};
 use quorate_proto::{ArtifactId, SignerId};
 use quorate_report::text::{count, plain};
-use quorate_tally::pack::{Conclusion, Imprint, PACK_BYTES_MAX};
+use quorate_tally::pack::{Conclusion, Contents, Imprint, PACK_BYTES_MAX};
 use quorate_tally::{Disposition, Pack};
 use quorate_tlog::Checkpoint;
 use quorate_verify::Verifier;
@@ -69,12 +68,12 @@ pub(crate) async fn run(session: Session, args: &Args, format: Format) -> anyhow
     let imprint = imprint(&session, signer).await?;
     let mut notes = Vec::new();
     let verifier = Verifier::from_server(Arc::clone(&session.trust), session.server.clone());
-    let artifacts = if args.files.is_empty() {
+    let (artifacts, is_partial) = if args.files.is_empty() {
         let (artifacts, has_more) = session.with_verdict(FILES_MAX).await?;
         notes.extend(has_more.then(|| format!("only the newest {FILES_MAX} files are in the pack")));
-        artifacts
+        (artifacts, has_more)
     } else {
-        named(&verifier, &args.files, &mut notes).await?
+        (named(&verifier, &args.files, &mut notes).await?, true)
     };
     let verdicts = try_map(artifacts, async |artifact| Ok(verifier.conclusion(artifact).await?)).await?;
     let verdicts: Vec<Conclusion> = verdicts.into_iter().flatten().collect();
@@ -82,7 +81,8 @@ pub(crate) async fn run(session: Session, args: &Args, format: Format) -> anyhow
     let policy = &session.trust.policy;
     let vouches =
         if policy.takes_vouches() { declarations::vouches(&session.server, |said| policy.hears(said)).await? } else { Vec::new() };
-    let bytes = Pack::sign_with_vouches(imprint.clone(), &advisories, &vouches, &verdicts, &key);
+    let contents = Contents { advisories: &advisories, vouches: &vouches, verdicts: &verdicts, is_partial };
+    let bytes = Pack::sign_contents(Imprint { policy: policy.basis(), ..imprint.clone() }, contents, &key);
     let size = bytes.len();
     ensure!(size <= PACK_BYTES_MAX, "the pack would have {size} bytes, and no reader takes so many: name the lock files that you need");
     write_file(&args.output, &bytes)?;
@@ -120,9 +120,8 @@ async fn imprint(session: &Session, signer: SignerId) -> anyhow::Result<Imprint>
 
 /// The known files of the packages that lock files name.
 async fn named(verifier: &Verifier, files: &[PathBuf], notes: &mut Vec<String>) -> anyhow::Result<Vec<ArtifactId>> {
-    let open = |path: &Path| std::fs::read(path);
-    let project = Project::of(project::open(files, &open)?, &open)?;
-    notes.extend(project.notes);
+    let project = quorate_projects::project(files, &[])?;
+    notes.extend(project.unread());
     let found = try_map(&project.items, async |item| Candidates::of(verifier, &item.entry).await).await?;
     let files: BTreeSet<ArtifactId> = found.into_iter().flat_map(|found| [found.meant, found.others].concat()).collect();
     Ok(files.into_iter().collect())

@@ -1,14 +1,15 @@
 //! The criteria of `quorate affected`, and whether a result matches them. Pure.
 
+mod difference;
+
 use std::collections::BTreeSet;
 use std::fmt;
 use std::str::FromStr;
 
 use quorate_normalize::Comparison;
-use quorate_normalize::compare::Detail;
 use quorate_proto::account::Report;
 use quorate_proto::provenance::{Provenance, ResourceDescriptor};
-use quorate_proto::result::{Outcome, canonical_tool_name, is_commit};
+use quorate_proto::result::{canonical_tool_name, is_commit};
 use quorate_proto::verified::VerifiedStatement;
 use quorate_proto::version::{UnorderedError, VersionOrder, Versions, VersionsError};
 use quorate_proto::{Digest, NodeId, OperatorId, PackageType, Purl, Timestamp};
@@ -58,13 +59,23 @@ pub(crate) struct Span {
 pub(crate) struct Criteria {
     pub(crate) digest: Option<Digest>,
     pub(crate) purl: Vec<Releases>,
-    /// The file that the packages come from.
+    /// Files that count beside these packages.
+    pub(crate) files: Vec<Digest>,
+    /// Members of files that count beside these packages.
+    pub(crate) members: Vec<Digest>,
+    /// The file that packages, files and members come from.
     pub(crate) list: Option<String>,
+    /// The advisory that they come from.
+    pub(crate) advisory: Option<String>,
     pub(crate) commit: Option<Commit>,
     pub(crate) tool: Vec<ToolQuery>,
     pub(crate) registry: Option<Registry>,
     /// A file, digest or line that differs.
     pub(crate) difference: Option<String>,
+    /// Whether that may be a part of a name or line, in any letter case, with `*` for any text.
+    pub(crate) is_part: bool,
+    /// The files that are known to have that part. An index is asked for these in its place.
+    pub(crate) with_part: BTreeSet<Digest>,
     pub(crate) operator: Option<OperatorId>,
     pub(crate) node: Option<NodeId>,
     /// When the result was signed.
@@ -179,7 +190,9 @@ impl fmt::Display for ToolQuery {
 impl fmt::Display for Criteria {
     /// The question in words.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let packages = self.list.as_ref().map_or_else(|| any_of("package", &self.purl), |file| Some(format!("packages in {file}")));
+        let listed =
+            self.list.as_ref().map(|file| format!("packages in {file}")).or(self.advisory.as_ref().map(|id| format!("advisory {id}")));
+        let packages = listed.or_else(|| any_of("package", &self.purl));
         let rest = self.parameters().into_iter().filter_map(|(_, words, value)| Some(format!("{words} {}", value?)));
         let all: Vec<_> = packages.into_iter().chain(any_of("tool", &self.tool)).chain(rest).collect();
         f.write_str(&all.join(", "))
@@ -218,7 +231,7 @@ impl Criteria {
     /// Whether the criteria are about files, and not only about who signed results and when. What was built with an affected file is
     /// affected too, but not what was built with a file about which an operator has signed a result.
     pub(crate) fn are_about_files(&self) -> bool {
-        let named = self.digest.is_some() || !self.purl.is_empty() || self.commit.is_some() || !self.tool.is_empty();
+        let named = self.digest.is_some() || self.has_packages() || self.commit.is_some() || !self.tool.is_empty();
         named || self.registry.is_some() || self.difference.is_some() || !self.published.is_open()
     }
 
@@ -234,7 +247,17 @@ impl Criteria {
 
     /// Whether the report of differences has to be searched.
     pub(crate) fn asks_for_report(&self) -> bool {
-        self.difference.is_some()
+        self.difference.is_some() || !self.members.is_empty()
+    }
+
+    fn has_packages(&self) -> bool {
+        !self.purl.is_empty() || !self.files.is_empty() || !self.members.is_empty()
+    }
+
+    fn find_packages(&self, record: Record<'_>) -> Found {
+        let packages = self.purl.iter().flat_map(|purl| find_purl(record, purl));
+        let files = self.files.iter().flat_map(|digest| find_digest(record, *digest));
+        packages.chain(files).chain(self.members.iter().flat_map(|digest| difference::whole(record, &digest.to_string()))).collect()
     }
 
     /// Matches of all criteria. If one does not match, its name.
@@ -247,10 +270,15 @@ impl Criteria {
             ("time", within(self.finished, Some(record.statement.result().finished_at), "result")),
             ("publication", within(self.published, published, "published")),
             ("digest", self.digest.map(|digest| find_digest(record, digest))),
-            ("purl", any(&self.purl, |purl| find_purl(record, purl))),
+            ("purl", self.has_packages().then(|| self.find_packages(record))),
             ("commit", self.commit.as_ref().map(|commit| find_commit(record, commit))),
             ("registry", self.registry.as_ref().map(|registry| find_registry(record, registry))),
-            ("difference", self.difference.as_ref().map(|text| find_difference(record, text))),
+            (
+                "difference",
+                self.difference
+                    .as_ref()
+                    .map(|text| if self.is_part { difference::part(record, text) } else { difference::whole(record, text) }),
+            ),
             ("tool", any(&self.tool, |tool| find_tool(record, tool))),
         ];
         let mut all = Matches::new();
@@ -322,6 +350,8 @@ fn find_purl(record: Record<'_>, wanted: &Releases) -> Found {
     let uses = |dependency: &&ResourceDescriptor| {
         dependency.uri.as_ref().and_then(|uri| uri.parse::<Purl>().ok()).is_some_and(|found| wanted.include(&found))
     };
+    let source = record.statement.result().source.as_ref().and_then(|source| source.uri.parse::<Purl>().ok());
+    let own = own.or(source.filter(|source| wanted.include(source)).map(|source| ("source", source.to_string())));
     own.into_iter().chain(dependencies(record).filter(uses).map(|dependency| ("dependency", describe(dependency)))).collect()
 }
 
@@ -345,35 +375,6 @@ fn find_registry(record: Record<'_>, wanted: &Registry) -> Found {
         dependency.annotations.get("fetchedFrom").and_then(Value::as_str).is_some_and(|address| wanted.has(address))
     };
     published.into_iter().chain(dependencies(record).filter(from).map(|dependency| ("dependency", describe(dependency)))).collect()
-}
-
-/// Searches differences and the account's changes for a member by its name, the end of its path or its published digest, for a field
-/// of a manifest, and for a changed line.
-fn find_difference(record: Record<'_>, wanted: &str) -> Found {
-    let listed = match &record.statement.result().outcome {
-        Outcome::Different { differences, .. } => differences.members.as_slice(),
-        _ => &[],
-    };
-    let reported = record.report.map_or(&[][..], |report| &report.differences);
-    let is_meant = |member: &str, published: Option<Digest>| {
-        let is_end = member.strip_suffix(wanted).is_some_and(|rest| rest.is_empty() || rest.ends_with('/'));
-        is_end || published.is_some_and(|digest| digest.to_string() == wanted)
-    };
-    let members = listed.iter().chain(reported.iter().map(|found| &found.difference)).filter(|one| is_meant(&one.member, one.published));
-    let signed = record.statement.result().account.iter().flat_map(|account| &account.changes);
-    let changes = signed.chain(record.changes.iter().flat_map(|report| &report.changes));
-    let changes = changes.filter(|one| is_meant(&one.member, Some(one.published)) || one.field.as_deref() == Some(wanted));
-    let diffs = reported.iter().filter_map(|found| match &found.detail {
-        Some(Detail::Diff(diff)) => Some((&found.difference.member, diff)),
-        _ => None,
-    });
-    let diffs = diffs.chain(record.changes.iter().flat_map(|report| &report.diffs).map(|one| (&one.member, &one.diff)));
-    let lines = diffs.filter_map(|(member, diff)| {
-        let line = diff.lines().find(|line| line.strip_prefix(['+', '-']).is_some_and(|rest| rest.trim() == wanted))?;
-        Some(format!("{member}: {line}"))
-    });
-    let names = members.map(|one| one.member.clone()).chain(changes.map(|one| one.member.clone()));
-    names.chain(lines).map(|found| ("difference", found)).collect()
 }
 
 fn find_tool(record: Record<'_>, wanted: &ToolQuery) -> Found {

@@ -53,11 +53,21 @@ pub(crate) async fn find_all(session: &Session, targets: &[Target], package: Opt
             bar.set_position(done as u64);
         };
         all.extend(session.find(target.query()?, package, advance).await?);
+        all.notes.extend(target.advice());
     }
     Ok(all)
 }
 
 impl Target {
+    /// Points to `audit` if the file has the name of a dependency file.
+    fn advice(&self) -> Option<String> {
+        let Self::File(path) = self else { return None };
+        let shown = path.display();
+        quorate_projects::is_dependency_file(path).then(|| {
+            format!("`{shown}` was looked up as a published file. To check the packages that it names, run `quorate audit {shown}`")
+        })
+    }
+
     /// The query for this target. A file is read and hashed.
     pub(crate) fn query(&self) -> anyhow::Result<Query<'_>> {
         Ok(match self {
@@ -75,7 +85,8 @@ fn digest_of_file(path: &Path) -> anyhow::Result<Digest> {
     hash(path).map_err(|error| {
         let is_name = error.kind() == io::ErrorKind::NotFound && path.extension().is_none() && path.components().count() == 1;
         let package = if is_name { format!(". A package is written like `pypi:{shown}` or `{shown}==1.0`") } else { String::new() };
-        anyhow::anyhow!("reading `{shown}`: {error}{package}")
+        let folder = if path.is_dir() { format!(". To check a project, run `quorate audit {shown}`") } else { String::new() };
+        anyhow::anyhow!("reading `{shown}`: {error}{package}{folder}")
     })
 }
 

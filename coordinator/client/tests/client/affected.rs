@@ -312,14 +312,14 @@ fn one_of_several_tools_or_of_the_packages_in_a_file_is_enough() {
         (&["--tool", "one 1.0", "--tool", "two"][..], 1, &["user", "another"][..], ""),
         (&["--tool", "one 1.0", "--tool", "nobody-knows"], 1, &["user"], "knows no tool `nobody-knows`"),
         (&["--purl", "pypi:three", "--purl", "pypi:two"], 1, &["three", "two", "another"], ""),
-        (&["--list", &osv], 1, &["one", "user"], "knows no package `pkg:pypi/nobody-knows`"),
+        (&["--list", &osv], 1, &["one", "user"], "finds them in projects: nobody-knows"),
         (&["--list", &lock], 1, &["one", "two", "user", "another"], ""),
-        (&["--list", &unknown], 2, &[], "knows no package `pkg:pypi/nobody-knows`"),
+        (&["--list", &unknown], 2, &[], "finds them in projects: nobody-knows"),
         (&["--list", &unpinned, "--until", "2020-01-01"], 2, &[], "pkg:pypi/click (the file pins no version)"),
         (&["--registry", "registry.example", "--tool", "one"], 1, &["user"], ""),
         (&["--registry", "elsewhere.example"], 2, &[], "knows no registry `elsewhere.example`"),
         (&["--published-until", "2019-01-01"], 0, &[], ""),
-        (&["--difference", "setup.py"], 0, &[], ""),
+        (&["--difference", "setup.py"], 2, &[], "As a part it was searched only"),
     ] {
         let ran = network.ask(&[&["affected", "--direct"], arguments].concat());
         let found: Vec<_> = ran.stdout.lines().filter_map(|line| line.split(" of pkg:pypi/").nth(1)?.split('@').next()).collect();
@@ -409,7 +409,7 @@ fn the_changes_of_an_account_are_found_like_differences() {
     network.await_state(&hijacked, "suspect");
     assert_eq!(network.ask(&["affected", "--difference", "unreviewed()"]).code, 2, "incomplete: the report has not arrived");
     network.submit_evidence(&[report]);
-    for (text, code) in [("bundle.js", 1), ("postinstall", 1), (&content, 1), ("unreviewed()", 1), ("kept()", 0)] {
+    for (text, code) in [("bundle.js", 1), ("postinstall", 1), (&content, 1), ("unreviewed()", 1), ("VIEWED(", 1), ("kept()", 2)] {
         let ran = network.ask(&["affected", "--difference", text]);
         assert_eq!((ran.code, ran.stdout.contains("hijacked-1.0.1")), (code, code == 1), "{text}: {}{}", ran.stdout, ran.stderr);
     }

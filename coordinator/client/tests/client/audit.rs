@@ -35,9 +35,10 @@ fn packages_of_lock_files() {
     write_files(&network.world);
     let ran = network.ask(&["audit", "requirements.txt"]);
     insta::assert_snapshot!(ran.stdout, @r"
-    BLOCKED  pkg:pypi/evil@1.0     suspect (critical): 5 of 5 operators agree on another result than the published one, threshold 3 [source: git]
-    warning  pkg:pypi/fresh@1.0    pending: 2 agree, 0 differ, 0 could not build; 2 of 5 operators have answered, threshold 3 [source: git]
-    warning  pkg:pypi/unheard@2.0  unknown: nobody has rebuilt it yet
+    BLOCKED  pkg:pypi/evil@1.0     suspect (critical): 5 of 5 operators agree on another result than the published one, threshold 3 [source: git] (more.txt:1)
+    warning  pkg:pypi/fresh@1.0    pending: 2 agree, 0 differ, 0 could not build; 2 of 5 operators have answered, threshold 3 [source: git] (requirements.txt:4)
+    warning  pkg:pypi/unheard@2.0  unknown: nobody has rebuilt it yet (more.txt:2)
+    read     constraints.txt, more.txt, requirements.txt
     passed   rebuilt from git (2)
     2 of 6 packages meet the policy; 1 path, 1 pending, 1 suspect, 1 unknown
     ");

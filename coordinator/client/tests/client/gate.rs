@@ -11,7 +11,7 @@ use serde_json::json;
 use crate::network::Network;
 use crate::questions::network;
 use crate::web::{Reply, serve};
-use crate::world::CONTENT;
+use crate::world::{CONTENT, World};
 
 /// Projects with their only file: its version, its content, and when it was published.
 const FILES: [(&str, &str, &[u8], &str); 7] = [
@@ -25,7 +25,7 @@ const FILES: [(&str, &str, &[u8], &str); 7] = [
 ];
 
 pub(crate) struct Gate {
-    address: String,
+    pub(crate) address: String,
     process: Child,
 }
 
@@ -35,9 +35,13 @@ impl Gate {
     }
 
     pub(crate) fn start_with(network: &Network, registry: &str, options: &[&str]) -> Self {
+        Self::of(&network.world, registry, options)
+    }
+
+    pub(crate) fn of(world: &World, registry: &str, options: &[&str]) -> Self {
         let registry = format!("pypi={registry}/simple/");
         let arguments = [&["gate", "--policy", "policy.toml", "--listen", "127.0.0.1:0", "--registry", &registry], options].concat();
-        let mut process = network.world.command(&arguments).stdout(Stdio::null()).stderr(Stdio::piped()).spawn().expect("starts");
+        let mut process = world.command(&arguments).stdout(Stdio::null()).stderr(Stdio::piped()).spawn().expect("starts");
         let mut said = BufReader::new(process.stderr.take().expect("piped"));
         let mut line = String::new();
         said.read_line(&mut line).expect("a line");

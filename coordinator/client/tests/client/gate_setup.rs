@@ -44,7 +44,8 @@ fn serving(private: &Value) -> String {
 /// All files below a folder, with their content. npm writes logs to one of its own.
 fn files(folder: &Path) -> BTreeMap<PathBuf, String> {
     let mut all = BTreeMap::new();
-    for entry in folder.read_dir().expect("a folder").flatten().filter(|entry| entry.file_name() != ".npm") {
+    for entry in folder.read_dir().expect("a folder").flatten().filter(|entry| entry.file_name() != ".npm" && entry.file_name() != ".cache")
+    {
         if entry.file_type().expect("a type").is_dir() {
             all.extend(files(&entry.path()));
         } else {

@@ -1,7 +1,9 @@
 //! `quorate incident`: a folder that keeps a question and its answers, and proves them without a server.
 
-use quorate_proto::Timestamp;
 use quorate_proto::order::way::Way;
+use quorate_proto::provenance::ResourceDescriptor;
+use quorate_proto::result::{Environment, EnvironmentClass, RebuildResult};
+use quorate_proto::{Digest, Timestamp};
 use quorate_tests::{Member, identical};
 use serde_json::Value;
 
@@ -150,4 +152,33 @@ fn files_of_others_are_not_overwritten() {
     assert_eq!(read(&network.world, "mine/report.html"), "mine");
     let ran = network.ask(&["incident", "update", "mine"]);
     assert!(ran.code == 2 && ran.stderr.contains("`mine` is not an incident"), "{}", ran.stderr);
+}
+
+#[test]
+fn what_was_built_with_a_cleared_file_is_cleared_and_an_advisory_says_how_it_ends() {
+    let mut network = network();
+    let users =
+        files().map(|used| (quorate_tests::artifact(&format!("with-{}", used.slot.package.name()), "1.0", used.digest.as_bytes()), used));
+    for (node, (user, used)) in Member::with_nodes(1, 6)[3..].iter().zip(&users) {
+        let dependency = ResourceDescriptor::file(used.slot.file.as_str(), used.slot.package.to_string(), used.digest);
+        let provenance = crate::affected::provenance_of(vec![dependency], user.digest, node.key());
+        let environment = Environment { class: EnvironmentClass::Host, digest: Digest::of(b"{}") };
+        let result =
+            RebuildResult { provenance: Some(Digest::of(&provenance)), environment, ..node.result(user, identical(user), node.position()) };
+        network.submit(&[node.sign(user, result)]);
+        network.submit_evidence(&[provenance]);
+    }
+    network.until(&["affected", "--tool", "flit-core 3.10.1"], |ran| ran.stdout.contains("6 artifacts affected"));
+    let (key, digest) = (key_file(&network, 60), files()[0].digest.to_string());
+    assert_eq!(
+        network.ask(&["advise", "--id", "INC-7", "--reason", "blocked", "--key", &key, "-y", "--direct", "--digest", &digest]).code,
+        0
+    );
+    network.await_state(&files()[0], "compromised");
+    let ran = network.ask(&["incident", "new", "flit", "--advisory", "INC-7", "--tool", "flit-core 3.10.1", "--format", "json"]);
+    assert_eq!([&ran.json()["cleared"], &ran.json()["condemned"], &ran.json()["open"]], [2, 1, 3], "{}", ran.stderr);
+    let (_, command) = ran.stderr.split_once("advisory INC-7 still blocks it: incidents ends that with `quorate ").expect("advice");
+    let command = command.split('`').next().expect("a command").replace("FILE", &key);
+    assert_eq!(network.ask(&command.split(' ').collect::<Vec<_>>()).code, 0);
+    network.await_state(&files()[0], "reproduced");
 }

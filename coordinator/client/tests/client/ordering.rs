@@ -4,6 +4,7 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 use std::time::SystemTime;
 
+use quorate_proto::order::way::Way;
 use quorate_proto::result::{RebuildResult, Tool};
 use quorate_proto::{Digest, SecretKey, Timestamp};
 use quorate_tests::{Member, artifact, identical, policy};
@@ -66,7 +67,7 @@ fn what_is_affected_is_built_again_and_its_old_results_do_not_count() {
     assert_eq!((ran.code, &ran.json()["releases"]), (0, &releases), "{}", ran.stderr);
     let ran = network.ask(&["order", "status"]);
     assert!(ran.code == 3 && ran.first().starts_with("0 of 1 release with a new result  a backdoor, "), "{}", ran.stdout);
-    assert!(ran.stdout.contains(": 2 results, 2 older than the order\n"), "{}", ran.stdout);
+    assert!(ran.stdout.contains(": 0 results, and 2 not built for this order\n"), "{}", ran.stdout);
 
     // Another node of the first operator follows.
     let now = Timestamp::from(SystemTime::now()).whole_seconds();
@@ -74,7 +75,7 @@ fn what_is_affected_is_built_again_and_its_old_results_do_not_count() {
     let click = artifact("click", "8.1.8", b"click");
     let result = node.result(&click, identical(&click), node.position());
     network.submit(&[node.sign(&click, RebuildResult { started_at: now, finished_at: now, ..result })]);
-    network.until(&["order", "status"], |ran| ran.code == 0 && ran.stdout.contains(": 2 results, 1 older than the order\n"));
+    network.until(&["order", "status"], |ran| ran.code == 0 && ran.stdout.contains(": 1 result, and 1 not built for this order\n"));
 }
 
 /// The commit of an order.
@@ -82,11 +83,15 @@ const COMMIT: &str = "934813e4d421071a1b3db3973c02fe2721359a6e";
 
 #[test]
 fn an_order_says_how_to_build() {
-    let network = network();
+    let mut network = network();
     let order = ["order", "--yes", "--key", "team.key", "--reason", "a backdoor", "click==8.1.8"];
     let ran = network.ask(&[&order[..], &["--format", "json", "--commit", COMMIT, "--newest-tools"]].concat());
     assert_eq!((ran.code, &ran.json()["commit"], &ran.json()["newestTools"]), (0, &COMMIT.into(), &true.into()), "{}", ran.stderr);
-    // Only nodes with a result build, so older results do not count.
+    // Only nodes with a result build, so older results do not count. Nor does a new one that was built for another order.
+    let (node, click) = (&Member::with_nodes(1, 2)[1], artifact("click", "8.1.8", crate::world::CONTENT));
+    let (other, finished_at) = (Way { newest_tools: true, ..Way::default() }, Timestamp::from(SystemTime::now()).whole_seconds());
+    let result = RebuildResult { finished_at, assists: other.assists(), ..node.result(&click, identical(&click), node.position()) };
+    network.submit(&[node.sign(&click, result)]);
     let ran = network.ask(&["order", "status"]);
     assert!(ran.code == 3 && ran.first().starts_with("0 of 1 release with a new result"), "{}", ran.stdout);
     let shown = network.ask(&[&order[..], &["--newest-tools", "--commit", COMMIT]].concat()).stdout;

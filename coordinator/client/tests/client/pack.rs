@@ -47,7 +47,9 @@ fn a_pack_answers_like_the_coordinator() {
     assert!(offline(&["audit", "more.txt", "--pack", "small.pack"]).stdout.contains("2 unknown"));
 
     let policy = std::fs::read_to_string(network.world.path("policy.toml")).expect("written");
-    network.world.file("policy.toml", format!("{policy}# another text\n").as_bytes());
+    network.world.file("policy.toml", format!("{policy}# a comment changes no verdict\n").as_bytes());
+    assert_eq!(offline(&["audit", "package-lock.json", "--pack", "team.pack"]).code, 0);
+    network.world.file("policy.toml", policy.replace("threshold = 3", "threshold = 4").as_bytes());
     let ran = offline(&["audit", "--pack", "team.pack"]);
     assert!(ran.code == 2 && ran.stderr.contains("was made under policy sha256:"), "{}", ran.stderr);
 }

@@ -97,7 +97,8 @@ const AFFECTED: &[Question] = &[
     (&["--tool", "flit 3.10.1"], 2, "similar names that it knows: flit-core"),
     (&["--tool", "nonsense"], 2, "knows no tool `nonsense`"),
     (&["--tool", "flit-core@"], 2, "is not a version"),
-    (&["--tool", "flit-core~=3.10"], 2, "a range like"),
+    (&["--tool", "flit-core~=3.10"], 1, NEWER),
+    (&["--tool", "flit-core~=3"], 2, "a range like"),
     (&["--tool", "xz-utils 5.6.0"], 1, "xz-utils 5.6.0"),
     (&["--tool", "xz-utils 5.6.1"], 2, "known versions: 5.6.0"),
     (&["--tool", "gcc>=12,<13"], 1, "gcc 4:12.2.0-3"),
@@ -194,7 +195,7 @@ fn every_question_has_its_right_answer() {
     check(&["verify", &format!("SHA256:{}", wheel.to_uppercase())], 0, "reproduced");
     check(&["verify", &other], 3, "no known artifact has this digest");
     check(&["affected", "--digest", &flit.to_uppercase()], 1, NEWER);
-    check(&["affected", "--digest", &other], 0, "no affected artifact");
+    check(&["affected", "--digest", &other], 2, "indexed only where it differs");
     check(&["affected", "--node", &Member::new(99).node().to_string()], 2, "knows no result of node");
     let stranger = Member::new(99).operator().to_string();
     check(&["affected", "--operator", &stranger], 2, "is not the name or key of an operator in the policy");

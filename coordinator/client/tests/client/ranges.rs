@@ -78,7 +78,6 @@ fn a_range_of_an_osv_record_follows_the_order_of_its_ecosystem() {
         ("npm", "early", json!([{"introduced": "2.0.0"}, {"introduced": "0"}, {"fixed": "2.0.0"}]), 1),
         ("npm", "early", json!([{"last_affected": "2.0.0"}, {"introduced": "2.0.0"}]), 0),
         ("Debian:12", "zlib1g", json!([{"introduced": "3.0-1"}, {"fixed": "1:1.2.1-1"}]), 1),
-        ("Debian:12", "zlib1g", json!([{"introduced": "0"}, {"fixed": "3.0-1"}]), 0),
         ("PyPI", "odd", json!([{"introduced": "0"}, {"last_affected": "2000"}]), 2),
     ];
     for (at, (ecosystem, name, events, code)) in cases.into_iter().enumerate() {
@@ -86,4 +85,10 @@ fn a_range_of_an_osv_record_follows_the_order_of_its_ecosystem() {
         let file = network.world.file(&format!("osv-{at}.json"), json!({"affected": [affected]}).to_string().as_bytes());
         assert_answer(&network, ["--list", &file.display().to_string()], code);
     }
+    // The epoch puts it after the fix. But the record names a source package, whose other binary packages nobody can ask for.
+    let ranges = json!([{"type": "ECOSYSTEM", "events": [{"introduced": "0"}, {"fixed": "3.0-1"}]}]);
+    let record = json!({"affected": [{"package": {"ecosystem": "Debian:12", "name": "zlib1g"}, "ranges": ranges}]});
+    network.world.file("osv.json", record.to_string().as_bytes());
+    let ran = network.ask(&["affected", "--list", "osv.json"]);
+    assert!(ran.code == 2 && ran.stderr.contains("no known version") && ran.stderr.contains("source packages"), "{}", ran.stderr);
 }

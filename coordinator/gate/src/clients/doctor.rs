@@ -4,7 +4,7 @@
 
 mod rules;
 
-use std::ffi::OsStr;
+use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::{fmt, fs};
@@ -74,9 +74,17 @@ pub fn findings(gate: &Url) -> Vec<Finding> {
     findings
 }
 
-/// Ways past the gate that no variable closes, for the program that is about to run in the current folder. `is_replaced` says that uv
+/// Ways past the gate that no variable closes, for the command that is about to run in the current folder. `is_replaced` says that uv
 /// asks the gate in place of the public index.
-pub(super) fn of_program(program: &OsStr, gate: &Url, is_replaced: bool) -> Vec<String> {
+pub(super) fn of_command(command: &[OsString], gate: &Url, is_replaced: bool) -> Vec<String> {
+    let words: Vec<_> = command.iter().filter_map(|word| word.to_str()).flat_map(|word| word.split([' ', ';', '&', '"', '\''])).collect();
+    // `/usr/bin/pip3.12`, `python -mpip`, `sh -c 'pip install'`.
+    let programs = words.iter().filter_map(|word| word.rsplit('/').next());
+    let programs: Vec<_> =
+        programs.map(|word| word.trim_start_matches("-m").trim_end_matches(|c: char| c.is_ascii_digit() || c == '.')).collect();
+    let is_named = |client: &Client| programs.contains(&client.program());
+    // A script or `make` may start any of them.
+    let may_run = |client: Client| is_named(&client) || !PROJECTS.map(|(_, client)| client).iter().any(is_named);
     let files = [
         ("requirements.txt", Client::Pip),
         ("uv.lock", Client::Uv),
@@ -84,10 +92,12 @@ pub(super) fn of_program(program: &OsStr, gate: &Url, is_replaced: bool) -> Vec<
         ("npm-shrinkwrap.json", Client::Npm),
         ("yarn.lock", Client::Yarn),
     ];
-    let own = files.into_iter().filter(|(name, client)| program == client.program() && !(is_replaced && *name == "uv.lock"));
-    let plugin = if program == Client::Poetry.program() { without_plugin(".") } else { None };
+    let required = words.windows(2).filter(|pair| ["-r", "-c", "--requirement"].contains(&pair[0]) && pair[1] != "requirements.txt");
+    let files = files.into_iter().chain(required.map(|pair| (pair[1], Client::Pip)));
+    let own = files.filter(|(name, client)| may_run(*client) && !(is_replaced && *name == "uv.lock"));
+    let plugin = if is_named(&Client::Poetry) { without_plugin(".") } else { None };
     // No variable replaces the further indexes in uv's file.
-    let indexes = if program == Client::Uv.program() { in_files(Client::Uv, gate) } else { Vec::new() };
+    let indexes = if is_named(&Client::Uv) { in_files(Client::Uv, gate) } else { Vec::new() };
     own.flat_map(|(name, client)| in_own(client, name, gate)).chain(plugin).chain(indexes).map(|finding| finding.to_string()).collect()
 }
 

@@ -1,16 +1,17 @@
-//! Points the package clients of one command at the gate. Nothing changes on the machine.
+//! Points the package clients of one command at the gate. No setting of the machine changes.
 //!
-//! Most clients take the address from a variable. cargo, Maven and apt only read files, so they get a temporary folder in place of
+//! Most clients take the address from a variable. cargo, Maven and apt only read files, so they get another folder in place of
 //! the real one: their settings in it lead to the gate, and everything else is a link. npm has a file there as well, because many shells
 //! drop variables such as `npm_config_@scope:registry`.
 
 use std::collections::BTreeMap;
-use std::ffi::OsStr;
+use std::ffi::{OsStr, OsString};
 use std::os::unix::fs::{DirBuilderExt as _, symlink};
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use anyhow::Context as _;
+use quorate_proto::Digest;
 use quorate_registries::secret::joined;
 use quorate_registries::{apt, former, npm, pypi};
 use tokio::process::Command;
@@ -24,11 +25,18 @@ use super::setting::{PYTHON, Private, Setting, apt_settings, below, cargo, maven
 /// A command for `program` whose package clients ask the gate, and warnings about what still bypasses it. `folder` must be empty, and
 /// outlive the command.
 pub async fn command(gate: &Url, program: &OsStr, folder: &Path) -> anyhow::Result<(Command, Vec<String>)> {
+    command_line(gate, &[program.to_owned()], folder).await
+}
+
+/// The same for a program with its arguments, which tell more about the clients that it starts.
+pub async fn command_line(gate: &Url, words: &[OsString], folder: &Path) -> anyhow::Result<(Command, Vec<String>)> {
+    let (program, arguments) = words.split_first().context("no command")?;
     let pypi = public_index().await;
-    let mut warnings = doctor::of_program(Path::new(program).file_name().unwrap_or_default(), gate, pypi.is_some());
+    let mut warnings = doctor::of_command(words, gate, pypi.is_some());
     let (indexes, scopes) = private(gate, &mut warnings).await?;
     prepare(gate, folder, &scopes)?;
     let mut command = Command::new(program);
+    command.args(arguments).env("CARGO_HOME", cargo_home(gate, folder)?);
     for (name, value) in environment(gate, folder, pypi.as_deref()) {
         // Java has other options there.
         let own = std::env::var(&name).ok().filter(|_| name == "MAVEN_OPTS");
@@ -75,8 +83,8 @@ fn environment(gate: &Url, folder: &Path, pypi: Option<&str>) -> Vec<(String, St
         ("YARN_REGISTRY", node),
         ("YARN_NPM_REGISTRY_SERVER", below(gate, "npm")),
         ("YARN_UNSAFE_HTTP_WHITELIST", gate.host_str().unwrap_or_default().to_owned()),
+        ("COREPACK_NPM_REGISTRY", below(gate, "npm")),
         ("GOPROXY", below(gate, "go")),
-        ("CARGO_HOME", within("home/.cargo")),
         ("MAVEN_OPTS", format!("-Duser.home={}", within("home"))),
         ("APT_CONFIG", within("apt.conf")),
     ];
@@ -95,30 +103,51 @@ fn environment(gate: &Url, folder: &Path, pypi: Option<&str>) -> Vec<(String, St
 /// Writes the files for clients that take no variable. `scopes` has npm's settings for the registries of scopes.
 fn prepare(gate: &Url, folder: &Path, scopes: &BTreeMap<String, String>) -> anyhow::Result<()> {
     let path = |setting: Setting| setting.path().context("there is no home folder: set `HOME`");
-    let (cargo_file, maven_file) = (path(Setting::Cargo)?, path(Setting::Maven)?);
+    let maven_file = path(Setting::Maven)?;
     let shown = folder.join("home");
     let home = std::env::var_os("HOME").map(PathBuf::from).unwrap_or_default();
     // Some of the changed files have passwords.
     for own in [&shown, &folder.join("lists")] {
         fs::DirBuilder::new().mode(0o700).create(own).context("making a temporary folder")?;
     }
-    links(&home, &shown, &[".cargo", ".m2", ".npmrc"])?;
+    links(&home, &shown, &[".m2", ".npmrc"])?;
     let npmrc = fs::read_to_string(path(Setting::Npmrc)?).unwrap_or_default();
     let npmrc = Setting::Npmrc.edit(&npmrc, gate, None, Private::Replaced)?;
     let scopes: Vec<_> = scopes.iter().map(|(name, address)| format!("{name}={address}")).collect();
     fs::write(shown.join(".npmrc"), format!("{npmrc}\n{}\n", scopes.join("\n"))).context("writing a changed `.npmrc`")?;
-    let cargo_home = cargo_file.parent().unwrap_or(&home);
-    // Without these folders downloads would be lost with the temporary one.
-    for kept in [cargo_home.join("registry"), maven_file.with_file_name("repository")] {
-        fs::create_dir_all(&kept).with_context(|| format!("making `{}`", kept.display()))?;
-    }
-    shadow(&cargo_file, &shown.join(".cargo"), |text| installs_to(&cargo(text, gate)?, cargo_home))?;
+    // Without this folder downloads would be lost with the temporary one.
+    let kept = maven_file.with_file_name("repository");
+    fs::create_dir_all(&kept).with_context(|| format!("making `{}`", kept.display()))?;
     shadow(&maven_file, &shown.join(".m2"), |text| maven(text, gate))?;
     shadow(&path(Setting::Apt)?, &folder.join("apt"), |_| Ok(apt_settings(gate, &[])))?;
     let own = std::env::var("APT_CONFIG").map(|path| format!("#include \"{path}\";\n")).unwrap_or_default();
     let lists = apt_lists(&folder.join("lists")).context("writing apt's source lists")?;
     let parts = format!("{own}Dir::Etc::parts \"{}\";\n{lists}", folder.join("apt").display());
     fs::write(folder.join("apt.conf"), parts).context("writing apt's settings")
+}
+
+/// Makes the folder that cargo gets in place of its own. cargo compiles every dependency again if the path of its sources changes, so
+/// this folder stays, and is the same in each run with this gate. Only if the user has no cache is it within the temporary `folder`.
+fn cargo_home(gate: &Url, folder: &Path) -> anyhow::Result<PathBuf> {
+    let file = Setting::Cargo.path().context("there is no home folder: set `HOME`")?;
+    let real = file.parent().unwrap_or(&file);
+    fs::create_dir_all(real.join("registry")).with_context(|| format!("making `{}`", real.display()))?;
+    let variable = |name: &str| std::env::var_os(name).filter(|text| !text.is_empty()).map(PathBuf::from);
+    let name = &Digest::of(format!("{gate} {}", real.display()).as_bytes()).to_hex()[..16];
+    let kept =
+        variable("XDG_CACHE_HOME").or_else(|| Some(variable("HOME")?.join(".cache"))).map(|cache| cache.join("quorate/cargo").join(name));
+    // The changed file may have passwords.
+    let kept = kept.filter(|kept| fs::DirBuilder::new().recursive(true).mode(0o700).create(kept).is_ok());
+    let above = kept.unwrap_or_else(|| folder.join("cargo"));
+    // Relative paths in cargo's settings begin at the folder above.
+    links(real.parent().unwrap_or(real), &above, &[".cargo"])?;
+    let shown = above.join(".cargo");
+    // cargo prefers a file without an ending, which the user may have renamed since.
+    if file.extension().is_some() {
+        let _ = fs::remove_file(shown.join("config"));
+    }
+    shadow(&file, &shown, |text| installs_to(&cargo(text, gate)?, real))?;
+    Ok(shown)
 }
 
 /// Writes source lists without TLS, and returns the settings that lead apt to them.
@@ -144,7 +173,8 @@ fn shadow(file: &Path, shown: &Path, edit: impl Fn(&str) -> Result<String, EditE
     links(file.parent().unwrap_or(file), shown, &[name])?;
     let text = fs::read_to_string(file).unwrap_or_default();
     let edited = edit(&text).with_context(|| format!("reading `{}`", file.display()))?;
-    fs::write(shown.join(name), edited).with_context(|| format!("writing a changed `{}`", name.display()))
+    // Another run may be reading it.
+    quorate_durable::replace(&shown.join(name), edited.as_bytes()).with_context(|| format!("writing a changed `{}`", name.display()))
 }
 
 /// Makes a folder with links to everything in `real`, but for some names.
@@ -153,7 +183,10 @@ fn links(real: &Path, shown: &Path, but: &[impl AsRef<OsStr>]) -> anyhow::Result
         fs::create_dir_all(shown)?;
         let all = real.read_dir().into_iter().flatten().flatten();
         for entry in all.filter(|entry| but.iter().all(|name| entry.file_name() != name.as_ref())) {
-            symlink(entry.path(), shown.join(entry.file_name()))?;
+            match symlink(entry.path(), shown.join(entry.file_name())) {
+                Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
+                made => made?,
+            }
         }
         Ok(())
     };
@@ -173,7 +206,7 @@ mod tests {
         };
         assert_eq!(value(None, "PIP_INDEX_URL").as_deref(), Some("http://127.0.0.1:8620/pypi/simple/"));
         assert_eq!(value(None, "UV_DEFAULT_INDEX"), value(None, "PIP_INDEX_URL"));
-        assert_eq!(value(None, "CARGO_HOME").as_deref(), Some("/tmp/x/home/.cargo"));
+        assert_eq!(value(None, "APT_CONFIG").as_deref(), Some("/tmp/x/apt.conf"));
         let pypi = Some("https://registry.example/simple");
         assert_eq!((value(pypi, "UV_DEFAULT_INDEX"), value(pypi, "UV_PROXY_INDEX_QUORATE_PROXY_FOR").as_deref()), (None, pypi));
     }

@@ -180,11 +180,13 @@ impl Setting {
         let variable = |name: &str| std::env::var_os(name).filter(|text| !text.is_empty()).map(PathBuf::from);
         let home = variable("HOME")?;
         let config = variable("XDG_CONFIG_HOME").unwrap_or_else(|| home.join(".config"));
+        // Go, Poetry and PDM ask the system for this folder. So does pip, if its own is there.
+        let native = if cfg!(target_os = "macos") { home.join("Library/Application Support") } else { config.clone() };
         Some(match self {
-            Self::Pip => config.join("pip/pip.conf"),
+            Self::Pip => if native.join("pip").is_dir() { native } else { config }.join("pip/pip.conf"),
             Self::Uv => config.join("uv/uv.toml"),
-            Self::Poetry => variable("POETRY_CONFIG_DIR").unwrap_or_else(|| config.join("pypoetry")).join("config.toml"),
-            Self::Pdm => variable("PDM_CONFIG_FILE").unwrap_or_else(|| config.join("pdm/config.toml")),
+            Self::Poetry => variable("POETRY_CONFIG_DIR").unwrap_or_else(|| native.join("pypoetry")).join("config.toml"),
+            Self::Pdm => variable("PDM_CONFIG_FILE").unwrap_or_else(|| native.join("pdm/config.toml")),
             Self::Npmrc => {
                 variable("NPM_CONFIG_USERCONFIG").or_else(|| variable("npm_config_userconfig")).unwrap_or_else(|| home.join(".npmrc"))
             }
@@ -195,7 +197,7 @@ impl Setting {
                 // If there are both, cargo reads the one without an ending.
                 Some(folder.join("config")).filter(|old| old.is_file()).unwrap_or_else(|| folder.join("config.toml"))
             }
-            Self::Go => variable("GOENV").unwrap_or_else(|| config.join("go/env")),
+            Self::Go => variable("GOENV").unwrap_or_else(|| native.join("go/env")),
             Self::Maven => home.join(".m2/settings.xml"),
             // The last file counts.
             Self::Apt => apt::settings().join(apt::GATE),

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 
 use quorate_registries::npm::packument;
 use serde::Deserialize;
-use serde_json::Result;
 use serde_json::value::{RawValue, to_raw_value};
+use serde_json::{Result, Value};
 
 type Members = BTreeMap<String, Box<RawValue>>;
 
@@ -45,6 +45,31 @@ pub(super) struct View {
     pub(super) is_short: bool,
 }
 
+/// The part of a document that a client asks for.
+pub(super) enum Part {
+    Whole,
+    Tags,
+    /// A version, or the one that a tag names.
+    Version(String),
+}
+
+impl Part {
+    /// `None` if the document does not have it.
+    pub(super) fn of(&self, document: Vec<u8>) -> Result<Option<Vec<u8>>> {
+        let bytes = |value: &RawValue| value.get().as_bytes().to_vec();
+        match self {
+            Self::Whole => Ok(Some(document)),
+            Self::Tags => Ok(serde_json::from_slice::<Members>(&document)?.get("dist-tags").map(|tags| bytes(tags))),
+            Self::Version(wanted) => {
+                let document: Members = serde_json::from_slice(&document)?;
+                let versions: Members = member(&document, "versions").unwrap_or_default();
+                let tagged = member(&document, "dist-tags").and_then(|tags| member::<String>(&tags, wanted));
+                Ok(versions.get(wanted).or_else(|| versions.get(&tagged?)).map(|entry| bytes(entry)))
+            }
+        }
+    }
+}
+
 impl View {
     /// Leads to this gate instead of the registry, and marks refused versions as deprecated: clients then choose another one.
     pub(super) fn of(&self, document: &[u8]) -> Result<Vec<u8>> {
@@ -60,7 +85,7 @@ impl View {
             }
         }
         if let Some(mut tags) = member::<Members>(&document, "dist-tags") {
-            self.move_latest(&mut tags, versions.keys())?;
+            self.move_latest(&mut tags, &versions)?;
             document.insert("dist-tags".to_owned(), to_raw_value(&tags)?);
         }
         document.insert("versions".to_owned(), to_raw_value(&versions)?);
@@ -83,11 +108,16 @@ impl View {
         Ok(entry)
     }
 
-    /// Some clients take `latest` although it is deprecated. So the tag moves to the newest version that passes.
-    fn move_latest<'v>(&self, tags: &mut Members, versions: impl Iterator<Item = &'v String>) -> Result<()> {
+    /// Some clients take `latest` although it is deprecated. So the tag moves to the newest version that passes, and that its
+    /// publisher has not deprecated either.
+    fn move_latest(&self, tags: &mut Members, versions: &Members) -> Result<()> {
         let Some(latest) = member::<String>(tags, "latest").filter(|latest| self.refused.contains_key(latest)) else { return Ok(()) };
         let latest = packument::version(&latest);
-        let passing = versions.filter(|version| !self.refused.contains_key(*version)).filter_map(|version| packument::version(version));
+        let is_deprecated = |entry: &RawValue| {
+            let reason = serde_json::from_str(entry.get()).ok().and_then(|entry| member::<Value>(&entry, "deprecated"));
+            reason.is_some_and(|reason| reason == true || reason.as_str().is_some_and(|text| !text.is_empty()))
+        };
+        let passing = versions.iter().filter(|(_, entry)| !is_deprecated(entry)).filter_map(|(version, _)| packument::version(version));
         let newest = passing.filter(|version| version.pre.is_empty() && latest.as_ref().is_none_or(|latest| version < latest)).max();
         if let Some(newest) = newest {
             tags.insert("latest".to_owned(), to_raw_value(&newest.to_string())?);
@@ -109,7 +139,7 @@ pub(super) fn file_in(address: &str) -> &str {
 #[cfg(test)]
 mod tests {
     #![expect(clippy::unwrap_used, reason = "tests")]
-    use serde_json::{Value, json};
+    use serde_json::json;
 
     use super::*;
 

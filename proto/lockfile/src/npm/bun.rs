@@ -1,18 +1,20 @@
 //! `bun.lock`.
 
-use std::collections::BTreeMap;
-
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
 use super::{entry, split};
 use crate::installation::{Installation, Machines};
-use crate::{Digest, Entry, from_yaml};
+use crate::met::{Met, Parts};
+use crate::syntax::{Members, check_version, from_yaml};
+use crate::{Digest, Entry};
 
 #[derive(Deserialize)]
 struct Lock {
+    #[serde(rename = "lockfileVersion")]
+    version: u64,
     #[serde(default)]
-    packages: BTreeMap<String, Vec<Part>>,
+    packages: Members<Vec<Part>>,
 }
 
 /// A package is a list: `name@version`, the registry if it is another one, its dependencies, and the digest. For a place that is
@@ -26,9 +28,10 @@ enum Part {
 }
 
 /// Reads the file as YAML, which allows the commas that Bun writes after the last member.
-pub(crate) fn lock(text: &str) -> Result<Vec<Entry>, String> {
+pub(crate) fn lock(text: &str) -> Result<Parts, String> {
     let locks: Vec<Lock> = from_yaml(text)?;
-    locks.iter().flat_map(|lock| &lock.packages).map(|(path, parts)| of_package(path, parts)).collect()
+    check_version("lockfileVersion", locks.iter().map(|lock| lock.version).max(), 3)?;
+    Ok(locks.iter().flat_map(|lock| &lock.packages.0).map(|(line, path, parts)| Met::at(*line, of_package(path, parts))).collect())
 }
 
 fn of_package(path: &str, parts: &[Part]) -> Result<Entry, String> {

@@ -1,13 +1,15 @@
 //! `pnpm-lock.yaml`, from 5 to 9.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
 use super::{Pin, entry, split};
 use crate::installation::{Installation, Machines, words};
-use crate::{Digest, Entry, Source, from_yaml};
+use crate::met::{Met, Parts};
+use crate::syntax::{Members, check_version, from_yaml};
+use crate::{Digest, Entry, Source};
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -16,12 +18,16 @@ struct Lock {
     /// The projects of a workspace. A single project's dependencies can stand at the top.
     #[serde(default)]
     importers: BTreeMap<String, Project>,
-    #[serde(flatten)]
-    root: Project,
-    packages: Option<BTreeMap<String, Package>>,
+    #[serde(default)]
+    dependencies: Members<Dependency>,
+    #[serde(default)]
+    dev_dependencies: Members<Dependency>,
+    #[serde(default)]
+    optional_dependencies: Members<Dependency>,
+    packages: Option<Members<Package>>,
     /// Since version 9: the packages again, once for each set of peers.
     #[serde(default)]
-    snapshots: BTreeMap<String, Snapshot>,
+    snapshots: Members<Snapshot>,
 }
 
 #[derive(Deserialize)]
@@ -34,9 +40,9 @@ enum Version {
 #[derive(Deserialize, Default)]
 #[serde(rename_all = "camelCase", default)]
 struct Project {
-    dependencies: BTreeMap<String, Dependency>,
-    dev_dependencies: BTreeMap<String, Dependency>,
-    optional_dependencies: BTreeMap<String, Dependency>,
+    dependencies: Members<Dependency>,
+    dev_dependencies: Members<Dependency>,
+    optional_dependencies: Members<Dependency>,
 }
 
 #[derive(Deserialize)]
@@ -64,6 +70,7 @@ struct Package {
 
 #[derive(Deserialize)]
 struct Resolution {
+    r#type: Option<String>,
     integrity: Option<String>,
     tarball: Option<String>,
     repo: Option<String>,
@@ -77,16 +84,22 @@ struct Snapshot {
     optional: bool,
 }
 
-pub(crate) fn lock(text: &str) -> Result<Vec<Entry>, String> {
+pub(crate) fn lock(text: &str) -> Result<Parts, String> {
     // Its newest versions write what the configuration depends on into a document of its own.
     let locks: Vec<Lock> = from_yaml(text)?;
+    for Lock { lockfile_version, .. } in &locks {
+        match lockfile_version {
+            Version::Number(number) => check_version("lockfileVersion", Some(number), 9)?,
+            Version::Text(text) => check_version("lockfileVersion", Some(text), 9)?,
+        }
+    }
     Ok(locks.iter().flat_map(of_document).collect())
 }
 
 /// The pins in a lock file of pnpm. A malformed file has none.
 pub fn pins(text: &str) -> Vec<Pin> {
     let of_document = |Lock { lockfile_version, packages, .. }| {
-        packages.into_iter().flatten().map(move |(key, package)| {
+        packages.unwrap_or_default().0.into_iter().map(move |(_, key, package)| {
             let (name, version) = split_key(&key, &lockfile_version);
             Pin { name: name.to_owned(), version: Some(version.to_owned()), integrity: package.resolution.integrity, ..Pin::default() }
         })
@@ -94,32 +107,46 @@ pub fn pins(text: &str) -> Vec<Pin> {
     from_yaml(text).into_iter().flatten().flat_map(of_document).collect()
 }
 
-fn of_document(lock: &Lock) -> Vec<Entry> {
+fn of_document(lock: &Lock) -> Vec<Met> {
     let mut optional: BTreeMap<&str, bool> = BTreeMap::new();
-    for (key, snapshot) in &lock.snapshots {
+    for (_, key, snapshot) in &lock.snapshots.0 {
         *optional.entry(without_peers(key)).or_insert(true) &= snapshot.optional;
     }
-    let packages = lock.packages.iter().flatten().map(|(key, package)| {
+    let listed = || lock.packages.iter().flat_map(|packages| &packages.0);
+    let packages = listed().map(|(line, key, package)| {
         let found = of_package(key, package, &lock.lockfile_version);
-        let (dev, is_optional) = if lock.snapshots.is_empty() {
+        let (dev, is_optional) = if lock.snapshots.0.is_empty() {
             (Some(package.dev.unwrap_or(false)), package.optional.unwrap_or(false))
         } else {
             (found.dev, optional.get(key.as_str()).copied().unwrap_or(false))
         };
         let machines = Machines { os: package.os.clone(), cpu: package.cpu.clone(), libc: package.libc.clone() };
         let installation = Installation::when(machines.condition().filter(|_| is_optional));
-        Entry { dev, optional: Some(is_optional), installation, ..found }
+        Met::at(*line, Ok(Entry { dev, optional: Some(is_optional), installation, ..found }))
     });
-    lock.importers.values().chain([&lock.root]).flat_map(links).chain(packages).collect()
-}
-
-/// Other folders of the workspace that a project uses.
-fn links(project: &Project) -> impl Iterator<Item = Entry> {
-    let all = project.dependencies.iter().chain(&project.dev_dependencies).chain(&project.optional_dependencies);
-    all.filter_map(|(name, dependency)| {
-        let (Dependency::Version(version) | Dependency::Resolved { version }) = dependency else { return None };
-        version.starts_with("link:").then(|| Entry::new("npm", name, None).from(Source::Path, Some(version)))
-    })
+    // What only a project or a snapshot names has no resolution, but pnpm repairs such a file and installs the package.
+    let resolved: BTreeSet<_> = listed().map(|(_, key, _)| split_key(key, &lock.lockfile_version)).collect();
+    let versions: BTreeSet<_> = listed().filter_map(|(.., package)| package.name.as_deref().zip(package.version.as_deref())).collect();
+    let unresolved = |line, (name, version)| match (name, version) {
+        release if resolved.contains(&release) || versions.contains(&release) => Met::Nothing,
+        _ => Met::at(line, Ok(entry(name, name, version, None))),
+    };
+    let projects = lock.importers.values().flat_map(|it| [&it.dependencies, &it.dev_dependencies, &it.optional_dependencies]);
+    let direct = projects.chain([&lock.dependencies, &lock.dev_dependencies, &lock.optional_dependencies]).flat_map(|list| &list.0);
+    let direct = direct.map(|(line, name, dependency)| match dependency {
+        Dependency::Version(version) | Dependency::Resolved { version } => match without_peers(version).split('_').next() {
+            _ if version.starts_with("link:") => Met::at(*line, Ok(Entry::new("npm", name, None).from(Source::Path, Some(version)))),
+            Some(plain) if plain.starts_with(|c: char| c.is_ascii_digit()) && !plain.contains(['/', '@']) => {
+                unresolved(*line, (name.as_str(), plain))
+            }
+            // An alias or an address, which is the key of a package.
+            _ if resolved.is_empty() => Met::not_read(*line, "the file has no `packages` that could resolve it"),
+            _ => Met::Nothing,
+        },
+        Dependency::Other(_) => Met::not_read(*line, "the dependency has no version"),
+    });
+    let snapshots = lock.snapshots.0.iter().map(|(line, key, _)| unresolved(*line, split_key(key, &lock.lockfile_version)));
+    direct.chain(packages).chain(snapshots).collect()
 }
 
 /// Cuts the peers from a key: `name@1.0.0(peer@2.0.0)`.
@@ -144,13 +171,15 @@ fn of_package(key: &str, package: &Package, format: &Version) -> Entry {
     let (name, version) = split_key(key, format);
     let name = package.name.as_deref().unwrap_or(name);
     let version = package.version.as_deref().unwrap_or(version);
-    let Resolution { integrity, tarball, repo, commit, directory } = &package.resolution;
+    let Resolution { r#type, integrity, tarball, repo, commit, directory } = &package.resolution;
     let entry = match (repo, directory) {
         (Some(repo), _) => {
             let place = format!("{repo}#{}", commit.as_deref().unwrap_or_default());
             entry(name, name, version, None).from(Source::Git, Some(&place))
         }
         (None, Some(folder)) => entry(name, name, version, None).from(Source::Path, Some(folder)),
+        // A runtime such as Node.js itself, or what a plugin fetches.
+        (None, None) if r#type.is_some() && tarball.is_none() => entry(name, name, version, None).from(Source::Url, None),
         (None, None) => entry(name, name, version, tarball.as_deref()),
     };
     entry.with(Digest::integrity(integrity.as_deref().unwrap_or_default()))

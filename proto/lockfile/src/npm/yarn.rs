@@ -6,25 +6,37 @@ use percent_encoding::percent_decode_str;
 use serde::Deserialize;
 use url::form_urlencoded;
 
-use super::{Pin, entry, split};
+use super::{Pin, entry, is_local, split};
 use crate::installation::{Installation, Machines};
-use crate::{Digest, Entry, Source, from_yaml};
+use crate::met::{Met, Parts};
+use crate::syntax::{Members, check_version, from_yaml};
+use crate::{Digest, Entry, Source};
+
+/// Longest resolution, in bytes. It bounds the patches of patches.
+const RESOLUTION_BYTES_MAX: usize = 2048;
 
 /// Reads the format of Yarn 1, which only resembles YAML: a line of requests at the margin, and members below it.
-pub(crate) fn classic(text: &str) -> Result<Vec<Entry>, String> {
-    let mut entries = Vec::new();
-    for ((number, requests), lines) in blocks(text) {
-        let request = requests.strip_suffix(':').filter(|line| !line.starts_with(' '));
-        let (request, _) = request.and_then(word).ok_or_else(|| format!("line {number}: no package begins here"))?;
-        let read = |(number, line)| member(line).ok_or_else(|| format!("line {number}: neither a member nor a list"));
-        let members: BTreeMap<_, _> = lines.into_iter().map(read).collect::<Result<_, _>>()?;
-        let version = members.get("version").ok_or_else(|| format!("line {number}: the package has no version"))?;
-        let (installed, range) = split(&request);
-        let name = range.strip_prefix("npm:").map_or(installed, |real| split(real).0);
-        let integrity = members.get("integrity").map(String::as_str).unwrap_or_default();
-        entries.push(entry(installed, name, version, members.get("resolved").map(String::as_str)).with(Digest::integrity(integrity)));
-    }
-    Ok(entries)
+pub(crate) fn classic(text: &str) -> Parts {
+    let met = |((number, requests), lines): (Line<'_>, Vec<Line<'_>>)| {
+        let members = lines.into_iter().map(|(number, line)| member(line).ok_or(number)).collect::<Result<_, _>>();
+        match members {
+            Ok(members) => Met::at(number, of_block(requests, &members)),
+            Err(number) => Met::not_read(number, "it is neither a member nor a list"),
+        }
+    };
+    blocks(text).map(met).collect()
+}
+
+fn of_block(requests: &str, members: &BTreeMap<String, String>) -> Result<Entry, String> {
+    let requests = requests.trim_end().strip_suffix(':').filter(|line| !line.starts_with(char::is_whitespace));
+    let (request, others) = requests.and_then(word).ok_or("no package begins here")?;
+    let version = members.get("version").ok_or("the package has no version")?;
+    let (installed, range) = split(&request);
+    let name = range.strip_prefix("npm:").map_or(installed, |real| split(real).0);
+    // A folder has no `resolved`.
+    let are_local = others.split(',').skip(1).all(|other| is_local(split(other.trim_matches([' ', '"'])).1));
+    let place = members.get("resolved").map(String::as_str).or((is_local(range) && are_local).then_some(range));
+    Ok(entry(installed, name, version, place).with(Digest::integrity(members.get("integrity").map_or("", String::as_str))))
 }
 
 /// The pins in a lock file of any version of Yarn. Lines that cannot be read are skipped.
@@ -47,12 +59,12 @@ type Line<'t> = (usize, &'t str);
 
 /// Each line at the margin, with the members below it. Deeper lines list dependencies, and are left out.
 fn blocks(text: &str) -> impl Iterator<Item = (Line<'_>, Vec<Line<'_>>)> {
-    let mut lines = (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty() && !line.starts_with('#')).peekable();
+    let mut lines = (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty() && !line.trim_start().starts_with('#')).peekable();
     std::iter::from_fn(move || {
         let head = lines.next()?;
         let below = std::iter::from_fn(|| lines.next_if(|(_, line)| line.starts_with(' ')));
-        let members = below.filter_map(|(number, line)| Some((number, line.strip_prefix("  ")?)));
-        Some((head, members.filter(|(_, line)| !line.starts_with(' ')).collect()))
+        let members = below.filter(|(_, line)| !line.starts_with("    "));
+        Some((head, members.map(|(number, line)| (number, line.strip_prefix("  ").unwrap_or(line))).collect()))
     })
 }
 
@@ -77,6 +89,7 @@ fn word(line: &str) -> Option<(String, &str)> {
 
 #[derive(Deserialize)]
 struct Locked {
+    version: Option<String>,
     /// Absent in `__metadata`.
     resolution: Option<String>,
     checksum: Option<String>,
@@ -84,19 +97,22 @@ struct Locked {
 }
 
 /// Reads the format of Yarn 2 and later.
-pub(crate) fn berry(text: &str) -> Result<Vec<Entry>, String> {
-    let locked: Vec<BTreeMap<String, Locked>> = from_yaml(text)?;
-    let entry = |(requests, locked): (&String, &Locked)| {
-        let (name, place) = split(locked.resolution.as_deref()?);
+pub(crate) fn berry(text: &str) -> Result<Parts, String> {
+    let documents: Vec<Members<Locked>> = from_yaml(text)?;
+    let all = || documents.iter().flat_map(|document| &document.0);
+    check_version("__metadata.version", all().find(|(_, key, _)| key == "__metadata").and_then(|(.., it)| it.version.as_ref()), 10)?;
+    let entry = |requests: &str, locked: &Locked| {
+        let resolution = locked.resolution.as_deref().filter(|resolution| resolution.len() <= RESOLUTION_BYTES_MAX);
+        let (name, place) = split(resolution.ok_or("the package has no resolution that can be read")?);
         let installed = split(requests).0;
         let checksum = locked.checksum.iter().map(|checksum| format!("yarn-cache-zip:{checksum}"));
         let alias = (installed != name).then(|| installed.to_owned());
         // Yarn writes no checksum for the optional packages that it may leave out.
         let conditions = locked.conditions.as_deref().filter(|_| locked.checksum.is_none());
         let installation = Installation::when(conditions.and_then(machines).and_then(Machines::condition));
-        Some(Entry { alias, other_digests: checksum.collect(), installation, ..of_resolution(name, place) })
+        Ok(Entry { alias, other_digests: checksum.collect(), installation, ..of_resolution(name, place) })
     };
-    Ok(locked.iter().flatten().filter_map(entry).collect())
+    Ok(all().map(|(line, key, locked)| if key == "__metadata" { Met::Nothing } else { Met::at(*line, entry(key, locked)) }).collect())
 }
 
 /// Reads conditions such as `(os=linux | os=darwin) & !cpu=ia32`.
@@ -128,9 +144,8 @@ fn of_resolution(name: &str, place: &str) -> Entry {
         let original = percent_decode_str(patched.split('#').next().unwrap_or(patched)).decode_utf8_lossy();
         return Entry { patched: true, ..of_resolution(name, split(&original).1) };
     }
-    let is_path = ["workspace:", "file:", "link:", "portal:"].iter().any(|begin| plain.starts_with(begin));
     let source = match plain {
-        _ if is_path => Source::Path,
+        _ if is_local(plain) => Source::Path,
         _ if plain.contains(".git#") || plain.starts_with("git") || plain.contains("#commit=") => Source::Git,
         _ => Source::Url,
     };

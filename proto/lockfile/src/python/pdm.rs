@@ -4,9 +4,12 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 use serde::de::IgnoredAny;
+use toml::Spanned;
 
 use super::File;
-use crate::{Entry, Source, from_toml};
+use crate::met::{Met, Parts};
+use crate::syntax::{Lines, check_version, from_toml};
+use crate::{Entry, Source};
 
 #[derive(Deserialize)]
 struct Lock {
@@ -20,6 +23,7 @@ struct Lock {
 #[derive(Deserialize)]
 #[serde(untagged)]
 enum Metadata {
+    Text(String),
     Files(Vec<File>),
     Table(BTreeMap<String, Metadata>),
     Other(IgnoredAny),
@@ -27,7 +31,7 @@ enum Metadata {
 
 #[derive(Deserialize)]
 struct Package {
-    name: String,
+    name: Spanned<String>,
     version: Option<String>,
     #[serde(alias = "sections")]
     groups: Option<Vec<String>>,
@@ -40,9 +44,12 @@ struct Package {
     path: Option<String>,
 }
 
-pub(crate) fn lock(text: &str) -> Result<Vec<Entry>, String> {
+pub(crate) fn lock(text: &str) -> Result<Parts, String> {
     let lock: Lock = from_toml(text)?;
-    Ok(lock.package.iter().map(|package| entry(package, &lock.metadata)).collect())
+    let version = lock.metadata.get("lock_version").and_then(|it| if let Metadata::Text(version) = it { Some(version) } else { None });
+    check_version("lock_version", version, 4)?;
+    let lines = Lines::of(text);
+    Ok(lock.package.iter().map(|package| Met::at(lines.at(package.name.span().start), entry(package, &lock.metadata))).collect())
 }
 
 fn below<'m>(table: &'m BTreeMap<String, Metadata>, key: &str) -> &'m [File] {
@@ -52,17 +59,17 @@ fn below<'m>(table: &'m BTreeMap<String, Metadata>, key: &str) -> &'m [File] {
     }
 }
 
-fn entry(package: &Package, metadata: &BTreeMap<String, Metadata>) -> Entry {
-    let key = format!("{} {}", package.name.to_lowercase(), package.version.as_deref().unwrap_or_default());
-    let mut entry =
-        Entry::new("pypi", &package.name, package.version.as_deref()).with_files(&package.files).with_files(below(metadata, &key));
+fn entry(package: &Package, metadata: &BTreeMap<String, Metadata>) -> Result<Entry, String> {
+    let name = package.name.get_ref();
+    let key = format!("{} {}", name.to_lowercase(), package.version.as_deref().unwrap_or_default());
+    let mut entry = Entry::new("pypi", name, package.version.as_deref()).with_files(&package.files)?.with_files(below(metadata, &key))?;
     entry = entry.only_if(package.marker.as_deref());
     if let Some(Metadata::Table(files)) = metadata.get("files") {
-        entry = entry.with_files(below(files, &key));
+        entry = entry.with_files(below(files, &key))?;
     }
     entry.dev = package.groups.as_ref().map(|groups| !groups.iter().any(|group| group == "default"));
     entry.marker.clone_from(&package.marker);
-    match package {
+    Ok(match package {
         Package { git: Some(git), revision, .. } => {
             let commit = revision.as_ref().map(|revision| format!("#{revision}")).unwrap_or_default();
             entry.from(Source::Git, Some(&format!("{git}{commit}")))
@@ -70,5 +77,5 @@ fn entry(package: &Package, metadata: &BTreeMap<String, Metadata>) -> Entry {
         Package { path: Some(path), .. } => entry.from(Source::Path, Some(path)),
         Package { url: Some(url), .. } => entry.from(Source::Url, Some(url)),
         _ => entry,
-    }
+    })
 }

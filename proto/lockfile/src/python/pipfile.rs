@@ -3,22 +3,17 @@
 use std::collections::BTreeMap;
 
 use serde::Deserialize;
-use serde::de::IgnoredAny;
+use serde_json::value::RawValue;
 
 use super::{for_python, told_apart};
-use crate::{Digest, Entry, Source, from_json};
-
-#[derive(Deserialize)]
-struct Lock {
-    #[serde(rename = "_meta", default)]
-    meta: Meta,
-    /// Packages by name, in groups: `default`, `develop`, and the project's own.
-    #[serde(flatten)]
-    groups: BTreeMap<String, Group>,
-}
+use crate::met::{Met, Parts};
+use crate::syntax::{Lines, check_version, from_json, from_value};
+use crate::{Entry, Source};
 
 #[derive(Deserialize, Default)]
 struct Meta {
+    #[serde(rename = "pipfile-spec")]
+    version: Option<u64>,
     #[serde(default)]
     sources: Vec<Index>,
     #[serde(default)]
@@ -30,13 +25,6 @@ struct Index {
     #[serde(default)]
     name: String,
     url: String,
-}
-
-#[derive(Deserialize)]
-#[serde(untagged)]
-enum Group {
-    Packages(BTreeMap<String, Package>),
-    Other(IgnoredAny),
 }
 
 #[derive(Deserialize)]
@@ -60,36 +48,38 @@ struct Pinned {
     file: Option<String>,
 }
 
-pub(crate) fn lock(text: &str) -> Result<Vec<Entry>, String> {
-    let Lock { meta, groups } = from_json(text)?;
-    let mut entries = Vec::new();
+pub(crate) fn lock(text: &str) -> Result<Parts, String> {
+    // Beside `_meta` are the groups of packages: `default`, `develop`, and the project's own.
+    let mut groups: BTreeMap<String, &RawValue> = from_json(text)?;
+    let meta: Meta = groups.remove("_meta").map(from_value).transpose()?.unwrap_or_default();
+    check_version("pipfile-spec", meta.version, 6)?;
+    let (mut all, lines) = (Vec::new(), Lines::of(text));
     for (group, packages) in groups {
-        let Group::Packages(packages) = packages else { return Err(format!("`{group}` is no list of packages")) };
-        for (name, package) in packages {
-            let pinned = match package {
-                Package::Version(version) => Pinned { version: Some(version), ..Pinned::default() },
-                Package::Pinned(pinned) => *pinned,
-            };
-            let (index, mut entry) = entry(&name, pinned);
-            entry.dev = Some(group == "develop");
-            let index = index.and_then(|name| meta.sources.iter().find(|source| source.name == name)).or(meta.sources.first());
-            entries.push((index.filter(|_| entry.source == Some(Source::Registry)).map(|index| index.url.clone()), entry));
-        }
+        let packages: BTreeMap<String, &RawValue> = from_value(packages).map_err(|_| format!("`{group}` is not a list of packages"))?;
+        all.extend(packages.into_iter().take(crate::ENTRIES_MAX + 1).map(|(name, value)| {
+            let entry =
+                from_value(value).map_err(|_| "it is neither a version nor a pin".to_owned()).and_then(|it| entry(&name, it, &meta));
+            Met::at(lines.of_json(value), entry).map(|entry| Entry { dev: Some(group == "develop"), ..entry })
+        }));
     }
     let python = meta.requires["python_version"].as_str().map(|version| format!("=={version}.*"));
-    Ok(for_python(told_apart(entries), python.as_deref()))
+    Ok(for_python(told_apart(all), python.as_deref()))
 }
 
-fn entry(name: &str, pinned: Pinned) -> (Option<String>, Entry) {
-    let version = pinned.version.as_deref().map(|version| version.trim_start_matches('='));
-    let digests = pinned.hashes.iter().filter_map(|hash| Digest::prefixed(hash));
-    let mut entry = Entry::new("pypi", name, version).with_hashes(digests).only_if(pinned.markers.as_deref());
-    entry.marker = pinned.markers;
-    let entry = match (pinned.git, pinned.path.or(pinned.file)) {
+fn entry(name: &str, package: Package, meta: &Meta) -> Result<Entry, String> {
+    let pinned = match package {
+        Package::Version(version) => Pinned { version: Some(version), ..Pinned::default() },
+        Package::Pinned(pinned) => *pinned,
+    };
+    let version = pinned.version.as_deref().map(|version| version.trim_start_matches(['=', ' ']));
+    let is_range = version.is_some_and(|version| version.contains(['*', '<', '>', '~', ',']) || version.starts_with('!'));
+    let entry = Entry::new("pypi", name, version.filter(|_| !is_range)).with_hashes(&pinned.hashes)?.only_if(pinned.markers.as_deref());
+    let entry = Entry { marker: pinned.markers, constraint: pinned.version.filter(|_| is_range), ..entry };
+    let index = meta.sources.iter().find(|source| Some(&source.name) == pinned.index.as_ref()).or(meta.sources.first());
+    Ok(match (pinned.git, pinned.path.or(pinned.file)) {
         (Some(git), _) => entry.from(Source::Git, Some(&pinned.r#ref.map_or_else(|| git.clone(), |commit| format!("{git}#{commit}")))),
         (None, Some(place)) if place.contains("://") => entry.from(Source::Url, Some(&place)),
         (None, Some(place)) => entry.from(Source::Path, Some(&place)),
-        (None, None) => entry,
-    };
-    (pinned.index, entry)
+        (None, None) => entry.of_index(index.map(|index| index.url.as_str())),
+    })
 }

@@ -3,12 +3,17 @@
 use std::collections::BTreeMap;
 
 use serde::Deserialize;
+use toml::Spanned;
 
 use super::{for_python, newest, told_apart};
-use crate::{Digest, Entry, Source, from_toml};
+use crate::met::{Met, Parts};
+use crate::syntax::{Lines, check_version, from_toml};
+use crate::{Digest, Entry, Source};
 
 #[derive(Deserialize)]
 struct Lock {
+    #[serde(rename = "lock-version")]
+    version: Option<String>,
     #[serde(default)]
     packages: Vec<Package>,
     #[serde(rename = "requires-python")]
@@ -17,7 +22,7 @@ struct Lock {
 
 #[derive(Deserialize)]
 struct Package {
-    name: String,
+    name: Spanned<String>,
     version: Option<String>,
     index: Option<String>,
     marker: Option<String>,
@@ -48,27 +53,30 @@ struct Place {
     commit: Option<String>,
 }
 
-pub(crate) fn lock(text: &str) -> Result<Vec<Entry>, String> {
+pub(crate) fn lock(text: &str) -> Result<Parts, String> {
     let lock: Lock = from_toml(text)?;
-    Ok(for_python(told_apart(lock.packages.into_iter().map(entry).collect()), lock.python.as_deref()))
+    check_version("lock-version", lock.version, 1)?;
+    let lines = Lines::of(text);
+    let all = lock.packages.into_iter().map(|package| Met::at(lines.at(package.name.span().start), entry(package)));
+    Ok(for_python(told_apart(all.collect()), lock.python.as_deref()))
 }
 
-fn entry(package: Package) -> (Option<String>, Entry) {
+fn entry(package: Package) -> Result<Entry, String> {
     let files = || package.sdist.iter().chain(&package.wheels).chain(&package.archive);
-    let mut entry = Entry::new("pypi", &package.name, package.version.as_deref()).only_if(package.marker.as_deref());
+    let mut entry = Entry::new("pypi", package.name.get_ref(), package.version.as_deref()).only_if(package.marker.as_deref());
     for File { name, hashes, place, .. } in files() {
-        let digests = hashes.iter().filter_map(|(algorithm, hex)| Digest::hex(algorithm, hex));
-        entry = entry.with_file(name.as_deref().or(place.url.as_deref()).or(place.path.as_deref()), digests);
+        let digests = hashes.iter().map(|(algorithm, hex)| Digest::pinned(&format!("{algorithm}:{hex}"))).collect::<Result<Vec<_>, _>>()?;
+        entry = entry.with_file(name.as_deref().or(place.url.as_deref()).or(place.path.as_deref()), digests.into_iter().flatten());
     }
     entry.published = newest(files().map(|file| file.uploaded.as_ref()));
     entry.marker = package.marker;
     if let Some(Place { url, path, commit }) = package.vcs {
         let commit = commit.map(|commit| format!("#{commit}")).unwrap_or_default();
-        return (None, entry.from(Source::Git, Some(&(url.or(path).unwrap_or_default() + &commit))));
+        return Ok(entry.from(Source::Git, Some(&(url.or(path).unwrap_or_default() + &commit))));
     }
     match package.directory.or(package.archive.map(|archive| archive.place)) {
-        Some(Place { url: Some(url), .. }) => (None, entry.from(Source::Url, Some(&url))),
-        Some(Place { path, .. }) => (None, entry.from(Source::Path, path.as_deref())),
-        None => (package.index, entry),
+        Some(Place { url: Some(url), .. }) => Ok(entry.from(Source::Url, Some(&url))),
+        Some(Place { path, .. }) => Ok(entry.from(Source::Path, path.as_deref())),
+        None => Ok(entry.of_index(package.index.as_deref())),
     }
 }

@@ -1,158 +1,162 @@
-//! pip's requirements files.
+//! pip's requirements files: lines, comments and options, as pip's `req_file.py` reads them.
 
 use std::collections::BTreeSet;
-use std::str::FromStr;
-
-use pep508_rs::{MarkerTree, PackageName, Requirement, VersionOrUrl};
-use url::Url;
 
 use super::normal;
-use crate::{Digest, Entry, Fault, Include, Parts, Source};
+use super::requirement::{self, Markers, VARIABLE};
+use crate::met::{Met, Parts};
+use crate::{Include, without_secrets};
 
-/// Options of pip that stand in a line of their own and name no package.
-const OPTIONS: [&str; 16] = [
-    "-i",
-    "--index-url",
-    "--extra-index-url",
-    "--no-index",
-    "-f",
-    "--find-links",
-    "--no-binary",
-    "--only-binary",
-    "--prefer-binary",
-    "--require-hashes",
-    "--pre",
-    "--trusted-host",
-    "--use-feature",
-    "--uploaded-prior-to",
-    "--pypi-url",
-    "--all-releases",
+/// What Python takes for the end of a line, besides `\n`. An editor shows most of them as a space.
+const LINE_ENDS: [char; 8] = ['\x0b', '\x0c', '\x1c', '\x1d', '\x1e', '\u{85}', '\u{2028}', '\u{2029}'];
+
+/// Longest options of one requirement, in bytes: about 5,000 hashes.
+const OPTIONS_BYTES_MAX: usize = 512 << 10;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Meaning {
+    Include,
+    Constrain,
+    Editable,
+    Index,
+    Hash,
+    NoBinary,
+    /// Has a value, and adds no package.
+    Setting,
+    /// Has no value, and adds no package.
+    Flag,
+}
+
+const OPTIONS: [(&str, Meaning); 27] = [
+    ("-r", Meaning::Include),
+    ("--requirement", Meaning::Include),
+    ("-c", Meaning::Constrain),
+    ("--constraint", Meaning::Constrain),
+    ("-e", Meaning::Editable),
+    ("--editable", Meaning::Editable),
+    ("-i", Meaning::Index),
+    ("--index-url", Meaning::Index),
+    ("--pypi-url", Meaning::Index),
+    ("--extra-index-url", Meaning::Index),
+    ("-f", Meaning::Index),
+    ("--find-links", Meaning::Index),
+    ("--hash", Meaning::Hash),
+    ("--no-binary", Meaning::NoBinary),
+    ("--only-binary", Meaning::Setting),
+    ("--trusted-host", Meaning::Setting),
+    ("--use-feature", Meaning::Setting),
+    ("--uploaded-prior-to", Meaning::Setting),
+    ("--all-releases", Meaning::Setting),
+    ("--only-final", Meaning::Setting),
+    ("--config-settings", Meaning::Setting),
+    ("--global-option", Meaning::Setting),
+    ("--install-option", Meaning::Setting),
+    ("--no-index", Meaning::Flag),
+    ("--prefer-binary", Meaning::Flag),
+    ("--require-hashes", Meaning::Flag),
+    ("--pre", Meaning::Flag),
 ];
 
-/// Reads every line. One that is no requirement becomes a fault, and the others count.
+/// Reads every line. One that pip would not take, or that only pip's environment explains, is a fault.
 pub(crate) fn parse(text: &str) -> Parts {
-    let (mut parts, mut from_source) = (Parts::default(), BTreeSet::new());
-    for (number, line) in logical_lines(text) {
-        from_source.extend(line.split("--no-binary").skip(1).flat_map(|rest| rest.split([' ', '\t', '=', ','])).map(normal));
-        if let Err(reason) = read_line(&line, &mut parts) {
-            parts.faults.push(Fault { line: number, reason });
-        }
-    }
-    for entry in &mut parts.entries {
+    let (mut from_source, mut markers) = (BTreeSet::new(), Markers::default());
+    let lines = logical_lines(text).flat_map(|(number, line)| {
+        read_line(number, &line, &mut from_source, &mut markers).unwrap_or_else(|reason| vec![Met::not_read(number, &reason)])
+    });
+    let mut parts: Parts = encoding(text).into_iter().chain(lines).collect();
+    for entry in parts.entries.iter_mut().filter(|_| !from_source.is_empty()) {
         let is_named = entry.name.as_deref().is_some_and(|name| from_source.contains(&normal(name)));
         entry.installation.is_from_source = is_named || from_source.contains(":all:");
     }
     parts
 }
 
+/// pip decodes a file as a comment in its first two lines says. In some encodings, what looks like a comment here is a requirement.
+fn encoding(text: &str) -> Option<Met> {
+    let mut comments = (1..).zip(text.lines()).take(2).filter(|(_, line)| line.starts_with('#'));
+    let (number, name) =
+        comments.find_map(|(number, line)| Some((number, line.split_once("coding:").or(line.split_once("coding="))?.1)))?;
+    let name = name.split_whitespace().next()?.to_ascii_lowercase().replace(['-', '_'], "");
+    let is_like_ascii = ["utf8", "ascii", "usascii", "latin", "iso8859", "cp125", "windows125"].iter().any(|known| name.starts_with(known));
+    (!is_like_ascii).then(|| Met::not_read(number, "it makes pip read the file in an unusual encoding: use UTF-8"))
+}
+
 /// Joins lines that end with `\`, and drops comments. Each line has the number of its first part.
-fn logical_lines(text: &str) -> Vec<(usize, String)> {
-    let mut lines: Vec<(usize, String)> = Vec::new();
-    let mut continues = false;
-    for (number, line) in (1..).zip(text.lines()) {
-        let without_comment = if line.trim_start().starts_with('#') { "" } else { line.split(" #").next().unwrap_or_default() };
-        let part = without_comment.trim_end();
-        let (part, goes_on) = part.strip_suffix('\\').map_or((part, false), |part| (part, true));
-        match lines.last_mut() {
-            Some((_, begun)) if continues => begun.push_str(part),
-            _ => lines.push((number, part.to_owned())),
+fn logical_lines(text: &str) -> impl Iterator<Item = (usize, String)> {
+    let mut lines = (1..).zip(text.lines()).flat_map(|(number, line)| line.split(LINE_ENDS).map(move |part| (number, part)));
+    std::iter::from_fn(move || {
+        let (number, mut next) = lines.find(|(_, line)| !without_comment(line).is_empty())?;
+        let mut line = String::new();
+        while let Some(part) = without_comment(next).strip_suffix('\\') {
+            line.push_str(part);
+            next = lines.next().map_or("", |(_, next)| next);
         }
-        continues = goes_on;
-    }
-    lines.retain(|(_, line)| !line.trim().is_empty());
-    lines
+        Some((number, line + without_comment(next)))
+    })
 }
 
-fn read_line(line: &str, parts: &mut Parts) -> Result<(), String> {
-    let line = line.trim();
-    if !line.starts_with('-') {
-        parts.entries.push(requirement(line)?);
-        return Ok(());
-    }
-    let (option, value) = line.split_once([' ', '=', '\t']).unwrap_or((line, ""));
-    match option {
-        "-r" | "--requirement" => parts.includes.push(Include { path: value.trim().to_owned(), only_constrains: false }),
-        "-c" | "--constraint" => parts.includes.push(Include { path: value.trim().to_owned(), only_constrains: true }),
-        "-e" | "--editable" => parts.entries.push(requirement(value.trim())?),
-        option if OPTIONS.contains(&option) => {}
-        option => return Err(format!("{option} is no option of pip")),
-    }
-    Ok(())
+fn without_comment(line: &str) -> &str {
+    line[..word_with('#', line)].trim_end()
 }
 
-fn requirement(line: &str) -> Result<Entry, String> {
-    let (what, options) = line.split_once(" --").unwrap_or((line, ""));
-    let digests = options.split_whitespace().filter_map(|word| Digest::prefixed(word.rsplit('=').next()?));
-    let what = what.trim();
-    let entry = if is_place(what) { place(what) } else { named(what)? };
-    Ok(entry.with_hashes(digests).only_if(what.split_once(';').map(|(_, marker)| marker.trim())))
+/// The place of the first word that begins with `first`, or the end of the line.
+fn word_with(first: char, line: &str) -> usize {
+    let begins_word = |at: &usize| line[..*at].chars().next_back().is_none_or(char::is_whitespace);
+    line.match_indices(first).map(|(at, _)| at).find(begins_word).unwrap_or(line.len())
 }
 
-/// Whether a line begins with an address or a path, where names stand in others.
-fn is_place(what: &str) -> bool {
-    let first = what.split([' ', ';']).next().unwrap_or_default();
-    let is_archive = [".whl", ".zip", ".tar.gz", ".tar.bz2", ".tgz"].iter().any(|ending| first.ends_with(ending));
-    first.contains("://") || first.starts_with(['.', '/', '~']) || is_archive || (first.contains('/') && !first.contains('@'))
-}
-
-/// An address or path, with the name that `#egg=` or a wheel's file name gives.
-fn place(what: &str) -> Entry {
-    let place = what.split([' ', ';']).next().unwrap_or_default();
-    let (address, fragment) = place.split_once('#').unwrap_or((place, ""));
-    let egg = fragment.split('&').find_map(|part| part.strip_prefix("egg="));
-    let wheel = address.rsplit('/').next().filter(|file| file.rsplit('.').next() == Some("whl")).and_then(|file| {
-        let mut parts = file.split('-');
-        Some((parts.next()?, parts.next()?))
-    });
-    let entry = match (egg, wheel) {
-        (Some(egg), _) => Entry::new("pypi", egg.split(['[', '=', '>', '<']).next().unwrap_or(egg), None),
-        (None, Some((name, version))) => Entry::new("pypi", name, Some(version)),
-        (None, None) => Entry::default(),
-    };
-    let digest = fragment.split('&').filter_map(Digest::prefixed);
-    let (source, location) = match place.split_once("://") {
-        Some((scheme, _)) if is_repository(scheme) => (Source::Git, place),
-        Some(("file", _)) => (Source::Path, place),
-        Some(_) => (Source::Url, place),
-        None => (Source::Path, place.split_once('[').map_or(place, |(path, _)| path)),
-    };
-    entry.with(digest).from(source, Some(location))
-}
-
-fn is_repository(scheme: &str) -> bool {
-    ["git", "hg", "svn", "bzr"].iter().any(|tool| scheme == *tool || scheme.strip_prefix(tool).is_some_and(|rest| rest.starts_with('+')))
-}
-
-fn named(what: &str) -> Result<Entry, String> {
-    let name = what.split(|c: char| !(c.is_ascii_alphanumeric() || "._-".contains(c))).next().unwrap_or(what);
-    // The parser below panics at a name that ends with a dash.
-    PackageName::new(name.to_owned()).map_err(|_| format!("`{name}` is no name of a package"))?;
-    let requirement = Requirement::<Url>::from_str(what).map_err(|error| error.message.to_string())?;
-    let mut entry = match &requirement.version_or_url {
-        Some(VersionOrUrl::Url(url)) => {
-            let from = place(url.as_str());
-            Entry {
-                source: from.source,
-                location: from.location,
-                digests: from.digests,
-                ..Entry::new("pypi", name, from.version.as_deref())
+fn read_line(number: usize, line: &str, from_source: &mut BTreeSet<String>, markers: &mut Markers) -> Result<Vec<Met>, String> {
+    let (what, options) = line.split_at(word_with('-', line));
+    let options = options_in(options)?;
+    let hashes = || options.iter().filter(|(meaning, _)| *meaning == Meaning::Hash).map(|(_, hash)| hash);
+    let mut package = |what: &str| Met::at(number, requirement::parse(what, markers).and_then(|entry| entry.with_hashes(hashes())));
+    let mut all = vec![if what.trim().is_empty() { Met::Nothing } else { package(what) }];
+    for (meaning, value) in &options {
+        if matches!(meaning, Meaning::Include | Meaning::Constrain) && value.contains("://") {
+            all.push(Met::not_read(number, &format!("it includes {value}, which is not fetched")));
+        }
+        all.push(match meaning {
+            Meaning::Include | Meaning::Constrain if value.contains("${") => Met::not_read(number, VARIABLE),
+            Meaning::Include | Meaning::Constrain => {
+                Met::Include(Include { path: without_secrets(value), only_constrains: *meaning == Meaning::Constrain })
             }
-        }
-        Some(VersionOrUrl::VersionSpecifier(specifiers)) => match pinned(what) {
-            Some(version) => Entry::new("pypi", name, Some(version)),
-            None => Entry { constraint: Some(specifiers.to_string()), ..Entry::new("pypi", name, None) },
-        },
-        None => Entry { constraint: Some(String::new()), ..Entry::new("pypi", name, None) },
-    };
-    entry.marker = (requirement.marker != MarkerTree::TRUE).then(|| requirement.marker.try_to_string()).flatten();
-    Ok(entry)
+            // Without any sign of an address, it is a folder.
+            Meaning::Editable if !value.contains(['/', '@', '=', '.']) => package(&format!("./{value}")),
+            Meaning::Editable => package(value),
+            Meaning::Index => Met::Index(without_secrets(value)),
+            Meaning::NoBinary => {
+                from_source.extend(value.split(',').map(normal));
+                Met::Nothing
+            }
+            Meaning::Hash | Meaning::Setting | Meaning::Flag => Met::Nothing,
+        });
+    }
+    Ok(all)
 }
 
-/// The version of `name==version`, as it is written.
-fn pinned(what: &str) -> Option<&str> {
-    let specifiers = what.split(';').next()?.trim().trim_end_matches(')');
-    let (_, version) = specifiers.split_once("==")?;
-    let version = version.trim_start_matches('=').trim();
-    let is_only = !specifiers.contains([',', '<', '>', '~', '!']) && !version.contains(['*', ' ']);
-    is_only.then_some(version)
+/// Splits options as Python's `optparse` does: `-r file`, `-rfile`, `--requirement=file`, and abbreviations such as `--requirem file`.
+fn options_in(text: &str) -> Result<Vec<(Meaning, String)>, String> {
+    if text.len() > OPTIONS_BYTES_MAX {
+        return Err(format!("its options are too long; at most {OPTIONS_BYTES_MAX} bytes are read"));
+    }
+    let mut words = shlex::split(text).ok_or("one of its quotes is not closed")?.into_iter().peekable();
+    let mut options = Vec::new();
+    while let Some(word) = words.next() {
+        let (name, attached) = match word.split_at_checked(2) {
+            Some(("--", _)) => word.split_once('=').map_or((word.as_str(), None), |(name, value)| (name, Some(value))),
+            Some((name, value)) if name.starts_with('-') => (name, Some(value).filter(|value| !value.is_empty())),
+            _ => return Err("it has a word that belongs to no option".to_owned()),
+        };
+        let mut begun = OPTIONS.iter().filter(|(known, _)| known.starts_with(name));
+        let meaning = OPTIONS.iter().find(|(known, _)| *known == name).or_else(|| begun.next().filter(|_| begun.next().is_none()));
+        let (_, meaning) = meaning.ok_or_else(|| format!("{name:.30} is not an option of pip"))?;
+        let value = if *meaning == Meaning::Flag { Some(String::new()) } else { attached.map(str::to_owned).or_else(|| words.next()) };
+        let mut value = value.ok_or_else(|| format!("{name} lacks its value"))?;
+        // A marker, or the address after a name.
+        while let Some(more) = words.next_if(|word| *meaning == Meaning::Editable && !word.starts_with('-')) {
+            value.extend([" ", &more]);
+        }
+        options.push((*meaning, value));
+    }
+    Ok(options)
 }

@@ -5,17 +5,22 @@ use std::sync::Arc;
 
 use pep508_rs::pep440_rs::Version;
 use serde::Deserialize;
+use toml::Spanned;
 
 use super::{File, for_python, newest, normal, told_apart};
 use crate::installation::{Condition, Dependant, Dependants};
-use crate::{Entry, Source, from_toml};
+use crate::met::{Met, Parts};
+use crate::syntax::{Lines, check_version, from_toml};
+use crate::{Entry, Source};
 
 /// Most versions of one package that dependencies are followed to. With more, all of them count as installed.
 const VERSIONS_MAX: usize = 16;
 
 #[derive(Deserialize)]
 struct Lock {
-    #[serde(default)]
+    version: Option<u64>,
+    /// The first releases of uv called them distributions.
+    #[serde(default, alias = "distribution")]
     package: Vec<Package>,
     #[serde(rename = "requires-python")]
     python: Option<String>,
@@ -26,7 +31,7 @@ struct Lock {
 
 #[derive(Deserialize)]
 struct Package {
-    name: String,
+    name: Spanned<String>,
     version: Option<String>,
     source: Origin,
     sdist: Option<File>,
@@ -49,12 +54,16 @@ enum Origin {
     Virtual(String),
 }
 
-pub(crate) fn lock(text: &str) -> Result<Vec<Entry>, String> {
+pub(crate) fn lock(text: &str) -> Result<Parts, String> {
     let lock: Lock = from_toml(text)?;
+    check_version("version", lock.version, 1)?;
     let dependants = Arc::new(dependants(&lock));
-    let entries = lock.package.iter().map(entry).enumerate().map(|(number, (index, mut entry))| {
-        entry.installation.conditions.push(Condition::Required(Arc::clone(&dependants), number));
-        (index, entry)
+    let lines = Lines::of(text);
+    let entries = lock.package.iter().enumerate().map(|(number, package)| {
+        Met::at(lines.at(package.name.span().start), entry(package)).map(|mut entry| {
+            entry.installation.conditions.push(Condition::Required(Arc::clone(&dependants), number));
+            entry
+        })
     });
     Ok(for_python(told_apart(entries.collect()), lock.python.as_deref()))
 }
@@ -64,7 +73,7 @@ fn dependants(lock: &Lock) -> Dependants {
     let mut by_name: BTreeMap<String, Vec<usize>> = BTreeMap::new();
     let mut dependants = vec![Vec::new(); lock.package.len()];
     for (number, package) in lock.package.iter().enumerate() {
-        by_name.entry(normal(&package.name)).or_default().push(number);
+        by_name.entry(normal(package.name.get_ref())).or_default().push(number);
         // A member of the workspace can be installed by itself.
         if matches!(package.source, Origin::Editable(_) | Origin::Virtual(_)) {
             dependants[number].push(Dependant { package: None, marker: None });
@@ -95,18 +104,18 @@ fn dependencies(table: &toml::Table) -> impl Iterator<Item = &toml::Value> {
     lists.filter_map(toml::Value::as_array).flatten()
 }
 
-fn entry(package: &Package) -> (Option<String>, Entry) {
+fn entry(package: &Package) -> Result<Entry, String> {
     let files = || package.sdist.iter().chain(&package.wheels);
-    let mut entry = Entry::new("pypi", &package.name, package.version.as_deref()).with_files(files());
+    let mut entry = Entry::new("pypi", package.name.get_ref(), package.version.as_deref()).with_files(files())?;
     entry.published = newest(files().map(|file| file.uploaded.as_ref()));
-    match &package.source {
+    Ok(match &package.source {
         // A registry can be a folder of files.
-        Origin::Registry(folder) if !folder.contains("://") => (None, entry.from(Source::Path, Some(folder))),
-        Origin::Registry(index) => (Some(index.clone()), entry),
-        Origin::Git(address) => (None, entry.from(Source::Git, Some(address))),
-        Origin::Url(address) => (None, entry.from(Source::Url, Some(address))),
+        Origin::Registry(folder) if !folder.contains("://") => entry.from(Source::Path, Some(folder)),
+        Origin::Registry(index) => entry.of_index(Some(index)),
+        Origin::Git(address) => entry.from(Source::Git, Some(address)),
+        Origin::Url(address) => entry.from(Source::Url, Some(address)),
         Origin::Path(path) | Origin::Directory(path) | Origin::Editable(path) | Origin::Virtual(path) => {
-            (None, entry.from(Source::Path, Some(path)))
+            entry.from(Source::Path, Some(path))
         }
-    }
+    })
 }

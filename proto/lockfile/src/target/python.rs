@@ -10,7 +10,7 @@ use pep508_rs::{MarkerTree, MarkerTreeKind, MarkerValueString, MarkerWarningKind
 use super::platform::{Platform, System};
 
 /// Longest marker that is evaluated, in bytes. Longer ones count as true, because the work can grow exponentially.
-const MARKER_BYTES_MAX: usize = 500;
+pub(crate) const MARKER_BYTES_MAX: usize = 500;
 
 /// Highest third number of a version of Python that is reckoned with.
 const PATCH_MAX: u64 = 30;

@@ -5,7 +5,8 @@
 use std::time::Duration;
 
 use quorate_proto::{Purl, PurlPattern, Timestamp};
-use serde::{Deserialize, Serialize};
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer, Serialize};
 
 const DAY: Duration = Duration::from_hours(24);
 
@@ -52,11 +53,28 @@ pub enum Unknown {
 #[serde(deny_unknown_fields)]
 pub struct Exception {
     /// Their package URLs.
+    #[serde(deserialize_with = "pattern")]
     pub package: PurlPattern,
     /// The end of the exception.
+    #[serde(deserialize_with = "end")]
     pub until: Timestamp,
     /// Why they pass.
     pub reason: String,
+}
+
+fn pattern<'de, D: Deserializer<'de>>(deserializer: D) -> Result<PurlPattern, D::Error> {
+    PurlPattern::as_typed(&String::deserialize(deserializer)?).map_err(D::Error::custom)
+}
+
+/// Reads a time or a day, with or without quotes. A day counts to its end, and a time without an offset is in UTC.
+fn end<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Timestamp, D::Error> {
+    let text = match toml::Value::deserialize(deserializer)? {
+        toml::Value::String(text) => text,
+        toml::Value::Datetime(time) => time.to_string(),
+        _ => String::new(),
+    };
+    let time = ["", "Z", "T23:59:59Z"].into_iter().find_map(|rest| format!("{text}{rest}").parse().ok());
+    time.ok_or_else(|| D::Error::custom("expected a day such as 2027-01-31, or a time such as 2027-01-31T12:00:00Z"))
 }
 
 impl Default for GateRules {

@@ -1,32 +1,40 @@
 //! The arguments of `quorate affected`.
 
+use std::borrow::Cow;
 use std::path::PathBuf;
 
 use anyhow::ensure;
-use quorate_proto::{Digest, NodeId, Timestamp};
+use quorate_proto::{NodeId, Timestamp};
 use quorate_verify::release::Releases;
 use quorate_verify::session::Session;
 
-use super::listed;
 use crate::input::criteria::{Commit, Criteria, Registry, Span, ToolQuery};
+use crate::input::list::{self, List};
 use crate::input::moment::Moment;
+use crate::input::value::{self, Digits};
 
 /// An artifact is listed if all criteria hold, or if its build used one that is listed.
 #[derive(Debug, clap::Args)]
 #[command(group = clap::ArgGroup::new("criteria").required(true).multiple(true))]
 #[command(override_usage = "quorate affected [OPTIONS] <CRITERIA>...", next_help_heading = "Criteria (all must match)")]
 pub(crate) struct Args {
-    /// File that was used or produced by the build
-    #[arg(long, group = "criteria", value_name = "sha256:…", value_parser = crate::input::value::digest)]
-    pub(crate) digest: Option<Digest>,
+    /// File that a build used or produced, or its first digits
+    #[arg(long, group = "criteria", value_name = "sha256:…", value_parser = value::digits)]
+    pub(crate) digest: Option<Digits>,
     /// Package that was rebuilt, or used by the build, such as
     /// `click>=8,<9`. If repeated, one of them must match
     #[arg(long, group = "criteria", verbatim_doc_comment)]
     pub(crate) purl: Option<Vec<Releases>>,
-    /// One of the packages in this file: an OSV record, a lock file,
-    /// a bill of materials, or what a report of `audit` has refused
+    /// One of the packages in this list: OSV, CSV, pasted lines,
+    /// a lock file, or what a report of `audit` has refused
     #[arg(long, group = "criteria", value_name = "FILE", conflicts_with_all = ["purl", "digest"], verbatim_doc_comment)]
     pub(crate) list: Option<PathBuf>,
+    /// Registry of the packages for which the list names none
+    #[arg(long, value_name = "NAME", requires = "list", value_parser = list::registry)]
+    pub(crate) ecosystem: Option<Cow<'static, str>>,
+    /// What this advisory of your policy or of the log names
+    #[arg(long, group = "criteria", value_name = "ID")]
+    pub(crate) advisory: Option<String>,
     /// Source commit, in full
     #[arg(long, group = "criteria", value_name = "HEX")]
     pub(crate) commit: Option<Commit>,
@@ -37,7 +45,7 @@ pub(crate) struct Args {
     /// Registry that has the file, or that the build fetched from
     #[arg(long, group = "criteria", value_name = "HOST|URL")]
     pub(crate) registry: Option<Registry>,
-    /// File, digest or whole line in which the rebuilt file differs
+    /// File, digest or text in which the rebuilt file differs
     #[arg(long, group = "criteria", value_name = "TEXT")]
     pub(crate) difference: Option<String>,
     /// Published at this time or later, such as 2026-01-31, 12:00 or 7d
@@ -64,24 +72,35 @@ pub(crate) struct Args {
 }
 
 impl Args {
-    /// The criteria, with names, times and files resolved, and a note about what of a file nobody can ask about.
-    pub(super) fn criteria(&self, session: &Session) -> anyhow::Result<(Criteria, Option<String>)> {
+    /// Reads the file of `--list`.
+    pub(crate) fn listed(&self) -> anyhow::Result<Option<List>> {
+        self.list.as_ref().map(|path| List::read(std::slice::from_ref(path), self.ecosystem.as_ref())).transpose()
+    }
+
+    /// Whether nothing but a list says what is meant.
+    pub(crate) fn is_list_alone(&self, session: &Session) -> anyhow::Result<bool> {
+        let criteria = self.criteria(session)?;
+        Ok(criteria.to_query().is_empty() && criteria.tool.is_empty())
+    }
+
+    /// The criteria, with names and times resolved. What only a coordinator can resolve is left out.
+    pub(super) fn criteria(&self, session: &Session) -> anyhow::Result<Criteria> {
         let now = session.times.clock;
-        let (listed, left_out) = self.list.as_deref().map(listed::read).transpose()?.unwrap_or_default();
-        let criteria = Criteria {
-            digest: self.digest,
-            purl: self.purl.clone().unwrap_or(listed),
+        let difference = self.difference.as_deref().map(str::trim);
+        ensure!(difference.is_none_or(|text| text.contains(|c| c != '*')), "`--difference` needs a text");
+        Ok(Criteria {
+            purl: self.purl.clone().unwrap_or_default(),
             list: self.list.as_ref().map(|path| path.display().to_string()),
             commit: self.commit.clone(),
             tool: self.tool.clone().unwrap_or_default(),
             registry: self.registry.clone(),
-            difference: self.difference.as_deref().map(|text| text.trim().to_owned()),
+            difference: difference.map(|text| value::digest(text).map_or_else(|_| text.to_owned(), |digest| digest.to_string())),
             operator: self.operator.as_deref().map(|text| session.trust.operator(text)).transpose()?,
             node: self.node,
             finished: span("", self.since, self.until, now)?,
             published: span("published-", self.published_since, self.published_until, now)?,
-        };
-        Ok((criteria, left_out))
+            ..Criteria::default()
+        })
     }
 }
 

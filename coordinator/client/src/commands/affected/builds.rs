@@ -90,6 +90,7 @@ mod tests {
             artifact: artifact(name),
             state: State::Pending,
             result: AffectedResult {
+                source_package: None,
                 operator: key.operator_id(),
                 name: "operator".to_owned(),
                 node: key.node_id(),

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_proto::{ArtifactId, Digest, NodeId, OperatorId, Timestamp};
+use quorate_proto::{ArtifactId, Digest, NodeId, OperatorId, Purl, Timestamp};
 use quorate_report::text::count;
 use quorate_tally::State;
 use quorate_verify::session::Session;
@@ -63,6 +63,9 @@ pub(crate) struct AffectedResult {
     pub(crate) provenance: Option<Digest>,
     /// The parts of the evidence that matched.
     pub(crate) matches: BTreeSet<Match>,
+    /// The source package of Debian that was built.
+    #[serde(skip)]
+    pub(crate) source_package: Option<Purl>,
 }
 
 /// What a list may lack.
@@ -102,7 +105,7 @@ impl List {
     }
 
     /// The answer to a question about something that the coordinator does not know. Other errors are returned.
-    pub(super) fn of_unknown(session: &Session, error: QueryError) -> Result<Self, QueryError> {
+    pub(crate) fn of_unknown(session: &Session, error: QueryError) -> Result<Self, QueryError> {
         if !error.is_unknown() {
             return Err(error);
         }

@@ -73,6 +73,7 @@ impl List {
         let mut text = String::new();
         self.artifacts.iter().for_each(|affected| affected.print(&mut text, paint));
         let last = match self.artifacts.len() {
+            0 if self.gaps.are_any() => "no affected artifact was found, but the search is not complete: see the notes".to_owned(),
             0 => "the coordinator's index has no affected artifact".to_owned(),
             artifacts => format!("{} affected, by {}", count(artifacts, "artifact"), count(self.results(), "signed result")),
         };

@@ -49,9 +49,9 @@ impl<'a> Prover<'a> {
         Self { session, criteria, suspects, inventories: RefCell::default() }
     }
 
-    /// Verifies further results for a question that is answered.
-    pub(crate) fn of(session: &'a Session, list: &'a List) -> Self {
-        let affected = list.artifacts.iter().filter(|_| list.follows_builds);
+    /// Verifies further results for a question that is answered. A build may use the `cleared` files.
+    pub(crate) fn of(session: &'a Session, list: &'a List, cleared: &BTreeSet<Digest>) -> Self {
+        let affected = list.artifacts.iter().filter(|affected| list.follows_builds && !cleared.contains(&affected.artifact.digest));
         Self::new(session, &list.criteria, affected.map(|affected| affected.artifact.digest).collect())
     }
 
@@ -66,6 +66,16 @@ impl<'a> Prover<'a> {
             checked.push(self.check_row(artifact, *result, &assessment).await);
         }
         checked
+    }
+
+    /// Whether any result about an artifact matches.
+    pub(super) async fn finds_any(&self, artifact: &ArtifactId) -> anyhow::Result<bool> {
+        for statement in self.session.assess(artifact.clone()).await?.evidence.statements() {
+            if self.fetch(statement).await.is_ok_and(|beside| matches(self.criteria, statement, &beside).is_ok()) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     async fn check_row(&self, artifact: &ArtifactId, result: Digest, assessment: &Assessment) -> Result<Checked, RowFault> {
@@ -224,6 +234,7 @@ impl AffectedResult {
             class: result.outcome.class(),
             provenance: result.provenance,
             matches,
+            source_package: statement.result().source.as_ref().and_then(|source| source.uri.parse().ok()),
         }
     }
 }

@@ -4,8 +4,8 @@
 //! first, and an unknown one is an error.
 
 use futures::StreamExt as _;
-use quorate_proto::NodeId;
 use quorate_proto::version::{UnorderedError, VersionOrder, Versions, list_order};
+use quorate_proto::{Digest, NodeId};
 use quorate_report::text::plain;
 use quorate_verify::release::{Releases, ReleasesError, unqualified};
 use quorate_verify::server::{KnownAnswer, KnownKind, QUESTIONS_AT_ONCE, Server, ServerError};
@@ -42,6 +42,8 @@ pub(crate) enum QueryError {
     Name { kind: KnownKind, name: String, nearest: Vec<String> },
     #[error("the coordinator does not know version {version} of {kind} `{name}`, so nobody can say whether anything is affected")]
     Version { kind: KnownKind, name: String, version: String, known: Vec<String> },
+    #[error("the coordinator knows nothing of what was asked for, so nobody can say whether anything is affected: {0}")]
+    Nothing(String),
     #[error("the coordinator knows no result of node {0}")]
     Node(NodeId),
     #[error("the coordinator found nothing about `{0}`, and cannot say whether it knows this name: it is an older release")]
@@ -87,8 +89,27 @@ pub(super) async fn queries(server: &Server, criteria: &Criteria) -> Result<Quer
     queries.ask_any("tool", tools)?;
     let packages = look_up(server, KnownKind::Package, &criteria.purl, |releases| unqualified(&releases.package)).await?;
     let packages = packages.into_iter().map(|(releases, known)| queries.package(releases, known)).collect();
-    queries.ask_any("purl", packages)?;
+    let files = criteria.files.iter().map(|digest| ("digest", digest)).chain(criteria.members.iter().map(|digest| ("difference", digest)));
+    let files = files.flat_map(|(name, digest)| queries.list.iter().map(move |query| with_only(query, name, digest.to_string())));
+    let files: Vec<_> = files.collect();
+    match queries.ask_any("purl", packages) {
+        // The files are enough to ask about.
+        Err(error) if error.is_unknown() && !files.is_empty() => (queries.list, queries.unknown) = (files, true),
+        Ok(()) if criteria.purl.is_empty() && !files.is_empty() => queries.list = files,
+        asked => asked.map(|()| queries.list.extend(files))?,
+    }
+    if !criteria.with_part.is_empty() {
+        let of = |query: &Query, digest: &Digest| {
+            with_only(query, "digest", digest.to_string()).into_iter().filter(|it| it.0 != "difference").collect()
+        };
+        queries.list = queries.list.iter().flat_map(|query| criteria.with_part.iter().map(move |digest| of(query, digest))).collect();
+    }
     Ok(queries)
+}
+
+/// A query in which a parameter has this value, and no other.
+fn with_only(query: &Query, name: &'static str, value: String) -> Query {
+    query.iter().filter(|(other, _)| *other != name).cloned().chain([(name, value)]).collect()
 }
 
 /// Looks up what the coordinator knows about each name.

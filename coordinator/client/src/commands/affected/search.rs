@@ -9,11 +9,13 @@ use quorate_verify::server::{AffectedRow, QUESTIONS_AT_ONCE, Server, ServerError
 use quorate_verify::session::Session;
 
 use super::args::Args;
-use super::builds;
 use super::list::{Gaps, List};
+use super::listed::{self, NO_MEMBERS, Resolved};
 use super::proof::{NOT_COUNTED, Prover, does_not_hold};
 use super::query::{self, QueryError};
+use super::{builds, parts};
 use crate::input::criteria::Criteria;
+use crate::input::list;
 use crate::output::progress::try_map;
 
 /// Number of rows in a page.
@@ -24,11 +26,34 @@ const ROWS_READ_MAX: usize = 2_000_000;
 
 /// Queries the coordinator's index, and verifies every row.
 pub(crate) async fn ask(session: &Session, args: &Args) -> anyhow::Result<List> {
-    let (criteria, left_out) = args.criteria(session)?;
+    ask_about(session, args, args.listed()?.as_ref()).await
+}
+
+/// The same, with the file of `--list` read already.
+pub(crate) async fn ask_about(session: &Session, args: &Args, listed: Option<&list::List>) -> anyhow::Result<List> {
+    let Resolved { criteria, mut gaps } = listed::resolve(session, args, listed).await?;
     let follows_builds = !args.direct && criteria.are_about_files();
+    let mut list = verified(session, criteria.clone(), follows_builds).await?;
+    match criteria.difference.as_deref().filter(|_| list.artifacts.is_empty()) {
+        Some(digest) if digest.parse::<Digest>().is_ok() => gaps.push(format!("nothing was found by {digest}, but {NO_MEMBERS}")),
+        Some(text) => {
+            let (with_part, note) = parts::files_with(session, text).await?;
+            gaps.push(note);
+            if !with_part.is_empty() {
+                list = verified(session, Criteria { is_part: true, with_part, ..criteria }, follows_builds).await?;
+                // Other results about these files are not the coordinator's fault.
+                list.gaps.refused.remove(&does_not_hold("difference"));
+            }
+        }
+        None => {}
+    }
+    list.gaps.unknown |= !gaps.is_empty();
+    list.notes.extend(listed.into_iter().flat_map(|listed| listed.notes.clone()).chain(gaps));
+    Ok(list)
+}
+
+async fn verified(session: &Session, criteria: Criteria, follows_builds: bool) -> anyhow::Result<List> {
     let (rows, mut list) = find(session, criteria, follows_builds).await?;
-    list.gaps.unknown |= left_out.is_some();
-    list.notes.extend(left_out);
     let mut by_artifact: BTreeMap<ArtifactId, Vec<Digest>> = BTreeMap::new();
     for row in rows {
         by_artifact.entry(row.artifact).or_default().push(row.result);

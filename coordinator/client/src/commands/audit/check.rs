@@ -26,20 +26,16 @@ pub(crate) struct Candidates {
 impl Candidates {
     /// Looks up the files of an entry. Its digests decide, wherever it was to come from.
     pub(crate) async fn of(verifier: &Verifier, entry: &Entry) -> anyhow::Result<Self> {
-        Self::with(verifier, entry, entry.sha256()).await
-    }
-
-    /// Of the digests that the release does not have, `wanted` are looked up under all names.
-    async fn with(verifier: &Verifier, entry: &Entry, mut wanted: BTreeSet<Digest>) -> anyhow::Result<Self> {
         let digests = entry.sha256();
         let listed = match &entry.purl {
-            Some(purl) if purl.version().is_some() => verifier.files_of(purl).await?,
+            Some(purl) if purl.version().is_some() => verifier.files_meant_by(purl).await?,
             _ => Vec::new(),
         };
         let (mut meant, others): (Vec<_>, _) =
             listed.into_iter().partition(|artifact| digests.is_empty() || digests.contains(&artifact.digest));
-        wanted.retain(|digest| digests.contains(digest) && meant.iter().all(|artifact| artifact.digest != *digest));
-        let found = futures::stream::iter(wanted).map(|digest| verifier.file_with(digest)).buffered(DIGESTS_AT_ONCE);
+        // A digest that the release does not have may be that of a bad file with another name.
+        let listed: BTreeSet<_> = meant.iter().map(|artifact| artifact.digest).collect();
+        let found = futures::stream::iter(&digests - &listed).map(|digest| verifier.files_with(digest)).buffered(DIGESTS_AT_ONCE);
         meant.extend(found.try_collect::<Vec<_>>().await?.into_iter().flatten());
         Ok(Self { meant, others })
     }
@@ -50,20 +46,23 @@ pub(super) struct Checker<'a> {
     pub(super) verifier: &'a Verifier,
     pub(super) advisories: &'a Advisories,
     pub(super) target: &'a Target,
-    /// A package that lacks evidence is accepted if it was published until then.
-    pub(super) latest: Option<Timestamp>,
 }
 
 impl Checker<'_> {
-    /// Checks a package. `names` are those that its index lists.
-    pub(super) async fn check(&self, Item { file, entry }: &Item, names: &Names) -> anyhow::Result<Row> {
-        let Self { verifier, advisories, target, latest } = *self;
+    /// Checks a package, and says when it was published if the lock file or an operator knows. `names` are those that its index lists.
+    pub(super) async fn check(&self, Item { file, entry }: &Item, names: &Names) -> anyhow::Result<(Row, Option<Timestamp>)> {
+        let (row, published) = self.of_entry(file, entry, names).await?;
+        let Some(addressed) = entry.addressed().filter(|_| entry.sha256().is_empty()) else { return Ok((row, published)) };
+        Ok((row.or_addressed(self.of_entry(file, &addressed, names).await?.0), published))
+    }
+
+    async fn of_entry(&self, file: &str, entry: &Entry, names: &Names) -> anyhow::Result<(Row, Option<Timestamp>)> {
+        let Self { verifier, advisories, target } = *self;
         let unknown = Facts { policy: verifier.policy(), advisories, known: &[] };
-        let choice = unknown.choice(entry, target, names);
         if Row::outside(file, entry).is_some() {
-            return Ok(Row::of_choice(file, entry, unknown, &choice));
+            return Ok((Row::of_choice(file, entry, unknown, &unknown.choice(entry, target, names)), None));
         }
-        let Candidates { meant, others } = Candidates::with(verifier, entry, choice.installed).await?;
+        let Candidates { meant, others } = Candidates::of(verifier, entry).await?;
         let mut known = Vec::new();
         for artifact in meant {
             known.extend(verifier.conclusion(artifact).await?);
@@ -80,10 +79,7 @@ impl Checker<'_> {
             }
             row = row_of(&known);
         }
-        Ok(match latest {
-            Some(latest) => row.by_age(published, latest),
-            None => row,
-        })
+        Ok((row, published))
     }
 }
 

@@ -1,4 +1,4 @@
-//! Asks a Python index for the names of a release's files, which a list of hashes does not give.
+//! Asks a Python index for a release's files, whose names and times a list of hashes does not give.
 
 use std::path::Path;
 
@@ -23,11 +23,16 @@ impl Index {
         Ok(Self { http: Http::new()?, indexes: default_index(address, Path::new("python3")).await? })
     }
 
-    /// The files of a package's release, from the first index that has the project.
+    /// The names of the files of a package's release.
     pub(super) async fn names(&self, entry: &Entry) -> anyhow::Result<Names> {
+        Ok(self.files(entry).await?.iter().filter_map(|file| Some((file.sha256?, file.name.to_string()))).collect())
+    }
+
+    /// The files of a package's release, from the first index that has the project.
+    pub(super) async fn files(&self, entry: &Entry) -> anyhow::Result<Vec<PublishedFile>> {
         let name = entry.purl.as_ref().and_then(|purl| purl.name().parse::<ProjectName>().ok());
         let Some((name, version)) = name.zip(entry.version.as_ref().and_then(|version| version.parse().ok())) else {
-            return Ok(Names::new());
+            return Ok(Vec::new());
         };
         for index in self.indexes.all() {
             let asking = || format!("asking the index for the files of {name}");
@@ -37,11 +42,11 @@ impl Index {
                 answer => answer.with_context(asking)?,
             };
             let project = simple::parse(&body.bytes, &body.url).map_err(anyhow::Error::msg).with_context(asking)?;
-            let is_of_release = |file: &&PublishedFile| {
+            let is_of_release = |file: &PublishedFile| {
                 Distribution::parse(&file.name).is_some_and(|it| it.project == name.as_str() && it.version.eq(&version))
             };
-            return Ok(project.files.iter().filter(is_of_release).filter_map(|file| Some((file.sha256?, file.name.to_string()))).collect());
+            return Ok(project.files.into_iter().filter(is_of_release).collect());
         }
-        Ok(Names::new())
+        Ok(Vec::new())
     }
 }

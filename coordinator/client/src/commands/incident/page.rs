@@ -158,6 +158,9 @@ fn artifact(affected: &AffectedArtifact, decision: &Decision, proven: &BTreeSet<
             p { strong.break { (plain(&artifact.slot.package.to_string())) } " " span.kind { (affected.state.name()) } }
             p.detail { (plain(artifact.slot.file.as_str())) " · " code.break { (artifact.digest) } }
             @for reason in export::reasons(affected) { p.detail { (plain(&reason)) } }
+            @if decision.standing == Standing::Cleared && affected.state == quorate_tally::State::Compromised {
+                p.detail { "An advisory still blocks it. The notes of this report say how to end that." }
+            }
             @if !way.is_empty() { p.detail { "through " (plain(&way.join(" → "))) } }
             p.detail {
                 "proofs"

@@ -24,7 +24,7 @@ pub(super) enum Standing {
     Condemned,
     /// There are too few builds without it.
     Open,
-    /// Enough builds without it give the published file.
+    /// Enough builds without it give the published file, or it was affected only through files that are cleared.
     Cleared,
 }
 
@@ -53,7 +53,14 @@ impl Decision {
         gathered.claim = None;
         gathered.declarations.retain(|envelope| says_what_counts(envelope));
         let evidence = assess(&session.trust, Subject::Artifact(affected.artifact.clone()), &gathered, session.times).evidence;
-        let used: BTreeSet<Digest> = affected.results.iter().map(|result| result.result).collect();
+        // A result that is affected only through other files is not, once these are cleared.
+        let mut used = BTreeSet::new();
+        for result in &affected.results {
+            let through_builds = evidence.statement(&result.result).filter(|_| result.matches.iter().all(|it| it.criterion == "builds"));
+            if !matches!(through_builds, Some(statement) if prover.clears(statement).await) {
+                used.insert(result.result);
+            }
+        }
         let (mut without, mut provenances, mut undecided, mut doubtful) = (Vec::new(), BTreeSet::new(), 0, BTreeSet::new());
         for statement in evidence.statements().iter().filter(|statement| !used.contains(&statement.digest())) {
             if statement.result().is_of_ordered_commit() {
@@ -79,6 +86,8 @@ impl Decision {
         let standing = match by_builds.map(|step| step.state) {
             Some(State::Reproduced | State::Equivalent) => Standing::Cleared,
             Some(State::Suspect) => Standing::Condemned,
+            // Nothing that made it affected is left. Whether enough operators rebuilt it is not this incident's question.
+            _ if used.is_empty() => Standing::Cleared,
             _ => Standing::Open,
         };
         Ok(Self { standing, provenances, undecided, doubtful })
@@ -104,7 +113,7 @@ impl Standing {
         match self {
             Self::Condemned => "builds without it give another file",
             Self::Open => "too few builds without it",
-            Self::Cleared => "enough builds without it give the published file",
+            Self::Cleared => "builds without it give the published file, or it was built with cleared files",
         }
     }
 }

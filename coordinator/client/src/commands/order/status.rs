@@ -105,7 +105,8 @@ impl Progress {
             }
             for file in &release.files {
                 let state = format!("{:<15}", file.state.map_or("waiting", State::name));
-                let _ = writeln!(text, "  {state} {} of {}: {}", plain(file.file.as_str()), release.package, file.words());
+                let _ =
+                    writeln!(text, "  {state} {} of {}: {}", plain(file.file.as_str()), release.package, file.words(self.is_repeated()));
             }
         }
         text
@@ -113,10 +114,15 @@ impl Progress {
 }
 
 impl FileRow {
-    fn words(&self) -> String {
-        let older = self.results.saturating_sub(self.new);
-        let older = if older > 0 { format!(", {older} older than the order") } else { String::new() };
+    /// `is_repeated` says that only results of this very order count.
+    fn words(&self, is_repeated: bool) -> String {
+        let others = self.results.saturating_sub(self.new);
+        let (results, others) = match others {
+            0 => (self.results, String::new()),
+            _ if is_repeated => (self.new, format!(", and {others} not built for this order")),
+            _ => (self.results, format!(", {others} older than the order")),
+        };
         let committed = if self.committed > 0 { format!(", {} to come", self.committed) } else { String::new() };
-        format!("{}{older}{committed}", count(self.results, "result"))
+        format!("{}{others}{committed}", count(results, "result"))
     }
 }

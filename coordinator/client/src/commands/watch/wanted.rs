@@ -1,9 +1,8 @@
 //! The packages that are watched.
 
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-use quorate_lockfile::project::{self, Project};
 use quorate_proto::pattern::PurlPattern;
 use quorate_proto::{ArtifactId, Digest, Purl};
 use quorate_tally::Severity;
@@ -35,8 +34,8 @@ impl Wanted {
         if files.is_empty() {
             return Ok((wanted, Vec::new()));
         }
-        let open = |path: &Path| std::fs::read(path);
-        let Project { items, notes } = Project::of(project::open(files, &open)?, &open)?;
+        let project = quorate_projects::project(files, &[])?;
+        let (notes, items) = (project.unread(), project.items);
         for entry in items.into_iter().map(|item| item.entry) {
             wanted.digests.extend(entry.sha256());
             wanted.names.extend(entry.purl.as_ref().map(|purl| unqualified(&purl.without_version())));

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use quorate_report::text::{count, visible};
+use quorate_report::text::{code_span as code, count};
 
 use super::{operators, path, reasons};
 use crate::commands::affected::list::List;
@@ -31,27 +31,4 @@ pub(super) fn write(list: &List) -> String {
         let _ = writeln!(text, "| {package} | {file} | {digest} | {state} | {} | {} |", listed(&because), listed(&signers));
     }
     text
-}
-
-/// A code span, in which nothing has a meaning. Its fence is longer than any run of backticks in the text. A pipe would end the cell
-/// of a table, even in a code span.
-pub(super) fn code(text: &str) -> String {
-    let text = visible(text).replace('|', "\\u{7c}");
-    let longest = text.split(|c| c != '`').map(str::len).max().unwrap_or_default();
-    let fence = "`".repeat(longest + 1);
-    let space = if text.starts_with('`') || text.ends_with('`') || text.is_empty() { " " } else { "" };
-    format!("{fence}{space}{text}{space}{fence}")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn no_text_ends_its_code_span_or_its_cell() {
-        assert_eq!(code("flit-core"), "`flit-core`");
-        assert_eq!(code("a`b``c"), "```a`b``c```");
-        assert_eq!(code("`x`"), "`` `x` ``");
-        assert_eq!(code("a\\|b\n| c"), "`a\\\\u{7c}b\\n\\u{7c} c`");
-    }
 }

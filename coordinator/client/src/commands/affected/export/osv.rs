@@ -2,11 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use quorate_proto::Purl;
-use quorate_report::text::{count, json_line};
+use quorate_proto::{PackageType, Purl};
+use quorate_report::text::{code_span as code, count, json_line};
 use serde_json::{Value, json};
 
-use super::markdown::code;
 use super::{by_package, identifier, reasons, summary};
 use crate::commands::affected::list::{AffectedArtifact, List};
 
@@ -43,7 +42,8 @@ fn is_elsewhere(package: &Purl) -> bool {
 }
 
 fn package_entry(package: &Purl, artifacts: &[&AffectedArtifact]) -> Value {
-    let versions: BTreeSet<_> = artifacts.iter().filter_map(|affected| affected.artifact.slot.package.version()).collect();
+    let named: Vec<_> = artifacts.iter().map(|affected| as_named(affected)).collect();
+    let versions: BTreeSet<_> = named.iter().filter_map(|release| release.version()).collect();
     let file = |affected: &&AffectedArtifact| {
         let artifact = &affected.artifact;
         json!({
@@ -56,10 +56,18 @@ fn package_entry(package: &Purl, artifacts: &[&AffectedArtifact]) -> Value {
     };
     let files: Vec<_> = artifacts.iter().map(file).collect();
     let mut entry = json!({ "versions": versions, "database_specific": { "purl": package, "files": files } });
+    let package = named.first().map_or_else(|| package.clone(), |release| release.without_version());
     if let Some((ecosystem, name)) = package.to_osv() {
         entry["package"] = json!({ "ecosystem": ecosystem, "name": name, "purl": package });
     }
     entry
+}
+
+/// The release under the name that OSV has for it. That of a Debian package is its source package.
+fn as_named(affected: &AffectedArtifact) -> &Purl {
+    let own = &affected.artifact.slot.package;
+    let source = affected.results.iter().find_map(|result| result.source_package.as_ref());
+    source.filter(|_| own.kind() == Some(PackageType::Deb)).unwrap_or(own)
 }
 
 #[cfg(test)]

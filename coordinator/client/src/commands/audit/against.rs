@@ -1,0 +1,189 @@
+//! `quorate audit --against`: finds the releases of a list in dependency files. Needs neither a server nor a policy.
+
+use std::collections::HashMap;
+use std::num::NonZeroUsize;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use quorate_lockfile::project::{Item, ProjectError};
+use quorate_lockfile::{Entry, Source};
+use quorate_projects::File;
+use quorate_proto::version::Versions;
+use quorate_proto::{PackageType, Purl};
+use quorate_report::text::{Paint, count};
+use quorate_report::{Checked, Report, Row};
+
+use super::{Args, apply_baseline, conclude, files, installed_items};
+use crate::input::list::{List, Named, loose};
+use crate::output::answer::Answer;
+use crate::output::format::FormatName;
+
+/// Most files that are read at the same time. Each can take some hundred megabytes.
+const THREADS_MAX: usize = 4;
+
+/// Origins that a row names. The rest is counted.
+const ORIGINS_SHOWN_MAX: usize = 3;
+
+/// A list, by the names and digests in it.
+struct Index<'l> {
+    names: HashMap<String, Vec<&'l Named>>,
+    digests: HashMap<&'l str, &'l str>,
+}
+
+/// What some files have. Their other packages are only counted, so memory does not grow with the number of files.
+#[derive(Default)]
+struct Findings {
+    rows: Vec<Row>,
+    packages: usize,
+}
+
+pub(crate) fn run(args: &Args, format: FormatName, paint: Paint) -> anyhow::Result<Answer> {
+    let (format, files) = (format.of_audit()?, files(args)?);
+    let list = List::read(&args.against, None)?;
+    let index = Index::of(&list);
+    let mut findings = index.search(&files)?;
+    index.check(&installed_items(args)?, &mut findings);
+    let Findings { mut rows, packages } = findings;
+    anyhow::ensure!(packages > 0 || !rows.is_empty(), "no file names a package");
+    // Several files can include the same one.
+    rows.sort_by(|a, b| (&a.file, a.line, &a.package).cmp(&(&b.file, b.line, &b.package)));
+    rows.dedup();
+    rows.extend(list.unread.iter().filter_map(|item| Row::outside(&item.file, &item.entry)));
+    let mut notes = list.notes.clone();
+    if let Some((_, origin)) =
+        list.digests.first().filter(|_| !list.digests.iter().all(|(digest, _)| rows.iter().any(|row| row.reason.contains(digest))))
+    {
+        let digests = count(list.digests.len(), "digest");
+        let reason = format!("{digests} can only be compared with those that lock files pin, not with the files within packages");
+        // Beside names, digests only repeat what the names say.
+        if list.named.is_empty() {
+            rows.push(Row::unclear(origin, &Entry { name: Some(digests), ..Entry::default() }, reason));
+        } else {
+            notes.push(format!("the list's {reason}"));
+        }
+    }
+    apply_baseline(args, &mut rows)?;
+    let checked = Checked { files: files.len() + args.installed.len(), packages, listed: list.named.len() + list.digests.len() };
+    let report = Report::against_list(rows, checked);
+    Ok(Answer { stdout: report.render(format, paint), exit: conclude(args, &report)?, notes })
+}
+
+impl<'l> Index<'l> {
+    fn of(list: &'l List) -> Self {
+        let mut names: HashMap<_, Vec<_>> = HashMap::new();
+        for named in &list.named {
+            names.entry(loose(&named.name)).or_insert_with(|| Vec::with_capacity(1)).push(named);
+        }
+        Self { names, digests: list.digests.iter().map(|(digest, origin)| (digest.as_str(), &**origin)).collect() }
+    }
+
+    fn search(&self, files: &[File]) -> Result<Findings, ProjectError> {
+        let next = AtomicUsize::new(0);
+        let work = || {
+            let mut findings = Findings::default();
+            while let Some(file) = files.get(next.fetch_add(1, Ordering::Relaxed)) {
+                self.check(&file.items()?, &mut findings);
+            }
+            Ok(findings)
+        };
+        let threads = std::thread::available_parallelism().map_or(1, NonZeroUsize::get).min(THREADS_MAX);
+        std::thread::scope(|scope| {
+            let workers: Vec<_> = (0..threads).map(|_| scope.spawn(work)).collect();
+            workers.into_iter().try_fold(Findings::default(), |mut all, worker| {
+                let found: Findings = worker.join().expect("readers do not panic")?;
+                all.rows.extend(found.rows);
+                Ok(Findings { packages: all.packages + found.packages, ..all })
+            })
+        })
+    }
+
+    fn check(&self, items: &[Item], findings: &mut Findings) {
+        for Item { file, entry } in items.iter().filter(|item| !item.entry.gomod_only) {
+            if entry.unread.is_some() {
+                findings.rows.extend(Row::outside(file, entry));
+                continue;
+            }
+            findings.packages += 1;
+            let pinned = entry.digests.iter().find_map(|digest| self.digests.get_key_value(digest.as_str()));
+            let pinned = pinned.map(|(digest, origin)| Row::listed(file, entry, format!("{origin} has its digest {digest}")));
+            let rows = [pinned, self.row(file, entry), entry.addressed().and_then(|addressed| self.row(file, &addressed))];
+            findings.rows.extend(rows.into_iter().flatten().rev().max_by_key(|row| row.outcome));
+        }
+    }
+
+    /// The finding about a package, by its name. A folder of this machine is the user's own.
+    fn row(&self, file: &str, entry: &Entry) -> Option<Row> {
+        let (mut certain, mut possible) = (Vec::new(), Vec::new());
+        let spellings = [entry.purl.as_ref(), entry.source_package.as_ref()].into_iter().flatten();
+        let spellings = spellings.map(|purl| (name_of(purl), Some(purl), purl.version()));
+        let bare = entry.name.clone().filter(|_| entry.purl.is_none()).map(|name| (name, None, entry.version.as_deref()));
+        for (name, purl, version) in spellings.chain(bare).filter(|_| entry.source != Some(Source::Path)) {
+            let all = self.names.get(&loose(&name)).into_iter().flatten();
+            for named in all.filter(|named| purl.is_none_or(|purl| is_of(named, purl, &name))) {
+                match has(named, purl, version, entry.constraint.as_deref()) {
+                    Some(true) if purl.is_some() && !matches!(entry.source, Some(Source::Git | Source::Url)) => certain.push(*named),
+                    Some(false) => {}
+                    Some(true) | None => possible.push(*named),
+                }
+            }
+        }
+        if !certain.is_empty() {
+            return Some(Row::listed(file, entry, origins(&certain)));
+        }
+        let doubt = match (possible.first()?.versions.as_ref(), entry.source) {
+            (_, Some(Source::Git | Source::Url)) => "it comes from no registry",
+            _ if entry.purl.is_none() => "it has no package URL",
+            _ if entry.version.is_none() => "the file pins no version",
+            (None, _) => "the list does not say which versions",
+            (Some(_), _) => "the versions cannot be compared",
+        };
+        Some(Row::unclear(file, entry, format!("{}, but {doubt}", origins(&possible))))
+    }
+}
+
+/// The name as lists write it. dpkg does not say which distribution a package is from.
+fn name_of(purl: &Purl) -> String {
+    let namespace = purl.namespace();
+    if namespace.is_empty() || purl.kind() == Some(PackageType::Deb) {
+        purl.name().to_owned()
+    } else {
+        format!("{namespace}/{}", purl.name())
+    }
+}
+
+/// Whether an entry with a similar name is about this package. Only PyPI and crates.io take `-` and `_` for the same.
+fn is_of(named: &Named, purl: &Purl, name: &str) -> bool {
+    let is_same = match purl.kind() {
+        Some(kind @ PackageType::Pypi) => kind.purl(&named.name, None).is_ok_and(|listed| listed.name() == name),
+        Some(PackageType::Cargo) => named.name.replace('_', "-").eq_ignore_ascii_case(&name.replace('_', "-")),
+        Some(PackageType::Npm | PackageType::Deb) | None => named.name.eq_ignore_ascii_case(name),
+    };
+    is_same && named.registry.as_deref().is_none_or(|registry| registry == purl.package_type())
+}
+
+/// Whether an entry has this version, or a version within the constraint. `None` if nobody can say.
+fn has(named: &Named, purl: Option<&Purl>, version: Option<&str>, constraint: Option<&str>) -> Option<bool> {
+    let order = purl.and_then(Purl::version_order);
+    // Lists leave out build metadata, such as Go's `+incompatible`.
+    let is_build = |purl: &Purl| matches!(purl.package_type(), "npm" | "cargo" | "golang");
+    let bare = |version: &str| version.split('+').next().filter(|_| purl.is_some_and(is_build)).unwrap_or(version).to_owned();
+    match (named.versions.as_ref()?, version) {
+        (Versions::Any, _) => Some(true),
+        (Versions::One(listed), Some(version)) => Versions::One(bare(listed)).check(order, &bare(version)).ok(),
+        (range, Some(version)) => range.check(order, version).ok(),
+        (Versions::One(listed), None) => constraint?.parse::<Versions>().ok()?.check(order, listed).ok().filter(|is_allowed| !is_allowed),
+        (Versions::Range(_), None) => None,
+    }
+}
+
+/// `MAL-1 has every version, bad.csv:7 has 1.0.0`.
+fn origins(all: &[&Named]) -> String {
+    let said = |named: &&Named| match &named.versions {
+        None => format!("{} has its name", named.origin),
+        Some(Versions::Any) => format!("{} has every version", named.origin),
+        Some(versions) => format!("{} has {}", named.origin, versions.to_string().trim_start_matches('@')),
+    };
+    let mut all: Vec<_> = all.iter().map(said).collect();
+    all.dedup();
+    let more = all.split_off(all.len().min(ORIGINS_SHOWN_MAX));
+    all.join(", ") + &if more.is_empty() { String::new() } else { format!(", and {} more", more.len()) }
+}

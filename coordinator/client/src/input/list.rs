@@ -1,0 +1,245 @@
+//! Lists of bad releases, as they are published. Implements `docs/spec/lists.md`.
+//!
+//! Each line, row and record ends as an entry, as something known to name nothing, or in [`List::unread`].
+
+mod json;
+mod line;
+mod osv;
+mod table;
+
+use std::borrow::Cow;
+use std::fs::File;
+use std::io::{self, BufReader, Read};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use anyhow::{Context as _, bail, ensure};
+use quorate_lockfile::project::{self, Item};
+use quorate_lockfile::{FILE_BYTES_MAX, Format, Source, decode};
+use quorate_proto::version::Versions;
+use quorate_proto::{PackageType, Purl};
+use quorate_report::Row;
+use quorate_report::text::count;
+use quorate_verify::release::Releases;
+
+pub(crate) use line::registry;
+
+/// Longest file, in bytes. A zip file may be longer, and each of its members as long as a dependency file.
+const LIST_BYTES_MAX: usize = 128 << 20;
+
+/// Most bytes that are unpacked of a zip file.
+const UNPACKED_BYTES_MAX: usize = 4 << 30;
+
+/// Most releases, ranges, digests and faults of all lists together.
+const ENTRIES_MAX: usize = 2_000_000;
+
+/// What some lists name.
+#[derive(Debug, Default)]
+pub(crate) struct List {
+    pub(crate) named: Vec<Named>,
+    /// Digests such as `sha256:…`, each with its origin.
+    pub(crate) digests: Vec<(String, Arc<str>)>,
+    /// What may name a release, and was not understood.
+    pub(crate) unread: Vec<Item>,
+    pub(crate) notes: Vec<String>,
+    /// Whether some entries are those of OSV records.
+    pub(crate) has_records: bool,
+    withdrawn: usize,
+    /// Files of folders and zip files that cannot be lists.
+    others: usize,
+}
+
+/// Releases of one package.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Named {
+    /// The type of its package URL. `None` if the list does not say.
+    pub(crate) registry: Option<Cow<'static, str>>,
+    /// With `/` after a scope or group, and without Debian's distribution.
+    pub(crate) name: Arc<str>,
+    /// One version, one range, or all. `None` if the list does not say which.
+    pub(crate) versions: Option<Versions>,
+    /// The id of an advisory, or a file and line.
+    pub(crate) origin: Arc<str>,
+}
+
+impl List {
+    /// Reads files, folders and zip files. `-` is the standard input. `registry` is that of entries which name none.
+    pub(crate) fn read(paths: &[PathBuf], registry: Option<&Cow<'static, str>>) -> anyhow::Result<Self> {
+        let mut list = Self::default();
+        for path in paths {
+            let (entries, faults) = (list.named.len() + list.digests.len(), list.unread.len());
+            if path.is_dir() { list.folder(path) } else { list.file(path) }.with_context(|| format!("reading `{}`", path.display()))?;
+            let why =
+                list.unread.get(faults).map(|first| format!("; {}: {}", first.place(), first.entry.unread.as_deref().unwrap_or_default()));
+            let why = why.or_else(|| (list.withdrawn > 0).then(|| "; its records are withdrawn".to_owned())).unwrap_or_default();
+            ensure!(list.named.len() + list.digests.len() > entries, "`{}` names no release{why}", path.display());
+        }
+        for named in list.named.iter_mut().filter(|named| named.registry.is_none()) {
+            named.registry = registry.cloned();
+        }
+        for (number, noun, why) in
+            [(list.withdrawn, "record", "withdrawn"), (list.others, "file", "not JSON, YAML, CSV or a list in a text")]
+        {
+            list.notes.extend((number > 0).then(|| format!("{} left out of the list: {why}", count(number, noun))));
+        }
+        Ok(list)
+    }
+
+    fn file(&mut self, path: &Path) -> anyhow::Result<()> {
+        if path == Path::new("-") {
+            return self.bytes(path, &limited(io::stdin(), LIST_BYTES_MAX)?);
+        }
+        let file = File::open(path)?;
+        let facts = file.metadata()?;
+        if facts.is_file() && is_zip(path) {
+            return self.zip(path, file);
+        }
+        ensure!(facts.len() <= LIST_BYTES_MAX as u64, "it has {} bytes; at most {LIST_BYTES_MAX} are read: split it", facts.len());
+        self.bytes(path, &limited(file, LIST_BYTES_MAX)?)
+    }
+
+    fn folder(&mut self, folder: &Path) -> anyhow::Result<()> {
+        for entry in ignore::WalkBuilder::new(folder).standard_filters(false).hidden(true).follow_links(true).build() {
+            let path = entry?.into_path();
+            if !path.is_dir() {
+                self.part(&path, |list| if path.is_file() { list.file(&path) } else { bail!("it is not a regular file") })?;
+            }
+        }
+        Ok(())
+    }
+
+    fn zip(&mut self, path: &Path, file: File) -> anyhow::Result<()> {
+        let (mut archive, mut unpacked) = (zip::ZipArchive::new(BufReader::new(file))?, 0);
+        for number in 0..archive.len() {
+            let member = archive.by_index(number)?;
+            let name = String::from_utf8_lossy(member.name_raw()).into_owned();
+            if !member.is_dir() && !name.starts_with("__MACOSX/") && !name.split('/').any(|part| part.starts_with('.') && part != ".") {
+                let path = path.join(name.trim_start_matches('/'));
+                self.part(&path, |list| {
+                    ensure!(member.size() <= FILE_BYTES_MAX as u64, "it is too long; at most {FILE_BYTES_MAX} bytes are read");
+                    let bytes = limited(member, FILE_BYTES_MAX);
+                    unpacked += bytes.as_ref().map_or(FILE_BYTES_MAX, Vec::len);
+                    list.bytes(&path, &bytes?)
+                })?;
+            }
+            ensure!(unpacked <= UNPACKED_BYTES_MAX, "it is too large; at most {UNPACKED_BYTES_MAX} bytes are unpacked");
+        }
+        Ok(())
+    }
+
+    /// Reads one file of many. If it is damaged, the others still count.
+    fn part(&mut self, path: &Path, read: impl FnOnce(&mut Self) -> anyhow::Result<()>) -> anyhow::Result<()> {
+        let is_list = ["json", "jsonl", "ndjson", "yaml", "yml", "csv", "tsv", "txt", "zip"].contains(&extension(path).as_str());
+        let is_about_itself = path.file_stem().is_some_and(|stem| ["readme", "license"].iter().any(|name| stem.eq_ignore_ascii_case(name)));
+        // A repository of advisories has dependencies of its own.
+        if !is_list || is_about_itself || quorate_projects::is_dependency_file(path) {
+            self.others += 1;
+        } else if let Err(error) = read(self) {
+            self.unread.push(Item::unread(path, Some(1), format!("{error:#}")));
+        }
+        self.check_size()
+    }
+
+    fn bytes(&mut self, path: &Path, bytes: &[u8]) -> anyhow::Result<()> {
+        let text = decode(bytes).context("it is not a text: save a spreadsheet as CSV, and unpack any archive but a zip file")?;
+        let is_yaml = ["yaml", "yml"].contains(&extension(path).as_str()) || text.lines().any(|line| line.starts_with("affected:"));
+        if json::is_json(&text) {
+            if !json::read(self, path, &text)? {
+                self.dependencies(path, bytes)?;
+            }
+        } else if is_dependency_file(path, &text) {
+            self.dependencies(path, bytes)?;
+        } else if is_yaml {
+            osv::read_yaml(self, path, &text)?;
+        } else {
+            table::read(self, path, &text)?;
+        }
+        self.check_size()
+    }
+
+    /// Reads a lock file or a bill of materials as a list of its releases.
+    fn dependencies(&mut self, path: &Path, bytes: &[u8]) -> anyhow::Result<()> {
+        for item in project::installation(path.to_owned(), project::parse(path, bytes)?, &quorate_projects::open)? {
+            match (&item.entry.purl, Row::outside(&item.file, &item.entry)) {
+                // The project itself.
+                _ if item.entry.source == Some(Source::Path) => {}
+                (Some(purl), _) if purl.version().is_some() => self.named.push(Named::of(&Releases::from(purl), item.place().into())),
+                _ if item.entry.unread.is_some() => self.unread.push(item),
+                (_, row) => {
+                    let reason =
+                        row.map_or_else(|| "the file pins no version".to_owned(), |row| format!("{} ({})", row.package, row.reason));
+                    self.unread.push(Item::unread(Path::new(&item.file), item.entry.line, reason));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn not_read(&mut self, path: &Path, line: usize, reason: &str) {
+        self.unread.push(Item::unread(path, Some(line), quorate_lockfile::without_secrets(reason)));
+    }
+
+    fn check_size(&self) -> anyhow::Result<()> {
+        let entries = self.named.len() + self.digests.len() + 4 * self.unread.len();
+        ensure!(entries <= ENTRIES_MAX, "the list is too long; at most {ENTRIES_MAX} entries are read: split it");
+        Ok(())
+    }
+}
+
+impl Named {
+    fn of(Releases { package, versions }: &Releases, origin: Arc<str>) -> Self {
+        let namespace = Some(package.namespace()).filter(|namespace| !namespace.is_empty() && package.kind() != Some(PackageType::Deb));
+        let name = namespace.map_or_else(|| package.name().into(), |namespace| format!("{namespace}/{}", package.name()).into());
+        let registry = registry(package.package_type()).ok().unwrap_or_else(|| package.package_type().to_owned().into());
+        Self { registry: Some(registry), name, versions: Some(versions.clone()), origin }
+    }
+
+    /// The releases that it may mean: those of its registry, or of every one.
+    pub(crate) fn releases(&self) -> Vec<Releases> {
+        let own = self.registry.as_deref().map(|registry| vec![PackageType::from_name(registry).map_or(registry, |kind| kind.path())]);
+        let paths = own.unwrap_or_else(|| PackageType::ALL.map(PackageType::path).into());
+        let packages = paths.into_iter().filter_map(|path| Purl::of(path, &self.name, None).ok());
+        packages.map(|package| Releases { package, versions: self.versions.clone().unwrap_or_default() }).collect()
+    }
+
+    /// One entry for each of its versions and ranges.
+    fn each(self) -> Vec<Self> {
+        let Some(versions) = &self.versions else { return vec![self] };
+        versions.alternatives().into_iter().map(|one| Self { versions: Some(one), ..self.clone() }).collect()
+    }
+}
+
+/// A name without what some registries ignore: letter case, and the difference between `-`, `_` and `.`.
+pub(crate) fn loose(name: &str) -> String {
+    name.chars().filter(|c| !"-_.".contains(*c)).map(|c| c.to_ascii_lowercase()).collect()
+}
+
+/// Whether a text is a dependency file. Pasted lines can look like requirements or like the output of dpkg, so these need a sign.
+fn is_dependency_file(path: &Path, text: &str) -> bool {
+    let options = ["-r", "-c", "-e", "--hash", "--index-url"];
+    match Format::of(&path.to_string_lossy(), text) {
+        Format::Requirements => {
+            quorate_projects::is_dependency_file(path) || text.split([' ', '=', '\n']).any(|word| options.contains(&word))
+        }
+        Format::DpkgQuery | Format::PipList | Format::NpmLock => false,
+        _ => true,
+    }
+}
+
+fn is_zip(path: &Path) -> bool {
+    let mut start = [0; 4];
+    File::open(path).and_then(|mut file| file.read_exact(&mut start)).is_ok()
+        && matches!(&start, b"PK\x03\x04" | b"PK\x05\x06")
+        && extension(path) != "xlsx"
+}
+
+fn extension(path: &Path) -> String {
+    path.extension().unwrap_or_default().to_string_lossy().to_ascii_lowercase()
+}
+
+fn limited(source: impl Read, bytes_max: usize) -> anyhow::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    source.take(bytes_max as u64 + 1).read_to_end(&mut bytes)?;
+    ensure!(bytes.len() <= bytes_max, "it is too long; at most {bytes_max} bytes are read: split it");
+    Ok(bytes)
+}

@@ -1,0 +1,114 @@
+//! Finds and opens the dependency files that people name, and those of their folders.
+//!
+//! In scope: the search, the limit on a file's size, and that every file which is found ends as items.
+//! Out of scope: the formats, which are those of [`quorate_lockfile`].
+
+mod names;
+mod search;
+
+use std::io::{self, Read as _};
+use std::path::{Path, PathBuf};
+
+use quorate_lockfile::project::{self, Item, Project, ProjectError};
+use quorate_lockfile::{FILE_BYTES_MAX, Reading, Unreadable};
+
+pub use search::{SearchError, find};
+
+/// A dependency file.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct File {
+    /// Its path.
+    pub path: PathBuf,
+    origin: Origin,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Origin {
+    /// The user named it. If it cannot be read, the command fails.
+    Named,
+    /// It is in a folder that the user named. If it cannot be read, it becomes an item that says so.
+    Found,
+    /// It has dependencies, but is known not to tell which releases are installed.
+    Unreadable(&'static str),
+}
+
+/// Why the files of a project could not be read.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// The search failed.
+    #[error(transparent)]
+    Search(#[from] SearchError),
+    /// A file that the user named is of no use.
+    #[error(transparent)]
+    Project(#[from] ProjectError),
+}
+
+/// Reads these files and the dependency files of these folders, or of the current one. `excluded` has patterns of `.gitignore`.
+pub fn project(paths: &[PathBuf], excluded: &[String]) -> Result<Project, Error> {
+    let items = find(paths, excluded)?.iter().map(File::items).collect::<Result<Vec<_>, _>>()?;
+    Ok(items.into_iter().flatten().collect())
+}
+
+/// Whether a path has the name of a dependency file.
+pub fn is_dependency_file(path: &Path) -> bool {
+    names::kind(path).is_some()
+}
+
+/// Reads a dependency file, after a look at its size. Of a pipe or device, one byte more than the limit is read.
+pub fn open(path: &Path) -> io::Result<Vec<u8>> {
+    let file = std::fs::File::open(path)?;
+    let size = usize::try_from(file.metadata()?.len()).unwrap_or(usize::MAX);
+    if size > FILE_BYTES_MAX {
+        return Err(io::Error::new(io::ErrorKind::FileTooLarge, format!("it {}", Unreadable::TooLong { got: size })));
+    }
+    let mut bytes = Vec::with_capacity(size + 1);
+    file.take(FILE_BYTES_MAX as u64 + 1).read_to_end(&mut bytes)?;
+    Ok(bytes)
+}
+
+/// Opens a file that the user did not name. A pipe or terminal would keep the command waiting.
+fn open_regular(path: &Path) -> io::Result<Vec<u8>> {
+    if std::fs::metadata(path)?.is_file() { open(path) } else { Err(io::Error::other("it is not a regular file")) }
+}
+
+impl File {
+    /// What the file itself says. `None` if it is known not to tell which releases are installed.
+    pub fn reading(&self) -> Result<Option<Reading>, ProjectError> {
+        let bytes = match self.origin {
+            Origin::Named => open(&self.path),
+            Origin::Found => open_regular(&self.path),
+            Origin::Unreadable(_) => return Ok(None),
+        };
+        project::parse(&self.path, &bytes.map_err(|source| ProjectError::Io { path: self.path.clone(), source })?).map(Some)
+    }
+
+    /// The packages of the file and of those that it includes, and all that was not read.
+    pub fn items(&self) -> Result<Vec<Item>, ProjectError> {
+        let items =
+            self.reading().and_then(|reading| reading.map(|it| project::installation(self.path.clone(), it, &open_regular)).transpose());
+        match (items, self.origin) {
+            (_, Origin::Unreadable(reason)) => Ok(vec![Item::unread(&self.path, Some(1), reason.to_owned())]),
+            (Err(error), Origin::Found) => Ok(vec![Item::unread(&self.path, None, self.reason(&error))]),
+            (Ok(Some(items)), Origin::Found) if self.path.ends_with("go.mod") => Ok(self.without_sums(items)),
+            (items, _) => items.map(Option::unwrap_or_default),
+        }
+    }
+
+    /// Leaves out the modules of a `go.mod` that the `go.sum` beside it has: only that tells which of them are downloaded.
+    fn without_sums(&self, mut items: Vec<Item>) -> Vec<Item> {
+        let sums = Self { path: self.path.with_file_name("go.sum"), origin: Origin::Found }.items().unwrap_or_default();
+        let summed: std::collections::HashSet<_> = sums.into_iter().filter_map(|item| item.entry.purl).collect();
+        items.retain(|item| item.entry.purl.as_ref().is_none_or(|purl| !summed.contains(purl)));
+        items
+    }
+
+    fn reason(&self, error: &ProjectError) -> String {
+        match error {
+            ProjectError::Unreadable { path, source } if *path == self.path => format!("it {source}"),
+            ProjectError::Io { path, source } if *path == self.path => source.to_string(),
+            ProjectError::Unreadable { source, .. } => format!("{error} {source}"),
+            ProjectError::Io { source, .. } => format!("{error}: {source}"),
+            other => other.to_string(),
+        }
+    }
+}

@@ -1,0 +1,71 @@
+//! What a file is, by its name. Pure.
+
+use std::path::Path;
+
+/// The package managers whose manifests need a lock file in their folder or above it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Family {
+    Python,
+    Npm,
+    Cargo,
+    Gradle,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Kind {
+    /// A file that can be read.
+    Lock(Option<Family>),
+    /// Names dependencies without versions, if it has one of these texts.
+    Manifest(Family, &'static [&'static str]),
+    /// A dependency file of a format that cannot be read.
+    Foreign,
+}
+
+/// Lock files of other package managers, and manifests that have none.
+const FOREIGN: [&str; 15] = [
+    "bun.lockb",
+    "deno.lock",
+    "shrinkwrap.yaml",
+    "pom.xml",
+    "gemfile.lock",
+    "composer.lock",
+    "packages.lock.json",
+    "conda-lock.yml",
+    "pixi.lock",
+    "mix.lock",
+    "pubspec.lock",
+    "podfile.lock",
+    "package.resolved",
+    "conan.lock",
+    "renv.lock",
+];
+
+/// The kind of the file at this path. `None` if it is not a dependency file.
+pub(crate) fn kind(path: &Path) -> Option<Kind> {
+    let name = path.file_name()?.to_string_lossy().to_ascii_lowercase();
+    let ends = |endings: &[&str]| endings.iter().any(|ending| name.ends_with(ending));
+    let is_in_requirements = path.parent().is_some_and(|folder| folder.ends_with("requirements"));
+    Some(match name.as_str() {
+        "cargo.lock" => Kind::Lock(Some(Family::Cargo)),
+        "uv.lock" | "poetry.lock" | "pdm.lock" | "pipfile.lock" => Kind::Lock(Some(Family::Python)),
+        _ if (name.starts_with("pylock.") && ends(&[".toml"])) || ends(&[".py.lock"]) => Kind::Lock(Some(Family::Python)),
+        _ if (name.contains("requirements") || is_in_requirements) && ends(&[".txt", ".lock"]) => Kind::Lock(Some(Family::Python)),
+        "package-lock.json" | "npm-shrinkwrap.json" | "yarn.lock" | "pnpm-lock.yaml" | "bun.lock" => Kind::Lock(Some(Family::Npm)),
+        _ if ends(&[".lockfile"]) => Kind::Lock(Some(Family::Gradle)),
+        "go.mod" | "go.sum" | "bom.json" | "bom.xml" | "sbom.json" => Kind::Lock(None),
+        _ if ends(&[".cdx.json", ".cdx.xml", ".spdx.json", ".spdx"]) => Kind::Lock(None),
+        "package.json" => Kind::Manifest(Family::Npm, &["ependencies\":{\""]),
+        "cargo.toml" => Kind::Manifest(Family::Cargo, &["dependencies]", "dependencies."]),
+        "pyproject.toml" => Kind::Manifest(Family::Python, &["dependencies=[\"", "dependencies=['", "dependencies=[#", "dependencies]"]),
+        "pipfile" => Kind::Manifest(Family::Python, &["packages]"]),
+        "setup.py" | "setup.cfg" => Kind::Manifest(Family::Python, &["install_requires"]),
+        "build.gradle" | "build.gradle.kts" => Kind::Manifest(Family::Gradle, &["dependencies{"]),
+        name if FOREIGN.contains(&name) => Kind::Foreign,
+        _ => return None,
+    })
+}
+
+/// Whether a folder holds installed packages or a history. Nothing is installed from the lock files in it.
+pub(crate) fn is_no_project(folder: &Path) -> bool {
+    [".git", "node_modules", "site-packages", "dist-packages"].iter().any(|name| folder.ends_with(name))
+}

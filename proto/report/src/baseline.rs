@@ -1,0 +1,95 @@
+//! Accepts what an earlier report already had.
+
+use std::collections::BTreeSet;
+
+use serde::Deserialize;
+use serde::de::Error as _;
+
+use crate::report::SCHEMA_VERSION;
+use crate::row::{NOT_READ, Outcome, Row};
+
+/// What an earlier report had, as far as it matters here.
+#[derive(Deserialize)]
+struct Baseline {
+    packages: Vec<Row>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Versioned {
+    schema_version: Option<u32>,
+}
+
+/// Accepts what an earlier report already had: the same package in the same state, and from the same address if it has one. What was
+/// good then is not accepted when it is no longer, and what was not read never is.
+pub fn accept(rows: &mut [Row], earlier: &str) -> Result<(), serde_json::Error> {
+    if let Some(version) = serde_json::from_str::<Versioned>(earlier)?.schema_version.filter(|version| *version > SCHEMA_VERSION) {
+        let advice = "use a newer release of Quorate, or write the baseline again";
+        return Err(serde_json::Error::custom(format!("its `schemaVersion` is {version}, and only {SCHEMA_VERSION} is known: {advice}")));
+    }
+    let earlier: Baseline = serde_json::from_str(earlier)?;
+    let known: BTreeSet<_> = earlier.packages.iter().filter(|known| known.outcome != Outcome::Met).map(Row::identity).collect();
+    for row in rows.iter_mut().filter(|row| row.outcome > Outcome::Ignored && row.state != NOT_READ) {
+        if known.contains(&row.identity()) {
+            row.outcome = Outcome::Ignored;
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    #![expect(clippy::unwrap_used, reason = "tests")]
+    use quorate_proto::Digest;
+    use quorate_tally::conclusion::Details;
+
+    use super::*;
+    use crate::row::OTHER_HOST;
+    use crate::text::Paint;
+    use crate::{Format, Report};
+
+    #[test]
+    fn a_baseline_accepts_only_what_was_wrong_in_the_same_way() {
+        let row = |package: &str, state: &str, outcome, reason: &str| {
+            let [file, package, state, reason] = ["lock", package, state, reason].map(str::to_owned);
+            Row { file, package, state, outcome, reason, details: Details::default(), other_files: Vec::new(), line: None }
+        };
+        let (good, bad) = (Outcome::Met, Outcome::Violated);
+        let before = [row("a", "reproduced", good, ""), row("b", "suspect", bad, "1 of 3"), row("c", "git", bad, "from one.example")];
+        let earlier = Report::new(before.to_vec(), false, Digest::of(b"")).render(Format::Json, Paint::Plain);
+        // The log of the first one is wrong now, and the last one comes from elsewhere.
+        let mut rows =
+            [row("a", "reproduced", bad, "the log"), row("b", "suspect", bad, "2 of 3"), row("c", "git", bad, "from two.example")];
+        accept(&mut rows, &earlier).unwrap();
+        assert_eq!(rows.map(|row| row.outcome), [bad, Outcome::Ignored, bad]);
+    }
+
+    #[test]
+    fn another_host_is_accepted_by_its_name_only() {
+        let row = |state: &str, reason: &str| {
+            let [file, package, state, reason] = ["lock", "a", state, reason].map(str::to_owned);
+            Row {
+                file,
+                package,
+                state,
+                outcome: Outcome::NotEnoughEvidence,
+                reason,
+                details: Details::default(),
+                other_files: Vec::new(),
+                line: None,
+            }
+        };
+        let report = |row: Row| Report::new(vec![row], true, Digest::of(b""));
+        assert_eq!(report(row("unknown", "")).outcome(), Outcome::Ignored);
+        assert_eq!(report(row(OTHER_HOST, "from one.example")).outcome(), Outcome::NotEnoughEvidence, "with `--allow-unknown`");
+        for (earlier, outcome) in [
+            (row("unknown", ""), Outcome::NotEnoughEvidence),
+            (row(OTHER_HOST, "from two.example"), Outcome::NotEnoughEvidence),
+            (row(OTHER_HOST, "from one.example"), Outcome::Ignored),
+        ] {
+            let mut rows = [row(OTHER_HOST, "from one.example")];
+            accept(&mut rows, &report(earlier).render(Format::Json, Paint::Plain)).unwrap();
+            assert_eq!(rows[0].outcome, outcome);
+        }
+    }
+}

@@ -1,0 +1,82 @@
+//! A report as SARIF 2.1.0, with what code hosts need to place and explain a finding.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use quorate_proto::Digest;
+use serde_json::{Value, json};
+
+use super::Report;
+use crate::row::{LISTED, NOT_INSTALLED, NOT_READ, OTHER_HOST, Outcome, Row, UNCLEAR};
+
+/// The characters of a path that are escaped in a URI.
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'/').remove(b'.').remove(b'-').remove(b'_').remove(b'~');
+
+impl Report {
+    pub(super) fn sarif(&self) -> Value {
+        let mut mentions: BTreeMap<(&str, &str), usize> = BTreeMap::new();
+        let results = self.troubles().map(|row| {
+            let earlier = mentions.entry((&row.file, &row.package)).and_modify(|earlier| *earlier += 1).or_default();
+            result(row, *earlier)
+        });
+        let rules: Vec<_> = self.totals.keys().map(|state| rule(state)).collect();
+        let left_out = |row: &Row| json!({ "package": row.package, "state": row.state, "otherFiles": row.other_files });
+        json!({
+            "version": "2.1.0",
+            "$schema": "https://json.schemastore.org/sarif-2.1.0.json",
+            "runs": [{
+                "tool": { "driver": { "name": "quorate", "version": env!("CARGO_PKG_VERSION"), "rules": rules } },
+                "results": results.collect::<Vec<_>>(),
+                "properties": { "target": self.target, "notInstalled": self.left_out().map(left_out).collect::<Vec<_>>() },
+            }],
+        })
+    }
+}
+
+/// `earlier` counts the findings about the same package in the same file.
+fn result(row: &Row, earlier: usize) -> Value {
+    // SARIF reads `[text](address)` in a plain message as a link.
+    let text = format!("{}: {}", row.package, row.reason).replace('\\', "\\\\").replace('[', "\\[").replace(']', "\\]");
+    let scheme = if Path::new(&row.file).has_root() { "file://" } else { "" };
+    let uri = format!("{scheme}{}", utf8_percent_encode(&row.file, ESCAPED));
+    let name = if earlier == 0 { row.package.clone() } else { format!("{} {earlier}", row.package) };
+    json!({
+        "ruleId": row.state,
+        "level": if row.outcome == Outcome::Violated || row.state == NOT_READ { "error" } else { "warning" },
+        "message": { "text": text + &row.source_suffix() },
+        "properties": row.details,
+        "locations": [{ "physicalLocation": { "artifactLocation": { "uri": uri }, "region": { "startLine": row.line.unwrap_or(1) } } }],
+        // GitHub tells the findings in one file apart by this member.
+        "partialFingerprints": { "primaryLocationLineHash": Digest::of(name.as_bytes()).to_hex() },
+    })
+}
+
+/// What a state means, what to do about it, and its `security-severity` from 0 to 10.
+fn rule(state: &str) -> Value {
+    let remove = "Remove it, and change the secrets that it could read.";
+    let explain = "Run `quorate explain` on the package before you install it.";
+    let rebuild = "Wait for operators, rebuild it with `quorate-node audit`, or accept it with a baseline.";
+    let (meaning, help, severity) = match state {
+        "compromised" => ("An advisory names the package", remove, "9.8"),
+        LISTED => ("The list of bad releases has the package", remove, "9.8"),
+        "suspect" => ("The published file is not what its source builds", explain, "8.5"),
+        "other-bytes" => ("The pinned file is not the published one", "Lock the package again, and find out who changed its hash.", "8.5"),
+        "contested" => ("Operators disagree about the package", explain, "7.0"),
+        NOT_READ => ("A line or file was not read, so what it installs was not checked", "Correct it, or pass --exclude.", "6.0"),
+        UNCLEAR => ("The package may be a listed one", "Find out which release is installed, and pin it.", "6.0"),
+        OTHER_HOST => ("The package may come from another registry", "Pin its SHA-256, or pass --mirror if that is a mirror.", "5.0"),
+        "git" | "url" => ("The package comes from no registry", "Review its source, and accept it with a baseline.", "4.0"),
+        "unpinned" => ("The file pins no version of the package", "Audit a lock file.", "3.0"),
+        "reproduced" | "equivalent" | "explained" => ("Operators rebuilt the package from its source", "Nothing has to be done.", "0.1"),
+        "path" | NOT_INSTALLED => ("The package is not fetched here", "Nothing has to be done.", "0.1"),
+        _ => ("Too few operators have rebuilt the package", rebuild, "3.0"),
+    };
+    json!({
+        "id": state,
+        "shortDescription": { "text": meaning },
+        "fullDescription": { "text": format!("{meaning}. Its state is `{state}`.") },
+        "help": { "text": help },
+        "properties": { "tags": ["security", "supply-chain"], "security-severity": severity },
+    })
+}

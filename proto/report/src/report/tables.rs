@@ -1,0 +1,74 @@
+//! A report as `JUnit`, Markdown and CSV.
+
+use std::fmt::Write as _;
+
+use quorate_tally::Severity;
+
+use super::Report;
+use crate::row::{NOT_INSTALLED, Outcome, Row};
+use crate::text::{code_span, count, csv_cell, plain};
+
+impl Report {
+    pub(super) fn junit(&self) -> String {
+        let failures = self.packages.iter().filter(|row| self.fails(row)).count();
+        let mut text = format!(
+            "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuite name=\"quorate\" tests=\"{}\" failures=\"{failures}\">\n",
+            self.packages.len()
+        );
+        for row in &self.packages {
+            let (file, line) = (markup(&row.file), row.line.map(|line| format!(" line=\"{line}\"")).unwrap_or_default());
+            let _ = write!(text, "  <testcase classname=\"{file}\" name=\"{}\" file=\"{file}\"{line}>", markup(&row.package));
+            if self.fails(row) {
+                let _ = write!(text, "<failure type=\"{}\">{}{}</failure>", row.state, markup(&row.reason), row.source_suffix());
+            } else if row.outcome == Outcome::NotEnoughEvidence {
+                let _ = write!(text, "<skipped message=\"allowed: {}\"/>", markup(&row.reason));
+            } else if row.state == NOT_INSTALLED {
+                text.push_str("<skipped message=\"not installed on the target\"/>");
+            }
+            if !row.other_files.is_empty() {
+                let names: Vec<_> = row.other_files.iter().map(|file| markup(&file.label())).collect();
+                let _ = write!(text, "<system-out>not installed: {}</system-out>", names.join(", "));
+            }
+            text.push_str("</testcase>\n");
+        }
+        text + "</testsuite>\n"
+    }
+
+    pub(super) fn markdown(&self) -> String {
+        let mut text = format!("{}\n", self.summary());
+        if self.troubles().next().is_some() {
+            text += "\n| package | state | reason | file | severity | source |\n|---|---|---|---|---|---|\n";
+        }
+        for row @ Row { package, state, reason, details, .. } in self.troubles() {
+            let cell = |text: &str| code_span(&plain(text));
+            let (severity, source) = (details.severity.map_or("", Severity::name), details.source());
+            let _ = writeln!(text, "| {} | {state} | {} | {} | {severity} | {source} |", cell(package), cell(reason), cell(&row.place()));
+        }
+        if let Some(apart) = self.apart() {
+            let _ = writeln!(text, "\n<details><summary>{apart}</summary>\n");
+            for row in self.left_out() {
+                let what = if row.state == NOT_INSTALLED { "not installed".to_owned() } else { count(row.other_files.len(), "other file") };
+                let _ = writeln!(text, "- {}: {what}", code_span(&row.package));
+            }
+            text += "\n</details>\n";
+        }
+        text
+    }
+
+    pub(super) fn csv(&self) -> String {
+        let row = |row: &Row| {
+            let outcome = serde_json::to_value(row.outcome).expect("a word");
+            let (severity, source) = (row.details.severity.map_or("", Severity::name), row.details.source());
+            let cells = [&row.package, &row.state, outcome.as_str().unwrap_or_default(), &row.reason, &row.file, severity, &source];
+            let line = row.line.map(|line| line.to_string()).unwrap_or_default();
+            format!("{},{},{}\r\n", cells.map(|cell| csv_cell(&plain(cell))).join(","), csv_cell(&row.other_labels()), csv_cell(&line))
+        };
+        "package,state,outcome,reason,file,severity,source,other_files,line\r\n".to_owned()
+            + &self.packages.iter().map(row).collect::<String>()
+    }
+}
+
+/// Text for XML.
+fn markup(text: &str) -> String {
+    plain(text).replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
+}
