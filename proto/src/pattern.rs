@@ -9,6 +9,7 @@ use std::str::FromStr;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::purl::PurlError;
+use crate::version::without_v;
 use crate::{PackageType, Purl, text};
 
 /// Most `*` in a pattern. It limits the work of matching.
@@ -40,7 +41,7 @@ pub enum PatternError {
 impl PurlPattern {
     /// Reads a pattern as people write it: `pkg:npm/@team/*`, `pkg:pypi/Young==1.1.0`, `npm:left-pad@1.*`.
     pub fn as_typed(text: &str) -> Result<Self, PatternError> {
-        text.parse().or_else(|error| respelt(text).and_then(|text| text.parse().ok()).ok_or(error))
+        respelt(text).and_then(|text| text.parse().ok()).map_or_else(|| text.parse(), Ok)
     }
 
     /// Whether the pattern matches a release.
@@ -111,6 +112,14 @@ fn respelt(text: &str) -> Option<String> {
         None => path.contains("==").then(|| format!("pkg:pypi/{path}"))?,
     };
     let path = Some(path.replacen("==", "@", 1)).filter(|path| !path.contains(['=', '<', '>', '^', ',']))?;
+    let path = path
+        .strip_suffix(".x")
+        .filter(|path| path.rsplit('/').next().is_some_and(|last| last.contains('@')))
+        .map_or(path.clone(), |stem| format!("{stem}.{STAR}"));
+    let path = match path.rsplit_once('@') {
+        Some((name, version)) if !version.contains('/') && !name.starts_with("pkg:golang/") => format!("{name}@{}", without_v(version)),
+        _ => path,
+    };
     Some((path + qualifiers).parse::<Purl>().ok()?.to_string().replace(STAR, "*"))
 }
 
@@ -158,6 +167,8 @@ mod tests {
             ("pkg:pypi/Young==1.1.0", Some("pkg:pypi/young@1.1.0")),
             ("Flit_Core == 3.*", Some("pkg:pypi/flit-core@3.*")),
             ("npm:@team/a@1.0.0", Some("pkg:npm/%40team/a@1.0.0")),
+            ("pkg:npm/a@v7.x", Some("pkg:npm/a@7.*")),
+            ("pkg:*", Some("pkg:*")),
             ("pkg:pypi/young>=1", None),
             ("young@1.1.0", None),
         ] {

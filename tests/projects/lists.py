@@ -4,15 +4,18 @@
     tests/projects/lists.py QUORATE OSV_SCANNER [FILES [RELEASES]]
 
 The default is 1,000 lock files of npm with 400 packages each, and an OSV database with 200,000 records of one release each.
+The scanner is stopped after ten times as long as Quorate took. The findings are compared on a few files, which it can finish.
 """
 
 import base64
 import json
 import os
 import random
+import signal
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 import zipfile
 from pathlib import Path
@@ -20,6 +23,7 @@ from pathlib import Path
 PACKAGES_PER_FILE = 400
 NAMES = 20_000
 MEBIBYTES_MAX = 500
+FILES_COMPARED = 3
 
 Finding = tuple[str, str, str]
 
@@ -56,14 +60,19 @@ def write_lock(path: Path, dice: random.Random) -> None:
     path.write_text(json.dumps({"name": "app", "lockfileVersion": 3, "packages": packages}, indent=2))
 
 
-def measure(command: list[str], folder: Path) -> tuple[float, float, str]:
-    """Returns seconds, the most mebibytes, and the output. Both programs end with 1 if they find something."""
+def measure(command: list[str], folder: Path, seconds_max: float = 3600) -> tuple[float, float, str]:
+    """Returns seconds, the most mebibytes, and the output, which is empty after the limit. Both programs end with 1 if they find something."""
     environment = {**os.environ, "OSV_SCANNER_LOCAL_DB_CACHE_DIRECTORY": str(folder / "db")}
     with (folder / "output").open("w") as output, (folder / "errors").open("w") as errors:
         began = time.monotonic()
         child = subprocess.Popen(command, cwd=folder, env=environment, stdout=output, stderr=errors)
+        limit = threading.Timer(seconds_max, os.kill, (child.pid, signal.SIGKILL))
+        limit.start()
         _, status, usage = os.wait4(child.pid, 0)
         seconds = time.monotonic() - began
+        limit.cancel()
+    if seconds >= seconds_max:
+        return seconds, usage.ru_maxrss / 1024, ""
     if os.waitstatus_to_exitcode(status) != 1:
         sys.exit(f"{command[0]} failed: {(folder / 'errors').read_text()[-2000:]}")
     return seconds, usage.ru_maxrss / 1024, (folder / "output").read_text()
@@ -97,10 +106,13 @@ def main(quorate: str, scanner: str, files: str = "1000", releases: str = "20000
         (folder / "db/osv-scalibr").symlink_to("osv-scanner")
         own = measure([os.path.abspath(quorate), "audit", "projects", "--against", str(database), "--format", "json"], folder)
         print(f"quorate      {own[0]:7.1f} s {own[1]:6.0f} MiB  {len(ours(own[2]))} findings", flush=True)
-        peer = measure([os.path.abspath(scanner), "scan", "source", "--offline", "--recursive", "--format", "json", "projects"], folder)
-        print(f"osv-scanner  {peer[0]:7.1f} s {peer[1]:6.0f} MiB  {len(theirs(peer[2]))} findings")
-    are_same = ours(own[2]) == theirs(peer[2])
-    print(f"{peer[0] / own[0]:.1f} times as fast; the findings {'are the same' if are_same else 'DIFFER'}")
+        scan = [os.path.abspath(scanner), "scan", "source", "--offline", "--recursive", "--format", "json"]
+        peer = measure([*scan, "projects"], folder, 10 * own[0])
+        print(f"osv-scanner  {peer[0]:7.1f} s {peer[1]:6.0f} MiB  {'finished' if peer[2] else 'stopped'}", flush=True)
+        few = sorted({project for project, _, _ in ours(own[2])})[:FILES_COMPARED]
+        sample = measure([*scan, *(f"projects/{project}" for project in few)], folder)
+    are_same = {finding for finding in ours(own[2]) if finding[0] in few} == theirs(sample[2])
+    print(f"osv-scanner  {sample[0]:7.1f} s {sample[1]:6.0f} MiB  {len(few)} files; the findings {'are the same' if are_same else 'DIFFER'}")
     return 0 if are_same and own[0] < peer[0] and own[1] < MEBIBYTES_MAX else 1
 
 

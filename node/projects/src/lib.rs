@@ -3,6 +3,7 @@
 //! In scope: the search, the limit on a file's size, and that every file which is found ends as items.
 //! Out of scope: the formats, which are those of [`quorate_lockfile`].
 
+mod manifest;
 mod names;
 mod search;
 

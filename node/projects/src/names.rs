@@ -15,14 +15,14 @@ pub(crate) enum Family {
 pub(crate) enum Kind {
     /// A file that can be read.
     Lock(Option<Family>),
-    /// Names dependencies without versions, if it has one of these texts.
-    Manifest(Family, &'static [&'static str]),
+    /// May name dependencies, and does not pin them.
+    Manifest(Family),
     /// A dependency file of a format that cannot be read.
     Foreign,
 }
 
 /// Lock files of other package managers, and manifests that have none.
-const FOREIGN: [&str; 15] = [
+const FOREIGN: [&str; 17] = [
     "bun.lockb",
     "deno.lock",
     "shrinkwrap.yaml",
@@ -31,6 +31,8 @@ const FOREIGN: [&str; 15] = [
     "composer.lock",
     "packages.lock.json",
     "conda-lock.yml",
+    "environment.yml",
+    "environment.yaml",
     "pixi.lock",
     "mix.lock",
     "pubspec.lock",
@@ -44,22 +46,22 @@ const FOREIGN: [&str; 15] = [
 pub(crate) fn kind(path: &Path) -> Option<Kind> {
     let name = path.file_name()?.to_string_lossy().to_ascii_lowercase();
     let ends = |endings: &[&str]| endings.iter().any(|ending| name.ends_with(ending));
-    let is_in_requirements = path.parent().is_some_and(|folder| folder.ends_with("requirements"));
+    let is_in_requirements = path.ancestors().skip(1).take(2).any(|folder| folder.ends_with("requirements"));
     Some(match name.as_str() {
         "cargo.lock" => Kind::Lock(Some(Family::Cargo)),
         "uv.lock" | "poetry.lock" | "pdm.lock" | "pipfile.lock" => Kind::Lock(Some(Family::Python)),
         _ if (name.starts_with("pylock.") && ends(&[".toml"])) || ends(&[".py.lock"]) => Kind::Lock(Some(Family::Python)),
-        _ if (name.contains("requirements") || is_in_requirements) && ends(&[".txt", ".lock"]) => Kind::Lock(Some(Family::Python)),
+        _ if (name.contains("requirements") || name.contains("constraints") || is_in_requirements) && ends(&[".txt", ".lock", ".in"]) => {
+            Kind::Lock(Some(Family::Python))
+        }
         "package-lock.json" | "npm-shrinkwrap.json" | "yarn.lock" | "pnpm-lock.yaml" | "bun.lock" => Kind::Lock(Some(Family::Npm)),
         _ if ends(&[".lockfile"]) => Kind::Lock(Some(Family::Gradle)),
         "go.mod" | "go.sum" | "bom.json" | "bom.xml" | "sbom.json" => Kind::Lock(None),
         _ if ends(&[".cdx.json", ".cdx.xml", ".spdx.json", ".spdx"]) => Kind::Lock(None),
-        "package.json" => Kind::Manifest(Family::Npm, &["ependencies\":{\""]),
-        "cargo.toml" => Kind::Manifest(Family::Cargo, &["dependencies]", "dependencies."]),
-        "pyproject.toml" => Kind::Manifest(Family::Python, &["dependencies=[\"", "dependencies=['", "dependencies=[#", "dependencies]"]),
-        "pipfile" => Kind::Manifest(Family::Python, &["packages]"]),
-        "setup.py" | "setup.cfg" => Kind::Manifest(Family::Python, &["install_requires"]),
-        "build.gradle" | "build.gradle.kts" => Kind::Manifest(Family::Gradle, &["dependencies{"]),
+        "package.json" => Kind::Manifest(Family::Npm),
+        "cargo.toml" => Kind::Manifest(Family::Cargo),
+        "pyproject.toml" | "pipfile" | "setup.py" | "setup.cfg" => Kind::Manifest(Family::Python),
+        "build.gradle" | "build.gradle.kts" => Kind::Manifest(Family::Gradle),
         name if FOREIGN.contains(&name) => Kind::Foreign,
         _ => return None,
     })

@@ -1,17 +1,18 @@
 //! Searches folders for dependency files. Implements `docs/spec/cli.md`, section "Files and folders".
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use ignore::WalkBuilder;
 use ignore::gitignore::{Gitignore, GitignoreBuilder};
 use quorate_lockfile::project::NAMES;
 
+use crate::manifest::{comparable, mentions, required};
 use crate::names::{Family, Kind, is_no_project, kind};
 use crate::{File, Origin, open_regular};
 
 const FOREIGN: &str = "files of this format cannot be read: audit a bill of materials in its place, and pass --exclude";
-const NO_LOCK: &str = "it has dependencies, but no lock file pins them: make one, or pass --exclude";
+const NO_LOCK: &str = "it has dependencies that no lock file pins: make or update one, or pass --exclude";
 
 /// Why a folder could not be searched.
 #[derive(Debug, thiserror::Error)]
@@ -69,26 +70,74 @@ fn path_of(error: &ignore::Error) -> Option<&Path> {
     }
 }
 
-/// Leaves out the manifests that a lock file stands for.
+/// The lock files of each family, by the folder of their project.
+struct Locks<'p> {
+    paths: BTreeMap<(Family, &'p Path), Vec<&'p Path>>,
+    /// The text of those that were needed last. A workspace's members all need the same.
+    last: Option<((Family, &'p Path), String)>,
+}
+
+/// Leaves out the files that a lock file stands for.
 fn sorted_out(paths: &BTreeSet<PathBuf>) -> Vec<File> {
-    let mut locked: BTreeSet<(Family, &Path)> = BTreeSet::new();
+    let mut locks = Locks { paths: BTreeMap::new(), last: None };
     for path in paths {
         let Some(Kind::Lock(Some(family))) = kind(path) else { continue };
-        // `requirements/base.txt` and `gradle/dependency-locks/compile.lockfile` belong to a folder above.
-        let is_own = |folder: &&Path| !["requirements", "gradle", "dependency-locks"].iter().any(|name| folder.ends_with(name));
-        locked.extend(path.ancestors().skip(1).find(is_own).map(|folder| (family, folder)));
+        locks.paths.entry((family, project_of(path))).or_default().push(path);
     }
-    let origin = |path: &PathBuf| match kind(path) {
-        Some(Kind::Manifest(family, _)) if path.ancestors().any(|folder| locked.contains(&(family, folder))) => None,
-        Some(Kind::Manifest(_, marks)) => has_dependencies(path, marks).then_some(Origin::Unreadable(NO_LOCK)),
+    let origin = |path| match kind(path) {
+        Some(Kind::Manifest(family)) => (!locks.cover(family, path)).then_some(Origin::Unreadable(NO_LOCK)),
         Some(Kind::Foreign) => Some(Origin::Unreadable(FOREIGN)),
+        // pip-compile has pinned it.
+        Some(Kind::Lock(_)) if path.extension().is_some_and(|it| it == "in") && paths.contains(&path.with_extension("txt")) => None,
+        Some(Kind::Lock(_)) if locks.include(path) => None,
         Some(Kind::Lock(_)) => Some(Origin::Found),
         None => Some(Origin::Unreadable("the folder cannot be listed")),
     };
-    paths.iter().filter_map(|path| Some(File { origin: origin(path)?, path: path.clone() })).collect()
+    let origins = paths.iter().map(PathBuf::as_path).map(origin);
+    paths.iter().zip(origins).filter_map(|(path, origin)| Some(File { origin: origin?, path: path.clone() })).collect()
 }
 
-fn has_dependencies(manifest: &Path, marks: &[&str]) -> bool {
-    let text = open_regular(manifest).ok().and_then(|bytes| quorate_lockfile::decode(&bytes));
-    text.map(|text| text.replace(char::is_whitespace, "")).is_none_or(|text| marks.iter().any(|mark| text.contains(mark)))
+/// `requirements/base.txt` and `gradle/dependency-locks/compile.lockfile` belong to a folder above their own.
+fn project_of(lock: &Path) -> &Path {
+    let own = lock.ancestors().skip(1).take(2).find(|folder| ["requirements", "gradle"].iter().any(|name| folder.ends_with(name)));
+    own.unwrap_or(lock).parent().unwrap_or(lock)
+}
+
+impl<'p> Locks<'p> {
+    /// Whether a manifest has no dependencies, or the lock files of its folder or of a workspace above have them.
+    fn cover(&mut self, family: Family, manifest: &'p Path) -> bool {
+        let Some(text) = text_of(manifest) else { return false };
+        let Some(names) = required(&manifest.file_name().unwrap_or_default().to_string_lossy(), &text) else { return true };
+        let own = manifest.parent().unwrap_or(manifest);
+        own.ancestors().any(|folder| {
+            let Some(lock) = self.text(family, folder) else { return false };
+            let member = own.strip_prefix(folder).unwrap_or(own).to_string_lossy().replace('\\', "/");
+            // Cargo and Yarn 1 do not write where the members are.
+            let is_member = member.is_empty() || family == Family::Cargo || lock.contains("# yarn lockfile v1");
+            (is_member || mentions(lock, &comparable(family, &member)))
+                && names.iter().all(|name| mentions(lock, &comparable(family, name)))
+        })
+    }
+
+    /// Whether this is a file of constraints that another file includes. Then only what is required counts.
+    fn include(&self, path: &'p Path) -> bool {
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        let others =
+            || path.ancestors().filter_map(|folder| self.paths.get(&(Family::Python, folder))).flatten().filter(|other| **other != path);
+        let is_include = |line: &str| line.trim_start().starts_with('-') && line.contains(&*name);
+        name.contains("constraints") && others().filter_map(|other| text_of(other)).any(|text| text.lines().any(is_include))
+    }
+
+    fn text(&mut self, family: Family, folder: &'p Path) -> Option<&str> {
+        let paths = self.paths.get(&(family, folder))?;
+        if self.last.as_ref().is_none_or(|(key, _)| *key != (family, folder)) {
+            let texts: Vec<_> = paths.iter().filter_map(|path| text_of(path)).collect();
+            self.last = Some(((family, folder), comparable(family, &texts.join("\n"))));
+        }
+        self.last.as_ref().map(|(_, text)| text.as_str())
+    }
+}
+
+fn text_of(path: &Path) -> Option<String> {
+    quorate_lockfile::decode(&open_regular(path).ok()?)
 }

@@ -261,6 +261,9 @@ impl Report {
         }
         let tone = if self.outcome <= Outcome::Warning { Tone::Good } else { Tone::Head };
         let apart = self.apart().map(|apart| format!("apart    {apart}\n")).unwrap_or_default();
+        if self.outcome == Outcome::Ignored && self.packages.iter().any(|row| row.outcome == Outcome::NotEnoughEvidence) {
+            text += "allowed  by --allow-unknown: the packages without enough evidence\n";
+        }
         text + &self.files() + &self.sources() + &apart + &paint.tone(tone, &self.summary()) + "\n"
     }
 }

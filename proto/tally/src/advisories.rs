@@ -177,7 +177,7 @@ fn name_in(text: &str) -> &str {
 
 /// Whether a pattern means a release. Lock files and file names leave out parts of a package URL, or add qualifiers.
 fn covers(pattern: &PurlPattern, package: &Purl) -> bool {
-    if pattern.matches(package) {
+    if pattern.matches(package) || PurlPattern::as_typed(pattern.as_str()).is_ok_and(|typed| typed.matches(package)) {
         return true;
     }
     let Ok(named) = pattern.as_str().parse::<Purl>() else { return false };
@@ -211,6 +211,7 @@ mod tests {
             ("npm/worm@5.6.1", "npm/worm@5.6.1", true),
             ("npm/worm@5.6.1", "npm/worm@5.6.10", false),
             ("npm/worm@5.6.1", "npm/worm", false),
+            ("npm/worm@v5.6.x", "npm/worm@5.6.1", true),
             ("pypi/worm@1.0", "pypi/worm@1.0.0", true),
             ("pypi/worm@1.0.0rc1", "pypi/worm@1.0-RC1", true),
             ("pypi/worm@1.0", "pypi/worm@1.0.post0", false),

@@ -11,8 +11,8 @@ use std::time::SystemTime;
 use anyhow::{Context as _, ensure};
 use quorate_lockfile::Entry;
 use quorate_proto::declaration::{Advisory, Declaration, VerifiedDeclaration};
-use quorate_proto::version::Versions;
-use quorate_proto::{PackageType, SecretKey, SignerId, Timestamp};
+use quorate_proto::version::{VersionOrder, Versions};
+use quorate_proto::{PackageType, Purl, SecretKey, SignerId, Timestamp};
 use quorate_report::text::{count, plain};
 use quorate_tally::advisories::Scope;
 use quorate_verify::session::Session;
@@ -131,19 +131,26 @@ fn scopes_of(list: &list::List) -> anyhow::Result<(Vec<Scope>, Vec<String>)> {
         let release = releases
             .and_then(|releases| releases.purl().ok())
             .and_then(|purl| Entry { purl: Some(purl), ..Entry::default() }.respelt().purl);
-        match release.and_then(|release| release.to_string().parse().ok()) {
+        // npm and cargo have no release `4.3`.
+        let is_release = |purl: &Purl| match (purl.kind().map(PackageType::version_order), purl.version()) {
+            (Some(order), Some(version)) => {
+                order.compare(version, version).is_some() && (order != VersionOrder::Semver || version.matches('.').count() > 1)
+            }
+            _ => true,
+        };
+        match release.filter(is_release).and_then(|release| release.to_string().parse().ok()) {
             Some(pattern) => scopes.push(Scope::Package(pattern)),
             None => left_out.push(format!("{}{} ({})", named.name, named.versions.as_ref().unwrap_or(&Versions::Any), named.origin)),
         }
     }
     scopes.extend(list.digests.iter().filter_map(|(digest, _)| digest.parse().ok()).map(Scope::Digest));
     let ranges = left_out.first().map(|first| {
-        let entries = count(left_out.len(), "range");
-        format!("{entries} signed only for the files that somebody rebuilt, such as {first}: an advisory names one version, or all")
+        let entries = count(left_out.len(), "line");
+        format!("NOT signed, except for files that somebody rebuilt: {entries} such as {first}. An advisory names one version or all: list the versions")
     });
     let unread = list.unread.first().map(|first| {
         let (lines, reason) = (count(list.unread.len(), "line"), first.entry.unread.as_deref().unwrap_or_default());
-        format!("{lines} of the list not read and not signed, such as {}: {reason}", first.place())
+        format!("NOT signed: {lines} that could not be read, such as {}: {reason}", first.place())
     });
     Ok((scopes, ranges.into_iter().chain(unread).collect()))
 }

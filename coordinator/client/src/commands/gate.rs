@@ -106,6 +106,10 @@ fn greeting(address: &str, rules: &GateRules, upstreams: &upstreams::Discovery) 
     for (name, registry) in &upstreams.shown {
         let _ = writeln!(text, "  {name:<6} {registry}");
     }
+    let now = quorate_proto::Timestamp::from(std::time::SystemTime::now());
+    for expired in rules.exception.iter().filter(|exception| exception.until < now) {
+        let _ = writeln!(text, "The exception for {} ended at {}.", expired.package, expired.until);
+    }
     text + "Point your package clients at it with `quorate gate setup all`.\n"
 }
 

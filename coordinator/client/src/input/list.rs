@@ -58,6 +58,8 @@ pub(crate) struct Named {
     pub(crate) name: Arc<str>,
     /// One version, one range, or all. `None` if the list does not say which.
     pub(crate) versions: Option<Versions>,
+    /// Whether the name is that of a file, which lacks the scope of an npm package or has it without `@` and `/`.
+    pub(crate) is_of_file: bool,
     /// The id of an advisory, or a file and line.
     pub(crate) origin: Arc<str>,
 }
@@ -191,7 +193,7 @@ impl Named {
         let namespace = Some(package.namespace()).filter(|namespace| !namespace.is_empty() && package.kind() != Some(PackageType::Deb));
         let name = namespace.map_or_else(|| package.name().into(), |namespace| format!("{namespace}/{}", package.name()).into());
         let registry = registry(package.package_type()).ok().unwrap_or_else(|| package.package_type().to_owned().into());
-        Self { registry: Some(registry), name, versions: Some(versions.clone()), origin }
+        Self { registry: Some(registry), name, versions: Some(versions.clone()), is_of_file: false, origin }
     }
 
     /// The releases that it may mean: those of its registry, or of every one.

@@ -211,7 +211,7 @@ fn a_public_list_is_signed_with_one_command_although_nobody_rebuilt_it() {
     let network = crate::advise::network();
     write(
         &network.world,
-        &[("a.csv", "Package,Version\nworm,\"1.0.1, 1.0.2\"\n@ctrl/tiny,*\n"), ("b.txt", "npm:wide >=2,<3\nnpm:one@1.0.0\n")],
+        &[("a.csv", "Package,Version\nworm,\"1.0.1, 1.0.2\"\n@ctrl/tiny,*\n"), ("b.txt", "npm:wide >=2,<3\nnpm:zero@4.3\nnpm:one@1.0.0\n")],
     );
     let key = crate::advise::key_file(&network, 60);
     let advise =
@@ -225,7 +225,50 @@ fn a_public_list_is_signed_with_one_command_although_nobody_rebuilt_it() {
     assert_eq!([network.ask(&["verify", "npm:worm@1.0.0"]).code, network.ask(&["verify", "pypi:worm@1.0.1"]).code], [3, 3]);
     assert!(advise(&["a.csv", "--ecosystem", "npm"]).stderr.contains("names all of these files already"));
     let ran = advise(&["b.txt"]);
-    assert!(ran.code == 2 && ran.stdout.contains("1 signed statement sent") && ran.stderr.contains("wide>=2,<3"), "{}", ran.stderr);
+    assert!(
+        ran.code == 2
+            && ran.stdout.contains("1 signed statement sent")
+            && ran.stderr.contains("NOT signed")
+            && ran.stderr.contains("wide>=2,<3"),
+        "{}",
+        ran.stderr
+    );
+}
+
+#[test]
+fn prose_and_tables_with_several_versions_mean_what_their_authors_meant() {
+    for (text, code) in [
+        ("click@8.1.7.", 1),
+        ("click 8.1.5-8.1.9", 1),
+        ("click 8.1.5 to 8.1.6", 0),
+        ("click@8.1.5–8.1.7 (2m weekly downloads)", 1),
+        ("click 8.1.1+", 1),
+        ("click 8.1.6/8.1.7", 1),
+        ("click >=7.0 <7.1, >=8.1.0 <8.1.8", 1),
+        ("chalk, click, ms", 1),
+        ("[click](https://a.example/click) 8.1.7", 1),
+        ("pypi/click@8.1.7", 1),
+        ("ctrl-tiny-4.1.2.tgz", 1),
+        ("tiny-4.1.2.tgz", 1),
+        ("tiny@4.1.2", 0),
+        ("@ctrl/tiny@4.1", 3),
+        ("Package,Version\nclick,08.01.2007", 3),
+        ("Bad packages, as of 2026-01-01\nPackage,Scope,Version\nclick,dev,8.1.6", 0),
+        ("Package,Unaffected versions,Affected versions\nclick,8.1.6,8.1.7", 1),
+        ("Package,Previous version,Malicious releases\nclick,8.1.7,8.1.8", 0),
+        ("Package,Affected,Fixed\nclick,8.1.5,8.1.6", 0),
+        ("Package,Introduced version,Fixed version\nclick,8.1.1,8.1.8", 1),
+        ("Package,First version,Last version\nclick,8.1.1,8.1.6", 0),
+        ("Package,Version A,Version B\nclick,8.1.1,8.1.6", 3),
+        ("Package,Which\nclick,8.1.1", 3),
+        ("Package,Version,Package,Version\nother,1.0.0,click,8.1.7", 2),
+        ("| Package | Versions |\n|-|-|\n| click | 8.1.6<br>8.1.7 |", 1),
+    ] {
+        let world = world();
+        write(&world, &[("list", text)]);
+        let ran = against(&world, "list");
+        assert_eq!(ran.code, code, "{text}: {}{}", ran.stdout, ran.stderr);
+    }
 }
 
 proptest! {

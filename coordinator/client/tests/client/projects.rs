@@ -209,6 +209,35 @@ fn a_folder_is_searched_at_any_depth_as_git_sees_it() {
 }
 
 #[test]
+fn a_lock_file_stands_only_for_the_manifests_whose_packages_it_has() {
+    let lock = r#"{"lockfileVersion": 3, "packages": {"apps/web": {}, "node_modules/good": {"version": "1.0.0"}}}"#;
+    let (good, other) = (r#"{"dependencies": {"good": "^1", "own": "workspace:*"}}"#, r#"{"devDependencies": {"goo": "^1"}}"#);
+    let python = "[project]\ndependencies = [\"Good>=1\", \"colorama; os_name == 'nt'\"]";
+    for (name, text, row) in [
+        ("package.json", good, None),
+        ("apps/web/package.json", good, None),
+        ("package.json", other, Some("not-read")),
+        ("tools/package.json", good, Some("not-read")),
+        ("tools/package.json", r#"{"dependencies": {}}"#, None),
+        ("pyproject.toml", python, None),
+        ("svc/pyproject.toml", python, Some("not-read")),
+        ("requirements.in", "bad", None),
+        ("svc/requirements.in", "bad==1.0.0", Some("suspect")),
+        ("requirements/prod/base.txt", "bad==1.0.0", Some("suspect")),
+        ("constraints.txt", "bad==1.0.0", None),
+        ("svc/my-constraints.txt", "bad==1.0.0", Some("suspect")),
+    ] {
+        let found = findings(&[
+            ("package-lock.json", lock),
+            ("requirements.txt", "good==1.0.0\n-c constraints.txt"),
+            ("constraints.txt", ""),
+            (name, text),
+        ]);
+        assert_eq!(found.1, Vec::from_iter(row.map(|state| format!("{state} {name}:1"))), "{name}: {text}");
+    }
+}
+
+#[test]
 fn reports_have_no_password_no_link_and_no_failure_that_was_allowed() {
     let world = world();
     let lines = "-i https://ci:s3cret@other.example/s3cret/\nold==1\ntool @ git+https://ci:s3cret@forge.example/t.git\n-r https://a.example/r?token=s3cret";

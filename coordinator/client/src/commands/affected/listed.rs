@@ -112,7 +112,9 @@ impl Resolved {
         let known: BTreeMap<_, _> = known.await?.into_iter().map(|(is_known, name)| (name, is_known)).collect();
         let is_known = |one: &Releases| known[&unqualified(&one.package)];
         let unknown = releases.iter().filter(|all| !all.iter().any(is_known)).filter_map(|all| all.first());
-        let unknown: BTreeSet<_> = unknown.map(|one| one.package.name().to_owned()).collect();
+        let unknown: BTreeSet<_> = unknown
+            .map(|one| [one.package.namespace().as_str(), one.package.name()].join("/").trim_start_matches('/').to_owned())
+            .collect();
         self.criteria.purl = releases.into_iter().flatten().filter(is_known).collect();
         for (digest, is_file) in try_map(digests, async |digest| Ok((digest, is_file(server, digest).await?))).await? {
             if is_file { &mut self.criteria.files } else { &mut self.criteria.members }.push(digest);

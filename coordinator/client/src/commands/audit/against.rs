@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use quorate_lockfile::project::{Item, ProjectError};
 use quorate_lockfile::{Entry, Source};
 use quorate_projects::File;
-use quorate_proto::version::Versions;
+use quorate_proto::version::{Version, VersionOrder, Versions};
 use quorate_proto::{PackageType, Purl};
 use quorate_report::text::{Paint, count};
 use quorate_report::{Checked, Report, Row};
@@ -126,6 +126,11 @@ impl<'l> Index<'l> {
                 }
             }
         }
+        if let Some(purl) = entry.purl.as_ref().filter(|purl| purl.kind() == Some(PackageType::Npm) && !purl.namespace().is_empty()) {
+            let names = [purl.name().to_owned(), name_of(purl).replace(['@', '/'], "")];
+            let files = names.iter().filter_map(|name| self.names.get(&loose(name))).flatten().filter(|named| named.is_of_file);
+            certain.extend(files.filter(|named| has(named, Some(purl), purl.version(), None) == Some(true)));
+        }
         if !certain.is_empty() {
             return Some(Row::listed(file, entry, origins(&certain)));
         }
@@ -134,7 +139,7 @@ impl<'l> Index<'l> {
             _ if entry.purl.is_none() => "it has no package URL",
             _ if entry.version.is_none() => "the file pins no version",
             (None, _) => "the list does not say which versions",
-            (Some(_), _) => "the versions cannot be compared",
+            (Some(_), _) => "that may or may not mean this version",
         };
         Some(Row::unclear(file, entry, format!("{}, but {doubt}", origins(&possible))))
     }
@@ -168,7 +173,15 @@ fn has(named: &Named, purl: Option<&Purl>, version: Option<&str>, constraint: Op
     let bare = |version: &str| version.split('+').next().filter(|_| purl.is_some_and(is_build)).unwrap_or(version).to_owned();
     match (named.versions.as_ref()?, version) {
         (Versions::Any, _) => Some(true),
-        (Versions::One(listed), Some(version)) => Versions::One(bare(listed)).check(order, &bare(version)).ok(),
+        (Versions::One(listed), Some(version)) => {
+            let is_same = Versions::One(bare(listed)).check(order, &bare(version)).ok()?;
+            // `4.3` is a series for npm, `1.0+cpu` may be built from `1.0`, and a mistyped version may be any.
+            let is_series =
+                purl.is_some_and(is_build) && listed.matches('.').count() < 2 && Version::of(version).begins_with(&Version::of(listed));
+            let is_local = version.split_once('+').is_some_and(|(public, _)| order == Some(VersionOrder::Pep440) && public == listed);
+            let is_invalid = purl.and_then(Purl::kind).is_some_and(|kind| kind.version_order().compare(listed, listed).is_none());
+            (is_same || !(is_series || is_local || is_invalid)).then_some(is_same)
+        }
         (range, Some(version)) => range.check(order, version).ok(),
         (Versions::One(listed), None) => constraint?.parse::<Versions>().ok()?.check(order, listed).ok().filter(|is_allowed| !is_allowed),
         (Versions::Range(_), None) => None,

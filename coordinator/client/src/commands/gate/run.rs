@@ -91,7 +91,7 @@ async fn name_held(gate: &Url, command: &[OsString]) {
     match held::among(gate, &items).await {
         Ok(lines) if lines.is_empty() => {}
         Ok(lines) => {
-            eprintln!("\nThe gate refuses {} of this project:", count(lines.len(), "package"));
+            eprintln!("\nThis may be why the command failed. The gate refuses {} of this project:", count(lines.len(), "package"));
             for line in &lines {
                 eprintln!("  {}", visible(line));
             }

@@ -49,7 +49,11 @@ pub(super) fn read(list: &mut List, line: &str, origin: &Arc<str>) -> Result<(),
         let several =
             || line.split([',', ';', ' ', '\t']).filter(|word| !word.is_empty()).map(|word| package(word, origin)).collect::<Option<_>>();
         let are_pinned = |all: &Vec<Named>| all.iter().all(|named| named.versions != Some(Versions::Any));
-        let all = package(&line, origin).map(|named| vec![named]).or_else(|| several().filter(are_pinned));
+        let is_enumeration = line.split(',').all(|name| !name.trim().contains(char::is_whitespace) && name.contains(char::is_alphabetic));
+        // A remark such as `(2m downloads)` has no version.
+        let remark = line.strip_suffix(')').and_then(|line| line.rsplit_once(" (")).filter(|(_, remark)| !remark.contains('.'));
+        let one = package(&line, origin).or_else(|| package(remark?.0, origin).filter(|named| named.versions != Some(Versions::Any)));
+        let all = one.map(|named| vec![named]).or_else(|| several().filter(|all| is_enumeration || are_pinned(all)));
         let all = all.ok_or("it is not a package with its versions, such as `left-pad@1.3.0`: correct it, or begin it with `#`")?;
         list.named.extend(all.into_iter().flat_map(Named::each));
     }
@@ -58,6 +62,9 @@ pub(super) fn read(list: &mut List, line: &str, origin: &Arc<str>) -> Result<(),
 
 /// A line without comment, bullet, number, quotes and marks of Markdown.
 pub(super) fn bare(line: &str) -> String {
+    let marked = line.split_once('[').and_then(|(before, rest)| Some((before, rest.split_once("](")?)));
+    let unlinked = marked.and_then(|(before, (text, rest))| Some([before, text, rest.split_once(')')?.1].concat()));
+    let line = unlinked.as_deref().unwrap_or(line);
     let is_comment = |at: &usize| line[..*at].chars().next_back().is_none_or(char::is_whitespace);
     let end = line.match_indices('#').chain(line.match_indices("//")).map(|(at, _)| at).filter(is_comment).min();
     let line =
@@ -84,12 +91,13 @@ pub(super) fn package(text: &str, origin: &Arc<str>) -> Option<Named> {
         return Some(Named::of(&releases, Arc::clone(origin)));
     }
     // `npm 1.0.0` is a release of npm itself.
-    let (first, rest) = text.split_once([':', ',', ';', '\t', '|', ' ']).unwrap_or_default();
+    let (first, rest) = text.split_once([':', ',', ';', '\t', '|', ' ', '/']).unwrap_or_default();
     let of_registry = registry(first).ok().filter(|_| versions(rest).is_none());
     let text = if of_registry.is_some() { rest.trim_start_matches([' ', ',', ';', '\t', '|']) } else { text };
-    let (name, versions) = of_file(text).or_else(|| name_and_versions(text))?;
+    let file = of_file(text);
+    let (is_of_file, (name, versions)) = (file.is_some(), file.or_else(|| name_and_versions(text))?);
     let registry = of_registry.or_else(|| name.starts_with('@').then_some(Cow::Borrowed("npm")));
-    Some(Named { registry, name: name.into(), versions: Some(versions), origin: Arc::clone(origin) })
+    Some(Named { registry, name: name.into(), versions: Some(versions), is_of_file, origin: Arc::clone(origin) })
 }
 
 /// `left-pad-1.3.0`, with or without the ending of a published file.
@@ -123,29 +131,55 @@ fn begins_number(text: &str) -> bool {
     without_v(text).starts_with(|c: char| c.is_ascii_digit())
 }
 
-/// Versions as people list them: `1.0.1, 1.0.2`, `(v1.0.1 and v1.0.2)`, `@1.0.1, @1.0.2`, `all versions`, or a range.
+/// Versions as people list them: `1.0.1, 1.0.2`, `(v1.0.1 and v1.0.2)`, `@1.0.1, @1.0.2`, `1.0.1 to 1.0.5`, `all versions`, or a range.
 pub(super) fn versions(text: &str) -> Option<Versions> {
-    let text = text.trim_start_matches([' ', '\t', '@', ':', '-', '–', '—', ',', ';', '|']).trim();
-    let text = text.replace(['@', '"', '\'', '`'], "").replace('≤', "<=").replace('≥', ">=");
+    let text = text.trim_start_matches([' ', '\t', '@', ':', '-', '–', '—', ',', ';', '|']).trim().trim_end_matches('.');
+    let text = text.replace(['@', '"', '\'', '`'], "").replace('≤', "<=").replace('≥', ">=").replace('–', "-");
+    let text = ["<br>", "<br/>", "<br />"].iter().fold(text, |text, line_break| text.replace(line_break, ","));
     // Brackets around one or many versions are those of a list. Around two they may also be an interval, which includes both.
-    let inner =
-        text.strip_prefix('(').and_then(|rest| rest.strip_suffix(')')).filter(|inner| !inner.starts_with(',') && !inner.ends_with(','));
+    let inner = text.strip_prefix('(').and_then(|rest| rest.strip_suffix(')'));
+    let inner = inner.filter(|inner| !inner.starts_with(',') && !inner.ends_with(','));
     let inner = inner.or(text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).filter(|inner| inner.matches(',').count() != 1));
     let text = inner.filter(|inner| !inner.contains([']', ')'])).unwrap_or(&text);
+    // A spreadsheet writes dates with slashes too, but without dots.
+    let text = if text.contains('.') { text.replace('/', ",") } else { text.to_owned() };
     let text = text.replace("||", "\u{1}").replace([';', '|', '\t', '\n'], ",").replace('\u{1}', "||");
-    let parts = text.split(',').map(|part| {
-        let words: Vec<_> =
-            part.split_whitespace().filter(|word| !FILLERS.contains(&word.trim_end_matches(':').to_lowercase().as_str())).collect();
-        words.join(" ")
-    });
-    let text = parts.filter(|part| !part.is_empty()).collect::<Vec<_>>().join(",");
+    let parts: Vec<_> = text.split(',').map(part).filter(|part| !part.is_empty()).collect();
+    // Several whole ranges are alternatives.
+    let are_ranges = parts.iter().any(|part| part.contains(" - ") || (part.contains('>') && part.contains('<')));
+    let text = parts.join(if are_ranges { "||" } else { "," });
     if ["all", "any", ">=0", ">= 0", "(,)"].iter().any(|every| text.eq_ignore_ascii_case(every)) {
         return Some(Versions::Any);
     }
-    // A word such as `removed` would be a valid version of some package, and a date is none.
-    let is_date = |word: &str| word.len() >= 10 && word.split('-').take(2).map(str::len).eq([4, 2]) && !word[..10].contains('.');
+    // A word such as `removed` would be a valid version of some package.
     let mut words = text.split([',', ' ', '|', '=', '<', '>', '!', '^', '[', ']', '(', ')']).map(|word| word.trim_start_matches('~'));
     words
         .all(|word| ["", "-", "*"].contains(&word) || (begins_number(word) && word.is_ascii() && !is_date(word)))
         .then(|| text.parse().ok())?
+}
+
+/// What stands between two commas, without filling words, and with ranges as npm writes them.
+fn part(text: &str) -> String {
+    let is_release = |text: &str| without_v(text).split('.').all(|number| number.parse::<u64>().is_ok()) && text.contains('.');
+    // `1.2-3.1` is a Debian version.
+    let are_ends = |first: &str, last: &str| {
+        let (dots, majors) = ([first, last].map(|end| end.matches('.').count()), [first, last].map(|end| without_v(end).split('.').next()));
+        is_release(first) && is_release(last) && dots[0] == dots[1] && (dots[0] > 1 || majors[0] == majors[1])
+    };
+    let words = text.split_whitespace().filter(|word| !FILLERS.contains(&word.trim_end_matches(':').to_lowercase().as_str()));
+    let words = words.map(|word| match (word.split_once('-'), word.strip_suffix('+')) {
+        _ if ["to", "through"].contains(&word) => "-".to_owned(),
+        (Some((first, last)), _) if are_ends(first, last) => format!("{first} - {last}"),
+        (_, Some(first)) => format!(">={first}"),
+        _ => word.to_owned(),
+    });
+    words.collect::<Vec<_>>().join(" ")
+}
+
+/// `2026-01-31`, and what a spreadsheet makes of a version: `04.03.2004`, `4/3/2004`, `4-Mar`.
+fn is_date(word: &str) -> bool {
+    let lengths = |separator| word.split(separator).map(str::len).collect::<Vec<_>>();
+    let has_month =
+        word.split_once('-').is_some_and(|(day, month)| day.len() <= 2 && month.len() == 3 && month.starts_with(char::is_uppercase));
+    lengths('.') == [2, 2, 4] || (!word.contains('.') && (has_month || matches!(lengths('-')[..], [4, 2, _, ..])))
 }

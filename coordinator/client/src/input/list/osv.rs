@@ -115,6 +115,7 @@ impl Package {
             registry: Some(registry).filter(|it| !it.is_empty()),
             name: self.name.replace(':', "/").into(),
             versions: None,
+            is_of_file: false,
             origin,
         })
     }

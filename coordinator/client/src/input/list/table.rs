@@ -28,40 +28,92 @@ const NAMES: [&str; 15] = [
     "artifact",
     "name",
 ];
+/// Words by which a header says that its column has the bad packages or versions.
+const BAD: [&str; 6] = ["affected", "compromised", "malicious", "vulnerable", "infected", "bad"];
 const REGISTRIES: [&str; 8] = ["ecosystem", "registry", "packagetype", "packagemanager", "manager", "platform", "language", "type"];
 const IDS: [&str; 6] = ["advisory", "advisoryid", "osvid", "ghsaid", "cve", "id"];
 
 /// The places of the cells that matter. Each row of a table, and each object of a JSON list, has the same.
 pub(super) struct Columns {
     name: usize,
-    version: Option<usize>,
+    versions: VersionCells,
     namespace: Option<usize>,
+    /// Whether its header leaves no doubt that it is a part of the name.
+    is_namespace: bool,
     registry: Option<usize>,
     id: Option<usize>,
     digests: Vec<usize>,
     count: usize,
+    /// Whether several tables stand side by side.
+    is_doubled: bool,
+}
+
+/// Where a row has its versions.
+#[derive(Clone, Copy)]
+enum VersionCells {
+    /// In the cell of the package, if anywhere.
+    None,
+    One(usize),
+    /// The first affected version, and the fixed or the last affected one.
+    Between {
+        first: usize,
+        fixed: Option<usize>,
+        last: Option<usize>,
+    },
+    /// Several columns may be meant.
+    Unclear,
+}
+
+impl VersionCells {
+    /// `headers` are in lower case.
+    fn of(headers: &[String], name: usize) -> Self {
+        let with = |words: &[&str]| -> Vec<usize> {
+            (0..headers.len()).filter(|at| *at != name && words.iter().any(|word| headers[*at].contains(word))).collect()
+        };
+        let (fixed, bad) = (with(&["fix", "patch"]), with(&BAD));
+        let good = [
+            with(&["unaffected", "notaffected", "nonvuln", "safe", "clean", "good", "previous", "latest", "schema", "count", "date"]),
+            fixed.clone(),
+        ]
+        .concat();
+        let is_alone = |at: &usize| BAD.contains(&headers[*at].as_str());
+        let mut all = with(&["vers", "range", "release"]);
+        all.extend(bad.iter().filter(|at| is_alone(at) && with(&["vers", "range", "release"]).iter().all(|other| good.contains(other))));
+        all.retain(|at| !good.contains(at));
+        let one_of = |words: &[&str]| with(words).into_iter().find(|at| all.contains(at) || words.contains(&headers[*at].as_str()));
+        if let Some(first) = one_of(&["introduced", "first", "from", "min"]) {
+            return Self::Between { first, fixed: fixed.first().copied(), last: one_of(&["last", "max"]) };
+        }
+        if all.iter().any(|at| bad.contains(at)) {
+            all.retain(|at| bad.contains(at));
+        }
+        match all[..] {
+            [] if good.iter().all(|at| !fixed.contains(at) && !headers[*at].contains("vers")) => Self::None,
+            [only] => Self::One(only),
+            _ => Self::Unclear,
+        }
+    }
 }
 
 impl Columns {
     /// `None` if no header is that of a package.
     pub(super) fn of(headers: &[impl AsRef<str>]) -> Option<Self> {
-        let key = |header: &str| {
-            let letters: String = header.replace("(s)", "").chars().filter(char::is_ascii_alphanumeric).collect();
-            ["affected", "compromised", "malicious", "vulnerable"].iter().fold(letters.to_lowercase(), |key, word| key.replace(word, ""))
-        };
-        let keys: Vec<_> = headers.iter().map(|header| key(header.as_ref())).collect();
+        let letters =
+            |header: &str| header.replace("(s)", "").chars().filter(char::is_ascii_alphanumeric).collect::<String>().to_lowercase();
+        let whole: Vec<_> = headers.iter().map(|header| letters(header.as_ref())).collect();
+        let keys: Vec<_> = whole.iter().map(|header| BAD.iter().fold(header.clone(), |key, word| key.replace(word, ""))).collect();
         let first = |known: &[&str]| known.iter().find_map(|known| keys.iter().position(|key| key == known));
-        let is_good =
-            |key: &str| ["fix", "patch", "safe", "clean", "good", "latest", "schema", "count"].iter().any(|word| key.contains(word));
-        let is_version = |key: &String| (key.contains("vers") || key == "range" || key == "release") && !is_good(key);
         let digests =
             keys.iter().enumerate().filter(|(_, key)| ["sha", "hash", "digest", "checksum"].iter().any(|word| key.starts_with(word)));
         // A package may be called `name`, but then a number follows.
         let is_header = headers.iter().all(|header| line::versions(header.as_ref()).is_none());
+        let name = first(&NAMES).filter(|_| is_header)?;
         Some(Self {
-            name: first(&NAMES).filter(|_| is_header)?,
-            version: keys.iter().position(is_version),
+            name,
+            versions: VersionCells::of(&whole, name),
+            is_doubled: keys.iter().filter(|key| **key == keys[name]).count() > 1,
             namespace: first(&["namespace", "scope", "group", "groupid"]),
+            is_namespace: first(&["namespace"]).is_some(),
             registry: first(&REGISTRIES),
             id: first(&IDS),
             digests: digests.map(|(at, _)| at).collect(),
@@ -76,42 +128,65 @@ impl Columns {
 
     /// Adds what a row names. An error says why it was not understood.
     pub(super) fn read(&self, list: &mut List, cells: &[impl AsRef<str>], place: &Arc<str>) -> Result<(), String> {
+        if self.is_doubled {
+            return Err("several tables stand side by side: put one below the other".to_owned());
+        }
         // Versions with commas and without quotes fill several cells.
         let surplus = cells.len().saturating_sub(self.count);
-        let shifted = |at: usize| if self.version.is_some_and(|version| at > version) { at + surplus } else { at };
+        let shifted = |at: usize| if matches!(self.versions, VersionCells::One(version) if at > version) { at + surplus } else { at };
         let cell = |at: Option<usize>| at.and_then(|at| cells.get(shifted(at))).map_or("", |cell| cell.as_ref().trim());
         let origin = Some(cell(self.id)).filter(|id| id.starts_with(char::is_alphabetic)).map_or_else(|| Arc::clone(place), Arc::from);
         let digests = self.digests.iter().filter_map(|at| line::digest(cell(Some(*at))));
         list.digests.extend(digests.map(|digest| (digest, Arc::clone(&origin))));
         let registry = line::registry(cell(self.registry)).ok();
-        let name = line::bare(without_link(cell(Some(self.name))));
+        let name = line::bare(cell(Some(self.name)));
         let name = match cell(self.namespace) {
-            namespace if namespace.is_empty() || name.contains('/') => name,
+            // A scope such as `dev`, or a group of attackers, is no part of the name.
+            word if name.contains('/')
+                || !(word.contains(['@', '.']) || (self.is_namespace && !word.is_empty() && registry.as_deref() == Some("npm"))) =>
+            {
+                name
+            }
             scope if registry.as_deref() == Some("npm") => format!("@{}/{name}", scope.trim_start_matches('@')),
             namespace => format!("{namespace}/{name}"),
         };
-        let mut named = line::package(&name, &origin).ok_or("its package is not a valid name")?;
-        if let Some(at) = self.version.filter(|_| named.versions == Some(Versions::Any)) {
-            let text: Vec<_> = cells.iter().skip(at).take(surplus + 1).map(AsRef::as_ref).collect();
-            // The package is listed all the same, and whoever has it must look.
-            named.versions = line::versions(&text.join(","));
-        }
+        let mut named = line::package(&name, &origin).ok_or_else(|| format!("`{name:.60}` is not a valid name of a package"))?;
+        let one =
+            |at: Option<usize>| line::versions(cell(at)).and_then(|it| if let Versions::One(version) = it { Some(version) } else { None });
+        // Without versions the package is listed all the same, and whoever has it must look.
+        named.versions = match self.versions {
+            _ if named.versions != Some(Versions::Any) => named.versions,
+            VersionCells::One(at) => {
+                line::versions(&cells.iter().skip(at).take(surplus + 1).map(AsRef::as_ref).collect::<Vec<_>>().join(","))
+            }
+            VersionCells::Between { first, fixed, last } => {
+                one(Some(first)).map(|first| Versions::between(Some(&first), one(fixed).as_deref(), one(last).as_deref()))
+            }
+            VersionCells::None if !cells.iter().any(|cell| has_version(cell.as_ref()) && line::versions(cell.as_ref()).is_some()) => {
+                named.versions
+            }
+            VersionCells::None | VersionCells::Unclear => None,
+        };
         list.named.extend(Named { registry: named.registry.or(registry), ..named }.each());
         Ok(())
     }
 }
 
-/// The text of a link in Markdown.
-fn without_link(cell: &str) -> &str {
-    cell.strip_prefix('[').and_then(|rest| rest.split_once("](")).map_or(cell, |(text, _)| text)
+/// Whether a text has two numbers with a dot between them.
+fn has_version(text: &str) -> bool {
+    text.as_bytes().windows(3).any(|three| three[0].is_ascii_digit() && three[1] == b'.' && three[2].is_ascii_digit())
 }
 
 /// Reads pasted lines, up to the header of a table if there is one, and the table after it.
 pub(super) fn read(list: &mut List, path: &Path, text: &str) -> anyhow::Result<()> {
-    let (mut rest, mut seen) = (text, 0);
+    let (mut rest, mut seen, earlier) = (text, 0, list.unread.len());
     for (number, line) in (1..).zip(text.split_inclusive('\n')) {
         seen += usize::from(!line.trim().is_empty() && !line.starts_with('#'));
         if let Some((separator, columns)) = header(line).filter(|_| seen <= HEAD_LINES_MAX && !line.starts_with('#')) {
+            // A title names no release.
+            let mut above = list.unread.split_off(earlier);
+            above.retain(|item| item.entry.line.and_then(|number| text.lines().nth(number - 1)).is_none_or(has_version));
+            list.unread.append(&mut above);
             return rows(list, path, (number, rest), separator, &columns);
         }
         rest = &rest[line.len()..];
