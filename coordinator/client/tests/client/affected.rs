@@ -315,7 +315,7 @@ fn one_of_several_tools_or_of_the_packages_in_a_file_is_enough() {
         (&["--list", &osv], 1, &["one", "user"], "finds them in projects: nobody-knows"),
         (&["--list", &lock], 1, &["one", "two", "user", "another"], ""),
         (&["--list", &unknown], 2, &[], "finds them in projects: nobody-knows"),
-        (&["--list", &unpinned, "--until", "2020-01-01"], 2, &[], "pkg:pypi/click (the file pins no version)"),
+        (&["--list", &unpinned, "--until", "2020-01-01"], 2, &[], "finds them in projects: click"),
         (&["--registry", "registry.example", "--tool", "one"], 1, &["user"], ""),
         (&["--registry", "elsewhere.example"], 2, &[], "knows no registry `elsewhere.example`"),
         (&["--published-until", "2019-01-01"], 0, &[], ""),

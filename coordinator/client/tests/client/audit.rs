@@ -60,7 +60,7 @@ fn packages_of_lock_files() {
         (&["audit", "requirements.txt", "--baseline", "earlier.json"], 0, "2 of 6 packages meet the policy"),
         (&["audit", "requirements.txt", "--format", "sarif"], 1, r#""level":"error""#),
         (&["audit", "requirements.txt", "--format", "junit"], 1, r#"<testsuite name="quorate" tests="6" failures="3">"#),
-        (&["audit", "requirements.txt", "--format", "markdown"], 1, "| pkg:pypi/evil@1.0 | suspect |"),
+        (&["audit", "requirements.txt", "--format", "markdown"], 1, "| `pkg:pypi/evil@1.0` | suspect |"),
         (&["audit", "requirements.txt", "--format", "csv"], 1, "\"pkg:pypi/click@8.1.8\",\"reproduced\",\"met\","),
         (&["audit", "click-8.1.8-py3-none-any.whl"], 2, ""),
         (&["audit", "requirements.txt", "--format", "html"], 2, ""),

@@ -88,8 +88,9 @@ fn an_order_says_how_to_build() {
     let ran = network.ask(&[&order[..], &["--format", "json", "--commit", COMMIT, "--newest-tools"]].concat());
     assert_eq!((ran.code, &ran.json()["commit"], &ran.json()["newestTools"]), (0, &COMMIT.into(), &true.into()), "{}", ran.stderr);
     // Only nodes with a result build, so older results do not count. Nor does a new one that was built for another order.
-    let (node, click) = (&Member::with_nodes(1, 2)[1], artifact("click", "8.1.8", crate::world::CONTENT));
     let (other, finished_at) = (Way { newest_tools: true, ..Way::default() }, Timestamp::from(SystemTime::now()).whole_seconds());
+    let node = Member::with_validity(1, 1, finished_at.unix_seconds() - 3600, finished_at.unix_seconds() + 3600);
+    let click = artifact("click", "8.1.8", b"click");
     let result = RebuildResult { finished_at, assists: other.assists(), ..node.result(&click, identical(&click), node.position()) };
     network.submit(&[node.sign(&click, result)]);
     let ran = network.ask(&["order", "status"]);

@@ -92,7 +92,7 @@ async fn a_person_without_any_setup_audits_a_file_and_hands_the_results_on() {
     let (code, table, notes) = said(&home.audit(&index, &["requirements.txt"]).output().await.unwrap());
     assert_eq!(
         table,
-        "BLOCKED  pkg:pypi/evil@1.0  suspect (high): its rebuild differs in evil/__init__.py, evil-1.0.dist-info/RECORD [source: git]\npassed   rebuilt from git (1)\n1 of 3 packages meet the policy; 1 path, 1 suspect\n",
+        "BLOCKED  pkg:pypi/evil@1.0  suspect (high): its rebuild differs in evil/__init__.py, evil-1.0.dist-info/RECORD [source: git] (requirements.txt:2)\npassed   rebuilt from git (1)\n1 of 3 packages meet the policy; 1 path, 1 suspect\n",
         "{notes}"
     );
     assert_eq!(code, Some(1), "{notes}");

@@ -182,12 +182,14 @@ pub(super) fn read(list: &mut List, path: &Path, text: &str) -> anyhow::Result<(
     let (mut rest, mut seen, earlier) = (text, 0, list.unread.len());
     for (number, line) in (1..).zip(text.split_inclusive('\n')) {
         seen += usize::from(!line.trim().is_empty() && !line.starts_with('#'));
-        if let Some((separator, columns)) = header(line).filter(|_| seen <= HEAD_LINES_MAX && !line.starts_with('#')) {
+        // A title such as "Bad packages" reads like a header, but then the real one follows.
+        let is_title = || rest.lines().skip(1).find(|next| !next.trim().is_empty()).is_some_and(|next| header(next).is_some());
+        if let Some((separator, columns)) = header(line).filter(|_| seen <= HEAD_LINES_MAX && !line.starts_with('#') && !is_title()) {
             // A title names no release.
             let mut above = list.unread.split_off(earlier);
             above.retain(|item| item.entry.line.and_then(|number| text.lines().nth(number - 1)).is_none_or(has_version));
             list.unread.append(&mut above);
-            return rows(list, path, (number, rest), separator, &columns);
+            return rows(list, path, (number, rest), separator, columns);
         }
         rest = &rest[line.len()..];
         // Excel names its separator in a line of its own.
@@ -206,7 +208,7 @@ fn header(line: &str) -> Option<(u8, Columns)> {
 }
 
 /// Reads a table that begins with its header, in the line with this number.
-fn rows(list: &mut List, path: &Path, (first, text): (usize, &str), separator: u8, columns: &Columns) -> anyhow::Result<()> {
+fn rows(list: &mut List, path: &Path, (first, text): (usize, &str), separator: u8, mut columns: Columns) -> anyhow::Result<()> {
     // In Markdown, `\|` is a character of a cell.
     let text = text.replace("\\|\\|", ",");
     let mut reader = csv::ReaderBuilder::new().delimiter(separator).flexible(true).quoting(separator != b'|').from_reader(text.as_bytes());
@@ -219,8 +221,13 @@ fn rows(list: &mut List, path: &Path, (first, text): (usize, &str), separator: u
         (line, counted) = (line + text[counted..at].matches('\n').count(), at);
         let cells: Vec<_> = row.iter().collect();
         let is_empty = !row.as_slice().contains(char::is_alphanumeric) || cells[0].trim_start().starts_with('#');
+        // The table before may have been a title, or have had other columns.
+        if let Some(next) = Columns::of(&cells).filter(|_| !is_empty && cells.len() > 1) {
+            columns = next;
+            continue;
+        }
         let read = match cells.as_slice() {
-            _ if is_empty || (cells.len() > 1 && Columns::of(&cells).is_some()) => Ok(()),
+            _ if is_empty => Ok(()),
             // A quote that is not closed swallows the rows after it.
             _ if cells
                 .iter()
