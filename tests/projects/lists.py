@@ -61,7 +61,7 @@ def write_lock(path: Path, dice: random.Random) -> None:
 
 
 def measure(command: list[str], folder: Path, seconds_max: float = 3600) -> tuple[float, float, str]:
-    """Returns seconds, the most mebibytes, and the output, which is empty after the limit. Both programs end with 1 if they find something."""
+    """Returns seconds, the most mebibytes, and the output, which is empty after the limit. Exit code 1 means findings."""
     environment = {**os.environ, "OSV_SCANNER_LOCAL_DB_CACHE_DIRECTORY": str(folder / "db")}
     with (folder / "output").open("w") as output, (folder / "errors").open("w") as errors:
         began = time.monotonic()
@@ -112,7 +112,7 @@ def main(quorate: str, scanner: str, files: str = "1000", releases: str = "20000
         few = sorted({project for project, _, _ in ours(own[2])})[:FILES_COMPARED]
         sample = measure([*scan, *(f"projects/{project}" for project in few)], folder)
     are_same = {finding for finding in ours(own[2]) if finding[0] in few} == theirs(sample[2])
-    print(f"osv-scanner  {sample[0]:7.1f} s {sample[1]:6.0f} MiB  {len(few)} files; the findings {'are the same' if are_same else 'DIFFER'}")
+    print(f"osv-scanner  {sample[0]:7.1f} s {sample[1]:6.0f} MiB  {len(few)} files; findings {'are the same' if are_same else 'DIFFER'}")
     return 0 if are_same and own[0] < peer[0] and own[1] < MEBIBYTES_MAX else 1
 
 

@@ -160,7 +160,7 @@ pub(crate) const CLIENTS: [Client; 12] = [
         install: "go mod tidy",
         program: "go",
         shows_reason: true,
-        tells_age: true,
+        tells_age: false,
     },
     Client {
         name: "maven",
