@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Context as _;
 use data_encoding::HEXLOWER;
 use quorate_gossip::Multiaddr;
-use quorate_listen::at_home;
+use quorate_listen::{Tls, at_home};
 use quorate_proto::SecretKey;
 use quorate_proto::format::{Format, FormatError};
 use quorate_tlog::Signer;
@@ -34,6 +34,8 @@ pub struct Config {
     pub listen: SocketAddr,
     /// The address at which others reach it, such as `https://quorate.example`. It stands in invitations.
     pub address: Option<String>,
+    /// The certificate for `listen`. Without this section it serves plain HTTP.
+    pub tls: Option<TlsSection>,
     /// The policy that verdicts are made under.
     pub policy: PathBuf,
     /// The key that signs verdicts. Default: the log's key.
@@ -59,6 +61,19 @@ pub struct LogConfig {
     /// The origin line and key name. It must not change once the log has an entry.
     pub origin: String,
     /// The file with the seed of the log's key, as `init` writes it.
+    pub key_file: PathBuf,
+    /// Addresses or absolute paths of copies of the log. At a start they show whether the data folder is an old copy.
+    #[serde(default)]
+    pub mirrors: Vec<String>,
+}
+
+/// The section `[tls]`.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct TlsSection {
+    /// The server's certificate and those of its issuers, as PEM.
+    pub certificate_file: PathBuf,
+    /// Its key, as PEM.
     pub key_file: PathBuf,
 }
 
@@ -234,7 +249,8 @@ impl Config {
         let mesh_key = config.mesh.as_mut().and_then(|mesh| mesh.key_file.as_mut());
         let paths = [&mut config.data_dir, &mut config.policy, &mut config.log.key_file];
         let witnesses = config.witnesses.as_mut().map(|witnesses| &mut witnesses.policy);
-        let alerts = config.alerts.paths();
+        let tls = config.tls.iter_mut().flat_map(|tls| [&mut tls.certificate_file, &mut tls.key_file]);
+        let alerts = config.alerts.paths().chain(tls);
         for relative in paths.into_iter().chain(config.statement_key_file.as_mut()).chain(mesh_key).chain(witnesses).chain(alerts) {
             *relative = folder.join(at_home(relative));
         }
@@ -242,6 +258,16 @@ impl Config {
             MeshSection::addresses(list)?;
         }
         Ok(config)
+    }
+
+    /// Reads the files of `[tls]`.
+    pub(crate) fn load_tls(&self) -> anyhow::Result<Option<Tls>> {
+        self.tls.as_ref().map(|tls| Tls::load(&tls.certificate_file, &tls.key_file)).transpose().context("setting up TLS")
+    }
+
+    /// The address of a socket that this coordinator listens on.
+    pub(crate) fn url_of(&self, socket: SocketAddr) -> String {
+        format!("{}://{socket}", if self.tls.is_some() { "https" } else { "http" })
     }
 }
 

@@ -27,7 +27,8 @@ use crate::joining::Joining;
 use crate::lobby;
 use crate::mesh::{MeshStore, tell_checkpoints};
 use crate::metrics::Metrics;
-use crate::old_copy::{Elsewhere, OldCopy, hear_peers};
+use crate::old_copy::{Elsewhere, OldCopy, Others};
+use crate::removal;
 use crate::serve::router;
 use crate::site::{App, Limits, Site};
 use crate::store::files::{Paths, Publication, write_new};
@@ -96,6 +97,8 @@ pub struct Core {
     untallied: Arc<Untallied>,
     tally: std::thread::JoinHandle<()>,
     cosigning: Option<Cosigning>,
+    /// Whether the log was empty at this start.
+    is_new: bool,
     /// The newest checkpoint that others have.
     pub elsewhere: Arc<Elsewhere>,
 }
@@ -125,14 +128,14 @@ impl Drop for Announced {
 impl Core {
     /// Opens the store, and starts the writer and the tally. Blocks, and needs a tokio runtime around it.
     pub fn start(parts: Parts) -> anyhow::Result<Self> {
-        let (core, go) = Self::open(parts)?;
-        // Fails only if the writer has ended.
-        let _ = go.send(());
+        let (core, go) = Self::open(parts, false)?;
+        begin_writing(&core.app, go);
         Ok(core)
     }
 
-    /// The same, but the writer waits for [`Go`] before it logs results.
-    fn open(parts: Parts) -> anyhow::Result<(Self, Go)> {
+    /// The same, but the writer waits for [`Go`]. So does a new policy, if peers or mirrors (`may_be_old`) or
+    /// witnesses may have seen more of the log.
+    fn open(parts: Parts, may_be_old: bool) -> anyhow::Result<(Self, Go)> {
         let key = parts.key()?;
         let vkey = key.signer.verifier().to_string();
         let PolicyText { bytes: policy_bytes, policy } = parts.policy;
@@ -151,7 +154,9 @@ impl Core {
         if !writer.store().paths().vkey().exists() {
             write_new(&writer.store().paths().vkey(), &format!("{vkey}\n"), 0o644).context("writing the log's verifier key")?;
         }
-        writer.log_policies(&[&policy_bytes]).context("logging the policy")?;
+        if !may_be_old && (held == 0 || parts.witnesses.is_none()) {
+            writer.put_in_force(&policy_bytes).context("logging the policy")?;
+        }
         let adopted = writer.adopt_blobs().context("indexing evidence")?;
         let untallied = Arc::new(Untallied::default());
         let open = writer.untallied(policy.digest()).context("looking for results without a verdict")?;
@@ -177,7 +182,8 @@ impl Core {
             None => None,
         };
         let (go, start) = oneshot::channel();
-        let (ingest, ended) = Ingest::start(writer, door, watchers, metrics, start).context("starting the writer")?;
+        let (ingest, ended) =
+            Ingest::start_with(Some(policy_bytes.clone()), writer, door, watchers, metrics, start).context("starting the writer")?;
         let id = format!("urn:quorate:coordinator:{}", parts.origin);
         let tallier = Tallier { policy: Arc::clone(&policy), key: parts.statement_key, id: id.clone() };
         let tally = tallier.start(ingest.clone(), Arc::clone(&untallied)).context("starting the tally")?;
@@ -193,10 +199,11 @@ impl Core {
             registry,
             mesh: OnceLock::new(),
             joining: OnceLock::new(),
+            confirmed: OnceLock::new(),
             request_timeout: parts.request_timeout,
             limits: Limits::default(),
         };
-        Ok((Self { app: Arc::new(site), ended, untallied, tally, cosigning, elsewhere }, go))
+        Ok((Self { app: Arc::new(site), ended, untallied, tally, cosigning, is_new: held == 0, elsewhere }, go))
     }
 
     /// Stops the tally, and then the writer, which ends when the last handle of the app is dropped. Blocks.
@@ -215,13 +222,29 @@ impl Core {
 pub enum Ended {
     /// It was told to stop.
     Told,
-    /// An operator has joined. The coordinator must be started again, with the new policy.
+    /// An operator has joined or was removed. The coordinator must be started again, with the new policy.
     PolicyChanged,
+}
+
+/// When a coordinator begins to sign.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FirstSignature {
+    /// Once a peer, witness or mirror has answered, if it knows any.
+    Confirmed,
+    /// At once: its owner says that the data folder is not an old copy.
+    Alone,
 }
 
 /// Runs a coordinator until it is told to stop, or until its policy has changed.
 pub async fn run(config: Config) -> anyhow::Result<Ended> {
+    run_with(config, FirstSignature::Confirmed).await
+}
+
+/// As [`run`], with a choice of when it begins to sign.
+pub async fn run_with(config: Config, first: FirstSignature) -> anyhow::Result<Ended> {
     let _traces = quorate_traces::start("quorate-coordinator");
+    // Before the policy is read, so that no later request is lost. Usually there is none.
+    let _ = std::fs::remove_file(Paths::new(&config.data_dir).reload());
     if let Some(policy) = lobby::with_anybody(&config.policy) {
         // Checked before anybody joins: an invitation is used up, and its node waits for the next run.
         let key = parts_of(&config, policy)?.key()?;
@@ -229,9 +252,11 @@ pub async fn run(config: Config) -> anyhow::Result<Ended> {
     }
     let policy = std::fs::read(&config.policy).map_err(anyhow::Error::from).and_then(PolicyText::parse);
     let parts = parts_of(&config, policy.with_context(|| format!("loading policy `{}`", config.policy.display()))?)?;
-    let data_dir = parts.data_dir.clone();
-    let log_key = SecretKey::from_seed(&parts.log_key.seed());
-    let (core, go) = tokio::task::spawn_blocking(move || Core::open(parts)).await??;
+    let (paths, tls) = (Paths::new(&parts.data_dir), config.load_tls()?);
+    let (log_key, witnesses) = (SecretKey::from_seed(&parts.log_key.seed()), parts.witnesses.clone());
+    let has_peers = config.mesh.as_ref().is_some_and(|mesh| !mesh.bootstrap.is_empty() || paths.peers().exists());
+    let may_be_old = first == FirstSignature::Confirmed && (has_peers || !config.log.mirrors.is_empty());
+    let (core, go) = tokio::task::spawn_blocking(move || Core::open(parts, may_be_old)).await??;
     // Before the writer begins: a new receiver gets every verdict from now on.
     let receivers = Receivers::start(&config, &core.app).context("setting up the receivers of alerts")?;
     let mesh = match &config.mesh {
@@ -240,7 +265,7 @@ pub async fn run(config: Config) -> anyhow::Result<Ended> {
     };
     let desk =
         Desk { ingest: core.app.ingest.clone(), key: log_key, origin: config.log.origin.clone(), policy: Arc::clone(&core.app.policy) };
-    let drills = drill::serve(desk, &Paths::new(&data_dir)).context("listening for drills")?;
+    let drills = drill::serve(desk, &paths).context("listening for drills")?;
     let listener = TcpListener::bind(config.listen).await.with_context(|| format!("listening on {}", config.listen))?;
     let address = listener.local_addr().context("reading the listening address")?;
     // Before the announcement: whoever reads it may stop the process at once, and a signal that is not caught yet would kill it.
@@ -249,21 +274,28 @@ pub async fn run(config: Config) -> anyhow::Result<Ended> {
     let (joining, policy_changed) = Joining::new(&config, &listening);
     // This is the only place that sets it.
     let _ = core.app.joining.set(Arc::new(joining));
-    let ready = Ready { http: format!("http://{address}"), mesh: listening, vkey: &core.app.vkey, pid: std::process::id() };
-    let announced = announce(&Paths::new(&data_dir), &ready)?;
+    let ready = Ready { http: config.url_of(address), mesh: listening, vkey: &core.app.vkey, pid: std::process::id() };
+    let others = others(&config, &core, mesh.as_ref().map(|(mesh, _)| mesh), witnesses).await?;
+    let others = Some(others).filter(|others| first == FirstSignature::Confirmed && !others.is_empty());
+    if others.is_none() {
+        // Whoever reads the announcement finds it ready.
+        let _ = core.app.confirmed.set(());
+    }
+    let announced = announce(&paths, &ready)?;
     // Last: a writer that has begun cannot end in good order if a later step of the start fails.
-    let comparing = tokio::spawn(begin_writing(mesh.as_ref().map(|(mesh, _)| mesh.clone()), config.mesh.clone(), go));
+    let mut comparing = tokio::spawn(write_until_reload(Arc::clone(&core.app), others, Arc::clone(&core.elsewhere), go));
 
-    let Core { app, mut ended, untallied, tally, cosigning, elsewhere } = core;
+    let Core { app, mut ended, untallied, tally, cosigning, elsewhere, .. } = core;
     let (stop, stopped) = oneshot::channel::<()>();
     let limits = quorate_listen::Limits { connections_max: config.limits.connections_max, ..Default::default() };
-    let serving = quorate_listen::serve(listener, router(&app), limits, async { drop(stopped.await) });
+    let serving = quorate_listen::serve_with(tls, listener, router(&app), limits, async { drop(stopped.await) });
     let mut serving = tokio::spawn(serving);
     let end = tokio::select! {
         outcome = &mut ended => End::Writer(outcome.ok().and_then(Result::err)),
         longer = elsewhere.found() => End::OldCopy(longer),
         () = told_to_stop => End::Fine(Ended::Told),
         Ok(()) = policy_changed => End::Fine(Ended::PolicyChanged),
+        Ok(()) = &mut comparing => End::Fine(Ended::PolicyChanged),
     };
     comparing.abort();
     tracing::info!("stopping");
@@ -286,12 +318,7 @@ pub async fn run(config: Config) -> anyhow::Result<Ended> {
         // The writer settles published files. If it takes too long, the next start does that.
         let _ = tokio::time::timeout(GRACE, ended).await;
     }
-    match end {
-        End::Writer(Some(error)) => Err(error).context("the store failed: start the coordinator again, which recovers it"),
-        End::Writer(None) => anyhow::bail!("the writer stopped unexpectedly: start the coordinator again, and report this with its log"),
-        End::OldCopy(longer) => Err(longer.into()),
-        End::Fine(ended) => Ok(ended),
-    }
+    end.outcome()
 }
 
 /// Why a coordinator stops.
@@ -302,11 +329,45 @@ enum End {
     Fine(Ended),
 }
 
-/// Lets the writer begin once known peers had time to show a longer log.
-async fn begin_writing(mesh: Option<Mesh>, section: Option<MeshSection>, go: Go) {
-    if let (Some(mesh), Some(section)) = (&mesh, &section) {
-        hear_peers(mesh, !section.bootstrap.is_empty()).await;
+impl End {
+    fn outcome(self) -> anyhow::Result<Ended> {
+        match self {
+            Self::Writer(Some(error)) => Err(error).context("the store failed: start the coordinator again, which recovers it"),
+            Self::Writer(None) => {
+                anyhow::bail!("the writer stopped unexpectedly: start the coordinator again, and report this with its log")
+            }
+            Self::OldCopy(longer) => Err(longer.into()),
+            Self::Fine(ended) => Ok(ended),
+        }
     }
+}
+
+/// Those who must be heard before the first signature.
+async fn others(config: &Config, core: &Core, mesh: Option<&Mesh>, witnesses: Option<Witnesses>) -> anyhow::Result<Others> {
+    let has_bootstrap = config.mesh.as_ref().is_some_and(|section| !section.bootstrap.is_empty());
+    let peers = match mesh {
+        Some(mesh) if has_bootstrap || mesh.has_met_peers().await => Some(mesh.clone()),
+        _ => None,
+    };
+    let (store, log) = (Arc::clone(core.app.store()), core.app.vkey.parse().context("reading the log's own key")?);
+    // Witnesses are told about a new log after its first start.
+    let witnesses = witnesses.filter(|_| !core.is_new);
+    Ok(Others { peers, witnesses, mirrors: config.log.mirrors.clone(), log, store })
+}
+
+/// Lets the writer begin once the others have answered. Ends when the policy is to be read again.
+async fn write_until_reload(app: App, others: Option<Others>, elsewhere: Arc<Elsewhere>, go: Go) {
+    if let Some(others) = others {
+        others.confirm(&elsewhere).await;
+    }
+    begin_writing(&app, go);
+    let paths = app.store().paths().clone();
+    drop(app);
+    removal::requested(&paths).await;
+}
+
+fn begin_writing(app: &App, go: Go) {
+    let _ = app.confirmed.set(());
     // Fails only if the writer has ended.
     let _ = go.send(());
 }

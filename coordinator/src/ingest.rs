@@ -116,13 +116,25 @@ impl Ingest {
         metrics: Metrics,
         start: oneshot::Receiver<()>,
     ) -> std::io::Result<(Self, oneshot::Receiver<Result<(), StoreError>>)> {
+        Self::start_with(None, writer, door, watchers, metrics, start)
+    }
+
+    /// The same, with a policy that is put in force before anything else is written.
+    pub(crate) fn start_with(
+        policy: Option<Vec<u8>>,
+        writer: Writer,
+        door: Arc<Door>,
+        watchers: Watchers,
+        metrics: Metrics,
+        start: oneshot::Receiver<()>,
+    ) -> std::io::Result<(Self, oneshot::Receiver<Result<(), StoreError>>)> {
         let (requests, queue) = mpsc::channel(REQUESTS_MAX);
         let (finished, ended) = oneshot::channel();
         let store = Arc::clone(writer.store());
         let under_way = Arc::new(AtomicUsize::new(0));
         let actor = Actor::new(writer, watchers, metrics.clone(), Handle::current(), Arc::clone(&under_way));
         thread::Builder::new().name("writer".to_owned()).spawn(move || {
-            let _ = finished.send(actor.run(queue, start));
+            let _ = finished.send(actor.run(queue, start, policy.as_deref()));
         })?;
         let cores = thread::available_parallelism().map_or(1, usize::from);
         let [long, short] = [(); 2].map(|()| Arc::new(Semaphore::new(cores)));

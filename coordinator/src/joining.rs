@@ -3,9 +3,10 @@
 //! The file keeps every byte that it has; a joining operator is added at its end. The coordinator then starts again, because a policy
 //! is read at the start. In scope: who may join, and the new text. Out of scope: how requests arrive ([`crate::serve`]).
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
 use quorate_durable::Flush;
@@ -71,7 +72,10 @@ impl Joining {
     /// `listening` are the addresses of the mesh. The receiver resolves when the policy file has changed.
     pub fn new(config: &Config, listening: &[String]) -> (Self, oneshot::Receiver<()>) {
         let (changed, told) = oneshot::channel();
-        let mesh = config.mesh.as_ref().map_or_else(Vec::new, |section| for_others(section, listening));
+        let mut mesh = config.mesh.as_ref().map_or_else(Vec::new, |section| for_others(section, listening));
+        // The name stays valid when the machine moves, and is right behind NAT too.
+        let named: BTreeSet<_> = host_name(config).iter().flat_map(|host| listening.iter().filter_map(move |at| named(host, at))).collect();
+        mesh.extend(named);
         let (paths, policy) = (Paths::new(&config.data_dir), config.policy.clone());
         (Self { paths, policy, mesh, changed: Mutex::new(Some(changed)) }, told)
     }
@@ -87,6 +91,7 @@ impl Joining {
         }
         let invited = Invited::find(&self.paths, &join.token)?.ok_or(Refusal::Unknown)?;
         let by_hand = |reason| Refusal::ByHand { lines: enrolment(&join.name, join.operator), reason };
+        let _turn = turn(&self.policy).map_err(|error| by_hand(error.into()))?;
         let policy = fs::read_to_string(&self.policy).map_err(|error| by_hand(error.into()))?;
         let standing = standing(&policy, &join);
         admit(&invited.terms, &join, matches!(standing, Ok(Standing::Enrolled)), now)?;
@@ -100,16 +105,27 @@ impl Joining {
         // A crash from here on costs the invitation. In the other order, it could let a second operator in.
         invited.use_up(join.operator)?;
         draft.replace(&path, Flush::ContentAndName).map_err(|error| by_hand(error.into()))?;
-        tracing::info!(
-            name = join.name,
-            operator = %join.operator,
-            "an operator has joined; to remove it, delete its lines at the end of `{}`, and restart",
-            self.policy.display()
-        );
+        tracing::info!(name = join.name, operator = %join.operator, "an operator has joined; `quorate-coordinator remove` undoes that");
         // Fails only if the coordinator is stopping anyway.
         let _ = changed.take().map(|changed| changed.send(()));
         Ok(None)
     }
+}
+
+/// Waits until no other process changes a file in the folder of this one. The turn ends with the value.
+pub(crate) fn turn(file: &Path) -> io::Result<fs::File> {
+    let folder = fs::File::open(quorate_durable::parent(file))?;
+    folder.lock().map(|()| folder)
+}
+
+/// The host in the coordinator's address, if it is a name.
+pub(crate) fn host_name(config: &Config) -> Option<String> {
+    reqwest::Url::parse(config.address.as_ref()?).ok()?.domain().map(str::to_owned)
+}
+
+/// A listening address with a name in place of its IPv4 address.
+fn named(host: &str, listening: &str) -> Option<String> {
+    Some(format!("/dns4/{host}/{}", listening.strip_prefix("/ip4/")?.split_once('/')?.1))
 }
 
 /// Whether an operator stands in a policy.

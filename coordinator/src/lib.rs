@@ -37,7 +37,9 @@ mod lobby;
 pub mod metrics;
 pub mod old_copy;
 mod outbound;
+pub mod removal;
 pub mod setup;
+pub mod watch_list;
 
 /// Generated gRPC code. Its messages are `quorate_proto::api`.
 #[allow(missing_docs, unreachable_pub, clippy::pedantic, reason = "generated code")]

@@ -35,8 +35,9 @@ pub(crate) fn with_anybody(policy: &Path) -> Option<PolicyText> {
 /// Answers invitations until somebody has joined. `vkey` is the log's public key.
 pub(crate) async fn run(config: &Config, vkey: &str) -> anyhow::Result<Ended> {
     let told_to_stop = stop_signal()?;
+    let tls = config.load_tls()?;
     let listener = TcpListener::bind(config.listen).await.with_context(|| format!("listening on {}", config.listen))?;
-    let http = format!("http://{}", listener.local_addr().context("reading the listening address")?);
+    let http = config.url_of(listener.local_addr().context("reading the listening address")?);
     let (joining, changed) = Joining::new(config, &[]);
     let paths = Paths::new(&config.data_dir);
     let _announced = announce(&paths, &Ready { http, mesh: Vec::new(), vkey, pid: std::process::id() })?;
@@ -49,7 +50,7 @@ pub(crate) async fn run(config: &Config, vkey: &str) -> anyhow::Result<Ended> {
         }
     };
     let timeout = Duration::from_secs(config.limits.request_seconds.max(1));
-    quorate_listen::serve(listener, router(joining, timeout), quorate_listen::Limits::default(), stop).await;
+    quorate_listen::serve_with(tls, listener, router(joining, timeout), quorate_listen::Limits::default(), stop).await;
     Ok(ended)
 }
 

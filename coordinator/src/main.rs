@@ -9,12 +9,12 @@ use anyhow::Context as _;
 use clap::{CommandFactory as _, Parser, Subcommand, ValueEnum};
 use quorate_coordinator::check::check;
 use quorate_coordinator::config::{Config, make_log};
-use quorate_coordinator::daemon::{Ended, run};
+use quorate_coordinator::daemon::{Ended, FirstSignature, run_with};
 use quorate_coordinator::drill;
 use quorate_coordinator::invitations;
 use quorate_coordinator::old_copy::OldCopy;
-use quorate_coordinator::setup;
 use quorate_coordinator::store::files::Paths;
+use quorate_coordinator::{removal, setup, watch_list};
 
 #[cfg(feature = "jemalloc")]
 #[global_allocator]
@@ -56,9 +56,16 @@ enum Command {
         /// The configuration file.
         #[arg(long)]
         config: PathBuf,
+        /// Sign although no known peer, witness or mirror has answered; only if nothing was restored from a backup.
+        #[arg(long)]
+        alone: bool,
     },
     /// Prints the line with which a new operator joins, valid once. The coordinator may be running.
     Invite(invitations::command::Arguments),
+    /// Removes an operator from the network. The coordinator may be running.
+    Remove(removal::Arguments),
+    /// Changes the list of packages that the network's nodes rebuild. The coordinator may be running.
+    Watch(watch_list::Arguments),
     /// Verifies a data folder: recomputes the log's root, and checks the index against the log.
     Check {
         /// The data folder of a coordinator that does not run.
@@ -106,14 +113,17 @@ fn dispatch(command: Command) -> anyhow::Result<()> {
     match command {
         Command::Setup(arguments) => setup::run(&arguments),
         Command::Init { dir, origin } => init(&dir, &origin),
-        Command::Run { config } => {
+        Command::Run { config, alone } => {
+            let first = if alone { FirstSignature::Alone } else { FirstSignature::Confirmed };
             let config = Config::load(&config).with_context(|| format!("loading configuration `{}`", config.display()))?;
-            match tokio::runtime::Runtime::new().context("starting the runtime")?.block_on(run(config))? {
+            match tokio::runtime::Runtime::new().context("starting the runtime")?.block_on(run_with(config, first))? {
                 Ended::Told => Ok(()),
                 Ended::PolicyChanged => Err(start_again()).context("starting again with the new policy"),
             }
         }
         Command::Invite(arguments) => invitations::command::run(&arguments),
+        Command::Remove(arguments) => removal::run(&arguments),
+        Command::Watch(arguments) => watch_list::run(&arguments),
         Command::Check { dir } => {
             let report = check(&Paths::new(&dir)).with_context(|| format!("checking `{}`", dir.display()))?;
             println!("{report}");
@@ -124,13 +134,13 @@ fn dispatch(command: Command) -> anyhow::Result<()> {
 }
 
 /// Begins this process anew, with the same arguments. So nothing of the old policy is left, and a supervisor notices nothing.
-/// Returns only if that fails.
+/// This run has found the data folder current, so the next one need not ask again. Returns only if that fails.
 fn start_again() -> std::io::Error {
     let mut arguments = std::env::args_os();
     let name = arguments.next().unwrap_or_default();
     // An update may have removed the program's file.
     let program = std::env::current_exe().ok().filter(|path| path.exists()).unwrap_or_else(|| "/proc/self/exe".into());
-    std::process::Command::new(program).arg0(name).args(arguments).exec()
+    std::process::Command::new(program).arg0(name).args(arguments.filter(|word| word != "--alone")).arg("--alone").exec()
 }
 
 fn init(dir: &Path, origin: &str) -> anyhow::Result<()> {

@@ -11,6 +11,7 @@ mod join;
 pub(crate) mod json;
 mod lists;
 mod metrics;
+mod network;
 mod openapi;
 mod operators;
 mod outside;
@@ -61,6 +62,8 @@ pub fn router(app: &App) -> Router {
     let changing = Router::new()
         .route("/api/v1/affected", get(lists::affected))
         .route("/api/v1/known", get(lists::known))
+        .route("/api/v1/network", get(network::network))
+        .route("/api/v1/watch-list", get(network::watch_list))
         .route("/api/v1/join", post(join::join))
         .layer(DefaultBodyLimit::max(DECLARATION_BYTES_MAX))
         .route("/api/v1/openapi.json", get(openapi::document))

@@ -4,7 +4,7 @@
 //! folder, because the running coordinator adds those who join.
 
 use std::fs;
-use std::net::SocketAddr;
+use std::net::{SocketAddr, SocketAddrV4};
 use std::os::unix::fs::MetadataExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
@@ -21,10 +21,9 @@ use crate::store::files::{Paths, write_new};
 const DATA: &str = "/var/lib/quorate-coordinator";
 
 const POLICY: &str = "\
-# The policy that verdicts are made under. Operators who accept an invitation are added at the end.
-# Raise the threshold to more than half of them, and restart the coordinator.
+# More than half of the operators must agree. For another threshold, write its number.
 version = 5
-threshold = 1
+threshold = \"majority\"
 ";
 
 /// The options of `setup`.
@@ -36,9 +35,18 @@ pub struct Arguments {
     /// The name of the log, for ever. Default: the host in the address, and `/log`.
     #[arg(long)]
     origin: Option<String>,
-    /// The address to listen on. Put a web server with TLS in front of it.
+    /// The address to listen on.
     #[arg(long, default_value = "0.0.0.0:8080")]
     listen: SocketAddr,
+    /// The certificate with which it serves TLS, as PEM. Without one, put a web server with TLS in front.
+    #[arg(long, value_name = "FILE", requires = "tls_key")]
+    tls_certificate: Option<PathBuf>,
+    /// The key of that certificate, as PEM.
+    #[arg(long, value_name = "FILE", requires = "tls_certificate")]
+    tls_key: Option<PathBuf>,
+    /// The address on which nodes connect to the mesh, over TCP and UDP.
+    #[arg(long, default_value = "0.0.0.0:4001")]
+    mesh_listen: SocketAddrV4,
     /// The configuration file. If it is not the default one, the data folder is made beside it.
     #[arg(long, default_value = CONFIG)]
     config: PathBuf,
@@ -83,6 +91,7 @@ fn start(path: &Path) -> anyhow::Result<()> {
 
 fn make(path: &Path, arguments: &Arguments) -> anyhow::Result<()> {
     let address = invite::checked(&arguments.address)?;
+    let (tls, ip, port) = (tls_section(arguments)?, arguments.mesh_listen.ip(), arguments.mesh_listen.port());
     let folder = path.parent().context("the path has no folder")?;
     let data = if path == Path::new(CONFIG) { PathBuf::from(DATA) } else { folder.join("data") };
     fs::create_dir_all(folder).and_then(|()| fs::create_dir_all(&data)).context("making the folders")?;
@@ -95,7 +104,7 @@ fn make(path: &Path, arguments: &Arguments) -> anyhow::Result<()> {
     let text = format!(
         "# Written by `quorate-coordinator setup`. `coordinator.example.toml` explains every key. Restart after a change.\n\
          data_dir = {}\nlisten = \"{}\"\naddress = {}\npolicy = {}\n\n[log]\norigin = {}\nkey_file = {}\n\n\
-         [mesh]\nlisten = [\"/ip4/0.0.0.0/udp/4001/quic-v1\", \"/ip4/0.0.0.0/tcp/4001\"]\n",
+         [mesh]\nlisten = [\"/ip4/{ip}/udp/{port}/quic-v1\", \"/ip4/{ip}/tcp/{port}\"]\n{tls}",
         quoted(&data.to_string_lossy()),
         arguments.listen,
         quoted(&address),
@@ -104,6 +113,15 @@ fn make(path: &Path, arguments: &Arguments) -> anyhow::Result<()> {
         quoted(&data.join("log.key").to_string_lossy()),
     );
     write_new(path, &text, 0o644).context("writing the configuration")
+}
+
+/// The section `[tls]`, after a check of its files.
+fn tls_section(arguments: &Arguments) -> anyhow::Result<String> {
+    let (Some(certificate), Some(key)) = (&arguments.tls_certificate, &arguments.tls_key) else { return Ok(String::new()) };
+    ensure!(arguments.address.starts_with("https://"), "with a certificate, --address must begin with `https://`");
+    quorate_listen::Tls::load(certificate, key)?;
+    let written = |path| std::path::absolute(path).map(|path| quoted(&path.to_string_lossy()));
+    Ok(format!("\n[tls]\ncertificate_file = {}\nkey_file = {}\n", written(certificate)?, written(key)?))
 }
 
 /// The origin of the log in a data folder, which is made if there is none. An existing log keeps its origin.

@@ -51,6 +51,8 @@ pub struct Site {
     pub mesh: OnceLock<Counters>,
     /// Lets invited operators join. Empty until the coordinator listens.
     pub joining: OnceLock<Arc<Joining>>,
+    /// Set once the data folder is known not to be an old copy. Nothing is signed before.
+    pub confirmed: OnceLock<()>,
     /// Time after which an answer is given up.
     pub request_timeout: Duration,
     /// Limits on concurrent work for clients.

@@ -28,6 +28,7 @@ mod log;
 mod marks;
 mod migrate;
 mod outside;
+mod policies;
 mod read;
 mod recover;
 mod search;

@@ -3,6 +3,7 @@
 //! `quorate-tally` counts the votes. This module selects the evidence: everything about the slot in the log before one size. It
 //! also makes sure that a restart loses no verdict.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::resume_unwind;
 use std::sync::Arc;
@@ -16,7 +17,7 @@ use quorate_proto::entry::VerifiedCommitment;
 use quorate_proto::feed::EquivocationProof;
 use quorate_proto::outside::OutsideResult;
 use quorate_proto::verified::VerifiedStatement;
-use quorate_proto::{ArtifactId, ArtifactSlot, Purl, SecretKey, Timestamp};
+use quorate_proto::{ArtifactId, ArtifactSlot, Digest, Purl, SecretKey, Timestamp};
 use quorate_tally::summary::VERDICT_ENVELOPE_BYTES_MAX;
 use quorate_tally::{Circumstances, Confirmation, Drilled, Policy, State, Verdict, Verifier, marks, tally_as_of};
 use quorate_traces::Span;
@@ -47,6 +48,9 @@ const YIELD_STEP: Duration = Duration::from_millis(20);
 
 /// Pause after a round that could not be logged.
 const RETRY_AFTER: Duration = Duration::from_millis(200);
+
+/// Policies of the log, if they differ from the current one only in their operators.
+type EarlierPolicies = BTreeMap<Digest, Option<Policy>>;
 
 /// The outcome of one round.
 #[derive(Debug, Default)]
@@ -154,7 +158,7 @@ impl Tallier {
         let store = ingest.store();
         let equivocations = store.equivocations();
         let drills = store.drills();
-        let mut tallied = Tallied::default();
+        let (mut tallied, mut earlier) = (Tallied::default(), EarlierPolicies::new());
         for slot in slots {
             tallied.slots += 1;
             let mut statements = store.slot_results(*slot, size)?;
@@ -188,20 +192,53 @@ impl Tallier {
             for artifact in artifacts.into_iter().filter(|artifact| name.as_ref() == Some(&artifact.slot)) {
                 let verdict = tally_as_of(&self.policy, artifact, evidence.statements(), evidence.circumstances());
                 tallied.ends.extend(verdict.grace_until.map(|end| (*slot, end)));
-                tallied.round.verdicts.extend(self.sign(ingest, verdict, &evidence)?);
+                tallied.round.verdicts.extend(self.sign(ingest, verdict, &evidence, &mut earlier)?);
             }
             tallied.round.marks.extend(evidence.marks(store)?);
         }
         Ok(tallied)
     }
 
+    /// Whether the verdict at a leaf, made before operators joined or left, says the same as a new one.
+    fn still_holds(
+        &self,
+        store: &Store,
+        (leaf, new): (u64, &Verdict),
+        evidence: &SlotEvidence<'_>,
+        earlier: &mut EarlierPolicies,
+    ) -> Result<bool, StoreError> {
+        if store.policy_leaf(new.policy)?.is_some_and(|since| since < leaf) {
+            return Ok(false);
+        }
+        let held = store.verdict_at(leaf)?.verdict;
+        if !new.says_the_same_as(&held) {
+            return Ok(false);
+        }
+        if let Entry::Vacant(unknown) = earlier.entry(held.policy) {
+            let policy = store.policy(held.policy)?.and_then(|bytes| Policy::parse(&String::from_utf8(bytes).ok()?).ok());
+            unknown.insert(policy.filter(|policy| policy.has_rules_of(&self.policy)));
+        }
+        // Monitors hold a verdict against the policy that it names, so it must still follow from that one too.
+        let again = |policy| tally_as_of(policy, &new.artifact, evidence.statements(), evidence.circumstances());
+        let same = |again| held.says_the_same_as(&Verdict { history: held.history, engine: held.engine.clone(), ..again });
+        Ok(earlier[&held.policy].as_ref().map(again).is_some_and(same))
+    }
+
     /// Adds the history to a verdict, and signs it if it differs from the latest logged one.
-    fn sign(&self, ingest: &Ingest, verdict: Verdict, evidence: &SlotEvidence<'_>) -> Result<Option<SignedVerdict>, StoreError> {
+    fn sign(
+        &self,
+        ingest: &Ingest,
+        verdict: Verdict,
+        evidence: &SlotEvidence<'_>,
+        earlier: &mut EarlierPolicies,
+    ) -> Result<Option<SignedVerdict>, StoreError> {
         let SlotEvidence { time, size, .. } = *evidence;
         let verdict = verdict.with_history(|verdict| ingest.store().history(verdict, size))?;
         let artifact = &verdict.artifact;
         let held = ingest.store().verdict_row(&ArtifactKey::of(artifact))?;
-        if held.is_some_and(|held| held.content == content_of(&verdict)) {
+        if let Some(held) = held
+            && (held.content == content_of(&verdict) || self.still_holds(ingest.store(), (held.leaf, &verdict), evidence, earlier)?)
+        {
             return Ok(None);
         }
         let statement = verdict.to_statement(&Verifier { id: self.id.clone(), time, log_size: size });

@@ -108,19 +108,25 @@ impl Witnesses {
 
     /// Asks whether a witness has cosigned more of the log than `store` has. Silent witnesses delay this by their time limit.
     pub async fn find_longer(&self, store: &Arc<Store>) -> Result<Option<OldCopy>, WitnessesError> {
+        Ok(self.hear(store).await?.and_then(Result::err))
+    }
+
+    /// Whether the witnesses have seen more of the log. `None` if none of them has answered.
+    pub(crate) async fn hear(&self, store: &Arc<Store>) -> Result<Option<Result<(), OldCopy>>, WitnessesError> {
         let newest = store.log().published();
         let ask = |mut witness: Asked| {
             let newest = Arc::clone(&newest);
             async move {
                 match witness.cosign(store, &newest).await {
                     ask::Outcome::Ahead(theirs) => {
-                        Some(OldCopy { who: format!("witness `{}`", witness.name()), theirs, ours: newest.head.size })
+                        Some(Err(OldCopy { who: format!("witness `{}`", witness.name()), theirs, ours: newest.head.size }))
                     }
-                    _ => None,
+                    ask::Outcome::Cosigned(_) => Some(Ok(())),
+                    ask::Outcome::Refused(_) => None,
                 }
             }
         };
-        Ok(join_all(self.clients()?.into_iter().map(ask)).await.into_iter().flatten().next())
+        Ok(join_all(self.clients()?.into_iter().map(ask)).await.into_iter().flatten().reduce(Result::and))
     }
 }
 

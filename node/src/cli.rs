@@ -14,6 +14,7 @@ use clap::{CommandFactory as _, Parser, Subcommand, ValueEnum};
 use tracing_subscriber::EnvFilter;
 
 mod audit;
+mod data_dir;
 mod definition;
 mod doctor;
 mod engine;
@@ -172,8 +173,8 @@ fn print(text: &str) -> io::Result<()> {
 fn start_logging(command: &Command) {
     let usual = match command {
         // News would tear their own lines apart.
-        Command::Audit(_) | Command::Setup(_) => "warn",
-        _ => "warn,libp2p_kad=error,quorate_node=info,quorate_gossip=info",
+        Command::Audit(_) | Command::Setup(_) => "warn,rustls_platform_verifier=off",
+        _ => "warn,libp2p_kad=error,libp2p_gossipsub=error,rustls_platform_verifier=off,quorate_node=info,quorate_gossip=info",
     };
     let chosen = std::env::var("RUST_LOG").ok().and_then(|filter| EnvFilter::try_new(with_engine(&filter)).ok());
     let filter = chosen.unwrap_or_else(|| EnvFilter::new(with_engine(usual)));

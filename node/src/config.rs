@@ -84,8 +84,13 @@ pub struct NodeConfig {
     /// The node's certificate, made by `quorate-node operator certify`. It is read again when the file changes. Before and
     /// after its validity, the node signs nothing.
     pub certificate: PathBuf,
-    /// The policy file. The node accepts entries only from the operators in it.
+    /// The policy file. It names the network's log, the people whose orders and vouches count, and the first operators.
     pub policy: PathBuf,
+    /// Whether the node keeps the operators of that file. Default: no, it follows those in the network's log.
+    #[serde(default)]
+    pub pin_policy: bool,
+    /// A PEM file with certificate authorities that the node and its git trust beside the system's. Default: none.
+    pub authorities: Option<PathBuf>,
 }
 
 /// `[mesh]`: the connection to peers.
@@ -443,9 +448,17 @@ impl Config {
         Places { watch, registries, python: self.build.python.clone() }
     }
 
+    /// The certificates of `node.authorities`, as PEM.
+    pub fn authorities(&self) -> Result<Vec<u8>, ConfigError> {
+        let Some(path) = &self.node.authorities else { return Ok(Vec::new()) };
+        let refused = |error| ConfigError::Value { key: "node.authorities", reason: format!("`{}`: {error}", path.display()) };
+        quorate_registries::http::authorities::read(path).map_err(refused)
+    }
+
     fn under(mut self, base: &Path) -> Self {
         let paths = [&mut self.data_dir, &mut self.node.key, &mut self.node.certificate, &mut self.node.policy];
         let optional = [
+            &mut self.node.authorities,
             &mut self.build.work_dir,
             &mut self.build.cache_dir,
             &mut self.build.definitions,

@@ -10,9 +10,11 @@ mod figures;
 mod guard;
 mod health;
 mod identity;
+mod membership;
 mod monitoring;
 mod moves;
 mod orders;
+mod ports;
 mod safety;
 mod show;
 mod spans;
@@ -27,6 +29,7 @@ use quorate_durable as durable;
 use quorate_engine::pipeline::Job;
 use quorate_gossip::{LimitedAddresses, Mesh, MeshConfig, MeshError, Reach};
 use quorate_proto::NodeId;
+use quorate_registries::http::authorities;
 use quorate_tally::{Policy, PolicyError};
 use quorate_tlog::VerifierKey;
 use serde::{Deserialize, Serialize};
@@ -43,17 +46,18 @@ use crate::key::KeyFileError;
 use crate::logs::Logs;
 use crate::mesh::{self, MeshStore};
 use crate::queue::{self, Backlog, Counts, Lane, Queue, QueueError};
-use crate::submit::Submitter;
 use crate::submit::logged::{Log, Logged, Subject};
 use crate::submit::standing::Standing;
+use crate::submit::{Submitter, link};
 use crate::watch::settings::Kind;
-use crate::watch::{IsSigned, WatchError, Watches};
+use crate::watch::{WatchError, Watches};
 use crate::witness::{self, Serving};
 use figures::Results;
 use guard::{Guard, Sources};
 use health::Signing;
 use identity::Identity;
 pub use identity::IdentityError;
+use membership::{Membership, News};
 use monitoring::{Monitoring, Watched};
 use moves::Moves;
 use orders::Orders;
@@ -182,6 +186,8 @@ struct Daemon {
     mesh: Mesh,
     work: Work,
     watches: Watches,
+    membership: Membership,
+    queue: Queue,
     witness: Option<Serving>,
     showing: JoinHandle<()>,
     guard: Guard,
@@ -203,21 +209,19 @@ impl Daemon {
         let policy = std::fs::read_to_string(path()).map_err(|source| DaemonError::NoPolicy { path: path(), source })?;
         let policy = Policy::parse(&policy).map_err(|source| DaemonError::Policy { path: path(), source })?;
         let identity = Identity::load(&config.node.key, &config.node.certificate)?;
-        let mut enrolled = policy.enrolled().clone();
-        if enrolled.insert(identity.operator()) {
-            tracing::warn!(
-                operator = %identity.operator(),
-                "the policy does not enrol this node's operator, so its results do not count there"
-            );
-        }
+        let mut membership = Membership::load(&config, &policy, identity.operator())?;
         if let Some(warning) = config.source.git_warning() {
             tracing::warn!("{warning}");
         }
         let blobs = BlobStore::open(&config.data_dir.join("blobs"))?;
         let own = Own { node: identity.node(), operator: identity.operator() };
-        let feeds = Feeds::open(&config.data_dir, own, enrolled, blobs)?;
+        let feeds = Feeds::open(&config.data_dir, own, membership.enrolled(), blobs)?;
         // This process holds the lock from here on, so the file of an earlier process is out of date.
         let _ = std::fs::remove_file(&ready);
+        let authorities = config.authorities()?;
+        authorities::trust(&authorities);
+        authorities::share_with_git(&authorities, &config.data_dir.join("git-authorities.pem")).map_err(io(&config.data_dir))?;
+        membership.follow(&config, &policy);
         let queue = Queue::open(&config.data_dir)?;
         queue_unlisted(&config, &queue, &feeds)?;
         let policy_log = policy.log().map(|log| log.key.as_str());
@@ -237,17 +241,16 @@ impl Daemon {
         }
         let showing = tokio::spawn(show::run(mesh.clone(), feeds.clone(), logs, own.flatten(), config.data_dir.clone()));
         let kept = Kept::open(&config.data_dir)?;
-        let (terms, results) = (config.commit.terms(&policy), Results::default());
+        let (terms, results) = (config.commit.terms(&membership.members), Results::default());
         let backlog = Backlog::open(queue.clone(), work::now())?;
         let shared = Shared { feeds: feeds.clone(), backlog, mesh: mesh.clone(), signed, kept, results: results.clone() };
         let mut work = Work::new(shared, identity, terms, Moves::new(&policy, config.coordinator.submit.as_deref()));
-        let signed_already = feeds.clone();
-        let is_signed: IsSigned = Arc::new(move |artifact| signed_already.has_signed(artifact));
-        let watches = Watches::start(&config.data_dir, &config.watch_places(), &queue, &is_signed)?;
+        let watches = membership.watch(&config, &queue, &feeds)?;
         tokio::spawn(disk::tidy(config.engine()?, config.build.cache_bytes_max));
         let sources = Sources { feeds: feeds.clone(), mesh: mesh.clone(), standing };
         let mut guard = Guard::new(first, &config, sources).await;
-        let (signing, may_sign) = watch::channel(Signing { certificate: work.certified(), danger: guard.danger().await? });
+        let (signing, may_sign) =
+            watch::channel(Signing { certificate: work.certified(), danger: guard.danger().await?, is_removed: membership.is_removed });
         let folders =
             config.engine().map(|engine| [("data", config.data_dir.clone()), ("work", engine.work_dir), ("cache", engine.cache_dir)])?;
         let (counts, jobs) = watch::channel(work.counts());
@@ -256,7 +259,8 @@ impl Daemon {
             Some(address) => Some(Monitoring::start(address, state).await?),
             None => None,
         };
-        let daemon = Self { config, feeds, mesh, work, watches, witness, showing, guard, signing, counts, monitoring, ready };
+        let daemon =
+            Self { config, feeds, mesh, work, watches, membership, queue, witness, showing, guard, signing, counts, monitoring, ready };
         daemon.write_ready().await?;
         Ok(daemon)
     }
@@ -264,6 +268,7 @@ impl Daemon {
     /// Writes `ready.json`.
     async fn write_ready(&self) -> Result<(), DaemonError> {
         let addresses: Vec<String> = self.mesh.listening().await?.iter().map(ToString::to_string).collect();
+        ports::remember(&self.config.data_dir, &addresses);
         let ready = Ready {
             schema: "quorate-ready/v1".to_owned(),
             node: self.work.node(),
@@ -293,6 +298,7 @@ impl Daemon {
                     return Err(FeedError::Halted { reason: reason.map_err(|_| DaemonError::Task)? }.into());
                 }
                 () = self.watches.ended() => return Err(DaemonError::Task),
+                news = self.membership.changed() => self.follow(news).await?,
                 Some(built) = self.work.built() => {
                     self.work.take_in(built).await?;
                     self.round().await?;
@@ -303,9 +309,23 @@ impl Daemon {
         }
     }
 
+    /// Applies a change of the network's operators or watch list.
+    async fn follow(&mut self, news: News) -> Result<(), DaemonError> {
+        if news.members {
+            self.feeds.enrol(self.membership.enrolled());
+            self.work.set_terms(self.config.commit.terms(&self.membership.members));
+        }
+        if news.list {
+            self.watches.stop().await;
+            self.watches = self.membership.watch(&self.config, &self.queue, &self.feeds)?;
+        }
+        Ok(())
+    }
+
     /// Checks build witnesses of others, signs staged outcomes, and starts builds.
     async fn round(&mut self) -> Result<(), DaemonError> {
-        let signing = Signing { certificate: self.work.certified(), danger: self.guard.danger().await? };
+        let signing =
+            Signing { certificate: self.work.certified(), danger: self.guard.danger().await?, is_removed: self.membership.is_removed };
         let may_sign = signing.danger.is_none();
         self.signing.send_replace(signing);
         if may_sign {
@@ -360,7 +380,10 @@ fn start_mesh(config: &Config, identity: &Identity, store: MeshStore) -> Result<
         memory_bytes_max: config.mesh.memory_bytes_max,
         seed: u64::from(std::process::id()),
     };
-    let (mesh, _task) = Mesh::start(identity.key(), mesh, Arc::new(store))?;
+    let (store, listen) = (Arc::new(store), ports::as_before(&config.data_dir, &mesh.listen));
+    // Another program may have taken an earlier port.
+    let as_before = Mesh::start(identity.key(), MeshConfig { listen, ..mesh.clone() }, Arc::clone(&store));
+    let (mesh, _task) = as_before.or_else(|_| Mesh::start(identity.key(), mesh, store))?;
     Ok(mesh)
 }
 
@@ -377,8 +400,8 @@ type Heard = (Option<watch::Receiver<Logged>>, watch::Receiver<Option<Standing>>
 /// Starts to submit own entries, and to ask about them.
 fn start_submitter(config: &Config, feeds: &Feeds, signed: &Arc<Notify>, subject: Option<Subject>) -> Result<Option<Heard>, DaemonError> {
     let Some(address) = &config.coordinator.submit else { return Ok(None) };
-    // For `https`, `new` uses TLS with the root certificates of the system.
-    let address = tonic::transport::Endpoint::new(address.clone()).map_err(DaemonError::Submit)?;
+    let plain = tonic::transport::Endpoint::new(address.clone()).map_err(DaemonError::Submit)?;
+    let address = link::to(address, plain).map_err(WatchError::Client)?;
     let submitter = Submitter::new(feeds.clone(), address, config.data_dir.join("submitted"), Arc::clone(signed));
     let standing = submitter.standing();
     let sought = subject.map(|subject| submitter.seeker(subject, config.data_dir.join("logged")));

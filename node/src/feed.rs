@@ -272,6 +272,11 @@ impl Feeds {
         self.0.lock().signed.iter().map(|(artifact, said)| (artifact.clone(), said.last.reproduces)).collect()
     }
 
+    /// Replaces the operators whose entries are accepted from now on.
+    pub fn enrol(&self, enrolled: BTreeSet<OperatorId>) {
+        self.0.door.enrol(enrolled);
+    }
+
     /// The node whose feed is the own one.
     pub fn own(&self) -> NodeId {
         self.0.own

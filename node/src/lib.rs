@@ -15,6 +15,7 @@ pub mod key;
 pub mod logs;
 pub mod mesh;
 pub mod migrate;
+pub mod network;
 pub mod queue;
 pub mod stored;
 pub mod submit;

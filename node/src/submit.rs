@@ -18,13 +18,15 @@ use quorate_proto::result::RESULT_ENVELOPE_BYTES_MAX;
 use quorate_proto::verified::FeedItem;
 use quorate_proto::{Digest, api};
 use tokio::sync::{Notify, watch};
-use tonic::transport::{Channel, Endpoint};
+use tonic::Code;
 
 use crate::feed::{FeedError, Feeds};
 use client::coordinator_client::CoordinatorClient;
+use link::Link;
 use logged::Seeker;
 use standing::Standing;
 
+pub(crate) mod link;
 pub mod logged;
 pub(crate) mod standing;
 
@@ -34,8 +36,8 @@ mod client {
     tonic::include_proto!("quorate.v1");
 }
 
-/// Most bytes of items in one request. The coordinator accepts 4 MiB, framing included.
-const BATCH_BYTES_MAX: usize = 2 << 20;
+/// Most bytes of items in one request. By default nginx accepts 1 MiB, framing included.
+const BATCH_BYTES_MAX: usize = 900 << 10;
 
 /// Most items in one request.
 const BATCH_ITEMS_MAX: usize = 1000;
@@ -68,7 +70,7 @@ enum SubmitError {
 /// The state of the task.
 pub(crate) struct Submitter {
     feeds: Feeds,
-    client: CoordinatorClient<Channel>,
+    client: CoordinatorClient<Link>,
     next: u64,
     /// Publishes the number of acknowledged entries.
     acknowledged: watch::Sender<u64>,
@@ -82,10 +84,9 @@ pub(crate) struct Submitter {
 struct Refused(Option<(u64, String)>);
 
 impl Submitter {
-    /// `signed` is notified of new entries. The connection is opened when it is first needed.
-    pub(crate) fn new(feeds: Feeds, address: Endpoint, remembered: PathBuf, signed: Arc<Notify>) -> Self {
-        let channel = address.connect_timeout(Duration::from_secs(5)).timeout(Duration::from_mins(1)).connect_lazy();
-        let client = CoordinatorClient::new(channel).max_encoding_message_size(MESSAGE_BYTES_MAX);
+    /// `signed` is notified of new entries.
+    pub(crate) fn new(feeds: Feeds, link: Link, remembered: PathBuf, signed: Arc<Notify>) -> Self {
+        let client = CoordinatorClient::new(link).max_encoding_message_size(MESSAGE_BYTES_MAX);
         let next = fs::read_to_string(&remembered).ok().and_then(|text| text.trim_end().parse().ok()).unwrap_or(0);
         Self { feeds, client, next, acknowledged: watch::Sender::new(next), remembered, signed, refused: Refused::default() }
     }
@@ -171,7 +172,14 @@ impl Submitter {
             let bytes = tokio::task::spawn_blocking(move || feeds.blobs().get(digest)).await.map_err(|_| SubmitError::Answer)?;
             let Some(bytes) = bytes.map_err(FeedError::from)? else { continue };
             let request = SubmitBlobsRequest { blobs: vec![bytes.into()] };
-            self.client.submit_blobs(request).await.map_err(|status| SubmitError::Rpc(Box::new(status)))?;
+            match self.client.submit_blobs(request).await {
+                Ok(_) => {}
+                // Later results must not wait for it.
+                Err(status) if status.code() == Code::OutOfRange => {
+                    tracing::warn!(%digest, "evidence goes through peers only: {}", status.message());
+                }
+                Err(status) => return Err(SubmitError::Rpc(Box::new(status))),
+            }
         }
         Ok(())
     }

@@ -16,18 +16,23 @@ pub mod source;
 pub mod status;
 pub mod store;
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use quorate_engine::changes::wire::Wire;
+use quorate_engine::pipeline::Job;
+use quorate_proto::Purl;
+use quorate_proto::network::WatchList;
 use tokio::task::{JoinSet, spawn_blocking};
 
-use crate::queue::Queue;
+use crate::queue::{Lane, Queue};
 pub use actor::IsSigned;
 use actor::{Actor, now};
 use backoff::Jitter;
 use machine::Machine;
-use source::{Places, Plan, Source, plans};
+use settings::Kind;
+use source::{Follow, Places, Plan, Source, plans};
 use store::Store;
 
 /// Reasons why watching cannot start.
@@ -56,13 +61,31 @@ pub struct Watches {
 impl Watches {
     /// Starts the configured watches, or continues them. Only the process that has locked the data folder may call this.
     pub fn start(data_dir: &Path, places: &Places, queue: &Queue, is_signed: &IsSigned) -> Result<Self, WatchError> {
+        Self::start_with(&WatchList::default(), data_dir, places, queue, is_signed)
+    }
+
+    /// The same, with the watch list of a network too. Its pinned releases are queued.
+    pub fn start_with(list: &WatchList, data_dir: &Path, places: &Places, queue: &Queue, is_signed: &IsSigned) -> Result<Self, WatchError> {
         store::sweep(data_dir).map_err(|source| WatchError::Folder { path: data_dir.to_owned(), source })?;
         let wire = Wire::new().map_err(WatchError::Client)?;
         let mut tasks = JoinSet::new();
-        for plan in plans(&places.watch) {
+        let (own, all) = (plans(&places.watch), Places { watch: places.watch.with(list), ..places.clone() });
+        let mut wanted = plans(&all.watch);
+        for kind in Kind::ALL.into_iter().filter(|kind| list.packages.iter().any(|package| Kind::of(package) == Some(*kind))) {
+            if !wanted.iter().any(|plan| plan.is_default(kind)) {
+                wanted.push(Plan { kind, repository: None, former: None, list: BTreeMap::new(), follow: Follow::List });
+            }
+        }
+        for plan in wanted {
+            let is_pinned = |package: &&Purl| package.version().is_some() && Kind::of(package).is_some_and(|kind| plan.is_default(kind));
             let watch = Watch {
+                pinned: list.packages.iter().filter(is_pinned).cloned().collect(),
+                own: own
+                    .iter()
+                    .find(|own| (own.kind, &own.repository) == (plan.kind, &plan.repository))
+                    .map(|own| (own.clone(), places.clone())),
                 plan,
-                places: places.clone(),
+                places: all.clone(),
                 data_dir: data_dir.to_owned(),
                 wire: wire.clone(),
                 queue: queue.clone(),
@@ -71,6 +94,11 @@ impl Watches {
             tasks.spawn(watch.run());
         }
         Ok(Self { tasks })
+    }
+
+    /// Ends all watches.
+    pub async fn stop(&mut self) {
+        self.tasks.shutdown().await;
     }
 
     /// Waits until a watch has panicked, which is a fault in this program. Otherwise it waits for ever.
@@ -90,6 +118,10 @@ impl Watches {
 struct Watch {
     plan: Plan,
     places: Places,
+    /// The same without the network's list, if the node's own settings name this registry.
+    own: Option<(Plan, Places)>,
+    /// Releases of the network's list.
+    pinned: Vec<Purl>,
     data_dir: PathBuf,
     wire: Wire,
     queue: Queue,
@@ -98,11 +130,33 @@ struct Watch {
 
 impl Watch {
     /// Finds the registry and watches it. Repeats the search until it succeeds.
-    async fn run(self) {
+    async fn run(mut self) {
         let seed = Self::seed();
-        let sources = self.sources(seed).await;
+        let mut sources = self.sources(seed).await;
+        if sources.iter().any(Source::is_private) && !self.places.watch.network_in_private {
+            if !self.pinned.is_empty() || self.own.as_ref().is_none_or(|(own, _)| own.list != self.plan.list) {
+                tracing::warn!(
+                    kind = self.plan.kind.as_str(),
+                    "watch: the network's list is not followed in a private registry; if it has only public packages, set `watch.network_in_private`"
+                );
+            }
+            let Some(own) = self.own.take() else { return };
+            (self.plan, self.places) = own;
+            sources = self.sources(seed).await;
+        } else {
+            self.queue_pinned().await;
+        }
         let watches = sources.into_iter().map(|registry| self.watch(registry, seed));
         futures::future::join_all(watches).await;
+    }
+
+    async fn queue_pinned(&mut self) {
+        let (pinned, queue) = (std::mem::take(&mut self.pinned), self.queue.clone());
+        let queued =
+            spawn_blocking(move || pinned.into_iter().try_for_each(|release| queue.enqueue(&Job::of(release), Lane::Watched).map(drop)));
+        if let Ok(Err(error)) = queued.await {
+            tracing::error!(error = &error as &dyn std::error::Error, "watch: the network's pinned releases are queued at the next start");
+        }
     }
 
     async fn sources(&self, seed: u64) -> Vec<Source> {

@@ -34,6 +34,7 @@ pub mod hold;
 pub mod invitation;
 pub mod key;
 pub mod link;
+pub mod network;
 pub mod order;
 pub mod outside;
 pub mod package_type;

@@ -66,6 +66,9 @@ const EDGES: &[(&str, &[&str])] = &[
     (
         "quorate-coordinator",
         &[
+            "quorate-lockfile",
+            "quorate-projects",
+            "quorate-registries",
             "quorate-report",
             "quorate-proto",
             "quorate-normalize",
@@ -134,7 +137,7 @@ const NODE_LAYERS: &[&[&str]] = &[
     &["stored"],
     &["attest", "blob", "intermediates", "key", "logs", "migrate"],
     &["feed", "queue", "witness"],
-    &["submit", "watch"],
+    &["network", "submit", "watch"],
     &["config", "mesh"],
     &["daemon"],
     &["cli"],

@@ -32,6 +32,9 @@ fn of_setting(missing: &MissingSetting) -> &'static str {
 fn of_server(error: &ServerError) -> Option<&'static str> {
     match error {
         ServerError::Address(_) => Some("use an address such as https://quorate.example or http://127.0.0.1:8080"),
+        ServerError::Unreachable { .. } if format!("{error:?}").contains("UnknownIssuer") => {
+            Some("this machine does not trust the server's certificate authority: name its file in SSL_CERT_FILE")
+        }
         ServerError::Unreachable { .. } => Some("check the address, and whether the server is running"),
         ServerError::Setup(_) => Some("https needs the system's CA certificates. On Debian install the package `ca-certificates`"),
         ServerError::Refused { error, .. } if error == "unknown-signer" => {

@@ -123,6 +123,9 @@ async fn dispatch(setup: &Setup<'_>) -> anyhow::Result<Answer> {
         Command::Policy(PolicyCommand::Init(args)) => {
             policy::init::run(args, cli.server.as_deref(), cli.policy.clone().or_else(usual_policy), format?).await
         }
+        Command::Policy(PolicyCommand::Update(args)) => {
+            policy::update::run(args, cli.server.as_deref(), cli.policy.clone().or_else(usual_policy), format?).await
+        }
         Command::WhatIf(args) => {
             let both = Alternatives::load(args, cli.policy.as_deref(), current_policy().as_deref())?;
             what_if::run(&setup.session_under(both.asking().clone())?, args, &both, format?, paint).await

@@ -85,10 +85,16 @@ impl Actor {
     }
 
     /// Writes what is requested, once `start` says so. If its sender is dropped instead, nothing is ever written.
-    pub(super) fn run(mut self, mut queue: mpsc::Receiver<Request>, start: oneshot::Receiver<()>) -> Result<(), StoreError> {
+    pub(super) fn run(
+        mut self,
+        mut queue: mpsc::Receiver<Request>,
+        start: oneshot::Receiver<()>,
+        policy: Option<&[u8]>,
+    ) -> Result<(), StoreError> {
         if self.runtime.block_on(start).is_err() {
             return Ok(());
         }
+        policy.map_or(Ok(()), |policy| self.writer.put_in_force(policy))?;
         loop {
             match self.next(&mut queue, self.unpublished.left().unwrap_or(SETTLE_AFTER)) {
                 Next::Closed => {

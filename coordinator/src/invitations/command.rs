@@ -1,7 +1,6 @@
 //! The command `quorate-coordinator invite`: prints the one line with which a new operator joins.
 
 use std::fs;
-use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
@@ -12,6 +11,7 @@ use serde::Deserialize;
 
 use super::{Terms, keep};
 use crate::config::{Config, MeshSection};
+use crate::joining::host_name;
 use crate::store::files::Paths;
 
 /// The configuration of the packaged service.
@@ -48,16 +48,21 @@ impl Arguments {
 /// Makes an invitation and prints it. The coordinator may be running.
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let path = &arguments.config;
-    ensure!(is_there(path)?, "there is no `{}`: pass --config FILE, or make it with `quorate-coordinator setup`", path.display());
-    let config = Config::load(path).with_context(|| format!("loading configuration `{}`", path.display()))?;
+    let config = load(path)?;
     let invitation = invite(&config, arguments)?;
-    if config.mesh.as_ref().is_some_and(|mesh| !is_open(mesh, &Paths::new(&config.data_dir))) {
+    if host_name(&config).is_none() && config.mesh.as_ref().is_some_and(|mesh| !is_open(mesh, &Paths::new(&config.data_dir))) {
         eprintln!("no public address of the mesh is known: behind NAT, set `mesh.external` in `{}`, and restart", path.display());
     }
     let days = arguments.days;
     eprintln!("valid once, for {days} days. Send this line to the new operator, so that nobody else reads it:");
     println!("quorate-node setup --join {invitation}");
     Ok(())
+}
+
+/// Loads the configuration for a command that changes a network.
+pub(crate) fn load(path: &Path) -> anyhow::Result<Config> {
+    ensure!(is_there(path)?, "there is no `{}`: pass --config FILE, or make it with `quorate-coordinator setup`", path.display());
+    Config::load(path).with_context(|| format!("loading configuration `{}`", path.display()))
 }
 
 /// Whether a file exists. Fails if this user may not know.
@@ -71,7 +76,7 @@ fn invite(config: &Config, arguments: &Arguments) -> anyhow::Result<Invitation> 
     let paths = Paths::new(&config.data_dir);
     let address = match arguments.address.as_ref().or(config.address.as_ref()) {
         Some(address) => checked(address)?,
-        None => local_address(config.listen, &paths)?,
+        None => local_address(config, &paths)?,
     };
     let vkey = paths.vkey();
     let log = fs::read_to_string(&vkey).with_context(|| format!("reading the log's public key `{}`", vkey.display()))?;
@@ -93,14 +98,15 @@ pub(crate) fn checked(address: &str) -> anyhow::Result<String> {
 }
 
 /// The address on which the coordinator listens, if others can use it as it stands.
-fn local_address(listen: SocketAddr, paths: &Paths) -> anyhow::Result<String> {
+fn local_address(config: &Config, paths: &Paths) -> anyhow::Result<String> {
+    let listen = config.listen;
     if listen.ip().is_unspecified() {
         bail!("the configuration does not say how others reach this coordinator: pass --address, or set `address` in it");
     }
     let address = match (listen.port(), running(paths)) {
         (0, Some(ready)) => ready.http,
         (0, None) => bail!("the coordinator does not run, and `listen` has no port: start it first, or pass --address"),
-        _ => format!("http://{listen}"),
+        _ => config.url_of(listen),
     };
     if listen.ip().is_loopback() {
         eprintln!("only programs on this machine reach {address}: for others, pass --address, or set `address` in the configuration");

@@ -2,12 +2,12 @@
 
 use std::io;
 
-use axum::extract::{Path, State};
+use axum::extract::{Path, Query, State};
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
 use quorate_tlog::{BundlePath, TilePath};
 
-use crate::site::{self, ApiError, App};
+use crate::site::{self, ApiError, App, Parsed};
 use crate::store::leaves::LeafReader;
 use crate::store::{Store, StoreError};
 
@@ -24,8 +24,21 @@ pub(super) async fn blob(State(app): State<App>, Path(text): Path<String>) -> Re
     Ok(([(header::CONTENT_TYPE, BYTES), (header::CACHE_CONTROL, IMMUTABLE)], bytes).into_response())
 }
 
-pub(super) async fn policy(State(app): State<App>) -> Response {
-    ([(header::CONTENT_TYPE, "application/toml")], app.policy_bytes.clone()).into_response()
+/// The query for an earlier policy of the log.
+#[derive(serde::Deserialize)]
+pub(super) struct PolicyQuery {
+    digest: Option<String>,
+}
+
+pub(super) async fn policy(State(app): State<App>, query: Parsed<PolicyQuery>) -> Result<Response, ApiError> {
+    let Query(query) = query?;
+    let bytes = match query.digest.as_deref().map(site::digest).transpose()?.filter(|digest| *digest != app.policy.digest()) {
+        Some(digest) => {
+            app.read(move |store| store.policy(digest)).await?.ok_or_else(|| ApiError::not_found("the log has no such policy"))?.into()
+        }
+        None => app.policy_bytes.clone(),
+    };
+    Ok(([(header::CONTENT_TYPE, "application/toml")], bytes).into_response())
 }
 
 pub(super) async fn checkpoint(State(app): State<App>) -> Result<Response, ApiError> {

@@ -63,7 +63,8 @@ pub(super) fn routes(app: &App) -> axum::Router {
     let path = format!("/{}/{{*method}}", crate::rpc::coordinator_server::SERVICE_NAME);
     let guarded = from_fn_with_state(Arc::clone(app), guard);
     let guarded = axum::Router::new().route_service(&path, service).merge(standard::health(app)).layer(guarded);
-    guarded.merge(standard::reflection())
+    // Outermost, so that the limits see the decoded request. Plain gRPC passes unchanged.
+    guarded.route_layer(tonic_web::GrpcWebLayer::new()).merge(standard::reflection())
 }
 
 /// Limits calls before they are decoded: their number, duration, size and items. A stream of verdicts is not limited once it

@@ -4,8 +4,7 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
 
-use crate::site::{ApiError, App};
-use crate::store::Store;
+use crate::site::{ApiError, App, Site};
 
 /// What keeps the coordinator from its work.
 #[derive(Clone, Copy, Debug, thiserror::Error)]
@@ -14,21 +13,26 @@ pub(super) enum Problem {
     Index,
     #[error("clients get no checkpoint: too few witnesses have cosigned the first one")]
     Checkpoint,
+    #[error("{}", crate::old_copy::WAITING)]
+    Unconfirmed,
 }
 
 impl Problem {
-    pub(super) const ALL: [Self; 2] = [Self::Index, Self::Checkpoint];
+    pub(super) const ALL: [Self; 3] = [Self::Index, Self::Checkpoint, Self::Unconfirmed];
 
     /// The part of the coordinator that needs attention.
     pub(super) fn part(self) -> &'static str {
         match self {
             Self::Index => "index",
             Self::Checkpoint => "checkpoint",
+            Self::Unconfirmed => "history",
         }
     }
 
-    pub(super) fn is_in(self, store: &Store) -> bool {
+    pub(super) fn is_in(self, app: &Site) -> bool {
+        let store = app.store();
         match self {
+            Self::Unconfirmed => app.confirmed.get().is_none(),
             Self::Index => store.damaged().is_some(),
             Self::Checkpoint => store.log().shown().note.is_empty(),
         }
@@ -37,12 +41,12 @@ impl Problem {
 
 /// Answers `ok` while every question can be answered. The process ends by itself when its writer does.
 pub(super) async fn healthz(State(app): State<App>) -> Result<&'static str, ApiError> {
-    if Problem::Index.is_in(app.store()) { Err(ApiError::rebuilding()) } else { Ok("ok") }
+    if Problem::Index.is_in(&app) { Err(ApiError::rebuilding()) } else { Ok("ok") }
 }
 
 /// Answers `ready`, or 503 with one problem per line.
 pub(super) async fn readyz(State(app): State<App>) -> Response {
-    let problems = Problem::ALL.into_iter().filter(|problem| problem.is_in(app.store()));
+    let problems = Problem::ALL.into_iter().filter(|problem| problem.is_in(&app));
     let problems: Vec<_> = problems.map(|problem| format!("{problem}\n")).collect();
     if problems.is_empty() { "ready".into_response() } else { (StatusCode::SERVICE_UNAVAILABLE, problems.concat()).into_response() }
 }

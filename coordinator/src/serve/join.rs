@@ -16,6 +16,13 @@ use crate::site::{ApiError, App};
 
 pub(super) async fn join(State(app): State<App>, body: Bytes) -> Result<Response, ApiError> {
     let _permit = app.limits.calls.acquire().await.map_err(|_| ApiError::unavailable())?;
+    if app.confirmed.get().is_none() {
+        return Err(ApiError::new(
+            StatusCode::SERVICE_UNAVAILABLE,
+            "unavailable",
+            "it has just started, and waits for its peers: try again later, or ask its owner",
+        ));
+    }
     let joining = app.joining.get().ok_or_else(ApiError::unavailable)?;
     answer(State(Arc::clone(joining)), body).await
 }

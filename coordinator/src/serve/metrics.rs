@@ -28,6 +28,6 @@ fn look(app: &App) {
         metrics.witnessed_size.set(size(store.log().shown().head.size));
     }
     for problem in Problem::ALL {
-        metrics.problems.get_or_create(&Part { part: problem.part() }).set(problem.is_in(store).into());
+        metrics.problems.get_or_create(&Part { part: problem.part() }).set(problem.is_in(app).into());
     }
 }

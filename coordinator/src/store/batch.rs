@@ -196,10 +196,12 @@ impl<'s> Batch<'s> {
 
     /// Adds a policy, unless the log has it.
     pub(crate) fn policy(&mut self, policy: &[u8]) -> Result<(), StoreError> {
+        if self.rows.contains(&rows::policy(Digest::of(policy)))? { Ok(()) } else { self.policy_again(policy) }
+    }
+
+    /// Adds a policy, whether or not the log has it.
+    pub(crate) fn policy_again(&mut self, policy: &[u8]) -> Result<(), StoreError> {
         let digest = Digest::of(policy);
-        if self.rows.contains(&rows::policy(digest))? {
-            return Ok(());
-        }
         let leaf = self.push([POLICY_MAGIC, policy].concat())?;
         self.rows.put(rows::policy(digest), leaf.to_be_bytes().to_vec());
         Ok(())

@@ -190,6 +190,16 @@ impl Paths {
         self.root.join("drills")
     }
 
+    /// The signed watch list of the network.
+    pub fn watch_list(&self) -> PathBuf {
+        self.root.join("watch-list.json")
+    }
+
+    /// An empty file that asks the running coordinator to read its policy again.
+    pub fn reload(&self) -> PathBuf {
+        self.root.join("reload")
+    }
+
     /// The folder of invitations. Only its owner may enter.
     pub fn invitations(&self) -> PathBuf {
         self.root.join("invitations")

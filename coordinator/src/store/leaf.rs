@@ -23,8 +23,7 @@ use quorate_tlog::bundle::ENTRY_BYTES_MAX;
 
 use super::formats::{POLICY, split_version};
 
-/// The first line of a policy's leaf. Envelopes begin with a brace, so the two cannot be confused.
-pub const POLICY_MAGIC: &[u8] = b"quorate-policy/v1\n";
+pub use quorate_proto::network::POLICY_MAGIC;
 
 /// Largest policy that fits a leaf, in bytes.
 pub const POLICY_LEAF_BYTES_MAX: usize = ENTRY_BYTES_MAX - POLICY_MAGIC.len();

@@ -265,6 +265,18 @@ impl Writer {
         self.publish(vec![durable]).map(drop)
     }
 
+    /// Makes a policy the last one of the log, which nodes follow. One that was in force before is logged again.
+    pub(crate) fn put_in_force(&mut self, policy: &[u8]) -> Result<(), StoreError> {
+        if self.store.is_last_policy(Digest::of(policy))? {
+            return Ok(());
+        }
+        let mut batch = self.batch();
+        batch.policy_again(policy)?;
+        let parts = batch.into_parts();
+        let durable = self.commit(parts)?;
+        self.publish(vec![durable]).map(drop)
+    }
+
     /// Slots with results that verdicts under `policy` may not consider yet, each with the first such leaf.
     pub fn untallied(&self, policy: Digest) -> Result<BTreeMap<SlotKey, u64>, StoreError> {
         let row = self.store.index.get(rows::TALLIED_KEY)?;

@@ -9,7 +9,7 @@ const EXAMPLE: &str = include_str!("../../coordinator.example.toml");
 fn the_example_names_every_key_with_its_default() {
     assert_eq!(missing_keys::<Config>(EXAMPLE), Vec::<String>::new());
     // Their default is not a fixed value. Their comments describe it.
-    let described = ["address", "mesh", "mesh.key_file", "statement_key_file", "witnesses"];
+    let described = ["address", "mesh", "mesh.key_file", "statement_key_file", "tls", "witnesses"];
     let values: Vec<_> = other_defaults::<Config>(EXAMPLE).into_iter().filter(|key| !described.contains(&key.as_str())).collect();
     assert_eq!(values, Vec::<String>::new());
 }

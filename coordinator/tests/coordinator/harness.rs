@@ -55,11 +55,15 @@ impl Place {
     }
 
     pub async fn start(&self) -> Running {
+        self.start_with(&[]).await
+    }
+
+    pub async fn start_with(&self, options: &[&str]) -> Running {
         let ready = self.data().join("ready.json");
         let _ = fs::remove_file(&ready);
         let log = fs::OpenOptions::new().create(true).append(true).open(self.folder.path().join("stderr")).unwrap();
         let mut command = binary();
-        command.args(["run", "--config"]).arg(self.folder.path().join("coordinator.toml"));
+        command.args(["run", "--config"]).arg(self.folder.path().join("coordinator.toml")).args(options);
         let mut child = command.stdout(Stdio::null()).stderr(log).spawn().unwrap();
         let ready = await_ready(&ready, &mut child, self.folder.path()).await;
         let http = ready["http"].as_str().unwrap().to_owned();

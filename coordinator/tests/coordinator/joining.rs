@@ -76,7 +76,7 @@ async fn an_invited_operator_joins_and_its_results_count() {
     running.submit(&[bravo.sign(&click, identical(&click))]).await.unwrap();
     running.await_state(&click.digest, "reproduced").await;
     let log = fs::read_to_string(place.folder.path().join("stderr")).unwrap();
-    assert!(log.contains("an operator has joined; to remove it, delete its lines"), "{log}");
+    assert!(log.contains("an operator has joined; `quorate-coordinator remove`"), "{log}");
     assert!(!log.contains(&invitation.token.to_string()), "a secret in the log");
 
     // Its owner removes it again. The invitation does not bring it back.
@@ -163,7 +163,10 @@ fn a_repeated_setup_keeps_the_key_and_the_name_of_the_log() {
     };
     let log = |said: &str| said.parse::<Invitation>().unwrap().log;
     let (_, first, warned) = setup(&["--address", "https://typo.example"]);
-    assert!(warned.contains("`mesh.external`"), "{warned}");
+    assert!(!warned.contains("`mesh.external`"), "nodes find the mesh by the name: {warned}");
+    let behind_nat =
+        binary().args(["setup", "--no-start", "--address", "http://10.0.0.7", "--config"]).arg(folder.path().join("nat/c.toml")).output();
+    assert!(String::from_utf8(behind_nat.unwrap().stderr).unwrap().contains("`mesh.external`"));
 
     fs::remove_file(&config).unwrap();
     let (is_made, said, _) = setup(&["--address", "https://quorate.example", "--origin", "quorate.example/log"]);

@@ -20,6 +20,7 @@ mod kill;
 mod kill_points;
 mod limits;
 mod logged;
+mod members;
 mod mesh;
 mod operators;
 mod ordering;

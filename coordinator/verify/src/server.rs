@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_proto::bundle::{BUNDLE_BYTES_MAX, BundleError};
+use quorate_proto::network::{NETWORK_BYTES_MAX, Network};
 use quorate_proto::provenance::BLOB_BYTES_MAX;
 use quorate_proto::verified::FeedItem;
 use quorate_proto::{ArtifactId, Digest, NodeId, Purl, SignerId};
@@ -382,6 +383,18 @@ impl Server {
     /// The coordinator's policy.
     pub async fn policy(&self) -> Result<Option<Vec<u8>>, ServerError> {
         self.bytes(self.url(&["api", "v1", "policy"]), POLICY_BYTES_MAX).await
+    }
+
+    /// A policy of the log. Older coordinators answer with their current one.
+    pub async fn logged_policy(&self, digest: &Digest) -> Result<Option<Vec<u8>>, ServerError> {
+        let mut url = self.url(&["api", "v1", "policy"]);
+        url.query_pairs_mut().append_pair("digest", &digest.to_string());
+        self.bytes(url, POLICY_BYTES_MAX).await
+    }
+
+    /// The coordinator's policy with its log. `None` from older coordinators.
+    pub async fn network(&self) -> Result<Option<Network>, ServerError> {
+        self.json(self.url(&["api", "v1", "network"]), NETWORK_BYTES_MAX).await
     }
 
     /// The file with this digest. A file with other content counts as missing.

@@ -342,7 +342,7 @@ impl Session {
 
     /// The coordinator's policy, if it is the one that its verdict names. Used only to check that verdict.
     async fn their_policy(&self, digest: Digest) -> Option<Policy> {
-        let bytes = self.server.policy().await.ok().flatten()?;
+        let bytes = self.server.logged_policy(&digest).await.ok().flatten()?;
         // The digest decides whether it is the right policy, so a server cannot pass off another one.
         let policy = Policy::parse(&String::from_utf8(bytes).ok()?).ok()?;
         (policy.digest() == digest).then_some(policy)

@@ -84,6 +84,8 @@ pub fn examine(config: &DoctorConfig) -> Vec<Finding> {
         ),
         tool("pip", python, &["-m", "pip", "--version"], "python3-pip", "installs build requirements"),
         tool("gpgv", Path::new("gpgv"), &["--version"], "gpgv", "checks signatures of Debian indexes and sources"),
+        ecosystem("npm", "rebuilds npm packages, and names their registry"),
+        ecosystem("cargo", "rebuilds crates, and names their registry"),
         mmdebstrap(),
     ];
     if !rustix::process::geteuid().is_root() {
@@ -145,13 +147,18 @@ pub fn render_json(findings: &[Finding]) -> String {
 }
 
 fn tool(need: &'static str, program: &Path, args: &[&str], package: &str, why: &'static str) -> Finding {
-    let found = match Command::new(program).args(args).output() {
+    let found = match Command::new(program).args(args).env("RUST_BACKTRACE", "0").output() {
         Ok(output) if output.status.success() => Ok(first_line(&output.stdout)),
         Ok(output) => Err(format!("{} failed: {}", program.display(), last_line(&output.stderr))),
         Err(error) => Err(format!("{}: {error}", program.display())),
     };
     let install = if found.is_err() { install(package) } else { None };
     Finding { need, weight: Weight::Required, found, install, why }
+}
+
+/// A package client without which one ecosystem is not rebuilt.
+fn ecosystem(client: &'static str, why: &'static str) -> Finding {
+    Finding { weight: Weight::Optional, ..tool(client, Path::new(client), &["--version"], client, why) }
 }
 
 fn bubblewrap(config: &sandbox::Config) -> Finding {

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use libp2p::dns::{ResolverConfig, ResolverOpts};
 use libp2p::gossipsub::{
     self, ConfigBuilder, MessageAuthenticity, PeerScoreParams, PeerScoreThresholds, TopicScoreParams, ValidationMode,
     WhitelistSubscriptionFilter,
@@ -79,11 +80,16 @@ pub(crate) struct Behaviour {
 /// Creates a swarm that does not listen yet.
 pub(crate) fn swarm(keypair: Keypair, config: &MeshConfig, counters: &Counters) -> Result<Swarm<Behaviour>, MeshError> {
     let refused = |reason: String| MeshError::Transport { reason };
+    let (resolver, options) = hickory_resolver::system_conf::read_system_conf().unwrap_or_else(|error| {
+        tracing::debug!(%error, "no name server is configured: only names in the hosts file are resolved");
+        (ResolverConfig::from_parts(None, Vec::new(), Vec::new()), ResolverOpts::default())
+    });
     let swarm = SwarmBuilder::with_existing_identity(keypair)
         .with_tokio()
         .with_tcp(tcp::Config::default().nodelay(true), noise::Config::new, yamux::Config::default)
         .map_err(|e| refused(e.to_string()))?
         .with_quic()
+        .with_dns_config(resolver, options)
         .with_relay_client(noise::Config::new, yamux::Config::default)
         .map_err(|e| refused(e.to_string()))?
         .with_behaviour(|keypair, circuits| behaviour(keypair, circuits, config, counters).map_err(Box::from))

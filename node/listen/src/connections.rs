@@ -1,6 +1,5 @@
 //! Accepts connections and serves HTTP/1.1 and HTTP/2 on one port.
 
-use std::net::SocketAddr;
 use std::pin::pin;
 use std::time::Duration;
 
@@ -9,12 +8,15 @@ use axum::{Extension, Router};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
 use hyper_util::service::TowerToHyperService;
+use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncWrite, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
+use tokio_rustls::TlsAcceptor;
 
 use crate::shares::Shares;
+use crate::tls::Tls;
 
 /// Time without data after which an HTTP/2 client gets a ping.
 const PING_EVERY: Duration = Duration::from_mins(1);
@@ -48,6 +50,11 @@ impl Default for Limits {
 /// Serves `routes` until `stop` completes, then waits for the requests in progress. Routes can read the client's address
 /// from `ConnectInfo<SocketAddr>`.
 pub async fn serve(listener: TcpListener, routes: Router, limits: Limits, stop: impl Future<Output = ()>) {
+    serve_with(None, listener, routes, limits, stop).await;
+}
+
+/// As [`serve`], over TLS if that is given.
+pub async fn serve_with(mut tls: Option<Tls>, listener: TcpListener, routes: Router, limits: Limits, stop: impl Future<Output = ()>) {
     let shares = Shares::new(limits.connections_max);
     let (stopping, stopped) = watch::channel(());
     let mut answering = JoinSet::new();
@@ -58,7 +65,8 @@ pub async fn serve(listener: TcpListener, routes: Router, limits: Limits, stop: 
             accepted = listener.accept() => match accepted {
                 Ok((stream, from)) => {
                     let (share, lost) = shares.take(from.ip(), 1);
-                    let answers = answer(stream, from, routes.clone(), limits.head_timeout, stopped.clone());
+                    let routes = routes.clone().layer(Extension(ConnectInfo(from)));
+                    let answers = greet(stream, tls.as_mut().map(Tls::acceptor), routes, limits.head_timeout, stopped.clone());
                     answering.spawn(async move {
                         tokio::select! {
                             () = answers => {}
@@ -80,7 +88,7 @@ pub async fn serve(listener: TcpListener, routes: Router, limits: Limits, stop: 
     while answering.join_next().await.is_some() {}
 }
 
-async fn answer(stream: TcpStream, from: SocketAddr, routes: Router, head_timeout: Duration, mut stopped: watch::Receiver<()>) {
+async fn greet(stream: TcpStream, tls: Option<TlsAcceptor>, routes: Router, head_timeout: Duration, stopped: watch::Receiver<()>) {
     // Without this, a small answer waits until the client has acknowledged the previous one.
     if let Err(error) = stream.set_nodelay(true) {
         tracing::debug!(%error, "connection closed at once");
@@ -89,11 +97,30 @@ async fn answer(stream: TcpStream, from: SocketAddr, routes: Router, head_timeou
     if !matches!(timeout(head_timeout, stream.peek(&mut [0])).await, Ok(Ok(1))) {
         return;
     }
+    let Some(tls) = tls else { return answer(stream, routes, head_timeout, stopped).await };
+    let handshake = async {
+        let mut stream = BufReader::new(tls.accept(stream).await?);
+        stream.fill_buf().await?;
+        std::io::Result::Ok(stream)
+    };
+    match timeout(head_timeout, handshake).await {
+        Ok(Ok(stream)) => answer(stream, routes, head_timeout, stopped).await,
+        Ok(Err(error)) => tracing::debug!(%error, "TLS handshake failed"),
+        Err(_) => {}
+    }
+}
+
+async fn answer(
+    stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    routes: Router,
+    head_timeout: Duration,
+    mut stopped: watch::Receiver<()>,
+) {
     let mut builder = Builder::new(TokioExecutor::new());
     builder.http1().timer(TokioTimer::new()).header_read_timeout(head_timeout);
     let mut http2 = builder.http2();
     http2.timer(TokioTimer::new()).keep_alive_interval(PING_EVERY).keep_alive_timeout(PING_TIMEOUT).max_concurrent_streams(STREAMS_MAX);
-    let service = TowerToHyperService::new(routes.layer(Extension(ConnectInfo(from))));
+    let service = TowerToHyperService::new(routes);
     let mut connection = pin!(builder.serve_connection(TokioIo::new(stream), service));
     let ended = tokio::select! {
         ended = connection.as_mut() => ended,
@@ -111,6 +138,8 @@ async fn answer(stream: TcpStream, from: SocketAddr, routes: Router, head_timeou
 #[cfg(test)]
 mod tests {
     #![expect(clippy::unwrap_used, reason = "tests")]
+    use std::net::SocketAddr;
+
     use axum::routing::get;
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
     use tokio::net::TcpSocket;

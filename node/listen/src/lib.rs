@@ -12,8 +12,10 @@ pub mod connections;
 pub mod metrics;
 pub mod paths;
 pub mod shares;
+pub mod tls;
 
-pub use connections::{Limits, serve};
+pub use connections::{Limits, serve, serve_with};
 pub use metrics::metrics;
 pub use paths::at_home;
 pub use shares::{Lost, Share, Shares};
+pub use tls::Tls;

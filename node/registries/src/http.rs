@@ -7,6 +7,7 @@
 //! Whatever stands between the node and the registry must not look like the registry: a web page in place of data, a cut
 //! file and a refusal are errors that pass ([`RegistryError::is_temporary`]).
 
+pub mod authorities;
 pub mod client;
 pub mod date;
 mod document;

@@ -10,7 +10,9 @@ use quorate_engine::archive::debian::Debian;
 use quorate_engine::doctor::{self, DoctorConfig, Finding, Weight};
 use quorate_node::config::{Config, SourceConfig};
 use quorate_node::daemon::expiry;
+use quorate_node::network::Known;
 use quorate_node::watch;
+use quorate_tally::Policy;
 
 use super::{FAILED, Format};
 
@@ -36,15 +38,17 @@ struct Patient {
     dir: Option<PathBuf>,
     certificate: Option<PathBuf>,
     source: Option<SourceConfig>,
+    work: Option<Finding>,
     debian_mirror: Option<url::Url>,
 }
 
 pub(crate) fn run(args: Args) -> anyhow::Result<ExitCode> {
     let format = args.format;
-    let Patient { machine, dir, certificate, source, debian_mirror } = patient(args)?;
+    let Patient { machine, dir, certificate, source, work, debian_mirror } = patient(args)?;
     let mut findings = doctor::examine(&machine);
     findings.push(debian(debian_mirror));
     findings.extend(source.as_ref().map(cloning));
+    findings.extend(work);
     findings.extend(certificate.map(|path| expiry::finding(&path, SystemTime::now().into())));
     if let Some(dir) = &dir {
         findings.extend(watch::status(dir).context("cannot read the state of the watched registries")?.findings());
@@ -67,6 +71,18 @@ fn cloning(source: &SourceConfig) -> Finding {
     }
 }
 
+fn work(config: &Config) -> Finding {
+    let policy = std::fs::read_to_string(&config.node.policy).ok().and_then(|text| Policy::parse(&text).ok());
+    let known = policy.and_then(|policy| Known::load(&config.data_dir, &policy).ok()).unwrap_or_default();
+    Finding {
+        need: "work",
+        weight: Weight::Optional,
+        found: config.watch.work(known.list()).map_err(str::to_owned),
+        install: None,
+        why: "a node rebuilds the new releases of the packages that it watches",
+    }
+}
+
 fn debian(mirror: Option<url::Url>) -> Finding {
     Finding {
         need: "Debian mirror",
@@ -80,12 +96,14 @@ fn debian(mirror: Option<url::Url>) -> Finding {
 fn patient(args: Args) -> anyhow::Result<Patient> {
     if let Some(path) = args.config {
         let config = Config::load(&path).context("loading the configuration")?;
+        let work = Some(work(&config));
         let machine = DoctorConfig { sandbox: config.sandbox, python: config.build.python };
         return Ok(Patient {
             machine,
             dir: Some(config.data_dir),
             certificate: Some(config.node.certificate),
             source: Some(config.source),
+            work,
             debian_mirror: config.registry.deb.settings()?.mirror,
         });
     }
@@ -96,6 +114,7 @@ fn patient(args: Args) -> anyhow::Result<Patient> {
         dir: args.dir,
         certificate,
         source: None,
+        work: None,
         debian_mirror: None,
     })
 }

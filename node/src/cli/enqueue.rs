@@ -1,7 +1,6 @@
 //! `quorate-node enqueue`: adds a job to a node's queue.
 
 use std::io::Write as _;
-use std::path::PathBuf;
 use std::process::ExitCode;
 
 use anyhow::Context as _;
@@ -11,12 +10,12 @@ use quorate_proto::{FileName, Purl};
 use serde_json::json;
 
 use super::Format;
+use super::data_dir::DataDir;
 
 #[derive(clap::Args)]
 pub(crate) struct Args {
-    /// The node's data folder
-    #[arg(long)]
-    dir: PathBuf,
+    #[command(flatten)]
+    data: DataDir,
     /// The release, such as `pkg:pypi/click@8.1.8`
     package: Purl,
     /// The published file to rebuild [default: the node chooses one]
@@ -28,7 +27,7 @@ pub(crate) struct Args {
 }
 
 pub(crate) fn run(args: Args) -> anyhow::Result<ExitCode> {
-    let queue = super::queue::open(&args.dir)?;
+    let queue = super::queue::open(&args.data.path()?)?;
     let job = Job { file: args.artifact, ..Job::of(args.package) }.with_chosen_file()?;
     let job = &without_secret(&job);
     let (id, enqueued) = queue.enqueue(job, Lane::Asked).context("adding the job")?;

@@ -1,7 +1,6 @@
 //! `quorate-node feed`: lists the signed entries of a node. Only reads files, so the node may be running.
 
 use std::io::Write as _;
-use std::path::PathBuf;
 use std::process::ExitCode;
 
 use anyhow::Context as _;
@@ -12,12 +11,12 @@ use quorate_proto::entry::EntryStatement;
 use serde_json::{Value, json};
 
 use super::Format;
+use super::data_dir::DataDir;
 
 #[derive(clap::Args)]
 pub(crate) struct Args {
-    /// The node's data folder
-    #[arg(long)]
-    dir: PathBuf,
+    #[command(flatten)]
+    data: DataDir,
     /// The node whose entries to list [default: this node]
     #[arg(long, value_name = "ID")]
     node: Option<NodeId>,
@@ -29,9 +28,9 @@ pub(crate) struct Args {
 pub(crate) fn run(args: &Args) -> anyhow::Result<ExitCode> {
     let node = match args.node {
         Some(node) => node,
-        None => own(&args.dir)?,
+        None => own(&args.data.path()?)?,
     };
-    let entries = feed::read(&args.dir, node).context("reading the feed")?;
+    let entries = feed::read(&args.data.path()?, node).context("reading the feed")?;
     let mut out = std::io::stdout().lock();
     for entry in &entries {
         match args.format {

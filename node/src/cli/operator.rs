@@ -8,7 +8,7 @@ use std::time::{Duration, SystemTime};
 
 use anyhow::Context as _;
 use quorate_durable::{Access, Draft, Flush};
-use quorate_node::config::Config;
+use quorate_node::config::{Config, NodeConfig};
 use quorate_node::daemon::expiry;
 use quorate_node::key;
 use quorate_proto::certificate::{NodeCertificate, VerifiedCertificate};
@@ -149,17 +149,19 @@ fn view(operator: OperatorId, node: NodeId, not_after: Timestamp, path: &Path) -
 
 fn renew(args: &Renew) -> anyhow::Result<ExitCode> {
     let config = args.config.clone().map_or_else(Places::configured, Ok)?;
-    let path = Config::load(&config).context("loading the configuration")?.node.certificate;
+    let NodeConfig { certificate: path, key: key_file, .. } = Config::load(&config).context("loading the configuration")?.node;
     let held = expiry::certificate(&path)?;
     if args.check {
         // Only root can write there.
         let command = if config.starts_with("/etc") { "sudo quorate-node operator renew" } else { "quorate-node operator renew" };
         return check(&held, &path, args.format, command);
     }
+    // The node may have a new key since it was last certified.
+    let node = key::load(&key_file).context("loading the node's key")?.node_id();
     let root = match &args.root {
         Some(file) => key::load(file).context("loading the root key")?,
         None => Places::root_key_of(held.operator(), &config)?.with_context(|| {
-            let (node, out) = (held.node(), path.display());
+            let out = path.display();
             format!(
                 "no root key of {} is here: pass --root FILE, or take the certificate from the machine that has the key: \
                  quorate-node operator certify --root FILE --node {node} --out {out}",
@@ -169,7 +171,7 @@ fn renew(args: &Renew) -> anyhow::Result<ExitCode> {
     };
     // The node refuses a certificate of another operator while it runs.
     anyhow::ensure!(root.operator_id() == held.operator(), "the root key is not that of {}, whose node this is", held.operator());
-    issue(&root, held.node(), CERTIFICATE_DAYS_MAX, &path, args.format)
+    issue(&root, node, CERTIFICATE_DAYS_MAX, &path, args.format)
 }
 
 /// Says when a certificate ends, and by which command it is renewed.

@@ -1,7 +1,7 @@
 //! `quorate-node peers` and `quorate-node sync-status`: print what a running node knows about its peers, feeds and logs.
 
 use std::io::Write as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::ExitCode;
 
 use anyhow::Context as _;
@@ -10,15 +10,15 @@ use quorate_proto::Timestamp;
 use serde_json::json;
 
 use super::Format;
+use super::data_dir::DataDir;
 
 /// Exit code if a node or a log has two histories, or if the log lacks one of this node's entries.
 const CONVICTED: u8 = 1;
 
 #[derive(clap::Args)]
 pub(crate) struct Args {
-    /// The node's data folder
-    #[arg(long)]
-    dir: PathBuf,
+    #[command(flatten)]
+    data: DataDir,
     /// Output format
     #[arg(long, value_enum, default_value = "human")]
     format: Format,
@@ -26,7 +26,7 @@ pub(crate) struct Args {
 
 /// Prints one line per peer, connected peers first.
 pub(crate) fn peers(args: &Args) -> anyhow::Result<ExitCode> {
-    let mut status = read(&args.dir)?;
+    let mut status = read(&args.data.path()?)?;
     status.peers.sort_by_key(|peer| (peer.connection.is_none(), peer.peer.clone()));
     let mut out = std::io::stdout().lock();
     if args.format == Format::Json {
@@ -53,7 +53,7 @@ pub(crate) fn peers(args: &Args) -> anyhow::Result<ExitCode> {
 
 /// Prints how many entries of each feed the node has and lacks, and what the logs have shown.
 pub(crate) fn sync_status(args: &Args) -> anyhow::Result<ExitCode> {
-    let status = read(&args.dir)?;
+    let status = read(&args.data.path()?)?;
     let missing = status.own.and_then(|own| own.missing);
     let convicted = !status.equivocations.is_empty() || status.logs.iter().any(|log| log.conviction.is_some()) || missing.is_some();
     let mut out = std::io::stdout().lock();

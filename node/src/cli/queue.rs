@@ -1,7 +1,7 @@
 //! `quorate-node queue`: lists the jobs of a node. Only reads files, so the node may be running or stopped.
 
 use std::io::Write as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::ExitCode;
 use std::time::SystemTime;
 
@@ -12,6 +12,7 @@ use quorate_node::queue::{Pending, Queue, State};
 use quorate_proto::Timestamp;
 use serde_json::{Value, json};
 
+use super::data_dir::DataDir;
 use super::{Format, clean};
 
 /// Width of the first column, which has the state.
@@ -21,9 +22,8 @@ const STATE_WIDTH: usize = "waiting 59 min  ".len();
 pub(crate) struct Args {
     /// Only jobs whose package or file has this in its name
     name: Option<String>,
-    /// The node's data folder
-    #[arg(long)]
-    dir: PathBuf,
+    #[command(flatten)]
+    data: DataDir,
     /// Only jobs in this state; rejected ones are listed only if asked for
     #[arg(long, value_parser = State::NAMES)]
     state: Option<String>,
@@ -34,7 +34,7 @@ pub(crate) struct Args {
 
 pub(crate) fn run(args: &Args) -> anyhow::Result<ExitCode> {
     let now = Timestamp::from(SystemTime::now());
-    let queue = open(&args.dir)?;
+    let queue = open(&args.data.path()?)?;
     let (pending, rejected) = (queue.pending(now).context("reading the queue")?, queue.rejected().context("reading the queue")?);
     let is_about_rejected = args.state.as_deref() == Some(State::Rejected.name());
     let jobs = if is_about_rejected { &rejected } else { &pending };

@@ -23,6 +23,6 @@ pub(crate) async fn run(args: Args) -> anyhow::Result<ExitCode> {
     let config = Config::load(&args.config).context("loading the configuration")?;
     config.registry.contact.as_deref().map(introduce);
     let first = if args.alone { FirstSignature::Alone } else { FirstSignature::Confirmed };
-    daemon::run(config, first).await.context("running the node")?;
+    Box::pin(daemon::run(config, first)).await.context("running the node")?;
     Ok(ExitCode::SUCCESS)
 }

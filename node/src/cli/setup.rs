@@ -11,6 +11,7 @@ mod service;
 
 use std::fs;
 use std::io::{self, IsTerminal as _};
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::{ExitCode, Stdio};
 use std::str::FromStr;
@@ -19,9 +20,13 @@ use anyhow::{Context as _, bail, ensure};
 use quorate_engine::resolve::git::Mirror;
 use quorate_node::config::Config;
 use quorate_node::daemon::expiry;
+use quorate_node::network::{self, Known};
 use quorate_node::{feed, key};
 use quorate_proto::invitation::{Invitation, Joined, enrolment, is_plain_name};
 use quorate_proto::{NodeId, Purl};
+use quorate_registries::Http;
+use quorate_registries::http::authorities;
+use quorate_tally::Policy;
 
 use super::{FAILED, operator, print};
 use files::Wishes;
@@ -42,6 +47,12 @@ pub(crate) struct Args {
     /// Mirror for repositories, as PREFIX=TEMPLATE; can be repeated. Others are cloned from their forge
     #[arg(long, value_name = "RULE")]
     git_mirror: Vec<Mirror>,
+    /// Certificate authorities of your company, as PEM [default: those of your package clients]
+    #[arg(long, value_name = "FILE")]
+    authorities: Option<PathBuf>,
+    /// Serve `/healthz`, `/readyz` and `/metrics` at this address, such as `127.0.0.1:9100`
+    #[arg(long, value_name = "ADDRESS")]
+    monitoring: Option<SocketAddr>,
     /// The package of the first result, or `none`
     #[arg(long, value_name = "PURL", default_value = "pkg:pypi/iniconfig@2.0.0")]
     first: First,
@@ -132,6 +143,12 @@ async fn make(places: &Places, args: &Args, invitation: Option<Invitation>) -> a
         let held = fs::read_to_string(&policy_file).with_context(|| format!("reading `{}`", policy_file.display()))?;
         ensure!(files::is_of_network(&held, invitation), "`{}` is not of this network: move it away first", policy_file.display());
     }
+    let trusted = match &args.authorities {
+        Some(path) => authorities::read(path).with_context(|| format!("reading `{}`", path.display()))?,
+        // The service does not have this user's environment.
+        None => authorities::of_clients().to_vec(),
+    };
+    authorities::trust(&trusted);
     let name = name(places, args, invitation.as_ref(), may_ask)?;
     let root = root_key(places, &name)?;
     let joined = match &invitation {
@@ -148,7 +165,13 @@ async fn make(places: &Places, args: &Args, invitation: Option<Invitation>) -> a
         None => files::own_policy(&name, operator),
     };
     places.write_missing(&policy_file, policy.as_bytes(), Owner::Caller)?;
-    let configuration = files::configuration(places, &Wishes { coordinator: network, watch: &args.watch, mirrors: &args.git_mirror });
+    if let Some((invitation, _)) = network {
+        learn_network(places, &invitation.address, &policy).await?;
+    }
+    let authorities = (!trusted.is_empty()).then_some("authorities.pem");
+    authorities.map_or(Ok(()), |name| places.write_missing(&places.settings.join(name), &trusted, Owner::Caller))?;
+    let wishes = Wishes { coordinator: network, watch: &args.watch, mirrors: &args.git_mirror, authorities, monitoring: args.monitoring };
+    let configuration = files::configuration(places, &wishes);
     places.write_missing(&places.config(), configuration.as_bytes(), Owner::Caller)?;
     if let Some((invitation, _)) = network {
         eprintln!("joined {} as `{name}`", invitation.address);
@@ -159,6 +182,18 @@ async fn make(places: &Places, args: &Args, invitation: Option<Invitation>) -> a
     eprintln!("node      {node}, configured by {}", places.config().display());
     eprintln!("root key  {}", root.path.display());
     eprintln!("          It votes for you. Move it to a place that stays offline: you need it once a month, to renew.");
+    Ok(())
+}
+
+/// Stores the network's watch list, so that `doctor` knows it before the first start.
+async fn learn_network(places: &Places, coordinator: &str, policy: &str) -> anyhow::Result<()> {
+    let (policy, mut known) = (Policy::parse(policy)?, Known::default());
+    // Coordinators of earlier releases have no such list, and the node asks again anyway.
+    if let Some(log) = policy.log()
+        && known.ask(&Http::new()?, coordinator, log).await.is_ok()
+    {
+        places.write_missing(&network::path(&places.data), &known.to_file(), Owner::Node)?;
+    }
     Ok(())
 }
 

@@ -1,12 +1,12 @@
 //! `quorate-node watch`: prints the state of the watched registries.
 
 use std::io::Write as _;
-use std::path::PathBuf;
 use std::process::ExitCode;
 
 use anyhow::Context as _;
 use quorate_node::watch;
 
+use super::data_dir::DataDir;
 use super::{FAILED, Format};
 
 #[derive(clap::Subcommand)]
@@ -17,9 +17,8 @@ pub(crate) enum Command {
 
 #[derive(clap::Args)]
 pub(crate) struct Status {
-    /// The node's data folder
-    #[arg(long)]
-    dir: PathBuf,
+    #[command(flatten)]
+    data: DataDir,
     /// Output format
     #[arg(long, value_enum, default_value = "human")]
     format: Format,
@@ -27,8 +26,8 @@ pub(crate) struct Status {
 
 pub(crate) fn run(command: &Command) -> anyhow::Result<ExitCode> {
     let Command::Status(args) = command;
-    let status =
-        watch::status(&args.dir).with_context(|| format!("cannot read the state of the watched registries in `{}`", args.dir.display()))?;
+    let dir = args.data.path()?;
+    let status = watch::status(&dir).with_context(|| format!("cannot read the state of the watched registries in `{}`", dir.display()))?;
     let text = match args.format {
         Format::Human => status.render_human(),
         Format::Json => status.render_json(),

@@ -12,6 +12,8 @@ const FREE_BYTES_MIN: u64 = 1 << 30;
 pub(super) struct Signing {
     pub(super) certificate: Certified,
     pub(super) danger: Option<Danger>,
+    /// Whether the network's policy lacks the node's operator.
+    pub(super) is_removed: bool,
 }
 
 /// The validity of the node's certificate.
@@ -37,11 +39,13 @@ pub(super) enum Problem {
     Danger(Danger),
     #[error("the disk of the folder `{}` is full, so builds fail: it has {} MiB left, and needs {}", .0.folder, .0.bytes >> 20, FREE_BYTES_MIN >> 20)]
     Disk(Free),
+    #[error("this operator is not in the network's policy, so its results do not count: ask the network's owner for an invitation")]
+    Removed,
 }
 
 impl Problem {
     /// Every [`Problem::name`].
-    pub(super) const NAMES: [&str; 4] = ["certificate", "clock", "disk", "feed"];
+    pub(super) const NAMES: [&str; 5] = ["certificate", "clock", "disk", "feed", "membership"];
 
     /// The part of the node that needs attention.
     pub(super) fn name(&self) -> &'static str {
@@ -50,6 +54,7 @@ impl Problem {
             Self::Danger(Danger::ClockAhead { .. } | Danger::ClockBack { .. }) => "clock",
             Self::Danger(Danger::Starting | Danger::Unconfirmed | Danger::Settling { .. } | Danger::OldCopy) => "feed",
             Self::Disk(_) => "disk",
+            Self::Removed => "membership",
         }
     }
 }
@@ -58,5 +63,8 @@ impl Problem {
 pub(super) fn problems(signing: &Signing, free: &[Free]) -> Vec<Problem> {
     let certificate = (!signing.certificate.is_valid).then_some(Problem::Certificate);
     let fullest = free.iter().min_by_key(|free| free.bytes).filter(|free| free.bytes < FREE_BYTES_MIN);
-    [certificate, signing.danger.map(Problem::Danger), fullest.copied().map(Problem::Disk)].into_iter().flatten().collect()
+    [certificate, signing.danger.map(Problem::Danger), fullest.copied().map(Problem::Disk), signing.is_removed.then_some(Problem::Removed)]
+        .into_iter()
+        .flatten()
+        .collect()
 }

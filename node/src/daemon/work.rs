@@ -103,6 +103,11 @@ impl Work {
         Certified { is_valid, end }
     }
 
+    /// Replaces the rules for hiding results. Commitments that were signed keep their promises.
+    pub(super) fn set_terms(&mut self, terms: Option<Terms>) {
+        self.terms = terms;
+    }
+
     pub(super) fn node(&self) -> NodeId {
         self.identity.node()
     }

@@ -1,10 +1,10 @@
 //! Verifies feed items that arrive, the own ones included. Each certificate is verified once.
 
 use std::collections::BTreeSet;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use quorate_gossip::store::reason;
-use quorate_proto::certificate::KnownCertificates;
+use quorate_proto::certificate::{CertificateError, KnownCertificates, VerifiedCertificate};
 use quorate_proto::dsse::DsseError;
 use quorate_proto::entry::VerifiedEntry;
 use quorate_proto::verified::{FeedItem, RejectError};
@@ -56,17 +56,41 @@ impl DoorError {
 /// Verifies items of enrolled operators.
 #[derive(Debug)]
 pub(super) struct Door {
+    admitted: Mutex<Admitted>,
+}
+
+#[derive(Debug)]
+struct Admitted {
     enrolled: BTreeSet<OperatorId>,
-    certificates: Mutex<KnownCertificates>,
+    certificates: KnownCertificates,
+}
+
+impl Admitted {
+    fn new(enrolled: BTreeSet<OperatorId>) -> Self {
+        Self { enrolled, certificates: KnownCertificates::new(CERTIFICATES_MAX) }
+    }
+
+    fn verify(&mut self, certificate: &[u8]) -> Result<Arc<VerifiedCertificate>, CertificateError> {
+        self.certificates.verify(certificate, &self.enrolled)
+    }
 }
 
 impl Door {
     pub(super) fn new(enrolled: BTreeSet<OperatorId>) -> Self {
-        Self { enrolled, certificates: Mutex::new(KnownCertificates::new(CERTIFICATES_MAX)) }
+        Self { admitted: Mutex::new(Admitted::new(enrolled)) }
     }
 
-    pub(super) fn enrolled(&self) -> &BTreeSet<OperatorId> {
-        &self.enrolled
+    pub(super) fn enrolled(&self) -> BTreeSet<OperatorId> {
+        self.admitted().enrolled.clone()
+    }
+
+    /// Replaces the operators, and forgets all certificates.
+    pub(super) fn enrol(&self, enrolled: BTreeSet<OperatorId>) {
+        *self.admitted() = Admitted::new(enrolled);
+    }
+
+    fn admitted(&self) -> MutexGuard<'_, Admitted> {
+        self.admitted.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns the entry if it counts.
@@ -75,7 +99,7 @@ impl Door {
         if got > FEED_ITEM_BYTES_MAX {
             return Err(DoorError::TooLarge { got });
         }
-        let certificate = self.certificates.lock().unwrap_or_else(PoisonError::into_inner).verify(&item.certificate, &self.enrolled);
+        let certificate = self.admitted().verify(&item.certificate);
         let certificate = certificate.map_err(RejectError::Certificate)?;
         let entry = VerifiedEntry::verify(&item.envelope, &certificate)?;
         if entry.is_ahead_of(now) {

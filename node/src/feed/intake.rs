@@ -66,7 +66,7 @@ impl Feeds {
     /// Verifies a proof, and stores the first one for each node. A proof against the own key ends the own feed. Blocks.
     pub fn accept_proof(&self, items: [FeedItem; 2]) -> Accepted {
         let [first, second] = items;
-        let proof = match EquivocationProof::verify(first, second, self.0.door.enrolled()) {
+        let proof = match EquivocationProof::verify(first, second, &self.0.door.enrolled()) {
             Ok(proof) => proof,
             Err(EquivocationError::Item(error)) => return Accepted::Rejected(error.name()),
             Err(EquivocationError::NoContradiction) => return Accepted::Rejected("no-contradiction"),
@@ -147,7 +147,7 @@ impl Intake<'_> {
             return Accepted::Rejected(reason::FORK);
         }
         let Some(held) = self.held(position) else { return Accepted::Unavailable };
-        let Ok(proof) = EquivocationProof::verify(held, self.items[index].clone(), self.inner.door.enrolled()) else {
+        let Ok(proof) = EquivocationProof::verify(held, self.items[index].clone(), &self.inner.door.enrolled()) else {
             return Accepted::Rejected(reason::FORK);
         };
         self.state.keep_proof(proof, Accepted::Equivocation)

@@ -22,9 +22,9 @@ use quorate_tlog::proof::ProofError;
 use quorate_tlog::{Checkpoint, SignedNote, TlogPolicy, TlogProof, VerifierKey};
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
-use tonic::transport::Channel;
 
 use super::client::coordinator_client::CoordinatorClient;
+use super::link::Link;
 use crate::feed::{FeedError, Feeds};
 use crate::logs::Logs;
 
@@ -181,7 +181,7 @@ pub(crate) struct Subject {
 /// The state of the task.
 pub(crate) struct Seeker {
     subject: Subject,
-    client: CoordinatorClient<Channel>,
+    client: CoordinatorClient<Link>,
     acknowledged: watch::Receiver<u64>,
     shown: watch::Sender<Logged>,
     search: Search,
@@ -194,7 +194,7 @@ impl Seeker {
     /// Continues the search in the file `remembered`, or begins at the newest acknowledged entry.
     pub(super) fn new(
         subject: Subject,
-        client: CoordinatorClient<Channel>,
+        client: CoordinatorClient<Link>,
         acknowledged: watch::Receiver<u64>,
         remembered: PathBuf,
     ) -> (Self, watch::Receiver<Logged>) {

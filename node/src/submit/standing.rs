@@ -10,9 +10,9 @@ use quorate_proto::NodeId;
 use quorate_proto::api::ProveEntryRequest;
 use quorate_registries::http::date::rfc2822;
 use tokio::sync::watch;
-use tonic::transport::Channel;
 
 use super::client::coordinator_client::CoordinatorClient;
+use super::link::Link;
 
 /// Longest time for an answer. A slower one would make its time useless.
 const ANSWER_MAX: Duration = Duration::from_secs(10);
@@ -35,7 +35,7 @@ pub(crate) struct Standing {
 
 impl Standing {
     /// Asks about the entry `next` until the receiver is dropped.
-    pub(super) async fn follow(mut client: CoordinatorClient<Channel>, node: NodeId, next: u64, known: watch::Sender<Option<Self>>) {
+    pub(super) async fn follow(mut client: CoordinatorClient<Link>, node: NodeId, next: u64, known: watch::Sender<Option<Self>>) {
         while !known.is_closed() {
             let answer = tokio::time::timeout(ANSWER_MAX, ask(&mut client, node, next)).await.ok().flatten();
             let pause = if answer.is_some() { ASK_EVERY } else { RETRY_AFTER };
@@ -49,7 +49,7 @@ impl Standing {
 }
 
 /// Asks once; `None` if the coordinator does not answer.
-async fn ask(client: &mut CoordinatorClient<Channel>, node: NodeId, next: u64) -> Option<Standing> {
+async fn ask(client: &mut CoordinatorClient<Link>, node: NodeId, next: u64) -> Option<Standing> {
     let request = ProveEntryRequest { node: node.as_bytes().to_vec().into(), sequence: next };
     let answer = client.prove_entry(request).await;
     // A coordinator without a published log answers with an error. Errors of this machine have no date.

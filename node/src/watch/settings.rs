@@ -4,7 +4,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 pub use quorate_proto::PackageType as Kind;
-use quorate_proto::Purl;
+use quorate_proto::network::WatchList;
+use quorate_proto::{Digest, Purl};
+use quorate_registries::npm::SCOPES;
 use serde::Deserialize;
 
 use super::machine::Backlog;
@@ -29,6 +31,10 @@ pub struct WatchConfig {
     pub every_seconds: u64,
     /// Which earlier releases of a newly watched package to rebuild: `none`, `latest` (default) or `all`.
     pub backlog: Backlog,
+    /// Most entries of the network's watch list to follow. Default 5000.
+    pub network_max: usize,
+    /// Whether that list counts for a private registry too. Default: no.
+    pub network_in_private: bool,
     /// The section `[watch.pypi]`.
     pub pypi: PypiFeed,
     /// The section `[watch.npm]`.
@@ -87,6 +93,8 @@ impl Default for WatchConfig {
             feeds: Vec::new(),
             every_seconds: 300,
             backlog: Backlog::default(),
+            network_max: 5_000,
+            network_in_private: false,
             pypi: PypiFeed::default(),
             npm: NpmFeed::default(),
             cargo: CargoFeed::default(),
@@ -117,6 +125,42 @@ impl WatchConfig {
             Some(part) => Err(("watch.deb", format!("{part:?} is not a valid suite, component, architecture or namespace"))),
             None => Ok(()),
         }
+    }
+
+    /// The part of a network's list that is within the limit, without npm scopes that have their own registry here.
+    /// Nodes with the same limit choose the same part, so that it gets verdicts.
+    pub fn share_of(&self, list: &WatchList) -> WatchList {
+        let is_private =
+            |package: &Purl| Kind::of(package) == Some(Kind::Npm) && SCOPES.contains_key(package.namespace().trim_start_matches('@'));
+        let mut packages: Vec<_> =
+            list.packages.iter().filter(|package| self.network_in_private || !is_private(package)).cloned().collect();
+        packages.sort_by_cached_key(|package| (package.version().is_some(), Digest::of(package.to_string().as_bytes())));
+        WatchList { packages: packages.into_iter().take(self.network_max).collect(), ..list.clone() }
+    }
+
+    /// Describes what is watched, with this list of the network. The error says that nothing is, and what to do.
+    pub fn work(&self, list: Option<&WatchList>) -> Result<String, &'static str> {
+        let listed = list.map_or(0, |list| list.packages.len());
+        match (self.packages.len(), self.feeds.len(), listed.min(self.network_max)) {
+            (0, 0, 0) if listed > 0 => Err("this node has nothing to do: raise `watch.network_max`, or set `watch.packages`"),
+            (0, 0, 0) => {
+                Err("this node has nothing to do: set `watch.packages`, or have a network's owner run `quorate-coordinator watch add`")
+            }
+            (own, feeds, followed) => {
+                Ok(format!("{followed} of the network's {listed} entries, {own} of its own, and {feeds} whole registries"))
+            }
+        }
+    }
+
+    /// These settings with the packages of a network, and with its feeds where the node names none.
+    pub(super) fn with(&self, list: &WatchList) -> Self {
+        let mut all = self.clone();
+        all.packages.extend(list.packages.iter().filter(|package| package.version().is_none()).cloned());
+        for (kind, own) in [("pypi", &mut all.pypi.changelog_url), ("npm", &mut all.npm.changes_url), ("cargo", &mut all.cargo.updates_url)]
+        {
+            *own = own.take().or_else(|| list.feeds.get(kind).cloned());
+        }
+        all
     }
 
     /// The time between two polls.

@@ -125,6 +125,11 @@ fn normal_version(kind: Kind, version: &str) -> String {
 }
 
 impl Plan {
+    /// Whether this is the machine's own registry for a type of packages.
+    pub(super) fn is_default(&self, kind: Kind) -> bool {
+        self.kind == kind && self.repository.is_none()
+    }
+
     /// Finds the address of the registry. Debian archives give one source per suite.
     pub async fn resolve(&self, places: &Places) -> Result<Vec<Source>, SourceError> {
         let configured = self.repository.as_deref().or_else(|| places.registries.get(self.kind.as_str()).map(String::as_str));
@@ -196,6 +201,17 @@ impl Plan {
 }
 
 impl Source {
+    /// Whether the registry may have packages that are not public: it needs a password, or pip searches further indexes.
+    pub(super) fn is_private(&self) -> bool {
+        let has_password = |url| quorate_registries::secret::header(url).is_some();
+        match self {
+            Self::Pypi(pypi) => has_password(&pypi.index) || !pypi.extra.is_empty(),
+            Self::Npm(npm) => has_password(&npm.registry),
+            Self::Cargo(cargo) => has_password(&cargo.index),
+            Self::Debian(debian) => has_password(&debian.archive),
+        }
+    }
+
     /// Names the registry for people and for its file on disk.
     pub fn watched(&self) -> Watched {
         let (kind, address, suite): (_, &Url, _) = match self {

@@ -10,6 +10,7 @@ mod history;
 mod images;
 mod index;
 mod left;
+mod network;
 mod npm;
 mod ordered;
 mod publisher;

@@ -69,7 +69,7 @@ pub use history::History;
 pub use marks::{Mark, MarkKind, marks};
 pub use outside::{OutsideResults, OutsideVote};
 pub use pack::Pack;
-pub use policy::{Consequence, Disposition, LogPolicy, Policy, PolicyError, Rebuilder};
+pub use policy::{Consequence, Disposition, EditError, LogPolicy, Policy, PolicyError, Rebuilder, Taken};
 pub use record::Record;
 pub use severity::Severity;
 pub use state::State;

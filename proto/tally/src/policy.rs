@@ -10,8 +10,10 @@ mod basis;
 mod error;
 mod file;
 mod gate;
+mod members;
 mod people;
 mod rules;
+mod threshold;
 mod voters;
 
 use std::collections::BTreeSet;
@@ -25,6 +27,7 @@ pub use error::PolicyError;
 pub(crate) use file::May;
 pub use file::{Advisory, Consequence, LogPolicy, Rebuilder};
 pub use gate::{Exception, GateMode, GateRules, Unknown};
+pub use members::{EditError, Taken};
 pub(crate) use people::is_within;
 pub(crate) use rules::Rules;
 pub use voters::Voter;
@@ -155,7 +158,7 @@ impl Policy {
 
     /// How many members, operators or groups, must agree, unless a package rule says otherwise.
     pub fn threshold(&self) -> usize {
-        self.file.threshold
+        self.file.needed()
     }
 
     /// How many members the policy has: groups, and operators outside of groups.

@@ -337,8 +337,13 @@ impl Verdict {
 impl History {
     /// Computes the history for `verdict`. `newest` yields the verdicts in force on files of the package, from the end of the log
     /// backwards; at most [`VERDICTS_MAX`](crate::history::VERDICTS_MAX) are taken. Verdicts on the same release are ignored, and so
-    /// are verdicts under another policy or by later rules.
+    /// are verdicts under another policy or by later rules, up to version 11 of the rules.
     pub fn of(verdict: &Verdict, newest: impl IntoIterator<Item = Past>) -> Self {
+        if Engine::named(&verdict.engine) >= Some(Engine::V12) {
+            // A verdict stays in force when an operator joins, unless that changes it.
+            let this = Past::of(verdict);
+            return Self::beside(&this, newest.into_iter().map(|past| Past { rules: this.rules, ..past }), &[]);
+        }
         // New verdicts name the earliest rules that give them, so earlier rules stand beside later ones.
         let earlier = Engine::named(&verdict.engine).into_iter().flat_map(Engine::up_to_this);
         let accepted: Vec<_> = earlier.map(|engine| rules(verdict.policy, engine.name())).collect();

@@ -5,6 +5,7 @@ pub(crate) mod doctor;
 pub(crate) mod init;
 pub(crate) mod key;
 pub(crate) mod tlog;
+pub(crate) mod update;
 
 use std::path::PathBuf;
 
@@ -23,6 +24,8 @@ pub(crate) enum PolicyCommand {
     Key(Export),
     /// Write a first policy: the coordinator's, or one with operators that you name
     Init(init::Args),
+    /// Show how the coordinator's operators differ from yours, and take them over if you agree
+    Update(update::Args),
 }
 
 /// `policy tlog` and `policy key`.

@@ -20,7 +20,6 @@ use tonic_reflection::server::Builder;
 use crate::rpc::coordinator_server::SERVICE_NAME;
 use crate::serve::health::Problem;
 use crate::site::App;
-use crate::store::Store;
 
 /// Everything that `coordinator.proto` says.
 const DESCRIPTION: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/coordinator.pb"));
@@ -33,7 +32,7 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 
 /// The service `grpc.health.v1.Health`, which says the same as `/readyz`.
 pub(super) fn health(app: &App) -> Router {
-    route(HealthServer::new(Condition { store: Arc::clone(app.store()), stopping: app.views.stopping() }))
+    route(HealthServer::new(Condition { app: Arc::clone(app), stopping: app.views.stopping() }))
 }
 
 /// The service `grpc.reflection`, in both versions that tools use.
@@ -61,14 +60,14 @@ where
 
 #[derive(Clone)]
 struct Condition {
-    store: Arc<Store>,
+    app: App,
     stopping: watch::Receiver<bool>,
 }
 
 impl Condition {
     fn of(&self, service: &str) -> ServingStatus {
         match service {
-            "" | SERVICE_NAME if Problem::ALL.into_iter().any(|problem| problem.is_in(&self.store)) => ServingStatus::NotServing,
+            "" | SERVICE_NAME if Problem::ALL.into_iter().any(|problem| problem.is_in(&self.app)) => ServingStatus::NotServing,
             "" | SERVICE_NAME => ServingStatus::Serving,
             _ => ServingStatus::ServiceUnknown,
         }

@@ -43,6 +43,7 @@ pub(super) fn staying(answer_max: Duration) -> Result<Client, reqwest::Error> {
 fn builder(answer_max: Duration) -> ClientBuilder {
     Client::builder()
         .user_agent(agent(CONTACT.get().map(String::as_str)))
+        .tls_certs_merge(super::authorities::added())
         .connect_timeout(CONNECT_MAX)
         .read_timeout(SILENCE_MAX)
         .timeout(answer_max)

@@ -1,6 +1,7 @@
 //! The texts of `policy.toml` and `node.toml`. Pure.
 
 use std::fmt::Write as _;
+use std::net::SocketAddr;
 
 use anyhow::{Context as _, ensure};
 use quorate_engine::resolve::git::Mirror;
@@ -23,7 +24,10 @@ pub(super) fn own_policy(name: &str, operator: OperatorId) -> String {
 /// The coordinator's policy as it is, with the log of the invitation if it names none.
 pub(super) fn joined_policy(joined: &Joined, invitation: &Invitation) -> anyhow::Result<String> {
     let policy = Policy::parse(&joined.policy).context("reading the coordinator's policy")?;
-    let mut text = format!("# The policy of {}, as it was when this operator joined.\n{}", invitation.address, joined.policy);
+    let mut text = format!(
+        "# The policy of {}, as it was when this operator joined. The node follows the operators in its log.\n{}",
+        invitation.address, joined.policy
+    );
     if let Some(log) = policy.log() {
         ensure!(log.key == invitation.log, "the coordinator's policy names another log than the invitation: ask its owner");
         return Ok(text);
@@ -40,10 +44,13 @@ pub(super) fn is_of_network(policy: &str, invitation: &Invitation) -> bool {
 }
 
 /// What the configuration adds to the defaults.
+#[derive(Default)]
 pub(super) struct Wishes<'a> {
     pub(super) coordinator: Option<(&'a Invitation, &'a Joined)>,
     pub(super) watch: &'a [Purl],
     pub(super) mirrors: &'a [Mirror],
+    pub(super) authorities: Option<&'a str>,
+    pub(super) monitoring: Option<SocketAddr>,
 }
 
 /// The node's configuration.
@@ -56,6 +63,12 @@ pub(super) fn configuration(places: &Places, wishes: &Wishes<'_>) -> String {
         data("node.key"),
         data("certificate.json")
     );
+    if let Some(file) = wishes.authorities {
+        let _ = writeln!(text, "authorities = {}", quoted(file));
+    }
+    if let Some(address) = wishes.monitoring {
+        let _ = write!(text, "\n[monitoring]\nlisten = \"{address}\"\n");
+    }
     if let Some((invitation, joined)) = wishes.coordinator {
         let (submit, peers) = (quoted(invitation.address.as_str()), quoted(joined.mesh.clone()));
         let _ = write!(text, "\n[coordinator]\nsubmit = {submit}\n\n[mesh]\nbootstrap = {peers}\n");
@@ -113,13 +126,13 @@ mod tests {
         places.make_folders().unwrap();
         let joined = Joined { policy: String::new(), mesh: vec!["/ip4/192.0.2.1/tcp/4001".to_owned()] };
         let (invitation, watch) = (invitation(), ["pkg:pypi/click".parse().unwrap()]);
-        let text = configuration(&places, &Wishes { coordinator: Some((&invitation, &joined)), watch: &watch, mirrors: &[] });
+        let text = configuration(&places, &Wishes { coordinator: Some((&invitation, &joined)), watch: &watch, ..Wishes::default() });
         std::fs::write(places.config(), text).unwrap();
         let config = Config::load(&places.config()).unwrap();
         assert_eq!((config.data_dir, config.node.policy), (places.data.clone(), places.settings.join("policy.toml")));
         assert_eq!(config.coordinator.submit.as_deref(), Some("https://quorate.example"));
         assert_eq!((config.mesh.bootstrap.len(), config.watch.packages.as_slice()), (1, watch.as_slice()));
-        std::fs::write(places.config(), configuration(&places, &Wishes { coordinator: None, watch: &[], mirrors: &[] })).unwrap();
+        std::fs::write(places.config(), configuration(&places, &Wishes::default())).unwrap();
         assert!(Config::load(&places.config()).unwrap().coordinator.submit.is_none());
     }
 }

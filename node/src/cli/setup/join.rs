@@ -50,7 +50,12 @@ pub(super) async fn join(invitation: &Invitation, name: &str, root: &SecretKey) 
                 return Err(JoinError::Refused(format!("the coordinator refuses: {}", hint(answer).await)));
             }
             Ok((_, answer)) => return Err(anyhow::anyhow!("the coordinator failed: {}", hint(answer).await).into()),
-            Err(error) => return Err(anyhow::Error::new(error).context(format!("asking {}", invitation.address)).into()),
+            Err(error) => {
+                let error = anyhow::Error::new(error).context(format!("asking {}", invitation.address));
+                let is_unknown = format!("{error:#}").contains("UnknownIssuer");
+                let advice = "this machine does not trust the coordinator's certificate authority: pass --authorities FILE";
+                return Err(if is_unknown { error.context(advice) } else { error }.into());
+            }
         }
         if began.elapsed() > START_MAX {
             return Err(anyhow::anyhow!("the coordinator has accepted you, but does not answer since: run this command again later").into());

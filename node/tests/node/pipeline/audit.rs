@@ -48,8 +48,12 @@ impl Home {
     }
 }
 
-/// A release whose tag gives `built`, and whose wheel is `published`.
 fn release(home: &Home, name: &str, backend: &str, published: &str, built: &str) -> Vec<(String, Answer)> {
+    release_in(&home.path().join("forge"), name, backend, published, built)
+}
+
+/// A release in the folder `forge`, whose tag gives `built`, and whose wheel is `published`.
+pub(crate) fn release_in(forge: &Path, name: &str, backend: &str, published: &str, built: &str) -> Vec<(String, Answer)> {
     let wheel = format!("{name}-1.0-py3-none-any.whl");
     let copy = format!(
         "{backend}import shutil\ndef build_wheel(out, *_):\n    shutil.copy('payload.bin', out + '/{wheel}')\n    return '{wheel}'\n"
@@ -59,7 +63,7 @@ fn release(home: &Home, name: &str, backend: &str, published: &str, built: &str)
     );
     let files =
         vec![("pyproject.toml", pyproject.into_bytes()), ("backend.py", copy.into_bytes()), ("payload.bin", wheel_of(name, "1.0", built))];
-    let repository = home.path().join("forge").join(name);
+    let repository = forge.join(name);
     std::fs::create_dir_all(&repository).unwrap();
     git(&repository, &["init", "--quiet"]);
     for (name, content) in &files {
@@ -71,7 +75,7 @@ fn release(home: &Home, name: &str, backend: &str, published: &str, built: &str)
     vec![(wheel, Answer::Bytes(wheel_of(name, "1.0", published))), (format!("{name}-1.0.tar.gz"), Answer::Bytes(source))]
 }
 
-async fn serve(releases: &[Vec<(String, Answer)>]) -> Index {
+pub(crate) async fn serve(releases: &[Vec<(String, Answer)>]) -> Index {
     Index::serve(releases.iter().flatten().map(|(name, answer)| (name.as_str(), answer.clone())).collect()).await
 }
 

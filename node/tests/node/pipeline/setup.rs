@@ -27,8 +27,8 @@ pub(crate) struct Machine {
 #[derive(Debug)]
 pub(crate) struct Said {
     pub(crate) code: Option<i32>,
-    out: String,
-    err: String,
+    pub(crate) out: String,
+    pub(crate) err: String,
 }
 
 impl Machine {
@@ -38,6 +38,11 @@ impl Machine {
         let machine = Self { folder: tempfile::tempdir().unwrap(), index };
         repository(&machine.path("demo"), COPY, &wheel);
         machine
+    }
+
+    /// A machine whose index has these files, and whose repositories are in `folder`.
+    pub(crate) fn with(folder: tempfile::TempDir, index: Index) -> Self {
+        Self { folder, index }
     }
 
     /// The option of `setup` that leads to the package's repository.
@@ -55,7 +60,7 @@ impl Machine {
             if program == "quorate-node" { node.to_owned() } else { quorate_tests::programs::program(node.parent().unwrap(), program) };
         let mut command = Command::new(program);
         command.env("HOME", self.folder.path()).env("PIP_INDEX_URL", self.index.url()).env_remove("SUDO_USER").env_remove("RUST_LOG");
-        command.env("QUORATE_GIT_DIRECT", "never");
+        command.env("QUORATE_GIT_DIRECT", "never").env_remove("XDG_CONFIG_HOME").env_remove("XDG_DATA_HOME");
         command.current_dir(self.folder.path()).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
         command
     }
@@ -285,8 +290,7 @@ async fn a_node_in_the_foreground_goes_on_without_a_first_vote_and_after_a_chang
     machine.run("quorate-node", &format!("setup --yes --dir n --name alpha --no-start {}", machine.mirror())).await;
     std::fs::rename(machine.path("n/data/node.key"), machine.path("n/data/node.key.old")).unwrap();
     machine.run("quorate-node", "key init --dir n/data").await;
-    let (key, out) = ("n/data/node.key", "n/data/certificate.json");
-    machine.run("quorate-node", &format!("operator certify --root n/operator/alpha.key --node-key {key} --out {out}")).await;
+    assert_eq!(machine.run("quorate-node", "operator renew --config n/node.toml").await.code, Some(0));
 
     let said = machine.stop_after("error: ", "setup --yes --dir n --first pkg:pypi/demo").await;
     assert_eq!((said.code, said.err.contains("version")), (Some(0), true), "{said:?}");

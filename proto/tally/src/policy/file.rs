@@ -11,6 +11,7 @@ use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 
 use super::gate::GateRules;
+use super::threshold::Threshold;
 use crate::attribute::Attribute;
 use crate::grade::Grade;
 use crate::severity::Severity;
@@ -27,7 +28,7 @@ pub(super) struct Versioned {
 pub(super) struct PolicyFile {
     #[expect(dead_code, reason = "`Versioned` has read it; here it only has to be a known key")]
     version: IgnoredAny,
-    pub(super) threshold: usize,
+    pub(super) threshold: Threshold,
     pub(super) grace_minutes: Option<u32>,
     pub(super) max_age_days: Option<u32>,
     pub(super) grades: Option<Vec<Grade>>,
@@ -255,6 +256,7 @@ impl PolicyFile {
         let accepted = self.package.iter().filter_map(|rule| rule.accept.as_ref()).chain([&self.accept]).flat_map(|accept| &accept.states);
         let meant = self.package.iter().filter_map(|rule| rule.states.as_ref()).chain([&self.states]).flat_map(BTreeMap::keys);
         let keys = [
+            (self.threshold == Threshold::Majority, "threshold = \"majority\"", 5),
             (self.grace_minutes.is_some() || self.package.iter().any(|rule| rule.grace_minutes.is_some()), "grace_minutes", 5),
             (self.severities.is_some() || self.package.iter().any(|rule| rule.severities.is_some()), "severities", 5),
             (accepted.chain(meant).any(|state| *state == State::Unverified), "unverified", 5),

@@ -49,7 +49,7 @@ impl Rules {
     pub(super) fn of(file: &PolicyFile, version: u32) -> Vec<Self> {
         let base = Self {
             pattern: None,
-            threshold: file.threshold,
+            threshold: file.needed(),
             distinct: file.distinct.clone(),
             max_age_days: file.max_age_days,
             grades: file.grades.as_deref().unwrap_or(&Grade::ALL).iter().copied().collect(),

@@ -104,7 +104,7 @@ pub(super) fn groups(file: &PolicyFile, voters: &[Voter], rebuilders: &[Rebuilde
     if let Some(lone) = rebuilders.iter().find(|rebuilder| free.contains_key(rebuilder.name.as_str())) {
         return Err(PolicyError::LoneRebuilder(lone.name.clone()));
     }
-    let top = Group::of(String::new(), file.threshold, free.into_values());
+    let top = Group::of(String::new(), file.needed(), free.into_values());
     Ok(in_order(top, file, &named)).and_then(|tree| match in_no_tree(file, &tree) {
         Some(group) => Err(PolicyError::Cycle(group)),
         None => Ok(tree),

@@ -75,6 +75,9 @@ fn the_same_release_and_verdicts_by_other_rules_are_ignored() {
     let by_other_rules = Past { rules: rules(this.policy, "quorate-tally/4"), ..past("7.0", State::Suspect) };
     let all = [same, by_another_policy, by_other_rules, past("7.1", State::Reproduced)];
     assert_eq!(History::of(&this, all), History { agreed: 1, other: 0 });
+    // Since version 12, verdicts outlast a change of the members.
+    let newest = Verdict { engine: Engine::V12.name().to_owned(), ..this };
+    assert_eq!(History::of(&newest, all), History { agreed: 1, other: 1 });
 }
 
 #[test]

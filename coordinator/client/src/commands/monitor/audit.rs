@@ -16,6 +16,7 @@ use quorate_proto::drill::{Drill, VerifiedDrill};
 use quorate_proto::dsse::Envelope;
 use quorate_proto::entry::VerifiedEntry;
 use quorate_proto::feed::EquivocationProof;
+use quorate_proto::network::POLICY_MAGIC;
 use quorate_proto::outside::OutsideResult;
 use quorate_proto::result::RebuildResult;
 use quorate_proto::statement::{Predicate as _, Statement, predicate_type};
@@ -36,9 +37,6 @@ use super::rules::RulesInUse;
 use super::store::{EntryStore, FeedEntry, Feeds, SlotId};
 use super::timing::{self, Delay, LastVerdict, LastVerdicts};
 use super::trigger::Scope;
-
-/// Begins the log entry of a policy.
-const POLICY_MAGIC: &[u8] = b"quorate-policy/v1\n";
 
 /// The part of a log that was read, and what was found in it.
 pub(super) struct Audit {

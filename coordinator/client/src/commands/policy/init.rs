@@ -11,6 +11,7 @@ use quorate_proto::key::KeyError;
 use quorate_proto::{Digest, OperatorId};
 use quorate_report::text::{count, visible};
 use quorate_tally::Policy;
+use quorate_tlog::VerifierKey;
 use quorate_verify::Server;
 use serde::Serialize;
 
@@ -44,11 +45,19 @@ const TAIL: &str = "
 # id = \"TEAM-1\"
 # package = \"pkg:pypi/example@1.2.3\"
 # reason = \"why\"
+";
+
+/// The same for a policy without a log.
+const NO_LOG: &str = "\
 #
 # [log]                       # every verdict must stand in this log
 # origin = \"log.example/name\"
 # key = \"the line that the log's operator publishes\"
 ";
+
+/// The warning about a threshold of 1.
+pub(super) const LONE: &str =
+    "warning: the threshold is 1, so a single operator decides every verdict: run `quorate policy update` when others have joined";
 
 /// `policy init`.
 #[derive(Debug, clap::Args)]
@@ -88,24 +97,43 @@ pub(crate) async fn run(args: &Args, server: Option<&str>, usual: Option<PathBuf
             for voter in policy.voters() {
                 line(&mut text, &voter.name, &voter.operator.to_string());
             }
+            if let Some(log) = policy.log() {
+                line(&mut text, "log", &visible(&log.key));
+            }
             line(&mut text, "written", &written);
             text
         }
     };
-    let note = "compare each key with the one that its operator publishes, before you rely on this policy".to_owned();
-    Ok(Answer { stdout, notes: vec![note], exit: Exit::Met })
+    let mut notes = vec!["compare each key with the one that its operator publishes, before you rely on this policy".to_owned()];
+    notes.extend((threshold == 1).then(|| LONE.to_owned()));
+    Ok(Answer { stdout, notes, exit: Exit::Met })
 }
 
-async fn of_coordinator(server: &Server) -> anyhow::Result<String> {
+/// The text of the coordinator's policy.
+pub(super) async fn theirs(server: &Server) -> anyhow::Result<String> {
     let bytes = server.policy().await?.context("the coordinator shows no policy")?;
     let text = String::from_utf8(bytes).context("reading the coordinator's policy")?;
     // An invisible or reordering character could make a line look like another one.
     if let Some(hidden) = text.lines().find(|line| visible(&line.replace('\t', " ")) != line.replace('\t', " ")) {
         bail!("the coordinator's policy has hidden characters: {}", visible(hidden));
     }
-    let theirs = Policy::parse(&text).context("the new policy would not be valid")?.version();
-    let text = if theirs < VERSION { raised(&text, theirs) } else { text };
-    Ok(format!("{}\n{text}{TAIL}", HEAD.replace("SOURCE", "Taken over from a coordinator.")))
+    Ok(text)
+}
+
+async fn of_coordinator(server: &Server) -> anyhow::Result<String> {
+    let text = theirs(server).await?;
+    let theirs = Policy::parse(&text).context("the new policy would not be valid")?;
+    let text = if theirs.version() < VERSION { raised(&text, theirs.version()) } else { text };
+    let (log, tail) = match (theirs.log(), server.network().await?) {
+        (Some(_), _) => (String::new(), ""),
+        (None, None) => (String::new(), NO_LOG),
+        (None, Some(network)) => {
+            let key: VerifierKey = network.log.parse().context("reading the key of the coordinator's log")?;
+            let [origin, key] = [key.name().to_string(), key.to_string()].map(toml::Value::from);
+            (format!("\n# Every verdict must stand in this log. Compare its key too.\n[log]\norigin = {origin}\nkey = {key}\n"), "")
+        }
+    };
+    Ok(format!("{}\n{text}{log}{TAIL}{tail}", HEAD.replace("SOURCE", "Taken over from a coordinator.")))
 }
 
 /// Replaces the line with a policy's version.
@@ -131,7 +159,7 @@ fn of_operators(operators: &[(String, OperatorId)]) -> String {
     for (name, key) in operators {
         let _ = write!(text, "\n[[operator]]\nname = {name:?}\nkey = \"{key}\"\n");
     }
-    text + TAIL
+    text + TAIL + NO_LOG
 }
 
 fn named_key(text: &str) -> Result<(String, OperatorId), String> {

@@ -36,7 +36,6 @@ const KEPT: &[&str] = &[
     "ALL_PROXY",
     "SSL_CERT_FILE",
     "SSL_CERT_DIR",
-    "GIT_SSL_CAINFO",
 ];
 
 const FIXED: &[(&str, &str)] = &[
@@ -221,6 +220,7 @@ impl<'a> Call<'a> {
     fn command(&self) -> Command {
         let mut command = Command::new(program());
         command.env_clear().envs(std::env::vars_os().filter(|(key, _)| KEPT.iter().any(|kept| key == kept))).envs(FIXED.iter().copied());
+        command.envs(quorate_registries::http::authorities::for_git().map(|file| ("GIT_SSL_CAINFO", file)));
         command.env("GIT_ALLOW_PROTOCOL", self.reach.protocols());
         command.envs(self.envs.iter().copied());
         for setting in SETTINGS {

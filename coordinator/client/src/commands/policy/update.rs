@@ -1,0 +1,103 @@
+//! `quorate policy update`: shows how the coordinator's members differ from the user's, and takes them over after a yes.
+
+use std::io::{self, IsTerminal as _};
+use std::path::PathBuf;
+
+use anyhow::{Context as _, ensure};
+use quorate_report::text::visible;
+use quorate_tally::{Policy, Taken};
+use quorate_tlog::{TlogPolicy, TlogProof, VerifierKey};
+use quorate_verify::Server;
+use serde::Serialize;
+
+use super::init;
+use crate::input::settings;
+use crate::output::answer::Answer;
+use crate::output::exit::Exit;
+use crate::output::file::write_file;
+use crate::output::format::Format;
+use crate::output::view::json_answer;
+
+/// `policy update`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    /// Take over its people too, who may advise, vouch or order rebuilds
+    #[arg(long)]
+    people: bool,
+    /// Change the policy without asking
+    #[arg(short, long)]
+    yes: bool,
+}
+
+/// The JSON answer.
+#[derive(Serialize)]
+struct UpdateView<'a> {
+    changes: &'a [String],
+    written: bool,
+}
+
+/// Exits with 3 if the policy differs and stays as it is.
+pub(crate) async fn run(args: &Args, server: Option<&str>, path: Option<PathBuf>, format: Format) -> anyhow::Result<Answer> {
+    let path = path.context("there is no home folder: pass --policy FILE")?;
+    let reading = || format!("reading the policy `{}`", path.display());
+    let own = Policy::parse(&std::fs::read_to_string(&path).with_context(reading)?).with_context(reading)?;
+    let theirs = Policy::parse(&fetch(&settings::server(server)?, &own).await?).context("reading the coordinator's policy")?;
+    let new = own.with_members_of(&theirs, if args.people { Taken::OperatorsAndPeople } else { Taken::Operators })?;
+    let changes = changes(&own, &new);
+    let mut shown: String = changes.iter().flat_map(|change| [change, "\n"]).collect();
+    let asks = !changes.is_empty() && !args.yes && io::stdin().is_terminal();
+    let written = !changes.is_empty() && (args.yes || (asks && agrees(&std::mem::take(&mut shown))?));
+    if written {
+        write_file(&std::fs::canonicalize(&path).with_context(reading)?, new.text().as_bytes())?;
+    }
+    let (exit, note) = match (changes.is_empty(), written) {
+        (true, _) => (Exit::Met, "your policy has the coordinator's members".to_owned()),
+        (false, true) => (Exit::Met, format!("`{}` is updated", path.display())),
+        (false, false) => {
+            (Exit::NotEnoughEvidence, "nothing was changed: compare the new keys, and pass --yes to take them over".to_owned())
+        }
+    };
+    let stdout = match format {
+        Format::Json => json_answer("policy update", exit, &UpdateView { changes: &changes, written }),
+        Format::Human => shown,
+    };
+    Ok(Answer { stdout, notes: [note].into_iter().chain((new.threshold() == 1).then(|| init::LONE.to_owned())).collect(), exit })
+}
+
+/// The coordinator's policy. If the own one names a log, it must stand in that log.
+async fn fetch(server: &Server, own: &Policy) -> anyhow::Result<String> {
+    let Some(log) = own.log() else { return init::theirs(server).await };
+    let network = server.network().await?.context("this coordinator is too old to prove its policy: ask its owner to upgrade it")?;
+    let proof = network.proof.as_ref().context("the coordinator's policy is not in its log yet: try again later")?;
+    let (proof, key) = (TlogProof::parse(proof.as_bytes())?, log.key.parse::<VerifierKey>()?);
+    proof.verify(&network.entry(), &key).context("the coordinator's policy is not in the log that your policy names")?;
+    if let Some(witnesses) = &log.witnesses {
+        let accepted = TlogPolicy::parse(witnesses.as_bytes())?.accept_of(&key, proof.checkpoint()).is_ok();
+        ensure!(accepted, "your witnesses have not cosigned the coordinator's policy: try again later");
+    }
+    Ok(network.policy)
+}
+
+/// One line for each member that goes or comes, and for the threshold.
+fn changes(own: &Policy, new: &Policy) -> Vec<String> {
+    let (before, after) = (members(own), members(new));
+    let only = |sign, these: &[String], others: &[String]| -> Vec<String> {
+        these.iter().filter(|member| !others.contains(member)).map(|member| format!("{sign} {}", visible(member))).collect()
+    };
+    let threshold = (own.threshold() != new.threshold()).then(|| format!("threshold {}, was {}", new.threshold(), own.threshold()));
+    [only('-', &before, &after), only('+', &after, &before)].concat().into_iter().chain(threshold).collect()
+}
+
+fn members(policy: &Policy) -> Vec<String> {
+    let operators = policy.voters().iter().map(|voter| format!("operator {} {}", voter.name, voter.operator));
+    let keys: toml::Table = policy.text().parse().unwrap_or_default();
+    let people = keys.get("person").and_then(toml::Value::as_array).into_iter().flatten();
+    operators.chain(people.map(|person| format!("person {person}"))).collect()
+}
+
+fn agrees(changes: &str) -> io::Result<bool> {
+    eprint!("{changes}Take these changes over? [y/N] ");
+    let mut answer = String::new();
+    io::stdin().read_line(&mut answer)?;
+    Ok(["y", "yes"].contains(&answer.trim().to_lowercase().as_str()))
+}

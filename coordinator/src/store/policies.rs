@@ -1,0 +1,38 @@
+//! Finds the policies in the log.
+
+use quorate_proto::Digest;
+
+use super::formats::{POLICY, split_version};
+use super::index::{IndexError, Order};
+use super::leaf::LeafError;
+use super::{Store, StoreError, rows};
+
+impl Store {
+    /// The last leaf with this policy.
+    pub(crate) fn policy_leaf(&self, digest: Digest) -> Result<Option<u64>, StoreError> {
+        self.index.get(&rows::policy(digest))?.map(|value| leaf_of(&value)).transpose()
+    }
+
+    /// The exact bytes of a policy in the log.
+    pub(crate) fn policy(&self, digest: Digest) -> Result<Option<Vec<u8>>, StoreError> {
+        let Some(leaf) = self.policy_leaf(digest)?.filter(|leaf| *leaf < self.log().published().head.size) else { return Ok(None) };
+        let bytes = self.leaf(leaf)?;
+        let (_, policy) = split_version(&POLICY, &bytes).map_err(LeafError::Policy)?;
+        Ok(Some(policy.to_vec()))
+    }
+
+    /// Whether the log has this policy, and no other one after it.
+    pub(crate) fn is_last_policy(&self, digest: Digest) -> Result<bool, StoreError> {
+        let Some(own) = self.policy_leaf(digest)? else { return Ok(false) };
+        for row in self.index.scan(&rows::policy(digest)[..1], Order::Ascending) {
+            if leaf_of(&row?.1)? > own {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+}
+
+fn leaf_of(value: &[u8]) -> Result<u64, StoreError> {
+    Ok(u64::from_be_bytes(value.try_into().map_err(|_| IndexError::Row("policy"))?))
+}

@@ -1,0 +1,99 @@
+//! Turns package URLs and lock files into entries of the watch list. Everybody can read the list, so private packages stay out.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, anyhow, bail, ensure};
+use quorate_lockfile::project::Item;
+use quorate_lockfile::{Source, decode, without_secrets};
+use quorate_proto::network::WatchList;
+use quorate_proto::{PackageType, Purl};
+use quorate_report::text::visible;
+
+/// The entries that these words stand for. Says which packages of a file are left out. `mirrors` count as public registries.
+pub(super) fn named(words: &[String], mirrors: &[String]) -> anyhow::Result<BTreeSet<Purl>> {
+    let (urls, paths): (Vec<_>, Vec<_>) = words.iter().partition(|word| word.starts_with("pkg:"));
+    let mut packages = BTreeSet::new();
+    for url in urls {
+        let package: Purl = url.parse().context("reading a package URL")?;
+        WatchList::takes(&package).map_err(|reason| anyhow!("`{}` {reason}", url.split('?').next().unwrap_or(url)))?;
+        packages.insert(package);
+    }
+    let mut left_out = BTreeMap::<_, Vec<_>>::new();
+    for item in items(&paths.into_iter().map(PathBuf::from).collect::<Vec<_>>(), mirrors)? {
+        match public(&item) {
+            Ok(release) => packages.extend([release.without_version(), release.clone()]),
+            Err(reason) => {
+                let place = || item.entry.line.map_or_else(|| item.file.clone(), |line| format!("{}:{line}", item.file));
+                left_out
+                    .entry(reason)
+                    .or_default()
+                    .push(item.entry.name.clone().filter(|_| item.entry.unread.is_none()).unwrap_or_else(place));
+            }
+        }
+    }
+    for (reason, names) in left_out {
+        eprintln!("{}", visible(&without_secrets(&format!("left out {}: each {reason}", names.join(", ")))));
+    }
+    ensure!(!packages.is_empty(), "these files name no public package that nodes can rebuild");
+    Ok(packages)
+}
+
+fn items(paths: &[PathBuf], mirrors: &[String]) -> anyhow::Result<Vec<Item>> {
+    if let Some(missing) = paths.iter().find(|path| !path.exists()) {
+        bail!("`{}` is neither a file nor a package URL such as `pkg:pypi/click`", missing.display());
+    }
+    if paths.is_empty() {
+        return Ok(Vec::new());
+    }
+    let mut items = quorate_projects::project(paths, &[])?.items;
+    // An audit takes the host of most packages in an npm lock file for the public one. That is too little to publish their names.
+    let mut tarballs = BTreeMap::new();
+    for Item { file, entry } in &mut items {
+        if entry.purl.as_ref().and_then(Purl::kind) == Some(PackageType::Npm) {
+            let registries = tarballs.entry(file.clone()).or_insert_with(|| registries_in(Path::new(file)));
+            entry
+                .indexes
+                .extend(entry.name.as_ref().and_then(|name| registries.get(name)).into_iter().flatten().map(|it| it.as_str().into()));
+        }
+    }
+    // The machine's clients are asked only about packages without a digest.
+    for item in &mut items {
+        item.entry.digests.clear();
+    }
+    let of_machine =
+        tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(quorate_registries::mirrors::for_items(&items));
+    let mirrors = [mirrors, &of_machine].concat();
+    for item in &mut items {
+        item.entry.take_as_public(&mirrors);
+    }
+    Ok(items)
+}
+
+/// The registries in the addresses of npm's tarballs in a file, by package.
+fn registries_in(file: &Path) -> BTreeMap<String, BTreeSet<String>> {
+    let bytes = quorate_projects::open(file).unwrap_or_default();
+    let text = decode(&bytes).map(|text| text.replace("%2f", "/").replace("%2F", "/").replace("%40", "@")).unwrap_or_default();
+    let mut registries = BTreeMap::<_, BTreeSet<_>>::new();
+    for address in text.split(|c: char| c.is_whitespace() || "\"'".contains(c)).filter(|word| word.contains("://")) {
+        let Some((package, _)) = address.split_once("/-/") else { continue };
+        let Some(at) = package.rfind("/@").or_else(|| package.rfind('/')) else { continue };
+        registries.entry(package[at + 1..].to_owned()).or_default().insert(package[..at].to_owned());
+    }
+    registries
+}
+
+/// The release of an item. The error continues a sentence about it.
+fn public(Item { entry, .. }: &Item) -> Result<&Purl, String> {
+    if let Some(reason) = &entry.unread {
+        return Err(format!("was not read: {reason}"));
+    }
+    if matches!(entry.source, Some(Source::Git | Source::Path | Source::Url)) {
+        return Err("comes from git, a folder or a single address".to_owned());
+    }
+    if let Some(registry) = entry.indexes.first().map(ToString::to_string).or_else(|| entry.hosts.first().cloned()) {
+        return Err(format!("comes from {registry} (if all packages there are public, pass it as --mirror)"));
+    }
+    let release = entry.purl.as_ref().ok_or("has no package URL")?;
+    Ok(WatchList::takes(release).map(|()| release)?)
+}

@@ -1,0 +1,106 @@
+//! Applies what the node learns about its network: whose results it accepts and waits for, and what it watches.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use quorate_engine::pipeline::Job;
+use quorate_proto::OperatorId;
+use quorate_proto::network::WatchList;
+use quorate_tally::Policy;
+use tokio::sync::watch;
+
+use super::DaemonError;
+use super::health::Problem;
+use crate::config::Config;
+use crate::feed::{FeedError, Feeds};
+use crate::network::{self, Known};
+use crate::queue::{self, Queue};
+use crate::watch::{IsSigned, Watches};
+
+/// The node's view of its network.
+pub(super) struct Membership {
+    operator: OperatorId,
+    is_pinned: bool,
+    news: watch::Receiver<Known>,
+    /// The policy whose operators count: the network's, else the node's own.
+    pub(super) members: Policy,
+    list: Option<WatchList>,
+    /// Whether the network's policy lacks this node's operator.
+    pub(super) is_removed: bool,
+    sender: Option<watch::Sender<Known>>,
+}
+
+/// What has changed.
+pub(super) struct News {
+    pub(super) members: bool,
+    pub(super) list: bool,
+}
+
+impl Membership {
+    /// Begins with what the last run knew.
+    pub(super) fn load(config: &Config, own: &Policy, operator: OperatorId) -> Result<Self, DaemonError> {
+        let known = if config.coordinator.submit.is_some() { Known::load(&config.data_dir, own) } else { Ok(Known::default()) };
+        let (sender, news) = watch::channel(known.map_err(FeedError::from)?);
+        let (is_pinned, members) = (config.node.pin_policy, own.clone());
+        let mut membership = Self { operator, is_pinned, news, members, list: None, is_removed: false, sender: Some(sender) };
+        membership.catch_up();
+        if !membership.is_removed && !membership.members.enrolled().contains(&operator) {
+            tracing::warn!(%operator, "the policy does not enrol this node's operator, so its results do not count there");
+        }
+        Ok(membership)
+    }
+
+    /// Begins to ask the coordinator. Only the process that has locked the data folder may call this.
+    pub(super) fn follow(&mut self, config: &Config, own: &Policy) {
+        if let (Some(sender), Some(coordinator), Some(log)) = (self.sender.take(), &config.coordinator.submit, own.log()) {
+            tokio::spawn(network::follow(sender, coordinator.clone(), log.clone(), network::path(&config.data_dir)));
+        }
+    }
+
+    /// Waits for a change. A node that follows no network waits for ever.
+    pub(super) async fn changed(&mut self) -> News {
+        if self.news.changed().await.is_err() {
+            std::future::pending::<()>().await;
+        }
+        self.catch_up()
+    }
+
+    fn catch_up(&mut self) -> News {
+        let known = self.news.borrow_and_update().clone();
+        let is_removed = known.members().is_some_and(|policy| !policy.enrolled().contains(&self.operator));
+        if is_removed && !self.is_removed {
+            tracing::error!("{}", Problem::Removed);
+        }
+        if self.is_pinned && known.members().is_some_and(|policy| policy.enrolled() != self.members.enrolled()) {
+            tracing::warn!("the network has other operators than the pinned policy: `quorate policy update` shows the difference");
+        }
+        let members = known.members().filter(|policy| !self.is_pinned && policy.digest() != self.members.digest());
+        let news = News { members: members.is_some(), list: known.list() != self.list.as_ref() };
+        if let Some(policy) = members {
+            let names: Vec<_> = policy.voters().iter().map(|voter| voter.name.as_str()).collect();
+            tracing::info!(operators = names.join(", "), threshold = policy.threshold(), "following the network's operators");
+            self.members = policy.clone();
+        }
+        (self.list, self.is_removed) = (known.list().cloned(), is_removed);
+        news
+    }
+
+    /// The operators whose entries are accepted. The own ones always are.
+    pub(super) fn enrolled(&self) -> BTreeSet<OperatorId> {
+        self.members.enrolled().iter().copied().chain([self.operator]).collect()
+    }
+
+    /// Starts to watch the node's own packages and the network's.
+    pub(super) fn watch(&self, config: &Config, queue: &Queue, feeds: &Feeds) -> Result<Watches, DaemonError> {
+        let (places, signed) = (config.watch_places(), feeds.signed());
+        match places.watch.work(self.list.as_ref()) {
+            Ok(work) => tracing::info!("the node watches {work}"),
+            Err(idle) => tracing::warn!("{idle}"),
+        }
+        let mut list = self.list.as_ref().map(|list| places.watch.share_of(list)).unwrap_or_default();
+        list.packages.retain(|package| package.version().is_none() || !queue::is_done(&Job::of(package.clone()), signed.keys()));
+        let feeds = feeds.clone();
+        let is_signed: IsSigned = Arc::new(move |artifact| feeds.has_signed(artifact));
+        Ok(Watches::start_with(&list, &config.data_dir, &places, queue, &is_signed)?)
+    }
+}

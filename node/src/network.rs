@@ -1,0 +1,201 @@
+//! Follows the network: the operators in its log, and its signed watch list. Both are kept in `network.json`.
+//!
+//! Both are verified with the log's key in the node's own policy, and neither can go back to an earlier state. The people of the
+//! network's policy get no rights here. `docs/spec/network.md`.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::{Context as _, ensure};
+use quorate_proto::format::Format;
+use quorate_proto::network::{NETWORK_BYTES_MAX, Network, WATCH_LIST_BYTES_MAX, WatchList};
+use quorate_proto::{Digest, SignerId};
+use quorate_registries::cache::Currency;
+use quorate_registries::{Http, RegistryError};
+use quorate_tally::{LogPolicy, Policy};
+use quorate_tlog::{TlogPolicy, TlogProof, VerifierKey};
+use serde::{Deserialize, Serialize};
+use tokio::sync::watch;
+
+use crate::stored::{self, StoredError};
+
+const FORMAT: Format = Format { name: "quorate-network", version: 1 };
+
+/// The pause between two questions to the coordinator.
+const ASK_EVERY: Duration = Duration::from_secs(5);
+
+/// What a node knows about its network.
+#[derive(Clone, Debug, Default)]
+pub struct Known {
+    /// The last policy of the log, with its index.
+    members: Option<(u64, Policy)>,
+    list: Option<WatchList>,
+    evidence: Evidence,
+}
+
+/// The content of the file. It is verified again at each start.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Evidence {
+    network: Option<Network>,
+    watch_list: Option<String>,
+}
+
+/// The file in a data folder.
+pub fn path(data_dir: &Path) -> PathBuf {
+    data_dir.join("network.json")
+}
+
+impl Known {
+    /// Reads the file. If it is damaged, or about another log, the node knows nothing until the coordinator answers.
+    pub fn load(data_dir: &Path, own: &Policy) -> Result<Self, StoredError> {
+        let path = path(data_dir);
+        let evidence = fs::read(&path).map_or(Ok(None), |json| stored::decode::<Evidence>(FORMAT, &path, &json))?;
+        let mut known = Self::default();
+        if let (Some(log), Some(Evidence { network, watch_list })) = (own.log(), evidence) {
+            let members = network.map_or(Ok(()), |network| known.take_members(log, network));
+            if let Err(error) = members.and(watch_list.map_or(Ok(()), |list| known.take_list(log, list))) {
+                tracing::warn!("`{}` is ignored: {error:#}", path.display());
+            }
+        }
+        Ok(known)
+    }
+
+    /// The policy whose operators are the members.
+    pub fn members(&self) -> Option<&Policy> {
+        self.members.as_ref().map(|(_, policy)| policy)
+    }
+
+    /// The watch list.
+    pub fn list(&self) -> Option<&WatchList> {
+        self.list.as_ref()
+    }
+
+    /// The content of the file.
+    pub fn to_file(&self) -> Vec<u8> {
+        stored::encode(FORMAT, &self.evidence)
+    }
+
+    /// Asks a coordinator, and takes over what is newer.
+    pub async fn ask(&mut self, http: &Http, coordinator: &str, log: &LogPolicy) -> anyhow::Result<()> {
+        let get = async |route: &str, limit: usize| -> anyhow::Result<Vec<u8>> {
+            let url = format!("{}/api/v1/{route}", coordinator.trim_end_matches('/')).parse()?;
+            Ok(http.bytes(&url, "application/json", Currency::Now, limit as u64).await?.bytes.to_vec())
+        };
+        let network: Network = serde_json::from_slice(&get("network", NETWORK_BYTES_MAX).await?)?;
+        let held = self.evidence.watch_list.as_ref().map(|list| Digest::of(list.as_bytes()));
+        let has_other_list = network.watch_list.is_some() && network.watch_list != held;
+        let members = self.take_members(log, network);
+        if has_other_list {
+            self.take_list(log, String::from_utf8(get("watch-list", WATCH_LIST_BYTES_MAX).await?)?)?;
+        }
+        members
+    }
+
+    fn take_members(&mut self, log: &LogPolicy, network: Network) -> anyhow::Result<()> {
+        let Some(proof) = &network.proof else { return Ok(()) };
+        let (proof, key) = (TlogProof::parse(proof.as_bytes())?, log.key.parse::<VerifierKey>()?);
+        let (index, held) = (proof.inclusion().index, self.members.as_ref().map(|(index, _)| *index));
+        if held == Some(index) {
+            return Ok(());
+        }
+        proof.verify(&network.entry(), &key).context("the coordinator's policy is not in the log")?;
+        if let Some(witnesses) = &log.witnesses {
+            TlogPolicy::parse(witnesses.as_bytes())?
+                .accept_of(&key, proof.checkpoint())
+                .context("witnesses have not cosigned the policy")?;
+        }
+        ensure!(held < Some(index), "the coordinator shows an earlier policy than it did before");
+        self.members = Some((index, Policy::parse(&network.policy).context("reading the coordinator's policy")?));
+        self.evidence.network = Some(network);
+        Ok(())
+    }
+
+    fn take_list(&mut self, log: &LogPolicy, envelope: String) -> anyhow::Result<()> {
+        let key: VerifierKey = log.key.parse()?;
+        let list = WatchList::verify(envelope.as_bytes(), &SignerId::from_bytes(*key.public())?)?;
+        ensure!(list.origin == key.name().as_str(), "the watch list is that of another log");
+        ensure!(
+            self.list.as_ref().is_none_or(|held| held.serial < list.serial),
+            "the coordinator shows an earlier watch list than before: its owner has to add the lost entries with `watch add`"
+        );
+        (self.list, self.evidence.watch_list) = (Some(list), Some(envelope));
+        Ok(())
+    }
+}
+
+/// Asks the coordinator until nobody listens any more. Each change is stored and announced.
+pub(crate) async fn follow(known: watch::Sender<Known>, coordinator: String, log: LogPolicy, file: PathBuf) {
+    let Ok(http) = Http::new().inspect_err(|error| tracing::error!(%error, "the node does not follow its network")) else { return };
+    let (mut newest, mut complaint) = (known.borrow().clone(), String::new());
+    while !known.is_closed() {
+        match newest.ask(&http, &coordinator, &log).await {
+            Ok(()) => complaint.clear(),
+            // The task that submits results reports a coordinator that does not answer.
+            Err(error) if error.is::<RegistryError>() => tracing::debug!("no news of the network: {error:#}"),
+            Err(error) if complaint != error.to_string() => {
+                tracing::error!("a part of the coordinator's answer is ignored: {error:#}");
+                complaint = error.to_string();
+            }
+            Err(_) => {}
+        }
+        if newest.evidence != known.borrow().evidence {
+            if let Err(error) = quorate_durable::replace(&file, &newest.to_file()) {
+                tracing::warn!(%error, "cannot write `{}`: after a restart the node asks for it again", file.display());
+            }
+            known.send_replace(newest.clone());
+        }
+        tokio::time::sleep(ASK_EVERY).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![expect(clippy::unwrap_used, reason = "tests")]
+    use quorate_proto::SecretKey;
+    use quorate_tests::{Member, policy};
+    use quorate_tlog::{Checkpoint, InclusionProof, Signer, Tree, leaf_hash};
+
+    use super::*;
+
+    fn signer(seed: u8) -> Signer {
+        Signer::from_seed("log.example".parse().unwrap(), &[seed; 32])
+    }
+
+    /// The answer about one of two policies in a log. The first has one operator, and the second two.
+    fn network(index: usize, seed: u8) -> Network {
+        let members = [Member::new(1), Member::new(2)];
+        let all = [1, 2].map(|count| Network { log: String::new(), policy: policy(1, &members[..count]), proof: None, watch_list: None });
+        let leaves = all.each_ref().map(|network| leaf_hash(&network.entry()));
+        let head = Tree::new().append(&leaves).unwrap().tree.head();
+        let note = Checkpoint::new("log.example".parse().unwrap(), head).unwrap().sign(&signer(seed)).unwrap();
+        let proof = TlogProof::new(InclusionProof { index: index as u64, path: vec![leaves[1 - index]] }, note).unwrap();
+        Network { proof: Some(proof.to_string()), ..all[index].clone() }
+    }
+
+    #[test]
+    fn only_the_log_changes_members_and_list_and_neither_goes_back() {
+        let log = LogPolicy { origin: "log.example".to_owned(), key: signer(7).verifier().to_string(), witnesses: None };
+        let mut known = Known::default();
+        known.take_members(&log, network(0, 7)).unwrap();
+        assert!(known.take_members(&log, network(1, 8)).is_err(), "another key");
+        assert!(known.take_members(&log, Network { policy: policy(1, &[Member::new(9)]), ..network(1, 7) }).is_err(), "not logged");
+        known.take_members(&log, network(1, 7)).unwrap();
+        assert!(known.take_members(&log, network(0, 7)).is_err(), "an earlier one");
+
+        let list = |serial, seed| {
+            let list = WatchList { origin: log.origin.clone(), serial, ..WatchList::default() };
+            String::from_utf8(list.sign(&SecretKey::from_seed(&[seed; 32])).into_bytes()).unwrap()
+        };
+        known.take_list(&log, list(2, 7)).unwrap();
+        assert!(known.take_list(&log, list(1, 7)).is_err() && known.take_list(&log, list(3, 8)).is_err());
+
+        let dir = tempfile::tempdir().unwrap();
+        fs::write(path(dir.path()), known.to_file()).unwrap();
+        let own = |key| Policy::parse(&format!("{}[log]\norigin = \"log.example\"\nkey = \"{key}\"\n", network(0, 7).policy)).unwrap();
+        let again = Known::load(dir.path(), &own(log.key.clone())).unwrap();
+        assert_eq!((again.members().unwrap().enrolled().len(), again.list().unwrap().serial), (2, 2));
+        assert!(Known::load(dir.path(), &own(signer(8).verifier().to_string())).unwrap().members().is_none());
+    }
+}
