@@ -44,9 +44,14 @@ pub(super) async fn healthz(State(app): State<App>) -> Result<&'static str, ApiE
     if Problem::Index.is_in(&app) { Err(ApiError::rebuilding()) } else { Ok("ok") }
 }
 
-/// Answers `ready`, or 503 with one problem per line.
+/// Answers `ready`, or one problem per line. A coordinator that waits for others has status 200: a load balancer must still let
+/// readers and peers through.
 pub(super) async fn readyz(State(app): State<App>) -> Response {
-    let problems = Problem::ALL.into_iter().filter(|problem| problem.is_in(&app));
-    let problems: Vec<_> = problems.map(|problem| format!("{problem}\n")).collect();
-    if problems.is_empty() { "ready".into_response() } else { (StatusCode::SERVICE_UNAVAILABLE, problems.concat()).into_response() }
+    let problems: Vec<_> = Problem::ALL.into_iter().filter(|problem| problem.is_in(&app)).collect();
+    let lines: Vec<_> = problems.iter().map(|problem| format!("{problem}\n")).collect();
+    match problems[..] {
+        [] => "ready".into_response(),
+        [Problem::Unconfirmed] => lines.concat().into_response(),
+        _ => (StatusCode::SERVICE_UNAVAILABLE, lines.concat()).into_response(),
+    }
 }

@@ -76,18 +76,18 @@ async fn nothing_is_signed_until_somebody_has_answered_or_the_owner_says_alone()
     let mut running = place.start().await;
     await_line(&place, "nothing is signed").await;
     let (status, said) = running.get("/readyz").await;
-    assert!(status == 503 && String::from_utf8(said).unwrap().contains("--alone"));
+    assert!(status == 200 && String::from_utf8(said).unwrap().contains("--alone"));
     assert_eq!((running.head().await.size, running.get("/").await.0), (size, 200));
     running.stop();
     assert_eq!(checkpoint(), first);
 
     let mut running = place.start_with(&["--alone"]).await;
-    assert_eq!((running.get("/readyz").await.0, running.head().await.size), (200, size + 1));
+    assert_eq!((running.get("/readyz").await.1, running.head().await.size), (b"ready".to_vec(), size + 1));
     running.stop();
     fs::create_dir(&mirror).unwrap();
     fs::write(mirror.join("checkpoint"), checkpoint()).unwrap();
     let (running, began) = (place.start().await, Instant::now());
-    while running.get("/readyz").await.0 != 200 {
+    while running.get("/readyz").await.1 != b"ready" {
         assert!(began.elapsed() < PATIENCE, "the mirror has confirmed the folder");
     }
     running.stop();
