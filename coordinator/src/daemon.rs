@@ -200,6 +200,7 @@ impl Core {
             mesh: OnceLock::new(),
             joining: OnceLock::new(),
             confirmed: OnceLock::new(),
+            beacon: std::sync::Mutex::default(),
             request_timeout: parts.request_timeout,
             limits: Limits::default(),
         };

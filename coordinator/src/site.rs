@@ -41,6 +41,8 @@ pub struct Site {
     pub started: Timestamp,
     /// The log's verifier key.
     pub vkey: String,
+    /// The last beacon that was served.
+    pub(crate) beacon: std::sync::Mutex<Option<quorate_proto::beacon::Beacon>>,
     /// The log's key. It signs verdicts for other people's tools, whose users know it from their policy.
     pub log_key: SecretKey,
     /// The name of this coordinator in verdicts.

@@ -85,6 +85,17 @@ impl BlobStore {
         self.path(digest).exists()
     }
 
+    /// The size of the file with this digest, if it exists.
+    pub(crate) fn size(&self, digest: Digest) -> Option<u64> {
+        fs::metadata(self.path(digest)).ok().map(|metadata| metadata.len())
+    }
+
+    /// Removes the file with this digest, if it exists.
+    pub(crate) fn remove(&self, digest: Digest) -> Result<(), BlobError> {
+        let path = self.path(digest);
+        durable::found(fs::remove_file(&path)).map(drop).map_err(|source| BlobError::Io { path, source })
+    }
+
     fn path(&self, digest: Digest) -> PathBuf {
         let hex = digest.to_hex();
         self.dir.join(&hex[..2]).join(hex)

@@ -117,6 +117,8 @@ pub struct MeshSection {
     pub connections_max: u32,
     /// Above this memory use the node accepts no new connections. Default 2 GiB.
     pub memory_bytes_max: usize,
+    /// Most bytes of other nodes' feeds and evidence. Default 512 MiB. Above it the oldest entries are removed.
+    pub others_bytes_max: u64,
 }
 
 /// Whether peers can connect to a node.
@@ -375,6 +377,7 @@ impl Default for MeshSection {
             relay: false,
             connections_max: 256,
             memory_bytes_max: 2 << 30,
+            others_bytes_max: 512 << 20,
         }
     }
 }
@@ -484,6 +487,9 @@ impl Config {
         }
         if self.mesh.relay && self.mesh.reach == MeshReach::Behind {
             return refuse("mesh.relay", "a relay must be reachable, so `mesh.reach` cannot be `behind`".to_owned());
+        }
+        if self.mesh.others_bytes_max < 1 << 20 {
+            return refuse("mesh.others_bytes_max", "must be at least 1048576, which is 1 MiB".to_owned());
         }
         if !(1..=COMMIT_SECONDS_MAX).contains(&self.commit.deadline_seconds) {
             return refuse("commit.deadline_seconds", format!("must be from 1 to {COMMIT_SECONDS_MAX}"));

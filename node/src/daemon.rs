@@ -16,6 +16,7 @@ mod moves;
 mod orders;
 mod ports;
 mod safety;
+mod share;
 mod show;
 mod spans;
 mod work;
@@ -245,7 +246,9 @@ impl Daemon {
         let backlog = Backlog::open(queue.clone(), work::now())?;
         let shared = Shared { feeds: feeds.clone(), backlog, mesh: mesh.clone(), signed, kept, results: results.clone() };
         let mut work = Work::new(shared, identity, terms, Moves::new(&policy, config.coordinator.submit.as_deref()));
+        work.set_share(membership.share(&config));
         let watches = membership.watch(&config, &queue, &feeds)?;
+        tokio::spawn(disk::limit_others(feeds.clone(), config.mesh.others_bytes_max));
         tokio::spawn(disk::tidy(config.engine()?, config.build.cache_bytes_max));
         let sources = Sources { feeds: feeds.clone(), mesh: mesh.clone(), standing };
         let mut guard = Guard::new(first, &config, sources).await;
@@ -309,8 +312,9 @@ impl Daemon {
         }
     }
 
-    /// Applies a change of the network's operators or watch list.
+    /// Applies a change of the network's operators, watch list or beacon.
     async fn follow(&mut self, news: News) -> Result<(), DaemonError> {
+        self.work.set_share(self.membership.share(&self.config));
         if news.members {
             self.feeds.enrol(self.membership.enrolled());
             self.work.set_terms(self.config.commit.terms(&self.membership.members));

@@ -1,4 +1,4 @@
-//! Feeds on disk: the node's own feed, and copies of all others, so that any peer can serve a node that joins late.
+//! Feeds on disk: the node's own feed, and the newest part of all others, so that any peer can serve a node that is behind.
 //!
 //! In scope: durable appends, recovery, using each sequence number once, proofs of equivocation, and the list of evidence
 //! files that results name. Out of scope: the network. `docs/spec/feed.md` is the specification.
@@ -17,6 +17,7 @@ pub mod record;
 mod store;
 #[cfg(test)]
 mod tests;
+mod trim;
 mod word;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,6 +38,7 @@ use quorate_proto::result::RebuildResult;
 use quorate_proto::verified::{FeedItem, RejectError};
 use quorate_proto::witness_check::Claim;
 use quorate_proto::{ArtifactId, NodeId, OperatorId, TaskId, Timestamp};
+use quorate_tally::crew::Answers;
 use tokio::sync::watch;
 
 use crate::blob::{BlobError, BlobStore};
@@ -51,6 +53,7 @@ pub use holds::{Due, Promised, Step};
 use own::OwnFiles;
 pub use own::begin;
 use proofs::Proofs;
+use trim::Evidence;
 use word::Said;
 pub use word::Word;
 
@@ -83,6 +86,8 @@ struct State {
     last_signed: Option<Timestamp>,
     holds: Holds,
     claims: Claims,
+    answers: Answers,
+    evidence: Evidence,
 }
 
 /// The owner of a data folder.
@@ -178,11 +183,13 @@ impl Feeds {
             last_signed: None,
             holds: Holds::open(data_dir, operator, own)?,
             claims: Claims::new(own, operator),
+            answers: Answers::default(),
+            evidence: Evidence::default(),
         };
         state.load_own(&dir, own, &own_files)?;
         state.load_others(&dir, own)?;
         state.holds.loaded();
-        state.wanted.retain(|digest| !blobs.has(digest));
+        state.find_evidence(own, &blobs);
         let inner = Inner {
             data_dir: data_dir.to_owned(),
             own,
@@ -215,13 +222,19 @@ impl Feeds {
         let FeedStep::Append(head) = batch.step(&position, verified.digest()) else {
             return Err(FeedError::Refused(RejectError::BrokenChain(position.sequence).into()));
         };
-        batch.push(&item, verified.digest(), head);
+        batch.push(&item, &verified, head);
         feed.append(batch)?;
         // The entry is durable from here on. The mark must rise before the caller publishes the entry: otherwise a crash could
         // lose the entry unnoticed, and another one would get its number.
         inner.own_files.publish(head.next())?;
         if let Some(result) = verified.result() {
             state.note(result.artifact().clone(), result.result());
+            state.answers.saw(result.artifact(), result.result());
+        }
+        // The own evidence stays, even if others name it too.
+        for digest in verified.evidence() {
+            state.evidence.remove(digest);
+            state.wanted.remove(digest);
         }
         state.last_signed = Some(verified.signed_at());
         state.claims.saw(&verified);
@@ -255,6 +268,11 @@ impl Feeds {
     /// Drops a claim that no own build can be compared with.
     pub fn forget(&self, claim: &Claim) {
         self.0.lock().claims.forget(claim);
+    }
+
+    /// Looks at what operators have said about recent releases. Blocks while an entry is written.
+    pub fn answers<T>(&self, look: impl FnOnce(&Answers) -> T) -> T {
+        look(&self.0.lock().answers)
     }
 
     /// Whether the own feed has a result for exactly this file. Blocks while an entry is written.
@@ -327,7 +345,7 @@ pub fn begun(data_dir: &Path) -> Result<Vec<NodeId>, FeedError> {
     Ok(nodes)
 }
 
-/// Reads the statements of a feed in order. Neither locks nor changes the folder.
+/// Reads the statements that are kept of a feed, in order. Neither locks nor changes the folder.
 pub fn read(data_dir: &Path, node: NodeId) -> Result<Vec<EntryStatement>, FeedError> {
     migrate::check(data_dir)?;
     let path = own::feeds_dir(data_dir).join(format!("{}.feed", own::stem(&node)));
@@ -354,7 +372,8 @@ impl State {
             Err(FeedFileError::Stored(error)) if error.is_foreign() => file::Opened::empty(path, own),
             opened => opened?,
         };
-        let held = opened.file.head().next();
+        // A peer's copy may lack the oldest entries.
+        let held = if opened.file.first() == 0 { opened.file.head().next() } else { 0 };
         if held < published {
             return Err(FeedError::Lost { held, published });
         }
@@ -378,11 +397,14 @@ impl State {
     /// Adds a feed to the state, with everything that follows from its entries.
     fn add_feed(&mut self, opened: file::Opened) -> Result<(), FeedError> {
         let node = opened.file.node();
-        for (sequence, entry) in (0..).zip(&opened.entries) {
+        for (sequence, entry) in (opened.file.first()..).zip(&opened.entries) {
             self.wanted.extend(node, entry.evidence());
             let digest = opened.file.digest(sequence).expect("every entry that was read has a digest");
             self.holds.load(entry, digest)?;
             self.claims.load(entry, digest);
+            if let EntryStatement::Result(statement) = entry {
+                self.answers.saw(&statement.artifact(), &statement.predicate);
+            }
         }
         self.feeds.insert(node, opened.file);
         Ok(())

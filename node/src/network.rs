@@ -5,12 +5,13 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use anyhow::{Context as _, ensure};
+use quorate_proto::beacon::Beacon;
 use quorate_proto::format::Format;
 use quorate_proto::network::{NETWORK_BYTES_MAX, Network, WATCH_LIST_BYTES_MAX, WatchList};
-use quorate_proto::{Digest, SignerId};
+use quorate_proto::{Digest, SignerId, Timestamp};
 use quorate_registries::cache::Currency;
 use quorate_registries::{Http, RegistryError};
 use quorate_tally::{LogPolicy, Policy};
@@ -40,6 +41,7 @@ pub struct Known {
 struct Evidence {
     network: Option<Network>,
     watch_list: Option<String>,
+    beacon: Option<Beacon>,
 }
 
 /// The file in a data folder.
@@ -53,8 +55,9 @@ impl Known {
         let path = path(data_dir);
         let evidence = fs::read(&path).map_or(Ok(None), |json| stored::decode::<Evidence>(FORMAT, &path, &json))?;
         let mut known = Self::default();
-        if let (Some(log), Some(Evidence { network, watch_list })) = (own.log(), evidence) {
+        if let (Some(log), Some(Evidence { network, watch_list, beacon })) = (own.log(), evidence) {
             let members = network.map_or(Ok(()), |network| known.take_members(log, network));
+            known.evidence.beacon = beacon.filter(|_| members.is_ok());
             if let Err(error) = members.and(watch_list.map_or(Ok(()), |list| known.take_list(log, list))) {
                 tracing::warn!("`{}` is ignored: {error:#}", path.display());
             }
@@ -72,6 +75,11 @@ impl Known {
         self.list.as_ref()
     }
 
+    /// The last value for sharing out releases.
+    pub fn beacon(&self) -> Option<Beacon> {
+        self.evidence.beacon
+    }
+
     /// The content of the file.
     pub fn to_file(&self) -> Vec<u8> {
         stored::encode(FORMAT, &self.evidence)
@@ -86,11 +94,19 @@ impl Known {
         let network: Network = serde_json::from_slice(&get("network", NETWORK_BYTES_MAX).await?)?;
         let held = self.evidence.watch_list.as_ref().map(|list| Digest::of(list.as_bytes()));
         let has_other_list = network.watch_list.is_some() && network.watch_list != held;
+        let beacon = network.beacon;
         let members = self.take_members(log, network);
         if has_other_list {
             self.take_list(log, String::from_utf8(get("watch-list", WATCH_LIST_BYTES_MAX).await?)?)?;
         }
-        members
+        members.and_then(|()| self.take_beacon(beacon, Timestamp::from(SystemTime::now())))
+    }
+
+    fn take_beacon(&mut self, beacon: Option<Beacon>, now: Timestamp) -> anyhow::Result<()> {
+        let Some(beacon) = beacon.filter(|beacon| self.members.is_some() && Some(*beacon) != self.beacon()) else { return Ok(()) };
+        ensure!(beacon.follows(self.beacon(), now), "the coordinator's beacon is not today's, or does not follow from its earlier ones");
+        self.evidence.beacon = Some(beacon);
+        Ok(())
     }
 
     fn take_members(&mut self, log: &LogPolicy, network: Network) -> anyhow::Result<()> {
@@ -166,7 +182,13 @@ mod tests {
     /// The answer about one of two policies in a log. The first has one operator, and the second two.
     fn network(index: usize, seed: u8) -> Network {
         let members = [Member::new(1), Member::new(2)];
-        let all = [1, 2].map(|count| Network { log: String::new(), policy: policy(1, &members[..count]), proof: None, watch_list: None });
+        let all = [1, 2].map(|count| Network {
+            log: String::new(),
+            policy: policy(1, &members[..count]),
+            proof: None,
+            watch_list: None,
+            beacon: None,
+        });
         let leaves = all.each_ref().map(|network| leaf_hash(&network.entry()));
         let head = Tree::new().append(&leaves).unwrap().tree.head();
         let note = Checkpoint::new("log.example".parse().unwrap(), head).unwrap().sign(&signer(seed)).unwrap();
@@ -191,11 +213,17 @@ mod tests {
         known.take_list(&log, list(2, 7)).unwrap();
         assert!(known.take_list(&log, list(1, 7)).is_err() && known.take_list(&log, list(3, 8)).is_err());
 
+        let now = Timestamp::from_unix_seconds(4_100_000_000);
+        let beacon = |seed| Some(Beacon::of(&SecretKey::from_seed(&[seed; 32]), now));
+        known.take_beacon(beacon(7), now).unwrap();
+        assert!(known.take_beacon(beacon(8), now).is_err());
+
         let dir = tempfile::tempdir().unwrap();
         fs::write(path(dir.path()), known.to_file()).unwrap();
         let own = |key| Policy::parse(&format!("{}[log]\norigin = \"log.example\"\nkey = \"{key}\"\n", network(0, 7).policy)).unwrap();
         let again = Known::load(dir.path(), &own(log.key.clone())).unwrap();
         assert_eq!((again.members().unwrap().enrolled().len(), again.list().unwrap().serial), (2, 2));
-        assert!(Known::load(dir.path(), &own(signer(8).verifier().to_string())).unwrap().members().is_none());
+        let foreign = Known::load(dir.path(), &own(signer(8).verifier().to_string())).unwrap();
+        assert_eq!((again.beacon(), foreign.beacon(), foreign.members().is_none()), (beacon(7), None, true));
     }
 }

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `<id>.job` | the job; `<id>` is derived from package and file, so a job exists once |
 //! | `<id>.staged` | the outcome of its build, stored before anything is signed, so that a restart does not build again |
-//! | `<id>.retry` | when to try again after a temporary failure, or to look again for a missing source |
+//! | `<id>.retry` | when to try again after a temporary failure, to look again for a missing source, or to step in for others |
 //! | `<id>.rejected` | a job that was given up, and why |
 //!
 //! A job is done when the own feed has a result for the same bytes that its build examined. Then its files are removed. The
@@ -28,6 +28,7 @@ use quorate_engine::pipeline::{Job, KINDS};
 use quorate_proto::format::Format;
 use quorate_proto::order::way::BuildOverrides;
 use quorate_proto::{ArtifactId, Digest, Timestamp};
+use quorate_tally::crew::Standby;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -163,12 +164,22 @@ impl State {
 impl Pending {
     /// Whether its finding is signed, and it stays only because the release's source may still appear.
     pub fn awaits_source(&self) -> bool {
-        self.retry.as_ref().is_some_and(|retry| retry.attempts == 0)
+        self.retry.as_ref().is_some_and(|retry| retry.attempts == 0 && retry.standby.is_none())
+    }
+
+    /// What it waits for, if it is the share of other operators.
+    pub fn standby(&self) -> Option<Standby> {
+        self.retry.as_ref()?.standby
+    }
+
+    /// Whether adding it again ends its pause.
+    fn begins_anew_in(&self, lane: Lane) -> bool {
+        matches!(self.state, State::Resting { .. }) && (self.awaits_source() || (self.standby().is_some() && lane < self.lane))
     }
 
     fn ticket(&self) -> Ticket {
-        // A job that failed waits behind those that have not been tried yet. One that awaits its source keeps its place, so
-        // that a late tag is found before the alert.
+        // A job that failed or stood by waits behind those that have not been tried yet. One that awaits its source keeps its place,
+        // so that a late tag is found before the alert.
         let since = self.retry.as_ref().filter(|_| !self.awaits_source()).map_or(self.added, |retry| retry.not_before);
         Ticket { id: self.id, lane: self.lane, kind: line::kind_of(&self.job.package), since }
     }
@@ -225,7 +236,7 @@ impl Queue {
         match durable::create(&path, &stored::encode(JOB, &stored), 0o644) {
             Ok(()) => Ok((id, Enqueued::New)),
             Err(e) if e.kind() == io::ErrorKind::AlreadyExists => match self.job(&path, Timestamp::from_unix_seconds(0))? {
-                Some(before) if before.awaits_source() && matches!(before.state, State::Resting { .. }) => {
+                Some(before) if before.begins_anew_in(lane) => {
                     remove(&self.path(id, "retry"))?;
                     let renewed = durable::replace(&path, &stored::encode(JOB, &stored));
                     renewed.map(|()| (id, Enqueued::New)).map_err(|source| QueueError::Io { path, source })
@@ -421,7 +432,7 @@ mod tests {
         let file = |ending| fs::read_to_string(queue.path(id, ending)).unwrap();
         assert_eq!(id.to_string(), "9b666a32ae591253fbcf1afbcdfe2ff70eb571c8eeb40758797eafb29466b1a5");
         assert_eq!(file("job"), r#"{"format":"quorate-job/3","package":"pkg:pypi/a@1","file":"a.whl","lane":"asked"}"#);
-        assert_eq!(file("retry"), r#"{"format":"quorate-retry/1","attempts":1,"notBefore":"1970-01-01T00:17:10Z","reason":"registry"}"#);
+        assert_eq!(file("retry"), r#"{"format":"quorate-retry/2","attempts":1,"notBefore":"1970-01-01T00:17:10Z","reason":"registry"}"#);
         assert_eq!(file("staged"), GOLDEN);
         queue.reject(id, "no digest".to_owned(), at(1000)).unwrap();
         let (begin, end) = file("rejected").split_once(r#","added":""#).map(|(begin, end)| (begin.to_owned(), end.to_owned())).unwrap();

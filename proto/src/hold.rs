@@ -10,7 +10,7 @@
 //! the time, and stores the [`Sighting`] of every result that it holds back.
 
 use std::collections::btree_map::Entry;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -22,6 +22,9 @@ use crate::{Digest, OperatorId, TaskId, Timestamp};
 /// Most open tasks that are stored for the commitments of one operator. Further commitments are ignored, so that no operator
 /// can fill the memory of others.
 const OPEN_OF_AN_OPERATOR_MAX: usize = 4_096;
+
+/// Most tasks with a result that are remembered. The oldest are forgotten.
+const TOLD_MAX: usize = 1 << 19;
 
 /// The rules by which a node holds results back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -66,6 +69,8 @@ pub struct Sightings {
     counts: BTreeMap<OperatorId, usize>,
     /// Tasks with a published result.
     told: BTreeSet<TaskId>,
+    /// The same, the oldest first.
+    told_in_order: VecDeque<TaskId>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -95,7 +100,7 @@ impl Sighting {
 impl Sightings {
     /// Creates the empty state of a node of the operator `own`. Commitments of all nodes of `own` are ignored.
     pub fn new(own: OperatorId) -> Self {
-        Self { own, open: BTreeMap::new(), counts: BTreeMap::new(), told: BTreeSet::new() }
+        Self { own, open: BTreeMap::new(), counts: BTreeMap::new(), told: BTreeSet::new(), told_in_order: VecDeque::new() }
     }
 
     /// Records an entry. Call it for every entry, the node's own included, in the order in which the node accepts them.
@@ -132,7 +137,14 @@ impl Sightings {
             Some(open) => open.sighting.after = open.sighting.after.or(Some(result)),
             None => self.forget(&task),
         }
-        self.told.insert(task);
+        if self.told.insert(task) {
+            self.told_in_order.push_back(task);
+        }
+        if self.told.len() > TOLD_MAX
+            && let Some(oldest) = self.told_in_order.pop_front()
+        {
+            self.told.remove(&oldest);
+        }
     }
 
     /// Whether a commitment to the task still proves anything: no result of it was seen.

@@ -16,6 +16,7 @@
 pub mod account;
 pub mod artifact;
 mod base64;
+pub mod beacon;
 pub mod build_witness;
 pub mod bundle;
 pub mod certificate;

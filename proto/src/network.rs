@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use crate::beacon::Beacon;
 use crate::dsse::{DsseError, Envelope};
 use crate::statement::{Predicate, Statement, StatementError, Subject};
 use crate::{Digest, Purl, SecretKey, SignerId};
@@ -35,6 +36,8 @@ pub struct Network {
     pub proof: Option<String>,
     /// The digest of the watch list's envelope, if there is one.
     pub watch_list: Option<Digest>,
+    /// Today's value for sharing out releases.
+    pub beacon: Option<Beacon>,
 }
 
 impl Network {

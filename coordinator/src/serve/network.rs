@@ -1,14 +1,17 @@
 //! Routes by which nodes and consumers follow the network: its policy with a proof, and its watch list.
 
 use std::fs;
+use std::sync::PoisonError;
+use std::time::SystemTime;
 
 use axum::Json;
 use axum::extract::State;
 use axum::http::header;
 use axum::response::{IntoResponse as _, Response};
 use quorate_durable::found;
-use quorate_proto::Digest;
+use quorate_proto::beacon::Beacon;
 use quorate_proto::network::Network;
+use quorate_proto::{Digest, Timestamp};
 
 use crate::site::{ApiError, App};
 use crate::store::{Store, StoreError};
@@ -20,7 +23,14 @@ pub(super) async fn network(State(app): State<App>) -> Result<Json<Network>, Api
         Ok((proof.map(|proof| proof.to_string()), signed_list(store)?.map(|list| Digest::of(&list))))
     };
     let (proof, watch_list) = app.read(read).await?;
-    Ok(Json(Network { log: app.vkey.clone(), policy: app.policy.text().to_owned(), proof, watch_list }))
+    Ok(Json(Network { log: app.vkey.clone(), policy: app.policy.text().to_owned(), proof, watch_list, beacon: Some(beacon(&app)) }))
+}
+
+/// Today's beacon, which is computed once.
+fn beacon(app: &App) -> Beacon {
+    let (now, mut known) = (Timestamp::from(SystemTime::now()), app.beacon.lock().unwrap_or_else(PoisonError::into_inner));
+    known.take_if(|known| known.day != Beacon::day_of(now));
+    *known.get_or_insert_with(|| Beacon::of(&app.log_key, now))
 }
 
 pub(super) async fn watch_list(State(app): State<App>) -> Result<Response, ApiError> {

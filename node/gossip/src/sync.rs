@@ -364,6 +364,8 @@ impl Sync {
         match outcomes.get(good) {
             None | Some(Accepted::New | Accepted::Duplicate) if outcomes.contains(&Accepted::New) => {}
             None | Some(Accepted::New | Accepted::Duplicate | Accepted::Unavailable) => peer.stall(now),
+            // The peer keeps only newer entries of this feed. Its author and the coordinator have all.
+            Some(Accepted::Gap { expected }) if *expected == first => peer.rest(node, now),
             Some(Accepted::Gap { expected }) => {
                 self.held.set_next(node, *expected);
                 peer.stall(now);

@@ -7,6 +7,7 @@ mod files;
 mod first;
 mod join;
 pub(super) mod places;
+mod registries;
 mod service;
 
 use std::fs;
@@ -170,7 +171,9 @@ async fn make(places: &Places, args: &Args, invitation: Option<Invitation>) -> a
     }
     let authorities = (!trusted.is_empty()).then_some("authorities.pem");
     authorities.map_or(Ok(()), |name| places.write_missing(&places.settings.join(name), &trusted, Owner::Caller))?;
-    let wishes = Wishes { coordinator: network, watch: &args.watch, mirrors: &args.git_mirror, authorities, monitoring: args.monitoring };
+    let registries = if places.service.is_some() { registries::of_this_user().await } else { Vec::new() };
+    let (watch, mirrors, monitoring) = (&args.watch, &args.git_mirror, args.monitoring);
+    let wishes = Wishes { coordinator: network, watch, mirrors, registries: &registries, authorities, monitoring };
     let configuration = files::configuration(places, &wishes);
     places.write_missing(&places.config(), configuration.as_bytes(), Owner::Caller)?;
     if let Some((invitation, _)) = network {

@@ -1,4 +1,4 @@
-//! Keeps the disk in order: removes the folders of killed builds, and keeps the cache below its limit.
+//! Keeps the disk in order: removes the folders of killed builds, and keeps the cache and the feeds of others below their limits.
 //!
 //! No build may lose a file that it uses. So every build locks the cache together with the others, and files are removed only
 //! while no build runs. The size is measured after each build. If it is above the limit, no further build begins: the running
@@ -14,6 +14,8 @@ use quorate_engine::sandbox::remove_tree;
 use quorate_registries::cache::parts::surplus;
 use quorate_registries::cache::{Cache, CacheLock};
 use tokio::task::spawn_blocking;
+
+use crate::feed::Feeds;
 
 /// The lock of whoever is about to remove files.
 const ENTRANCE: &str = "entrance";
@@ -32,6 +34,21 @@ pub(super) async fn tidy(config: EngineConfig, cache_bytes_max: u64) {
         && let Ok(cache) = Cache::open(cache_dir)
     {
         keep(cache, cache_bytes_max).await;
+    }
+}
+
+/// Keeps the feeds and evidence of other nodes below their limit, for as long as the node runs.
+pub(super) async fn limit_others(feeds: Feeds, bytes_max: u64) {
+    loop {
+        let feeds = feeds.clone();
+        let pause = match spawn_blocking(move || feeds.trim(bytes_max)).await {
+            Ok(Err(error)) => {
+                tracing::warn!(error = &error as &dyn std::error::Error, "cannot keep the feeds of others below `mesh.others_bytes_max`");
+                Duration::from_mins(1)
+            }
+            Ok(Ok(())) | Err(_) => TRY_EVERY,
+        };
+        tokio::time::sleep(pause).await;
     }
 }
 

@@ -11,6 +11,7 @@ use tokio::sync::watch;
 
 use super::DaemonError;
 use super::health::Problem;
+use super::share::Share;
 use crate::config::Config;
 use crate::feed::{FeedError, Feeds};
 use crate::network::{self, Known};
@@ -88,6 +89,12 @@ impl Membership {
     /// The operators whose entries are accepted. The own ones always are.
     pub(super) fn enrolled(&self) -> BTreeSet<OperatorId> {
         self.members.enrolled().iter().copied().chain([self.operator]).collect()
+    }
+
+    /// The node's share of the work. `None` if it builds everything.
+    pub(super) fn share(&self, config: &Config) -> Option<Share> {
+        let beacon = self.news.borrow().beacon().filter(|_| config.watch.share && !self.is_pinned)?;
+        Some(Share::new(self.operator, self.members.clone(), beacon.value, &config.watch, self.list.as_ref()))
     }
 
     /// Starts to watch the node's own packages and the network's.

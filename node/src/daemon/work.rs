@@ -1,6 +1,7 @@
 //! Takes a job from build to signed, published feed entry.
 
 mod checks;
+mod standby;
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -27,6 +28,7 @@ use super::figures::Results;
 use super::health::Certified;
 use super::identity::Identity;
 use super::moves::Moves;
+use super::share::Share;
 use super::spans;
 use crate::attest::{self, Binding, Finding, Place};
 use crate::blob::BlobError;
@@ -37,6 +39,9 @@ use crate::queue::{Backlog, Claim, Counts, JobId, Sourceless};
 
 /// Pause between two log lines about a reason why nothing is signed.
 pub(super) const WARN_EVERY: Duration = Duration::from_mins(1);
+
+/// How long one round takes jobs from the queue. Thousands in a row may be the share of others.
+const CLAIMING_MAX: Duration = Duration::from_millis(100);
 
 /// Parts that the rest of the node uses too.
 pub(super) struct Shared {
@@ -61,6 +66,10 @@ pub(super) struct Work {
     results: Results,
     /// The rules for hiding results. `None` publishes them at once.
     terms: Option<Terms>,
+    /// `None` if the node builds everything.
+    share: Option<Arc<Share>>,
+    /// When the node last looked for dissents.
+    called_at: Instant,
     /// Jobs whose results are hidden, and until when. This only saves work: after a restart, each is checked again.
     held: HashMap<JobId, (TaskId, Timestamp)>,
     /// Created with the first build, because a node that only relays needs no sandbox.
@@ -84,6 +93,8 @@ impl Work {
             kept,
             results,
             terms,
+            share: None,
+            called_at: Instant::now(),
             held: HashMap::new(),
             engine,
             moves: Arc::new(moves),
@@ -131,10 +142,15 @@ impl Work {
                 self.sign(id, added).await?;
             }
         }
+        self.call_disputed().await?;
+        let began = Instant::now();
         while self.builds.count() < config.build.jobs
+            && began.elapsed() < CLAIMING_MAX
             && let Some((claim, job)) = self.backlog.claim_next(now())?
         {
-            self.build(claim, job, config)?;
+            if let Some(claim) = self.unless_shared(claim).await? {
+                self.build(claim, job, config)?;
+            }
         }
         Ok(())
     }

@@ -3,27 +3,29 @@
 //! `docs/spec/feed.md`, section 4.
 
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, Seek as _, SeekFrom, Write as _};
+use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
-use quorate_durable as durable;
+use quorate_durable::{self as durable, Access, Draft, Flush};
 use quorate_proto::dsse::Envelope;
-use quorate_proto::entry::EntryStatement;
+use quorate_proto::entry::{EntryStatement, VerifiedEntry};
 use quorate_proto::feed::{FeedHead, FeedPosition, FeedStep};
 use quorate_proto::result::RESULT_ENVELOPE_BYTES_MAX;
 use quorate_proto::verified::FeedItem;
-use quorate_proto::{Digest, NodeId};
+use quorate_proto::{Digest, NodeId, OperatorId};
 
-use super::record::{self, MAGIC};
+use super::record::{self, MAGIC, TAIL_MAGIC};
 use crate::stored::StoredError;
 
-/// The file of one feed. Its entries `0..next` are durable.
+/// The file of one feed. Its entries `first..next` are durable.
 #[derive(Debug)]
 pub(super) struct FeedFile {
     path: PathBuf,
     node: NodeId,
     head: FeedHead,
+    /// The operator of the last entry.
+    operator: Option<OperatorId>,
     entries: Vec<Entry>,
     /// Number of bytes that hold complete records. Bytes behind them are ignored and overwritten.
     length: u64,
@@ -31,11 +33,20 @@ pub(super) struct FeedFile {
     in_doubt: bool,
 }
 
-#[derive(Clone, Copy, Debug)]
-struct Entry {
+#[derive(Clone, Debug)]
+pub(super) struct Entry {
     digest: Digest,
     offset: u64,
     length: usize,
+    /// The files that it names.
+    pub(super) evidence: Box<[Digest]>,
+}
+
+impl Entry {
+    /// The size of its record.
+    pub(super) fn bytes(&self) -> u64 {
+        (record::HEADER_BYTES + self.length) as u64
+    }
 }
 
 /// Why a feed file cannot be used.
@@ -101,6 +112,7 @@ impl Opened {
 /// Entries that continue a feed. The caller has verified them; they are not durable yet.
 pub(super) struct Batch {
     head: FeedHead,
+    operator: Option<OperatorId>,
     entries: Vec<Entry>,
     bytes: Vec<u8>,
 }
@@ -115,20 +127,31 @@ impl FeedFile {
         };
         record::check(&bytes).map_err(StoredError::format(path))?;
         let (found, good) = record::scan(&bytes);
+        // The first line of a tail must not stand before entry 0.
+        let good = if found.is_empty() && bytes.starts_with(TAIL_MAGIC) { 0 } else { good };
         let mut file = Self { length: good as u64, ..Self::empty(path.to_owned(), node) };
         let mut entries = Vec::with_capacity(found.len());
         for record in found {
-            let broken = |reason: String| FeedFileError::Broken { path: path.to_owned(), sequence: file.head.next(), reason };
+            let sequence = file.head.next();
+            let broken = |reason: String| FeedFileError::Broken { path: path.to_owned(), sequence, reason };
             let (digest, entry) = parse(record.content).map_err(broken)?;
             let position = entry.position();
+            if let Some(previous) = position.previous.filter(|_| entries.is_empty() && bytes.starts_with(TAIL_MAGIC)) {
+                file.head = FeedHead::behind(position.sequence, previous);
+            }
             let FeedStep::Append(head) = file.head.step(&position, digest) else {
                 return Err(broken(format!("it says that it has sequence {}", position.sequence)));
             };
             if position.node != node {
                 return Err(broken(format!("it is of node {}", position.node)));
             }
-            file.entries.push(Entry { digest, offset: record.offset as u64, length: record.content.len() });
-            file.head = head;
+            file.entries.push(Entry {
+                digest,
+                offset: record.offset as u64,
+                length: record.content.len(),
+                evidence: entry.evidence().into(),
+            });
+            (file.head, file.operator) = (head, Some(entry.operator()));
             entries.push(entry);
         }
         Ok(Opened { file, entries, tail_bytes: (bytes.len() - good) as u64 })
@@ -136,7 +159,7 @@ impl FeedFile {
 
     /// An empty feed. The first entry creates its file.
     pub(super) fn empty(path: PathBuf, node: NodeId) -> Self {
-        Self { path, node, head: FeedHead::default(), entries: Vec::new(), length: 0, in_doubt: false }
+        Self { path, node, head: FeedHead::default(), operator: None, entries: Vec::new(), length: 0, in_doubt: false }
     }
 
     /// Cuts off the bytes behind the last complete record.
@@ -153,16 +176,63 @@ impl FeedFile {
         self.head
     }
 
-    /// The digest of the envelope at `sequence`.
-    pub(super) fn digest(&self, sequence: u64) -> Option<Digest> {
-        self.entries.get(usize::try_from(sequence).ok()?).map(|entry| entry.digest)
+    pub(super) fn operator(&self) -> Option<OperatorId> {
+        self.operator
     }
 
-    /// Consecutive entries, starting with `from`, of at most `bytes_max` encoded bytes in total.
+    /// The sequence number of the oldest entry that is kept.
+    pub(super) fn first(&self) -> u64 {
+        self.head.next() - self.entries.len() as u64
+    }
+
+    /// The entries that are kept, the oldest first.
+    pub(super) fn entries(&self) -> &[Entry] {
+        &self.entries
+    }
+
+    /// The size of the file.
+    pub(super) fn bytes(&self) -> u64 {
+        self.length
+    }
+
+    /// Removes all but the newest `count` entries, of which there is at least one.
+    pub(super) fn keep_newest(&mut self, count: usize) -> Result<(), FeedFileError> {
+        let removed = self.entries.len().saturating_sub(count.max(1));
+        if removed == 0 || self.in_doubt {
+            return Ok(());
+        }
+        let begin = self.entries[removed].offset - record::HEADER_BYTES as u64;
+        let draft = self.copy_from(begin).map_err(|e| self.io(e))?;
+        // After an error the name may lead to either file.
+        self.in_doubt = true;
+        draft.replace(&self.path, Flush::ContentAndName).map_err(|e| self.io(e))?;
+        self.in_doubt = false;
+        let shift = begin - TAIL_MAGIC.len() as u64;
+        self.entries.drain(..removed);
+        self.entries.iter_mut().for_each(|entry| entry.offset -= shift);
+        self.length -= shift;
+        Ok(())
+    }
+
+    fn copy_from(&self, begin: u64) -> io::Result<Draft> {
+        let (draft, mut old) = (Draft::new(durable::parent(&self.path), Access::Umask)?.write(TAIL_MAGIC)?, File::open(&self.path)?);
+        old.seek(SeekFrom::Start(begin))?;
+        io::copy(&mut old.take(self.length - begin), &mut draft.file())?;
+        draft.file().sync_all()?;
+        Ok(draft)
+    }
+
+    /// The digest of the envelope at `sequence`.
+    pub(super) fn digest(&self, sequence: u64) -> Option<Digest> {
+        self.entries.get(usize::try_from(sequence.checked_sub(self.first())?).ok()?).map(|entry| entry.digest)
+    }
+
+    /// Consecutive entries, starting with `from`, of at most `bytes_max` encoded bytes in total. If that entry is no longer kept,
+    /// only the oldest one that is: it shows a peer that it must ask elsewhere.
     pub(super) fn items(&self, from: u64, bytes_max: usize) -> Result<Vec<FeedItem>, FeedFileError> {
-        let start = usize::try_from(from).unwrap_or(usize::MAX).min(self.entries.len());
-        let mut left = bytes_max;
-        let wanted = self.entries[start..].iter().take_while(|entry| {
+        let start = usize::try_from(from.saturating_sub(self.first())).unwrap_or(usize::MAX).min(self.entries.len());
+        let (mut left, count_max) = (bytes_max, if from < self.first() { 1 } else { usize::MAX });
+        let wanted = self.entries[start..].iter().take(count_max).take_while(|entry| {
             let fits = left.checked_sub(entry.length);
             left = fits.unwrap_or(0);
             fits.is_some()
@@ -184,7 +254,7 @@ impl FeedFile {
 
     /// An empty batch that continues this feed.
     pub(super) fn batch(&self) -> Batch {
-        Batch { head: self.head, entries: Vec::new(), bytes: Vec::new() }
+        Batch { head: self.head, operator: self.operator, entries: Vec::new(), bytes: Vec::new() }
     }
 
     /// Makes a batch durable. After an error none of its entries count. If the failed write cannot be undone either, the file
@@ -204,7 +274,7 @@ impl FeedFile {
         let moved = |entry: Entry| Entry { offset: begin.at + entry.offset, ..entry };
         self.entries.extend(batch.entries.into_iter().map(moved));
         self.length = begin.at + batch.bytes.len() as u64;
-        self.head = batch.head;
+        (self.head, self.operator) = (batch.head, batch.operator);
         self.in_doubt = false;
         Ok(())
     }
@@ -254,13 +324,13 @@ impl Batch {
     }
 
     /// Adds an entry. `head` is the head that [`Self::step`] returned for it.
-    pub(super) fn push(&mut self, item: &FeedItem, digest: Digest, head: FeedHead) {
+    pub(super) fn push(&mut self, item: &FeedItem, verified: &VerifiedEntry, head: FeedHead) {
         let content = item.encode();
         let record = record::encode(&content);
         let offset = (self.bytes.len() + record.len() - content.len()) as u64;
-        self.entries.push(Entry { digest, offset, length: content.len() });
+        self.entries.push(Entry { digest: verified.digest(), offset, length: content.len(), evidence: verified.evidence().into() });
         self.bytes.extend(record);
-        self.head = head;
+        (self.head, self.operator) = (head, Some(verified.operator()));
     }
 
     pub(super) fn is_empty(&self) -> bool {

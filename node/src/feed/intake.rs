@@ -7,6 +7,7 @@ use quorate_gossip::store::reason;
 use quorate_proto::entry::VerifiedEntry;
 use quorate_proto::feed::{EquivocationError, EquivocationProof, FeedPosition, FeedStep};
 use quorate_proto::verified::FeedItem;
+use quorate_proto::wire::FEED_ITEM_BYTES_MAX;
 use quorate_proto::{Digest, NodeId, Timestamp};
 
 use super::dispute::Unknown;
@@ -50,10 +51,13 @@ pub(super) fn accept(inner: &Inner, items: &[FeedItem], now: Timestamp) -> Vec<A
     outcomes
 }
 
-/// Passes a durable entry to the claims and the holds. If the hold cannot be written, the result may name fewer commitments
+/// Passes a durable entry to claims, answers and holds. If the hold cannot be written, the result may name fewer commitments
 /// after a restart. It never names one that the node has not seen.
 fn look_at(state: &mut State, entry: &VerifiedEntry, now: Timestamp) {
     state.claims.saw(entry);
+    if let Some(result) = entry.result() {
+        state.answers.saw(result.artifact(), result.result());
+    }
     if let Err(error) = state.holds.saw(entry, now) {
         tracing::error!(
             error = &error as &dyn std::error::Error,
@@ -108,13 +112,15 @@ impl Intake<'_> {
             self.pending.entry(position.node).or_insert_with(|| Pending { batch: feed.batch(), indices: Vec::new(), evidence: Vec::new() });
         match waiting.batch.step(&position, digest) {
             FeedStep::Append(head) => {
-                waiting.batch.push(&self.items[index], digest, head);
+                waiting.batch.push(&self.items[index], verified, head);
                 waiting.indices.push(index);
                 waiting.evidence.extend(verified.evidence());
                 Accepted::New
             }
             FeedStep::Gap { expected } => Accepted::Gap { expected },
             FeedStep::Fork => Accepted::Rejected(reason::FORK),
+            // There is nothing left to compare it with. Two histories differ in all later entries too.
+            FeedStep::Past if position.sequence < feed.first() => Accepted::Duplicate,
             FeedStep::Past => {
                 let held = feed.digest(position.sequence).or_else(|| waiting.batch.digest(position.sequence));
                 if held == Some(digest) { Accepted::Duplicate } else { self.convict(&position, index) }
@@ -157,7 +163,7 @@ impl Intake<'_> {
     fn held(&self, position: &FeedPosition) -> Option<FeedItem> {
         let feed = self.state.feeds.get(&position.node)?;
         match position.sequence.checked_sub(feed.head().next()) {
-            None => feed.items(position.sequence, usize::MAX).ok()?.into_iter().next(),
+            None => feed.items(position.sequence, FEED_ITEM_BYTES_MAX).ok()?.into_iter().next(),
             Some(n) => {
                 let index = self.pending.get(&position.node)?.indices.get(usize::try_from(n).ok()?)?;
                 Some(self.items[*index].clone())

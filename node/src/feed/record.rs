@@ -14,8 +14,12 @@ const FORMAT: Format = Format { name: "QFEED", version: 1 };
 /// The first line of a feed file.
 pub const MAGIC: &[u8; 8] = b"QFEED/1\n";
 
+/// The same for a file that has only the newest entries of a feed.
+const TAIL: Format = Format { name: "QTAIL", version: 1 };
+pub(super) const TAIL_MAGIC: &[u8; 8] = b"QTAIL/1\n";
+
 /// Bytes of length and checksum.
-const HEADER_BYTES: usize = 8;
+pub(super) const HEADER_BYTES: usize = 8;
 
 /// Encodes `content` as a record.
 pub fn encode(content: &[u8]) -> Vec<u8> {
@@ -39,14 +43,15 @@ pub struct Found<'a> {
 /// Returns an error for the file of a newer release, and for one that is no feed file. A file that ends within its first line
 /// was never finished, and counts as empty.
 pub fn check(file: &[u8]) -> Result<(), FormatError> {
-    if MAGIC.starts_with(file) { Ok(()) } else { stored::first_line(FORMAT, file).map(drop) }
+    let format = if file.starts_with(TAIL.name.as_bytes()) { TAIL } else { FORMAT };
+    if MAGIC.starts_with(file) { Ok(()) } else { stored::first_line(format, file).map(drop) }
 }
 
 /// Returns the complete records of a file, and the number of bytes up to the end of the last one. The bytes behind it belong
 /// to an unfinished record, or are damaged.
 pub fn scan(file: &[u8]) -> (Vec<Found<'_>>, usize) {
     let mut found = Vec::new();
-    if !file.starts_with(MAGIC) {
+    if !file.starts_with(MAGIC) && !file.starts_with(TAIL_MAGIC) {
         return (found, 0);
     }
     let mut at = MAGIC.len();

@@ -34,11 +34,10 @@ impl FeedStore for Feeds {
     async fn put_blob(&self, bytes: Vec<u8>) {
         self.blocking(move |feeds| {
             let digest = Digest::of(&bytes);
-            if !feeds.0.lock().wanted.contains(digest) {
-                return;
-            }
-            if feeds.blobs().put(&bytes).map_err(log).is_ok() {
-                feeds.0.lock().wanted.remove(digest);
+            let mut state = feeds.0.lock();
+            if state.wanted.contains(digest) && feeds.blobs().put(&bytes).map_err(log).is_ok() {
+                state.wanted.remove(digest);
+                state.evidence.insert(digest, bytes.len() as u64);
             }
         })
         .await;

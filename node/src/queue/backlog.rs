@@ -3,6 +3,7 @@
 //! The files have everything; this is only the order, in some hundred bytes for each job. A queue may hold a million jobs, so no
 //! round reads all of it: what waits since before the start is read in parts, while builds go on already, and new files are noticed.
 
+use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::io::ErrorKind;
 use std::path::Path;
@@ -11,10 +12,11 @@ use std::time::{Duration, Instant};
 use quorate_engine::finding::Finding;
 use quorate_engine::pipeline::{Job, KINDS};
 use quorate_proto::Timestamp;
+use quorate_tally::crew::{Release, Standby};
 
 use super::line::{Lane, Line};
 use super::news::News;
-use super::{Claim, Files, JobId, Queue, QueueError, Sourceless, State, extension, remove};
+use super::{Claim, Files, JobId, Pending, Queue, QueueError, Retry, Sourceless, State, extension, remove};
 
 /// How long one round reads old files. Signals and new results wait for as long.
 const PART: Duration = Duration::from_millis(100);
@@ -31,10 +33,12 @@ pub struct Backlog {
     unread: Option<Files>,
     opened: Instant,
     line: Line,
-    /// Jobs that failed or await their source, by the end of their pause.
+    /// Jobs that failed, await their source or stand by, by the end of their pause.
     resting: BTreeMap<(Timestamp, JobId), Timestamp>,
-    /// The resting jobs that await their source, with the end of their pause. They are signed, so they are never overdue.
-    sourceless: HashMap<JobId, Timestamp>,
+    /// The resting jobs that await their source or stand by, with the end of their pause. They are never overdue.
+    idle: HashMap<JobId, Timestamp>,
+    /// The jobs that stand by, for each release.
+    standby: HashMap<Release, Vec<JobId>>,
     building: HashMap<JobId, Timestamp>,
     built: HashMap<JobId, Timestamp>,
     rejected: HashSet<JobId>,
@@ -64,7 +68,8 @@ impl Backlog {
             opened: Instant::now(),
             line: Line::default(),
             resting: BTreeMap::new(),
-            sourceless: HashMap::new(),
+            idle: HashMap::new(),
+            standby: HashMap::new(),
             building: HashMap::new(),
             built: HashMap::new(),
             rejected: HashSet::new(),
@@ -127,13 +132,17 @@ impl Backlog {
         if self.rejected.remove(&id) {
             remove(&self.queue.path(id, "rejected"))?;
         }
-        if let Some(until) = self.sourceless.remove(&id) {
+        if let Some(until) = self.idle.remove(&id) {
             self.resting.remove(&(until, id));
+        }
+        if job.standby().is_some() {
+            let jobs = self.standby.entry(Release::of(&job.job.package)).or_default();
+            jobs.extend((!jobs.contains(&id)).then_some(id));
         }
         match job.state {
             State::Resting { until } => {
                 self.resting.insert((until, id), added);
-                self.sourceless.extend(job.awaits_source().then_some((id, until)));
+                self.idle.extend((job.awaits_source() || job.standby().is_some()).then_some((id, until)));
             }
             State::Staged => drop(self.built.insert(id, added)),
             State::Ready | State::Building | State::Rejected => self.line.put(ticket),
@@ -154,6 +163,7 @@ impl Backlog {
                     let job = self.queue.job(&path, now)?;
                     if let Some(job) = job.filter(|job| job.retry.as_ref().is_none_or(|retry| retry.not_before <= now)) {
                         self.building.insert(id, job.added);
+                        self.unlist(Release::of(&job.job.package), id);
                         return Ok(Some((claim, job.job)));
                     }
                 }
@@ -166,6 +176,47 @@ impl Backlog {
             }
         }
         Ok(None)
+    }
+
+    fn unlist(&mut self, release: Release, id: JobId) {
+        if let Entry::Occupied(mut jobs) = self.standby.entry(release) {
+            jobs.get_mut().retain(|other| *other != id);
+            if jobs.get().is_empty() {
+                jobs.remove();
+            }
+        }
+    }
+
+    /// Reads a job that is claimed.
+    pub fn claimed(&self, claim: &Claim, now: Timestamp) -> Result<Option<Pending>, QueueError> {
+        self.queue.job(&self.queue.path(claim.id, "job"), now)
+    }
+
+    /// Leaves a claimed job to other operators for some time.
+    pub fn stand_by(&mut self, claim: Claim, standby: Standby, until: Timestamp, now: Timestamp) -> Result<(), QueueError> {
+        let id = claim.id;
+        let reason = match standby {
+            Standby::Turn => "it is the turn of other operators; this node steps in if they reach no quorum",
+            Standby::Dissent => "other operators have reached a quorum; this node builds if anybody dissents",
+        };
+        self.queue.pause(id, &Retry { attempts: 0, denials: 0, not_before: until, reason: reason.to_owned(), standby: Some(standby) })?;
+        drop(claim);
+        self.leave(id);
+        self.place(&self.queue.path(id, "job"), now)
+    }
+
+    /// Whether any job stands by.
+    pub fn has_standby(&self) -> bool {
+        !self.standby.is_empty()
+    }
+
+    /// Ends the pause of the jobs that stand by for a release. They get back their first place in the line.
+    pub fn call(&mut self, release: Release, now: Timestamp) -> Result<(), QueueError> {
+        for id in self.standby.remove(&release).unwrap_or_default() {
+            remove(&self.queue.path(id, "retry"))?;
+            self.place(&self.queue.path(id, "job"), now)?;
+        }
+        Ok(())
     }
 
     /// The jobs whose result waits to be signed, with the time when each was added, the oldest first.
@@ -257,7 +308,7 @@ impl Backlog {
         let numbers = [waiting, self.building.len(), self.built.len(), self.resting.len(), self.rejected.len()];
         let mut number = numbers.into_iter();
         let states = State::NAMES.map(|state| (state, number.next().unwrap_or_default()));
-        let failed = self.resting.iter().filter(|((_, id), _)| !self.sourceless.contains_key(id)).map(|(_, added)| added);
+        let failed = self.resting.iter().filter(|((_, id), _)| !self.idle.contains_key(id)).map(|(_, added)| added);
         let others = self.building.values().chain(self.built.values()).chain(failed).copied();
         Counts { states, ready, oldest: others.chain(self.line.oldest()).min() }
     }
@@ -333,6 +384,28 @@ mod tests {
         let mut backlog = Backlog::open(queue, later).unwrap();
         let order = [(); 2].map(|()| backlog.claim_next(later).unwrap().unwrap().1.package.to_string());
         assert_eq!(order, ["pkg:pypi/new@1", "pkg:pypi/failing@1"]);
+    }
+
+    #[test]
+    fn a_job_stands_by_over_a_restart_until_a_dissent_or_a_person_calls_it() {
+        let dir = tempfile::tempdir().unwrap();
+        let queue = Queue::open(dir.path()).unwrap();
+        let [disputed, asked] = ["pkg:pypi/a@1", "pkg:pypi/b@1"].map(job);
+        let mut backlog = Backlog::open(queue.clone(), at(0)).unwrap();
+        for job in [&disputed, &asked] {
+            queue.enqueue(job, Lane::Watched).unwrap();
+            backlog.refresh(at(0)).unwrap();
+            let (claim, _) = backlog.claim_next(at(0)).unwrap().unwrap();
+            backlog.stand_by(claim, Standby::Dissent, at(200_000), at(0)).unwrap();
+            assert_eq!(queue.enqueue(job, Lane::Watched).unwrap().1, Enqueued::Already);
+        }
+        let mut backlog = Backlog::open(queue.clone(), at(0)).unwrap();
+        assert_eq!((next(&mut backlog), number(&backlog, "waiting"), backlog.counts().oldest), (None, 2, None));
+        backlog.call(Release::of(&disputed.package), at(0)).unwrap();
+        assert_eq!([next(&mut backlog), next(&mut backlog)], [Some("pkg:pypi/a@1".to_owned()), None]);
+        queue.enqueue(&asked, Lane::Asked).unwrap();
+        backlog.refresh(at(0)).unwrap();
+        assert_eq!((next(&mut backlog).as_deref(), backlog.has_standby(), number(&backlog, "waiting")), (Some("pkg:pypi/b@1"), false, 0));
     }
 
     #[test]

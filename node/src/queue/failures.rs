@@ -8,13 +8,14 @@ use quorate_durable as durable;
 use quorate_engine::pipeline::Job;
 use quorate_proto::Timestamp;
 use quorate_proto::format::Format;
+use quorate_tally::crew::Standby;
 use serde::{Deserialize, Serialize};
 
 use super::{JobId, Lane, Pending, Queue, QueueError, State, extension, read_json};
 use crate::stored;
 
 /// The newest versions of the files.
-const RETRY: Format = Format { name: "quorate-retry", version: 1 };
+const RETRY: Format = Format { name: "quorate-retry", version: 2 };
 const REJECTED: Format = Format { name: "quorate-rejected", version: 1 };
 
 /// The pause after the first failure. It doubles with each failure.
@@ -31,7 +32,7 @@ const DENIALS_MAX: u32 = 30;
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Retry {
-    /// Their number. It is 0 for a job that [awaits its source](Pending::awaits_source).
+    /// Their number. It is 0 for a job that [awaits its source](Pending::awaits_source) or stands by.
     pub attempts: u32,
     /// How many of them were denials: see [`Queue::deny`].
     #[serde(default, skip_serializing_if = "is_zero")]
@@ -40,6 +41,9 @@ pub struct Retry {
     pub not_before: Timestamp,
     /// Why the last one failed.
     pub reason: String,
+    /// What the job waits for, if it is the share of other operators.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub standby: Option<Standby>,
 }
 
 /// A job that was given up: the content of a `.rejected` file. Earlier releases stored only the reason, as text.
@@ -108,7 +112,7 @@ impl Queue {
     fn failed(&self, id: JobId, reason: String, now: Timestamp) -> Result<Retry, QueueError> {
         let (attempts, denials) = self.failures(id)?.map_or((0, 0), |before| (before.attempts, before.denials));
         let pause = RETRY_MIN.saturating_mul(2_u32.saturating_pow(attempts.min(16))).min(RETRY_MAX);
-        Ok(Retry { attempts: attempts.saturating_add(1), denials, not_before: now.plus(pause), reason })
+        Ok(Retry { attempts: attempts.saturating_add(1), denials, not_before: now.plus(pause), reason, standby: None })
     }
 
     pub(super) fn pause(&self, id: JobId, retry: &Retry) -> Result<Timestamp, QueueError> {

@@ -39,7 +39,8 @@ impl Sourceless {
     pub(super) fn retry(&self, job: &Pending) -> Option<Retry> {
         let not_before = self.next(job.added).filter(|_| job.job.way.is_usual() && job.job.artifact_path.is_none())?;
         let found = if self.conclusion.awaits_commit() { self.conclusion.meaning() } else { "has no source" };
-        Some(Retry { attempts: 0, denials: 0, not_before, reason: format!("the release {found}; its source will be looked for again") })
+        let reason = format!("the release {found}; its source will be looked for again");
+        Some(Retry { attempts: 0, denials: 0, not_before, reason, standby: None })
     }
 
     /// The pause counts from the search and not from the signature, which may have waited for other operators.

@@ -35,6 +35,10 @@ pub struct WatchConfig {
     pub network_max: usize,
     /// Whether that list counts for a private registry too. Default: no.
     pub network_in_private: bool,
+    /// Whether a large network's list and whole registries are shared with other operators. Default: yes. `packages` never are.
+    pub share: bool,
+    /// Seconds that other operators get for a release before the next ones step in. Default 1200.
+    pub step_in_seconds: u64,
     /// The section `[watch.pypi]`.
     pub pypi: PypiFeed,
     /// The section `[watch.npm]`.
@@ -95,6 +99,8 @@ impl Default for WatchConfig {
             backlog: Backlog::default(),
             network_max: 5_000,
             network_in_private: false,
+            share: true,
+            step_in_seconds: 1200,
             pypi: PypiFeed::default(),
             npm: NpmFeed::default(),
             cargo: CargoFeed::default(),
@@ -111,6 +117,9 @@ impl WatchConfig {
                 "watch.every_seconds",
                 format!("{} seconds: expected {EVERY_SECONDS_MIN} to {EVERY_SECONDS_MAX}", self.every_seconds),
             ));
+        }
+        if !(1..=EVERY_SECONDS_MAX).contains(&self.step_in_seconds) {
+            return Err(("watch.step_in_seconds", format!("{} seconds: expected 1 to {EVERY_SECONDS_MAX}", self.step_in_seconds)));
         }
         if self.packages.len() > PACKAGES_MAX {
             return Err(("watch.packages", format!("{} packages: the limit is {PACKAGES_MAX}", self.packages.len())));

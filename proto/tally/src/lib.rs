@@ -15,6 +15,7 @@
 //!   ([`record`]).
 //! - The consumer's [`decision`] about a file, from [`advisories`] and the [`conclusion`] of each verdict.
 //! - Verdicts on many files for use without a server ([`mod@pack`]).
+//! - Who builds which release in a large network ([`crew`]).
 //! - Weak policies: who could fool or block one ([`doctor`]).
 //!
 //! Out of scope: clocks (times are arguments), logs, networks, and trust in whoever collected the results.
@@ -26,6 +27,7 @@ mod circumstances;
 mod clearing;
 pub mod conclusion;
 mod count;
+pub mod crew;
 pub mod decision;
 pub mod declarations;
 pub mod doctor;

@@ -26,7 +26,7 @@ pub(super) fn run(bytes: &[u8]) {
 fn feed(file: &[u8]) {
     let (found, good) = record::scan(file);
     assert!(good <= file.len());
-    let mut again = if good > 0 { record::MAGIC.to_vec() } else { Vec::new() };
+    let mut again = file[..good.min(record::MAGIC.len())].to_vec();
     for entry in &found {
         assert_eq!(&file[entry.offset..entry.offset + entry.content.len()], entry.content);
         again.extend(record::encode(entry.content));

@@ -11,7 +11,7 @@
 //! - verifying items, the chain of a feed, proofs of two histories, commit and reveal, and the choice of build witnesses to
 //!   check (`quorate-proto`);
 //! - feed sync with its timers, rate limits, and the rules for passing items on and for blaming peers (`quorate-gossip`);
-//! - the tally with its grades and marks (`quorate-tally`);
+//! - the tally with its grades and marks, and the sharing of releases (`quorate-tally`);
 //! - trees, tiles, checkpoints, proofs, quorums, and witnesses that store their state before they cosign (`quorate-tlog`).
 //!
 //! # Modelled
@@ -20,7 +20,7 @@
 //!   each other without the dishonest ones. The model has none of gossipsub's mesh, scores and repeated announcements, so a lost message is
 //!   not announced again.
 //! - **The network** draws the delay of each message. Messages do not share bandwidth: each one gets 100 or 10 Mbit/s.
-//!   - On streams (`speed`, `crowd`, `flood`, `joiner`, `halves`, `parrots`) a lost message is sent again after 200 ms. The pause doubles
+//!   - On streams (`speed`, `crowd`, `flood`, `joiner`, `halves`, `parrots`, `crews`) a lost message is sent again after 200 ms. The pause doubles
 //!     with each loss, and later messages wait.
 //!   - In half of the runs of `storm` and `views`, messages are lost for good, delivered twice and reordered.
 //! - **Disks**: a durable write takes 5 ms at a node, and 15 ms per batch at the coordinator. It always succeeds. Writes that fail halfway

@@ -10,13 +10,14 @@ use quorate_proto::build_witness::BuildWitness;
 use quorate_proto::claims::Claims;
 use quorate_proto::hold::Sightings;
 use quorate_proto::{Digest, NodeId, OperatorId, TaskId, Timestamp};
+use quorate_tally::crew::{Answers, Release};
 use quorate_tests::{Member, SIGNED_AT};
 use quorate_tlog::Views;
 
 use crate::items::ItemId;
 use crate::roles::Role;
 use crate::store::Store;
-use crate::task::{Hold, Method};
+use crate::task::{Hold, Method, Task};
 use crate::witness::StoredWitness;
 
 /// A node.
@@ -40,6 +41,8 @@ pub struct Node {
     pub witness: Option<StoredWitness>,
     /// Results that wait to be revealed, on disk.
     pub holds: BTreeMap<TaskId, Hold>,
+    /// Releases that the node leaves to others, on disk.
+    pub standing_by: BTreeMap<Release, Task>,
     /// Tasks with a copied result, and the copied build witness.
     pub copied: BTreeMap<TaskId, Option<BuildWitness>>,
     /// Checkpoints of the log and proofs against the log, on disk. The real code.
@@ -92,6 +95,8 @@ pub struct Memory {
     pub sightings: Sightings,
     /// Results of others that the node must check. The real code.
     pub claims: Claims,
+    /// What operators have said about releases. The real code.
+    pub answers: Answers,
     /// Whether a round of checks is planned.
     pub check_round: Activity,
 }
@@ -122,6 +127,7 @@ impl Memory {
             store_read: Activity::Idle,
             sightings,
             claims,
+            answers: Answers::default(),
             check_round: Activity::Idle,
         }
     }

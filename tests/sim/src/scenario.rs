@@ -1,5 +1,6 @@
 //! The scenarios, each with the promises that must hold at its end.
 
+mod crews;
 mod crowd;
 mod flood;
 mod halves;
@@ -34,6 +35,8 @@ pub enum Scenario {
     Views,
     /// Two hundred tasks, with operators that cheat.
     Parrots,
+    /// Many more operators than the threshold share out releases. Some are down, and a quorum of others agrees with everything.
+    Crews,
 }
 
 /// The result of a run.
@@ -51,7 +54,8 @@ pub struct UnknownScenario(String);
 
 impl Scenario {
     /// All scenarios.
-    pub const ALL: [Self; 8] = [Self::Storm, Self::Speed, Self::Crowd, Self::Halves, Self::Flood, Self::Joiner, Self::Views, Self::Parrots];
+    pub const ALL: [Self; 9] =
+        [Self::Storm, Self::Speed, Self::Crowd, Self::Halves, Self::Flood, Self::Joiner, Self::Views, Self::Parrots, Self::Crews];
 
     /// The name on the command line.
     pub fn name(self) -> &'static str {
@@ -64,6 +68,7 @@ impl Scenario {
             Self::Joiner => "joiner",
             Self::Views => "views",
             Self::Parrots => "parrots",
+            Self::Crews => "crews",
         }
     }
 
@@ -74,7 +79,7 @@ impl Scenario {
             Self::Storm => 24,
             Self::Speed => 200,
             Self::Crowd => 1000,
-            Self::Halves => 40,
+            Self::Halves | Self::Crews => 40,
             Self::Flood => 30,
             Self::Joiner | Self::Parrots => 20,
             Self::Views => 7,
@@ -92,6 +97,7 @@ impl Scenario {
             Self::Joiner => joiner::play(seed, nodes),
             Self::Views => views::play(seed, nodes),
             Self::Parrots => parrots::play(seed, nodes),
+            Self::Crews => crews::play(seed, nodes),
         }
     }
 }

@@ -2,7 +2,7 @@
 //! events.
 //!
 //! Reading order: the setup in this file, `mesh` (gossip and sync), `notices` (proofs and checkpoints), `lifecycle` (starts, stops,
-//! connections), `provable` (when nodes could prove two histories), `signing`, `tasks`, `checks` (comparing build witnesses) and
+//! connections), `provable` (when nodes could prove two histories), `signing`, `tasks`, `sharing`, `checks` (comparing build witnesses) and
 //! `coordinator` (the log and its witnesses).
 
 mod checks;
@@ -11,6 +11,7 @@ mod lifecycle;
 mod mesh;
 mod notices;
 mod provable;
+mod sharing;
 mod signing;
 mod tasks;
 
@@ -23,6 +24,8 @@ use quorate_gossip::sync::{AskId, Event};
 use quorate_proto::hold::Terms;
 use quorate_proto::wire::{Notice, SyncRequest, SyncResponse};
 use quorate_proto::{ArtifactId, Digest, NodeId, TaskId};
+use quorate_tally::Policy;
+use quorate_tally::crew::Standby;
 use quorate_tlog::AddCheckpoint;
 
 use crate::coordinator::{Coordinator, Step};
@@ -37,6 +40,7 @@ use crate::task::{Finding, Task};
 use crate::witness::Answer;
 
 pub use provable::Provable;
+pub use sharing::STEP_IN;
 
 /// The setup of a run.
 #[derive(Clone, Copy, Debug)]
@@ -94,6 +98,8 @@ pub enum WorldEvent {
     GrowLog(usize, u64),
     /// A release is published.
     PublishRelease(Task),
+    /// A node decides whether a release is its share, after waiting for this.
+    Consider(usize, Task, Option<Standby>),
     /// A node has built the release, or pretends that it has.
     Built(usize, Task),
     /// A node sends this number of invalid items.
@@ -222,6 +228,8 @@ pub struct World {
     was_split: bool,
     tasks: BTreeMap<TaskId, Task>,
     terms: Option<Terms>,
+    /// The policy and the beacon, if nodes share out releases.
+    sharing: Option<(Policy, Digest)>,
     /// Two trees with one key, in scenarios with a dishonest log.
     log_histories: Option<Box<[Log; 2]>>,
 }
@@ -265,6 +273,7 @@ impl World {
             was_split: false,
             tasks,
             terms,
+            sharing: None,
             log_histories: None,
         };
         world.connect_all();
@@ -349,6 +358,7 @@ impl World {
             WorldEvent::ExtendOneHistory(node, finding) => self.extend_one_history(node, finding),
             WorldEvent::GrowLog(tree, count) => self.grow_log(tree, count),
             WorldEvent::PublishRelease(task) => self.publish_release(task),
+            WorldEvent::Consider(node, task, waited) => self.consider(node, task, waited),
             WorldEvent::Built(node, task) => self.on_built(node, task),
             WorldEvent::Spam(node, count) => self.spam(node, count),
             WorldEvent::Connect(a, b) => self.connect(a, b),

@@ -69,3 +69,8 @@ fn the_same_seed_gives_the_same_run() {
 fn only_operators_that_cheat_are_detected() {
     play_seeds(Scenario::Parrots, 1..2, 12);
 }
+
+#[test]
+fn a_crew_builds_others_step_in_and_a_dissent_calls_everybody() {
+    play_seeds(Scenario::Crews, 1..3, 16);
+}

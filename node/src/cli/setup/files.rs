@@ -6,9 +6,10 @@ use std::net::SocketAddr;
 use anyhow::{Context as _, ensure};
 use quorate_engine::resolve::git::Mirror;
 use quorate_proto::invitation::{Invitation, Joined, enrolment};
-use quorate_proto::{OperatorId, Purl};
+use quorate_proto::{OperatorId, PackageType, Purl};
 use quorate_tally::Policy;
 use quorate_tlog::VerifierKey;
+use url::Url;
 
 use super::places::Places;
 
@@ -49,6 +50,7 @@ pub(super) struct Wishes<'a> {
     pub(super) coordinator: Option<(&'a Invitation, &'a Joined)>,
     pub(super) watch: &'a [Purl],
     pub(super) mirrors: &'a [Mirror],
+    pub(super) registries: &'a [(PackageType, Url)],
     pub(super) authorities: Option<&'a str>,
     pub(super) monitoring: Option<SocketAddr>,
 }
@@ -72,6 +74,14 @@ pub(super) fn configuration(places: &Places, wishes: &Wishes<'_>) -> String {
     if let Some((invitation, joined)) = wishes.coordinator {
         let (submit, peers) = (quoted(invitation.address.as_str()), quoted(joined.mesh.clone()));
         let _ = write!(text, "\n[coordinator]\nsubmit = {submit}\n\n[mesh]\nbootstrap = {peers}\n");
+    }
+    if !wishes.registries.is_empty() {
+        text.push_str(
+            "\n# The registries of the user who ran `setup`. Without these, the node asks the package clients of its own user.\n",
+        );
+    }
+    for (kind, address) in wishes.registries {
+        let _ = writeln!(text, "[registry.{}]\nindex_url = {}", kind.as_str(), quoted(address.as_str()));
     }
     text.push_str("\n# Releases are held against their repositories, which are cloned unless they have a mirror.\n");
     text.push_str("[source]\ngit_direct = \"clone\"\n");
@@ -126,9 +136,12 @@ mod tests {
         places.make_folders().unwrap();
         let joined = Joined { policy: String::new(), mesh: vec!["/ip4/192.0.2.1/tcp/4001".to_owned()] };
         let (invitation, watch) = (invitation(), ["pkg:pypi/click".parse().unwrap()]);
-        let text = configuration(&places, &Wishes { coordinator: Some((&invitation, &joined)), watch: &watch, ..Wishes::default() });
+        let registries = [(PackageType::Npm, "https://registry.example/npm/".parse().unwrap())];
+        let wishes = Wishes { coordinator: Some((&invitation, &joined)), watch: &watch, registries: &registries, ..Wishes::default() };
+        let text = configuration(&places, &wishes);
         std::fs::write(places.config(), text).unwrap();
         let config = Config::load(&places.config()).unwrap();
+        assert_eq!(config.registry.by_type(), [("npm".to_owned(), "https://registry.example/npm/".to_owned())].into());
         assert_eq!((config.data_dir, config.node.policy), (places.data.clone(), places.settings.join("policy.toml")));
         assert_eq!(config.coordinator.submit.as_deref(), Some("https://quorate.example"));
         assert_eq!((config.mesh.bootstrap.len(), config.watch.packages.as_slice()), (1, watch.as_slice()));

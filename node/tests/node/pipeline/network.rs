@@ -1,5 +1,7 @@
 //! A network after people have joined: members, work and alerts, with the commands of the manual.
 
+mod sharing;
+
 use std::net::TcpListener;
 use std::process::Stdio;
 use std::sync::Arc;

@@ -165,6 +165,7 @@ pub(super) fn new_node(
         start_count: 0,
         connected: BTreeSet::new(),
         holds: BTreeMap::new(),
+        standing_by: BTreeMap::new(),
         views: Views::new(std::slice::from_ref(crate::log::signer().verifier())),
         log_copy: None,
         copied: BTreeMap::new(),

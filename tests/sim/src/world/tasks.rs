@@ -26,9 +26,9 @@ use crate::timing::NODE_WRITE;
 const PRETENDED_BUILD_MAX: Duration = Duration::from_secs(3);
 
 /// Shortest time of a build.
-const BUILD_MIN: Duration = Duration::from_secs(5);
+pub(super) const BUILD_MIN: Duration = Duration::from_secs(5);
 /// Longest time of a build.
-const BUILD_MAX: Duration = Duration::from_secs(90);
+pub(super) const BUILD_MAX: Duration = Duration::from_secs(90);
 
 impl World {
     /// Publishes a release. Every node notices it within ten seconds.
@@ -37,6 +37,10 @@ impl World {
         for node in 0..self.rebuilder_count() {
             let noticed = self.random.between(Duration::ZERO, Duration::from_secs(10));
             let built = match self.nodes[node].method {
+                Method::Build if self.sharing.is_some() => {
+                    self.schedule(self.now + noticed, WorldEvent::Consider(node, task, None));
+                    continue;
+                }
                 Method::Build | Method::CommitFalsely => self.random.between(BUILD_MIN, BUILD_MAX),
                 Method::AlwaysAgree | Method::Guess => self.random.between(Duration::ZERO, PRETENDED_BUILD_MAX),
                 Method::Copy => continue,
@@ -108,6 +112,9 @@ impl World {
     /// Passes a new entry to the code that decides about commitments and checks. The node may reveal a result after it.
     pub(super) fn on_new_entry(&mut self, number: usize, item: ItemId) {
         let Ok(entry) = self.items.verified(item).clone() else { return };
+        if let Some(result) = entry.result() {
+            self.on_answer(number, result);
+        }
         let now = self.clock(number);
         let node = &mut self.nodes[number];
         node.memory.sightings.saw(&entry, now);
@@ -194,6 +201,9 @@ impl World {
         let mut claims = Claims::new(node.id(), node.member.operator());
         for entry in &entries {
             claims.saw(entry);
+            if let Some(result) = entry.result() {
+                node.memory.answers.saw(result.artifact(), result.result());
+            }
         }
         let (results, others): (Vec<_>, Vec<_>) = entries.into_iter().partition(|entry| entry.result().is_some());
         for entry in results.into_iter().chain(others) {

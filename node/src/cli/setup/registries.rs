@@ -1,0 +1,31 @@
+//! Finds the registries of the user who runs `setup`. The packaged service has neither this user's environment nor this home folder.
+
+use std::path::Path;
+
+use quorate_proto::PackageType;
+use quorate_registries::{cargo, npm, pypi, secret};
+use url::Url;
+
+/// The addresses that the configuration can stand in for. It has no place for passwords and further indexes.
+pub(super) async fn of_this_user() -> Vec<(PackageType, Url)> {
+    let (pypi, npm, cargo) =
+        tokio::join!(pypi::default_index(None, Path::new("python3")), npm::default_registry(None), cargo::default_index(None));
+    let found = [
+        pypi.map(|indexes| (PackageType::Pypi, indexes.main, indexes.extra.is_empty())),
+        npm.map(|address| (PackageType::Npm, address, true)),
+        cargo.map(|address| (PackageType::Cargo, address, true)),
+    ];
+    let mut addresses = Vec::new();
+    // `doctor` reports the clients that are missing.
+    for (kind, address, is_alone) in found.into_iter().flatten() {
+        if is_alone && secret::header(&address).is_none() {
+            addresses.push((kind, address));
+        } else {
+            eprintln!(
+                "note: your {} registry has a password or further indexes, so it is not stored: configure it for the user `quorate-node` too",
+                kind.as_str()
+            );
+        }
+    }
+    addresses
+}
