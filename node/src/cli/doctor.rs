@@ -3,7 +3,7 @@
 use std::io::Write as _;
 use std::path::PathBuf;
 use std::process::ExitCode;
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use anyhow::Context as _;
 use quorate_engine::archive::debian::Debian;
@@ -12,7 +12,9 @@ use quorate_node::config::{Config, SourceConfig};
 use quorate_node::daemon::expiry;
 use quorate_node::network::Known;
 use quorate_node::watch;
+use quorate_proto::Purl;
 use quorate_tally::Policy;
+use quorate_tally::crew::Sharing;
 
 use super::{FAILED, Format};
 
@@ -77,10 +79,18 @@ fn work(config: &Config) -> Finding {
     Finding {
         need: "work",
         weight: Weight::Optional,
-        found: config.watch.work(known.list()).map_err(str::to_owned),
+        found: config.watch.work(known.list()).map(|work| work + &share(config, &known).unwrap_or_default()).map_err(str::to_owned),
         install: None,
         why: "a node rebuilds the new releases of the packages that it watches",
     }
+}
+
+/// Says that the network shares out its work, if it does. Groups and rules for packages make some crews larger.
+fn share(config: &Config, known: &Known) -> Option<String> {
+    let policy = known.members().filter(|_| config.watch.share && !config.node.pin_policy)?;
+    let sharing = Sharing { policy, beacon: known.beacon()?.value, deadline: Duration::from_secs(config.watch.step_in_seconds) };
+    let roster = sharing.roster(&Purl::of("pypi", "any", None).ok()?)?;
+    Some(format!("; shared out: about {} of {} operators build a release", roster.crew, roster.order.len()))
 }
 
 fn debian(mirror: Option<url::Url>) -> Finding {

@@ -196,7 +196,7 @@ impl Backlog {
     pub fn stand_by(&mut self, claim: Claim, standby: Standby, until: Timestamp, now: Timestamp) -> Result<(), QueueError> {
         let id = claim.id;
         let reason = match standby {
-            Standby::Turn => "it is the turn of other operators; this node steps in if they reach no quorum",
+            Standby::Turn => "it is the turn of other operators; after this pause the node builds, unless they have reached a quorum",
             Standby::Dissent => "other operators have reached a quorum; this node builds if anybody dissents",
         };
         self.queue.pause(id, &Retry { attempts: 0, denials: 0, not_before: until, reason: reason.to_owned(), standby: Some(standby) })?;
@@ -205,9 +205,9 @@ impl Backlog {
         self.place(&self.queue.path(id, "job"), now)
     }
 
-    /// Whether any job stands by.
-    pub fn has_standby(&self) -> bool {
-        !self.standby.is_empty()
+    /// The releases for which jobs stand by.
+    pub fn standing_by(&self) -> impl ExactSizeIterator<Item = Release> {
+        self.standby.keys().copied()
     }
 
     /// Ends the pause of the jobs that stand by for a release. They get back their first place in the line.
@@ -405,7 +405,7 @@ mod tests {
         assert_eq!([next(&mut backlog), next(&mut backlog)], [Some("pkg:pypi/a@1".to_owned()), None]);
         queue.enqueue(&asked, Lane::Asked).unwrap();
         backlog.refresh(at(0)).unwrap();
-        assert_eq!((next(&mut backlog).as_deref(), backlog.has_standby(), number(&backlog, "waiting")), (Some("pkg:pypi/b@1"), false, 0));
+        assert_eq!((next(&mut backlog).as_deref(), backlog.standing_by().len(), number(&backlog, "waiting")), (Some("pkg:pypi/b@1"), 0, 0));
     }
 
     #[test]

@@ -91,9 +91,10 @@ impl Sharing<'_> {
         }
         let Some(Roster { order, crew }) = self.roster(package) else { return Duty::Build };
         let Some(place) = order.iter().position(|operator| *operator == own).filter(|place| *place >= crew) else { return Duty::Build };
-        let is_settled = |agreeing: &[OperatorId]| {
+        // A failure may be that of a machine, and would hide a hijack. So it takes as many as a whole crew.
+        let is_settled = |(confirms, agreeing): (bool, &[OperatorId])| {
             let earlier: Vec<_> = agreeing.iter().filter(|operator| order[..place].contains(operator)).copied().collect();
-            self.is_quorum(package, &earlier)
+            (confirms || earlier.len() >= crew) && self.is_quorum(package, &earlier)
         };
         match waited {
             _ if answers.agreeing(release, file).any(is_settled) => Duty::StandBy(Standby::Dissent, DISSENT_WITHIN),

@@ -78,10 +78,10 @@ impl Answers {
         self.disputed.contains(&release)
     }
 
-    /// The operators that agree about a file, or about each file of the release.
-    pub(super) fn agreeing(&self, release: Release, file: Option<&FileName>) -> impl Iterator<Item = &[OperatorId]> {
+    /// The operators that agree about a file, or about each file of the release, and whether they confirm it.
+    pub(super) fn agreeing(&self, release: Release, file: Option<&FileName>) -> impl Iterator<Item = (bool, &[OperatorId])> {
         let files = file.map(name_of).map_or(release.files(), |name| (release, name)..=(release, name));
-        self.files.range(files).map(|(_, agreement)| agreement.operators.as_slice())
+        self.files.range(files).map(|(_, agreement)| (agreement.says.1, agreement.operators.as_slice()))
     }
 
     fn forget(&mut self, release: Release) {

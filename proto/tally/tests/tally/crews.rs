@@ -104,5 +104,6 @@ fn waves_step_in_and_only_earlier_operators_are_believed() {
         let said = answers(&[(order[0], &file, identical(&file)), (order[1], &file, identical(&file)), (order[19], artifact, outcome)]);
         assert_eq!(duty(10, Some(Standby::Dissent), &said), expected, "{what}");
     }
-    assert_eq!(duty(4, None, &answers(&[(order[0], &file, failed()), (order[1], &file, failed())])), settled);
+    let failures = |count: usize| answers(&order[..count].iter().map(|operator| (*operator, &file, failed())).collect::<Vec<_>>());
+    assert_eq!([2, 3, 4].map(|count| duty(4, Some(Standby::Turn), &failures(count))), [Duty::Build, Duty::Build, settled]);
 }

@@ -4,7 +4,7 @@ use quorate_proto::network::Network as Answer;
 use quorate_proto::result::Outcome;
 use quorate_tally::Policy;
 use quorate_tally::crew::Sharing;
-use quorate_tests::{Member, artifact, different, failed};
+use quorate_tests::{Member, artifact, different, identical};
 
 use super::*;
 use crate::peer;
@@ -32,7 +32,7 @@ async fn a_node_builds_its_share_steps_in_and_is_called_by_a_dissent() {
     let settings =
         read(&machine, "alpha/node.toml").replace("packages = []", &format!("packages = [\"pkg:pypi/{own}@2\"]\nstep_in_seconds = 4"));
     std::fs::write(machine.path("alpha/node.toml"), settings).unwrap();
-    let _node = Ending(start(&machine, "quorate-node", "alpha", "run --config alpha/node.toml"));
+    let node = Ending(start(&machine, "quorate-node", "alpha", "run --config alpha/node.toml"));
     let addresses: Vec<String> = serde_json::from_value(ready(&machine, "alpha").await["addresses"].take()).unwrap();
     let near = addresses.iter().filter(|address| address.contains("127.0.0.1/tcp")).map(|address| address.parse().unwrap());
     let relay = Member::new(9);
@@ -49,7 +49,7 @@ async fn a_node_builds_its_share_steps_in_and_is_called_by_a_dissent() {
     };
     for name in [&own, &agreed, &disputed, &share] {
         let place = order(name).iter().position(|operator| Some(*operator) != policy.named("alpha")).unwrap();
-        say(name, place, failed()).await;
+        say(name, place, identical(&artifact(name, "1", b"a"))).await;
     }
     let releases = [&own, &neglected, &agreed, &disputed, &share].map(|name| format!("pkg:pypi/{name}@1")).join(" ");
     machine.run("quorate-coordinator", &format!("watch add {releases} --config c/coordinator.toml")).await;
@@ -67,4 +67,13 @@ async fn a_node_builds_its_share_steps_in_and_is_called_by_a_dissent() {
     say(&disputed, 1, different("x", "setup.py")).await;
     logged(&machine, "alpha", &begins(&disputed)).await;
     assert!(standing_by(1).await.is_some() && !read(&machine, "alpha.log").contains(&begins(&agreed)));
+    assert!(["standing by", "stepping in", "somebody dissents"].iter().all(|words| read(&machine, "alpha.log").contains(words)));
+    let examined = machine.run("quorate-node", "doctor --config alpha/node.toml").await;
+    assert!(examined.out.contains("shared out: about 3 of 6 operators build a release"), "{examined:?}");
+
+    drop(node);
+    std::fs::write(machine.path("alpha/node.toml"), read(&machine, "alpha/node.toml").replace("step_in_seconds = 4", "share = false"))
+        .unwrap();
+    let _node = Ending(start(&machine, "quorate-node", "alpha", "run --config alpha/node.toml"));
+    logged(&machine, "alpha", &begins(&agreed)).await;
 }
