@@ -89,15 +89,25 @@ impl List {
 
     fn file(&mut self, path: &Path) -> anyhow::Result<()> {
         if path == Path::new("-") {
-            return self.bytes(path, &limited(io::stdin(), LIST_BYTES_MAX)?);
+            return self.stream(path, io::stdin());
         }
         let file = File::open(path)?;
         let facts = file.metadata()?;
         if facts.is_file() && is_zip(path) {
-            return self.zip(path, file);
+            return self.zip(path, BufReader::new(file));
         }
         ensure!(facts.len() <= LIST_BYTES_MAX as u64, "it has {} bytes; at most {LIST_BYTES_MAX} are read: split it", facts.len());
-        self.bytes(path, &limited(file, LIST_BYTES_MAX)?)
+        self.stream(path, file)
+    }
+
+    /// Reads what may come through a pipe.
+    fn stream(&mut self, path: &Path, input: impl io::Read) -> anyhow::Result<()> {
+        let bytes = limited(input, LIST_BYTES_MAX)?;
+        if bytes.starts_with(b"PK\x03\x04") && extension(path).is_empty() {
+            self.zip(path, io::Cursor::new(bytes))
+        } else {
+            self.bytes(path, &bytes)
+        }
     }
 
     fn folder(&mut self, folder: &Path) -> anyhow::Result<()> {
@@ -110,8 +120,8 @@ impl List {
         Ok(())
     }
 
-    fn zip(&mut self, path: &Path, file: File) -> anyhow::Result<()> {
-        let (mut archive, mut unpacked) = (zip::ZipArchive::new(BufReader::new(file))?, 0);
+    fn zip(&mut self, path: &Path, file: impl io::Read + io::Seek) -> anyhow::Result<()> {
+        let (mut archive, mut unpacked) = (zip::ZipArchive::new(file)?, 0);
         for number in 0..archive.len() {
             let member = archive.by_index(number)?;
             let name = String::from_utf8_lossy(member.name_raw()).into_owned();

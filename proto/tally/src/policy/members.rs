@@ -38,7 +38,7 @@ impl Policy {
     /// The policy without the operator of this name.
     pub fn without_operator(&self, name: &str) -> Result<Self, EditError> {
         let is_kept = |table: &Value| table.get("name").and_then(Value::as_str) != Some(name);
-        Ok(Self::parse(&retaining(&self.text, "operator", is_kept)?)?)
+        self.edited(&retaining(&self.text, "operator", is_kept)?)
     }
 
     /// The policy with the members of another one. Operators that both have keep their names and attributes. A number as threshold
@@ -53,7 +53,13 @@ impl Policy {
             document["threshold"] = toml_edit::value(i64::try_from(other.threshold()).unwrap_or(i64::MAX));
             text = document.to_string();
         }
-        Ok(Self::parse(&text)?)
+        self.edited(&text)
+    }
+
+    /// Parses an edited text, with the line ends of this one.
+    fn edited(&self, text: &str) -> Result<Self, EditError> {
+        let has_returns = self.text.contains("\r\n");
+        Ok(if has_returns { Self::parse(&text.replace("\r\n", "\n").replace('\n', "\r\n")) } else { Self::parse(text) }?)
     }
 
     /// Whether two policies have the same rules, whatever their operators are.
@@ -142,6 +148,8 @@ mod tests {
         assert_eq!(new.with_members_of(&theirs, Taken::Operators).unwrap().digest(), new.digest());
         assert_eq!(own.with_members_of(&theirs, Taken::OperatorsAndPeople).unwrap().who_may_order().count(), 1);
         assert_eq!(policy("3", &[1, 2, 3], "").with_members_of(&policy("1", &[1, 2, 4], ""), Taken::Operators).unwrap().threshold(), 3);
+        let windows = Policy::parse(&own.text().replace('\n', "\r\n")).unwrap();
+        assert_eq!(windows.with_members_of(&theirs, Taken::Operators).unwrap().text(), new.text().replace('\n', "\r\n"));
         assert!(own.has_rules_of(&own.without_operator("o1").unwrap()) && !own.has_rules_of(&new));
     }
 }

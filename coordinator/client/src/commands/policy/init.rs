@@ -56,8 +56,7 @@ const NO_LOG: &str = "\
 ";
 
 /// The warning about a threshold of 1.
-pub(super) const LONE: &str =
-    "warning: the threshold is 1, so a single operator decides every verdict: run `quorate policy update` when others have joined";
+pub(super) const LONE: &str = "warning: the threshold is 1, so a single operator decides every verdict: once the network has a higher one, run `quorate policy update`";
 
 /// `policy init`.
 #[derive(Debug, clap::Args)]
