@@ -110,6 +110,12 @@ impl Running {
         }
     }
 
+    /// The id of the process, or `None` if it has ended.
+    pub fn pid(&mut self) -> Option<u32> {
+        self.child.try_wait().ok()?;
+        self.child.id()
+    }
+
     /// Kills the program and waits until it has ended.
     pub async fn kill(mut self) -> anyhow::Result<()> {
         self.child.kill().await.context("killing a program")

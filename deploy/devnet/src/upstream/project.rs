@@ -113,6 +113,21 @@ impl Project {
         self.git(&["tag", "--force", &format!("v{}", self.version)]).map(drop)
     }
 
+    /// Tags a version, and packs one file of it. A hijacked one has a harmless line that no commit has.
+    pub fn release(&mut self, version: &str, is_hijacked: bool) -> anyhow::Result<Upload> {
+        self.set_version(version)?;
+        self.tag()?;
+        let (module, line) = (self.module(), if self.kind == Kind::Pypi { "print('hijacked')" } else { "const HIJACKED = 1;" });
+        if is_hijacked {
+            self.append(&module, line)?;
+        }
+        let upload = if self.kind == Kind::Pypi { self.wheel()? } else { self.pack()?.remove(0) };
+        if is_hijacked {
+            self.git(&["checkout", "--quiet", &module])?;
+        }
+        Ok(upload)
+    }
+
     /// Runs git in the repository, without the user's configuration.
     pub fn git(&self, arguments: &[&str]) -> anyhow::Result<String> {
         let (mut git, date) = (Command::new("git"), ago(self.age).to_string());

@@ -1,0 +1,139 @@
+//! The soak run: three operators rebuild a steady stream of releases, while processes are killed, disks fill up and the forge is busy.
+//! Every release must get its right verdict, and memory must stay level.
+//!
+//! Start it with `tests/run soak`. It mounts small file systems, so it needs root and a mount namespace of its own.
+
+mod network;
+mod releases;
+
+use std::process::ExitCode;
+use std::time::{Duration, Instant};
+
+use anyhow::ensure;
+use clap::Parser;
+use quorate_devnet::upstream::Upstream;
+
+use network::{COORDINATOR, Network};
+
+/// How long a disk stays full, and the forge busy.
+const FAULT_LASTS: Duration = Duration::from_secs(20);
+
+/// The time between two faults.
+const FAULT_EVERY: Duration = Duration::from_secs(45);
+
+/// The run fails if verdicts are missing and the log does not grow for this long. It is longer than a node holds back a result.
+const PATIENCE: Duration = Duration::from_mins(12);
+
+/// Growth of memory from the second to the last quarter of the run that counts as level, in percent.
+const GROWTH_MAX: u64 = 25;
+
+#[derive(Parser)]
+#[command(name = "tests/run soak --")]
+struct Args {
+    /// The time over which the releases are published.
+    #[arg(long, default_value_t = 30)]
+    minutes: u64,
+    /// The number of releases.
+    #[arg(long, default_value_t = 2000)]
+    releases: u32,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Fault {
+    Kill(&'static str),
+    FullDisk(&'static str),
+    BusyForge,
+}
+
+/// Memory can only be compared within one process. So `alpha` is never hurt, and the coordinator only by the first faults.
+const FIRST_FAULTS: [Fault; 4] = [Fault::Kill(COORDINATOR), Fault::FullDisk(COORDINATOR), Fault::BusyForge, Fault::Kill(COORDINATOR)];
+const FAULTS: [Fault; 5] =
+    [Fault::Kill("bravo"), Fault::FullDisk("charlie"), Fault::BusyForge, Fault::Kill("charlie"), Fault::FullDisk("bravo")];
+const MEASURED: [&str; 2] = ["alpha", COORDINATOR];
+
+#[tokio::main]
+async fn main() -> ExitCode {
+    match run(&Args::parse()).await {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            println!("FAILED  soak: {error:#}");
+            ExitCode::FAILURE
+        }
+    }
+}
+
+async fn run(args: &Args) -> anyhow::Result<()> {
+    let dir = tempfile::Builder::new().prefix("quorate-soak-").tempdir()?.keep();
+    println!("the logs are in {}", dir.display());
+    let upstream = Upstream::start(&dir.join("repositories"))?;
+    let mut network = Network::start(&dir, &upstream, &releases::packages()).await?;
+    let (began, span, count, publisher) = (Instant::now(), Duration::from_mins(args.minutes), args.releases, upstream.clone());
+    let publishing = std::thread::spawn(move || releases::publish(&publisher, count, span));
+    let (mut faults, mut fault_count) = (FIRST_FAULTS.into_iter().chain(FAULTS.into_iter().cycle()), 0);
+    let mut memory = Vec::new();
+    while !publishing.is_finished() {
+        let next = Instant::now() + FAULT_EVERY;
+        let fault = faults.next().unwrap_or(Fault::BusyForge);
+        let sizes = MEASURED.map(|name| network.memory_kib(name));
+        println!("{:>5} s  {sizes:?} KiB  {fault:?}", began.elapsed().as_secs());
+        memory.push(sizes);
+        cause(fault, &mut network, &upstream).await?;
+        fault_count += 1;
+        network.supervise(next).await?;
+    }
+    let mut open = publishing.join().map_err(|_| anyhow::anyhow!("the publisher has panicked"))??;
+    let (lasted, hijacked, mut progress) = (began.elapsed(), open.iter().filter(|release| release.is_hijacked).count(), Instant::now());
+    let mut logged = 0;
+    while !open.is_empty() {
+        network.supervise(Instant::now() + Duration::from_secs(10)).await?;
+        // A job that met a fault waits behind all newer ones, so the oldest release may be the last to get its verdict.
+        let (has_settled, size) = (releases::settle(&network, &mut open).await?, network.log_size()?);
+        if has_settled {
+            println!("{:>5} s  waiting for the verdicts on the last {} releases", began.elapsed().as_secs(), open.len());
+        }
+        if has_settled || std::mem::replace(&mut logged, size) < size {
+            progress = Instant::now();
+        }
+        ensure!(progress.elapsed() < PATIENCE, "{} releases get no verdict, such as {:?}", open.len(), open.front());
+    }
+    println!(
+        "{count} releases, {hijacked} of them hijacked, in {} s, with {fault_count} faults; all had their right verdicts after {} s",
+        lasted.as_secs(),
+        began.elapsed().as_secs()
+    );
+    network.audit_log().await?;
+    for (column, name) in MEASURED.into_iter().enumerate() {
+        is_level(name, &memory.iter().map(|sizes| sizes[column]).collect::<Vec<_>>())?;
+    }
+    network.end().await
+}
+
+async fn cause(fault: Fault, network: &mut Network, upstream: &Upstream) -> anyhow::Result<()> {
+    match fault {
+        Fault::Kill(name) => network.kill(name).await,
+        Fault::FullDisk(name) => {
+            let ballast = network.fill_disk(name)?;
+            network.supervise(Instant::now() + FAULT_LASTS).await?;
+            Ok(std::fs::remove_file(ballast)?)
+        }
+        Fault::BusyForge => {
+            let upstream = upstream.clone();
+            Ok(tokio::task::spawn_blocking(move || upstream.while_busy(|| std::thread::sleep(FAULT_LASTS))).await?)
+        }
+    }
+}
+
+fn is_level(name: &str, samples: &[Option<(u32, u64)>]) -> anyhow::Result<()> {
+    let quarter = samples.len() / 4;
+    let compared: Vec<_> = samples[quarter..].iter().flatten().collect();
+    ensure!(quarter > FIRST_FAULTS.len(), "the run is too short to judge memory");
+    ensure!(
+        compared.len() == samples.len() - quarter && compared.iter().all(|(pid, _)| *pid == compared[0].0),
+        "{name} has ended by itself"
+    );
+    let mean = |samples: &[&(u32, u64)]| samples.iter().map(|(_, kib)| kib).sum::<u64>() / samples.len() as u64;
+    let (early, late) = (mean(&compared[..quarter]), mean(&compared[compared.len() - quarter..]));
+    println!("{name}: {} MiB in the second quarter, {} MiB in the last", early / 1024, late / 1024);
+    ensure!(late * 100 <= early * (100 + GROWTH_MAX), "the memory of {name} has grown by more than {GROWTH_MAX} %");
+    Ok(())
+}
