@@ -6,6 +6,8 @@ pub mod accounts;
 pub mod example;
 pub mod programs;
 pub mod rebuilders;
+pub mod services;
+pub mod wire;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
