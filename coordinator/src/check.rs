@@ -56,10 +56,7 @@ pub fn check(paths: &Paths) -> anyhow::Result<Report> {
         published.root
     );
 
-    let committed = match inspection.committed_note()? {
-        Some(note) => *Checkpoint::open(&note, &key).context("opening the checkpoint in the index")?.head(),
-        None => TreeHead::empty(),
-    };
+    let committed = inspection.committed()?;
     let stages = inspection.stages()?;
     for (start, root, leaves) in &stages {
         if start + leaves.len() as u64 <= tree.size() {

@@ -20,6 +20,8 @@ use serde::Deserialize;
 use crate::alerts::filter::Filter;
 pub use crate::alerts::receivers::Template;
 use crate::store::files::{Paths, write_new};
+pub use crate::store::shared::{BucketSection, SharedSection};
+use crate::store::state::State;
 
 /// Key files. Version 1 is the seed in hex and has no marker; a later one has to begin with a line such as `quorate-key/2`.
 const KEY: Format = Format { name: "quorate-key", version: 1 };
@@ -42,6 +44,8 @@ pub struct Config {
     pub statement_key_file: Option<PathBuf>,
     /// The name and key of the log.
     pub log: LogConfig,
+    /// PostgreSQL and a bucket, which several front ends share. Without this section the log is in the data folder.
+    pub shared: Option<SharedSection>,
     /// Witnesses that cosign checkpoints. Without this section checkpoints are published at once.
     pub witnesses: Option<WitnessSection>,
     /// The mesh. Without this section results come over gRPC only.
@@ -250,7 +254,10 @@ impl Config {
         let paths = [&mut config.data_dir, &mut config.policy, &mut config.log.key_file];
         let witnesses = config.witnesses.as_mut().map(|witnesses| &mut witnesses.policy);
         let tls = config.tls.iter_mut().flat_map(|tls| [&mut tls.certificate_file, &mut tls.key_file]);
-        let alerts = config.alerts.paths().chain(tls);
+        let shared = config.shared.iter_mut().flat_map(|SharedSection { postgres, bucket }| {
+            postgres.paths().chain(&mut bucket.secret_key_file).chain(&mut bucket.authority_file)
+        });
+        let alerts = config.alerts.paths().chain(tls).chain(shared);
         for relative in paths.into_iter().chain(config.statement_key_file.as_mut()).chain(mesh_key).chain(witnesses).chain(alerts) {
             *relative = folder.join(at_home(relative));
         }
@@ -258,6 +265,15 @@ impl Config {
             MeshSection::addresses(list)?;
         }
         Ok(config)
+    }
+
+    /// What is kept beside the log.
+    pub(crate) fn state(&self) -> anyhow::Result<State> {
+        if let Some(shared) = &self.shared {
+            return Ok(shared.state()?);
+        }
+        crate::store::writer::refuse_shared(&Paths::new(&self.data_dir))?;
+        Ok(State::Files(self.data_dir.clone()))
     }
 
     /// Reads the files of `[tls]`.
@@ -292,7 +308,22 @@ pub fn load_key(path: &Path) -> Result<SecretKey, ConfigError> {
     if mode & 0o077 != 0 {
         return Err(ConfigError::KeyMode { path: path.to_path_buf(), mode });
     }
-    let text = fs::read_to_string(path).map_err(failed)?;
+    read_key(&fs::read_to_string(path).map_err(failed)?, path)
+}
+
+/// Reads a key that is kept beside the log. It is made at its first use.
+pub(crate) fn kept_key(state: &State, name: &str) -> Result<SecretKey, ConfigError> {
+    let (path, mut seed) = (state.place(name), [0; 32]);
+    getrandom::fill(&mut seed).map_err(ConfigError::Random)?;
+    let held = state.get_or_put(name, format!("{}\n", HEXLOWER.encode(&seed)).into_bytes());
+    let held = held.map_err(|source| ConfigError::File { path: path.clone(), source })?;
+    match state {
+        State::Files(_) => load_key(&path),
+        State::Table(_) => read_key(&String::from_utf8_lossy(&held), &path),
+    }
+}
+
+fn read_key(text: &str, path: &Path) -> Result<SecretKey, ConfigError> {
     if let Err(source @ FormatError::Newer { .. }) = KEY.read(text.lines().next().unwrap_or_default()) {
         return Err(ConfigError::KeyFormat { path: path.to_path_buf(), source });
     }

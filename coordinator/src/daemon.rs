@@ -16,23 +16,26 @@ use serde::Serialize;
 use tokio::net::TcpListener;
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
-use tokio::task::JoinHandle;
+use tokio::task::{JoinHandle, JoinSet};
 
 use crate::alerts::receivers::Receivers;
-use crate::config::{Config, MeshSection, load_key, make_key};
+use crate::config::{Config, MeshSection, SharedSection, load_key, make_key};
 use crate::door::Door;
 use crate::drill::{self, Desk};
-use crate::ingest::{Ingest, Watchers};
+use crate::ingest::inbox::Inbox;
+use crate::ingest::{Ingest, Watchers, resume_tally};
 use crate::joining::Joining;
 use crate::lobby;
 use crate::mesh::{MeshStore, tell_checkpoints};
 use crate::metrics::Metrics;
 use crate::old_copy::{Elsewhere, OldCopy, Others};
-use crate::removal;
+use crate::policy::InForce;
 use crate::serve::router;
 use crate::site::{App, Limits, Site};
 use crate::store::files::{Paths, Publication, write_new};
 use crate::store::leaf::POLICY_LEAF_BYTES_MAX;
+use crate::store::shared::Shared;
+use crate::store::state::State;
 use crate::store::{LogKey, StoreError, Writer};
 use crate::untallied::Untallied;
 use crate::verdicts::Tallier;
@@ -63,19 +66,18 @@ pub struct Parts {
 impl Parts {
     /// The log's key and origin. Refuses those that contradict the data folder or the witnesses.
     fn key(&self) -> anyhow::Result<LogKey> {
-        let signer = Signer::from_seed(self.origin.parse().context("reading the log's origin as a key name")?, &self.log_key.seed());
+        let key = key_of(&self.origin, &self.log_key, &self.data_dir)?;
         if let Some(witnesses) = &self.witnesses {
-            witnesses.check(signer.verifier()).context("reading the witnesses")?;
+            witnesses.check(key.signer.verifier()).context("reading the witnesses")?;
         }
-        check_vkey(&Paths::new(&self.data_dir).vkey(), &signer.verifier().to_string())?;
-        Ok(LogKey { origin: self.origin.parse().context("reading the log's origin")?, signer })
+        Ok(key)
     }
 }
 
 /// A policy with its exact bytes, which the log keeps.
 pub struct PolicyText {
     bytes: Vec<u8>,
-    policy: Policy,
+    pub(crate) policy: Policy,
 }
 
 impl PolicyText {
@@ -97,6 +99,8 @@ pub struct Core {
     untallied: Arc<Untallied>,
     tally: std::thread::JoinHandle<()>,
     cosigning: Option<Cosigning>,
+    /// Answers other front ends, until it is dropped.
+    inbox: JoinSet<()>,
     /// Whether the log was empty at this start.
     is_new: bool,
     /// The newest checkpoint that others have.
@@ -128,21 +132,34 @@ impl Drop for Announced {
 impl Core {
     /// Opens the store, and starts the writer and the tally. Blocks, and needs a tokio runtime around it.
     pub fn start(parts: Parts) -> anyhow::Result<Self> {
-        let (core, go) = Self::open(parts, false)?;
+        let (core, go) = Self::open(parts, None, false)?;
+        begin_writing(&core.app, go);
+        Ok(core)
+    }
+
+    /// The same on a shared store. It sequences once the lease is free, if its policy is the one in force there.
+    pub fn start_shared(parts: Parts, section: &SharedSection) -> anyhow::Result<Self> {
+        let shared = Shared::open(section)?;
+        shared.state().get_or_put(crate::store::state::POLICY, parts.policy.bytes.clone())?;
+        let (core, go) = Self::open(parts, Some(shared), false)?;
         begin_writing(&core.app, go);
         Ok(core)
     }
 
     /// The same, but the writer waits for [`Go`]. So does a new policy, if peers or mirrors (`may_be_old`) or
     /// witnesses may have seen more of the log.
-    fn open(parts: Parts, may_be_old: bool) -> anyhow::Result<(Self, Go)> {
+    fn open(parts: Parts, shared: Option<Arc<Shared>>, may_be_old: bool) -> anyhow::Result<(Self, Go)> {
         let key = parts.key()?;
         let vkey = key.signer.verifier().to_string();
         let PolicyText { bytes: policy_bytes, policy } = parts.policy;
         let policy = Arc::new(policy);
         let publication = if parts.witnesses.is_some() { Publication::Witnessed } else { Publication::AtOnce };
         let paths = Paths::new(&parts.data_dir).publishing(publication);
-        let (mut writer, rung) = Writer::open(paths, key).context("opening the store")?;
+        let opened = match &shared {
+            Some(shared) => Writer::open_shared(paths, key, shared).map(|writer| (writer, "shared".to_owned())),
+            None => Writer::open(paths, key).map(|(writer, rung)| (writer, rung.to_string())),
+        };
+        let (mut writer, rung) = opened.context("opening the store")?;
         let held = writer.store().log().published().head.size;
         tracing::info!(index = %rung, size = held, "the store is open");
         let elsewhere = Arc::new(Elsewhere::check(writer.store().paths(), &vkey.parse().context("reading the log's own key")?, held)?);
@@ -154,22 +171,15 @@ impl Core {
         if !writer.store().paths().vkey().exists() {
             write_new(&writer.store().paths().vkey(), &format!("{vkey}\n"), 0o644).context("writing the log's verifier key")?;
         }
-        if !may_be_old && (held == 0 || parts.witnesses.is_none()) {
-            writer.put_in_force(&policy_bytes).context("logging the policy")?;
-        }
-        let adopted = writer.adopt_blobs().context("indexing evidence")?;
         let untallied = Arc::new(Untallied::default());
-        let open = writer.untallied(policy.digest()).context("looking for results without a verdict")?;
-        tracing::info!(adopted, untallied = open.len(), "continuing with unindexed evidence and untallied slots");
-        untallied.mark(open);
-        for (slot, until) in writer.store().open_commitments().context("looking for commitments that wait")? {
-            untallied.later(slot, until);
-        }
-        for (slot, until) in writer.store().grace_times().context("looking for grace times that end")? {
-            untallied.later(slot, until);
-        }
-        for (slot, until) in writer.store().vouched_slots().context("looking for vouches that end")? {
-            untallied.later(slot, until);
+        // A front end does this when it takes over.
+        if shared.is_none() {
+            if !may_be_old && (held == 0 || parts.witnesses.is_none()) {
+                writer.put_in_force(&policy_bytes).context("logging the policy")?;
+            }
+            let adopted = writer.adopt_blobs().context("indexing evidence")?;
+            let open = resume_tally(&writer, &untallied, policy.digest()).context("looking for results without a verdict")?;
+            tracing::info!(adopted, untallied = open, "continuing with unindexed evidence and untallied slots");
         }
 
         let mut registry = Registry::default();
@@ -187,6 +197,11 @@ impl Core {
         let id = format!("urn:quorate:coordinator:{}", parts.origin);
         let tallier = Tallier { policy: Arc::clone(&policy), key: parts.statement_key, id: id.clone() };
         let tally = tallier.start(ingest.clone(), Arc::clone(&untallied)).context("starting the tally")?;
+        let mut inbox = JoinSet::new();
+        if let Some(shared) = shared {
+            let log = (parts.log_key.node_id(), parts.origin.clone());
+            inbox.spawn(Inbox { ingest: ingest.clone(), policy: Arc::clone(&policy), log }.serve(shared));
+        }
         let site = Site {
             ingest,
             views,
@@ -204,12 +219,12 @@ impl Core {
             request_timeout: parts.request_timeout,
             limits: Limits::default(),
         };
-        Ok((Self { app: Arc::new(site), ended, untallied, tally, cosigning, is_new: held == 0, elsewhere }, go))
+        Ok((Self { app: Arc::new(site), ended, untallied, tally, cosigning, inbox, is_new: held == 0, elsewhere }, go))
     }
 
     /// Stops the tally, and then the writer, which ends when the last handle of the app is dropped. Blocks.
     pub fn stop(self) {
-        drop(self.cosigning);
+        drop((self.cosigning, self.inbox));
         self.untallied.stop();
         drop(self.app);
         // A tally that panicked has printed its message already.
@@ -225,6 +240,8 @@ pub enum Ended {
     Told,
     /// An operator has joined or was removed. The coordinator must be started again, with the new policy.
     PolicyChanged,
+    /// Another front end has taken over. This one must be started again, to follow it.
+    Deposed,
 }
 
 /// When a coordinator begins to sign.
@@ -246,18 +263,34 @@ pub async fn run_with(config: Config, first: FirstSignature) -> anyhow::Result<E
     let _traces = quorate_traces::start("quorate-coordinator");
     // Before the policy is read, so that no later request is lost. Usually there is none.
     let _ = std::fs::remove_file(Paths::new(&config.data_dir).reload());
-    if let Some(policy) = lobby::with_anybody(&config.policy) {
+    let shared = config.shared.as_ref().map(Shared::open).transpose().context("opening the shared store")?;
+    let in_force = InForce::of(&config, shared.as_ref().map_or_else(|| State::Files(config.data_dir.clone()), |shared| shared.state()));
+    let loading = format!("loading policy `{}`", in_force.place().display());
+    let policy = in_force.read().context(loading.clone())?;
+    in_force.note_other_file(&policy);
+    if let Some(anybody) = lobby::with_anybody(&policy) {
         // Checked before anybody joins: an invitation is used up, and its node waits for the next run.
-        let key = parts_of(&config, policy)?.key()?;
-        return lobby::run(&config, &key.signer.verifier().to_string()).await;
+        let key = parts_of(&config, anybody)?.key()?;
+        return lobby::run(&config, &key.signer.verifier().to_string(), in_force, policy).await;
     }
-    let policy = std::fs::read(&config.policy).map_err(anyhow::Error::from).and_then(PolicyText::parse);
-    let parts = parts_of(&config, policy.with_context(|| format!("loading policy `{}`", config.policy.display()))?)?;
+    let parts = parts_of(&config, PolicyText::parse(policy).context(loading)?)?;
+    serve(config, first, parts, shared, in_force).await
+}
+
+/// Runs a coordinator whose policy has operators.
+async fn serve(
+    config: Config,
+    first: FirstSignature,
+    parts: Parts,
+    shared: Option<Arc<Shared>>,
+    in_force: InForce,
+) -> anyhow::Result<Ended> {
+    let policy = parts.policy.bytes.clone();
     let (paths, tls) = (Paths::new(&parts.data_dir), config.load_tls()?);
     let (log_key, witnesses) = (SecretKey::from_seed(&parts.log_key.seed()), parts.witnesses.clone());
     let has_peers = config.mesh.as_ref().is_some_and(|mesh| !mesh.bootstrap.is_empty() || paths.peers().exists());
     let may_be_old = first == FirstSignature::Confirmed && (has_peers || !config.log.mirrors.is_empty());
-    let (core, go) = tokio::task::spawn_blocking(move || Core::open(parts, may_be_old)).await??;
+    let (core, go) = tokio::task::spawn_blocking(move || Core::open(parts, shared, may_be_old)).await??;
     // Before the writer begins: a new receiver gets every verdict from now on.
     let receivers = Receivers::start(&config, &core.app).context("setting up the receivers of alerts")?;
     let mesh = match &config.mesh {
@@ -272,7 +305,7 @@ pub async fn run_with(config: Config, first: FirstSignature) -> anyhow::Result<E
     // Before the announcement: whoever reads it may stop the process at once, and a signal that is not caught yet would kill it.
     let told_to_stop = stop_signal()?;
     let listening = addresses(mesh.as_ref().map(|(mesh, _)| mesh)).await?;
-    let (joining, policy_changed) = Joining::new(&config, &listening);
+    let (joining, policy_changed) = Joining::with(in_force.clone(), &config, &listening);
     // This is the only place that sets it.
     let _ = core.app.joining.set(Arc::new(joining));
     let ready = Ready { http: config.url_of(address), mesh: listening, vkey: &core.app.vkey, pid: std::process::id() };
@@ -284,9 +317,9 @@ pub async fn run_with(config: Config, first: FirstSignature) -> anyhow::Result<E
     }
     let announced = announce(&paths, &ready)?;
     // Last: a writer that has begun cannot end in good order if a later step of the start fails.
-    let mut comparing = tokio::spawn(write_until_reload(Arc::clone(&core.app), others, Arc::clone(&core.elsewhere), go));
+    let mut comparing = tokio::spawn(write_until(in_force.changed(policy), Arc::clone(&core.app), others, Arc::clone(&core.elsewhere), go));
 
-    let Core { app, mut ended, untallied, tally, cosigning, elsewhere, .. } = core;
+    let Core { app, mut ended, untallied, tally, cosigning, inbox, elsewhere, .. } = core;
     let (stop, stopped) = oneshot::channel::<()>();
     let limits = quorate_listen::Limits { connections_max: config.limits.connections_max, ..Default::default() };
     let serving = quorate_listen::serve_with(tls, listener, router(&app), limits, async { drop(stopped.await) });
@@ -311,7 +344,7 @@ pub async fn run_with(config: Config, first: FirstSignature) -> anyhow::Result<E
     if tokio::time::timeout(GRACE, &mut serving).await.is_err() {
         serving.abort();
     }
-    drop(cosigning);
+    drop((cosigning, inbox));
     drills.stop().await;
     drop(app);
     let _ = tokio::task::spawn_blocking(move || tally.join()).await;
@@ -333,6 +366,8 @@ enum End {
 impl End {
     fn outcome(self) -> anyhow::Result<Ended> {
         match self {
+            Self::Writer(Some(StoreError::Deposed)) => Ok(Ended::Deposed),
+            Self::Writer(Some(error @ StoreError::Elsewhere(_))) => Err(error.into()),
             Self::Writer(Some(error)) => Err(error).context("the store failed: start the coordinator again, which recovers it"),
             Self::Writer(None) => {
                 anyhow::bail!("the writer stopped unexpectedly: start the coordinator again, and report this with its log")
@@ -356,15 +391,14 @@ async fn others(config: &Config, core: &Core, mesh: Option<&Mesh>, witnesses: Op
     Ok(Others { peers, witnesses, mirrors: config.log.mirrors.clone(), log, store })
 }
 
-/// Lets the writer begin once the others have answered. Ends when the policy is to be read again.
-async fn write_until_reload(app: App, others: Option<Others>, elsewhere: Arc<Elsewhere>, go: Go) {
+/// Lets the writer begin once the others have answered. Ends with `reload`.
+async fn write_until(reload: impl Future<Output = ()>, app: App, others: Option<Others>, elsewhere: Arc<Elsewhere>, go: Go) {
     if let Some(others) = others {
         others.confirm(&elsewhere).await;
     }
     begin_writing(&app, go);
-    let paths = app.store().paths().clone();
     drop(app);
-    removal::requested(&paths).await;
+    reload.await;
 }
 
 fn begin_writing(app: &App, go: Go) {
@@ -386,6 +420,17 @@ fn check_vkey(path: &Path, vkey: &str) -> anyhow::Result<()> {
         // Folders of the first releases may lack the file.
         Ok(_) | Err(_) => Ok(()),
     }
+}
+
+/// The log's key and origin, for a command.
+pub(crate) fn log_key(config: &Config) -> anyhow::Result<LogKey> {
+    key_of(&config.log.origin, &load_key(&config.log.key_file).context("loading the log's key")?, &config.data_dir)
+}
+
+fn key_of(origin: &str, key: &SecretKey, data_dir: &Path) -> anyhow::Result<LogKey> {
+    let signer = Signer::from_seed(origin.parse().context("reading the log's origin as a key name")?, &key.seed());
+    check_vkey(&Paths::new(data_dir).vkey(), &signer.verifier().to_string())?;
+    Ok(LogKey { origin: origin.parse().context("reading the log's origin")?, signer })
 }
 
 fn parts_of(config: &Config, policy: PolicyText) -> anyhow::Result<Parts> {

@@ -3,6 +3,8 @@
 //! Callers hold an [`Ingest`] handle. It verifies items on all cores and sends them to the writer, the one thread that owns
 //! the [`Writer`]. [`writing`] decides what goes into one batch, and what happens when the store fails.
 
+mod following;
+pub(crate) mod inbox;
 mod request;
 mod under_way;
 mod writing;
@@ -26,6 +28,7 @@ use writing::{Actor, refuse_blob};
 
 pub(crate) use request::Round;
 pub use writing::Watchers;
+pub(crate) use writing::resume_tally;
 
 /// Number of items that are verified and sent to the writer together. Writing this many takes about as long as verifying them,
 /// so both go on side by side.

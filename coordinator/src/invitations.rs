@@ -1,22 +1,18 @@
-//! Invitations in the data folder: one file for each, named for the digest of its secret.
+//! Invitations, each kept beside the log under the digest of its secret.
 //!
-//! A file is written once when the invitation is made, and once more when it is used. So `invite` works while the coordinator runs,
+//! One is written once when the invitation is made, and once more when it is used. So `invite` works while the coordinator runs,
 //! and before. [`crate::joining`] decides what an invitation opens.
 
 pub mod command;
 
-use std::fs;
 use std::io;
-use std::os::unix::fs::DirBuilderExt as _;
-use std::path::PathBuf;
 
-use quorate_durable::found;
 use quorate_proto::format::{Format, FormatError};
 use quorate_proto::invitation::Token;
 use quorate_proto::{OperatorId, Timestamp};
 use serde::{Deserialize, Serialize};
 
-use crate::store::files::{Paths, adopt, rewrite, write_new};
+use crate::store::state::State;
 
 const FORMAT: Format = Format { name: "quorate-invitation", version: 1 };
 
@@ -39,46 +35,42 @@ struct Kept {
     terms: Terms,
 }
 
-/// The file of an invitation.
+/// An invitation as it was read.
 #[derive(Debug)]
 pub(crate) struct Invited {
-    path: PathBuf,
+    name: String,
+    bytes: Vec<u8>,
     pub(crate) terms: Terms,
 }
 
 /// Keeps a new invitation.
-pub(crate) fn keep(paths: &Paths, token: &Token, terms: Terms) -> io::Result<()> {
-    let (folder, path) = (paths.invitations(), path_of(paths, token));
-    match fs::DirBuilder::new().mode(0o700).create(&folder) {
-        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
-        made => made.and_then(|()| adopt(&folder))?,
-    }
-    write_new(&path, &encode(terms)?, 0o600)
+pub(crate) fn keep(state: &State, token: &Token, terms: Terms) -> io::Result<()> {
+    state.put(&name_of(token), encode(terms)?.as_bytes())
 }
 
 impl Invited {
     /// Finds an invitation by its secret.
-    pub(crate) fn find(paths: &Paths, token: &Token) -> io::Result<Option<Self>> {
-        let path = path_of(paths, token);
-        let Some(bytes) = found(fs::read(&path))? else { return Ok(None) };
+    pub(crate) fn find(state: &State, token: &Token) -> io::Result<Option<Self>> {
+        let name = name_of(token);
+        let Some(bytes) = state.get(&name)? else { return Ok(None) };
         if let Err(newer @ FormatError::Newer { .. }) = FORMAT.read_json(&bytes, "format") {
             return Err(io::Error::other(newer));
         }
         let Kept { terms, .. } = serde_json::from_slice(&bytes).map_err(io::Error::other)?;
-        Ok(Some(Self { path, terms }))
+        Ok(Some(Self { name, bytes, terms }))
     }
 
-    /// Records durably who has used it.
-    pub(crate) fn use_up(self, operator: OperatorId) -> io::Result<()> {
-        if self.terms.used_by == Some(operator) {
-            return Ok(());
-        }
-        rewrite(&self.path, encode(Terms { used_by: Some(operator), ..self.terms })?.as_bytes())
+    /// Records durably who has used it. Returns false if somebody else was faster.
+    pub(crate) fn use_up(&self, state: &State, operator: OperatorId) -> io::Result<bool> {
+        let used = encode(Terms { used_by: Some(operator), ..self.terms.clone() })?.into_bytes();
+        Ok(self.terms.used_by == Some(operator)
+            || state.swap(&self.name, Some(&self.bytes), &used)?
+            || state.get(&self.name)? == Some(used))
     }
 }
 
-fn path_of(paths: &Paths, token: &Token) -> PathBuf {
-    paths.invitations().join(token.digest().to_hex()).with_extension("json")
+fn name_of(token: &Token) -> String {
+    format!("invitations/{}.json", token.digest().to_hex())
 }
 
 fn encode(terms: Terms) -> io::Result<String> {

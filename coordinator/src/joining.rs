@@ -4,12 +4,9 @@
 //! is read at the start. In scope: who may join, and the new text. Out of scope: how requests arrive ([`crate::serve`]).
 
 use std::collections::BTreeSet;
-use std::fs;
 use std::io;
-use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
-use quorate_durable::Flush;
 use quorate_proto::invitation::{Join, JoinError, Joined, enrolment};
 use quorate_proto::{OperatorId, Timestamp};
 use quorate_tally::Policy;
@@ -18,13 +15,13 @@ use tokio::sync::oneshot;
 use crate::config::{Config, MeshSection};
 use crate::daemon::PolicyText;
 use crate::invitations::{Invited, Terms};
-use crate::store::files::{Paths, successor};
+use crate::policy::InForce;
+use crate::store::state::State;
 
 /// Adds operators to the policy.
 #[derive(Debug)]
 pub struct Joining {
-    paths: Paths,
-    policy: PathBuf,
+    policy: InForce,
     /// Addresses for the mesh of the new operator's node.
     mesh: Vec<String>,
     /// Ends this run of the coordinator. It is gone once the policy has changed, and the next run answers the next request.
@@ -69,15 +66,19 @@ pub enum Refusal {
 }
 
 impl Joining {
-    /// `listening` are the addresses of the mesh. The receiver resolves when the policy file has changed.
+    /// For a coordinator with its log in the data folder. `listening` are the addresses of the mesh. The receiver resolves when the
+    /// policy has changed.
     pub fn new(config: &Config, listening: &[String]) -> (Self, oneshot::Receiver<()>) {
+        Self::with(InForce::of(config, State::Files(config.data_dir.clone())), config, listening)
+    }
+
+    pub(crate) fn with(policy: InForce, config: &Config, listening: &[String]) -> (Self, oneshot::Receiver<()>) {
         let (changed, told) = oneshot::channel();
         let mut mesh = config.mesh.as_ref().map_or_else(Vec::new, |section| for_others(section, listening));
         // The name stays valid when the machine moves, and is right behind NAT too.
         let named: BTreeSet<_> = host_name(config).iter().flat_map(|host| listening.iter().filter_map(move |at| named(host, at))).collect();
         mesh.extend(named);
-        let (paths, policy) = (Paths::new(&config.data_dir), config.policy.clone());
-        (Self { paths, policy, mesh, changed: Mutex::new(Some(changed)) }, told)
+        (Self { policy, mesh, changed: Mutex::new(Some(changed)) }, told)
     }
 
     /// Answers a request, the bytes of a signed [`Join`]. Blocks.
@@ -89,33 +90,36 @@ impl Joining {
         if changed.is_none() {
             return Ok(None);
         }
-        let invited = Invited::find(&self.paths, &join.token)?.ok_or(Refusal::Unknown)?;
+        let state = &self.policy.state;
+        let invited = Invited::find(state, &join.token)?.ok_or(Refusal::Unknown)?;
         let by_hand = |reason| Refusal::ByHand { lines: enrolment(&join.name, join.operator), reason };
-        let _turn = turn(&self.policy).map_err(|error| by_hand(error.into()))?;
-        let policy = fs::read_to_string(&self.policy).map_err(|error| by_hand(error.into()))?;
-        let standing = standing(&policy, &join);
-        admit(&invited.terms, &join, matches!(standing, Ok(Standing::Enrolled)), now)?;
-        if standing? == Standing::Enrolled {
-            invited.use_up(join.operator)?;
-            return Ok(Some(Joined { policy, mesh: self.mesh.clone() }));
+        // Others may change the policy at the same time.
+        loop {
+            let policy =
+                self.policy.read().map_err(anyhow::Error::from).and_then(|bytes| Ok(String::from_utf8(bytes)?)).map_err(by_hand)?;
+            let standing = standing(&policy, &join);
+            admit(&invited.terms, &join, matches!(standing, Ok(Standing::Enrolled)), now)?;
+            if standing? == Standing::Enrolled {
+                return invited
+                    .use_up(state, join.operator)?
+                    .then(|| Some(Joined { policy, mesh: self.mesh.clone() }))
+                    .ok_or(Refusal::Used);
+            }
+            let (longer, mut is_used) = (with_operator(&policy, &join, now).map_err(by_hand)?, false);
+            // A crash after this costs the invitation. In the other order, it could let a second operator in.
+            let use_up = || invited.use_up(state, join.operator).inspect(|is_own| is_used = !is_own);
+            if self.policy.replace(policy.as_bytes(), longer.as_bytes(), use_up).map_err(|error| by_hand(error.into()))? {
+                break;
+            }
+            if is_used {
+                return Err(Refusal::Used);
+            }
         }
-        let policy = with_operator(&policy, &join, now).map_err(by_hand)?;
-        let (draft, path) = successor(&self.policy, policy.as_bytes()).map_err(|error| by_hand(error.into()))?;
-        draft.file().sync_all().map_err(|error| by_hand(error.into()))?;
-        // A crash from here on costs the invitation. In the other order, it could let a second operator in.
-        invited.use_up(join.operator)?;
-        draft.replace(&path, Flush::ContentAndName).map_err(|error| by_hand(error.into()))?;
         tracing::info!(name = join.name, operator = %join.operator, "an operator has joined; `quorate-coordinator remove` undoes that");
         // Fails only if the coordinator is stopping anyway.
         let _ = changed.take().map(|changed| changed.send(()));
         Ok(None)
     }
-}
-
-/// Waits until no other process changes a file in the folder of this one. The turn ends with the value.
-pub(crate) fn turn(file: &Path) -> io::Result<fs::File> {
-    let folder = fs::File::open(quorate_durable::parent(file))?;
-    folder.lock().map(|()| folder)
 }
 
 /// The host in the coordinator's address, if it is a name.

@@ -7,7 +7,7 @@
 //!
 //! Read the modules in the order of the data: [`door`], [`ingest`], [`store`], [`untallied`], [`verdicts`], [`witnesses`],
 //! [`views`], [`site`], [`serve`], [`dashboard`], [`mesh`]. Then [`config`], [`metrics`] and the commands: [`daemon`], [`setup`],
-//! [`drill`] and [`check`]. [`old_copy`] stops a coordinator that was restored from an old backup. New operators come through
+//! [`drill`], [`policy`], [`moving`] and [`check`]. [`old_copy`] stops a coordinator that was restored from an old backup. New operators come through
 //! [`invitations`], [`joining`] and, while there is no policy yet, the [`lobby`].
 
 pub mod door;
@@ -35,8 +35,10 @@ pub mod invitations;
 pub mod joining;
 mod lobby;
 pub mod metrics;
+pub mod moving;
 pub mod old_copy;
 mod outbound;
+pub mod policy;
 pub mod removal;
 pub mod setup;
 pub mod watch_list;

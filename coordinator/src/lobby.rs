@@ -3,8 +3,6 @@
 //! Such a policy is not valid, so there is nothing to count. Only invitations are answered. When somebody has joined, the coordinator
 //! starts again with a policy.
 
-use std::fs;
-use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -19,13 +17,14 @@ use tokio::net::TcpListener;
 use crate::config::Config;
 use crate::daemon::{Ended, PolicyText, Ready, announce, stop_signal};
 use crate::joining::Joining;
+use crate::policy::InForce;
 use crate::serve::{answer_join, limit};
 use crate::site::ApiError;
 use crate::store::files::Paths;
 
 /// A policy with a made-up operator, if it has none and lacks nothing else.
-pub(crate) fn with_anybody(policy: &Path) -> Option<PolicyText> {
-    let text = fs::read_to_string(policy).ok()?;
+pub(crate) fn with_anybody(policy: &[u8]) -> Option<PolicyText> {
+    let text = str::from_utf8(policy).ok()?;
     let has_none = text.parse::<toml::Table>().is_ok_and(|keys| !keys.contains_key("operator"));
     let anybody = SecretKey::from_seed(&[0; 32]).operator_id();
     let longer = format!("{text}\n[[operator]]\nname = \"anybody\"\nkey = \"{anybody}\"\n");
@@ -33,19 +32,21 @@ pub(crate) fn with_anybody(policy: &Path) -> Option<PolicyText> {
 }
 
 /// Answers invitations until somebody has joined. `vkey` is the log's public key.
-pub(crate) async fn run(config: &Config, vkey: &str) -> anyhow::Result<Ended> {
+pub(crate) async fn run(config: &Config, vkey: &str, in_force: InForce, policy: Vec<u8>) -> anyhow::Result<Ended> {
     let told_to_stop = stop_signal()?;
     let tls = config.load_tls()?;
     let listener = TcpListener::bind(config.listen).await.with_context(|| format!("listening on {}", config.listen))?;
     let http = config.url_of(listener.local_addr().context("reading the listening address")?);
-    let (joining, changed) = Joining::new(config, &[]);
+    let (joining, changed) = Joining::with(in_force.clone(), config, &[]);
     let paths = Paths::new(&config.data_dir);
+    std::fs::create_dir_all(paths.root()).context("making the data folder")?;
     let _announced = announce(&paths, &Ready { http, mesh: Vec::new(), vkey, pid: std::process::id() })?;
     tracing::info!("the policy has no operator yet: `quorate-coordinator invite` prints an invitation for the first one");
     let mut ended = Ended::Told;
     let stop = async {
         tokio::select! {
             Ok(()) = changed => ended = Ended::PolicyChanged,
+            () = in_force.changed(policy) => ended = Ended::PolicyChanged,
             () = told_to_stop => {}
         }
     };

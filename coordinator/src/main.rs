@@ -14,7 +14,7 @@ use quorate_coordinator::drill;
 use quorate_coordinator::invitations;
 use quorate_coordinator::old_copy::OldCopy;
 use quorate_coordinator::store::files::Paths;
-use quorate_coordinator::{removal, setup, watch_list};
+use quorate_coordinator::{moving, policy, removal, setup, watch_list};
 
 #[cfg(feature = "jemalloc")]
 #[global_allocator]
@@ -66,6 +66,10 @@ enum Command {
     Remove(removal::Arguments),
     /// Changes the list of packages that the network's nodes rebuild. The coordinator may be running.
     Watch(watch_list::Arguments),
+    /// Prints the policy in force, or replaces it. The coordinator may be running.
+    Policy(policy::Arguments),
+    /// Moves the log between its data folder and a shared store. The coordinator must not run.
+    Move(moving::Arguments),
     /// Verifies a data folder: recomputes the log's root, and checks the index against the log.
     Check {
         /// The data folder of a coordinator that does not run.
@@ -121,11 +125,17 @@ fn dispatch(command: Command) -> anyhow::Result<()> {
             match tokio::runtime::Runtime::new().context("starting the runtime")?.block_on(run_with(config, first))? {
                 Ended::Told => Ok(()),
                 Ended::PolicyChanged => Err(start_again()).context("starting again with the new policy"),
+                Ended::Deposed => {
+                    tracing::warn!("another front end has taken over: starting again, to follow it");
+                    Err(start_again()).context("starting again")
+                }
             }
         }
         Command::Invite(arguments) => invitations::command::run(&arguments),
         Command::Remove(arguments) => removal::run(&arguments),
         Command::Watch(arguments) => watch_list::run(&arguments),
+        Command::Policy(arguments) => policy::run(&arguments),
+        Command::Move(arguments) => moving::run(&arguments),
         Command::Check { dir } => {
             let report = check(&Paths::new(&dir)).with_context(|| format!("checking `{}`", dir.display()))?;
             println!("{report}");

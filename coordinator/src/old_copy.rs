@@ -66,7 +66,7 @@ impl Elsewhere {
     pub(crate) fn compare(&self, note: &SignedNote, store: &Store) {
         let ours = store.log().published().head.size;
         let theirs = Checkpoint::parse(note.unverified_text()).map_or(0, |checkpoint| checkpoint.head().size);
-        if theirs <= ours {
+        if store.is_shorter_than(theirs) != Some(true) {
             return;
         }
         if let Err(error) = fs::write(&self.path, note.to_string()) {
@@ -154,6 +154,6 @@ impl Others {
             fs::read(&place).ok()?
         };
         let (theirs, ours) = (Checkpoint::open(&note, &self.log).ok()?.head().size, self.store.log().published().head.size);
-        Some(if theirs > ours { Err(OldCopy { who: format!("mirror `{mirror}`"), theirs, ours }) } else { Ok(()) })
+        Some(if self.store.is_shorter_than(theirs)? { Err(OldCopy { who: format!("mirror `{mirror}`"), theirs, ours }) } else { Ok(()) })
     }
 }

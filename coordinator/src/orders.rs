@@ -1,12 +1,9 @@
 //! Orders: people ask nodes to rebuild releases now. The coordinator keeps each order for the nodes that ask, until it ends.
 //!
-//! An order changes no verdict, so it is a file of its own and no entry of the log. `docs/spec/orders.md`.
+//! An order changes no verdict, so it is kept beside the log. `docs/spec/orders.md`.
 
 mod progress;
 
-use std::fs;
-use std::io;
-use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::SystemTime;
 
@@ -14,7 +11,6 @@ use axum::body::Bytes;
 use axum::extract::{DefaultBodyLimit, Path as Segment, State};
 use axum::routing::get;
 use axum::{Json, Router};
-use quorate_durable::found;
 use quorate_gossip::store::reason;
 use quorate_proto::order::{ORDER_BYTES_MAX, Order, OrderError, VerifiedOrder};
 use quorate_proto::{Digest, Timestamp};
@@ -23,7 +19,6 @@ use serde::Serialize;
 
 use crate::door::{Refused, TOO_MANY, UNHEARD};
 use crate::site::{ApiError, App, digest};
-use crate::store::files::write_new;
 use crate::store::{Store, StoreError};
 use progress::Progress;
 
@@ -126,9 +121,7 @@ fn keep(store: &Store, order: &VerifiedOrder, now: Timestamp) -> Result<Result<&
         let detail = format!("{OF_A_SIGNER_MAX} orders of this key are in force: wait until one ends");
         return Ok(Err(Refused { name: TOO_MANY, detail }));
     }
-    let (folder, envelope) = (folder(store), std::str::from_utf8(order.bytes()).expect("envelopes are JSON"));
-    fs::create_dir_all(&folder).and_then(|()| quorate_durable::sync_dir(store.paths().root())).map_err(failed)?;
-    write_new(&folder.join(order.digest().to_hex()).with_extension("json"), envelope, 0o644).map_err(failed)?;
+    store.state().put(&format!("orders/{}.json", order.digest().to_hex()), order.bytes()).map_err(failed)?;
     Ok(Ok("accepted"))
 }
 
@@ -148,31 +141,19 @@ fn lock() -> MutexGuard<'static, ()> {
 /// Reads all orders, and removes those that are damaged or have ended. The caller holds the lock.
 fn read(store: &Store, now: Timestamp) -> Result<Vec<VerifiedOrder>, StoreError> {
     let failed = |source| StoreError::Io { activity: "reading an order", source };
-    let Some(entries) = found(fs::read_dir(folder(store))).map_err(failed)? else { return Ok(Vec::new()) };
-    let mut orders = Vec::new();
-    for entry in entries {
-        let path = entry.map_err(failed)?.path();
-        // Other files are what a killed process has left.
-        if path.extension().is_some_and(|extension| extension == "json") {
-            orders.extend(read_one(&path, now).map_err(failed)?);
+    let (state, mut orders) = (store.state(), Vec::new());
+    for (name, bytes) in state.list("orders").map_err(failed)? {
+        match VerifiedOrder::verify(&bytes) {
+            Ok(order) if !order.has_ended(now) => orders.push(order),
+            ended => {
+                if let Err(error) = ended {
+                    tracing::warn!(path = %state.place(&name).display(), %error, "removing an order that cannot be read: its signer can send it again");
+                }
+                state.remove(&name).map_err(failed)?;
+            }
         }
     }
     Ok(orders)
-}
-
-fn read_one(path: &Path, now: Timestamp) -> io::Result<Option<VerifiedOrder>> {
-    match VerifiedOrder::verify(&fs::read(path)?) {
-        Ok(order) if !order.has_ended(now) => return Ok(Some(order)),
-        Ok(_) => {}
-        Err(error) => {
-            tracing::warn!(path = %path.display(), %error, "removing an order that cannot be read: its signer can send it again");
-        }
-    }
-    fs::remove_file(path).map(|()| None)
-}
-
-fn folder(store: &Store) -> PathBuf {
-    store.paths().root().join("orders")
 }
 
 fn now() -> Timestamp {

@@ -5,7 +5,7 @@
 //! Everything here blocks: async tasks call it through `spawn_blocking`.
 //!
 //! Reading order: [`files`], `formats`, `migrate`, [`stage`], [`leaf`], `log`, [`index`], [`rows`], [`batch`], [`writer`], `recover`,
-//! `read`, `blobs`.
+//! `read`, `blobs`, `state`. `shared` keeps the same in PostgreSQL and a bucket.
 
 pub mod batch;
 pub mod files;
@@ -32,6 +32,8 @@ mod policies;
 mod read;
 mod recover;
 mod search;
+pub(crate) mod shared;
+pub(crate) mod state;
 mod terms;
 
 #[cfg(test)]
@@ -68,14 +70,16 @@ pub use drills::KeepError;
 pub(crate) use drills::prepare as prepare_drills;
 pub use files::DurableWrites;
 use files::{Disk, Paths, Point};
-use index::{CommitError, Index, IndexError};
+use index::{CommitError, Embedded, Index, IndexError};
 pub use inspect::Inspection;
 use leaf::LeafError;
 use leaves::{LeafReader, Shown};
 pub use log::LogKey;
 pub use marks::StoredMark;
 pub use read::{NodeSummary, SlotResults, VerdictFilter, VerdictPage, VerdictView};
+use shared::Shared;
 use stage::StageError;
+use state::State;
 pub use writer::Writer;
 
 /// Verified certificates in the cache, about 2 KiB each. Every result that is read back from the log needs the one of its node.
@@ -150,13 +154,34 @@ pub enum StoreError {
     /// Another process uses the data folder.
     #[error("`{}` is in use by another process", .0.display())]
     Locked(PathBuf),
+    /// The log is in the other kind of store, or on its way there.
+    #[error("{0}")]
+    Elsewhere(String),
+    /// Another front end of a shared store sequences now.
+    #[error("another front end has taken over the log")]
+    Deposed,
+}
+
+impl From<quorate_postgres::DatabaseError> for StoreError {
+    fn from(error: quorate_postgres::DatabaseError) -> Self {
+        Self::Index(error.into())
+    }
+}
+
+/// Where a store keeps its data.
+enum Backend {
+    Folder(Embedded),
+    Shared(Arc<Shared>),
 }
 
 /// A data folder, for all readers. Its one [`Writer`] writes to it.
 pub struct Store {
     paths: Paths,
     disk: Disk,
+    backend: Backend,
     index: Index,
+    /// Whether this process writes the log.
+    leading: tokio::sync::watch::Sender<bool>,
     reader: LeafReader,
     certificates: Bounded<u64, Arc<VerifiedCertificate>>,
     signatures: Bounded<u64, VerifiedSignature>,
@@ -186,6 +211,64 @@ impl StoreError {
 }
 
 impl Store {
+    fn new(paths: Paths, disk: Disk, backend: Backend, lock: File) -> Self {
+        let (index, bucket) = match &backend {
+            Backend::Folder(embedded) => (embedded.index(), None),
+            Backend::Shared(shared) => (shared.index(), Some(shared.bucket.clone())),
+        };
+        Self {
+            leading: tokio::sync::watch::Sender::new(bucket.is_none()),
+            reader: LeafReader::new(&paths, bucket),
+            paths,
+            disk,
+            backend,
+            index,
+            certificates: Bounded::new(CERTIFICATES_KEPT),
+            signatures: Bounded::new(SIGNATURES_KEPT),
+            statements: Bounded::new(STATEMENTS_KEPT),
+            commitments: Bounded::new(COMMITMENTS_KEPT),
+            checks: Bounded::new(CHECKS_KEPT),
+            answers: Bounded::new(ANSWERS_KEPT),
+            census: Mutex::default(),
+            equivocations: RwLock::default(),
+            drills: RwLock::default(),
+            declarations: RwLock::default(),
+            outside: RwLock::default(),
+            wanted_turn: AtomicU64::new(0),
+            _lock: lock,
+        }
+    }
+
+    /// The shared store, if the data is there.
+    pub(crate) fn shared(&self) -> Option<&Arc<Shared>> {
+        match &self.backend {
+            Backend::Folder(_) => None,
+            Backend::Shared(shared) => Some(shared),
+        }
+    }
+
+    /// What is kept beside the log.
+    pub(crate) fn state(&self) -> State {
+        self.shared().map_or_else(|| State::Files(self.paths.root().to_owned()), |shared| shared.state())
+    }
+
+    /// Resolves once this process writes the log. In a shared store it may never do that.
+    pub(crate) async fn leading(&self) {
+        // The sender lives as long as `self`.
+        let _ = self.leading.subscribe().wait_for(|leading| *leading).await;
+    }
+
+    /// Whether somebody who has seen `size` entries has seen more than the store has. `None` if the store does not answer.
+    pub(crate) fn is_shorter_than(&self, size: u64) -> Option<bool> {
+        let is_shorter = size > self.reader.published().head.size;
+        self.shared().filter(|_| is_shorter).map_or(Some(is_shorter), |shared| Some(size > shared.size().ok()?))
+    }
+
+    /// The index for a batch. In a shared store `rehearse` shows which rows the batch will read, and one request fetches them.
+    pub(crate) fn prepared(&self, rehearse: impl FnOnce(&Index)) -> Result<Index, StoreError> {
+        self.shared().map_or_else(|| Ok(self.index.clone()), |shared| Ok(shared.prepared(rehearse)?))
+    }
+
     /// The published log.
     pub fn log(&self) -> &LeafReader {
         &self.reader
@@ -197,15 +280,17 @@ impl Store {
         if shown.head.size < self.reader.shown().head.size {
             return Ok(());
         }
-        let written = self.disk.write_atomic(Point::Show, &self.paths.checkpoint(), &shown.note);
+        let written = match self.shared() {
+            Some(shared) => self.disk.at(Point::Show, || shared.show(&shown)),
+            None => self.disk.write_atomic(Point::Show, &self.paths.checkpoint(), &shown.note),
+        };
         written.map_err(StoreError::io("writing the checkpoint"))?;
         self.reader.show(shown);
         Ok(())
     }
 
-    /// Reads the last published checkpoint. One that cannot be read was lost in a power cut: the next one replaces it.
-    fn resume_shown(&self, log: &VerifierKey) {
-        let Ok(note) = std::fs::read(self.paths.checkpoint()) else { return };
+    /// Serves the last published checkpoint. One that cannot be read was lost in a power cut: the next one replaces it.
+    fn resume_shown(&self, note: Vec<u8>, log: &VerifierKey) {
         if let Ok(checkpoint) = Checkpoint::open(&note, log) {
             self.reader.show(Shown { head: *checkpoint.head(), note: note.into() });
         }
@@ -214,7 +299,10 @@ impl Store {
     /// The damaged file of index rows that a reader has met, until the writer has derived its rows from the log again.
     /// Questions that need these rows cannot be answered meanwhile.
     pub fn damaged(&self) -> Option<PathBuf> {
-        self.index.damaged()
+        match &self.backend {
+            Backend::Folder(embedded) => embedded.rows.damaged(),
+            Backend::Shared(_) => None,
+        }
     }
 
     /// The names of the files.

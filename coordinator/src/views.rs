@@ -14,7 +14,6 @@ use tokio::sync::{Semaphore, SemaphorePermit, broadcast, watch};
 
 use crate::cache::Bounded;
 use crate::store::leaf::LeafError;
-use crate::store::rows::{ArtifactKey, VerdictRow};
 use crate::store::{Store, StoreError, VerdictView};
 
 /// Number of rendered answers in the cache, a few KiB each.
@@ -144,12 +143,12 @@ impl Views {
         let _ = self.stream.send(VerdictEvent::Gap);
     }
 
-    pub(crate) fn announce(&self, store: &Store, verdicts: &[(ArtifactKey, Option<VerdictRow>, VerdictRow)]) {
+    pub(crate) fn announce(&self, store: &Store, verdicts: impl IntoIterator<Item = u64>) {
         if self.stream.receiver_count() == 0 {
             return;
         }
-        for (_, _, row) in verdicts {
-            match store.verdict_at(row.leaf) {
+        for leaf in verdicts {
+            match store.verdict_at(leaf) {
                 Ok(view) => {
                     // Fails only without watchers.
                     let _ = self.stream.send(VerdictEvent::Published(Arc::new(view)));

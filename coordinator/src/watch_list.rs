@@ -1,24 +1,21 @@
 //! The command `quorate-coordinator watch`: changes and signs the list of packages that the network's nodes rebuild.
 //!
-//! The list is one file in the data folder. The running coordinator serves it as it is. `docs/spec/network.md`.
+//! The list is kept beside the log. The running coordinator serves it as it is. `docs/spec/network.md`.
 
 mod entries;
 
-use std::fs;
 use std::io::Write as _;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::SystemTime;
 
 use anyhow::{Context as _, ensure};
-use quorate_durable::found;
 use quorate_proto::network::{WATCHED_MAX, WatchList};
 use quorate_proto::{Purl, SecretKey, Timestamp};
 use quorate_report::text::count;
 
-use crate::config::load_key;
+use crate::config::{Config, load_key};
 use crate::invitations::command::{CONFIG, load};
-use crate::joining::turn;
-use crate::store::files::{Paths, rewrite, write_new};
+use crate::store::state::{State, WATCH_LIST};
 
 /// The options of `watch`.
 #[derive(Debug, clap::Args)]
@@ -63,17 +60,26 @@ enum Command {
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let config = load(&arguments.config)?;
     let key = load_key(&config.log.key_file).context("loading the log's key")?;
-    let path = Paths::new(&config.data_dir).watch_list();
-    let _turn = turn(&path).context("opening the data folder")?;
-    let held = read(&path, &key).with_context(|| format!("reading `{}`", path.display()))?;
+    let state = config.state()?;
+    // Another command may change the list meanwhile.
+    while !change(arguments, &config, &key, &state)? {}
+    Ok(())
+}
+
+/// Returns false, and changes nothing, if the list is no longer the one that was read.
+fn change(arguments: &Arguments, config: &Config, key: &SecretKey, state: &State) -> anyhow::Result<bool> {
+    let path = state.place(WATCH_LIST);
+    let reading = || format!("reading `{}`", path.display());
+    let signed = state.get(WATCH_LIST).with_context(reading)?;
+    let held = signed.as_ref().map(|bytes| WatchList::verify(bytes, &key.signer_id())).transpose().with_context(reading)?;
     let held = held.unwrap_or_else(|| WatchList { origin: config.log.origin.clone(), ..WatchList::default() });
     let mut list = held.clone();
     match &arguments.command {
         Command::List if list.packages.is_empty() && list.feeds.is_empty() => {
             eprintln!("the list is empty, so nodes have nothing to do: run `quorate-coordinator watch add`");
-            return Ok(());
+            return Ok(true);
         }
-        Command::List => return print(&list),
+        Command::List => return print(&list).map(|()| true),
         Command::Add { wanted } => {
             list.packages.extend(entries::named(wanted, &arguments.mirror)?);
             list.packages.difference(&held.packages).for_each(|package| eprintln!("added {package}"));
@@ -94,24 +100,21 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     }
     let (all, pinned) = (list.packages.len(), list.packages.iter().filter(|package| package.version().is_some()).count());
     ensure!(all <= WATCHED_MAX, "the list would have {all} entries, and the limit is {WATCHED_MAX}: nothing was changed");
-    if list != held {
-        write(&path, list, &key).with_context(|| format!("writing `{}`", path.display()))?;
+    if list != held
+        && !state.swap(WATCH_LIST, signed.as_deref(), &sign(list, key)?).with_context(|| format!("writing `{}`", path.display()))?
+    {
+        return Ok(false);
     }
     println!("the network watches {}, and rebuilds {}", count(all - pinned, "package"), count(pinned, "pinned release"));
-    Ok(())
+    Ok(true)
 }
 
-fn read(path: &Path, key: &SecretKey) -> anyhow::Result<Option<WatchList>> {
-    Ok(found(fs::read(path))?.map(|bytes| WatchList::verify(&bytes, &key.signer_id())).transpose()?)
-}
-
-fn write(path: &Path, list: WatchList, key: &SecretKey) -> anyhow::Result<()> {
+fn sign(list: WatchList, key: &SecretKey) -> anyhow::Result<Vec<u8>> {
     // The time keeps the serial rising after the file was lost, or restored from a backup.
     let now = u64::try_from(Timestamp::from(SystemTime::now()).unix_seconds())?;
     let envelope = WatchList { serial: now.max(list.serial + 1), ..list }.sign(key);
     WatchList::verify(envelope.bytes(), &key.signer_id())?;
-    if path.exists() { rewrite(path, envelope.bytes()) } else { write_new(path, std::str::from_utf8(envelope.bytes())?, 0o644) }?;
-    Ok(())
+    Ok(envelope.into_bytes())
 }
 
 fn print(list: &WatchList) -> anyhow::Result<()> {

@@ -119,7 +119,8 @@ impl Witnesses {
             async move {
                 match witness.cosign(store, &newest).await {
                     ask::Outcome::Ahead(theirs) => {
-                        Some(Err(OldCopy { who: format!("witness `{}`", witness.name()), theirs, ours: newest.head.size }))
+                        let longer = OldCopy { who: format!("witness `{}`", witness.name()), theirs, ours: newest.head.size };
+                        Some(if store.is_shorter_than(theirs)? { Err(longer) } else { Ok(()) })
                     }
                     ask::Outcome::Cosigned(_) => Some(Ok(())),
                     ask::Outcome::Refused(_) => None,
@@ -159,6 +160,7 @@ enum Round {
 
 impl Task {
     async fn run(mut self) {
+        self.store.leading().await;
         loop {
             let newest = Arc::clone(&self.heads.borrow_and_update());
             let round = if newest.note.is_empty() { Round::Published } else { self.round(&newest).await };

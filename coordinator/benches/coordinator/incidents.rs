@@ -56,7 +56,7 @@ const QUESTIONS: usize = 400;
 const VIEWS: usize = 20;
 
 /// Figures of one size.
-struct Measured {
+pub(crate) struct Measured {
     results: usize,
     disk: f64,
     direct: Duration,
@@ -66,7 +66,7 @@ struct Measured {
 pub(crate) async fn run(sizes: &[usize]) {
     let mut before: Option<Measured> = None;
     for size in sizes {
-        let now = measure(*size).await;
+        let (now, ..) = measure(*size).await;
         if let Some(before) = before {
             let times = |now: f64, before: f64| now / before;
             println!(
@@ -82,7 +82,8 @@ pub(crate) async fn run(sizes: &[usize]) {
     }
 }
 
-async fn measure(size: usize) -> Measured {
+/// Fills a log, and measures it. Returns its coordinator too, with the network and the number of groups.
+pub(crate) async fn measure(size: usize) -> (Measured, Process, Network, usize) {
     let mut network = Network::new(OPERATORS);
     let process = Process::start(&network.policy(3)).await;
     let groups = size.div_ceil(TOGETHER * usize::from(OPERATORS));
@@ -101,11 +102,12 @@ async fn measure(size: usize) -> Measured {
     let direct = direct(&mut connection, groups).await;
     let through = through(&mut connection).await;
     pages(&mut connection, groups).await;
-    Measured { results, disk, direct, through }
+    println!("memory: {} MiB at most", process.memory().1);
+    (Measured { results, disk, direct, through }, process, network, groups)
 }
 
 /// Asks what used certain files, packages and tools. Returns the median.
-async fn direct(connection: &mut Connection, groups: usize) -> Duration {
+pub(crate) async fn direct(connection: &mut Connection, groups: usize) -> Duration {
     let common = common(groups);
     let mut times: Vec<Duration> = Vec::with_capacity(QUESTIONS);
     let mut slowest = String::new();
@@ -129,7 +131,10 @@ async fn direct(connection: &mut Connection, groups: usize) -> Duration {
     }
     times.sort_unstable();
     let (median, late) = (times[QUESTIONS / 2], times[QUESTIONS * 99 / 100]);
-    println!("direct questions: median {median:.1?}, p99 {late:.1?} (goal 100 ms), slowest {:.1?} for `{slowest}`", times[QUESTIONS - 1]);
+    println!(
+        "direct questions: median {median:.1?}, p99 {late:.1?} (goal 100 ms, shared 200 ms), slowest {:.1?} for `{slowest}`",
+        times[QUESTIONS - 1]
+    );
     let began = Instant::now();
     connection.get("/api/v1/affected?tool=everywhere").await;
     println!("a tool that every build used: {:.1?}", began.elapsed());
@@ -160,7 +165,7 @@ async fn through(connection: &mut Connection) -> Duration {
 }
 
 /// Opens each kind of page several times.
-async fn pages(connection: &mut Connection, groups: usize) {
+pub(crate) async fn pages(connection: &mut Connection, groups: usize) {
     let file = published(LARGE_ONE_IN / 2, 0);
     let package = file.slot.package.without_version();
     for path in [
@@ -200,7 +205,7 @@ fn material(number: usize) -> Digest {
     Digest::of(format!("common-{number}").as_bytes())
 }
 
-fn published(group: usize, at: usize) -> ArtifactId {
+pub(crate) fn published(group: usize, at: usize) -> ArtifactId {
     if group % LARGE_ONE_IN == LARGE_ONE_IN / 2 {
         return artifact("large", &format!("{group}.{at}"), "");
     }

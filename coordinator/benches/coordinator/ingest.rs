@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use quorate_coordinator::config::SharedSection;
 use quorate_coordinator::daemon::{Core, Parts, PolicyText};
 use quorate_gossip::Accepted;
 use quorate_proto::SecretKey;
@@ -64,6 +65,11 @@ pub(crate) fn run(runtime: &Runtime, scale: Scale) -> f64 {
 
 /// A coordinator in a folder of its own.
 pub(crate) fn start(runtime: &Runtime, network: &Network) -> (Core, tempfile::TempDir) {
+    start_on(runtime, network, None)
+}
+
+/// The same, or on a shared store.
+pub(crate) fn start_on(runtime: &Runtime, network: &Network, shared: Option<&SharedSection>) -> (Core, tempfile::TempDir) {
     let folder = tempfile::tempdir().unwrap();
     let parts = Parts {
         data_dir: folder.path().to_path_buf(),
@@ -74,7 +80,11 @@ pub(crate) fn start(runtime: &Runtime, network: &Network) -> (Core, tempfile::Te
         request_timeout: Duration::from_secs(10),
         witnesses: None,
     };
-    let core = runtime.block_on(async { tokio::task::spawn_blocking(move || Core::start(parts)).await.unwrap().unwrap() });
+    let _entered = runtime.enter();
+    let core = match shared {
+        Some(section) => Core::start_shared(parts, section).unwrap(),
+        None => Core::start(parts).unwrap(),
+    };
     (core, folder)
 }
 
@@ -83,7 +93,7 @@ pub(crate) fn feed(network: &mut Network, node: usize, count: usize) -> Vec<Feed
     artifacts.map(|artifact| network.nodes[node].sign(&artifact, identical(&artifact))).collect()
 }
 
-async fn submit_all(core: &Core, feeds: Vec<Vec<FeedItem>>) {
+pub(crate) async fn submit_all(core: &Core, feeds: Vec<Vec<FeedItem>>) {
     let tasks = feeds.into_iter().map(|feed| {
         let app = Arc::clone(&core.app);
         let mut feed = feed.into_iter();
@@ -104,7 +114,7 @@ async fn submit_all(core: &Core, feeds: Vec<Vec<FeedItem>>) {
 }
 
 /// Waits until every verdict is logged and the log stands still. Its size, and since when.
-fn drained(core: &Core) -> (u64, Instant) {
+pub(crate) fn drained(core: &Core) -> (u64, Instant) {
     let size = || core.app.store().log().published().head.size;
     let (mut last, mut since) = (size(), Instant::now());
     while core.app.ingest.metrics().untallied.get() > 0 || since.elapsed() < Duration::from_secs(2) {

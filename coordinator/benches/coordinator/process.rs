@@ -31,7 +31,36 @@ impl Process {
         let text = "data_dir = \"data\"\nlisten = \"127.0.0.1:0\"\npolicy = \"policy.toml\"\n\
             [log]\norigin = \"quorate.example/bench\"\nkey_file = \"data/log.key\"\n";
         fs::write(&config, text).unwrap();
-        let mut command = Command::new(binary);
+        Self::launch(folder).await
+    }
+
+    /// Ends it, and moves its log into a shared store.
+    pub(crate) fn move_to(&mut self, section: &str) {
+        self.kill();
+        let config = self.folder.path().join("coordinator.toml");
+        fs::write(&config, fs::read_to_string(&config).unwrap() + section).unwrap();
+        let mut command = Command::new(env!("CARGO_BIN_EXE_quorate-coordinator"));
+        assert!(command.args(["move", "--to", "shared", "--config"]).arg(config).status().unwrap().success());
+    }
+
+    /// Starts a front end with the same configuration and an empty data folder.
+    pub(crate) async fn beside(&self) -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        fs::create_dir(folder.path().join("data")).unwrap();
+        for name in ["coordinator.toml", "data/log.key"] {
+            fs::copy(self.folder.path().join(name), folder.path().join(name)).unwrap();
+        }
+        Self::launch(folder).await
+    }
+
+    pub(crate) fn kill(&mut self) {
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+
+    async fn launch(folder: tempfile::TempDir) -> Self {
+        let (config, data) = (folder.path().join("coordinator.toml"), folder.path().join("data"));
+        let mut command = Command::new(env!("CARGO_BIN_EXE_quorate-coordinator"));
         command.args(["run", "--config"]).arg(&config).stdout(Stdio::null()).stderr(Stdio::null());
         let child = command.spawn().unwrap();
         let ready = data.join("ready.json");
@@ -84,8 +113,7 @@ impl Process {
 
 impl Drop for Process {
     fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+        self.kill();
     }
 }
 

@@ -23,10 +23,12 @@ use super::filter::{Filter, is_alert};
 use super::follow::{Follower, Step};
 use super::news::News;
 use crate::advisories::{Bulletin, of_policy};
-use crate::config::{Config, load_key, make_key};
+use crate::config::{Config, kept_key};
 use crate::metrics::{Metrics, ToReceiver};
 use crate::site::Site;
+use crate::store::state::WEBHOOK_KEY;
 use crate::store::{Store, VerdictView};
+use crate::views::Views;
 use mail::Mail;
 pub use message::Template;
 pub(super) use message::{lines, one_line};
@@ -36,6 +38,9 @@ use webhook::Webhook;
 /// Pauses between attempts: each is twice as long as the one before.
 const PAUSE_MIN: Duration = Duration::from_millis(500);
 const PAUSE_MAX: Duration = Duration::from_mins(5);
+
+/// Pause after the store has failed.
+const READ_AGAIN: Duration = Duration::from_secs(10);
 
 /// Longest pause that a receiver can ask for.
 const ASKED_PAUSE_MAX: Duration = Duration::from_hours(1);
@@ -80,8 +85,7 @@ impl Receivers {
     pub(crate) fn start(config: &Config, site: &Site) -> anyhow::Result<Self> {
         let mut tasks = JoinSet::new();
         for receiver in open(config, site)? {
-            let follower = Follower::at(receiver.place.next(), site.store(), &site.views);
-            tasks.spawn(receiver.serve(follower, site.started));
+            tasks.spawn(receiver.serve(Arc::clone(&site.views), site.started));
         }
         Ok(Self { _tasks: tasks })
     }
@@ -94,8 +98,8 @@ fn open(config: &Config, site: &Site) -> anyhow::Result<Vec<Receiver>> {
     }
     let folder = site.store().paths().root().join("alerts");
     std::fs::create_dir_all(&folder).with_context(|| format!("creating `{}`", folder.display()))?;
-    let key_file = folder.join("signing.key");
-    let key = if key_file.exists() { load_key(&key_file) } else { make_key(&key_file) }.context("loading the key for webhooks")?;
+    let state = site.store().state();
+    let key = kept_key(&state, WEBHOOK_KEY).context("loading the key for webhooks")?;
     let (key, public) = (Arc::new(key), folder.join("webhook.pub"));
     std::fs::write(&public, webhook::public_key(&key) + "\n").with_context(|| format!("writing `{}`", public.display()))?;
     let end = site.store().log().published().head.size;
@@ -105,7 +109,7 @@ fn open(config: &Config, site: &Site) -> anyhow::Result<Vec<Receiver>> {
         anyhow::ensure!(valid, "`{name}` is not a valid name of a receiver: use 1 to 64 letters, digits, `-` and `_`");
         anyhow::ensure!(names.insert(name.to_owned()), "two receivers have the name `{name}`: give each its own");
         let way = way.with_context(|| format!("setting up the receiver `{name}`"))?;
-        let place = Place::open(folder.join(name).with_extension("json"), end).with_context(|| format!("opening the place of `{name}`"))?;
+        let place = Place::open(state.clone(), name, end).with_context(|| format!("opening the place of `{name}`"))?;
         let metrics = site.ingest.metrics().clone();
         receivers.push(Receiver {
             name: name.to_owned(),
@@ -129,7 +133,20 @@ fn open(config: &Config, site: &Site) -> anyhow::Result<Vec<Receiver>> {
 }
 
 impl Receiver {
-    async fn serve(mut self, mut follower: Follower, started: Timestamp) {
+    async fn serve(mut self, views: Arc<Views>, started: Timestamp) {
+        self.store.leading().await;
+        // Another front end may have served it until now.
+        while self.store.shared().is_some() {
+            match block_in_place(|| Place::open(self.store.state(), &self.name, self.store.log().published().head.size)) {
+                Ok(place) => {
+                    self.place = place;
+                    break;
+                }
+                Err(error) => tracing::error!(receiver = self.name, %error, "the place of a receiver cannot be read"),
+            }
+            sleep(READ_AGAIN).await;
+        }
+        let mut follower = Follower::at(self.place.next(), &self.store, &views);
         let everything = Arc::new(Filter::default());
         self.metrics.alerts_refused.get_or_create(&self.label()).set(0);
         self.tell_of_policy(started).await;
@@ -141,7 +158,7 @@ impl Receiver {
                 Ok(None) => return,
                 Err(error) => {
                     tracing::error!(receiver = self.name, error = &error as &dyn std::error::Error, "reading the log for alerts failed");
-                    sleep(PAUSE_MAX).await;
+                    sleep(READ_AGAIN).await;
                 }
             }
             let passed = block_in_place(|| self.place.pass_to(follower.next()));

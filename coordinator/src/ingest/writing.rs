@@ -18,7 +18,7 @@ use tokio::time::timeout;
 use super::request::{Request, Round};
 use super::under_way::UnderWay;
 use crate::metrics::Metrics;
-use crate::store::batch::Effects;
+use crate::store::batch::{Batch, Effects};
 use crate::store::rows::SlotKey;
 use crate::store::writer::Durable;
 use crate::store::{BlobRefused, StoreError, Writer};
@@ -56,8 +56,8 @@ pub struct Watchers {
 }
 
 pub(super) struct Actor {
-    writer: Writer,
-    watchers: Watchers,
+    pub(super) writer: Writer,
+    pub(super) watchers: Watchers,
     metrics: Metrics,
     runtime: Handle,
     under_way: Arc<AtomicUsize>,
@@ -73,7 +73,7 @@ struct Unpublished {
     since: Option<Instant>,
 }
 
-enum Next {
+pub(super) enum Next {
     Request(Request),
     Quiet,
     Closed,
@@ -91,31 +91,42 @@ impl Actor {
         start: oneshot::Receiver<()>,
         policy: Option<&[u8]>,
     ) -> Result<(), StoreError> {
-        if self.runtime.block_on(start).is_err() {
+        if self.writer.store().shared().is_some() {
+            if !self.await_turn(&mut queue, Some(start), policy)? {
+                return Ok(());
+            }
+        } else if self.runtime.block_on(start).is_ok() {
+            policy.map_or(Ok(()), |policy| self.writer.put_in_force(policy))?;
+        } else {
             return Ok(());
         }
-        policy.map_or(Ok(()), |policy| self.writer.put_in_force(policy))?;
         loop {
-            match self.next(&mut queue, self.unpublished.left().unwrap_or(SETTLE_AFTER)) {
+            let done = match self.next(&mut queue, self.unpublished.left().unwrap_or(SETTLE_AFTER)) {
                 Next::Closed => {
                     self.publish()?;
                     return self.writer.settle();
                 }
-                Next::Quiet if self.unpublished.left().is_some() => self.publish().or_else(|error| self.take_up_again(&error.chain()))?,
-                Next::Quiet => self.writer.settle_aside().or_else(|error| self.take_up_again(&error.chain()))?,
+                Next::Quiet if self.unpublished.left().is_some() => self.publish(),
+                Next::Quiet => self.writer.settle_aside(),
                 Next::Request(first) => {
                     let batch = self.gather(first, &mut queue);
                     let items: usize = batch.iter().map(weight).sum();
                     self.metrics.batch_items.observe(f64::from(u32::try_from(items).unwrap_or(u32::MAX)));
                     let began = Instant::now();
-                    self.write(batch, items).or_else(|error| self.take_up_again(&error.chain()))?;
+                    let written = self.write(batch, items);
                     self.group_for = (began.elapsed() * 2).clamp(GROUP_MIN, GROUP_MAX);
+                    written
                 }
+            };
+            if let Err(error) = done
+                && !self.take_up_again(&error.chain(), &mut queue, policy)?
+            {
+                return Ok(());
             }
         }
     }
 
-    fn next(&self, queue: &mut mpsc::Receiver<Request>, wait: Duration) -> Next {
+    pub(super) fn next(&self, queue: &mut mpsc::Receiver<Request>, wait: Duration) -> Next {
         match self.runtime.block_on(async { timeout(wait, queue.recv()).await }) {
             Ok(Some(request)) => Next::Request(request),
             Ok(None) => Next::Closed,
@@ -123,7 +134,7 @@ impl Actor {
         }
     }
 
-    fn gather(&self, first: Request, queue: &mut mpsc::Receiver<Request>) -> Vec<Request> {
+    pub(super) fn gather(&self, first: Request, queue: &mut mpsc::Receiver<Request>) -> Vec<Request> {
         let until = Instant::now() + self.group_for;
         let mut items = weight(&first);
         let mut batch = vec![first];
@@ -151,7 +162,8 @@ impl Actor {
         let mut blobs = Vec::new();
         let mut drills = Vec::new();
         let mut declarations = Vec::new();
-        let mut batch = self.writer.batch();
+        let index = self.writer.store().prepared(|index| rehearse(self.writer.batch_on(index), &requests))?;
+        let mut batch = self.writer.batch_on(&index);
         for request in requests {
             match request {
                 Request::Items(admitted, under_way, answer) => {
@@ -173,6 +185,8 @@ impl Actor {
             }
         }
         if batch.is_empty() {
+            // Without a swap, nothing else would tell a sequencer that another one has gone on with the log.
+            self.writer.store().shared().filter(|_| !items.is_empty()).map_or(Ok(()), |shared| shared.renew())?;
             answer_all(items);
         } else {
             let parts = batch.into_parts();
@@ -186,7 +200,9 @@ impl Actor {
                 self.watchers.untallied.hold(durable.start());
             }
             self.unpublished.add(durable);
-            if !more_to_come || !done.is_empty() || !drills.is_empty() || !declarations.is_empty() || self.unpublished.is_due() {
+            // A shared store has the files already.
+            let is_awaited = !done.is_empty() || !drills.is_empty() || !declarations.is_empty() || self.writer.store().shared().is_some();
+            if !more_to_come || is_awaited || self.unpublished.is_due() {
                 self.publish()?;
             }
         }
@@ -221,7 +237,7 @@ impl Actor {
     }
 
     fn keep(&mut self, files: &[Vec<u8>], answer: oneshot::Sender<Vec<Option<Digest>>>) -> Result<(), StoreError> {
-        let outcomes = self.writer.keep_blobs(files);
+        let outcomes = self.writer.keep_blobs(files)?;
         let taken = outcomes.into_iter().map(|outcome| match outcome {
             Ok(digest) => {
                 self.metrics.blobs.inc();
@@ -251,7 +267,7 @@ impl Actor {
             }
             let artifacts = effects.statements.iter().map(|(_, statement)| statement.artifact().digest);
             self.watchers.views.forget(artifacts.chain(effects.verdicts.iter().map(|(artifact, ..)| artifact.digest)));
-            self.watchers.views.announce(self.writer.store(), &effects.verdicts);
+            self.watchers.views.announce(self.writer.store(), effects.verdicts.iter().map(|(_, _, row)| row.leaf));
             effects.verdicts.iter().for_each(|(_, before, verdict)| self.metrics.published(before.as_ref(), verdict));
             for (_, entry) in &effects.commitments {
                 let commitment = entry.commitment();
@@ -263,18 +279,44 @@ impl Actor {
     }
 
     /// Recovers the store after a failed write. The files on disk decide what is in the log. This contradicts no client, because
-    /// only durable items were acknowledged.
-    fn take_up_again(&mut self, cause: &str) -> Result<(), StoreError> {
+    /// only durable items were acknowledged. Returns false if the process stops meanwhile.
+    fn take_up_again(&mut self, cause: &str, queue: &mut mpsc::Receiver<Request>, policy: Option<&[u8]>) -> Result<bool, StoreError> {
         tracing::error!(cause, "writing a batch failed; recovering the store");
         // These batches are on disk, and the recovery publishes them.
         self.unpublished = Unpublished::default();
         self.metrics.recoveries.inc();
+        if let Some(shared) = self.writer.store().shared() {
+            shared.doubt(cause);
+            return self.await_turn(queue, None, policy);
+        }
         self.writer.recover()?;
         self.watchers.views.forget_all();
         // Verdicts of the failed batch may be in the log now, and no message announces them.
         self.watchers.views.tell_of_a_gap();
         self.watchers.untallied.release(self.writer.untallied(self.watchers.policy)?);
-        Ok(())
+        Ok(true)
+    }
+}
+
+/// Hands the tally everything that is due now or later. Returns the number of slots that are due now.
+pub(crate) fn resume_tally(writer: &Writer, untallied: &Untallied, policy: Digest) -> Result<usize, StoreError> {
+    let (open, store) = (writer.untallied(policy)?, writer.store());
+    let due = open.len();
+    untallied.release(open);
+    for (slot, until) in [store.open_commitments()?, store.grace_times()?, store.vouched_slots()?].concat() {
+        untallied.later(slot, until);
+    }
+    Ok(due)
+}
+
+/// Plays requests through, so that the index learns which rows they read. The real batch reports what fails.
+fn rehearse(mut batch: Batch<'_>, requests: &[Request]) {
+    for request in requests {
+        match request {
+            Request::Items(items, ..) => items.iter().for_each(|item| drop(batch.offer(item.clone()))),
+            Request::Tallied { round, .. } => round.verdicts.iter().for_each(|verdict| drop(batch.verdict(verdict.clone()))),
+            Request::Blobs(..) | Request::Drill(..) | Request::Declaration(..) => {}
+        }
     }
 }
 
@@ -313,7 +355,7 @@ fn weight(request: &Request) -> usize {
     }
 }
 
-fn answer_all(items: Vec<(Vec<Accepted>, UnderWay, oneshot::Sender<Vec<Accepted>>)>) {
+pub(super) fn answer_all(items: Vec<(Vec<Accepted>, UnderWay, oneshot::Sender<Vec<Accepted>>)>) {
     for (outcomes, _under_way, answer) in items {
         // Fails only if the caller has gone away. It submits again, and gets `Duplicate`.
         let _ = answer.send(outcomes);

@@ -11,6 +11,7 @@ use serde::Deserialize;
 
 use super::{Terms, keep};
 use crate::config::{Config, MeshSection};
+use crate::daemon::log_key;
 use crate::joining::host_name;
 use crate::store::files::Paths;
 
@@ -79,13 +80,18 @@ fn invite(config: &Config, arguments: &Arguments) -> anyhow::Result<Invitation> 
         None => local_address(config, &paths)?,
     };
     let vkey = paths.vkey();
-    let log = fs::read_to_string(&vkey).with_context(|| format!("reading the log's public key `{}`", vkey.display()))?;
+    let log = match &config.shared {
+        // The data folder of a front end may be empty.
+        Some(_) => log_key(config)?.signer.verifier().to_string(),
+        None => fs::read_to_string(&vkey).with_context(|| format!("reading the log's public key `{}`", vkey.display()))?,
+    };
     let mut bytes = [0; 16];
     getrandom::fill(&mut bytes).context("getting random bytes")?;
     let token = Token::from_bytes(bytes);
     let until = Timestamp::from(SystemTime::now()).whole_seconds().plus(DAY * arguments.days);
-    let kept = keep(&paths, &token, Terms { name: name.clone(), until, used_by: None });
-    kept.with_context(|| format!("writing to `{}`", paths.invitations().display()))?;
+    let state = config.state()?;
+    let kept = keep(&state, &token, Terms { name: name.clone(), until, used_by: None });
+    kept.with_context(|| format!("writing to `{}`", state.place("invitations").display()))?;
     Ok(Invitation { token, name, address, log: log.trim_end().to_owned() })
 }
 

@@ -15,10 +15,14 @@ pub(super) enum Problem {
     Checkpoint,
     #[error("{}", crate::old_copy::WAITING)]
     Unconfirmed,
+    #[error("the database or the bucket does not answer, or the database was restored and catches up: the process log says which")]
+    Store,
+    #[error("no front end sequences, so no result is accepted: their process logs say why")]
+    Sequencer,
 }
 
 impl Problem {
-    pub(super) const ALL: [Self; 3] = [Self::Index, Self::Checkpoint, Self::Unconfirmed];
+    pub(super) const ALL: [Self; 5] = [Self::Index, Self::Checkpoint, Self::Unconfirmed, Self::Store, Self::Sequencer];
 
     /// The part of the coordinator that needs attention.
     pub(super) fn part(self) -> &'static str {
@@ -26,6 +30,8 @@ impl Problem {
             Self::Index => "index",
             Self::Checkpoint => "checkpoint",
             Self::Unconfirmed => "history",
+            Self::Store => "store",
+            Self::Sequencer => "sequencer",
         }
     }
 
@@ -34,7 +40,9 @@ impl Problem {
         match self {
             Self::Unconfirmed => app.confirmed.get().is_none(),
             Self::Index => store.damaged().is_some(),
-            Self::Checkpoint => store.log().shown().note.is_empty(),
+            Self::Store => store.shared().is_some_and(|shared| shared.is_stale()),
+            Self::Sequencer => store.shared().is_some_and(|shared| shared.seen().sequencer.is_none()),
+            Self::Checkpoint => store.log().shown().note.is_empty() && store.log().follow_witnessed().is_some(),
         }
     }
 }
@@ -51,7 +59,7 @@ pub(super) async fn readyz(State(app): State<App>) -> Response {
     let lines: Vec<_> = problems.iter().map(|problem| format!("{problem}\n")).collect();
     match problems[..] {
         [] => "ready".into_response(),
-        [Problem::Unconfirmed] => lines.concat().into_response(),
+        [Problem::Unconfirmed | Problem::Sequencer] | [Problem::Unconfirmed, Problem::Sequencer] => lines.concat().into_response(),
         _ => (StatusCode::SERVICE_UNAVAILABLE, lines.concat()).into_response(),
     }
 }

@@ -4,19 +4,36 @@ use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::response::Response;
 use prometheus_client::encoding::text::encode_registry;
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::registry::Registry;
 
 use super::health::Problem;
 use crate::metrics::Part;
 use crate::site::{ApiError, App};
+use crate::store::shared::Shared;
 
 pub(super) async fn metrics(State(app): State<App>, headers: HeaderMap) -> Result<Response, ApiError> {
     look(&app);
     let mut text = String::new();
     encode_registry(&mut text, &app.registry).map_err(|_| ApiError::internal())?;
+    if let Some(shared) = app.store().shared() {
+        encode_registry(&mut text, &of_front_end(shared)).map_err(|_| ApiError::internal())?;
+    }
     if let Some(mesh) = app.mesh.get() {
         text.push_str(&mesh.open_metrics());
     }
     Ok(quorate_listen::metrics(&headers, text))
+}
+
+/// The figures that only a front end of a shared store has.
+fn of_front_end(shared: &Shared) -> Registry {
+    let (mut registry, sequences, takeovers) = (Registry::default(), Gauge::<i64>::default(), Counter::<u64>::default());
+    sequences.set(shared.is_sequencing().into());
+    takeovers.inc_by(shared.seen().takeovers);
+    registry.register("quorate_sequencer", "1 if this front end sequences", sequences);
+    registry.register("quorate_takeovers", "Times that the lease has gone to another process, restarts included", takeovers);
+    registry
 }
 
 /// Reads the figures that the store knows at any time.

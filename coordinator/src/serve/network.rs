@@ -1,6 +1,5 @@
 //! Routes by which nodes and consumers follow the network: its policy with a proof, and its watch list.
 
-use std::fs;
 use std::sync::PoisonError;
 use std::time::SystemTime;
 
@@ -8,12 +7,12 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::header;
 use axum::response::{IntoResponse as _, Response};
-use quorate_durable::found;
 use quorate_proto::beacon::Beacon;
 use quorate_proto::network::Network;
 use quorate_proto::{Digest, Timestamp};
 
 use crate::site::{ApiError, App};
+use crate::store::state::WATCH_LIST;
 use crate::store::{Store, StoreError};
 
 pub(super) async fn network(State(app): State<App>) -> Result<Json<Network>, ApiError> {
@@ -39,5 +38,5 @@ pub(super) async fn watch_list(State(app): State<App>) -> Result<Response, ApiEr
 }
 
 fn signed_list(store: &Store) -> Result<Option<Vec<u8>>, StoreError> {
-    found(fs::read(store.paths().watch_list())).map_err(|source| StoreError::Io { activity: "reading the watch list", source })
+    store.state().get(WATCH_LIST).map_err(|source| StoreError::Io { activity: "reading the watch list", source })
 }

@@ -67,6 +67,11 @@ impl ApiError {
         Self::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", "the index is damaged and is made again from the log; ask again later")
     }
 
+    /// The database or the bucket of a shared store cannot be used.
+    pub(crate) fn away() -> Self {
+        Self::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", "the coordinator cannot use its store at the moment; ask again later")
+    }
+
     /// The answer is larger than clients accept.
     pub fn too_large() -> Self {
         Self::new(StatusCode::INSUFFICIENT_STORAGE, "too-large", "the evidence about this file is larger than clients accept")
@@ -110,7 +115,12 @@ impl From<StoreError> for ApiError {
     fn from(error: StoreError) -> Self {
         // Logged here and not sent: the text names files of this machine.
         tracing::error!(error = &error as &dyn std::error::Error, "reading the store for an answer failed");
-        if let StoreError::Index(IndexError::Damaged { .. }) = error { Self::rebuilding() } else { Self::internal() }
+        match error {
+            StoreError::Index(IndexError::Damaged { .. }) => Self::rebuilding(),
+            StoreError::Index(IndexError::Database(_)) | StoreError::Unpublished(_) => Self::away(),
+            StoreError::Io { source, .. } if source.kind() == std::io::ErrorKind::NotConnected => Self::away(),
+            _ => Self::internal(),
+        }
     }
 }
 

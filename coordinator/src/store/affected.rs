@@ -213,7 +213,9 @@ impl Store {
     fn page(&self, query: &AffectedQuery, found: &Found, budget: &Budget) -> Result<Affected, StoreError> {
         let before = query.before.unwrap_or(u64::MAX).min(self.log().published().head.size);
         let mut page = Affected { truncated: found.truncated, ..Affected::default() };
-        for row in found.rows[..found.rows.partition_point(|row| row.leaf < before)].iter().rev() {
+        let rows = found.rows[..found.rows.partition_point(|row| row.leaf < before)].iter().rev();
+        self.log().prefetch(rows.clone().take(query.limit).map(|row| row.leaf));
+        for row in rows {
             if page.results.len() == query.limit || !budget.spend() {
                 (page.next, page.truncated) = (Some(row.leaf + 1), true);
                 break;

@@ -472,7 +472,7 @@ impl<'s> Batch<'s> {
 }
 
 /// Numbers of artifacts by state and flag.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Census {
     /// Artifacts by state.
     pub states: BTreeMap<State, u64>,
@@ -483,6 +483,16 @@ pub struct Census {
 }
 
 impl Census {
+    /// Counts the verdicts of a batch, in place of those that they replace.
+    pub(crate) fn apply(&mut self, effects: &Effects) {
+        for (_, before, now) in &effects.verdicts {
+            if let Some(before) = before {
+                self.remove(before.state, before.flags);
+            }
+            self.add(now.state, now.flags);
+        }
+    }
+
     /// Counts a verdict.
     pub(crate) fn add(&mut self, state: State, flags: u8) {
         *self.states.entry(state).or_default() += 1;

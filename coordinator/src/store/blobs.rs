@@ -12,8 +12,8 @@ use quorate_proto::provenance::{BLOB_BYTES_MAX, Provenance};
 use quorate_proto::statement::Statement;
 use quorate_proto::{Digest, NodeId};
 
-use super::files::Point;
-use super::index::{IndexDraft, IndexError, Order};
+use super::files::{Point, blob_name};
+use super::index::{Index, IndexDraft, IndexError, Order};
 use super::rows::{self, Role};
 use super::{Store, StoreError, Writer, terms};
 
@@ -75,12 +75,20 @@ pub(crate) enum Glance {
 impl Store {
     /// The bytes of a file, if it is stored.
     pub fn blob(&self, digest: &Digest) -> io::Result<Option<Vec<u8>>> {
-        quorate_durable::found(fs::read(self.paths.blob(digest)))
+        match self.shared() {
+            Some(shared) => Ok(shared.bucket.get(&blob_name(digest))?.map(Vec::from)),
+            None => quorate_durable::found(fs::read(self.paths.blob(digest))),
+        }
     }
 
     /// Whether a file is stored.
     pub fn holds_blob(&self, digest: &Digest) -> bool {
-        self.paths.blob(digest).is_file()
+        if self.shared().is_none() {
+            return self.paths.blob(digest).is_file();
+        }
+        // The index answers faster than the bucket.
+        let is_named = || matches!(self.index.scan(&rows::naming_prefix(*digest), Order::Ascending).next(), Some(Ok(_)));
+        matches!(self.index.contains(&rows::wanted(*digest)), Ok(false)) && is_named()
     }
 
     /// Files that results name and that are not indexed. Each call starts at another place, so that files that nobody has do not
@@ -163,11 +171,23 @@ impl Store {
             return Err(BlobRefused::ForeignProvenance(digest));
         }
         if !self.holds_blob(&digest) {
-            let written = self.disk.write_durable(Point::Blob, &self.paths.blob(&digest), bytes);
+            let written = match self.shared() {
+                Some(shared) => self.disk.at(Point::Blob, || shared.bucket.put(&blob_name(&digest), bytes.to_vec())),
+                None => self.disk.write_durable(Point::Blob, &self.paths.blob(&digest), bytes),
+            };
             written.map_err(StoreError::io("keeping a file"))?;
         }
         rows.remove(rows::wanted(digest));
         Ok(digest)
+    }
+
+    /// Asks for the rows that indexing a file will read.
+    fn rehearse_blob(&self, bytes: &[u8], index: &Index) {
+        let digest = Digest::of(bytes);
+        let mut rows = IndexDraft::new(index);
+        for naming in self.namings(digest, bytes).iter().flatten().filter(|naming| !naming.indexed) {
+            let _ = Self::index_naming(digest, naming, bytes, &mut rows);
+        }
     }
 
     /// Indexes a file for one naming. Returns whether the file is what the result says.
@@ -200,18 +220,23 @@ pub(super) fn provenance_in(bytes: &[u8]) -> Option<Provenance> {
 }
 
 impl Writer {
-    /// Stores and indexes files. Returns one outcome for each.
-    pub(crate) fn keep_blobs(&self, blobs: &[Vec<u8>]) -> Vec<Result<Digest, BlobRefused>> {
-        let mut rows = IndexDraft::new(&self.store.index);
+    /// Stores and indexes files. Returns one outcome for each. After an error the caller must [`recover`](Self::recover).
+    pub(crate) fn keep_blobs(&self, blobs: &[Vec<u8>]) -> Result<Vec<Result<Digest, BlobRefused>>, StoreError> {
+        let index = self.store.prepared(|index| blobs.iter().for_each(|bytes| self.store.rehearse_blob(bytes, index)))?;
+        let mut rows = IndexDraft::new(&index);
         let mut outcomes = Vec::with_capacity(blobs.len());
         for bytes in blobs {
-            outcomes.push(self.store.keep_blob(bytes, &mut rows));
+            match self.store.keep_blob(bytes, &mut rows) {
+                // Its rows are in the draft, and must not say that the bucket has it.
+                Err(BlobRefused::Store(error)) if self.store.shared().is_some() => return Err(error),
+                outcome => outcomes.push(outcome),
+            }
         }
         if !rows.is_empty() {
             // A crash may lose these rows. The file is durable, and its row among the wanted ones brings them back.
-            self.store.index.add(rows.into_rows());
+            self.add_rows(rows.into_rows())?;
         }
-        outcomes
+        Ok(outcomes)
     }
 
     /// Indexes stored files that are still listed as wanted: after a rebuild, or a crash between storing and indexing. Returns
@@ -221,7 +246,7 @@ impl Writer {
         for digest in self.store.wanted_blobs(usize::MAX)? {
             let held = self.store.blob(&digest).map_err(StoreError::io("reading a file"))?;
             if let Some(bytes) = held.filter(|bytes| Digest::of(bytes) == digest) {
-                adopted += self.keep_blobs(&[bytes]).iter().filter(|outcome| outcome.is_ok()).count();
+                adopted += self.keep_blobs(&[bytes])?.iter().filter(|outcome| outcome.is_ok()).count();
                 self.settle_if_due()?;
             }
         }

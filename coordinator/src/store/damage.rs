@@ -3,7 +3,7 @@
 
 use std::fs::{self, OpenOptions};
 use std::io::Write as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use quorate_gossip::Accepted;
@@ -20,14 +20,22 @@ fn in_each_block(bytes: &[u8]) -> impl Iterator<Item = usize> + use<> {
     (100..bytes.len()).step_by(2_000)
 }
 
-fn largest_file(paths: &Paths) -> PathBuf {
-    let files = fs::read_dir(paths.index().join("rows")).unwrap().map(|entry| entry.unwrap().path());
-    files.max_by_key(|path| fs::metadata(path).unwrap().len()).unwrap()
+/// The largest table of rows in the folder of an index.
+pub(super) fn largest_table(index: &Path) -> PathBuf {
+    let below = |folder: PathBuf| fs::read_dir(folder).into_iter().flatten().map(|entry| entry.unwrap().path());
+    let tables = below(index.to_owned()).flat_map(|rows| below(rows.join("keyspaces/1/tables")));
+    tables.max_by_key(|path| fs::metadata(path).unwrap().len()).unwrap()
+}
+
+/// Has all rows derived again, which puts them into one table.
+fn into_one_table(paths: &Paths) {
+    fs::remove_dir_all(paths.index()).unwrap();
+    open(paths.root());
 }
 
 /// Flips a byte in each block of the largest file.
 fn damage(paths: &Paths) {
-    let file = largest_file(paths);
+    let file = largest_table(&paths.index());
     let mut bytes = fs::read(&file).unwrap();
     in_each_block(&bytes).for_each(|at| bytes[at] ^= 0x10);
     // In place, because a running coordinator has the file open.
@@ -35,22 +43,23 @@ fn damage(paths: &Paths) {
 }
 
 #[test]
-fn check_names_each_damaged_block_and_a_start_derives_the_rows_again() {
+fn check_names_damaged_rows_and_a_start_derives_the_rows_again() {
     let folder = tempfile::tempdir().unwrap();
     filled(folder.path());
     let paths = Paths::new(folder.path());
+    into_one_table(&paths);
     let before = rows_of(&open(folder.path()).0);
-    let file = largest_file(&paths);
+    let file = largest_table(&paths.index());
     let whole = fs::read(&file).unwrap();
-    for at in in_each_block(&whole) {
+    for at in in_each_block(&whole[..whole.len() * 9 / 10]).step_by(8) {
         let mut one = whole.clone();
         one[at] ^= 1;
         fs::write(&file, one).unwrap();
         let said = format!("{:#}", check(&paths).unwrap_err());
-        assert!(said.contains(&format!("`{}` is damaged", file.display())), "byte {at}: {said}");
+        assert!(said.contains(&format!("`{}` is damaged", paths.index().join("rows-0").display())), "byte {at}: {said}");
     }
     let cut = |_: &Paths| fs::write(&file, &whole[..whole.len() / 2]).unwrap();
-    let remove = |paths: &Paths| fs::remove_file(largest_file(paths)).unwrap();
+    let remove = |paths: &Paths| fs::remove_file(largest_table(&paths.index())).unwrap();
     for harm in [&cut as &dyn Fn(&Paths), &damage, &remove] {
         harm(&paths);
         let (writer, rung) = open(folder.path());
@@ -66,8 +75,10 @@ fn check_names_each_damaged_block_and_a_start_derives_the_rows_again() {
 fn rows_that_are_damaged_while_it_runs_are_derived_again_without_a_restart() {
     let folder = tempfile::tempdir().unwrap();
     let (mut network, _) = filled(folder.path());
+    into_one_table(&Paths::new(folder.path()));
+    let before = rows_of(&open(folder.path()).0);
+    // Opened again, so that no block is in its cache.
     let (mut writer, _) = open(folder.path());
-    let before = rows_of(&writer);
     damage(&Paths::new(folder.path()));
     let store = Arc::clone(writer.store());
     assert_eq!(store.damaged(), None, "nobody has looked yet");

@@ -114,6 +114,8 @@ impl Writer {
     pub(super) fn load_declarations(&self) -> Result<(), StoreError> {
         let rows = self.store.index.scan(rows::DECLARATION_PREFIX, Order::Ascending);
         let mut leaves = rows.map(|row| Ok(rows::leaf_at_end(&row?.1)?)).collect::<Result<Vec<_>, StoreError>>()?;
+        let size = self.store.log().published().head.size;
+        leaves.retain(|leaf| *leaf < size);
         leaves.sort_unstable();
         let (mut known, mut outside) = (Declarations::default(), OutsideResults::default());
         for leaf in leaves {

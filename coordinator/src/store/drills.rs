@@ -11,7 +11,6 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 use std::sync::{Arc, PoisonError};
 
-use quorate_durable::found;
 use quorate_proto::drill::{Opening, VerifiedDrill};
 use quorate_proto::format::FormatError;
 use quorate_proto::verified::VerifiedStatement;
@@ -20,7 +19,7 @@ use quorate_tally::Drills;
 use quorate_tally::share::Kind;
 use serde::Serialize;
 
-use super::files::{Paths, Point, is_scratch};
+use super::files::{Paths, Point};
 use super::formats::DRILL;
 use super::index::Order;
 use super::leaf::LeafError;
@@ -87,32 +86,23 @@ impl Store {
     /// Stores the secret of a drill durably, in a file that nobody else can read.
     pub(crate) fn keep_drill(&self, opening: &Opening) -> Result<(), KeepError> {
         let bytes = serde_json::to_vec(&Kept { format: DRILL.marker(), opening }).map_err(io::Error::other)?;
-        let path = self.paths.drills().join(opening.commitment().to_hex()).with_extension(KEPT);
-        prepare(&self.paths)?;
-        Ok(self.disk.write_secret(Point::Drill, &path, &bytes)?)
+        let name = format!("drills/{}.{KEPT}", opening.commitment().to_hex());
+        Ok(self.disk.at(Point::Drill, || self.state().put(&name, &bytes))?)
     }
 
     /// The secrets of all drills, by their commitments.
     pub(crate) fn kept_drills(&self) -> Result<BTreeMap<Digest, Opening>, KeepError> {
-        let mut kept = BTreeMap::new();
-        let Some(entries) = found(fs::read_dir(self.paths.drills()))? else { return Ok(kept) };
-        for entry in entries {
-            let path = entry?.path();
-            if !is_scratch(&path) && path.extension().is_some_and(|extension| extension == KEPT) {
-                let opening = read_kept(path)?;
-                kept.insert(opening.commitment(), opening);
-            }
-        }
-        Ok(kept)
+        let state = self.state();
+        let kept = state.list("drills")?.into_iter().map(|(name, bytes)| read_kept(state.place(&name), &bytes));
+        kept.map(|opening| opening.map(|opening| (opening.commitment(), opening))).collect()
     }
 }
 
-fn read_kept(path: PathBuf) -> Result<Opening, KeepError> {
-    let bytes = fs::read(&path)?;
-    if let Err(source @ FormatError::Newer { .. }) = DRILL.read_json(&bytes, VERSION) {
+fn read_kept(path: PathBuf, bytes: &[u8]) -> Result<Opening, KeepError> {
+    if let Err(source @ FormatError::Newer { .. }) = DRILL.read_json(bytes, VERSION) {
         return Err(KeepError::Format { path, source });
     }
-    let opening: Option<Opening> = serde_json::from_slice(&bytes).ok();
+    let opening: Option<Opening> = serde_json::from_slice(bytes).ok();
     let named = opening.filter(|opening| path.file_stem().is_some_and(|stem| *stem == *opening.commitment().to_hex()));
     named.ok_or(KeepError::Malformed(path))
 }
@@ -130,6 +120,9 @@ impl Writer {
         let mut known = Drills::default();
         for row in self.store.index.scan(rows::DRILL_PREFIX, Order::Ascending) {
             let leaf = rows::leaf_at_end(&row?.0)?;
+            if leaf >= self.store.log().published().head.size {
+                break;
+            }
             let bytes = self.store.log().leaf(leaf).map_err(StoreError::io("reading a drill"))?;
             self.take_drill(&mut known, leaf, &bytes)?;
         }

@@ -1,9 +1,10 @@
-//! The fault table: each durable write fails, or fails after it has persisted. Other tests lose or damage files.
+//! Files are lost or damaged. In the [`table`] of faults each durable write fails.
 //! `docs/spec/coordinator-storage.md`, section "Faults".
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 #[path = "../../tests/coordinator/fixture.rs"]
 pub(super) mod fixture;
+mod table;
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -17,10 +18,10 @@ use quorate_proto::verified::FeedItem;
 use quorate_tlog::Signer;
 
 use super::files::{Fault, Paths, Point, Publication};
-use super::index::{Order, Rung};
+use super::index::{Embedded, Order, Rung};
 use super::leaves::Shown;
 use super::rows::SlotKey;
-use super::{AffectedQuery, BlobRefused, Budget, Glance, LogKey, StoreError, Writer};
+use super::{AffectedQuery, Backend, BlobRefused, Budget, Glance, LogKey, StoreError, Writer};
 use crate::check::check;
 use crate::door::Door;
 
@@ -65,85 +66,9 @@ fn operators(item: &FeedItem) -> BTreeSet<quorate_proto::OperatorId> {
     BTreeSet::from([super::leaf::certificate(&item.certificate).unwrap().operator()])
 }
 
-struct Row {
-    point: Point,
-    fault: Fault,
-    /// Whether the caller gets an error.
-    fails: bool,
-    /// Whether the item is there after recovery.
-    there: bool,
-}
-
-const TABLE: [Row; 10] = [
-    Row { point: Point::Stage, fault: Fault::Failed, fails: true, there: false },
-    Row { point: Point::Stage, fault: Fault::FailedButPersisted, fails: true, there: true },
-    Row { point: Point::Commit, fault: Fault::Failed, fails: true, there: true },
-    Row { point: Point::Commit, fault: Fault::FailedButPersisted, fails: true, there: true },
-    Row { point: Point::Publish, fault: Fault::Failed, fails: true, there: true },
-    Row { point: Point::Publish, fault: Fault::FailedButPersisted, fails: true, there: true },
-    Row { point: Point::Settle, fault: Fault::Failed, fails: false, there: true },
-    Row { point: Point::Settle, fault: Fault::FailedButPersisted, fails: false, there: true },
-    Row { point: Point::Fold, fault: Fault::Failed, fails: false, there: true },
-    Row { point: Point::Fold, fault: Fault::FailedButPersisted, fails: false, there: true },
-];
-
-/// Runs one row. With `restart` the data folder is opened again, else the same process recovers. No witness answers.
-fn run(row: &Row, restart: bool, publication: Publication) {
-    let folder = tempfile::tempdir().unwrap();
-    let mut network = Network::new(1);
-    let door = door(&network);
-    let (mut writer, _) = open_as(folder.path(), publication);
-    let click = artifact("click", "8.1.8", "");
-    let first = network.nodes[0].sign(&click, identical(&click));
-    let second = network.nodes[0].sign(&click, identical(&click));
-    let third = network.nodes[0].sign(&click, identical(&click));
-    submit(&mut writer, &door, std::slice::from_ref(&first)).unwrap();
-    let before = writer.store().log().published().head;
-
-    writer.store().disk.arm(row.point, row.fault);
-    let outcome = submit(&mut writer, &door, std::slice::from_ref(&second));
-    let name = format!("{:?} {:?} restart {restart} {publication:?}", row.point, row.fault);
-    assert_eq!(outcome.is_err(), row.fails, "{name}");
-    if matches!(row.point, Point::Settle | Point::Fold) {
-        assert!(writer.settle().is_err(), "{name}");
-    }
-    if restart {
-        drop(writer);
-        check(&Paths::new(folder.path())).unwrap_or_else(|error| panic!("{name} before recovery: {error:#}"));
-        writer = open_as(folder.path(), publication).0;
-    } else {
-        writer.recover().unwrap();
-    }
-
-    assert!(held(&writer, &first), "{name}: what was acknowledged is there");
-    assert_eq!(held(&writer, &second), row.there, "{name}");
-    let after = writer.store().log().published().head;
-    let view = quorate_tlog::TreeView::new(after, writer.store().log()).unwrap();
-    let (old, proof) = view.consistency(before.size).unwrap();
-    assert_eq!(old, before, "{name}: one root for one size");
-    proof.verify(&old, &after).unwrap();
-    let again = submit(&mut writer, &door, &[second.clone(), third.clone()]).unwrap();
-    let expected = if row.there { Accepted::Duplicate } else { Accepted::New };
-    assert_eq!(again, [expected, Accepted::New], "{name}");
-    writer.settle().unwrap();
-    drop(writer);
-    check(&Paths::new(folder.path())).unwrap_or_else(|error| panic!("{name}: {error:#}"));
-}
-
-#[test]
-fn every_failed_write_is_settled_by_the_process_itself() {
-    for row in &TABLE {
-        run(row, false, Publication::AtOnce);
-        run(row, false, Publication::Witnessed);
-    }
-}
-
-#[test]
-fn every_failed_write_is_settled_by_a_restart() {
-    for row in &TABLE {
-        run(row, true, Publication::AtOnce);
-        run(row, true, Publication::Witnessed);
-    }
+fn embedded(writer: &Writer) -> &Embedded {
+    let Backend::Folder(embedded) = &writer.store().backend else { panic!("the store is shared") };
+    embedded
 }
 
 /// Fills a store with results and an equivocation proof, and settles all batches.
@@ -358,15 +283,15 @@ fn rows_that_were_not_folded_are_derived_again_row_for_row() {
             submit(&mut writer, &door, &items).unwrap();
         }
         if n == 20 {
-            writer.store().index.freeze();
-            writer.store().index.fold(&writer.store().disk, writer.log.size()).unwrap();
+            embedded(&writer).rows.freeze();
+            embedded(&writer).rows.fold(&writer.store().disk, writer.log.size()).unwrap();
         }
     }
-    assert!(writer.store().index.fresh_rows() > 100);
+    assert!(embedded(&writer).rows.fresh_rows() > 100);
     let before = rows_of(&writer);
     writer.recover().unwrap();
     assert!(rows_of(&writer) == before, "by the process itself");
-    assert_eq!(writer.store().index.fresh_rows(), 0);
+    assert_eq!(embedded(&writer).rows.fresh_rows(), 0);
     let items: Vec<_> =
         network.nodes.iter_mut().skip(1).map(|node| node.sign(&artifact("last", "1", ""), fixture::build_failed())).collect();
     submit(&mut writer, &door, &items).unwrap();
@@ -387,7 +312,7 @@ fn evidence_that_was_kept_just_before_a_kill_is_indexed_once_again() {
     let item = network.nodes[0].sign(&about, identical(&about));
     submit(&mut writer, &door, &[item]).unwrap();
     writer.settle().unwrap();
-    assert!(writer.keep_blobs(&[provenance, fixture::inventory()]).iter().all(Result::is_ok));
+    assert!(writer.keep_blobs(&[provenance, fixture::inventory()]).unwrap().iter().all(Result::is_ok));
     let before = rows_of(&writer);
     drop(writer);
     let (mut writer, _) = open(folder.path());
@@ -449,7 +374,7 @@ fn a_question_that_costs_too_much_is_cut_and_says_so() {
     let (writer, _) = open(folder.path());
     let built: Vec<_> = (0..120).map(|n| artifact("package", &format!("1.{n}"), "")).collect();
     let evidence: Vec<_> = network.nodes.iter().flat_map(|node| built.iter().map(|about| node.provenance(about))).collect();
-    assert!(writer.keep_blobs(&evidence).iter().all(Result::is_ok));
+    assert!(writer.keep_blobs(&evidence).unwrap().iter().all(Result::is_ok));
     let store = writer.store();
     let about = artifact("package", "1.7", "");
     let parts = [
@@ -485,7 +410,7 @@ fn nobody_crowds_out_the_evidence_of_others() {
     let honest = network.nodes[0].sign(&about, identical(&about));
     submit(&mut writer, &door, &[honest]).unwrap();
     assert!(matches!(writer.store().glance(&provenance), Ok(Glance::Wanted)));
-    let kept = writer.keep_blobs(&[provenance.clone(), inventory.clone()]);
+    let kept = writer.keep_blobs(&[provenance.clone(), inventory.clone()]).unwrap();
     assert!(kept.iter().all(Result::is_ok), "{kept:?}");
     for (query, found) in [("packaging", 1), ("xz-utils", 141)] {
         let query = AffectedQuery { tool: Some(query.into()), limit: 1_000, ..AffectedQuery::default() };

@@ -34,9 +34,9 @@ pub enum Publication {
 pub(crate) enum Point {
     /// The leaves of a batch, into their stage file.
     Stage,
-    /// The checkpoint, into the index.
+    /// Size and root, into the register.
     Commit,
-    /// Frozen rows, into a file of the index.
+    /// Rows without a batch: frozen ones into the tables, or into a shared store.
     Fold,
     /// An entry bundle, tile or `checkpoint`.
     Publish,
@@ -175,6 +175,11 @@ impl Paths {
         self.root.join("longer.checkpoint")
     }
 
+    /// An empty file that says that the log of this folder is in a shared store.
+    pub fn shared(&self) -> PathBuf {
+        self.root.join("shared")
+    }
+
     /// The log's verifier key, for `check`.
     pub fn vkey(&self) -> PathBuf {
         self.root.join("log.vkey")
@@ -212,9 +217,14 @@ impl Paths {
 
     /// A file of evidence, named for its SHA-256.
     pub fn blob(&self, digest: &quorate_proto::Digest) -> PathBuf {
-        let hex = digest.to_hex();
-        self.root.join("blobs").join(&hex[..2]).join(hex)
+        self.root.join(blob_name(digest))
     }
+}
+
+/// The name of a file of evidence, in a data folder or a bucket.
+pub(crate) fn blob_name(digest: &quorate_proto::Digest) -> String {
+    let hex = digest.to_hex();
+    format!("blobs/{}/{hex}", &hex[..2])
 }
 
 impl Disk {
@@ -230,25 +240,9 @@ impl Disk {
         path: &Path,
         put: impl FnOnce(&mut BufWriter<&File>) -> io::Result<()>,
     ) -> io::Result<()> {
-        self.write_into(|folder| self.begin_in(folder), point, path, put)
-    }
-
-    /// Like [`Self::write_durable`], for a file that only its owner may read.
-    pub(crate) fn write_secret(&self, point: Point, path: &Path, bytes: &[u8]) -> io::Result<()> {
-        let begin = |folder: &Path| Draft::named(&self.scratch_in(folder), Access::Private);
-        self.write_into(begin, point, path, |file| file.write_all(bytes))
-    }
-
-    fn write_into(
-        &self,
-        begin: impl FnOnce(&Path) -> io::Result<Draft>,
-        point: Point,
-        path: &Path,
-        put: impl FnOnce(&mut BufWriter<&File>) -> io::Result<()>,
-    ) -> io::Result<()> {
         self.at(point, || {
             create_folders(parent(path))?;
-            let draft = begin(parent(path))?;
+            let draft = self.begin_in(parent(path))?;
             let mut pieces = BufWriter::with_capacity(PIECE_BYTES, draft.file());
             put(&mut pieces)?;
             let length = pieces.into_inner()?.stream_position()?;
@@ -407,6 +401,12 @@ pub(crate) fn successor(path: &Path, bytes: &[u8]) -> io::Result<(Draft, PathBuf
 /// Replaces an existing file durably with its [`successor`].
 pub(crate) fn rewrite(path: &Path, bytes: &[u8]) -> io::Result<()> {
     successor(path, bytes).and_then(|(draft, path)| draft.replace(&path, Flush::ContentAndName))
+}
+
+/// Waits until no other process changes a file in the folder of this one. The turn ends with the value.
+pub(crate) fn turn(file: &Path) -> io::Result<File> {
+    let folder = File::open(parent(file))?;
+    folder.lock().map(|()| folder)
 }
 
 /// Gives a new file to the owner of its folder, because root may set up what another user runs.

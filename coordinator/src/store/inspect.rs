@@ -6,15 +6,17 @@ use quorate_tally::share::Kind;
 use quorate_tlog::{Entry, Hash, TilePath, TileReader as _, TreeHead};
 
 use super::files::Paths;
-use super::index::Index;
+use super::index::{Embedded, Index};
 use super::leaf::{self, Leaf};
 use super::leaves::{LeafReader, Published};
+use super::log::unverified_head;
 use super::rows::{self, ArtifactKey, Entering, ShareRow, SlotKey, VerdictRow};
 use super::{StoreError, migrate, recover, stage, writer};
 
 /// A locked data folder. Nobody writes to it while this value exists.
 pub struct Inspection {
     paths: Paths,
+    embedded: Embedded,
     index: Index,
     reader: LeafReader,
     _lock: std::fs::File,
@@ -25,18 +27,26 @@ impl Inspection {
     pub fn open(paths: &Paths) -> Result<Self, StoreError> {
         migrate::version(paths)?;
         let lock = writer::lock(paths)?;
-        let index = Index::open_as_it_is(&paths.index())?;
-        Ok(Self { paths: paths.clone(), index, reader: LeafReader::new(paths), _lock: lock })
+        writer::refuse_shared(paths)?;
+        let embedded = Embedded::open_as_it_is(&paths.index())?;
+        Ok(Self { paths: paths.clone(), index: embedded.index(), embedded, reader: LeafReader::new(paths, None), _lock: lock })
     }
 
-    /// The committed checkpoint. `None` before the first batch.
+    /// Size and root of the committed log.
+    pub fn committed(&self) -> Result<TreeHead, StoreError> {
+        Ok(self.embedded.head()?)
+    }
+
+    /// The signed checkpoint of the committed log. `None` until it is published: the register has no signature.
     pub fn committed_note(&self) -> Result<Option<Vec<u8>>, StoreError> {
-        Ok(Some(self.index.checkpoint()?).filter(|note| !note.is_empty()))
+        let committed = Some(self.committed()?);
+        let mut notes = [self.paths.checkpoint(), self.paths.waiting_checkpoint()].into_iter().filter_map(|path| std::fs::read(path).ok());
+        Ok(notes.find(|note| unverified_head(note) == committed))
     }
 
     /// Size of the log up to which the index has rows on disk. Rows of later leaves follow from stage files.
     pub fn folded(&self) -> Result<u64, StoreError> {
-        Ok(self.index.folded()?)
+        Ok(self.embedded.folded()?)
     }
 
     /// For every stage file: the position of its first leaf, the root before it, and its leaves.
@@ -56,15 +66,20 @@ impl Inspection {
     }
 
     /// Checks that every published leaf before `folded` has its rows. Returns the numbers of results and verdicts.
+    /// Rows of an earlier release are not read, because the next start replaces them.
     pub fn check_rows(&self, published: &TreeHead, folded: u64) -> Result<(u64, u64), StoreError> {
         let (mut results, mut verdicts) = (0, 0);
         let mut bundle = 0;
         let mut leaf = 0;
-        let end = published.size.min(folded);
+        let (end, has_rows) = (published.size.min(folded), self.embedded.rows.folded()?.is_some());
         while leaf < end {
             let left = usize::try_from(end - leaf).unwrap_or(usize::MAX);
             for entry in self.bundle(bundle, published.size)?.iter().take(left) {
                 match Leaf::read(entry.as_bytes())? {
+                    other if !has_rows => {
+                        results += u64::from(matches!(other, Leaf::Result(_)));
+                        verdicts += u64::from(matches!(other, Leaf::Verdict(_)));
+                    }
                     Leaf::Result(_) => results += u64::from(self.check_entry(leaf, entry.as_bytes())?),
                     Leaf::Commitment(_) | Leaf::Check(_) => {
                         self.check_entry(leaf, entry.as_bytes())?;

@@ -16,6 +16,7 @@ use quorate_tlog::{BundlePath, EntryBundle, TilePath, TileReader, TileWidth, Tre
 use tokio::sync::watch;
 
 use super::files::{Paths, Publication};
+use super::shared::Bucket;
 use crate::cache::Bounded;
 
 /// Bundles whose entry offsets are cached: 1 KiB each.
@@ -45,6 +46,8 @@ pub struct Shown {
 #[derive(Debug)]
 pub struct LeafReader {
     folder: PathBuf,
+    /// Has the files in place of the folder, in a shared store.
+    bucket: Option<Bucket>,
     published: watch::Sender<Arc<Published>>,
     /// The last cosigned checkpoint. `None` where no witnesses are asked.
     witnessed: Option<watch::Sender<Shown>>,
@@ -53,11 +56,12 @@ pub struct LeafReader {
 }
 
 impl LeafReader {
-    pub(crate) fn new(paths: &Paths) -> Self {
+    pub(crate) fn new(paths: &Paths, bucket: Option<Bucket>) -> Self {
         let nothing = Published { head: TreeHead::empty(), note: Bytes::new(), edge: None };
         let unseen = || watch::Sender::new(Shown { head: TreeHead::empty(), note: Bytes::new() });
         Self {
             folder: paths.log(),
+            bucket,
             published: watch::Sender::new(Arc::new(nothing)),
             witnessed: (paths.publication() == Publication::Witnessed).then(unseen),
             offsets: Bounded::new(OFFSETS_KEPT),
@@ -119,20 +123,39 @@ impl LeafReader {
         self.leaf_of_full_bundle(bundle, entry)
     }
 
+    /// Fetches the bundles of these leaves side by side, if they are in a bucket.
+    pub(crate) fn prefetch(&self, leaves: impl Iterator<Item = u64>) {
+        let Some(bucket) = &self.bucket else { return };
+        let size = self.published().head.size;
+        let paths = leaves.filter_map(|leaf| BundlePath::in_tree(leaf / u64::from(TILE_WIDTH), size)).filter(|path| path.width().is_full());
+        bucket.prefetch(paths.map(|path| format!("log/{path}")));
+    }
+
     fn leaf_of_full_bundle(&self, bundle: u64, entry: usize) -> io::Result<Vec<u8>> {
-        let path = self.folder.join(BundlePath::new(bundle, TileWidth::FULL).path());
+        let name = BundlePath::new(bundle, TileWidth::FULL).path();
         let ends = match self.offsets.get(&bundle) {
             Some(ends) => ends,
-            None => self.offsets_of(bundle, &path)?,
+            None => self.offsets_of(bundle, &self.read(&name)?)?,
         };
-        let start = if entry == 0 { 0 } else { ends[entry - 1] } + 2;
-        let mut bytes = vec![0; usize::try_from(ends[entry] - start).map_err(io::Error::other)?];
-        File::open(path)?.read_exact_at(&mut bytes, u64::from(start))?;
+        let (start, end) = (if entry == 0 { 0 } else { ends[entry - 1] } + 2, ends[entry]);
+        if self.bucket.is_some() {
+            return self.read(&name)?.get(start as usize..end as usize).map(<[u8]>::to_vec).ok_or_else(|| missing(name));
+        }
+        let mut bytes = vec![0; (end - start) as usize];
+        File::open(self.folder.join(name))?.read_exact_at(&mut bytes, u64::from(start))?;
         Ok(bytes)
     }
 
-    fn offsets_of(&self, bundle: u64, path: &Path) -> io::Result<Arc<Vec<u32>>> {
-        let parsed = EntryBundle::parse(&fs::read(path)?).map_err(io::Error::other)?;
+    /// Reads a file of the log.
+    fn read(&self, name: &str) -> io::Result<Bytes> {
+        match &self.bucket {
+            Some(bucket) => bucket.cached(&format!("log/{name}"))?.ok_or_else(|| missing(format!("the bucket lacks `log/{name}`"))),
+            None => fs::read(self.folder.join(name)).map(Bytes::from),
+        }
+    }
+
+    fn offsets_of(&self, bundle: u64, bytes: &[u8]) -> io::Result<Arc<Vec<u32>>> {
+        let parsed = EntryBundle::parse(bytes).map_err(io::Error::other)?;
         let mut end = 0;
         let mut ends = Vec::with_capacity(parsed.entries().len());
         for entry in parsed.entries() {
@@ -161,37 +184,44 @@ impl LeafReader {
         let held = BundlePath::in_tree(path.index(), size).filter(|held| held.width() >= path.width());
         held.ok_or_else(|| missing(path.path()))?;
         if path.width().is_full() {
-            return fs::read(self.folder.join(path.path()));
+            return self.read(&path.path()).map(Vec::from);
         }
         self.bundle_on_disk(path).map(|bundle| bundle.encode())
     }
 
     /// Reads a bundle, which need not be published yet, and cuts it to the width in `path`.
     pub(crate) fn bundle_on_disk(&self, path: &BundlePath) -> io::Result<EntryBundle> {
-        let bytes = self.read_widest(&path.path(), path.width().is_full())?;
+        let held = self.in_bucket(|size| BundlePath::in_tree(path.index(), size)).filter(|held| held.width() >= path.width());
+        let bytes = self.read_widest(&held.as_ref().unwrap_or(path).path())?;
         let mut entries = EntryBundle::parse(&bytes).map_err(io::Error::other)?.entries().to_vec();
         entries.truncate(usize::from(path.width().get()));
         EntryBundle::new(entries).map_err(io::Error::other)
     }
 
+    /// A path in the published tree, if the files are in a bucket. Other partial files there may be of a batch that a restore has undone.
+    fn in_bucket<P>(&self, path: impl FnOnce(u64) -> Option<P>) -> Option<P> {
+        self.bucket.as_ref().and_then(|_| path(self.published().head.size))
+    }
+
     /// Reads a file of the log, or the wider one that has replaced it.
-    fn read_widest(&self, name: &str, full: bool) -> io::Result<Vec<u8>> {
-        match fs::read(self.folder.join(name)) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound && !full => {}
-            other => return other,
+    fn read_widest(&self, name: &str) -> io::Result<Bytes> {
+        let Some((base, _)) = name.split_once(".p/") else { return self.read(name) };
+        if let Some(bytes) = found(self.read(name))? {
+            return Ok(bytes);
         }
-        let base = name.split(".p/").next().unwrap_or(name);
+        if self.bucket.is_some() {
+            return self.read(base);
+        }
         let partials = self.folder.join(format!("{base}.p"));
         // The widest one may be replaced between the look and the read. Each repetition needs another batch in between.
         for _ in 0..3 {
-            match fs::read(self.folder.join(base)) {
-                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-                other => return other,
+            if let Some(bytes) = found(self.read(base))? {
+                return Ok(bytes);
             }
             if let Some(widest) = widest_in(&partials)?
                 && let Ok(bytes) = fs::read(partials.join(widest.to_string()))
             {
-                return Ok(bytes);
+                return Ok(bytes.into());
             }
         }
         Err(missing(name.to_owned()))
@@ -202,7 +232,8 @@ impl TileReader for LeafReader {
     type Error = io::Error;
 
     fn read_tile(&self, path: &TilePath) -> io::Result<Vec<u8>> {
-        let mut bytes = self.read_widest(&path.path(), path.width().is_full())?;
+        let held = self.in_bucket(|size| TilePath::in_tree(path.level(), path.index(), size)).filter(|held| held.width() >= path.width());
+        let mut bytes = Vec::from(self.read_widest(&held.as_ref().unwrap_or(path).path())?);
         bytes.truncate(usize::from(path.width().get()) * quorate_tlog::hash::HASH_BYTES);
         Ok(bytes)
     }

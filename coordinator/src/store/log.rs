@@ -11,7 +11,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use quorate_tlog::bundle::{BundleWrite, append_entries};
 use quorate_tlog::tile::TILE_WIDTH;
-use quorate_tlog::{BundlePath, Checkpoint, EntryBundle, Origin, Signer, TilePath, TileReader as _, Tree, TreeHead};
+use quorate_tlog::{BundlePath, Checkpoint, EntryBundle, Origin, SignedNote, Signer, TilePath, TileReader as _, Tree, TreeHead};
 
 use super::StoreError;
 use super::files::{Disk, Paths, Point};
@@ -29,8 +29,7 @@ pub(crate) struct Log {
 #[derive(Debug)]
 pub(crate) struct Grown {
     pub log: Log,
-    pub note: Bytes,
-    files: Vec<(String, Vec<u8>)>,
+    pub files: Vec<(String, Vec<u8>)>,
 }
 
 /// The key that signs checkpoints.
@@ -58,15 +57,14 @@ impl Log {
         self.tree.size()
     }
 
-    /// Adds a batch, and signs the new checkpoint. Deterministic: after a crash the same leaves give the same bytes again.
-    pub(crate) fn grow(&self, stage: &Stage, key: &LogKey) -> Result<Grown, StoreError> {
+    /// Adds a batch. Deterministic: after a crash the same leaves give the same bytes again.
+    pub(crate) fn grow(&self, stage: &Stage) -> Result<Grown, StoreError> {
         let appended = self.tree.append(stage.hashes()).map_err(|_| StoreError::Full)?;
         let bundles = append_entries(self.tree.size(), self.edge.as_deref(), stage.leaves()).map_err(StoreError::Entry)?;
         let edge = edge_of(&bundles)?;
-        let note = sign(key, appended.tree.head())?;
         let mut files: Vec<_> = bundles.into_iter().map(|write| (write.path.path(), write.bytes)).collect();
         files.extend(appended.tiles.into_iter().map(|tile| (tile.path.path(), tile.bytes)));
-        Ok(Grown { log: Self { tree: appended.tree, edge }, note, files })
+        Ok(Grown { log: Self { tree: appended.tree, edge }, files })
     }
 
     /// The view of readers once the batches in this log are published.
@@ -75,11 +73,16 @@ impl Log {
     }
 }
 
-/// Signs the checkpoint of `head`.
+/// Signs the checkpoint of `head`, which the register must have or have had.
 pub(crate) fn sign(key: &LogKey, head: TreeHead) -> Result<Bytes, StoreError> {
     let checkpoint = Checkpoint::new(key.origin.clone(), head).map_err(StoreError::Checkpoint)?;
     let note = checkpoint.sign(&key.signer).map_err(StoreError::Checkpoint)?;
     Ok(Bytes::from(note.to_string()))
+}
+
+/// The size and root that a checkpoint of this store claims.
+pub(crate) fn unverified_head(note: &[u8]) -> Option<TreeHead> {
+    Some(*Checkpoint::parse(SignedNote::parse(note).ok()?.unverified_text()).ok()?.head())
 }
 
 fn edge_of(bundles: &[BundleWrite]) -> Result<Option<Arc<EntryBundle>>, StoreError> {
@@ -126,10 +129,9 @@ const UNSETTLED_BYTES: u64 = 64 * 1024 * 1024;
 
 impl Publisher {
     /// Writes the files of consecutive batches, each given with its first leaf. The checkpoint comes last.
-    pub(crate) fn publish(&mut self, disk: &Disk, paths: &Paths, batches: &[(u64, &Grown)]) -> io::Result<()> {
+    pub(crate) fn publish(&mut self, disk: &Disk, paths: &Paths, batches: &[(u64, &Grown)], note: &[u8]) -> io::Result<()> {
         self.publish_tiles(disk, paths, batches)?;
-        let Some((_, last)) = batches.last() else { return Ok(()) };
-        disk.write_atomic(Point::Publish, &paths.newest_checkpoint(), &last.note)
+        disk.write_atomic(Point::Publish, &paths.newest_checkpoint(), note)
     }
 
     /// Writes bundles and tiles. A file that a later batch replaces is not written at all.

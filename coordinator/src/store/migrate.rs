@@ -22,6 +22,8 @@ const STEPS: [Step; DATA.version as usize] = [
     |_| Ok(()),
     // The index has a new version. Opening it derives its rows from the log again.
     |_| Ok(()),
+    // The same once more, for rows in fjall. The file `shared` is new: an older release would begin a second log beside it.
+    |_| Ok(()),
 ];
 
 /// Reads the version of a data folder, and refuses a newer one. Changes nothing.

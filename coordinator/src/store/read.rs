@@ -29,6 +29,7 @@ pub(crate) const SLOTS_OF_A_DIGEST_MAX: usize = 500;
 
 /// Milliseconds that a look-up waits until a committed verdict is published.
 const PUBLICATION_WAITS: u32 = 250;
+const SHARED_WAITS: u32 = 2_000;
 
 /// A verdict as it was logged.
 #[derive(Clone, Debug)]
@@ -174,6 +175,8 @@ impl Store {
     pub fn verdict(&self, artifact: &ArtifactId) -> Result<Option<VerdictView>, StoreError> {
         match self.verdict_row(&ArtifactKey::of(artifact))? {
             Some(row) if self.is_published(row.leaf) => self.verdict_at(row.leaf).map(Some),
+            // The bucket may be away for long.
+            Some(row) if self.shared().is_some() => Err(StoreError::Unpublished(row.leaf)),
             _ => Ok(None),
         }
     }
@@ -181,7 +184,7 @@ impl Store {
     /// Waits until a leaf is published, which takes milliseconds after its commit. Without this a verdict that is being replaced would
     /// be missing for that time. Returns false if it takes too long.
     fn is_published(&self, leaf: u64) -> bool {
-        (0..PUBLICATION_WAITS).any(|wait| {
+        (0..if self.shared().is_some() { SHARED_WAITS } else { PUBLICATION_WAITS }).any(|wait| {
             if wait > 0 {
                 std::thread::sleep(Duration::from_millis(1));
             }

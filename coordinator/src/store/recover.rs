@@ -12,12 +12,12 @@ use quorate_tlog::tile::TILE_WIDTH;
 use quorate_tlog::{BundlePath, Checkpoint, TilePath, TileReader as _, TreeHead, TreeView};
 
 use super::batch::{Batch, Census, Effects, Ledger, NodeState};
-use super::index::{Index, Order, Rows};
+use super::index::{Embedded, Index, Layers, Order, Rows};
 use super::log::{Log, Publisher, sign};
 use super::rows::{self, NodeRow};
 use super::stage::{self, Stage};
 use super::writer::{FRESH_ROWS, Writer};
-use super::{StoreError, leaf};
+use super::{Backend, StoreError, leaf};
 
 use std::sync::Arc;
 
@@ -27,24 +27,25 @@ const REBUILD_BUNDLES: u64 = 8;
 impl Writer {
     /// Brings the store into line with what is on disk. Idempotent.
     pub fn recover(&mut self) -> Result<(), StoreError> {
-        let was_damaged = self.store.index.damaged().is_some();
-        match self.bring_into_line() {
+        let store = Arc::clone(&self.store);
+        let Backend::Folder(embedded) = &store.backend else { return self.take_over(None)?.then_some(()).ok_or(StoreError::Deposed) };
+        let was_damaged = store.damaged().is_some();
+        match self.bring_into_line(embedded) {
             // A damaged row file was met on the way: now that it is known, all rows are derived again first.
-            Err(_) if !was_damaged && self.store.index.damaged().is_some() => self.bring_into_line(),
+            Err(_) if !was_damaged && store.damaged().is_some() => self.bring_into_line(embedded),
             outcome => outcome,
         }
     }
 
-    fn bring_into_line(&mut self) -> Result<(), StoreError> {
+    fn bring_into_line(&mut self, embedded: &Embedded) -> Result<(), StoreError> {
         // An error of the last settling needs no look: what is on disk decides.
         let _ = self.await_settling();
         let stages = stage::read_all(&self.store.paths)?;
         self.store.disk.forget_spares();
         stage::remove_scratch(&self.store.paths).map_err(StoreError::io("removing leftovers of interrupted writes"))?;
         // Fresh rows of this process stay in memory, because readers go on meanwhile.
-        let mut held = self.store.index.folded()?.max(self.log.size());
-        self.note = Bytes::from(self.store.index.checkpoint()?);
-        let committed = self.head_of(&self.note)?;
+        let mut held = embedded.folded()?.max(self.log.size());
+        let committed = embedded.head()?;
         let published = self.published_heads()?;
         refuse_lost_history(published.last(), committed.size.max(stages.last().map_or(0, Stage::end)))?;
 
@@ -58,10 +59,11 @@ impl Writer {
         if self.log.head() != committed {
             return Err(StoreError::Resume(format!("stage files lead to size {}, committed is {}", self.log.size(), committed.size)));
         }
-        let damaged = self.store.index.damaged();
+        self.note = if committed.size == 0 { Bytes::new() } else { sign(&self.key, committed)? };
+        let damaged = self.store.damaged();
         if damaged.is_some() {
             tracing::info!(leaves = committed.size, "deriving all index rows from the log again");
-            self.fill_index(committed.size, &self.note)?;
+            self.fill_index(embedded, committed)?;
             held = committed.size;
         }
         for stage in &done {
@@ -95,7 +97,7 @@ impl Writer {
                 continue;
             }
             let (rows, effects) = self.replay(stage)?;
-            self.store.index.add(rows);
+            self.add_rows(rows)?;
             self.ledger.nodes.extend(effects.nodes);
             held = stage.end();
         }
@@ -115,7 +117,7 @@ impl Writer {
     }
 
     /// Refuses a log that does not begin with everything that was published before.
-    fn refuse_second_root(&self, published: TreeHead) -> Result<(), StoreError> {
+    pub(super) fn refuse_second_root(&self, published: TreeHead) -> Result<(), StoreError> {
         let view = TreeView::new(self.log.head(), self.store.log()).map_err(|error| StoreError::Resume(error.to_string()))?;
         let root = view.root_at(published.size).map_err(|error| StoreError::Resume(error.to_string()))?;
         if root == published.root {
@@ -124,7 +126,7 @@ impl Writer {
         Err(StoreError::Resume(format!("the published checkpoint has another root at size {}", published.size)))
     }
 
-    fn head_of(&self, note: &[u8]) -> Result<TreeHead, StoreError> {
+    pub(super) fn head_of(&self, note: &[u8]) -> Result<TreeHead, StoreError> {
         if note.is_empty() {
             return Ok(TreeHead::empty());
         }
@@ -150,7 +152,7 @@ impl Writer {
     /// Writes the tiles and bundles of a committed batch again, since they may not have reached the disk.
     fn republish(&mut self, stage: &Stage) -> Result<(), StoreError> {
         self.expect_next(stage)?;
-        let grown = self.log.grow(stage, &self.key)?;
+        let grown = self.log.grow(stage)?;
         let published = self.publisher.publish_tiles(&self.store.disk, &self.store.paths, &[(stage.start, &grown)]);
         published.map_err(StoreError::io("publishing a batch"))?;
         self.log = grown.log;
@@ -188,7 +190,7 @@ impl Writer {
         self.store.disk.write_durable(super::files::Point::Publish, &path, &self.note).map_err(writing)
     }
 
-    fn load_ledger(&self) -> Result<Ledger, StoreError> {
+    pub(super) fn load_ledger(&self) -> Result<Ledger, StoreError> {
         let mut ledger = Ledger::default();
         for row in self.store.index.scan(rows::NODE_PREFIX, Order::Ascending) {
             let (key, value) = row?;
@@ -228,18 +230,19 @@ impl Writer {
         }
         self.log = Log::resume(&head, self.store.log())?;
         self.store.reader.publish(self.log.published(Bytes::new()));
-        let note = if head.size == 0 { Bytes::new() } else { sign(&self.key, head)? };
-        self.fill_index(head.size, &note)
+        let Backend::Folder(embedded) = &self.store.backend else { return Ok(()) };
+        self.fill_index(embedded, head)
     }
 
-    /// Derives all rows of the leaves before `size`, and puts them in the place of those that the index has. Readers go on with
+    /// Derives all rows of the log of `head`, and puts them in the place of those that the index has. Readers go on with
     /// the old rows until the new ones are durable. Complexity: every entry of the log is verified once more.
-    fn fill_index(&self, size: u64, note: &Bytes) -> Result<(), StoreError> {
-        let rebuilt = self.store.index.beside();
+    fn fill_index(&self, embedded: &Embedded, head: TreeHead) -> Result<(), StoreError> {
+        let (rebuilt, size) = (embedded.beside()?, head.size);
+        let rows = Index(rebuilt.clone());
         let bundles = size.div_ceil(u64::from(TILE_WIDTH));
         let mut ledger = Ledger::default();
         for first in (0..bundles).step_by(usize::try_from(REBUILD_BUNDLES).unwrap_or(1)) {
-            let mut batch = Batch::new(&ledger, &rebuilt, first * u64::from(TILE_WIDTH));
+            let mut batch = Batch::new(&ledger, &rows, first * u64::from(TILE_WIDTH));
             for index in first..(first + REBUILD_BUNDLES).min(bundles) {
                 checked_bundle(self.store.log(), index, size)?.into_iter().try_for_each(|entry| batch.replay(entry))?;
             }
@@ -251,13 +254,12 @@ impl Writer {
             }
         }
         self.fold(&rebuilt, size)?;
-        Ok(self.store.index.replace_rows(&rebuilt, size, note)?)
+        Ok(embedded.replace_rows(&rebuilt, head)?)
     }
 
-    fn fold(&self, rebuilt: &Index, size: u64) -> Result<(), StoreError> {
+    fn fold(&self, rebuilt: &Layers, size: u64) -> Result<(), StoreError> {
         rebuilt.freeze();
-        rebuilt.fold(&self.store.disk, size)?;
-        Ok(rebuilt.merge()?)
+        Ok(rebuilt.fold(&self.store.disk, size)?)
     }
 }
 

@@ -74,7 +74,7 @@ impl Stage {
         disk.put_together_durable(Point::Stage, &paths.stage().join(name_of(self.start)), |file| self.encode(file))
     }
 
-    fn encode(&self, out: &mut impl Write) -> io::Result<()> {
+    pub(crate) fn encode(&self, out: &mut impl Write) -> io::Result<()> {
         let mut header = Vec::with_capacity(HEADER_BYTES);
         header.extend_from_slice(MAGIC);
         header.extend_from_slice(&self.start.to_be_bytes());
@@ -96,7 +96,7 @@ impl Stage {
         Digest::of(&header.iter().copied().chain(hashes).collect::<Vec<_>>())
     }
 
-    fn decode(bytes: &[u8]) -> Result<Self, &'static str> {
+    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, &'static str> {
         let (body, checksum) = bytes.split_last_chunk::<CHECKSUM_BYTES>().ok_or("too short")?;
         let rest = body.strip_prefix(MAGIC).ok_or("another format")?;
         let (start, rest) = rest.split_first_chunk::<8>().ok_or("too short")?;

@@ -1,6 +1,6 @@
-//! The commit rule: stage, sign, commit, acknowledge, publish, settle.
+//! The commit rule: stage, swap, sign, acknowledge, publish, settle.
 //!
-//! Each batch has two durable writes: the stage file, and the signed checkpoint in the index. Results are acknowledged after both,
+//! Each batch has two durable writes: the stage file, and the new size and root in the register. Results are acknowledged after both,
 //! and published after that. Index rows go to a file later, before the stage file is removed. After a failure the outcome of a batch
 //! is in doubt: [`Writer::recover`] settles it from the files on disk, as a start does.
 //! `docs/spec/coordinator-storage.md`, section "Commit rule".
@@ -8,8 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io;
-use std::sync::atomic::AtomicU64;
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::{Arc, PoisonError};
 use std::thread::{self, JoinHandle};
 
 use bytes::Bytes;
@@ -19,16 +18,14 @@ use quorate_tally::{Declarations, Drills};
 use quorate_tlog::{Entry, TreeHead};
 use rustix::fs::{FlockOperation, flock};
 
-use super::batch::{Batch, Census, Effects, Ledger};
+use super::batch::{Batch, Effects, Ledger};
 use super::files::{Disk, Paths};
-use super::index::{Index, IndexError, Order, Rows, Rung};
+use super::index::{Embedded, Index, IndexError, Layers, Order, Rows, Rung};
 use super::leaf::Leaf;
-use super::leaves::LeafReader;
-use super::log::{Grown, Log, LogKey, Publisher, Unsettled};
-use super::rows::{self, SlotKey, VerdictRow};
+use super::log::{Grown, Log, LogKey, Publisher, Unsettled, sign};
+use super::rows::{self, SlotKey};
 use super::stage::Stage;
-use super::{ANSWERS_KEPT, CERTIFICATES_KEPT, CHECKS_KEPT, COMMITMENTS_KEPT, SIGNATURES_KEPT, STATEMENTS_KEPT, Store, StoreError, migrate};
-use crate::cache::Bounded;
+use super::{Backend, Store, StoreError, migrate};
 
 /// Number of fresh rows at which they are folded. Each takes about 200 bytes of memory, and twice as much during the fold.
 pub(super) const FRESH_ROWS: usize = 131_072;
@@ -69,47 +66,31 @@ impl Durable {
 impl Writer {
     /// Locks the data folder, brings it to this release's version, and recovers it from whatever state a crash left.
     pub fn open(paths: Paths, key: LogKey) -> Result<(Self, Rung), StoreError> {
-        let preparing = StoreError::io("preparing the data folder");
-        fs::create_dir_all(paths.root()).map_err(preparing)?;
-        let lock = lock(&paths)?;
-        let disk = Disk::default();
-        migrate::run(&disk, &paths)?;
-        // A killed process left it: it sends people to a port where nobody listens. Only now is it certain that no other
-        // process runs here.
-        let _ = fs::remove_file(paths.ready());
+        refuse_shared(&paths)?;
+        Self::open_folder(paths, key)
+    }
+
+    /// The same, although the folder says that its log is in a shared store.
+    pub(super) fn open_folder(paths: Paths, key: LogKey) -> Result<(Self, Rung), StoreError> {
+        let (disk, lock) = prepare(&paths)?;
         for folder in [paths.log(), paths.stage()] {
-            fs::create_dir_all(folder).map_err(preparing)?;
+            fs::create_dir_all(folder).map_err(StoreError::io("preparing the data folder"))?;
         }
-        let (index, rung) = Index::open(&paths.index())?;
-        let reader = LeafReader::new(&paths);
-        let store = Arc::new(Store {
-            paths,
-            disk,
-            index,
-            reader,
-            certificates: Bounded::new(CERTIFICATES_KEPT),
-            signatures: Bounded::new(SIGNATURES_KEPT),
-            statements: Bounded::new(STATEMENTS_KEPT),
-            commitments: Bounded::new(COMMITMENTS_KEPT),
-            checks: Bounded::new(CHECKS_KEPT),
-            answers: Bounded::new(ANSWERS_KEPT),
-            census: Mutex::new(Census::default()),
-            equivocations: RwLock::new(Arc::new(Vec::new())),
-            drills: RwLock::default(),
-            declarations: RwLock::default(),
-            outside: RwLock::default(),
-            wanted_turn: AtomicU64::new(0),
-            _lock: lock,
-        });
-        let log = Log::resume(&TreeHead::empty(), store.log())?;
-        let (ledger, publisher) = (Ledger::default(), Publisher::default());
-        let mut writer = Self { store, key, ledger, log, note: Bytes::new(), publisher, settling: None };
+        let (embedded, rung) = Embedded::open(&paths.index())?;
+        let mut writer = Self::of(Store::new(paths, disk, Backend::Folder(embedded), lock), key)?;
         if rung == Rung::Rebuild {
             writer.rebuild()?;
         }
         writer.recover()?;
-        writer.store.resume_shown(writer.key.signer.verifier());
+        writer.store.resume_shown(fs::read(writer.store.paths.checkpoint()).unwrap_or_default(), writer.key.signer.verifier());
         Ok((writer, rung))
+    }
+
+    /// A writer that knows nothing of the log yet.
+    pub(super) fn of(store: Store, key: LogKey) -> Result<Self, StoreError> {
+        let log = Log::resume(&TreeHead::empty(), store.log())?;
+        let (ledger, publisher) = (Ledger::default(), Publisher::default());
+        Ok(Self { store: Arc::new(store), key, ledger, log, note: Bytes::new(), publisher, settling: None })
     }
 
     /// The store that all readers share.
@@ -119,25 +100,55 @@ impl Writer {
 
     /// An empty batch.
     pub(crate) fn batch(&self) -> Batch<'_> {
-        Batch::new(&self.ledger, &self.store.index, self.log.size())
+        self.batch_on(&self.store.index)
+    }
+
+    /// An empty batch over the rows of [`Store::prepared`].
+    pub(crate) fn batch_on<'w>(&'w self, index: &'w Index) -> Batch<'w> {
+        Batch::new(&self.ledger, index, self.log.size())
     }
 
     /// Makes a batch durable. After an error its outcome is in doubt, and the caller must [`recover`](Self::recover).
     pub(crate) fn commit(&mut self, (leaves, rows, effects): (Vec<Entry>, Rows, Effects)) -> Result<Durable, StoreError> {
         if leaves.is_empty() {
-            self.store.index.add(rows);
+            self.add_rows(rows)?;
             return Ok(Durable { start: self.log.size(), grown: None, effects });
         }
         let stage = Stage::new(self.log.head(), leaves);
-        stage.write(&self.store.disk, &self.store.paths).map_err(StoreError::io("staging a batch"))?;
+        if self.store.shared().is_none() {
+            stage.write(&self.store.disk, &self.store.paths).map_err(StoreError::io("staging a batch"))?;
+        }
         self.finish(&stage, rows, effects)
+    }
+
+    /// Adds rows that come without leaves. A crash may lose them.
+    pub(super) fn add_rows(&self, rows: Rows) -> Result<(), StoreError> {
+        match &self.store.backend {
+            Backend::Folder(embedded) => embedded.rows.add(rows),
+            Backend::Shared(shared) => shared.add_rows(&self.store.disk, self.log.head(), &rows)?,
+        }
+        Ok(())
     }
 
     /// The second half of a commit. Recovery runs it alone for a batch whose stage file it has found.
     pub(super) fn finish(&mut self, stage: &Stage, rows: Rows, effects: Effects) -> Result<Durable, StoreError> {
-        let grown = self.log.grow(stage, &self.key)?;
-        self.store.index.commit(&self.store.disk, &self.note, &grown.note, rows)?;
-        self.note = grown.note.clone();
+        let grown = self.log.grow(stage)?;
+        let heads = [self.log.head(), grown.log.head()];
+        match &self.store.backend {
+            Backend::Folder(embedded) => embedded.commit(&self.store.disk, heads, rows)?,
+            Backend::Shared(shared) => {
+                let mut census = self.store.census();
+                census.apply(&effects);
+                shared.commit(&self.store.disk, heads, Some(stage), &rows, &census)?;
+            }
+        }
+        // Only now: whoever loses the swap has signed nothing.
+        let note = sign(&self.key, grown.log.head())?;
+        if let Some(shared) = self.store.shared() {
+            // Before the acknowledgement, so that a database from a backup loses nothing.
+            shared.publish(&self.store, stage.start, &grown, &note)?;
+        }
+        self.note = note;
         self.log = grown.log.clone();
         self.ledger.nodes.extend(effects.nodes.iter().map(|(node, state)| (*node, state.clone())));
         Ok(Durable { start: stage.start, grown: Some(grown), effects })
@@ -153,8 +164,10 @@ impl Writer {
         }
         let grown: Vec<_> = batches.iter().filter_map(|durable| Some((durable.start, durable.grown.as_ref()?))).collect();
         if !grown.is_empty() {
-            let published = self.publisher.publish(&self.store.disk, &self.store.paths, &grown);
-            published.map_err(StoreError::io("publishing a batch"))?;
+            if self.store.shared().is_none() {
+                let published = self.publisher.publish(&self.store.disk, &self.store.paths, &grown, &self.note);
+                published.map_err(StoreError::io("publishing a batch"))?;
+            }
             self.store.reader.publish(self.log.published(self.note.clone()));
         }
         let effects = batches.into_iter().map(|durable| self.take_effect(durable.effects)).collect::<Result<_, _>>()?;
@@ -175,28 +188,19 @@ impl Writer {
         for (leaf, check) in &effects.checks {
             self.store.checks.put(*leaf, Arc::clone(check));
         }
-        for (_, before, now) in &effects.verdicts {
-            self.count(*before, *now);
-        }
+        self.store.lock_census().apply(&effects);
         if !effects.caught.is_empty() {
             effects.exposed = self.learn_equivocations(effects.caught.iter().map(|node| Ok(rows::equivocation(*node))))?;
         }
         Ok(effects)
     }
 
-    fn count(&self, before: Option<VerdictRow>, now: VerdictRow) {
-        let mut census = self.store.lock_census();
-        if let Some(before) = before {
-            census.remove(before.state, before.flags);
-        }
-        census.add(now.state, now.flags);
-    }
-
     /// Settles when it cannot wait for a quiet moment. An error may be that of an earlier settling, or of a reader that has met
     /// a damaged index: either way the caller has to [`recover`](Self::recover).
     pub(crate) fn settle_if_due(&mut self) -> Result<(), StoreError> {
         self.refuse_damage()?;
-        let rows = 100 * self.store.index.fresh_rows() as u64 / FRESH_ROWS as u64;
+        let Backend::Folder(embedded) = &self.store.backend else { return Ok(()) };
+        let rows = 100 * embedded.rows.fresh_rows() as u64 / FRESH_ROWS as u64;
         let fullness = rows.max(self.publisher.fullness_percent());
         if fullness < 100 {
             return Ok(());
@@ -220,9 +224,10 @@ impl Writer {
         self.begin_settling()
     }
 
-    /// Readers cannot repair the index. They leave a note, which the writer finds here.
+    /// Readers cannot repair the index, nor can the task that renews a lease. They leave a note, which the writer finds here.
     fn refuse_damage(&self) -> Result<(), StoreError> {
-        let damaged = self.store.index.damaged();
+        self.store.shared().map_or(Ok(()), |shared| shared.refuse_doubt())?;
+        let damaged = self.store.damaged();
         damaged.map_or(Ok(()), |file| Err(IndexError::Damaged { file, what: "a reader has met a damaged block".to_owned() }.into()))
     }
 
@@ -232,15 +237,17 @@ impl Writer {
             return Ok(());
         }
         self.await_settling()?;
-        if self.publisher.is_settled() && self.store.index.is_folded() {
+        let Backend::Folder(embedded) = &self.store.backend else { return Ok(()) };
+        if self.publisher.is_settled() && embedded.rows.is_folded() {
             return Ok(());
         }
         let (store, unsettled, size) = (Arc::clone(&self.store), self.publisher.take_unsettled(), self.log.size());
-        store.index.freeze();
+        let rows = Arc::clone(&embedded.rows);
+        rows.freeze();
         let work = move || {
             // Results come first. Linux changes the priority of this thread alone. If it cannot, only the pace differs.
             let _ = rustix::process::nice(SETTLING_NICE);
-            store.settle(unsettled, size)
+            store.settle(&rows, unsettled, size)
         };
         let begun = thread::Builder::new().name("settling".to_owned()).spawn(work);
         self.settling = Some(begun.map_err(StoreError::io("beginning to settle"))?);
@@ -348,6 +355,9 @@ impl Writer {
         for key in keys {
             let value = self.store.index.get(&key?)?.ok_or(IndexError::Row("equivocation"))?;
             let row = rows::EquivocationRow::read(&value)?;
+            if row.leaves.iter().any(|leaf| *leaf >= self.store.log().published().head.size) {
+                continue;
+            }
             let item = |n: usize| self.store.item(row.leaves[n], row.certificates[n]);
             let (first, second) = (item(0)?, item(1)?);
             let operators: BTreeSet<_> = [&first, &second]
@@ -369,6 +379,11 @@ impl Writer {
 
     pub(super) fn load_equivocations(&self) -> Result<(), StoreError> {
         *self.store.equivocations.write().unwrap_or_else(PoisonError::into_inner) = Arc::default();
+        self.find_equivocations()
+    }
+
+    /// Loads the proofs in the published log that are not known yet.
+    pub(super) fn find_equivocations(&self) -> Result<(), StoreError> {
         let rows = self.store.index.scan(rows::EQUIVOCATION_PREFIX, Order::Ascending);
         self.learn_equivocations(rows.map(|row| Ok(row?.0))).map(drop)
     }
@@ -386,11 +401,10 @@ impl Store {
 
     /// Settles everything up to `size`, the log's size when the rows were frozen. The order matters: stage files are removed last, so
     /// that after a crash in between they still have all leaves.
-    fn settle(&self, mut unsettled: Unsettled, size: u64) -> Result<(), StoreError> {
+    fn settle(&self, rows: &Layers, mut unsettled: Unsettled, size: u64) -> Result<(), StoreError> {
         unsettled.sync(&self.disk, &self.paths).map_err(StoreError::io("settling published files"))?;
-        self.index.fold(&self.disk, size)?;
-        unsettled.release(&self.disk, &self.paths).map_err(StoreError::io("removing settled stage files"))?;
-        Ok(self.index.merge()?)
+        rows.fold(&self.disk, size)?;
+        unsettled.release(&self.disk, &self.paths).map_err(StoreError::io("removing settled stage files"))
     }
 }
 
@@ -399,7 +413,32 @@ impl Drop for Writer {
     fn drop(&mut self) {
         // After an error the next start settles again.
         let _ = self.await_settling();
+        if let Some(shared) = self.store.shared() {
+            shared.release();
+        }
     }
+}
+
+/// Refuses a folder whose log is in a shared store. Going on there would sign a second history.
+pub(crate) fn refuse_shared(paths: &Paths) -> Result<(), StoreError> {
+    if !paths.shared().exists() {
+        return Ok(());
+    }
+    Err(StoreError::Elsewhere(format!(
+        "the log of `{}` is in a shared store: keep `[shared]` in the configuration, or run `quorate-coordinator move --to folder` with it",
+        paths.root().display()
+    )))
+}
+
+/// Locks the data folder, and brings it to this release's version.
+pub(super) fn prepare(paths: &Paths) -> Result<(Disk, File), StoreError> {
+    fs::create_dir_all(paths.root()).map_err(StoreError::io("preparing the data folder"))?;
+    let (lock, disk) = (lock(paths)?, Disk::default());
+    migrate::run(&disk, paths)?;
+    // A killed process left it: it sends people to a port where nobody listens. Only now is it certain that no other
+    // process runs here.
+    let _ = fs::remove_file(paths.ready());
+    Ok((disk, lock))
 }
 
 pub(super) fn lock(paths: &Paths) -> Result<File, StoreError> {

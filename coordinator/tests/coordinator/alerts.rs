@@ -4,7 +4,7 @@
 mod advisories;
 mod feeds;
 mod hijacks;
-mod inbox;
+pub(crate) mod inbox;
 mod kills;
 mod receivers;
 

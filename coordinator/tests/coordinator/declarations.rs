@@ -32,7 +32,7 @@ fn advises(key: &SecretKey, about: &ArtifactId) -> Vec<u8> {
     signed(Declaration::Advisory(advisory(key.signer_id(), "A-1", about.digest)), key)
 }
 
-async fn declare(running: &Running, envelope: &[u8]) -> (u16, Value) {
+pub(crate) async fn declare(running: &Running, envelope: &[u8]) -> (u16, Value) {
     let request = client().post(format!("{}/api/v1/declarations", running.http)).body(envelope.to_vec());
     let response = request.send().await.unwrap();
     (response.status().as_u16(), serde_json::from_slice(&response.bytes().await.unwrap()).unwrap())

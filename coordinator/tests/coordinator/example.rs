@@ -10,7 +10,10 @@ fn the_example_names_every_key_with_its_default() {
     assert_eq!(missing_keys::<Config>(EXAMPLE), Vec::<String>::new());
     // Their default is not a fixed value. Their comments describe it.
     let described = ["address", "mesh", "mesh.key_file", "statement_key_file", "tls", "witnesses"];
-    let values: Vec<_> = other_defaults::<Config>(EXAMPLE).into_iter().filter(|key| !described.contains(&key.as_str())).collect();
+    let values: Vec<_> = other_defaults::<Config>(EXAMPLE)
+        .into_iter()
+        .filter(|key| !described.contains(&key.as_str()) && !key.starts_with("shared"))
+        .collect();
     assert_eq!(values, Vec::<String>::new());
 }
 

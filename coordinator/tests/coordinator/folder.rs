@@ -42,7 +42,7 @@ async fn a_newer_data_folder_is_refused_by_name_and_stays_as_it_is() {
     let started = binary().args(["run", "--config"]).arg(config).output().unwrap();
     for (code, said) in [(started.status.code(), String::from_utf8(started.stderr).unwrap()), (Some(2), place.check().unwrap_err())] {
         assert_eq!(code, Some(2), "{said}");
-        for part in [format.to_str().unwrap(), "quorate-coordinator-data/7", "quorate-coordinator-data/2", "run the newer release"] {
+        for part in [format.to_str().unwrap(), "quorate-coordinator-data/7", "quorate-coordinator-data/3", "run the newer release"] {
             assert!(said.contains(part), "no `{part}` in: {said}");
         }
     }
@@ -51,7 +51,7 @@ async fn a_newer_data_folder_is_refused_by_name_and_stays_as_it_is() {
 
 /// Flips a byte in each block of the largest file of index rows, which the coordinator has open.
 fn damage(data: &Path) {
-    let files = fs::read_dir(data.join("index/rows")).unwrap().map(|entry| entry.unwrap().path());
+    let files = fs::read_dir(data.join("index/rows-0/keyspaces/1/tables")).unwrap().map(|entry| entry.unwrap().path());
     let file: PathBuf = files.max_by_key(|path| fs::metadata(path).unwrap().len()).unwrap();
     let mut bytes = fs::read(&file).unwrap();
     (100..bytes.len()).step_by(2_000).for_each(|at| bytes[at] ^= 0x10);
@@ -69,13 +69,18 @@ async fn a_running_coordinator_repairs_its_index_and_says_so_until_it_is_whole()
     for about in &about {
         running.await_state(&about.digest, "reproduced").await;
     }
-    // A start folds all rows into files.
     running.stop();
-    let running = place.start().await;
+    // Rows that are derived again are in one table.
+    fs::remove_dir_all(place.data().join("index")).unwrap();
+    let mut running = place.start().await;
+    running.quiet().await;
     let question = "/api/v1/affected?tool=flit-core&limit=100";
     let (_, whole) = running.json(question).await;
     assert_eq!(whole["affected"].as_array().unwrap().len(), 40);
 
+    // After a start the blocks of the answer are in no cache.
+    running.stop();
+    let running = place.start().await;
     damage(&place.data());
     let until = Instant::now() + PATIENCE;
     let (mut failures, mut health) = (0, None);

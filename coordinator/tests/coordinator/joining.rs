@@ -13,7 +13,7 @@ use serde_json::Value;
 use crate::fixture::{Network, Node, artifact, identical};
 use crate::harness::{PATIENCE, Place, Running, binary, client};
 
-fn invite(place: &Place, options: &[&str]) -> Invitation {
+pub(crate) fn invite(place: &Place, options: &[&str]) -> Invitation {
     let config = place.folder.path().join("coordinator.toml");
     let made = binary().arg("invite").args(options).arg("--config").arg(config).output().unwrap();
     assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
@@ -22,11 +22,11 @@ fn invite(place: &Place, options: &[&str]) -> Invitation {
     line.parse().unwrap()
 }
 
-fn request(node: &Node, name: &str, token: Token) -> Envelope {
+pub(crate) fn request(node: &Node, name: &str, token: Token) -> Envelope {
     Join { operator: node.root.operator_id(), name: name.to_owned(), token }.sign(&node.root)
 }
 
-async fn post(http: &str, request: &Envelope) -> reqwest::Result<(u16, String)> {
+pub(crate) async fn post(http: &str, request: &Envelope) -> reqwest::Result<(u16, String)> {
     let answer = client().post(format!("{http}/api/v1/join")).body(request.bytes().to_vec()).send().await?;
     Ok((answer.status().as_u16(), answer.text().await?))
 }

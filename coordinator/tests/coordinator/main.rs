@@ -27,6 +27,7 @@ mod ordering;
 mod outside;
 mod pages;
 mod second_view;
+mod shared;
 mod slow;
 mod startup;
 mod witnesses;

@@ -3,7 +3,7 @@
 //!
 //! Reading order: [`bench`] (the judges and how they are run), [`golden`] (a log of 70,000 entries, and broken copies), [`log`] and
 //! [`statements`] (the judges' answers). Then tests of this project's own programs: [`programs`] and [`network`] (processes),
-//! [`witnesses`] (cosignatures, and a kill at the worst moment), [`watchers`] (monitors, mirrors, links), [`metrics`] (figures for
+//! [`bucket`] (a shared store), [`witnesses`] (cosignatures, and a kill at the worst moment), [`watchers`] (monitors, mirrors, links), [`metrics`] (figures for
 //! Prometheus), [`prometheus`] (alarms and board), [`traces`], [`checks`] (nodes that confirm each other's builds) and [`summaries`]
 //! (verdicts for other tools). [`histories`] (known compromises) and [`waiting`] (late tags, faults) run real builds in a [`world`].
 //!
@@ -11,6 +11,7 @@
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 mod bench;
+mod bucket;
 mod checks;
 mod exports;
 mod golden;

@@ -5,11 +5,12 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
 
+use quorate_tests::services::{Postgres, S3, shared};
 use serde_json::Value;
 
 use crate::bench::{Judge, Said, ask};
 use crate::network::{Network, Release, text};
-use crate::programs::until;
+use crate::programs::{run, until};
 
 /// The folder of what operators install.
 fn shipped() -> PathBuf {
@@ -128,9 +129,12 @@ fn every_question_of_board_and_alarms_has_an_answer() {
         return;
     }
     let mut network = Network::new(1);
-    network.nodes[0].more = "[monitoring]\nlisten = \"127.0.0.1:0\"\n".to_owned();
+    let (postgres, s3) = (Postgres::start(), S3::start("http"));
+    network.nodes[0].more = "[monitoring]\nlisten = \"127.0.0.1:0\"\n[workers]\nlisten = \"127.0.0.1:0\"\n".to_owned();
     network.more = "[[alerts.mail]]\nname = \"team\"\nto = [\"team@quorate.example\"]\nsendmail = \"/bin/true\"\n".to_owned();
+    network.more += &shared(&postgres.database("quorate"), &s3.settings("watched", s3.port));
     network.start_nodes();
+    run("quorate-node", &["workers", "invite", "one", "--config", text(&network.nodes[0].dir.join("node.toml"))]);
     network.start_coordinator(&network.cosigners(), 1);
     let node = network.nodes[0].daemon.as_ref().unwrap().ready["monitoring"].as_str().unwrap().to_owned();
     let prometheus = Prometheus::start(&network, &node, &network.address());

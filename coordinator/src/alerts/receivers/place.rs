@@ -1,14 +1,12 @@
-//! How far a receiver has been served. A small file in the data folder holds it.
+//! How far a receiver has been served. It is kept beside the log.
 
-use std::fs;
 use std::io;
-use std::path::PathBuf;
 
 use quorate_proto::format::Format;
 use quorate_proto::{ArtifactId, Digest};
 use serde::{Deserialize, Serialize};
 
-use crate::store::files::{rewrite, write_new};
+use crate::store::state::State;
 
 const FORMAT: Format = Format { name: "quorate-receiver", version: 1 };
 
@@ -20,7 +18,8 @@ const TOLD_MAX: usize = 4_096;
 
 #[derive(Debug)]
 pub(super) struct Place {
-    path: PathBuf,
+    state: State,
+    name: String,
     kept: Kept,
     /// The log entry that the file names.
     written: u64,
@@ -46,22 +45,14 @@ struct Told {
 
 impl Place {
     /// Reads a receiver's place in a log of `size` entries. A new receiver begins at its end.
-    pub(super) fn open(path: PathBuf, size: u64) -> io::Result<Self> {
-        let mut kept = match fs::read(&path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                let new = Kept { format: FORMAT.marker(), next: size, told: Vec::new() };
-                write_new(&path, &serde_json::to_string(&new)?, 0o600)?;
-                new
-            }
-            bytes => {
-                let bytes = bytes?;
-                FORMAT.read_json(&bytes, "format").map_err(io::Error::other)?;
-                serde_json::from_slice::<Kept>(&bytes)?
-            }
-        };
+    pub(super) fn open(state: State, receiver: &str, size: u64) -> io::Result<Self> {
+        let name = format!("alerts/{receiver}.json");
+        let bytes = state.get_or_put(&name, serde_json::to_vec(&Kept { format: FORMAT.marker(), next: size, told: Vec::new() })?)?;
+        FORMAT.read_json(&bytes, "format").map_err(io::Error::other)?;
+        let mut kept: Kept = serde_json::from_slice(&bytes)?;
         // Only another log can be shorter. Its receivers begin at its end.
         kept.next = kept.next.min(size);
-        Ok(Self { path, written: kept.next, kept })
+        Ok(Self { state, name, written: kept.next, kept })
     }
 
     pub(super) fn next(&self) -> u64 {
@@ -91,7 +82,7 @@ impl Place {
     }
 
     fn write(&mut self) -> io::Result<()> {
-        rewrite(&self.path, &serde_json::to_vec(&self.kept)?)?;
+        self.state.put(&self.name, &serde_json::to_vec(&self.kept)?)?;
         self.written = self.kept.next;
         Ok(())
     }
@@ -112,7 +103,7 @@ mod tests {
     #[test]
     fn a_place_survives_and_a_receiver_learns_the_end_of_what_it_was_alerted_to() {
         let folder = tempfile::tempdir().unwrap();
-        let open = |size| Place::open(folder.path().join("team.json"), size).unwrap();
+        let open = |size| Place::open(State::Files(folder.path().to_owned()), "team", size).unwrap();
         let (one, two) = (name_of(&artifact("one", "1", b"1")), name_of(&artifact("two", "1", b"2")));
         let mut place = open(7);
         assert_eq!((place.next(), open(9).next()), (7, 7), "a new receiver keeps the place where it began");
@@ -130,8 +121,8 @@ mod tests {
     #[test]
     fn a_place_of_a_later_release_is_refused_by_name() {
         let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("team.json");
-        fs::write(&path, r#"{"format":"quorate-receiver/2","place":"elsewhere"}"#).unwrap();
-        assert!(Place::open(path, 7).unwrap_err().to_string().contains("quorate-receiver"));
+        let state = State::Files(folder.path().to_owned());
+        state.put("alerts/team.json", br#"{"format":"quorate-receiver/2","place":"elsewhere"}"#).unwrap();
+        assert!(Place::open(state, "team", 7).unwrap_err().to_string().contains("quorate-receiver"));
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use super::key::RowKey;
-use super::{Index, IndexError, Order, Rows, VALUE_BYTES_MAX};
+use super::{Index, IndexError, Rows, VALUE_BYTES_MAX};
 
 /// Size of one value of a posting list. A batch rewrites the last value only.
 pub(super) const POSTING_BYTES: usize = 1024;
@@ -90,15 +90,8 @@ impl<'i> IndexDraft<'i> {
         Ok(list)
     }
 
-    /// The last value of a list. Most lists have one value only, so a look-up of the first is tried before the slower scan.
     fn tail(&self, prefix: &[u8]) -> Result<Tail, IndexError> {
-        match self.index.get(&chunk_key(prefix, 0))? {
-            None => return Ok(Tail { chunk: 0, value: Vec::new() }),
-            Some(value) if value.len() <= POSTING_BYTES / 2 => return Ok(Tail { chunk: 0, value }),
-            Some(_) => {}
-        }
-        let last = self.index.scan(prefix, Order::Descending).next().ok_or(IndexError::Row("posting"))?;
-        let (key, value) = last?;
+        let Some((key, value)) = self.index.0.last(prefix)? else { return Ok(Tail { chunk: 0, value: Vec::new() }) };
         let number = key.last_chunk::<CHUNK_NUMBER_BYTES>().ok_or(IndexError::Row("posting"))?;
         Ok(Tail { chunk: u32::from_be_bytes(*number), value })
     }

@@ -1,24 +1,48 @@
-//! Tests of the index.
+//! Tests of the embedded index.
 #![expect(clippy::unwrap_used, reason = "tests")]
+
+use std::fs;
+use std::path::Path;
+
+use proptest::prelude::*;
+use quorate_tlog::{Hash, TreeHead};
+
+use super::register::FORMAT_KEY;
 use super::*;
+use crate::store::damage::largest_table;
+use crate::store::files::Disk;
 
 fn row(key: &[u8], value: Vec<u8>) -> Rows {
     Rows::from([(key.into(), Some(value))])
 }
 
-fn filled(path: &Path) {
-    let (index, rung) = Index::open(path).unwrap();
+fn head(size: u64) -> TreeHead {
+    TreeHead { size, root: Hash::from_bytes([7; 32]) }
+}
+
+fn fold(rows: &Layers, size: u64) {
+    rows.freeze();
+    rows.fold(&Disk::default(), size).unwrap();
+}
+
+/// A new index with so many rows, whose keys are numbers.
+fn with_rows(path: &Path, count: u32) -> Embedded {
+    let (embedded, rung) = Embedded::open(path).unwrap();
     assert_eq!(rung, Rung::Rebuild);
-    let rebuilt = index.beside();
-    for n in 0..2_000_u32 {
-        rebuilt.add(row(&n.to_be_bytes(), vec![7; 600]));
-        if n % 500 == 499 {
-            rebuilt.freeze();
-            rebuilt.fold(&Disk::default(), 0).unwrap();
-        }
-    }
-    assert_eq!(index.get(&7_u32.to_be_bytes()).unwrap(), None, "rows that are being derived again are not seen");
-    index.replace_rows(&rebuilt, 2_000, b"").unwrap();
+    let rebuilt = embedded.beside().unwrap();
+    rebuilt.add((0..count).map(|n| (n.to_be_bytes().as_slice().into(), Some(vec![7; 600]))).collect());
+    fold(&rebuilt, 0);
+    assert_eq!(embedded.index().get(&7_u32.to_be_bytes()).unwrap(), None, "rows that are being derived again are not seen");
+    embedded.replace_rows(&rebuilt, head(0)).unwrap();
+    embedded
+}
+
+fn filled(path: &Path) {
+    with_rows(path, 2_000);
+}
+
+fn all(embedded: &Embedded) -> Vec<Row> {
+    embedded.index().scan(b"", Order::Ascending).map(Result::unwrap).collect()
 }
 
 fn files(path: &Path, prefix: &str) -> Vec<PathBuf> {
@@ -31,9 +55,9 @@ fn a_whole_index_opens_as_it_is() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("index");
     filled(&path);
-    let (index, rung) = Index::open(&path).unwrap();
+    let (index, rung) = Embedded::open(&path).unwrap();
     assert_eq!(rung, Rung::Whole);
-    assert_eq!(index.get(&7_u32.to_be_bytes()).unwrap().unwrap().len(), 600);
+    assert_eq!(index.index().get(&7_u32.to_be_bytes()).unwrap().unwrap().len(), 600);
 }
 
 #[test]
@@ -45,9 +69,9 @@ fn a_damaged_snapshot_costs_nothing() {
         fs::write(snapshot, b"").unwrap();
     }
     fs::write(path.join("snap.00000000000000FF"), b"").unwrap();
-    let (index, rung) = Index::open(&path).unwrap();
+    let (index, rung) = Embedded::open(&path).unwrap();
     assert_ne!(rung, Rung::Rebuild);
-    assert_eq!(index.get(&1_999_u32.to_be_bytes()).unwrap().unwrap().len(), 600);
+    assert_eq!(index.index().get(&1_999_u32.to_be_bytes()).unwrap().unwrap().len(), 600);
 }
 
 #[test]
@@ -61,7 +85,7 @@ fn a_cut_database_is_moved_aside_and_made_anew() {
     let database = fs::OpenOptions::new().write(true).open(path.join("db")).unwrap();
     database.set_len(40).unwrap();
     fs::write(path.join("conf"), b"no configuration").unwrap();
-    let (_, rung) = Index::open(&path).unwrap();
+    let (_, rung) = Embedded::open(&path).unwrap();
     assert_eq!(rung, Rung::Rebuild);
     assert!(folder.path().join("index.damaged-0").exists());
 }
@@ -71,117 +95,117 @@ fn an_interrupted_first_start_is_begun_again_and_leaves_nothing_behind() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("index");
     for _ in 0..2 {
-        let (index, rung) = Index::open(&path).unwrap();
-        assert_eq!(rung, Rung::Rebuild);
-        let rebuilt = index.beside();
+        let (embedded, rung) = Embedded::open(&path).unwrap();
+        let rebuilt = embedded.beside().unwrap();
+        assert_eq!((rung, rebuilt.get(b"k").unwrap()), (Rung::Rebuild, None));
         rebuilt.add(row(b"k", b"half".to_vec()));
-        rebuilt.freeze();
-        rebuilt.fold(&Disk::default(), 1).unwrap();
+        fold(&rebuilt, 1);
     }
-    assert!(matches!(Index::open_as_it_is(&path), Err(IndexError::Incomplete(_))));
+    assert!(matches!(Embedded::open_as_it_is(&path), Err(IndexError::Incomplete(_))));
     assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 1, "nothing is moved aside");
 }
 
 #[test]
-fn every_flipped_byte_in_a_file_of_rows_is_found_and_named() {
+fn a_flipped_byte_in_any_block_is_found_and_named() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("index");
-    filled(&path);
-    let file = files(&path.join("rows"), "").pop().unwrap();
+    with_rows(&path, 200);
+    let (rows, file) = (path.join("rows-0"), largest_table(&path));
     let bytes = fs::read(&file).unwrap();
-    for at in (0..bytes.len()).step_by(4_001) {
+    for at in (0..200 * 600).step_by(4_001) {
         let mut damaged = bytes.clone();
         damaged[at] ^= 0x80;
         fs::write(&file, damaged).unwrap();
-        assert!(matches!(Index::open_as_it_is(&path), Err(IndexError::Damaged { file: named, .. }) if named == file), "byte {at}");
+        assert!(matches!(Embedded::open_as_it_is(&path), Err(IndexError::Damaged { file: named, .. }) if named == rows), "byte {at}");
     }
-    let (index, rung) = Index::open(&path).unwrap();
-    assert_eq!((rung, index.damaged()), (Rung::DamagedRows, Some(file.clone())));
-    drop(index);
+    let (embedded, rung) = Embedded::open(&path).unwrap();
+    assert_eq!((rung, embedded.rows.damaged()), (Rung::DamagedRows, Some(rows)));
+    drop(embedded);
     fs::write(&file, &bytes).unwrap();
-    assert_eq!(Index::open(&path).unwrap().1, Rung::Whole, "damaged files are kept until the rows stand elsewhere");
+    assert_eq!(Embedded::open(&path).unwrap().1, Rung::Whole, "damaged files are kept until the rows stand elsewhere");
 }
 
 #[test]
 fn what_a_newer_release_wrote_is_refused_and_stays() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("index");
-    filled(&path);
-    let refused = |path: &Path| {
-        let errors = [Index::open(path).map(drop), Index::open_as_it_is(path).map(drop)].map(Result::unwrap_err);
-        errors.map(|error| match error {
-            IndexError::Format { path, source } => (path, source.to_string()),
-            error => panic!("{error}"),
-        })
-    };
-    let file = files(&path.join("rows"), "").pop().unwrap();
-    let bytes = fs::read(&file).unwrap();
-    fs::write(&file, [b"quorate-rows/9\n", &bytes[15..]].concat()).unwrap();
-    for (named, says) in refused(&path) {
-        assert_eq!(named, file);
-        assert!(says.contains("quorate-rows/9") && says.contains("quorate-rows/1"), "{says}");
+    let embedded = with_rows(&path, 10);
+    embedded.register.database.insert(FORMAT_KEY, b"quorate-index/13").unwrap();
+    embedded.register.database.flush().unwrap();
+    drop(embedded);
+    for error in [Embedded::open(&path).err(), Embedded::open_as_it_is(&path).err()] {
+        let Some(IndexError::Format { path: named, source }) = error else { panic!("{error:?}") };
+        assert!(named == path && ["quorate-index/13", "quorate-index/12"].iter().all(|part| source.to_string().contains(part)), "{source}");
     }
-    fs::write(&file, &bytes).unwrap();
-    let (index, _) = Index::open(&path).unwrap();
-    index.database.insert(FORMAT_KEY, b"quorate-index/12").unwrap();
-    index.database.flush().unwrap();
-    drop(index);
-    for (named, says) in refused(&path) {
-        assert_eq!(named, path);
-        assert!(says.contains("quorate-index/12") && says.contains("quorate-index/11"), "{says}");
-    }
-    assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 1, "nothing is moved aside");
-    assert_eq!(fs::read(&file).unwrap(), bytes);
+    assert!(fs::read_dir(folder.path()).unwrap().count() == 1 && path.join("rows-0").exists(), "nothing is moved aside");
 }
 
 #[test]
-fn a_checkpoint_that_moved_stops_the_commit_and_leaves_no_row() {
+fn a_head_that_moved_stops_the_commit_and_leaves_no_row() {
     let folder = tempfile::tempdir().unwrap();
-    let (index, _) = Index::open(&folder.path().join("index")).unwrap();
-    let disk = Disk::default();
-    index.commit(&disk, b"", b"one", row(b"row", b"x".to_vec())).unwrap();
-    assert!(index.commit(&disk, b"", b"two", row(b"other", b"x".to_vec())).is_err());
-    assert_eq!(index.get(b"other").unwrap(), None);
-    assert_eq!(index.checkpoint().unwrap(), b"one");
+    let (embedded, disk) = (with_rows(&folder.path().join("index"), 0), Disk::default());
+    embedded.commit(&disk, [head(0), head(1)], row(b"row", b"x".to_vec())).unwrap();
+    for old in [head(0), TreeHead { root: Hash::from_bytes([8; 32]), ..head(1) }] {
+        assert!(embedded.commit(&disk, [old, head(2)], row(b"other", b"x".to_vec())).is_err());
+    }
+    assert_eq!((all(&embedded).len(), embedded.head().unwrap()), (1, head(1)));
 }
 
 #[test]
-fn fresh_and_folded_rows_are_read_as_one() {
+fn a_large_fold_replaces_what_the_journal_has_also_after_a_restart() {
     let folder = tempfile::tempdir().unwrap();
-    let (index, _) = Index::open(&folder.path().join("index")).unwrap();
-    let key = |n: u32| [b"k/".as_slice(), &n.to_be_bytes()].concat();
-    index.add((0..2_000).map(|n| (key(n).into(), Some(b"old".to_vec()))).collect());
-    index.freeze();
-    index.fold(&Disk::default(), 1).unwrap();
-    index.add((0..2_000).step_by(3).map(|n| (key(n).into(), Some(b"new".to_vec()))).collect());
-    index.add((0..2_000).step_by(5).map(|n| (key(n).into(), None)).collect());
-    let expected: Vec<Row> =
-        (0..2_000).filter(|n| n % 5 != 0).map(|n| (key(n), if n % 3 == 0 { b"new".to_vec() } else { b"old".to_vec() })).collect();
-    let backwards: Vec<Row> = expected.iter().rev().cloned().collect();
-    for folded in 0..2 {
-        let rows = |order| index.scan(b"k/", order).collect::<Result<Vec<_>, _>>().unwrap();
-        assert_eq!((rows(Order::Ascending), rows(Order::Descending)), (expected.clone(), backwards.clone()));
-        assert_eq!(index.get(&key(5)).unwrap(), None);
-        assert_eq!((index.get(&key(6)).unwrap(), index.folded().unwrap()), (Some(b"new".to_vec()), 1 + folded));
-        index.freeze();
-        index.fold(&Disk::default(), 2).unwrap();
-        assert_eq!(index.fresh_rows(), 0);
+    let path = folder.path().join("index");
+    let embedded = with_rows(&path, 1);
+    for (count, size) in [(10_u32, 1), (20_000, 2), (5, 3)] {
+        embedded.rows.add((0..count).map(|n| (n.to_be_bytes().as_slice().into(), Some(vec![size]))).collect());
+        fold(&embedded.rows, size.into());
     }
+    drop(embedded);
+    let (embedded, _) = Embedded::open(&path).unwrap();
+    let values = [4_u32, 9, 19_999].map(|n| embedded.index().get(&n.to_be_bytes()).unwrap().unwrap()[0]);
+    assert_eq!((values, embedded.folded().unwrap()), ([3, 2, 2], 3));
 }
 
 #[test]
 fn a_fold_in_the_middle_of_a_scan_hides_no_row() {
     let folder = tempfile::tempdir().unwrap();
-    let (index, _) = Index::open(&folder.path().join("index")).unwrap();
+    let embedded = with_rows(&folder.path().join("index"), 0);
     let key = |n: u32| [b"k/".as_slice(), &n.to_be_bytes()].concat();
     for order in [Order::Ascending, Order::Descending] {
-        index.add((0..1_000).map(|n| (key(n).into(), Some(vec![1; 100]))).collect());
-        let mut scan = index.scan(b"k/", order);
+        embedded.rows.add((0..1_000).map(|n| (key(n).into(), Some(vec![1; 100]))).collect());
+        let mut scan = embedded.index().scan(b"k/", order);
         let first = scan.by_ref().take(5).count();
-        index.freeze();
+        embedded.rows.freeze();
         let second = scan.by_ref().take(30).count();
-        index.fold(&Disk::default(), 1).unwrap();
-        index.merge().unwrap();
+        embedded.rows.fold(&Disk::default(), 1).unwrap();
         assert_eq!(first + second + scan.count(), 1_000);
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(16))]
+
+    #[test]
+    fn fresh_frozen_and_folded_rows_say_what_a_sorted_map_says(
+        changes in prop::collection::vec((prop::collection::vec(0..3_u8, 1..4), prop::option::weighted(0.7, any::<u8>()), 0..24_u8), 1..150),
+    ) {
+        let folder = tempfile::tempdir().unwrap();
+        let (embedded, mut model) = (with_rows(&folder.path().join("index"), 0), BTreeMap::new());
+        for (key, value, then) in changes {
+            embedded.rows.add(Rows::from([(key.clone().into(), value.map(|byte| vec![byte]))]));
+            model.insert(key, value);
+            match then {
+                0 => fold(&embedded.rows, 1),
+                1 => embedded.rows.freeze(),
+                _ => {}
+            }
+        }
+        let mut expected: Vec<Row> = model.iter().filter_map(|(key, value)| Some((key.clone(), vec![(*value)?]))).collect();
+        prop_assert_eq!(&all(&embedded), &expected);
+        expected.reverse();
+        prop_assert_eq!(embedded.index().scan(b"", Order::Descending).map(Result::unwrap).collect::<Vec<_>>(), expected);
+        for (key, value) in model {
+            prop_assert_eq!(embedded.index().get(&key).unwrap(), value.map(|byte| vec![byte]));
+        }
     }
 }

@@ -1,0 +1,123 @@
+//! Opens a shared store, and keeps a front end up to date with what the sequencer publishes.
+
+use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use bytes::Bytes;
+use quorate_tlog::Entry;
+use quorate_tlog::tile::TILE_WIDTH;
+
+use super::{Seen, Shared};
+use crate::store::files::{Paths, Point};
+use crate::store::leaf::Leaf;
+use crate::store::log::Log;
+use crate::store::recover::checked_bundle;
+use crate::store::{Backend, LogKey, Store, StoreError, Writer, writer};
+
+impl Writer {
+    /// Opens a shared store as a follower. The data folder keeps nothing of the log.
+    pub(crate) fn open_shared(paths: Paths, key: LogKey, shared: &Arc<Shared>) -> Result<Self, StoreError> {
+        let (disk, lock) = writer::prepare(&paths)?;
+        let is_marked = paths.shared().exists();
+        shared.look()?.refuse_moved()?;
+        if !is_marked && paths.index().exists() {
+            return Err(StoreError::Elsewhere(format!(
+                "`{}` has a log of its own: run `quorate-coordinator move --to shared`, or use an empty data folder",
+                paths.root().display()
+            )));
+        }
+        shared.bind(&key.signer.verifier().to_string())?;
+        if !is_marked {
+            disk.write_durable(Point::Format, &paths.shared(), b"").map_err(StoreError::io("marking the data folder"))?;
+        }
+        let mut writer = Self::of(Store::new(paths, disk, Backend::Shared(Arc::clone(shared)), lock), key)?;
+        // The bucket's checkpoint first: the database may come from a backup.
+        writer.advance(&shared.newest_note()?)?;
+        writer.follow(shared)?;
+        Ok(writer)
+    }
+
+    /// Takes up what was published since the last call. Returns the leaves of the new verdicts.
+    pub(crate) fn follow(&mut self, shared: &Shared) -> Result<Vec<u64>, StoreError> {
+        let seen = shared.look()?;
+        seen.refuse_moved()?;
+        let is_behind = seen.size < self.store.log().published().head.size;
+        let was_behind = shared.is_behind.fetch_or(is_behind, Ordering::Relaxed);
+        let verdicts = self.advance(&seen.note)?;
+        if was_behind && !is_behind {
+            self.load_known()?;
+            shared.is_behind.store(false, Ordering::Relaxed);
+        }
+        self.store.resume_shown(seen.shown.clone(), self.key.signer.verifier());
+        self.store.lock_census().clone_from(&seen.census);
+        shared.heard(seen);
+        Ok(verdicts)
+    }
+
+    /// Shows readers the log of a checkpoint, unless they see a longer one. Returns the leaves of the new verdicts.
+    pub(super) fn advance(&mut self, note: &Bytes) -> Result<Vec<u64>, StoreError> {
+        let before = self.store.log().published();
+        if *note == before.note {
+            return Ok(Vec::new());
+        }
+        let head = self.head_of(note)?;
+        if note.is_empty() || head.size < before.head.size {
+            return Ok(Vec::new());
+        }
+        let log = Log::resume(&head, self.store.log())?;
+        // At a start the index says which leaves have to be known.
+        let is_start = before.note.is_empty();
+        let (mut verdicts, mut told) = (Vec::new(), Vec::new());
+        for leaves in in_parts(if is_start { head.size } else { before.head.size }..head.size) {
+            for (leaf, entry) in leaves.clone().zip(self.entries(&leaves, head.size)?) {
+                match Leaf::read(entry.as_bytes())? {
+                    Leaf::Verdict(_) => verdicts.push(leaf),
+                    Leaf::Drill | Leaf::Declaration | Leaf::Outside => told.push((leaf, entry)),
+                    _ => {}
+                }
+            }
+        }
+        self.learn(told.iter().map(|(leaf, entry)| (*leaf, entry.as_bytes())))?;
+        self.store.reader.publish(log.published(note.clone()));
+        (self.log, self.note) = (log, note.clone());
+        let known = if is_start { self.load_known() } else { self.find_equivocations() };
+        // The next call that succeeds loads all of them again.
+        known.inspect_err(|_| self.store.shared().iter().for_each(|shared| shared.is_behind.store(true, Ordering::Relaxed)))?;
+        Ok(verdicts)
+    }
+
+    /// Loads what is kept in memory from the published log.
+    pub(super) fn load_known(&self) -> Result<(), StoreError> {
+        self.load_drills()?;
+        self.load_declarations()?;
+        self.find_equivocations()
+    }
+
+    /// Reads leaves of the log of this size, and checks them against their tiles.
+    pub(super) fn entries(&self, leaves: &Range<u64>, size: u64) -> Result<Vec<Entry>, StoreError> {
+        let width = u64::from(TILE_WIDTH);
+        let mut entries = Vec::new();
+        for bundle in leaves.start / width..leaves.end.div_ceil(width) {
+            let all = (bundle * width..).zip(checked_bundle(self.store.log(), bundle, size)?);
+            entries.extend(all.filter(|(leaf, _)| leaves.contains(leaf)).map(|(_, entry)| entry));
+        }
+        Ok(entries)
+    }
+}
+
+impl Seen {
+    pub(super) fn refuse_moved(&self) -> Result<(), StoreError> {
+        Err(StoreError::Elsewhere(match self.status.as_str() {
+            "live" => return Ok(()),
+            "gone" => "the log was moved out of the shared store: start it from its data folder, without `[shared]`".to_owned(),
+            direction => format!("the log is being moved: wait, or run `quorate-coordinator move --{}` again", direction.replace('-', " ")),
+        }))
+    }
+}
+
+/// Splits leaves into parts that fit into memory.
+pub(super) fn in_parts(leaves: Range<u64>) -> impl Iterator<Item = Range<u64>> {
+    const PART: u16 = 8 * TILE_WIDTH;
+    leaves.clone().step_by(PART.into()).map(move |start| start..leaves.end.min(start + u64::from(PART)))
+}
