@@ -1,4 +1,4 @@
-//! Generates the gRPC client of the coordinator. The messages themselves are `quorate_proto::api`.
+//! Generates the gRPC code: the client of the coordinator, whose messages are `quorate_proto::api`, and both sides of the farm.
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let api = "../proto/api";
@@ -9,5 +9,6 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         .bytes(".")
         .extern_path(".quorate.v1", "::quorate_proto::api")
         .compile_fds(descriptors)?;
+    tonic_prost_build::configure().compile_fds(protox::compile(["quorate/farm/v1/farm.proto"], [api])?)?;
     Ok(())
 }

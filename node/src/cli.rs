@@ -31,6 +31,8 @@ mod run;
 mod setup;
 mod toolchains;
 mod watch;
+mod worker;
+mod workers;
 
 /// Exit code for wrong use and for failures.
 const FAILED: u8 = 2;
@@ -55,6 +57,10 @@ enum Command {
     Rebuild(rebuild::Args),
     /// Run the node: rebuild queued releases, sign the results and share them with peers
     Run(run::Args),
+    /// Build for a signing node, without a key of its own
+    Worker(worker::Args),
+    /// Invite, list and remove the workers of a node
+    Workers(workers::Args),
     /// Add a release to a node's queue; the node may be stopped
     Enqueue(enqueue::Args),
     /// List the jobs of a node in the order in which they will run, with their failed attempts
@@ -130,6 +136,8 @@ async fn dispatch(command: Command) -> anyhow::Result<ExitCode> {
         Command::Audit(args) => audit::run(args).await,
         Command::Rebuild(args) => rebuild::run(args).await,
         Command::Run(args) => run::run(args).await,
+        Command::Worker(args) => worker::run(args).await,
+        Command::Workers(args) => workers::run(args),
         Command::Enqueue(args) => enqueue::run(args),
         Command::Queue(args) => queue::run(&args),
         Command::Definition(command) => definition::run(command).await,

@@ -3,6 +3,7 @@
 //! Paths are relative to the folder of the file. Secrets are given as paths to files.
 
 mod deb;
+mod source;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -13,8 +14,7 @@ use std::time::Duration;
 use quorate_engine::ecosystem::ToolchainUse;
 use quorate_engine::environment::ImageRule;
 use quorate_engine::pipeline::{DebianUse, EngineConfig};
-use quorate_engine::release::repository::Forge;
-use quorate_engine::resolve::git::{Direct, GitAccess, Mirror, MirrorEnd, SourceKeys};
+use quorate_engine::resolve::git::{Direct, GitAccess, Mirror, SourceKeys};
 use quorate_engine::sandbox;
 use quorate_gossip::{Multiaddr, Reach};
 use quorate_listen::at_home;
@@ -25,6 +25,8 @@ use quorate_tally::Policy;
 use serde::Deserialize;
 
 pub use self::deb::DebConfig;
+pub use self::source::{DebianSource, GitDirect, SourceConfig};
+pub use crate::farm::WorkersConfig;
 pub use crate::watch::settings::WatchConfig;
 use crate::watch::source::Places;
 pub use crate::witness::WitnessConfig;
@@ -53,6 +55,12 @@ pub struct Config {
     /// Settings of builds.
     #[serde(default)]
     pub build: BuildConfig,
+    /// Other machines that build for this node.
+    #[serde(default)]
+    pub workers: WorkersConfig,
+    /// Where the jobs are kept.
+    #[serde(default)]
+    pub queue: QueueConfig,
     /// Registries by ecosystem.
     #[serde(default)]
     pub registry: RegistryConfig,
@@ -177,7 +185,7 @@ pub struct CommitConfig {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct BuildConfig {
-    /// Most builds at the same time. Default 1.
+    /// Most builds at the same time on this machine. Default 1. With 0, only workers build.
     pub jobs: usize,
     /// The Python interpreter for builds. Default `python3`.
     pub python: PathBuf,
@@ -195,6 +203,14 @@ pub struct BuildConfig {
     /// Build images as `TAG=PATH`: compiled wheels with this platform tag are built in the root folder or OCI layout at this path.
     /// Default: none, so such wheels are not verified.
     pub images: Vec<ImageRule>,
+}
+
+/// `[queue]`: where the jobs are kept.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct QueueConfig {
+    /// `[queue.postgres]`: a database that no other node uses. Default: none, so jobs are files in the data folder.
+    pub postgres: Option<quorate_postgres::Settings>,
 }
 
 /// The build tools that may be used.
@@ -251,66 +267,6 @@ impl RegistryConfig {
         let all = PackageType::ALL.into_iter().map(|kind| (kind.as_str(), url(kind))).chain(others);
         all.filter_map(|(kind, url)| Some((kind.to_owned(), url.clone()?))).collect()
     }
-}
-
-/// `[source]`: where to find sources.
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct SourceConfig {
-    /// Mirrors as `PREFIX=TEMPLATE`. Repositories under the prefix are read from the template, which contains `{owner}` and
-    /// `{name}`.
-    pub git_mirrors: Vec<String>,
-    /// The times at which mirrors end, as `[PREFIX=]TIME`. A younger release that its mirror lacks waits. Default: none, so mirrors
-    /// count as current, and an outdated one makes honest releases suspect.
-    pub git_mirror_ends: Vec<MirrorEnd>,
-    /// Self-hosted forges whose repositories may be cloned, as host names or beginnings of addresses. Default: none.
-    pub git_forges: Vec<Forge>,
-    /// Whether to clone repositories that have no mirror from their forge: `clone`, which `setup` writes, or `never` (default).
-    /// With `never`, releases from such repositories get no result.
-    pub git_direct: GitDirect,
-    /// An allowed-signers file for ssh-keygen, to verify signatures of tags and commits. Without it, results list the
-    /// signatures as not verified.
-    pub git_allowed_signers: Option<PathBuf>,
-    /// A keyring for gpgv, for OpenPGP signatures of tags and commits.
-    pub git_keyring: Option<PathBuf>,
-    /// Whether to search for sources in Debian: `off`, or `this-machine` (default) with `registry.deb.mirror_url` or apt's mirror.
-    pub debian: DebianSource,
-}
-
-impl SourceConfig {
-    /// A warning for the operator if cloning is off: why, what follows, and what to do.
-    pub fn git_warning(&self) -> Option<String> {
-        let remedy = match (self.git_direct, Direct::Clone.unless_forbidden()) {
-            (GitDirect::Clone, Direct::Clone) => return None,
-            (GitDirect::Clone, Direct::Never) => format!("unset {}", Direct::VARIABLE),
-            (GitDirect::Never, Direct::Clone) => "set `source.git_direct = \"clone\"`".to_owned(),
-            (GitDirect::Never, Direct::Never) => format!("set `source.git_direct = \"clone\"` and unset {}", Direct::VARIABLE),
-        };
-        let waiting = if self.git_mirrors.is_empty() { "that name a repository" } else { "whose repository has no mirror rule" };
-        Some(format!("git cloning is off, so releases {waiting} get no result; to switch it on, {remedy}"))
-    }
-}
-
-/// Whether to clone repositories that have no mirror.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum GitDirect {
-    /// Do not contact forges.
-    #[default]
-    Never,
-    /// Clone from the forge.
-    Clone,
-}
-
-/// Whether to search for sources in Debian.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum DebianSource {
-    /// Do not search in Debian.
-    Off,
-    /// Use the mirror that apt uses on this machine.
-    #[default]
-    ThisMachine,
 }
 
 /// `[limits]`: resource limits of one build command.
@@ -472,6 +428,7 @@ impl Config {
         let witness_key = self.witness.as_mut().and_then(|witness| witness.key.as_mut());
         let more = optional.into_iter().chain([&mut deb.keyring, &mut deb.buildinfo_dir, &mut self.watch.deb.keyring]).flatten();
         let images = self.build.images.iter_mut().map(|rule| &mut rule.path);
+        let more = more.chain(self.queue.postgres.iter_mut().flat_map(quorate_postgres::Settings::paths));
         paths.into_iter().chain(more).chain(images).chain(witness_key).for_each(|path| *path = base.join(at_home(path)));
         // Programs are looked for in `PATH`, not in the folder of the file.
         let programs = [Some(&mut self.build.python), self.sandbox.bwrap.as_mut(), self.sandbox.init_binary.as_mut()];
@@ -482,8 +439,8 @@ impl Config {
     /// Rejects values that would fail later, or that nobody can have meant.
     fn checked(self) -> Result<Self, ConfigError> {
         let refuse = |key, reason: String| Err(ConfigError::Value { key, reason });
-        if self.build.jobs == 0 {
-            return refuse("build.jobs", "must be at least 1".to_owned());
+        if self.build.jobs == 0 && self.workers.listen.is_none() {
+            return refuse("build.jobs", "must be at least 1, unless `workers.listen` is set".to_owned());
         }
         if self.mesh.relay && self.mesh.reach == MeshReach::Behind {
             return refuse("mesh.relay", "a relay must be reachable, so `mesh.reach` cannot be `behind`".to_owned());
@@ -501,7 +458,7 @@ impl Config {
         if self.registry.contact.as_ref().is_some_and(|contact| !is_word(contact)) {
             return refuse("registry.contact", "must be one email or web address".to_owned());
         }
-        if let Err((key, reason)) = self.watch.check() {
+        if let Err((key, reason)) = self.watch.check().and_then(|()| self.workers.check()) {
             return refuse(key, reason);
         }
         if let Some(Err(error)) = self.coordinator.submit.as_ref().map(|address| address.parse::<tonic::transport::Uri>()) {
@@ -610,6 +567,8 @@ mod tests {
         assert!(matches!(load(&format!("colour = 1\n{SMALLEST}")), Err(ConfigError::Malformed { .. })));
         for (section, key) in [
             ("[build]\njobs = 0", "build.jobs"),
+            ("[workers]\nlease_seconds = 0", "workers.lease_seconds"),
+            ("[workers]\naddress = \"https://node.example\"", "workers.address"),
             ("[commit]\ndeadline_seconds = 0", "commit.deadline_seconds"),
             ("[commit]\ndeadline_seconds = 43201", "commit.deadline_seconds"),
             ("[commit]\noperators = 0", "commit.operators"),

@@ -20,12 +20,14 @@ mod share;
 mod show;
 mod spans;
 mod work;
+pub mod worker;
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::OptionFuture;
 use quorate_durable as durable;
 use quorate_engine::pipeline::Job;
 use quorate_gossip::{LimitedAddresses, Mesh, MeshConfig, MeshError, Reach};
@@ -37,16 +39,20 @@ use serde::{Deserialize, Serialize};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinHandle;
-use tokio::time::MissedTickBehavior;
+use tokio::time::{Instant, MissedTickBehavior};
 
 use crate::blob::{BlobError, BlobStore};
 use crate::config::{Config, ConfigError};
+use crate::farm::Farm;
+use crate::farm::link::Welcome;
+use crate::farm::roster::Roster;
+use crate::farm::service;
 use crate::feed::{FeedError, Feeds, Own};
 use crate::intermediates::{Kept, KeptError};
 use crate::key::KeyFileError;
 use crate::logs::Logs;
 use crate::mesh::{self, MeshStore};
-use crate::queue::{self, Backlog, Counts, Lane, Queue, QueueError};
+use crate::queue::{self, Counts, Lane, Queue, QueueError};
 use crate::submit::logged::{Log, Logged, Subject};
 use crate::submit::standing::Standing;
 use crate::submit::{Submitter, link};
@@ -89,6 +95,9 @@ pub struct Ready {
     /// Address of `/healthz`, `/readyz` and `/metrics`, if the node serves them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub monitoring: Option<String>,
+    /// Host and port on which workers connect, if the node has any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub workers: Option<String>,
     /// The id of the process.
     pub pid: u32,
 }
@@ -159,6 +168,9 @@ pub enum DaemonError {
         #[source]
         source: std::io::Error,
     },
+    /// Workers cannot be served.
+    #[error("cannot serve workers")]
+    Workers(#[source] Box<dyn std::error::Error + Send + Sync>),
     /// The mesh cannot start.
     #[error(transparent)]
     Mesh(#[from] MeshError),
@@ -195,42 +207,49 @@ struct Daemon {
     signing: watch::Sender<Signing>,
     counts: watch::Sender<Counts>,
     monitoring: Option<Monitoring>,
+    workers: Option<service::Serving>,
+    /// When the log said last that the database is away. `None` while it answers.
+    outage: Option<Instant>,
     ready: PathBuf,
+}
+
+fn read_policy(config: &Config) -> Result<Policy, DaemonError> {
+    let path = || config.node.policy.clone();
+    let text = std::fs::read_to_string(path()).map_err(|source| DaemonError::NoPolicy { path: path(), source })?;
+    Policy::parse(&text).map_err(|source| DaemonError::Policy { path: path(), source })
+}
+
+/// Keeps copies and caches within their limits. Returns the folders whose free space is reported.
+fn look_after_disk(config: &Config, feeds: &Feeds) -> Result<[(&'static str, PathBuf); 3], DaemonError> {
+    let engine = config.engine()?;
+    let folders = [("data", config.data_dir.clone()), ("work", engine.work_dir.clone()), ("cache", engine.cache_dir.clone())];
+    tokio::spawn(disk::limit_others(feeds.clone(), config.mesh.others_bytes_max));
+    tokio::spawn(disk::tidy(engine, config.build.cache_bytes_max));
+    Ok(folders)
 }
 
 impl Daemon {
     async fn start(config: Config, first: FirstSignature) -> Result<Self, DaemonError> {
-        let io = |path: &PathBuf| {
-            let path = path.clone();
-            move |source| DaemonError::Io { path, source }
-        };
-        std::fs::create_dir_all(&config.data_dir).map_err(io(&config.data_dir))?;
+        let io = |source| DaemonError::Io { path: config.data_dir.clone(), source };
+        std::fs::create_dir_all(&config.data_dir).map_err(io)?;
         let ready = config.data_dir.join("ready.json");
-        let path = || config.node.policy.clone();
-        let policy = std::fs::read_to_string(path()).map_err(|source| DaemonError::NoPolicy { path: path(), source })?;
-        let policy = Policy::parse(&policy).map_err(|source| DaemonError::Policy { path: path(), source })?;
+        let policy = read_policy(&config)?;
         let identity = Identity::load(&config.node.key, &config.node.certificate)?;
         let mut membership = Membership::load(&config, &policy, identity.operator())?;
-        if let Some(warning) = config.source.git_warning() {
-            tracing::warn!("{warning}");
-        }
+        config.source.git_warning().inspect(|warning| tracing::warn!("{warning}"));
         let blobs = BlobStore::open(&config.data_dir.join("blobs"))?;
         let own = Own { node: identity.node(), operator: identity.operator() };
         let feeds = Feeds::open(&config.data_dir, own, membership.enrolled(), blobs)?;
         // This process holds the lock from here on, so the file of an earlier process is out of date.
         let _ = std::fs::remove_file(&ready);
-        let authorities = config.authorities()?;
-        authorities::trust(&authorities);
-        authorities::share_with_git(&authorities, &config.data_dir.join("git-authorities.pem")).map_err(io(&config.data_dir))?;
+        trust_authorities(&config)?;
         membership.follow(&config, &policy);
         let queue = Queue::open(&config.data_dir)?;
         queue_unlisted(&config, &queue, &feeds)?;
         let policy_log = policy.log().map(|log| log.key.as_str());
-        let logs = Logs::open(&config.data_dir, &log_keys(&config, policy_log)).map_err(io(&config.data_dir))?;
-        let witness = match &config.witness {
-            Some(section) => Some(Serving::start(section, &config.data_dir, policy_log, Some(logs.clone())).await?),
-            None => None,
-        };
+        let logs = Logs::open(&config.data_dir, &log_keys(&config, policy_log)).map_err(io)?;
+        let witness = config.witness.as_ref().map(|section| Serving::start(section, &config.data_dir, policy_log, Some(logs.clone())));
+        let witness = OptionFuture::from(witness).await.transpose()?;
         let store = MeshStore::new(feeds.clone(), logs.clone(), &config.data_dir);
         let mesh = start_mesh(&config, &identity, store)?;
         let signed = Arc::new(Notify::new());
@@ -243,27 +262,41 @@ impl Daemon {
         let showing = tokio::spawn(show::run(mesh.clone(), feeds.clone(), logs, own.flatten(), config.data_dir.clone()));
         let kept = Kept::open(&config.data_dir)?;
         let (terms, results) = (config.commit.terms(&membership.members), Results::default());
-        let backlog = Backlog::open(queue.clone(), work::now())?;
-        let shared = Shared { feeds: feeds.clone(), backlog, mesh: mesh.clone(), signed, kept, results: results.clone() };
-        let mut work = Work::new(shared, identity, terms, Moves::new(&policy, config.coordinator.submit.as_deref()));
+        let jobs = queue.run(config.queue.postgres.as_ref(), work::now())?;
+        let farm = Farm::new(&config.workers, config.build.jobs > 0);
+        let moves = Arc::new(Moves::new(&policy, config.coordinator.submit.as_deref()));
+        let workers = serve_workers(&config, &farm, &moves)?;
+        let shared = Shared { feeds: feeds.clone(), jobs, farm, mesh: mesh.clone(), signed, kept, results: results.clone() };
+        let mut work = Work::new(shared, identity, terms, moves);
         work.set_share(membership.share(&config));
         let watches = membership.watch(&config, &queue, &feeds)?;
-        tokio::spawn(disk::limit_others(feeds.clone(), config.mesh.others_bytes_max));
-        tokio::spawn(disk::tidy(config.engine()?, config.build.cache_bytes_max));
+        let folders = look_after_disk(&config, &feeds)?;
         let sources = Sources { feeds: feeds.clone(), mesh: mesh.clone(), standing };
         let mut guard = Guard::new(first, &config, sources).await;
         let (signing, may_sign) =
             watch::channel(Signing { certificate: work.certified(), danger: guard.danger().await?, is_removed: membership.is_removed });
-        let folders =
-            config.engine().map(|engine| [("data", config.data_dir.clone()), ("work", engine.work_dir), ("cache", engine.cache_dir)])?;
-        let (counts, jobs) = watch::channel(work.counts());
-        let state = Watched { signing: may_sign, results, jobs, mesh: mesh.clone(), folders };
-        let monitoring = match config.monitoring.listen {
-            Some(address) => Some(Monitoring::start(address, state).await?),
-            None => None,
+        let (counts, jobs) = watch::channel(work.counts()?);
+        let service = workers.as_ref().map(|serving| serving.service.clone());
+        let state = Watched { signing: may_sign, results, jobs, workers: service, mesh: mesh.clone(), folders };
+        let monitoring = OptionFuture::from(config.monitoring.listen.map(|address| Monitoring::start(address, state))).await.transpose()?;
+        let daemon = Self {
+            config,
+            feeds,
+            mesh,
+            work,
+            watches,
+            membership,
+            queue,
+            witness,
+            showing,
+            guard,
+            signing,
+            counts,
+            monitoring,
+            workers,
+            outage: None,
+            ready,
         };
-        let daemon =
-            Self { config, feeds, mesh, work, watches, membership, queue, witness, showing, guard, signing, counts, monitoring, ready };
         daemon.write_ready().await?;
         Ok(daemon)
     }
@@ -279,6 +312,7 @@ impl Daemon {
             addresses,
             witness: self.witness.as_ref().map(|witness| witness.listening.clone()),
             monitoring: self.monitoring.as_ref().map(|monitoring| monitoring.url.clone()),
+            workers: self.workers.as_ref().map(|workers| workers.address.to_string()),
             pid: std::process::id(),
         };
         let json = serde_json::to_vec_pretty(&ready).expect("texts and numbers always serialise");
@@ -302,12 +336,14 @@ impl Daemon {
                 }
                 () = self.watches.ended() => return Err(DaemonError::Task),
                 news = self.membership.changed() => self.follow(news).await?,
-                Some(built) = self.work.built() => {
-                    self.work.take_in(built).await?;
-                    self.round().await?;
-                }
+                () = self.work.progress() => self.round().await?,
                 _ = round.tick() => self.round().await?,
-                _ = count.tick(), if self.monitoring.is_some() => drop(self.counts.send_replace(self.work.counts())),
+                _ = count.tick(), if self.monitoring.is_some() => {
+                    // The next round reports a database that is away.
+                    if let Ok(counts) = self.work.counts() {
+                        self.counts.send_replace(counts);
+                    }
+                }
             }
         }
     }
@@ -335,7 +371,19 @@ impl Daemon {
         if may_sign {
             self.work.check().await?;
         }
-        self.work.round(&self.config, may_sign).await
+        match self.work.round(&self.config, may_sign).await {
+            Err(DaemonError::Queue(QueueError::Database(error))) => {
+                if self.outage.is_none_or(|told| told.elapsed() >= work::WARN_EVERY) {
+                    tracing::error!(%error, "the queue cannot be used: builds go on, and their findings wait");
+                    self.outage = Some(Instant::now());
+                }
+                self.work.results.queue_failed();
+                tokio::time::sleep(QUEUE_EVERY).await;
+            }
+            Ok(()) if self.outage.take().is_some() => tracing::info!("the queue can be used again"),
+            other => other?,
+        }
+        Ok(())
     }
 
     async fn stop(self) {
@@ -347,6 +395,7 @@ impl Daemon {
         if let Some(monitoring) = self.monitoring {
             monitoring.stop();
         }
+        drop(self.workers);
         self.showing.abort();
         // A write may still be running. It would create the file again after its removal.
         let _ = self.showing.await;
@@ -368,6 +417,29 @@ fn queue_unlisted(config: &Config, queue: &Queue, feeds: &Feeds) -> Result<(), D
         }
     }
     Ok(())
+}
+
+fn trust_authorities(config: &Config) -> Result<(), DaemonError> {
+    let authorities = config.authorities()?;
+    authorities::trust(&authorities);
+    let shared = authorities::share_with_git(&authorities, &config.data_dir.join("git-authorities.pem"));
+    shared.map_err(|source| DaemonError::Io { path: config.data_dir.clone(), source })
+}
+
+fn serve_workers(config: &Config, farm: &Farm, moves: &Arc<Moves>) -> Result<Option<service::Serving>, DaemonError> {
+    let Some(address) = config.workers.listen else { return Ok(None) };
+    let welcome = Welcome {
+        name: String::new(),
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        lease_seconds: config.workers.lease_seconds,
+        wall_seconds: config.limits.wall_seconds,
+        memory_bytes: config.limits.memory_bytes,
+        process_count_max: config.limits.process_count_max,
+        contact: config.registry.contact.clone().unwrap_or_default(),
+    };
+    tokio::spawn(Arc::clone(moves).follow());
+    let serving = service::Serving::start(address, farm.clone(), Roster::of(&config.data_dir), welcome);
+    serving.map(Some).map_err(|error| DaemonError::Workers(error.into()))
 }
 
 fn start_mesh(config: &Config, identity: &Identity, store: MeshStore) -> Result<Mesh, DaemonError> {

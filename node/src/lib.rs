@@ -1,7 +1,7 @@
 //! The node: has [`quorate_engine`] rebuild published packages, signs the results, and publishes them.
 //!
 //! [`mod@watch`] → [`queue`] → [`pipeline`] → [`attest`] → [`feed`] → [`mod@mesh`] and [`submit`].
-//! [`daemon`] connects them as [`config`] says. The node is also a [`witness`] of transparency logs.
+//! [`daemon`] connects them as [`config`] says. Workers may do the builds: see [`farm`]. The node is also a [`witness`] of transparency logs.
 //!
 //! `tests/tests/tidy.rs` lists the layers of both crates: a module uses only modules in layers below its own.
 
@@ -9,6 +9,7 @@ pub mod attest;
 pub mod blob;
 pub mod config;
 pub mod daemon;
+pub mod farm;
 pub mod feed;
 pub mod intermediates;
 pub mod key;

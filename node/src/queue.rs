@@ -8,19 +8,22 @@
 //! | `<id>.rejected` | a job that was given up, and why |
 //!
 //! A job is done when the own feed has a result for the same bytes that its build examined. Then its files are removed. The
-//! running node keeps the order of the jobs in a [`Backlog`].
+//! running node sees the queue as [`Jobs`]: a [`Backlog`] keeps the order of these files, and a [`Table`] moves them into PostgreSQL.
 
 mod backlog;
 mod failures;
+mod jobs;
 mod line;
 mod news;
 mod revisit;
+mod table;
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::fmt;
 use std::fs::{self, File, TryLockError};
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use quorate_durable::{self as durable, Access, Draft, Flush};
 use quorate_engine::finding::Finding;
@@ -35,10 +38,12 @@ use serde::{Deserialize, Serialize};
 use crate::migrate;
 use crate::stored::{self, StoredError};
 pub use backlog::{Backlog, Counts};
-pub use failures::Retry;
+pub use failures::{Failure, Retry};
+pub use jobs::{Completed, Jobs};
 pub use line::Lane;
 use line::{Line, Ticket};
 pub use revisit::Sourceless;
+pub use table::Table;
 
 /// The newest versions of the files.
 const JOB: Format = Format { name: "quorate-job", version: 3 };
@@ -85,7 +90,16 @@ struct Stored {
 #[derive(Debug)]
 pub struct Claim {
     id: JobId,
-    _locked: File,
+    hold: Hold,
+}
+
+#[derive(Debug)]
+enum Hold {
+    Lock {
+        _file: File,
+    },
+    /// The fence of a lease in the database. The lease is renewed for as long as this exists.
+    Lease(Arc<i64>),
 }
 
 /// The next step for a job.
@@ -137,12 +151,28 @@ pub enum QueueError {
     /// A newer release wrote the data folder or a file of the queue.
     #[error(transparent)]
     Stored(#[from] StoredError),
+    /// The database failed. It may work again later.
+    #[error(transparent)]
+    Database(#[from] quorate_postgres::DatabaseError),
     /// The job names a package without a version, which cannot be rebuilt.
     #[error("package URL `{0}` has no version: add one, such as `@1.0`")]
     NoVersion(String),
     /// The node does not support this kind of package.
     #[error("cannot rebuild `{0}`: supported package types are {kinds}", kinds = KINDS.join(", "))]
     Kind(String),
+}
+
+impl QueueError {
+    /// Leaves out a job that another user has written, so that it does not stop the node.
+    fn unless_forbidden(self) -> Result<Option<Pending>, Self> {
+        match self {
+            Self::Io { path, source } if source.kind() == io::ErrorKind::PermissionDenied => {
+                tracing::error!(path = %path.display(), "job cannot be read, and is left out: give it to the user of the node, and restart");
+                Ok(None)
+            }
+            other => Err(other),
+        }
+    }
 }
 
 impl State {
@@ -255,20 +285,29 @@ impl Queue {
 
     /// Returns all jobs in the order in which they are built. Those that wait after a failure come last.
     pub fn pending(&self, now: Timestamp) -> Result<Vec<Pending>, QueueError> {
-        let (mut line, mut resting, mut others) = (Line::default(), Vec::new(), HashMap::new());
+        let mut jobs = Vec::new();
         for path in self.files()? {
             let path = path?;
-            let Some(job) = (if extension(&path) == Some("job") { self.job(&path, now)? } else { None }) else { continue };
-            if let State::Resting { until } = job.state {
-                resting.push((until, job));
-            } else {
-                line.put(job.ticket());
-                others.insert(job.id, job);
+            jobs.extend(if extension(&path) == Some("job") { self.job(&path, now)? } else { None });
+        }
+        Ok(in_order(jobs))
+    }
+
+    /// The jobs in the files and in the node's database, if it has one: those that are [pending](Self::pending), and those that were
+    /// [rejected](Self::rejected).
+    pub fn listed(&self, now: Timestamp) -> Result<(Vec<Pending>, Vec<Pending>), QueueError> {
+        let (mut pending, mut rejected) = (self.pending(now)?, self.rejected()?);
+        if let Some(table) = Table::in_use(self)? {
+            let added: HashSet<_> = pending.iter().map(|job| job.id).collect();
+            for job in table.all(now)? {
+                match job.state {
+                    State::Rejected if added.contains(&job.id) => {}
+                    State::Rejected => rejected.push(job),
+                    _ => pending.push(job),
+                }
             }
         }
-        resting.sort_by_key(|(until, job)| (*until, job.id));
-        let ordered = std::iter::from_fn(|| line.take()).filter_map(|ticket| others.remove(&ticket.id));
-        Ok(ordered.chain(resting.into_iter().map(|(_, job)| job)).collect())
+        Ok((in_order(pending), rejected))
     }
 
     /// Reads the job in a file. Returns `None` if the file is gone since the folder was listed, or is damaged.
@@ -299,7 +338,7 @@ impl Queue {
     pub fn claim(&self, id: JobId) -> Result<Option<Claim>, QueueError> {
         let path = self.path(id, "job");
         match File::open(&path).and_then(|file| file.try_lock().map(|()| file).map_err(io::Error::from)) {
-            Ok(file) => Ok(Some(Claim { id, _locked: file })),
+            Ok(file) => Ok(Some(Claim { id, hold: Hold::Lock { _file: file } })),
             Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::WouldBlock) => Ok(None),
             Err(source) => Err(QueueError::Io { path, source }),
         }
@@ -349,6 +388,21 @@ impl Iterator for Files {
         let entry = self.entries.next()?;
         Some(entry.map(|entry| entry.path()).map_err(|source| QueueError::Io { path: self.dir.clone(), source }))
     }
+}
+
+/// Puts jobs into the order in which they are built. Of two with one id, the later one counts.
+fn in_order(jobs: Vec<Pending>) -> Vec<Pending> {
+    let mut jobs: HashMap<_, _> = jobs.into_iter().map(|job| (job.id, job)).collect();
+    let (mut line, mut resting) = (Line::default(), Vec::new());
+    for job in jobs.values() {
+        match job.state {
+            State::Resting { until } => resting.push((until, job.id)),
+            _ => line.put(job.ticket()),
+        }
+    }
+    resting.sort_unstable();
+    let ids = std::iter::from_fn(|| line.take()).map(|ticket| ticket.id).chain(resting.into_iter().map(|(_, id)| id));
+    ids.filter_map(|id| jobs.remove(&id)).collect()
 }
 
 /// Whether the feed has a result for the job's file, or for any file of the release if the job names none. The registry may

@@ -96,6 +96,11 @@ pub fn examine(config: &DoctorConfig) -> Vec<Finding> {
 
 /// Formats the findings for people, with the install commands at the end.
 pub fn render_human(findings: &[Finding]) -> String {
+    render_for("rebuild packages", findings)
+}
+
+/// The same for a machine with another task.
+pub fn render_for(task: &str, findings: &[Finding]) -> String {
     let mut text = String::new();
     for finding in findings {
         // Writing to a string cannot fail.
@@ -109,12 +114,12 @@ pub fn render_human(findings: &[Finding]) -> String {
     }
     let mut commands: Vec<&str> = findings.iter().filter_map(|finding| finding.install.as_deref()).collect();
     commands.dedup();
-    text.push_str(match (is_ready(findings), commands.is_empty()) {
-        (true, true) => "this machine can rebuild packages\n",
-        (true, false) => "this machine can rebuild packages; for what is missing, run:\n",
-        (false, true) => "this machine cannot rebuild packages yet: see the problems above\n",
-        (false, false) => "this machine cannot rebuild packages yet; run:\n",
-    });
+    let _ = match (is_ready(findings), commands.is_empty()) {
+        (true, true) => writeln!(text, "this machine can {task}"),
+        (true, false) => writeln!(text, "this machine can {task}; for what is missing, run:"),
+        (false, true) => writeln!(text, "this machine cannot {task} yet: see the problems above"),
+        (false, false) => writeln!(text, "this machine cannot {task} yet; run:"),
+    };
     for command in commands {
         let _ = writeln!(text, "  {command}");
     }

@@ -292,9 +292,18 @@ enum Found<F> {
 impl Engine {
     /// Makes an engine: creates its folders, reads the definitions and finds the sandbox.
     pub fn new(config: EngineConfig) -> Result<Self, RebuildError> {
+        Self::sharing(config, None)
+    }
+
+    /// The same, with a folder of downloads that other machines use too: see [`Cache::sharing`].
+    pub fn sharing(config: EngineConfig, site: Option<PathBuf>) -> Result<Self, RebuildError> {
         config.git.admit_forges();
         std::fs::create_dir_all(&config.work_dir).map_err(RebuildError::disk(format!("making {}", config.work_dir.display())))?;
         let cache = Cache::open(&config.cache_dir).map_err(RebuildError::disk(format!("opening {}", config.cache_dir.display())))?;
+        let cache = match site {
+            Some(site) => cache.sharing(site.clone()).map_err(RebuildError::disk(format!("opening {}", site.display())))?,
+            None => cache,
+        };
         let debian = match config.debian {
             DebianUse::Off => None,
             DebianUse::OfThisMachine => {

@@ -5,6 +5,7 @@
 
 pub mod currency;
 pub mod parts;
+mod site;
 
 use std::fs::{self, File, FileTimes};
 use std::io::{self, Read, Write};
@@ -25,6 +26,8 @@ const IN_USE: &str = "in-use";
 #[derive(Clone, Debug)]
 pub struct Cache {
     root: PathBuf,
+    /// A folder that other machines use too.
+    site: Option<PathBuf>,
 }
 
 /// A file that is being written to the cache.
@@ -59,7 +62,7 @@ impl Cache {
         for folder in ["sha256", "incoming", "derived", "locks"] {
             fs::create_dir_all(root.join(folder))?;
         }
-        Ok(Self { root })
+        Ok(Self { root, site: None })
     }
 
     /// The path of the file with this digest, if it exists and is undamaged.

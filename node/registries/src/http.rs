@@ -85,6 +85,14 @@ pub struct Download {
     pub size_bytes: u64,
 }
 
+impl Download {
+    /// Keeps a file that was checked.
+    pub(crate) fn of(arrived: Arrived, cache: &Cache) -> std::io::Result<Self> {
+        let (digest, size_bytes) = (arrived.digest, arrived.size_bytes);
+        Ok(Self { path: cache.keep(arrived)?, digest, size_bytes })
+    }
+}
+
 /// The outcome of a request for a page.
 enum Reply {
     Content(Body, Validators),
@@ -190,6 +198,12 @@ impl Http {
         {
             return if held.size_bytes > limit { Err(RegistryError::TooLarge { url: boxed(url), limit }) } else { Ok(held) };
         }
+        let shared = expected.map(|digest| format!("sha256-{}", digest.to_hex()));
+        if let Some(name) = &shared
+            && let Some(arrived) = cache.borrow(name, limit).await.filter(|arrived| Some(arrived.digest) == expected)
+        {
+            return Download::of(arrived, cache).map_err(disk(url));
+        }
         let mut tries = PAUSES.iter();
         let arrived = loop {
             match (self.download_once(url, limit, cache).await, tries.next()) {
@@ -197,7 +211,7 @@ impl Http {
                 (answer, _) => break answer?,
             }
         };
-        let (digest, size_bytes) = (arrived.digest, arrived.size_bytes);
+        let digest = arrived.digest;
         if expected != Some(digest) {
             let path = arrived.path().to_owned();
             let fault = spawn_blocking(move || served::fault(&path)).await;
@@ -208,8 +222,10 @@ impl Http {
         if let Some(expected) = expected.filter(|expected| *expected != digest) {
             return Err(RegistryError::Checksum { url: boxed(url), expected, got: digest });
         }
-        let path = cache.keep(arrived).map_err(disk(url))?;
-        Ok(Download { path, digest, size_bytes })
+        if let Some(name) = &shared {
+            cache.lend(name, arrived.path()).await;
+        }
+        Download::of(arrived, cache).map_err(disk(url))
     }
 
     /// The copy that serves if the server does not answer.

@@ -36,7 +36,8 @@ pub(crate) struct Args {
 
 /// The things to check.
 struct Patient {
-    machine: DoctorConfig,
+    /// `None` for a node that builds nothing itself.
+    machine: Option<DoctorConfig>,
     dir: Option<PathBuf>,
     certificate: Option<PathBuf>,
     source: Option<SourceConfig>,
@@ -47,7 +48,7 @@ struct Patient {
 pub(crate) fn run(args: Args) -> anyhow::Result<ExitCode> {
     let format = args.format;
     let Patient { machine, dir, certificate, source, work, debian_mirror } = patient(args)?;
-    let mut findings = doctor::examine(&machine);
+    let mut findings = machine.as_ref().map(doctor::examine).unwrap_or_default();
     findings.push(debian(debian_mirror));
     findings.extend(source.as_ref().map(cloning));
     findings.extend(work);
@@ -56,6 +57,7 @@ pub(crate) fn run(args: Args) -> anyhow::Result<ExitCode> {
         findings.extend(watch::status(dir).context("cannot read the state of the watched registries")?.findings());
     }
     let text = match format {
+        Format::Human if machine.is_none() => doctor::render_for("sign what workers build", &findings),
         Format::Human => doctor::render_human(&findings),
         Format::Json => doctor::render_json(&findings),
     };
@@ -107,7 +109,7 @@ fn patient(args: Args) -> anyhow::Result<Patient> {
     if let Some(path) = args.config {
         let config = Config::load(&path).context("loading the configuration")?;
         let work = Some(work(&config));
-        let machine = DoctorConfig { sandbox: config.sandbox, python: config.build.python };
+        let machine = (config.build.jobs > 0).then_some(DoctorConfig { sandbox: config.sandbox, python: config.build.python });
         return Ok(Patient {
             machine,
             dir: Some(config.data_dir),
@@ -120,7 +122,7 @@ fn patient(args: Args) -> anyhow::Result<Patient> {
     // The place in the example configuration. Another one is known only from a configuration.
     let certificate = args.dir.as_ref().map(|dir| dir.join("certificate.json")).filter(|path| path.exists());
     Ok(Patient {
-        machine: DoctorConfig { python: args.python, ..DoctorConfig::default() },
+        machine: Some(DoctorConfig { python: args.python, ..DoctorConfig::default() }),
         dir: args.dir,
         certificate,
         source: None,

@@ -1,4 +1,4 @@
-//! `quorate-node queue`: lists the jobs of a node. Only reads files, so the node may be running or stopped.
+//! `quorate-node queue`: lists the jobs of a node. Only reads, so the node may be running or stopped.
 
 use std::io::Write as _;
 use std::path::Path;
@@ -35,7 +35,7 @@ pub(crate) struct Args {
 pub(crate) fn run(args: &Args) -> anyhow::Result<ExitCode> {
     let now = Timestamp::from(SystemTime::now());
     let queue = open(&args.data.path()?)?;
-    let (pending, rejected) = (queue.pending(now).context("reading the queue")?, queue.rejected().context("reading the queue")?);
+    let (pending, rejected) = queue.listed(now).context("reading the queue")?;
     let is_about_rejected = args.state.as_deref() == Some(State::Rejected.name());
     let jobs = if is_about_rejected { &rejected } else { &pending };
     let wanted: Vec<_> = jobs.iter().filter(|job| args.wants(job)).collect();

@@ -1,39 +1,27 @@
-//! The running builds, each with its job.
+//! The builds that run on this machine, each with the fence of its lease.
 
 use std::collections::HashMap;
 
+use quorate_engine::ecosystem::ListError;
 use quorate_engine::finding::Finding;
+use quorate_engine::pipeline::{Disposition, Engine, EngineConfig, Job, RebuildError, Silent};
+use quorate_engine::release::ChoiceError;
+use quorate_proto::result::Outcome;
 use tokio::task::{self, JoinError, JoinSet};
 
-use crate::queue::{Claim, JobId};
-
-/// A build that has ended.
-pub(super) struct Built {
-    pub(super) id: JobId,
-    pub(super) outcome: Result<Finding, Failure>,
-}
-
-/// Why a build gave no finding.
-pub(super) enum Failure {
-    /// A retry may succeed.
-    Temporary(String),
-    /// The registry says that the release or the file does not exist, or serves it wrongly. It may lag behind its own feed.
-    Denied(String),
-    /// The job itself cannot be understood.
-    Final(String),
-}
+use super::disk;
+use crate::queue::Failure;
 
 /// The running builds.
 #[derive(Default)]
 pub(super) struct Builds {
     tasks: JoinSet<Result<Finding, Failure>>,
-    jobs: HashMap<task::Id, Claim>,
+    fences: HashMap<task::Id, u64>,
 }
 
 impl Builds {
-    pub(super) fn begin(&mut self, job: Claim, build: impl Future<Output = Result<Finding, Failure>> + Send + 'static) {
-        let task = self.tasks.spawn(build);
-        self.jobs.insert(task.id(), job);
+    pub(super) fn begin(&mut self, fence: u64, build: impl Future<Output = Result<Finding, Failure>> + Send + 'static) {
+        self.fences.insert(self.tasks.spawn(build).id(), fence);
     }
 
     pub(super) fn count(&self) -> usize {
@@ -42,16 +30,12 @@ impl Builds {
 
     /// Waits for the next build to end. Returns `None` if none is running. A build that panicked counts as a temporary failure,
     /// so that its job is tried again and not lost.
-    pub(super) async fn next(&mut self) -> Option<Built> {
-        loop {
-            let (task, outcome) = match self.tasks.join_next_with_id().await? {
-                Ok((task, outcome)) => (task, outcome),
-                Err(error) => (error.id(), Err(Failure::Temporary(describe(error)))),
-            };
-            if let Some(job) = self.jobs.remove(&task) {
-                return Some(Built { id: job.id(), outcome });
-            }
-        }
+    pub(super) async fn next(&mut self) -> Option<(u64, Result<Finding, Failure>)> {
+        let (task, outcome) = match self.tasks.join_next_with_id().await? {
+            Ok((task, outcome)) => (task, outcome),
+            Err(error) => (error.id(), Err(Failure::Temporary(describe(error)))),
+        };
+        Some((self.fences.remove(&task)?, outcome))
     }
 
     pub(super) async fn stop(mut self) {
@@ -69,34 +53,70 @@ fn describe(error: JoinError) -> String {
     }
 }
 
+pub(super) async fn rebuild(engine: &Engine, job: &Job, cache_bytes_max: u64) -> Result<Finding, Failure> {
+    let cache = engine.cache();
+    let in_use = disk::enter(cache).await.map_err(|error| Failure::Temporary(format!("cannot use the cache: {error}")))?;
+    let finding = engine.rebuild(job, &Silent).await.map_err(failure).and_then(about_a_file);
+    drop(in_use);
+    tokio::spawn(disk::keep(cache.clone(), cache_bytes_max));
+    finding
+}
+
+/// Passes on only findings about a file that the node has got. A registry may list a file some time before or after it serves
+/// it, and a signed result would keep the node from signing a later one about the same file.
+fn about_a_file(finding: Finding) -> Result<Finding, Failure> {
+    match finding.outcome {
+        Outcome::ArtifactUnavailable { summary } => Err(Failure::Denied(summary)),
+        _ => Ok(finding),
+    }
+}
+
+pub(super) async fn prepare(config: EngineConfig) -> Result<Engine, Failure> {
+    let engine = tokio::task::spawn_blocking(move || Engine::new(config)).await;
+    engine.map_err(|e| Failure::Temporary(e.to_string()))?.map_err(failure)
+}
+
+/// Only a job that nobody could do is final. A package client that fails to name its registry, for example, is a fault of this
+/// machine, and may work the next time.
+fn failure(error: RebuildError) -> Failure {
+    let disposition = error.disposition();
+    let new: fn(String) -> Failure = match &error {
+        RebuildError::Ecosystem(_) => Failure::Final,
+        RebuildError::List { source: ListError::Choice(choice), .. } => match choice {
+            ChoiceError::UnknownVersion { .. } | ChoiceError::UnknownFile { .. } => Failure::Denied,
+            _ => Failure::Final,
+        },
+        RebuildError::List { source: ListError::Address(_), .. } => Failure::Temporary,
+        _ if disposition == Disposition::Reject || error.is_contradiction() => Failure::Denied,
+        _ => Failure::Temporary,
+    };
+    new(format!("{:#}", anyhow::Error::new(error)))
+}
+
 #[cfg(test)]
 mod tests {
-    #![expect(clippy::unwrap_used, reason = "tests")]
     use super::*;
-    use crate::queue::{Lane, Queue, State};
-    use quorate_engine::pipeline::Job;
-    use quorate_proto::Timestamp;
+    use quorate_proto::Purl;
+    use quorate_registries::address::AddressError;
+
+    #[test]
+    fn only_a_job_that_nobody_could_do_is_given_up_at_once() {
+        let package = || Box::new("pkg:pypi/sample@1".parse::<Purl>().expect("a package URL"));
+        let list = |source| RebuildError::List { package: package(), source };
+        let pip_failed = AddressError::Unknown { client: "pip config".to_owned() };
+        assert!(matches!(failure(list(pip_failed.into())), Failure::Temporary(reason) if reason.contains("pip config")));
+        let unlisted = ChoiceError::UnknownVersion { package: package(), index: "registry.example".to_owned() };
+        assert!(matches!(failure(list(unlisted.into())), Failure::Denied(_)));
+        assert!(matches!(failure(list(ChoiceError::NoVersion(package()).into())), Failure::Final(_)));
+        assert!(matches!(failure(RebuildError::Ecosystem(package())), Failure::Final(_)));
+    }
 
     #[tokio::test]
     async fn a_build_that_panics_is_tried_again_later_and_frees_its_slot() {
-        let dir = tempfile::tempdir().unwrap();
-        let queue = Queue::open(dir.path()).unwrap();
-        let claim = |package: &str| {
-            let (id, _) = queue.enqueue(&Job::of(package.parse().unwrap()), Lane::Asked).unwrap();
-            queue.claim(id).unwrap().unwrap()
-        };
-        let (poison, other) = (claim("pkg:pypi/poison@1"), claim("pkg:pypi/other@1"));
-        let poisoned = poison.id();
         let mut builds = Builds::default();
-        builds.begin(poison, async { panic!("an archive of {} parts", 0) });
-        builds.begin(other, std::future::pending());
-        let built = builds.next().await.unwrap();
-        assert_eq!(built.id, poisoned);
-        assert!(matches!(built.outcome, Err(Failure::Temporary(reason)) if reason.contains("an archive of 0 parts")));
-        let mut states: Vec<_> = queue.pending(Timestamp::from_unix_seconds(0)).unwrap();
-        // Both may have been queued within one second.
-        states.sort_by_key(|job| job.id != poisoned);
-        assert_eq!(states.into_iter().map(|job| job.state).collect::<Vec<_>>(), [State::Ready, State::Building]);
+        builds.begin(1, async { panic!("an archive of {} parts", 0) });
+        builds.begin(2, std::future::pending());
+        assert!(matches!(builds.next().await, Some((1, Err(Failure::Temporary(reason)))) if reason.contains("an archive of 0 parts")));
         assert_eq!(builds.count(), 1);
     }
 }

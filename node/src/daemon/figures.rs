@@ -7,6 +7,8 @@ use prometheus_client::registry::Registry;
 use quorate_proto::Timestamp;
 
 use super::health::{Free, Problem, Signing, problems};
+use crate::farm::Figures;
+use crate::farm::service::Service;
 use crate::queue::Counts;
 
 /// Every outcome of a result. Counters start at 0 for each, because Prometheus sees no increase in the first value of a series.
@@ -24,9 +26,9 @@ const OUTCOMES: [&str; 8] = [
 /// Figures of one kind, by the value of one label.
 type ByLabel<Figure> = Family<[(&'static str, &'static str); 1], Figure>;
 
-/// Counts signed results by their outcome. Clones share the same numbers.
+/// Counts signed results by their outcome, and failures of the queue's database. Clones share the same numbers.
 #[derive(Clone, Debug)]
-pub(super) struct Results(ByLabel<Counter>);
+pub(super) struct Results(ByLabel<Counter>, Counter);
 
 /// The state of the node at one moment.
 pub(super) struct Seen {
@@ -43,11 +45,15 @@ impl Default for Results {
         for outcome in OUTCOMES {
             drop(counters.get_or_create(&[("outcome", outcome)]));
         }
-        Self(counters)
+        Self(counters, Counter::default())
     }
 }
 
 impl Results {
+    pub(super) fn queue_failed(&self) {
+        self.1.inc();
+    }
+
     pub(super) fn count(&self, outcome: &'static str) {
         debug_assert!(OUTCOMES.contains(&outcome), "`{outcome}` is missing in the list of outcomes");
         self.0.get_or_create(&[("outcome", outcome)]).inc();
@@ -63,6 +69,7 @@ impl Seen {
 
         let mut registry = Registry::with_prefix("quorate_node");
         registry.register("results", "Signed results, by outcome", results.0.clone());
+        registry.register("queue_errors", "Times that the database of the queue has failed", results.1.clone());
         registry.register("jobs", "Jobs in the queue, by state", by_label("state", self.jobs.states));
         registry.register("ready_jobs", "Jobs that could be built now, by who wants them and by ecosystem", self.ready_jobs());
         let age = self.now.unix_seconds().saturating_sub(self.jobs.oldest.unwrap_or(self.now).unix_seconds());
@@ -82,6 +89,25 @@ impl Seen {
         }
         gauges
     }
+}
+
+/// Adds the figures of the workers.
+pub(super) fn of_workers(registry: &mut Registry, service: &Service) {
+    let (members, Figures { workers, leases_lost, checks }) = (service.members(), service.farm.figures());
+    let shut_out = Family::<[(&str, String); 1], Gauge>::default();
+    for (name, member) in &members {
+        shut_out.get_or_create(&[("worker", name.clone())]).set(member.shut_out.is_some().into());
+    }
+    let (lost, checked) = (Counter::<u64>::default(), ByLabel::<Counter>::default());
+    lost.inc_by(leases_lost);
+    for outcome in Figures::CHECKS {
+        checked.get_or_create(&[("outcome", outcome)]).inc_by(checks.get(outcome).copied().unwrap_or_default());
+    }
+    registry.register("workers", "Connected workers", gauge(workers.values().filter(|worker| worker.connected).count()));
+    registry.register("worker_shut_out", "1 for each worker that is shut out", shut_out);
+    registry.register("leases", "Builds that run on workers", gauge(workers.values().map(|worker| worker.building).sum::<usize>()));
+    registry.register("leases_lost", "Leases that ran out because their worker fell silent", lost);
+    registry.register("second_builds", "Findings of workers that were to be built again, by outcome", checked);
 }
 
 fn gauge(value: impl TryInto<i64>) -> Gauge {

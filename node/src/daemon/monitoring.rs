@@ -17,9 +17,10 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
 use super::DaemonError;
-use super::figures::{Results, Seen};
+use super::figures::{Results, Seen, of_workers};
 use super::health::{Free, Signing, problems};
 use super::work::now;
+use crate::farm::service::Service;
 use crate::queue::Counts;
 
 /// Most open connections. A supervisor and a Prometheus server need one each.
@@ -30,6 +31,7 @@ pub(super) struct Watched {
     pub(super) signing: watch::Receiver<Signing>,
     pub(super) results: Results,
     pub(super) jobs: watch::Receiver<Counts>,
+    pub(super) workers: Option<Service>,
     pub(super) mesh: Mesh,
     /// Folders that need space, each with its name in the answers.
     pub(super) folders: [(&'static str, PathBuf); 3],
@@ -71,8 +73,11 @@ async fn metrics(State(watched): State<Arc<Watched>>, request: HeaderMap) -> Res
     let Some(free) = watched.blocking(Watched::free).await else { return failed() };
     let (signing, jobs) = (*watched.signing.borrow(), watched.jobs.borrow().clone());
     let seen = Seen { now: now(), signing, jobs, free, peers: watched.mesh.status().borrow().peers.len() };
-    let mut text = String::new();
-    if encode_registry(&mut text, &seen.figures(&watched.results)).is_err() {
+    let (mut text, mut registry) = (String::new(), seen.figures(&watched.results));
+    if let Some(service) = &watched.workers {
+        of_workers(&mut registry, service);
+    }
+    if encode_registry(&mut text, &registry).is_err() {
         return failed();
     }
     text.push_str(&watched.mesh.counters().open_metrics());

@@ -11,11 +11,14 @@ use quorate_registries::cache::Currency;
 use quorate_registries::{Http, RegistryError};
 use quorate_tally::Policy;
 use serde::Deserialize;
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, watch};
 use url::Url;
 
 /// The longest time that a build waits for the coordinator.
 const PATIENCE: Duration = Duration::from_secs(10);
+
+/// How often a node with workers asks.
+const FOLLOW_EVERY: Duration = Duration::from_secs(5);
 
 /// Declarations that are asked for at once, and the size of the largest such page.
 const PAGE_ROWS: usize = 500;
@@ -27,6 +30,8 @@ pub(super) struct Moves {
     /// The list of declarations. `None` without a coordinator, or without anybody who may vouch.
     list: Option<(Http, Url)>,
     read: Mutex<Read>,
+    /// The moves in force when the log was read last.
+    known: watch::Sender<Vec<(Purl, String)>>,
 }
 
 #[derive(Default)]
@@ -55,7 +60,21 @@ impl Moves {
     pub(super) fn new(policy: &Policy, coordinator: Option<&str>) -> Self {
         let url = |address: &str| Url::parse(&format!("{}/api/v1/declarations", address.trim_end_matches('/'))).ok();
         let list = coordinator.filter(|_| policy.takes_vouches()).and_then(|address| Some((Http::new().ok()?, url(address)?)));
-        Self { policy: policy.clone(), list, read: Mutex::default() }
+        let known = watch::Sender::new(policy.accepted_moves(&[], SystemTime::now().into()));
+        Self { policy: policy.clone(), list, read: Mutex::default(), known }
+    }
+
+    /// The moves that are known without a request.
+    pub(super) fn known(&self) -> Vec<(Purl, String)> {
+        self.known.borrow().clone()
+    }
+
+    /// Keeps [`Self::known`] up to date, for the jobs of workers.
+    pub(super) async fn follow(self: Arc<Self>) {
+        loop {
+            self.known.send_replace(self.current().await);
+            tokio::time::sleep(FOLLOW_EVERY).await;
+        }
     }
 
     /// The moves in force. Takes one small request if nothing was declared since the last call. Without an answer the known ones hold.

@@ -1,28 +1,25 @@
 //! Takes a job from build to signed, published feed entry.
 
+mod building;
 mod checks;
 mod standby;
 
-use std::collections::HashMap;
+use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use quorate_engine::ecosystem::ListError;
-use quorate_engine::pipeline::{Disposition, Engine, EngineConfig, Job, RebuildError, Silent};
-use quorate_engine::release::ChoiceError;
+use quorate_engine::pipeline::Engine;
 use quorate_gossip::Mesh;
 use quorate_proto::commitment::Reveals;
 use quorate_proto::hold::Terms;
 use quorate_proto::provenance::BLOB_BYTES_MAX;
-use quorate_proto::result::Outcome;
 use quorate_proto::verified::FeedItem;
 use quorate_proto::{NodeId, SecretKey, TaskId, Timestamp};
 use tokio::sync::{Notify, OnceCell};
 use tokio::time::Instant;
 
 use super::DaemonError;
-use super::builds::{Builds, Built, Failure};
-use super::disk;
+use super::builds::Builds;
 use super::expiry::Reminder;
 use super::figures::Results;
 use super::health::Certified;
@@ -33,20 +30,19 @@ use super::spans;
 use crate::attest::{self, Binding, Finding, Place};
 use crate::blob::BlobError;
 use crate::config::Config;
+use crate::farm::{self, Farm};
 use crate::feed::{Due, FeedError, Feeds, Promised, Step, Word};
 use crate::intermediates::Kept;
-use crate::queue::{Backlog, Claim, Counts, JobId, Sourceless};
+use crate::queue::{Claim, Counts, JobId, Jobs, Sourceless};
 
 /// Pause between two log lines about a reason why nothing is signed.
 pub(super) const WARN_EVERY: Duration = Duration::from_mins(1);
 
-/// How long one round takes jobs from the queue. Thousands in a row may be the share of others.
-const CLAIMING_MAX: Duration = Duration::from_millis(100);
-
 /// Parts that the rest of the node uses too.
 pub(super) struct Shared {
     pub(super) feeds: Feeds,
-    pub(super) backlog: Backlog,
+    pub(super) jobs: Box<dyn Jobs>,
+    pub(super) farm: Farm,
     pub(super) mesh: Mesh,
     /// Notified about new entries of the own feed.
     pub(super) signed: Arc<Notify>,
@@ -58,12 +54,17 @@ pub(super) struct Shared {
 
 pub(super) struct Work {
     feeds: Feeds,
-    backlog: Backlog,
+    jobs: Box<dyn Jobs>,
+    farm: Farm,
+    /// The jobs that are out for building.
+    claims: HashMap<JobId, Claim>,
+    /// Outcomes that the queue has not stored yet.
+    ended: VecDeque<farm::Settled>,
     mesh: Mesh,
     identity: Identity,
     signed: Arc<Notify>,
     kept: Kept,
-    results: Results,
+    pub(super) results: Results,
     /// The rules for hiding results. `None` publishes them at once.
     terms: Option<Terms>,
     /// `None` if the node builds everything.
@@ -81,12 +82,15 @@ pub(super) struct Work {
 }
 
 impl Work {
-    pub(super) fn new(shared: Shared, identity: Identity, terms: Option<Terms>, moves: Moves) -> Self {
-        let Shared { feeds, backlog, mesh, signed, kept, results } = shared;
+    pub(super) fn new(shared: Shared, identity: Identity, terms: Option<Terms>, moves: Arc<Moves>) -> Self {
+        let Shared { feeds, jobs, farm, mesh, signed, kept, results } = shared;
         let (engine, builds, reminder) = (Arc::default(), Builds::default(), Reminder::default());
         Self {
             feeds,
-            backlog,
+            jobs,
+            farm,
+            claims: HashMap::new(),
+            ended: VecDeque::new(),
             mesh,
             identity,
             signed,
@@ -97,7 +101,7 @@ impl Work {
             called_at: Instant::now(),
             held: HashMap::new(),
             engine,
-            moves: Arc::new(moves),
+            moves,
             builds,
             warned_at: None,
             reminder,
@@ -123,75 +127,23 @@ impl Work {
         self.identity.node()
     }
 
-    /// Waits for the next build to end. Returns `None` if none is running.
-    pub(super) async fn built(&mut self) -> Option<Built> {
-        self.builds.next().await
-    }
-
     /// How many jobs there are.
-    pub(super) fn counts(&self) -> Counts {
-        self.backlog.counts()
+    pub(super) fn counts(&mut self) -> Result<Counts, DaemonError> {
+        Ok(self.jobs.counts()?)
     }
 
     /// Signs what was built, and starts builds. A job is done only when the feed says what its own build found. An earlier result for
     /// the same file name does not count, because the publisher may have changed the file.
     pub(super) async fn round(&mut self, config: &Config, may_sign: bool) -> Result<(), DaemonError> {
-        self.backlog.refresh(now())?;
+        self.jobs.refresh(now())?;
+        self.take_in(config)?;
         if may_sign {
-            for (added, id) in self.backlog.built() {
+            for (added, id) in self.jobs.built()? {
                 self.sign(id, added).await?;
             }
         }
         self.call_disputed().await?;
-        let began = Instant::now();
-        while self.builds.count() < config.build.jobs
-            && began.elapsed() < CLAIMING_MAX
-            && let Some((claim, job)) = self.backlog.claim_next(now())?
-        {
-            if let Some(claim) = self.unless_shared(claim).await? {
-                self.build(claim, job, config)?;
-            }
-        }
-        Ok(())
-    }
-
-    fn build(&mut self, claim: Claim, job: Job, config: &Config) -> Result<(), DaemonError> {
-        let (engine, engine_config, cache_bytes_max) = (Arc::clone(&self.engine), config.engine()?, config.build.cache_bytes_max);
-        tracing::info!(package = %job.package, job = %claim.id(), "build begins");
-        let moves = Arc::clone(&self.moves);
-        self.builds.begin(claim, async move {
-            let engine = engine.get_or_try_init(|| prepare(engine_config)).await?;
-            engine.accept_moves(moves.current().await);
-            rebuild(engine, &job, cache_bytes_max).await
-        });
-        Ok(())
-    }
-
-    /// Stores the finding of a build, or postpones or rejects its job.
-    pub(super) async fn take_in(&mut self, built: Built) -> Result<(), DaemonError> {
-        let Built { id, outcome } = built;
-        match outcome {
-            Ok(finding) => {
-                tracing::info!(artifact = %finding.file, outcome = finding.outcome.class(), job = %id, "build ended");
-                self.backlog.stage(id, finding).await?;
-            }
-            Err(Failure::Temporary(reason)) => {
-                let until = self.backlog.postpone(id, reason.clone(), now())?;
-                tracing::warn!(job = %id, %until, reason, "rebuild failed for a reason outside of the release; it will be tried again");
-            }
-            Err(Failure::Denied(reason)) => {
-                if let Some(until) = self.backlog.deny(id, reason.clone(), now())? {
-                    tracing::warn!(job = %id, %until, reason, "registry does not have the file as it should; it will be asked again");
-                } else {
-                    tracing::error!(job = %id, reason, "registry has not had the file as it should for a day, so the job is rejected");
-                }
-            }
-            Err(Failure::Final(reason)) => {
-                tracing::error!(job = %id, reason, "job cannot succeed and is rejected");
-                self.backlog.reject(id, reason, now())?;
-            }
-        }
-        Ok(())
+        self.hand_out(config).await
     }
 
     /// Takes the next step with a finished outcome: commits to it, waits, or signs it.
@@ -204,7 +156,7 @@ impl Work {
         }
         let now = now().whole_seconds();
         let Some(certificate) = self.certificate(now) else { return Ok(()) };
-        let Some(finding) = self.backlog.staged(id, now)? else { return Ok(()) };
+        let Some(finding) = self.jobs.staged(id, now)? else { return Ok(()) };
         let artifact = finding.artifact();
         let word = Word::with_account(&artifact, &finding.outcome, &finding.assists, finding.account.as_deref());
         let (slot, terms, sourceless) = (artifact.slot.clone(), self.terms, Sourceless::of(&finding));
@@ -243,7 +195,7 @@ impl Work {
             }
             Err(Unsigned::Finding(reason)) => {
                 tracing::error!(job = %id, package = %artifact.slot.package, reason, "outcome is not valid for a feed, so the job is rejected");
-                self.backlog.reject(id, reason, now)?;
+                self.jobs.reject(id, reason, now)?;
             }
             Err(Unsigned::Certificate(reason)) => self.warn_about_certificate(reason),
         }
@@ -270,8 +222,8 @@ impl Work {
     fn finish(&mut self, id: JobId, sourceless: Option<Sourceless>) -> Result<(), DaemonError> {
         self.held.remove(&id);
         match sourceless {
-            Some(sourceless) => Ok(self.backlog.revisit(id, &sourceless, now())?),
-            None => Ok(self.backlog.finish(id)?),
+            Some(sourceless) => Ok(self.jobs.revisit(id, &sourceless, now())?),
+            None => Ok(self.jobs.finish(id)?),
         }
     }
 
@@ -397,46 +349,6 @@ fn unsigned(error: FeedError) -> Result<Unsigned, FeedError> {
     }
 }
 
-async fn rebuild(engine: &Engine, job: &Job, cache_bytes_max: u64) -> Result<Finding, Failure> {
-    let cache = engine.cache();
-    let in_use = disk::enter(cache).await.map_err(|error| Failure::Temporary(format!("cannot use the cache: {error}")))?;
-    let finding = engine.rebuild(job, &Silent).await.map_err(failure).and_then(about_a_file);
-    drop(in_use);
-    tokio::spawn(disk::keep(cache.clone(), cache_bytes_max));
-    finding
-}
-
-/// Passes on only findings about a file that the node has got. A registry may list a file some time before or after it serves
-/// it, and a signed result would keep the node from signing a later one about the same file.
-fn about_a_file(finding: Finding) -> Result<Finding, Failure> {
-    match finding.outcome {
-        Outcome::ArtifactUnavailable { summary } => Err(Failure::Denied(summary)),
-        _ => Ok(finding),
-    }
-}
-
-async fn prepare(config: EngineConfig) -> Result<Engine, Failure> {
-    let engine = tokio::task::spawn_blocking(move || Engine::new(config)).await;
-    engine.map_err(|e| Failure::Temporary(e.to_string()))?.map_err(failure)
-}
-
-/// Only a job that nobody could do is final. A package client that fails to name its registry, for example, is a fault of this
-/// machine, and may work the next time.
-fn failure(error: RebuildError) -> Failure {
-    let disposition = error.disposition();
-    let new: fn(String) -> Failure = match &error {
-        RebuildError::Ecosystem(_) => Failure::Final,
-        RebuildError::List { source: ListError::Choice(choice), .. } => match choice {
-            ChoiceError::UnknownVersion { .. } | ChoiceError::UnknownFile { .. } => Failure::Denied,
-            _ => Failure::Final,
-        },
-        RebuildError::List { source: ListError::Address(_), .. } => Failure::Temporary,
-        _ if disposition == Disposition::Reject || error.is_contradiction() => Failure::Denied,
-        _ => Failure::Temporary,
-    };
-    new(format!("{:#}", anyhow::Error::new(error)))
-}
-
 pub(super) fn now() -> Timestamp {
     Timestamp::from(SystemTime::now())
 }
@@ -445,23 +357,9 @@ pub(super) fn now() -> Timestamp {
 mod tests {
     use super::*;
     use crate::feed::DoorError;
-    use quorate_proto::Purl;
     use quorate_proto::dsse::DsseError;
     use quorate_proto::statement::StatementError;
     use quorate_proto::verified::RejectError;
-    use quorate_registries::address::AddressError;
-
-    #[test]
-    fn only_a_job_that_nobody_could_do_is_given_up_at_once() {
-        let package = || Box::new("pkg:pypi/sample@1".parse::<Purl>().expect("a package URL"));
-        let list = |source| RebuildError::List { package: package(), source };
-        let pip_failed = AddressError::Unknown { client: "pip config".to_owned() };
-        assert!(matches!(failure(list(pip_failed.into())), Failure::Temporary(reason) if reason.contains("pip config")));
-        let unlisted = ChoiceError::UnknownVersion { package: package(), index: "registry.example".to_owned() };
-        assert!(matches!(failure(list(unlisted.into())), Failure::Denied(_)));
-        assert!(matches!(failure(list(ChoiceError::NoVersion(package()).into())), Failure::Final(_)));
-        assert!(matches!(failure(RebuildError::Ecosystem(package())), Failure::Final(_)));
-    }
 
     #[test]
     fn an_entry_that_no_peer_accepts_is_rejected_and_only_a_broken_feed_stops_the_node() {

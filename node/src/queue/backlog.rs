@@ -5,7 +5,6 @@
 
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap, HashSet};
-use std::io::ErrorKind;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -16,7 +15,7 @@ use quorate_tally::crew::{Release, Standby};
 
 use super::line::{Lane, Line};
 use super::news::News;
-use super::{Claim, Files, JobId, Pending, Queue, QueueError, Retry, Sourceless, State, extension, remove};
+use super::{Claim, Completed, Failure, Files, JobId, Jobs, Pending, Queue, QueueError, Retry, Sourceless, State, extension, remove};
 
 /// How long one round reads old files. Signals and new results wait for as long.
 const PART: Duration = Duration::from_millis(100);
@@ -120,14 +119,8 @@ impl Backlog {
 
     /// Finds the place of a job. It may be there already, or may have moved up.
     fn place(&mut self, path: &Path, now: Timestamp) -> Result<(), QueueError> {
-        let job = match self.queue.job(path, now) {
-            Err(QueueError::Io { path, source }) if source.kind() == ErrorKind::PermissionDenied => {
-                tracing::error!(path = %path.display(), "job cannot be read, and is left out: give it to the user of the node, and restart");
-                return Ok(());
-            }
-            job => job?.filter(|job| !self.building.contains_key(&job.id)),
-        };
-        let Some(job) = job else { return Ok(()) };
+        let job = self.queue.job(path, now).or_else(QueueError::unless_forbidden)?;
+        let Some(job) = job.filter(|job| !self.building.contains_key(&job.id)) else { return Ok(()) };
         let (id, added, ticket) = (job.id, job.added, job.ticket());
         if self.rejected.remove(&id) {
             remove(&self.queue.path(id, "rejected"))?;
@@ -152,6 +145,10 @@ impl Backlog {
 
     /// Claims the next job for a build.
     pub fn claim_next(&mut self, now: Timestamp) -> Result<Option<(Claim, Job)>, QueueError> {
+        Ok(self.next(now)?.map(|(claim, pending)| (claim, pending.job)))
+    }
+
+    fn next(&mut self, now: Timestamp) -> Result<Option<(Claim, Pending)>, QueueError> {
         while let Some(ticket) = self.line.take() {
             let (id, path) = (ticket.id, self.queue.path(ticket.id, "job"));
             // A job that moved up may be in the line twice for a moment.
@@ -164,7 +161,7 @@ impl Backlog {
                     if let Some(job) = job.filter(|job| job.retry.as_ref().is_none_or(|retry| retry.not_before <= now)) {
                         self.building.insert(id, job.added);
                         self.unlist(Release::of(&job.job.package), id);
-                        return Ok(Some((claim, job.job)));
+                        return Ok(Some((claim, job)));
                     }
                 }
                 // Another process looks at the file at this moment.
@@ -195,11 +192,7 @@ impl Backlog {
     /// Leaves a claimed job to other operators for some time.
     pub fn stand_by(&mut self, claim: Claim, standby: Standby, until: Timestamp, now: Timestamp) -> Result<(), QueueError> {
         let id = claim.id;
-        let reason = match standby {
-            Standby::Turn => "it is the turn of other operators; after this pause the node builds, unless they have reached a quorum",
-            Standby::Dissent => "other operators have reached a quorum; this node builds if anybody dissents",
-        };
-        self.queue.pause(id, &Retry { attempts: 0, denials: 0, not_before: until, reason: reason.to_owned(), standby: Some(standby) })?;
+        self.queue.pause(id, &Retry::standing_by(standby, until))?;
         drop(claim);
         self.leave(id);
         self.place(&self.queue.path(id, "job"), now)
@@ -254,7 +247,11 @@ impl Backlog {
 
     /// See [`Queue::deny`].
     pub fn deny(&mut self, id: JobId, reason: String, now: Timestamp) -> Result<Option<Timestamp>, QueueError> {
-        let until = self.queue.deny(id, reason, now)?;
+        self.fail(id, &Failure::Denied(reason), now)
+    }
+
+    fn fail(&mut self, id: JobId, failure: &Failure, now: Timestamp) -> Result<Option<Timestamp>, QueueError> {
+        let until = self.queue.fail(id, failure, now)?;
         match until {
             Some(until) => self.rest(id, until, now),
             None => self.give_up(id),
@@ -264,9 +261,7 @@ impl Backlog {
 
     /// See [`Queue::reject`].
     pub fn reject(&mut self, id: JobId, reason: String, now: Timestamp) -> Result<(), QueueError> {
-        self.queue.reject(id, reason, now)?;
-        self.give_up(id);
-        Ok(())
+        self.fail(id, &Failure::Final(reason), now).map(drop)
     }
 
     /// See [`Queue::finish`].
@@ -311,6 +306,65 @@ impl Backlog {
         let failed = self.resting.iter().filter(|((_, id), _)| !self.idle.contains_key(id)).map(|(_, added)| added);
         let others = self.building.values().chain(self.built.values()).chain(failed).copied();
         Counts { states, ready, oldest: others.chain(self.line.oldest()).min() }
+    }
+}
+
+impl Jobs for Backlog {
+    fn refresh(&mut self, now: Timestamp) -> Result<(), QueueError> {
+        Self::refresh(self, now)
+    }
+
+    fn claim(&mut self, now: Timestamp) -> Result<Option<(Claim, Pending)>, QueueError> {
+        self.next(now)
+    }
+
+    fn complete(&mut self, claim: &Claim, outcome: Result<&Finding, &Failure>, now: Timestamp) -> Result<Completed, QueueError> {
+        if !self.building.contains_key(&claim.id) {
+            return Ok(Completed::TooLate);
+        }
+        match outcome {
+            Ok(finding) => {
+                self.queue.stage(claim.id, finding)?;
+                self.built.extend(self.building.remove_entry(&claim.id));
+                Ok(Completed::Staged)
+            }
+            Err(failure) => Ok(self.fail(claim.id, failure, now)?.map_or(Completed::Rejected, Completed::Postponed)),
+        }
+    }
+
+    fn stand_by(&mut self, claim: Claim, standby: Standby, until: Timestamp, now: Timestamp) -> Result<(), QueueError> {
+        Self::stand_by(self, claim, standby, until, now)
+    }
+
+    fn call(&mut self, releases: Option<&[Release]>, now: Timestamp) -> Result<usize, QueueError> {
+        let waiting = self.standby.len();
+        let releases = releases.map_or_else(|| self.standing_by().take(super::jobs::CALLED_MAX).collect(), <[Release]>::to_vec);
+        releases.into_iter().try_for_each(|release| Self::call(self, release, now))?;
+        Ok(waiting.saturating_sub(self.standby.len()))
+    }
+
+    fn built(&mut self) -> Result<Vec<(Timestamp, JobId)>, QueueError> {
+        Ok(Self::built(self))
+    }
+
+    fn staged(&mut self, id: JobId, now: Timestamp) -> Result<Option<Finding>, QueueError> {
+        Self::staged(self, id, now)
+    }
+
+    fn reject(&mut self, id: JobId, reason: String, now: Timestamp) -> Result<(), QueueError> {
+        Self::reject(self, id, reason, now)
+    }
+
+    fn finish(&mut self, id: JobId) -> Result<(), QueueError> {
+        Self::finish(self, id)
+    }
+
+    fn revisit(&mut self, id: JobId, finding: &Sourceless, now: Timestamp) -> Result<(), QueueError> {
+        Self::revisit(self, id, finding, now)
+    }
+
+    fn counts(&mut self) -> Result<Counts, QueueError> {
+        Ok(Self::counts(self))
     }
 }
 

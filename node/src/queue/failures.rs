@@ -15,7 +15,7 @@ use super::{JobId, Lane, Pending, Queue, QueueError, State, extension, read_json
 use crate::stored;
 
 /// The newest versions of the files.
-const RETRY: Format = Format { name: "quorate-retry", version: 2 };
+pub(super) const RETRY: Format = Format { name: "quorate-retry", version: 2 };
 const REJECTED: Format = Format { name: "quorate-rejected", version: 1 };
 
 /// The pause after the first failure. It doubles with each failure.
@@ -44,6 +44,49 @@ pub struct Retry {
     /// What the job waits for, if it is the share of other operators.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub standby: Option<Standby>,
+}
+
+/// Why a build gave no finding.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Failure {
+    /// A retry may succeed.
+    Temporary(String),
+    /// The registry says that the release or the file does not exist, or serves it wrongly. It may lag behind its own feed.
+    Denied(String),
+    /// The job itself cannot be understood.
+    Final(String),
+}
+
+impl Failure {
+    /// What went wrong.
+    pub fn reason(&self) -> &str {
+        let (Self::Temporary(reason) | Self::Denied(reason) | Self::Final(reason)) = self;
+        reason
+    }
+
+    /// The failures of a job after this one. They are an error if the job is given up.
+    pub(super) fn after(&self, before: Option<&Retry>, now: Timestamp) -> Result<Retry, Retry> {
+        let (attempts, denials) = before.map_or((0, 0), |before| (before.attempts, before.denials));
+        let not_before = now.plus(RETRY_MIN.saturating_mul(2_u32.saturating_pow(attempts.min(16))).min(RETRY_MAX));
+        let failed = Retry { attempts: attempts.saturating_add(1), denials, not_before, reason: self.reason().to_owned(), standby: None };
+        match self {
+            Self::Temporary(_) => Ok(failed),
+            Self::Denied(_) if denials < DENIALS_MAX => Ok(Retry { denials: denials + 1, ..failed }),
+            Self::Denied(_) | Self::Final(_) => Err(failed),
+        }
+    }
+}
+
+impl Retry {
+    /// The pause of a job that is left to other operators.
+    pub(super) fn standing_by(standby: Standby, until: Timestamp) -> Self {
+        let reason = match standby {
+            Standby::Turn => "it is the turn of other operators; after this pause the node builds, unless they have reached a quorum",
+            Standby::Dissent => "other operators have reached a quorum; this node builds if anybody dissents",
+        };
+        Self { attempts: 0, denials: 0, not_before: until, reason: reason.to_owned(), standby: Some(standby) }
+    }
 }
 
 /// A job that was given up: the content of a `.rejected` file. Earlier releases stored only the reason, as text.
@@ -90,29 +133,26 @@ impl Queue {
 
     /// Pauses a job after a temporary failure, longer each time. Returns the end of the pause.
     pub fn postpone(&self, id: JobId, reason: String, now: Timestamp) -> Result<Timestamp, QueueError> {
-        self.pause(id, &self.failed(id, reason, now)?)
+        Ok(self.fail(id, &Failure::Temporary(reason), now)?.unwrap_or(now))
     }
 
     /// Pauses a job after a registry denied that it has the release, or contradicted itself. Returns the end of the pause, or
     /// `None` if that has happened so often that the job is given up.
     pub fn deny(&self, id: JobId, reason: String, now: Timestamp) -> Result<Option<Timestamp>, QueueError> {
-        let failed = self.failed(id, reason, now)?;
-        if failed.denials >= DENIALS_MAX {
-            return self.give_up(id, failed).map(|()| None);
-        }
-        self.pause(id, &Retry { denials: failed.denials + 1, ..failed }).map(Some)
+        self.fail(id, &Failure::Denied(reason), now)
     }
 
     /// Gives up a job that can never be done.
     pub fn reject(&self, id: JobId, reason: String, now: Timestamp) -> Result<(), QueueError> {
-        self.give_up(id, self.failed(id, reason, now)?)
+        self.fail(id, &Failure::Final(reason), now).map(drop)
     }
 
-    /// The failures of a job after one more.
-    fn failed(&self, id: JobId, reason: String, now: Timestamp) -> Result<Retry, QueueError> {
-        let (attempts, denials) = self.failures(id)?.map_or((0, 0), |before| (before.attempts, before.denials));
-        let pause = RETRY_MIN.saturating_mul(2_u32.saturating_pow(attempts.min(16))).min(RETRY_MAX);
-        Ok(Retry { attempts: attempts.saturating_add(1), denials, not_before: now.plus(pause), reason, standby: None })
+    /// Pauses a job or gives it up. Returns the end of the pause.
+    pub(super) fn fail(&self, id: JobId, failure: &Failure, now: Timestamp) -> Result<Option<Timestamp>, QueueError> {
+        match failure.after(self.failures(id)?.as_ref(), now) {
+            Ok(retry) => self.pause(id, &retry).map(Some),
+            Err(last) => self.give_up(id, last).map(|()| None),
+        }
     }
 
     pub(super) fn pause(&self, id: JobId, retry: &Retry) -> Result<Timestamp, QueueError> {
@@ -121,7 +161,7 @@ impl Queue {
         Ok(retry.not_before)
     }
 
-    fn give_up(&self, id: JobId, last: Retry) -> Result<(), QueueError> {
+    pub(super) fn give_up(&self, id: JobId, last: Retry) -> Result<(), QueueError> {
         if let Some(Pending { job, added, lane, .. }) = self.job(&self.path(id, "job"), last.not_before)? {
             let path = self.path(id, "rejected");
             let rejected = stored::encode(REJECTED, &Rejected { job, added, lane, last });

@@ -9,6 +9,7 @@ mod environment;
 mod git_ladder;
 mod peer;
 mod pipeline;
+mod queue;
 mod registries;
 mod sandbox;
 mod stored;

@@ -18,6 +18,7 @@ mod python;
 mod real;
 pub(crate) mod release;
 mod setup;
+mod workers;
 
 use std::path::PathBuf;
 use std::time::Duration;

@@ -50,11 +50,16 @@ impl<'a> Memory<'a> {
         serde_json::from_slice(&self.cache.own_derived_bytes(&self.name)?).ok()
     }
 
+    /// Remembers this release, or none, whatever was remembered before.
+    pub fn replace(&self, precedent: Option<&Precedent>) -> io::Result<()> {
+        self.cache.put_own_derived(&self.name, &[&serde_json::to_vec(&precedent)?])
+    }
+
     /// Remembers a release, unless a later one is remembered.
     pub fn keep(&self, precedent: &Precedent) -> io::Result<()> {
         if self.recall().is_some_and(|known| known.published_at > precedent.published_at) {
             return Ok(());
         }
-        self.cache.put_own_derived(&self.name, &[&serde_json::to_vec(precedent)?])
+        self.replace(Some(precedent))
     }
 }

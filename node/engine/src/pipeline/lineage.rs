@@ -49,7 +49,8 @@ impl Engine {
         self.context.definitions.moves.replace(moves);
     }
 
-    pub(super) fn memory(&self, package: &Purl) -> Memory<'_> {
+    /// What the engine remembers of the earlier releases of a package.
+    pub fn memory(&self, package: &Purl) -> Memory<'_> {
         Memory::of(self.cache(), package, self.context.registries.get(package.package_type()).map(String::as_str))
     }
 }

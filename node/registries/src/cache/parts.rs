@@ -46,7 +46,7 @@ impl Cache {
         Ok(paths.into_iter().filter_map(|path| self.part(path)).collect())
     }
 
-    fn part(&self, path: PathBuf) -> Option<Part> {
+    pub(super) fn part(&self, path: PathBuf) -> Option<Part> {
         let meta = path.symlink_metadata().ok()?;
         let name = path.file_name()?.to_string_lossy();
         // Users of a folder write a file in it, or take the lock of the same name.

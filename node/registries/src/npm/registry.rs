@@ -92,13 +92,21 @@ impl Registry {
         {
             return Ok(cached);
         }
-        let download = self.http.download(url, None, limit, cache).await?;
         let disk = |source| RegistryError::Disk { url: Box::new(url.clone()), source };
+        if let Some(note) = &note
+            && let Some(shared) = cache.borrow(note, limit).await
+            && matches!(broken(shared.path(), integrity.clone()).await, Ok(None))
+        {
+            cache.put_derived(note, shared.digest.to_hex().as_bytes()).map_err(disk)?;
+            return Download::of(shared, cache).map_err(disk);
+        }
+        let download = self.http.download(url, None, limit, cache).await?;
         if let Some(algorithm) = broken(&download.path, integrity.clone()).await.map_err(disk)? {
             return Err(RegistryError::Integrity { url: Box::new(url.clone()), algorithm, got: download.digest });
         }
         if let Some(note) = note {
             cache.put_derived(&note, download.digest.to_hex().as_bytes()).map_err(disk)?;
+            cache.lend(&note, &download.path).await;
         }
         Ok(download)
     }

@@ -8,13 +8,10 @@ use tokio::time::Instant;
 
 use super::{Share, Work, now};
 use crate::daemon::DaemonError;
-use crate::queue::Claim;
+use crate::queue::{Claim, Pending};
 
 /// How often the node looks for dissents.
 const CALL_EVERY: Duration = Duration::from_secs(1);
-
-/// Most releases that one round takes up again when sharing has ended.
-const CALLED_MAX: usize = 1000;
 
 impl Work {
     pub(in crate::daemon) fn set_share(&mut self, share: Option<Share>) {
@@ -22,9 +19,9 @@ impl Work {
     }
 
     /// Returns the claim if the node has to build the job now.
-    pub(super) async fn unless_shared(&mut self, claim: Claim) -> Result<Option<Claim>, DaemonError> {
+    pub(super) async fn unless_shared(&mut self, claim: Claim, job: &Pending) -> Result<Option<Claim>, DaemonError> {
         let Some(share) = self.share.clone() else { return Ok(Some(claim)) };
-        let Some(job) = self.backlog.claimed(&claim, now())? else { return Ok(Some(claim)) };
+        let job = job.clone();
         let (package, waited) = (job.job.package.clone(), job.standby());
         let release = Release::of(&package);
         let decide = move |answers: &Answers| (share.duty(&job, answers), answers.is_disputed(release));
@@ -40,27 +37,25 @@ impl Work {
                 if waited.is_none() {
                     tracing::info!(%package, "standing by: other operators build it");
                 }
-                self.backlog.stand_by(claim, standby, now().plus(pause), now())?;
+                self.jobs.stand_by(claim, standby, now().plus(pause), now())?;
             }
-            Duty::Done => self.backlog.finish(claim.id())?,
+            Duty::Done => self.jobs.finish(claim.id())?,
         }
         Ok(None)
     }
 
     /// Ends the pause of every job that stands by for a release with a dissent, or of all if the node no longer shares.
     pub(super) async fn call_disputed(&mut self) -> Result<(), DaemonError> {
-        let waiting = self.backlog.standing_by().len();
-        if waiting == 0 || self.called_at.elapsed() < CALL_EVERY {
+        if self.called_at.elapsed() < CALL_EVERY {
             return Ok(());
         }
         self.called_at = Instant::now();
-        let (called, reason): (Vec<_>, _) = if self.share.is_some() {
-            (self.on_feeds(|feeds| Ok(feeds.answers(|answers| answers.disputed().collect()))).await?, "somebody dissents")
+        let (called, reason): (Option<Vec<_>>, _) = if self.share.is_some() {
+            (Some(self.on_feeds(|feeds| Ok(feeds.answers(|answers| answers.disputed().collect()))).await?), "somebody dissents")
         } else {
-            (self.backlog.standing_by().take(CALLED_MAX).collect(), "this node does not share")
+            (None, "this node does not share")
         };
-        called.into_iter().try_for_each(|release| self.backlog.call(release, now()))?;
-        let releases = waiting - self.backlog.standing_by().len();
+        let releases = self.jobs.call(called.as_deref(), now())?;
         if releases > 0 {
             tracing::info!(releases, "no longer standing by: {reason}");
         }

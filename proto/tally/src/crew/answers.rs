@@ -37,6 +37,11 @@ impl Release {
         Self(Digest::of(parts.join("\n").as_bytes()))
     }
 
+    /// The bytes that stand for it.
+    pub fn as_bytes(&self) -> &[u8] {
+        self.0.as_bytes()
+    }
+
     fn files(self) -> std::ops::RangeInclusive<(Self, Digest)> {
         (self, Digest::from_bytes([0; 32]))..=(self, Digest::from_bytes([u8::MAX; 32]))
     }

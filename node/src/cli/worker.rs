@@ -1,0 +1,49 @@
+//! `quorate-node worker`: builds for a signing node, until it is stopped.
+
+use std::num::NonZeroUsize;
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use anyhow::Context as _;
+use quorate_node::daemon::worker::{self, Settings};
+
+use super::engine::EngineArgs;
+
+#[derive(clap::Args)]
+#[command(group = clap::ArgGroup::new("line").required(true))]
+pub(crate) struct Args {
+    /// The line that `quorate-node workers invite` has printed
+    #[arg(long, value_name = "LINE", group = "line")]
+    join: Option<String>,
+    /// A file with that line, so that other users of this machine do not see it
+    #[arg(long, value_name = "FILE", group = "line")]
+    join_file: Option<PathBuf>,
+    /// Most builds at the same time
+    #[arg(long, default_value = "1")]
+    jobs: NonZeroUsize,
+    /// Folder of downloads that other workers use too; each file is checked by its digest
+    #[arg(long, value_name = "DIR")]
+    shared_cache: Option<PathBuf>,
+    /// Most bytes of the cache, and of the shared one
+    #[arg(long, value_name = "BYTES", default_value_t = 32 << 30)]
+    cache_bytes_max: u64,
+    /// Folder for running builds [default: a temporary one]
+    #[arg(long, value_name = "DIR")]
+    work_dir: Option<PathBuf>,
+    #[command(flatten)]
+    engine: EngineArgs,
+}
+
+pub(crate) async fn run(args: Args) -> anyhow::Result<ExitCode> {
+    let line = match &args.join_file {
+        Some(path) => std::fs::read_to_string(path).with_context(|| format!("reading `{}`", path.display()))?,
+        None => args.join.unwrap_or_default(),
+    };
+    let scratch = tempfile::Builder::new().prefix("quorate-worker-").tempdir().context("making a temporary folder")?;
+    let mut engine = args.engine.config(scratch.path());
+    engine.work_dir = args.work_dir.map_or(Ok(engine.work_dir), std::path::absolute)?;
+    engine.secrets.extend(args.join_file.map(std::path::absolute).transpose()?);
+    let (jobs, shared_cache, cache_bytes_max) = (args.jobs.get(), args.shared_cache, args.cache_bytes_max);
+    Box::pin(worker::run(Settings { line: line.parse()?, engine, jobs, shared_cache, cache_bytes_max })).await?;
+    Ok(ExitCode::SUCCESS)
+}

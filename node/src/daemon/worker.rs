@@ -1,0 +1,179 @@
+//! A running worker: leases jobs from a node, builds them, and hands in the findings. It keeps nothing but its cache.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Context as _;
+use quorate_engine::pipeline::{Engine, EngineConfig};
+use quorate_registries::http::client::introduce;
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::sync::watch;
+use tokio::task::{JoinSet, spawn_blocking};
+use tokio::time::{Instant, sleep, timeout};
+
+use super::builds::{Builds, rebuild};
+use super::disk;
+use super::work::WARN_EVERY;
+use crate::farm::link::{JoinLine, Link, LinkError};
+use crate::farm::{Assignment, Report};
+use crate::queue::Failure;
+
+/// Pause before the node is called again.
+const RETRY_AFTER: Duration = Duration::from_secs(1);
+
+/// Longest pause after failed builds. A broken worker would otherwise postpone the whole queue.
+const REST_MAX: Duration = Duration::from_mins(1);
+
+/// How often the shared cache is kept below its limit.
+const TRIM_EVERY: Duration = Duration::from_mins(10);
+
+/// The settings of a worker.
+pub struct Settings {
+    /// Where the node is, and who this worker is.
+    pub line: JoinLine,
+    /// Settings of builds. The limits come from the node.
+    pub engine: EngineConfig,
+    /// Most builds at the same time.
+    pub jobs: usize,
+    /// A folder of downloads that other workers use too.
+    pub shared_cache: Option<PathBuf>,
+    /// Most bytes of each of both caches.
+    pub cache_bytes_max: u64,
+}
+
+/// Does one build after the other.
+#[derive(Clone)]
+struct Slot {
+    link: Link,
+    engine: Arc<Engine>,
+    renew_every: Duration,
+    cache_bytes_max: u64,
+    stopping: watch::Receiver<bool>,
+}
+
+/// Runs a worker until SIGTERM or SIGINT, or until the node refuses it. Running builds are given back.
+pub async fn run(settings: Settings) -> anyhow::Result<()> {
+    let Settings { line, mut engine, jobs, shared_cache, cache_bytes_max } = settings;
+    let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
+    let mut told = std::pin::pin!(async {
+        tokio::select! {
+            _ = terminate.recv() => {}
+            _ = interrupt.recv() => {}
+        }
+    });
+    let link = Link::to(&line)?;
+    let welcome = tokio::select! {
+        welcome = patiently(|| async { link.clone().hello().await }) => welcome.with_context(|| format!("joining {}", line.address))?,
+        () = &mut told => return Ok(()),
+    };
+    if !welcome.contact.is_empty() {
+        introduce(&welcome.contact);
+    }
+    let limits = &mut engine.limits;
+    (limits.wall, limits.memory_bytes) = (Duration::from_secs(welcome.wall_seconds), welcome.memory_bytes);
+    limits.process_count_max = welcome.process_count_max;
+    tokio::spawn(disk::tidy(engine.clone(), cache_bytes_max));
+    let made = spawn_blocking(move || Engine::sharing(engine, shared_cache)).await?;
+    let engine = Arc::new(made.context("this machine cannot build: `quorate-node doctor` says what it lacks")?);
+    tokio::spawn(trim_shared(Arc::clone(&engine), cache_bytes_max));
+    tracing::info!(worker = welcome.name, node = line.address, jobs, "joined: waiting for jobs");
+    let (stop, stopping) = watch::channel(false);
+    let slot = Slot { link, engine, renew_every: Duration::from_secs(welcome.lease_seconds) / 4, cache_bytes_max, stopping };
+    let mut slots: JoinSet<_> = std::iter::repeat_n(slot, jobs).map(Slot::run).collect();
+    let outcome = tokio::select! {
+        Some(ended) = slots.join_next() => Ok(ended??),
+        () = told => Ok(()),
+    };
+    stop.send_replace(true);
+    let _ = timeout(5 * RETRY_AFTER, slots.join_all()).await;
+    outcome
+}
+
+impl Slot {
+    async fn run(self) -> Result<(), LinkError> {
+        let (mut stopping, mut rest) = (self.stopping.clone(), Duration::ZERO);
+        loop {
+            let leased = async {
+                sleep(rest).await;
+                patiently(|| async { self.link.clone().lease().await }).await
+            };
+            let leased = tokio::select! {
+                leased = leased => leased?,
+                _ = stopping.changed() => return Ok(()),
+            };
+            let Some((fence, assignment)) = leased else {
+                rest = Duration::ZERO;
+                continue;
+            };
+            let mut builds = Builds::default();
+            let ended = tokio::select! {
+                ended = self.work(&mut builds, fence, assignment) => Some(ended),
+                lost = self.keep(fence) => Some(Err(lost)),
+                _ = stopping.changed() => None,
+            };
+            builds.stop().await;
+            match ended {
+                None => return self.link.clone().hand_in(fence, None).await,
+                Some(Ok(is_fault)) => rest = if is_fault { (2 * rest).clamp(RETRY_AFTER, REST_MAX) } else { Duration::ZERO },
+                Some(Err(error @ LinkError::TooLate)) => tracing::warn!("{error}"),
+                Some(Err(error)) => return Err(error),
+            }
+        }
+    }
+
+    /// Builds a job and hands in the outcome. Returns whether this machine may be at fault.
+    async fn work(&self, builds: &mut Builds, fence: u64, Assignment { job, moves, precedent }: Assignment) -> Result<bool, LinkError> {
+        tracing::info!(package = %job.package, "build begins");
+        let (engine, package, cache_bytes_max) = (Arc::clone(&self.engine), job.package.clone(), self.cache_bytes_max);
+        builds.begin(fence, async move {
+            engine.accept_moves(moves);
+            let remembered = engine.memory(&job.package).replace(precedent.as_ref());
+            remembered.map_err(|error| Failure::Temporary(format!("cannot use the cache: {error}")))?;
+            rebuild(&engine, &job, cache_bytes_max).await
+        });
+        let (_, outcome) = builds.next().await.expect("a build has begun");
+        match &outcome {
+            Ok(finding) => tracing::info!(artifact = %finding.file, outcome = finding.outcome.class(), "build ended"),
+            Err(failure) => tracing::warn!(%package, reason = failure.reason(), "build gave no finding"),
+        }
+        let report = Report { outcome, precedent: self.engine.memory(&package).recall() };
+        patiently(|| async { self.link.clone().hand_in(fence, Some(&report)).await }).await?;
+        Ok(matches!(report.outcome, Err(Failure::Temporary(_))))
+    }
+
+    /// Renews a lease, until the node says that it has ended.
+    async fn keep(&self, fence: u64) -> LinkError {
+        loop {
+            sleep(self.renew_every).await;
+            if let Err(error) = patiently(|| async { self.link.clone().renew(fence).await }).await {
+                return error;
+            }
+        }
+    }
+}
+
+/// Calls the node until it answers.
+async fn patiently<T, F: Future<Output = Result<T, LinkError>>>(call: impl Fn() -> F) -> Result<T, LinkError> {
+    let mut warned_at: Option<Instant> = None;
+    loop {
+        match call().await {
+            Err(LinkError::Unreachable(reason)) if warned_at.is_none_or(|at| at.elapsed() >= WARN_EVERY) => {
+                tracing::warn!(reason, "the node does not answer; trying again");
+                warned_at = Some(Instant::now());
+            }
+            Err(LinkError::Unreachable(_)) => sleep(RETRY_AFTER).await,
+            answer => return answer,
+        }
+    }
+}
+
+async fn trim_shared(engine: Arc<Engine>, bytes_max: u64) {
+    loop {
+        let cache = engine.cache().clone();
+        if let Ok(Err(error)) = spawn_blocking(move || cache.trim_site(bytes_max)).await {
+            tracing::warn!(%error, "cannot keep the shared cache below its limit");
+        }
+        sleep(TRIM_EVERY).await;
+    }
+}

@@ -1,0 +1,161 @@
+//! Shares builds out between the node and its workers, which have no key. `docs/scale.md`.
+//!
+//! The node vouches for whatever it signs, so it trusts no single worker: `dispatch` decides who builds what and how often, and
+//! `opinions` what is signed. [`roster`] says who may join, [`service`] is the node's end of a connection, and [`link`] the worker's.
+
+mod dispatch;
+pub mod link;
+mod opinions;
+pub mod roster;
+pub mod service;
+
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use quorate_engine::account::memory::Precedent;
+use quorate_engine::finding::Finding;
+use quorate_engine::pipeline::Job;
+use quorate_proto::Purl;
+use serde::{Deserialize, Serialize};
+use tokio::sync::{Notify, watch};
+
+use crate::queue::{Failure, JobId, Pending};
+use dispatch::Dispatch;
+pub use dispatch::{Activity, Figures};
+pub(crate) use dispatch::{Builder, Settled};
+
+/// Generated gRPC code.
+#[allow(missing_docs, unreachable_pub, clippy::pedantic, reason = "generated code")]
+mod rpc {
+    include!(concat!(env!("OUT_DIR"), "/quorate.farm.v1.rs"));
+}
+
+/// Largest message, in bytes. A finding usually has 90 KB, and each of its files of evidence at most 4 MiB.
+const MESSAGE_BYTES_MAX: usize = 32 << 20;
+
+/// `[workers]`: other machines that build for this node.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct WorkersConfig {
+    /// The address on which workers connect. Default: none, so the node has no workers.
+    pub listen: Option<SocketAddr>,
+    /// Host and port at which workers reach it. Default: those of `listen`.
+    pub address: Option<String>,
+    /// Seconds of silence after which a worker's job goes to another one. Default 30.
+    pub lease_seconds: u64,
+    /// Percent of the findings without an accusation that are built again. Default 2.
+    pub check_percent: u8,
+}
+
+/// A job, with what the node knows about its package.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Assignment {
+    /// The artifact to rebuild.
+    pub job: Job,
+    /// New repositories that reviewers have accepted.
+    pub moves: Vec<(Purl, String)>,
+    /// The release that the node remembers. An uploader may have deleted it, and this worker may never have seen it.
+    pub precedent: Option<Precedent>,
+}
+
+/// What a builder hands in.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Report {
+    /// The finding, or why there is none.
+    pub outcome: Result<Finding, Failure>,
+    /// The release to remember from now on.
+    pub precedent: Option<Precedent>,
+}
+
+/// The jobs that are out for building. Cheap to clone.
+#[derive(Clone, Debug)]
+pub(crate) struct Farm(Arc<Shared>);
+
+#[derive(Debug)]
+struct Shared {
+    dispatch: Mutex<Dispatch>,
+    check_percent: u8,
+    /// Wakes the workers that wait for a job.
+    offered: watch::Sender<()>,
+    /// Wakes the node: a worker waits, or a job is settled.
+    wanted: Notify,
+}
+
+impl Default for WorkersConfig {
+    fn default() -> Self {
+        Self { listen: None, address: None, lease_seconds: 30, check_percent: 2 }
+    }
+}
+
+impl WorkersConfig {
+    /// Refuses values that cannot work. Returns the key and the reason.
+    pub(crate) fn check(&self) -> Result<(), (&'static str, String)> {
+        if !(3..=3600).contains(&self.lease_seconds) {
+            return Err(("workers.lease_seconds", "must be from 3 to 3600".to_owned()));
+        }
+        if self.check_percent > 100 {
+            return Err(("workers.check_percent", "must be from 0 to 100".to_owned()));
+        }
+        self.address.as_deref().map_or(Ok(()), |address| link::check_address(address).map_err(|reason| ("workers.address", reason)))
+    }
+}
+
+impl Farm {
+    /// `builds_itself`: whether the node has builds of its own.
+    pub(crate) fn new(config: &WorkersConfig, builds_itself: bool) -> Self {
+        // Leases of an earlier process must not fit.
+        let first_fence = getrandom::u64().unwrap_or_default() >> 1;
+        let dispatch = Mutex::new(Dispatch::new(Duration::from_secs(config.lease_seconds), builds_itself, first_fence));
+        Self(Arc::new(Shared { dispatch, check_percent: config.check_percent, offered: watch::Sender::new(()), wanted: Notify::new() }))
+    }
+
+    /// Whether a worker waits for which there is no job yet.
+    pub(crate) fn wants_job(&self) -> bool {
+        self.dispatch().wants_job(self.0.offered.receiver_count())
+    }
+
+    /// Puts a claimed job out for building.
+    pub(crate) fn offer(&self, pending: Pending, moves: Vec<(Purl, String)>, precedent: Option<Precedent>) {
+        let is_drawn = getrandom::u32().map_or(true, |lot| lot % 100 < u32::from(self.0.check_percent));
+        let is_doubted = pending.retry.is_some_and(|retry| retry.reason.starts_with(opinions::UNCONFIRMED));
+        self.dispatch().offer(pending.id, Assignment { job: pending.job, moves, precedent }, is_drawn || is_doubted, Instant::now());
+        self.0.offered.send_replace(());
+    }
+
+    /// Takes a job for the node's own build. Returns the fence of its lease too.
+    pub(crate) fn lease_own(&self) -> Option<(u64, JobId, Arc<Assignment>)> {
+        self.dispatch().lease(&Builder::Own, Instant::now())
+    }
+
+    /// Ends a lease. Without a report the job goes to another builder. Returns false if the lease had ended before.
+    pub(crate) fn hand_in(&self, builder: &Builder, fence: u64, report: Option<Report>) -> bool {
+        let fits = self.dispatch().hand_in(builder, fence, report, Instant::now());
+        self.changed();
+        fits
+    }
+
+    /// Takes out the jobs that need no further build.
+    pub(crate) fn settled(&self) -> Vec<Settled> {
+        self.dispatch().take_settled()
+    }
+
+    /// Resolves when the node has something to do.
+    pub(crate) async fn wanted(&self) {
+        self.0.wanted.notified().await;
+    }
+
+    /// The state of the workers, and what they have done.
+    pub(crate) fn figures(&self) -> Figures {
+        self.dispatch().figures(Instant::now())
+    }
+
+    fn changed(&self) {
+        self.0.offered.send_replace(());
+        self.0.wanted.notify_one();
+    }
+
+    fn dispatch(&self) -> MutexGuard<'_, Dispatch> {
+        self.0.dispatch.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

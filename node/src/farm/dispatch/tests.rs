@@ -1,0 +1,209 @@
+//! Tests of who builds what, and what is signed.
+#![expect(clippy::unwrap_used, reason = "tests")]
+
+use quorate_engine::pipeline::Job;
+use quorate_proto::Digest;
+use quorate_proto::order::way::BuildOverrides;
+use quorate_proto::result::{DifferenceList, Outcome, Phase, RebuiltFile};
+
+use super::*;
+
+const LEASE: Duration = Duration::from_secs(30);
+
+/// A dispatcher with a clock.
+struct Played {
+    dispatch: Dispatch,
+    now: Instant,
+}
+
+fn builder(name: &str) -> Builder {
+    if name == "own" { Builder::Own } else { Builder::Worker(name.to_owned()) }
+}
+
+/// `same` reproduces the file, `failed` is a failed build, and any other word a build with these bytes.
+fn finding(job: &Job, says: &str) -> Finding {
+    let golden: Finding = serde_json::from_str(include_str!("../../../tests/data/golden/staged.json")).unwrap();
+    let rebuilt = RebuiltFile { digest: Digest::of(says.as_bytes()), size_bytes: 1, normal: None };
+    let differences = DifferenceList { count: 1, members: Vec::new(), report: None };
+    let outcome = match says {
+        "same" => Outcome::Identical { rebuilt },
+        "failed" => Outcome::BuildFailed { phase: Phase::Build, summary: String::new() },
+        _ => Outcome::Different { rebuilt, published_normal: None, differences },
+    };
+    Finding { package: job.package.clone(), outcome, account: None, assists: Vec::new(), ..golden }
+}
+
+fn job(name: &str) -> Job {
+    Job::of(format!("pkg:pypi/{name}@1").parse().unwrap())
+}
+
+impl Played {
+    fn new(builds_itself: bool) -> Self {
+        Self { dispatch: Dispatch::new(LEASE, builds_itself, 0), now: Instant::now() }
+    }
+
+    fn offer(&mut self, job: Job, is_checked: bool) {
+        self.dispatch.offer(JobId::of(&job), Assignment { job, moves: Vec::new(), precedent: None }, is_checked, self.now);
+    }
+
+    fn lease(&mut self, name: &str) -> Option<u64> {
+        self.dispatch.lease(&builder(name), self.now).map(|(fence, ..)| fence)
+    }
+
+    fn hand_in(&mut self, name: &str, fence: u64, outcome: Result<Finding, Failure>) -> bool {
+        self.dispatch.hand_in(&builder(name), fence, Some(Report { outcome, precedent: None }), self.now)
+    }
+
+    /// Plays builds such as `a=same b=other`, and returns whose finding is signed, or the failure.
+    fn play(&mut self, package: &str, is_checked: bool, builds: &str) -> Option<String> {
+        self.offer(job(package), is_checked);
+        for (name, says) in builds.split(' ').map(|build| build.split_once('=').unwrap()) {
+            assert!(self.dispatch.settled.is_empty(), "settled before {name} of {builds}");
+            let fence = self.lease(name).unwrap();
+            assert!(self.hand_in(name, fence, Ok(finding(&job(package), says))));
+            assert_eq!(self.lease(name), None, "nobody confirms itself");
+        }
+        self.settled()
+    }
+
+    fn settled(&mut self) -> Option<String> {
+        let Settled { builder, report, .. } = self.dispatch.take_settled().pop()?;
+        Some(report.outcome.map_or_else(|failure| format!("{failure:?}"), |_| builder.unwrap().to_string()))
+    }
+
+    fn wait(&mut self) {
+        self.now += LEASE + Duration::from_secs(1);
+        self.dispatch.tick(self.now);
+    }
+
+    fn alone(&self) -> Vec<String> {
+        self.dispatch.figures(self.now).workers.into_iter().filter(|(_, worker)| worker.alone > 0).map(|(name, _)| name).collect()
+    }
+}
+
+#[test]
+fn accusations_and_samples_are_built_again_and_a_third_build_decides() {
+    for (is_checked, builds, signed, alone) in [
+        (false, "a=same", Some("worker a"), ""),
+        (false, "a=failed", Some("worker a"), ""),
+        (false, "own=other", Some("the node"), ""),
+        (false, "a=other", None, ""),
+        (true, "a=same", None, ""),
+        (true, "a=same b=same", Some("worker a"), ""),
+        (false, "a=other b=other", Some("worker a"), ""),
+        (false, "a=other b=same", None, ""),
+        (false, "a=other b=same c=same", Some("worker b"), "a"),
+        (true, "a=same own=other c=other", Some("the node"), "a"),
+        (false, "a=other b=same c=other", Some("worker a"), "b"),
+        (false, "a=one b=two c=three", Some("worker a"), ""),
+        (true, "a=same b=two c=three", Some("worker b"), ""),
+        (true, "a=same b=other c=failed", Some("worker c"), ""),
+    ] {
+        let mut played = Played::new(true);
+        assert_eq!(played.play("p", is_checked, builds).as_deref(), signed, "{builds}");
+        assert_eq!(played.alone().concat(), alone, "{builds}");
+    }
+}
+
+#[test]
+fn without_another_builder_only_what_needs_no_trust_is_signed() {
+    for (builds, settled) in [
+        ("a=other", "Temporary(\"not confirmed: worker a found `different`"),
+        ("a=other b=same", "Temporary(\"not confirmed"),
+        ("a=one b=two", "worker a"),
+        ("a=other own=same", "the node"),
+    ] {
+        let mut played = Played::new(builds.contains("own"));
+        assert_eq!(played.play("p", false, builds), None);
+        played.wait();
+        assert!(played.settled().unwrap().starts_with(settled) && played.alone().is_empty(), "{builds}");
+    }
+}
+
+#[test]
+fn a_worker_that_is_alone_again_and_again_is_shut_out_and_its_open_findings_are_void() {
+    let mut played = Played::new(false);
+    for package in ["p", "p", "p", "q"] {
+        played.play(package, false, "a=other b=same c=same").unwrap();
+    }
+    assert!(played.dispatch.admit(|_| true).is_empty(), "one package may be at fault");
+    played.offer(job("r"), false);
+    played.offer(job("s"), false);
+    let fences = [played.lease("a").unwrap(), played.lease("a").unwrap()];
+    played.hand_in("a", fences[0], Ok(finding(&job("r"), "other")));
+    played.hand_in("a", fences[1], Ok(finding(&job("s"), "other")));
+    let second = played.lease("b").unwrap();
+    let of_s = played.lease("b").unwrap();
+    played.hand_in("b", second, Ok(finding(&job("r"), "same")));
+    let third = played.lease("c").unwrap();
+    played.hand_in("c", third, Ok(finding(&job("r"), "same")));
+    assert_eq!(played.settled().as_deref(), Some("worker b"));
+    let [(name, reason)] = played.dispatch.admit(|_| true).try_into().unwrap();
+    assert!(name == "a" && reason.contains("pkg:pypi/r@1"), "{reason}");
+    played.hand_in("b", of_s, Ok(finding(&job("s"), "other")));
+    assert_eq!((played.settled(), played.lease("a")), (None, None));
+}
+
+#[test]
+fn packages_that_build_in_two_ways_by_chance_shut_nobody_out() {
+    let mut played = Played::new(false);
+    for round in 0..30 {
+        let [a, b, c] = [["a", "b", "c"], ["b", "c", "a"], ["c", "a", "b"]][round % 3];
+        played.play(&format!("p{round}"), false, &format!("{a}=heads {b}=tails {c}=tails")).unwrap();
+    }
+    assert_eq!((played.alone().len(), played.dispatch.admit(|_| true).len()), (3, 0));
+}
+
+#[test]
+fn a_finding_about_something_else_is_never_signed() {
+    let ordered = BuildOverrides { newest_tools: true, ..BuildOverrides::default() };
+    let plain = finding(&job("p"), "same");
+    for (wanted, handed) in [
+        (job("q"), plain.clone()),
+        (Job::of("pkg:pypi/p@2".parse().unwrap()), plain.clone()),
+        (Job { file: Some("another.whl".parse().unwrap()), ..job("p") }, plain.clone()),
+        (Job { way: ordered.clone(), ..job("p") }, plain.clone()),
+        (job("p"), Finding { assists: ordered.assists(), ..plain.clone() }),
+    ] {
+        let mut played = Played::new(false);
+        played.offer(wanted.clone(), false);
+        let fence = played.lease("a").unwrap();
+        played.hand_in("a", fence, Ok(handed));
+        assert_eq!((played.settled(), played.alone().concat().as_str(), played.lease("a")), (None, "a", None), "{wanted:?}");
+        assert!(played.lease("b").is_some());
+    }
+}
+
+#[test]
+fn a_lease_ends_in_silence_and_fits_nobody_else() {
+    let mut played = Played::new(false);
+    played.offer(job("p"), false);
+    let found = || Ok(finding(&job("p"), "same"));
+    let late = played.lease("a").unwrap();
+    assert!(!played.hand_in("b", late, found()));
+    played.now += LEASE;
+    assert!(played.dispatch.renew(&builder("a"), late, played.now));
+    played.dispatch.tick(played.now + LEASE);
+    assert_eq!(played.lease("b"), None);
+    played.wait();
+    let fence = played.lease("b").unwrap();
+    assert!(!played.hand_in("a", late, found()) && played.hand_in("b", fence, found()) && !played.hand_in("b", fence, found()));
+    assert_eq!((played.dispatch.take_settled().len(), played.dispatch.figures.leases_lost), (1, 1));
+}
+
+#[test]
+fn a_job_that_kills_its_workers_is_postponed_and_no_worker_gives_one_up() {
+    let mut played = Played::new(false);
+    played.offer(job("p"), false);
+    for _ in 0..LOST_MAX {
+        played.lease("a").unwrap();
+        played.wait();
+    }
+    assert!(played.settled().unwrap().starts_with("Temporary(\"several builds"));
+    played.offer(job("p"), false);
+    let fence = played.lease("a").unwrap();
+    played.hand_in("a", fence, Err(Failure::Final("no".to_owned())));
+    assert_eq!(played.settled().unwrap(), "Denied(\"worker a: no\")");
+    played.offer(Job { artifact_path: Some("copy.whl".into()), ..job("p") }, false);
+    assert_eq!(played.lease("a"), None, "the file is on the node");
+}

@@ -1,0 +1,105 @@
+//! Moves jobs from the files into the database, and back when the node no longer has one.
+
+use std::path::PathBuf;
+use std::time::{Duration, Instant, SystemTime};
+
+use quorate_durable as durable;
+use quorate_postgres::{Database, Settings};
+use quorate_proto::Timestamp;
+use quorate_proto::format::Format;
+use serde::{Deserialize, Serialize};
+
+use super::{RETRY, SCHEMA, Table, release_of};
+use crate::queue::{JOB, Jobs as _, Pending, Queue, QueueError, State, extension, read, read_json, remove};
+use crate::stored;
+
+/// The file `queue.postgres` in the data folder. It says where the jobs are, for commands that have no configuration.
+const POINTER: Format = Format { name: "quorate-queue-database", version: 1 };
+
+/// How long one round moves files.
+const PART: Duration = Duration::from_millis(100);
+
+#[derive(Serialize, Deserialize)]
+struct Pointer {
+    postgres: Settings,
+}
+
+impl Table {
+    /// Opens the database of a queue. Only for the process that holds the data folder.
+    pub fn open(queue: Queue, settings: &Settings) -> Result<Self, QueueError> {
+        let table = Self::connect(queue, settings)?;
+        let (path, pointer) = (pointer_path(&table.queue), Pointer { postgres: settings.clone() });
+        durable::replace(&path, &stored::encode(POINTER, &pointer)).map_err(|source| QueueError::Io { path, source })?;
+        Ok(table)
+    }
+
+    /// The database that the node has used last, if it has one.
+    pub(in crate::queue) fn in_use(queue: &Queue) -> Result<Option<Self>, QueueError> {
+        let pointer = read_json::<Pointer>(POINTER, &pointer_path(queue))?;
+        pointer.map(|pointer| Self::connect(queue.clone(), &pointer.postgres)).transpose()
+    }
+
+    fn connect(queue: Queue, settings: &Settings) -> Result<Self, QueueError> {
+        let database = Database::open(settings, SCHEMA)?;
+        Ok(Self { database, queue, leases: Vec::new(), renewed: None, turns: Default::default(), counted: None })
+    }
+
+    /// Moves a part of the files into the database. A file is removed once its row is durable.
+    pub(super) fn take_in_files(&mut self, now: Timestamp) -> Result<(), QueueError> {
+        let began = Instant::now();
+        for path in self.queue.files()?.take_while(|_| began.elapsed() < PART) {
+            let path = path?;
+            let job = match extension(&path) {
+                Some("job") => self.queue.job(&path, now),
+                _ => Queue::rejection(&path),
+            };
+            if let Some(job) = job.or_else(QueueError::unless_forbidden)? {
+                self.add(&job, now)?;
+                self.queue.finish(job.id)?;
+                remove(&self.queue.path(job.id, "rejected"))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds a job by the rules of [`Queue::enqueue`].
+    fn add(&self, job: &Pending, now: Timestamp) -> Result<(), QueueError> {
+        let (id, lane) = (job.id.bytes(), job.lane as i16);
+        if self.job(job.id, now)?.is_some_and(|before| before.state != State::Rejected && !before.begins_anew_in(job.lane)) {
+            self.database.execute("update quorate_jobs set lane = $2 where id = $1 and lane > $2", &[&id, &lane])?;
+            return Ok(());
+        }
+        let statement = "insert into quorate_jobs values ($1, $2, $3, $4, $5, $6, $7, $8, null, $9, $10, $11) on conflict (id) do update
+            set (job, lane, state, added, since, due, fence, release, retry, finding) = ($2, $3, $5, $6, $7, $8, null, $9, $10, $11)";
+        let (ticket, text) = (job.ticket(), stored::encode(JOB, &job.job));
+        let [added, since] = [job.added, ticket.since].map(SystemTime::from);
+        let due = SystemTime::from(job.retry.as_ref().map_or(now, |retry| retry.not_before));
+        let retry = job.retry.as_ref().map(|retry| stored::encode(RETRY, retry));
+        let (state, finding) = (job.state.name(), read(&self.queue.path(job.id, "staged"))?);
+        self.database
+            .execute(statement, &[&id, &text, &lane, &ticket.kind, &state, &added, &since, &due, &release_of(job), &retry, &finding])?;
+        Ok(())
+    }
+
+    /// Moves all jobs back into the files. After a crash it goes on from there.
+    pub(in crate::queue) fn close(mut self, now: Timestamp) -> Result<(), QueueError> {
+        let mut jobs = self.all(now)?;
+        tracing::info!(jobs = jobs.len(), "the configuration has no database any more: moving its jobs back into files");
+        jobs.sort_by_key(|job| job.added);
+        for job in jobs {
+            self.queue.enqueue(&job.job, job.lane)?;
+            match (job.state, job.retry) {
+                (State::Rejected, Some(last)) => self.queue.give_up(job.id, last)?,
+                (State::Staged, _) => self.staged(job.id, now)?.map_or(Ok(()), |finding| self.queue.stage(job.id, &finding))?,
+                (_, Some(retry)) => drop(self.queue.pause(job.id, &retry)?),
+                (_, None) => {}
+            }
+            self.finish(job.id)?;
+        }
+        remove(&pointer_path(&self.queue))
+    }
+}
+
+fn pointer_path(queue: &Queue) -> PathBuf {
+    queue.dir.with_extension("postgres")
+}
