@@ -140,3 +140,82 @@ tests:
             exp_annotations:
               summary: "team does not accept alerts of the coordinator at log:8080"
               description: "The lines `an alert is sent again` in its log say why. Nothing is lost: the alerts follow, in order, once the receiver accepts them."
+
+  - name: trouble with workers is reported, and a node that has invited none is not
+    interval: 1m
+    input_series:
+      - { series: 'quorate_node_workers{instance="node:7880"}', values: "3x4 0x40" }
+      - { series: 'quorate_node_workers{instance="new:7880"}', values: "0x45" }
+      - { series: 'quorate_node_worker_shut_out{instance="node:7880",worker="one"}', values: "0x4 1x40" }
+      - { series: 'quorate_node_worker_shut_out{instance="node:7880",worker="two"}', values: "0x45" }
+      - { series: 'quorate_node_leases_lost_total{instance="node:7880"}', values: "0+1x45" }
+      - { series: 'quorate_node_second_builds_total{instance="node:7880",outcome="unconfirmed"}', values: "0x4 1x40" }
+      - { series: 'quorate_node_second_builds_total{instance="node:7880",outcome="agreed"}', values: "0+1x45" }
+      - { series: 'quorate_node_queue_errors_total{instance="node:7880"}', values: "0x4 1+1x40" }
+      - { series: 'quorate_node_queue_errors_total{instance="new:7880"}', values: "0x4 1x40" }
+    alert_rule_test:
+      - { alertname: QuorateNodeHasNoWorkers, eval_time: 14m, exp_alerts: [] }
+      - alertname: QuorateNodeHasNoWorkers
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: "node:7880" }
+            exp_annotations:
+              summary: "No worker is connected to the node at node:7880"
+              description: "Their logs say why. Jobs wait, unless the node builds itself."
+      - { alertname: QuorateWorkerIsShutOut, eval_time: 4m, exp_alerts: [] }
+      - alertname: QuorateWorkerIsShutOut
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: "node:7880", worker: "one" }
+            exp_annotations:
+              summary: "The node at node:7880 has shut out worker one"
+              description: "`quorate-node workers list` names the packages on which it was alone. Examine that machine before you invite it again."
+      - { alertname: QuorateLeasesAreLost, eval_time: 5m, exp_alerts: [] }
+      - alertname: QuorateLeasesAreLost
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: "node:7880" }
+            exp_annotations:
+              summary: "Workers of the node at node:7880 keep falling silent during builds"
+              description: "The jobs go to other workers. Look for workers that run out of memory, and for a network that fails."
+      - { alertname: QuorateFindingIsNotConfirmed, eval_time: 4m, exp_alerts: [] }
+      - alertname: QuorateFindingIsNotConfirmed
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: "node:7880", outcome: "unconfirmed" }
+            exp_annotations:
+              summary: "The node at node:7880 cannot have a finding built again"
+              description: "It may be an accusation, which is not signed until then. `quorate-node queue` names it. Connect more workers."
+      - { alertname: QuorateQueueDatabaseFails, eval_time: 14m, exp_alerts: [] }
+      - alertname: QuorateQueueDatabaseFails
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: "node:7880" }
+            exp_annotations:
+              summary: "The node at node:7880 cannot use the database of its queue"
+              description: "Its log says why. No job is lost, and none is built."
+
+  - name: one failover is not reported, but many are, and so is a log without a sequencer
+    interval: 1m
+    input_series:
+      - { series: 'quorate_sequencer{job="log",instance="a:8080"}', values: "1x4 0x40" }
+      - { series: 'quorate_sequencer{job="log",instance="b:8080"}', values: "0x4 1x14 0x25" }
+      - { series: 'quorate_takeovers_total{job="log",instance="a:8080"}', values: "0x4 1x14 2+1x25" }
+      - { series: 'quorate_takeovers_total{job="log",instance="b:8080"}', values: "0x4 1x14 2+1x25" }
+    alert_rule_test:
+      - { alertname: QuorateNoSequencer, eval_time: 19m, exp_alerts: [] }
+      - alertname: QuorateNoSequencer
+        eval_time: 22m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: "log" }
+            exp_annotations:
+              summary: "No front end of log sequences"
+              description: "No result is accepted. The logs of the front ends say why. Nodes send their results again."
+      - { alertname: QuorateFailoversRepeat, eval_time: 19m, exp_alerts: [] }
+      - alertname: QuorateFailoversRepeat
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: "log" }
+            exp_annotations:
+              summary: "The sequencer of log keeps changing"
+              description: "Each change pauses the log for some seconds. Look for front ends that crash, and for a slow database or bucket."

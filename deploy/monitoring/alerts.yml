@@ -77,3 +77,57 @@ groups:
         annotations:
           summary: "{{ $labels.receiver }} does not accept alerts of the coordinator at {{ $labels.instance }}"
           description: "The lines `an alert is sent again` in its log say why. Nothing is lost: the alerts follow, in order, once the receiver accepts them."
+
+  - name: quorate-scale
+    rules:
+      - alert: QuorateNodeHasNoWorkers
+        expr: quorate_node_workers == 0 and on (job, instance) quorate_node_worker_shut_out
+        for: 10m
+        labels: { severity: critical }
+        annotations:
+          summary: "No worker is connected to the node at {{ $labels.instance }}"
+          description: "Their logs say why. Jobs wait, unless the node builds itself."
+
+      - alert: QuorateWorkerIsShutOut
+        expr: quorate_node_worker_shut_out == 1
+        labels: { severity: critical }
+        annotations:
+          summary: "The node at {{ $labels.instance }} has shut out worker {{ $labels.worker }}"
+          description: "`quorate-node workers list` names the packages on which it was alone. Examine that machine before you invite it again."
+
+      - alert: QuorateLeasesAreLost
+        expr: increase(quorate_node_leases_lost_total[1h]) > 10
+        labels: { severity: warning }
+        annotations:
+          summary: "Workers of the node at {{ $labels.instance }} keep falling silent during builds"
+          description: "The jobs go to other workers. Look for workers that run out of memory, and for a network that fails."
+
+      - alert: QuorateFindingIsNotConfirmed
+        expr: increase(quorate_node_second_builds_total{outcome="unconfirmed"}[1h]) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "The node at {{ $labels.instance }} cannot have a finding built again"
+          description: "It may be an accusation, which is not signed until then. `quorate-node queue` names it. Connect more workers."
+
+      - alert: QuorateQueueDatabaseFails
+        expr: increase(quorate_node_queue_errors_total[5m]) > 0
+        for: 10m
+        labels: { severity: critical }
+        annotations:
+          summary: "The node at {{ $labels.instance }} cannot use the database of its queue"
+          description: "Its log says why. No job is lost, and none is built."
+
+      - alert: QuorateNoSequencer
+        expr: max by (job) (quorate_sequencer) == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "No front end of {{ $labels.job }} sequences"
+          description: "No result is accepted. The logs of the front ends say why. Nodes send their results again."
+
+      - alert: QuorateFailoversRepeat
+        expr: max by (job) (increase(quorate_takeovers_total[1h])) > 10
+        labels: { severity: warning }
+        annotations:
+          summary: "The sequencer of {{ $labels.job }} keeps changing"
+          description: "Each change pauses the log for some seconds. Look for front ends that crash, and for a slow database or bucket."

@@ -1,6 +1,6 @@
 apiVersion: v2
 name: quorate-node
-description: Rebuilds published packages and signs the results
+description: Rebuilds published packages and signs the results; optionally with workers and a coordinator
 type: application
 version: 0.1.0
 appVersion: 0.1.0

@@ -31,3 +31,44 @@ resources:
 
 nodeSelector: {}
 tolerations: []
+
+# Pods that build for the node, which then builds nothing itself. Each has the disk and the resources above. docs/scale.md
+workers:
+  # The secret RELEASE-workers needs the line of each, under the name of its pod: RELEASE-worker-0 and so on. Three settle any dispute.
+  count: 0
+  # The name of a claim that many pods can write, for downloads.
+  sharedCache: ""
+
+# The node's queue in PostgreSQL. The secret RELEASE-queue has `password`.
+queue:
+  # Such as postgresql://quorate@db.example/queue. Empty: the queue is files.
+  url: ""
+  # Whether that secret has `authority.pem`, for the server's certificate.
+  ownAuthority: false
+
+# A coordinator on PostgreSQL and a bucket, as the service RELEASE-coordinator. Without `name`, the release has no node.
+# The secret RELEASE-coordinator has `log.key`, `password` and `s3-secret`.
+frontEnds:
+  count: 0
+  # The name of the log, as given to `quorate-coordinator init`.
+  origin: ""
+  # Where others reach it. Default: the service, inside the cluster.
+  address: ""
+  # Such as postgresql://quorate@db.example/quorate.
+  postgres: ""
+  # Such as s3://quorate/log, and its server. Default: Amazon's.
+  bucket: ""
+  endpoint: ""
+  region: us-east-1
+  accessKeyId: ""
+  # Whether that secret has `authority.pem`, for the certificates of both servers.
+  ownAuthority: false
+  # Operators who join are added to it. Later changes: `quorate-coordinator policy --set`.
+  firstPolicy: |
+    version = 5
+    threshold = "majority"
+  # More sections of coordinator.toml, such as receivers of alerts.
+  sections: ""
+  resources:
+    requests: { cpu: 500m, memory: 512Mi }
+    limits: { memory: 2Gi }

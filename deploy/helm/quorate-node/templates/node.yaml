@@ -1,3 +1,5 @@
+{{- if or .Values.name .Values.workers.count (not .Values.frontEnds.count) }}
+{{- $pod := dict "Values" .Values "builds" (not .Values.workers.count) "disk" .Values.disk -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -12,28 +14,10 @@ spec:
   template:
     metadata: { labels: *labels }
     spec:
-      automountServiceAccountToken: false
-      enableServiceLinks: false
-      # Kubernetes allows `procMount: Unmasked` only to pods with users of their own.
-      hostUsers: false
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 1000
-        runAsGroup: 1000
-        fsGroup: 1000
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile:
-          {{- if .Values.seccompProfile }}
-          type: Localhost
-          localhostProfile: {{ .Values.seccompProfile }}
-          {{- else }}
-          type: Unconfined
-          {{- end }}
-        # The usual profile forbids mounts, which the sandbox of each build has.
-        appArmorProfile: { type: Unconfined }
+      {{- include "quorate.pod" $pod | nindent 6 }}
       containers:
         - name: node
-          image: {{ .Values.image }}
+          {{- include "quorate.container" $pod | nindent 10 }}
           args:
             - start-node
             - --name={{ required "name: the operator's name in policies" .Values.name }}
@@ -48,12 +32,23 @@ spec:
             {{- end }}
           env:
             - { name: QUORATE_GIT_DIRECT, value: {{ .Values.gitDirect | quote }} }
-          securityContext:
-            allowPrivilegeEscalation: false
-            capabilities: { drop: [ALL] }
-            # Builds get a `/proc` of their own, which the kernel refuses if a part of this one is covered.
-            procMount: Unmasked
-            readOnlyRootFilesystem: true
+            - name: QUORATE_SECTIONS
+              value: |
+                {{- if .Values.workers.count }}
+                [build]
+                jobs = 0
+                [workers]
+                listen = "0.0.0.0:7900"
+                address = "{{ .Release.Name }}:7900"
+                {{- end }}
+                {{- with .Values.queue.url }}
+                [queue.postgres]
+                url = {{ quote . }}
+                password_file = "/mnt/queue/password"
+                {{- if $.Values.queue.ownAuthority }}
+                authority_file = "/mnt/queue/authority.pem"
+                {{- end }}
+                {{- end }}
           resources: {{- toYaml .Values.resources | nindent 12 }}
           ports:
             - { name: monitoring, containerPort: 7880 }
@@ -62,17 +57,13 @@ spec:
           volumeMounts:
             - { name: home, mountPath: /home/quorate }
             - { name: tmp, mountPath: /tmp }
+            {{- if .Values.queue.url }}
+            - { name: queue, mountPath: /mnt/queue }
+            {{- end }}
       volumes:
         - { name: tmp, emptyDir: {} }
-      {{- with .Values.nodeSelector }}
-      nodeSelector: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations: {{- toYaml . | nindent 8 }}
-      {{- end }}
-  volumeClaimTemplates:
-    - metadata: { name: home }
-      spec:
-        accessModes: [ReadWriteOnce]
-        storageClassName: {{ .Values.storageClassName }}
-        resources: { requests: { storage: {{ .Values.disk }} } }
+        {{- if .Values.queue.url }}
+        - { name: queue, secret: { secretName: {{ .Release.Name }}-queue } }
+        {{- end }}
+  {{- include "quorate.home" $pod | nindent 2 }}
+{{- end }}
