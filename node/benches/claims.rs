@@ -19,7 +19,7 @@ fn main() -> anyhow::Result<()> {
         r#"insert into quorate_jobs (id, job, lane, kind, state, added, since)
         select sha256((package || E'\n')::bytea), ('{{"package":"' || package || '"}}')::bytea, 2, kind, 'ready', at, at
         from generate_series(1, {waiting}) number, lateral (select (array['npm', 'pypi', 'cargo'])[number % 3 + 1] kind) kinds,
-            lateral (select 'pkg:' || kind || '/sample-' || number || '@1' package, now() + number * interval '1 microsecond' at) jobs"#
+            lateral (select 'pkg:' || kind || '/sample-' || number || '@1' package, now() + number * interval '1 microsecond' as at) jobs"#
     );
     for statement in [&fill, "vacuum analyze", "checkpoint"] {
         postgres.sql("quorate", statement);
