@@ -248,7 +248,8 @@ impl Config {
     /// Reads a configuration file. Relative paths in it start at the folder of the file.
     pub fn load(path: &Path) -> Result<Self, ConfigError> {
         let text = fs::read_to_string(path).map_err(|source| ConfigError::File { path: path.to_path_buf(), source })?;
-        let mut config: Self = toml::from_str(&text).map_err(|error| ConfigError::Malformed(Box::new(error)))?;
+        let mut config: Self =
+            toml::from_str(&text).map_err(|error| ConfigError::Malformed(Box::new(quorate_registries::secret::masking(&text, error))))?;
         let folder = path.parent().unwrap_or(Path::new(""));
         let mesh_key = config.mesh.as_mut().and_then(|mesh| mesh.key_file.as_mut());
         let paths = [&mut config.data_dir, &mut config.policy, &mut config.log.key_file];

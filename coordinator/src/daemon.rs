@@ -397,8 +397,15 @@ async fn write_until(reload: impl Future<Output = ()>, app: App, others: Option<
         others.confirm(&elsewhere).await;
     }
     begin_writing(&app, go);
+    let site = Arc::downgrade(&app);
     drop(app);
     reload.await;
+    tracing::info!("the policy has changed: starting again with it");
+    // Front ends take turns, and the sequencer is last, so that one of them always answers.
+    if let Some(is_sequencing) = site.upgrade().and_then(|site| site.store().shared().map(|shared| shared.is_sequencing())) {
+        let turn = if is_sequencing { 1500 } else { getrandom::u64().unwrap_or(0) % 700 };
+        tokio::time::sleep(std::time::Duration::from_millis(turn)).await;
+    }
 }
 
 fn begin_writing(app: &App, go: Go) {

@@ -78,7 +78,7 @@ pub enum IndexError {
     #[error(transparent)]
     Database(#[from] DatabaseError),
     /// Another process wrote to the index.
-    #[error("the checkpoint in the index is not the one that this process wrote: stop the other process that writes there")]
+    #[error("another process has written a checkpoint. After a failover that is right, and this one follows it")]
     CheckpointMoved,
     /// A row does not have its format, though its checksum is right.
     #[error("index row `{0}` is malformed")]

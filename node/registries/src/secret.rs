@@ -185,6 +185,17 @@ pub(crate) fn decoded(text: &str) -> Vec<u8> {
     percent_decode_str(text).collect()
 }
 
+/// Hides the values that may be secrets in the text of a configuration that cannot be read, for an error that quotes it.
+pub fn masking(text: &str, mut error: toml::de::Error) -> toml::de::Error {
+    let is_secret = |line: &str| ["password", "secret", "token", "@"].iter().any(|word| line.to_ascii_lowercase().contains(word));
+    let line = |line: &str| match line.split_once('=').filter(|_| is_secret(line)) {
+        Some((key, value)) => format!("{key}={}", "*".repeat(value.len())),
+        None => line.to_owned(),
+    };
+    error.set_input(Some(&text.split('\n').map(line).collect::<Vec<_>>().join("\n")));
+    error
+}
+
 #[cfg(test)]
 pub(crate) fn basic(place: &str, user: &str, password: &str) -> Secret {
     let place = Place::parse(place).expect("a place");
@@ -198,6 +209,14 @@ mod tests {
 
     fn url(text: &str) -> Url {
         text.parse().unwrap()
+    }
+
+    #[test]
+    fn an_error_of_a_configuration_quotes_no_secret() {
+        for text in ["a = 1\nsecret_key = \"hunter2", "a = 1\nurl = \"postgresql://me:hunter2@db.example"] {
+            let error = masking(text, text.parse::<toml::Table>().unwrap_err()).to_string();
+            assert!(error.contains("line 2") && !error.contains("hunter2"), "{error}");
+        }
     }
 
     #[test]

@@ -85,8 +85,14 @@ pub fn check_address(address: &str) -> Result<(), String> {
 impl fmt::Display for JoinLine {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Credentials { authority, certificate, key } = &self.credentials;
-        write!(f, "{PREFIX}{},{}", self.address, [key, certificate, authority].map(|der| BASE64URL_NOPAD.encode(der)).join(","))
+        let parts = [key, certificate, authority].map(|der| BASE64URL_NOPAD.encode(der)).join(",");
+        write!(f, "{PREFIX}{},{parts},{}", self.address, checksum(&parts))
     }
+}
+
+/// Tells a mistyped line from a node that is away.
+fn checksum(parts: &str) -> String {
+    BASE64URL_NOPAD.encode(&quorate_proto::Digest::of(parts.as_bytes()).as_bytes()[..6])
 }
 
 impl FromStr for JoinLine {
@@ -96,6 +102,7 @@ impl FromStr for JoinLine {
     fn from_str(text: &str) -> Result<Self, NoJoinLine> {
         let (address, rest) =
             text.split_once(PREFIX).and_then(|(_, rest)| rest.trim_end().trim_end_matches('\'').split_once(',')).ok_or(NoJoinLine)?;
+        let (rest, _) = rest.rsplit_once(',').filter(|(parts, sum)| checksum(parts) == *sum).ok_or(NoJoinLine)?;
         let parts = rest.split(',').map(|part| BASE64URL_NOPAD.decode(part.as_bytes()).ok()).collect::<Option<Vec<_>>>();
         let [key, certificate, authority] = parts.and_then(|parts| parts.try_into().ok()).ok_or(NoJoinLine)?;
         check_address(address).map_err(|_| NoJoinLine)?;
