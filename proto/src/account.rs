@@ -6,7 +6,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::Digest;
+use crate::module_sum::SumEntry;
+use crate::{Digest, ModuleSum};
 
 /// How many changes an account lists. The [`Report`] in the evidence has more.
 pub const CHANGES_LISTED_MAX: usize = 24;
@@ -50,6 +51,12 @@ pub struct Account {
     /// SHA-256 of the [`Report`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub report: Option<Digest>,
+    /// The sum of the published file, if it is a Go module.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sum: Option<ModuleSum>,
+    /// The entry of the checksum database that has this sum. Absent if the node has verified none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sum_entry: Option<SumEntry>,
 }
 
 /// The answer of an account.

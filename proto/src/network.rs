@@ -89,11 +89,15 @@ impl Predicate for WatchList {
 impl WatchList {
     /// Checks that a list may have this entry. The error continues a sentence about it.
     pub fn takes(package: &Purl) -> Result<(), &'static str> {
-        let kind = package.kind().ok_or("is not of a type that nodes rebuild: pypi, npm, cargo or deb")?;
+        let kind = package.kind().ok_or("is not of a type that nodes rebuild: pypi, npm, cargo, deb, golang or maven")?;
         if !package.name().chars().all(|c| c.is_ascii_alphanumeric() || "-_.+~".contains(c)) {
             return Err("is not the name of one package: the list takes no patterns");
         }
-        if package.version().is_some_and(|version| kind.version_order().compare(version, version).is_none()) {
+        let is_exact = |version: &str| match kind {
+            crate::PackageType::Maven => version.chars().all(|c| c.is_ascii_alphanumeric() || "-_.+".contains(c)),
+            _ => kind.version_order().compare(version, version).is_some(),
+        };
+        if !package.version().is_none_or(is_exact) {
             return Err("has no exact version: write one, or none for all new releases");
         }
         // Otherwise the list could send nodes to any address, or into their private registries.

@@ -12,10 +12,7 @@ use crate::purl::PurlError;
 use crate::version::VersionOrder;
 
 /// Types that lock files and advisories name, but no node rebuilds: the type, OSV's ecosystem, and the order.
-///
-/// PEP 440 orders the usual versions of Maven and Ruby as their own tools do. It cannot read the others, which stay unordered.
-const NOT_REBUILT: [(&str, &str, VersionOrder); 3] =
-    [("golang", "Go", VersionOrder::Semver), ("maven", "Maven", VersionOrder::Pep440), ("gem", "RubyGems", VersionOrder::Pep440)];
+const NOT_REBUILT: [(&str, &str, VersionOrder); 1] = [("gem", "RubyGems", VersionOrder::Pep440)];
 
 /// The kind of a package.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize)]
@@ -29,11 +26,31 @@ pub enum PackageType {
     Cargo,
     /// Debian and distributions based on it.
     Deb,
+    /// Go modules.
+    #[serde(alias = "go")]
+    Golang,
+    /// Java and other languages of its virtual machine.
+    Maven,
 }
 
 impl PackageType {
-    /// All kinds, in the order in which a bare name is searched.
-    pub const ALL: [Self; 4] = [Self::Pypi, Self::Npm, Self::Cargo, Self::Deb];
+    /// All kinds.
+    pub const ALL: [Self; 6] = [Self::Pypi, Self::Npm, Self::Cargo, Self::Deb, Self::Golang, Self::Maven];
+
+    /// The kinds that a bare name may mean, in the order in which it is searched. The others show in the form of their names.
+    pub const OF_BARE_NAMES: [Self; 4] = [Self::Pypi, Self::Npm, Self::Cargo, Self::Deb];
+
+    /// The kind that only writes names like this: `forge.example/team/module` or `org.example:library`.
+    pub fn of_name(name: &str) -> Option<Self> {
+        let is_plain =
+            |text: &str| text.starts_with(char::is_alphanumeric) && text.chars().all(|c| c.is_alphanumeric() || "._-".contains(c));
+        let (first, rest) = name.split_once(['/', ':'])?;
+        match name.as_bytes()[first.len()] {
+            b'/' if is_plain(first) && first.contains('.') => Some(Self::Golang),
+            b':' if is_plain(first) && is_plain(rest) && rest.starts_with(char::is_alphabetic) => Some(Self::Maven),
+            _ => None,
+        }
+    }
 
     /// The kind of a package, if Quorate rebuilds its type.
     pub fn of(package: &Purl) -> Option<Self> {
@@ -64,6 +81,8 @@ impl PackageType {
             Self::Npm => "npm",
             Self::Cargo => "cargo",
             Self::Deb => "deb",
+            Self::Golang => "golang",
+            Self::Maven => "maven",
         }
     }
 
@@ -74,24 +93,27 @@ impl PackageType {
             Self::Npm => "npm",
             Self::Cargo => "crates.io",
             Self::Deb => "Debian",
+            Self::Golang => "Go",
+            Self::Maven => "Maven",
         }
     }
 
-    /// The suffixes of published files.
+    /// The suffixes of published files whose names tell their package.
     pub fn suffixes(self) -> &'static [&'static str] {
         match self {
             Self::Pypi => &[".whl", ".tar.gz", ".tar.bz2", ".zip", ".egg"],
             Self::Npm => &[".tgz"],
             Self::Cargo => &[".crate"],
             Self::Deb => &[".deb"],
+            Self::Golang | Self::Maven => &[],
         }
     }
 
-    /// The order of versions.
+    /// The order of versions. PEP 440 orders the usual versions of Maven as Maven does. It cannot read the others, which stay unordered.
     pub fn version_order(self) -> VersionOrder {
         match self {
-            Self::Pypi => VersionOrder::Pep440,
-            Self::Npm | Self::Cargo => VersionOrder::Semver,
+            Self::Pypi | Self::Maven => VersionOrder::Pep440,
+            Self::Npm | Self::Cargo | Self::Golang => VersionOrder::Semver,
             Self::Deb => VersionOrder::Dpkg,
         }
     }
@@ -99,14 +121,14 @@ impl PackageType {
     /// The part of a package URL between `pkg:` and a name in the usual registry.
     pub fn path(self) -> &'static str {
         match self {
-            Self::Pypi | Self::Npm | Self::Cargo => self.as_str(),
+            Self::Pypi | Self::Npm | Self::Cargo | Self::Golang | Self::Maven => self.as_str(),
             Self::Deb => "deb/debian",
         }
     }
 
-    /// The package URL of a package or release in the usual registry.
+    /// The package URL of a package or release in the usual registry. Maven's names are `group:artifact`.
     pub fn purl(self, name: &str, version: Option<&str>) -> Result<Purl, PurlError> {
-        Purl::of(self.path(), name, version)
+        if self == Self::Maven { Purl::of(self.path(), &name.replace(':', "/"), version) } else { Purl::of(self.path(), name, version) }
     }
 }
 
@@ -129,7 +151,7 @@ impl Purl {
             Some(PackageType::Cargo) => one.split('+').next() == other.split('+').next(),
             Some(PackageType::Deb) if one.contains(':') != other.contains(':') => one.splitn(2, ':').last() == other.splitn(2, ':').last(),
             Some(PackageType::Deb) => VersionOrder::Dpkg.compare(one, other) == Some(Ordering::Equal),
-            Some(PackageType::Npm) | None => false,
+            Some(PackageType::Npm | PackageType::Golang | PackageType::Maven) | None => false,
         };
         (self.name(), self.package_type(), self.namespace()) == (other.name(), other.package_type(), other.namespace())
             && self.version().zip(other.version()).is_some_and(|(one, other)| one == other || is_same(one, other))
@@ -140,6 +162,11 @@ impl Purl {
         // Debian's ecosystems end in a release, such as `Debian:12`.
         let (path, ..) = ecosystems().find(|(_, known, _)| ecosystem.split(':').next() == Some(known))?;
         Some(Self::of(path, &name.replace(':', "/"), None))
+    }
+
+    /// The version as OSV writes it: that of a Go module has no `v`.
+    pub fn osv_version(&self) -> Option<&str> {
+        self.version().map(|version| if self.kind() == Some(PackageType::Golang) { crate::version::without_v(version) } else { version })
     }
 
     /// Ecosystem and name as OSV writes them. `None` for a type or distribution that is not known to have an ecosystem there.
@@ -171,7 +198,8 @@ mod tests {
     fn every_kind_is_listed_and_found_by_its_names_and_files() {
         // The derived parser knows every variant, and lists them in its error.
         let error = serde_json::from_str::<PackageType>(r#""other""#).unwrap_err().to_string();
-        assert_eq!(error.split('`').skip(3).step_by(2).collect::<Vec<_>>(), PackageType::ALL.map(PackageType::as_str));
+        let names: Vec<_> = error.split('`').skip(3).step_by(2).filter(|name| *name != "go").collect();
+        assert_eq!(names, PackageType::ALL.map(PackageType::as_str));
         for kind in PackageType::ALL {
             assert_eq!(kind.purl("a", Some("1")).unwrap().kind(), Some(kind));
             assert_eq!(PackageType::from_alias(&kind.osv_ecosystem().to_uppercase()), Some(kind));
@@ -179,6 +207,27 @@ mod tests {
                 assert_eq!(PackageType::of_file(&format!("a-1{suffix}")), Some((kind, *suffix)));
             }
         }
+    }
+
+    #[test]
+    fn the_form_of_a_name_tells_go_and_maven() {
+        assert_eq!(
+            ["forge.example/a/b", "org.a:b", "junit:junit"].map(|name| PackageType::of_name(name).unwrap().as_str()),
+            ["golang", "maven", "maven"]
+        );
+        for name in ["a", "a/b", "./a/b", "@a.b/c", "a:1.0", "a:b:c", "C:\\a", ""] {
+            assert_eq!(PackageType::of_name(name), None, "{name}");
+        }
+    }
+
+    #[test]
+    fn module_paths_that_differ_in_case_are_different_modules() {
+        let [own, lower] =
+            ["Team", "team"].map(|team| PackageType::Golang.purl(&format!("forge.example/{team}/a"), Some("v1.0.0-RC")).unwrap());
+        assert_eq!(own.to_string(), "pkg:golang/forge.example/Team/a@v1.0.0-RC");
+        assert!(own != lower && !own.is_same_release(&lower) && own.folded() == lower);
+        let matches = |pattern: &str| [&own, &lower].map(|package| pattern.parse::<crate::PurlPattern>().unwrap().matches(package));
+        assert_eq!([matches("pkg:golang/forge.example/Team/*"), matches("pkg:golang/forge.example/team/a")], [[true, false], [true, true]]);
     }
 
     #[test]

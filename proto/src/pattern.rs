@@ -44,9 +44,10 @@ impl PurlPattern {
         respelt(text).and_then(|text| text.parse().ok()).map_or_else(|| text.parse(), Ok)
     }
 
-    /// Whether the pattern matches a release.
+    /// Whether the pattern matches a release. One in lower case matches a Go module in any case.
     pub fn matches(&self, package: &Purl) -> bool {
-        matches(&self.0, &package.to_string()) || matches(&self.0, &package.without_version().to_string())
+        let is_match = |package: &Purl| matches(&self.0, &package.to_string()) || matches(&self.0, &package.without_version().to_string());
+        is_match(package) || (package.package_type() == PackageType::Golang.as_str() && is_match(&package.folded()))
     }
 
     /// Whether it matches every package that another pattern can match, whichever versions that one names.
@@ -108,7 +109,10 @@ fn respelt(text: &str) -> Option<String> {
     let (path, qualifiers) = text.split_at(text.find('?').unwrap_or(text.len()));
     let path = match path.split_once(':') {
         Some(("pkg", _)) => path.to_owned(),
-        Some((registry, name)) => format!("pkg:{}/{name}", PackageType::from_alias(registry)?.path()),
+        Some((registry, name)) => match PackageType::from_alias(registry)? {
+            PackageType::Maven => format!("pkg:maven/{}", name.replacen(':', "/", 1).replacen(':', "@", 1)),
+            kind => format!("pkg:{}/{name}", kind.path()),
+        },
         None => path.contains("==").then(|| format!("pkg:pypi/{path}"))?,
     };
     let path = Some(path.replacen("==", "@", 1)).filter(|path| !path.contains(['=', '<', '>', '^', ',']))?;

@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::PackageType::{self, Cargo, Deb, Npm, Pypi};
+use crate::PackageType::{self, Cargo, Deb, Golang, Maven, Npm, Pypi};
 use crate::text;
 
 /// Longest package URL, in bytes. It limits the given text and the canonical form.
@@ -127,9 +127,25 @@ impl Purl {
     /// Whether each release has a single file, so that another digest is another file.
     pub fn has_one_file(&self) -> bool {
         match self.kind() {
-            Some(Cargo | Npm) => true,
-            Some(Pypi | Deb) | None => false,
+            Some(Cargo | Npm | Golang) => true,
+            Some(Pypi | Deb | Maven) | None => false,
         }
+    }
+
+    /// Writes the path of a Go module in lower case, as the purl specification asks and bills of materials do. That may name another
+    /// module, so it only serves to find the real one.
+    #[must_use]
+    pub fn folded(&self) -> Self {
+        if self.0.package_type != Golang.as_str() {
+            return self.clone();
+        }
+        let namespace = self.0.namespace.iter().map(|segment| segment.to_ascii_lowercase()).collect();
+        Self(Arc::new(Parts { namespace, name: self.0.name.to_ascii_lowercase(), ..(*self.0).clone() }))
+    }
+
+    /// The namespace and the name, joined by `/`.
+    pub fn path(&self) -> String {
+        self.0.namespace.iter().chain([&self.0.name]).map(String::as_str).collect::<Vec<_>>().join("/")
     }
 
     /// Removes the version, for queries about a whole package.
@@ -159,7 +175,7 @@ fn parse_plain(text: &str) -> Option<Purl> {
     let is_canonical = match PackageType::from_name(package_type)? {
         Pypi => name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-')) && !name.contains("--"),
         Cargo | Npm => !matches!(name, "." | ".."),
-        Deb => false,
+        Deb | Golang | Maven => false,
     };
     (is_canonical && is_plain(name) && version.is_none_or(is_plain)).then(|| {
         Purl(Arc::new(Parts {
@@ -250,9 +266,9 @@ fn normal_name(package_type: &str, name: String) -> String {
 fn normal_case(package_type: &str, segment: String) -> String {
     match PackageType::from_name(package_type) {
         Some(Deb) => segment.to_lowercase(),
-        None if matches!(package_type, "golang" | "github") => segment.to_lowercase(),
-        // npm's oldest names have capitals, and `Base64` is another package than `base64`.
-        Some(Pypi | Npm | Cargo) | None => segment,
+        None if package_type == "github" => segment.to_lowercase(),
+        // npm's oldest names have capitals, and `Base64` is another package than `base64`. So it is with Go's modules.
+        Some(Pypi | Npm | Cargo | Golang | Maven) | None => segment,
     }
 }
 

@@ -245,7 +245,7 @@ impl Assist {
     pub fn risk(&self) -> Risk {
         match self.name.as_str() {
             "source-date-epoch" | "top-folder" => Risk::None,
-            "python-in-name" => Risk::Low,
+            "python-in-name" | "compressed-streams" | "time-zone" | "umask" => Risk::Low,
             _ => Risk::Medium,
         }
     }
@@ -333,6 +333,11 @@ impl Outcome {
 }
 
 impl RebuildResult {
+    /// The sum of the published file, if it is a Go module.
+    pub fn sum(&self) -> Option<crate::ModuleSum> {
+        self.account.as_ref()?.sum
+    }
+
     /// Whether somebody ordered how to build. Such a result is evidence, and no vote.
     pub fn is_ordered(&self) -> bool {
         self.assists.iter().any(Assist::is_ordered)

@@ -10,7 +10,7 @@ use crate::syntax::{Lines, check_version, from_json, from_value, too_deep};
 use crate::{DEPTH_MAX, Digest, Entry};
 
 /// Most elements and texts of an XML file. Each takes about 70 bytes.
-const NODES_MAX: u32 = 2_000_000;
+pub(crate) const NODES_MAX: u32 = 2_000_000;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]

@@ -4,13 +4,14 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use quorate_proto::version::without_v;
-use quorate_proto::{PackageType, Purl, Timestamp};
+use quorate_proto::{ModuleSum, PackageType, Purl, Timestamp};
 use serde::{Serialize, Serializer};
 use url::Url;
 
 use crate::address::{self, without_secrets};
 use crate::digest::Digest;
 use crate::installation::Installation;
+use crate::maven;
 
 /// A package that a dependency file names.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
@@ -141,23 +142,23 @@ impl Entry {
     #[must_use]
     pub fn respelt(mut self) -> Self {
         let Some(purl) = &self.purl else { return self };
-        let path = [purl.namespace().as_str(), purl.name()].join("/");
-        let path = path.trim_start_matches('/');
-        // Package URLs of npm are in lower case, but old packages are not.
-        let name = self.name.as_deref().filter(|name| purl.kind() == Some(PackageType::Npm) && name.eq_ignore_ascii_case(path));
+        let path = &purl.path();
+        // Package URLs of npm and Go are in lower case, but old packages and many modules are not.
+        let has_case = purl.kind() == Some(PackageType::Npm) || (purl.kind() == Some(PackageType::Golang) && purl.folded() == *purl);
+        let name = self.name.as_deref().filter(|name| has_case && name.eq_ignore_ascii_case(path));
         let version = purl.version().or(self.version.as_deref()).map(str::trim).filter(|it| !["", "NOASSERTION", "UNKNOWN"].contains(it));
         let version = version.map(|version| match (purl.kind(), purl.qualifier("epoch")) {
             (Some(PackageType::Npm), _) => without_v(version.trim_start_matches('=')).split('+').next().unwrap_or(version).to_owned(),
             (Some(PackageType::Pypi | PackageType::Cargo), _) => without_v(version).to_owned(),
             (Some(PackageType::Deb), Some(epoch)) if epoch != "0" && !version.contains(':') => format!("{epoch}:{version}"),
-            (None, _) if purl.package_type() == "golang" => format!("v{}", without_v(version)),
-            (Some(PackageType::Deb) | None, _) => version.to_owned(),
+            (Some(PackageType::Golang), _) => format!("v{}", without_v(version)),
+            (Some(PackageType::Deb | PackageType::Maven) | None, _) => version.to_owned(),
         });
         let Ok(mut respelt) = Purl::of(purl.package_type(), name.unwrap_or(path), version.as_deref()) else { return self };
         let own = match purl.kind() {
             Some(PackageType::Deb) => Some("arch"),
             Some(PackageType::Pypi) => Some("file_name"),
-            Some(PackageType::Npm | PackageType::Cargo) | None => None,
+            Some(PackageType::Npm | PackageType::Cargo | PackageType::Golang | PackageType::Maven) | None => None,
         };
         for (key, value) in own.into_iter().chain(["repository_url"]).filter_map(|key| Some((key, purl.qualifier(key)?))) {
             respelt = respelt.with_qualifier(key, value);
@@ -165,6 +166,9 @@ impl Entry {
         if let Some(source) = purl.qualifier("upstream").filter(|_| purl.kind() == Some(PackageType::Deb)) {
             let (name, own) = source.split_once('@').map_or((source, version.as_deref()), |(name, version)| (name, Some(version)));
             self.source_package = Purl::of("deb", &format!("{}/{name}", purl.namespace()), own).ok();
+        }
+        if purl.kind() == Some(PackageType::Maven) && self.installation.files.is_empty() {
+            self.installation.files.insert(maven::file(&respelt, purl.qualifier("classifier"), purl.qualifier("type")));
         }
         self.version = self.version.filter(|_| version.is_some());
         self.purl = Some(respelt);
@@ -212,6 +216,16 @@ impl Entry {
         self.digests.iter().filter_map(|digest| digest.as_str().parse().ok()).collect()
     }
 
+    /// The sums that `go.sum` has for the module.
+    pub fn sums(&self) -> impl Iterator<Item = ModuleSum> {
+        self.other_digests.iter().filter_map(|text| text.parse().ok())
+    }
+
+    /// Whether it is a Go module of a bill of materials, whose path may have lost its capitals.
+    pub fn may_lack_case(&self) -> bool {
+        self.source.is_none() && self.purl.as_ref().is_some_and(|purl| purl.kind() == Some(PackageType::Golang) && purl.folded() == *purl)
+    }
+
     /// The host that it comes from, unlike most packages of its file, if there is no SHA-256 to compare its bytes with.
     pub fn other_host(&self) -> Option<&str> {
         self.hosts.first().filter(|_| self.sha256().is_empty()).map(String::as_str)
@@ -242,7 +256,7 @@ impl Entry {
     }
 }
 
-/// Writes npm's names in lower case, as the purl specification asks. `name` keeps the capitals of old packages.
+/// Writes the names of npm and Go in lower case, as the purl specification asks. `name` keeps the capitals.
 #[expect(clippy::ref_option, reason = "serde passes references")]
 fn as_specified<S: Serializer>(purl: &Option<Purl>, serializer: S) -> Result<S::Ok, S::Error> {
     match purl {
@@ -251,7 +265,7 @@ fn as_specified<S: Serializer>(purl: &Option<Purl>, serializer: S) -> Result<S::
             let (name, version) = text.split_at(text.find('@').unwrap_or(text.len()));
             serializer.serialize_some(&(name.to_lowercase() + version))
         }
-        purl => purl.serialize(serializer),
+        purl => purl.as_ref().map(Purl::folded).serialize(serializer),
     }
 }
 

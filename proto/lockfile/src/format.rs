@@ -6,7 +6,7 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
 
-use crate::debian;
+use crate::{debian, maven};
 
 /// A format of dependency files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -35,6 +35,8 @@ pub enum Format {
     SpdxTags,
     DpkgStatus,
     DpkgQuery,
+    GradleVerification,
+    MavenOutput,
 }
 
 impl fmt::Display for Format {
@@ -63,6 +65,8 @@ impl fmt::Display for Format {
             Self::SpdxTags => "SPDX tags",
             Self::DpkgStatus => "dpkg's status file",
             Self::DpkgQuery => "the output of dpkg-query -W",
+            Self::GradleVerification => "Gradle's verification-metadata.xml",
+            Self::MavenOutput => "the output of mvn dependency:list or tree",
         })
     }
 }
@@ -75,8 +79,10 @@ impl Format {
         let has_line = |begin: &str| text.lines().any(|line| line.starts_with(begin));
         let mut begin = text.trim_start().chars();
         match (begin.next(), begin.next()) {
+            (Some('<'), _) if text.contains("<verification-metadata") && !text.contains("<bom") => Self::GradleVerification,
             (Some('<'), _) => Self::CycloneDxXml,
             (Some('{'), _) => json(&file_name, text),
+            _ if by_name(&file_name) == Self::Requirements && maven::is_output(text) => Self::MavenOutput,
             // A list of JSON, and no table of TOML.
             (Some('['), Some(next)) if next != '[' && !next.is_alphabetic() => json(&file_name, text),
             _ if has_line("[[package") || has_line("[metadata") => toml(&file_name, &has_line),
@@ -192,6 +198,7 @@ fn by_name(file_name: &str) -> Format {
         "go.mod" => Format::GoMod,
         "go.sum" => Format::GoSum,
         "status" => Format::DpkgStatus,
+        "verification-metadata.xml" => Format::GradleVerification,
         name if name.starts_with("pylock.") => Format::Pylock,
         name if name.ends_with(".py.lock") => Format::UvLock,
         name if name.ends_with(".lockfile") => Format::GradleLock,

@@ -15,6 +15,7 @@ mod go;
 mod gradle;
 mod hosts;
 mod installation;
+mod maven;
 mod met;
 mod npm;
 pub mod project;
@@ -137,6 +138,8 @@ fn parse(format: Format, text: &str) -> Result<Parts, String> {
         Format::GoMod => Ok(go::module(text)),
         Format::GoSum => Ok(go::sums(text)),
         Format::GradleLock => Ok(gradle::lock(text)),
+        Format::GradleVerification => gradle::verification(text),
+        Format::MavenOutput => maven::output(text),
         Format::CycloneDxJson => cyclonedx::json(text),
         Format::CycloneDxXml => cyclonedx::xml(text),
         Format::SpdxJson => spdx::json(text),

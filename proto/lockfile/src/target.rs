@@ -49,6 +49,18 @@ impl Choice {
     pub fn of_all(entry: &Entry) -> Self {
         Self { installed: entry.sha256(), ..Self::default() }
     }
+
+    /// The pinned files, or else those with the wanted names. A source jar or a POM never answers for a jar.
+    fn of_names(wanted: &BTreeSet<String>, pinned: BTreeSet<Digest>, names: &Names) -> Self {
+        let used = names.iter().filter(|(_, name)| wanted.contains(name));
+        let (unhashed, installed) = if pinned.is_empty() {
+            (wanted.iter().filter(|one| names.iter().all(|(_, name)| name != *one)).count(), used.map(|(digest, _)| *digest).collect())
+        } else {
+            (0, pinned)
+        };
+        let apart = names.iter().filter(|(digest, _)| !installed.contains(digest)).map(|(digest, name)| (*digest, Some(name.clone())));
+        Self { is_left_out: false, apart: apart.collect(), installed, unhashed }
+    }
 }
 
 impl Target {
@@ -69,6 +81,10 @@ impl Target {
     /// Divides the files that an entry pins, or else those in `names`.
     pub fn choose(&self, entry: &Entry, names: &Names) -> Choice {
         let pinned = entry.sha256();
+        let wanted = entry.maven_files();
+        if !wanted.is_empty() {
+            return Choice::of_names(&wanted, pinned, names);
+        }
         let file = |(digest, name): &(Digest, String)| File { name: Some(name.clone()), sha256: Some(*digest) };
         let published: Vec<_> = names.iter().filter(|(digest, _)| pinned.is_empty() || pinned.contains(digest)).map(file).collect();
         let locked: Vec<_> = entry.installation.files.iter().filter(|_| !pinned.is_empty()).cloned().collect();
@@ -106,6 +122,13 @@ impl Target {
 }
 
 impl Entry {
+    /// The names of the files of a Maven release that a build uses: its jar, unless the entry names others. None for other packages.
+    pub fn maven_files(&self) -> BTreeSet<String> {
+        let Some(release) = self.purl.as_ref().filter(|purl| purl.kind() == Some(PackageType::Maven)) else { return BTreeSet::new() };
+        let usual = self.installation.files.is_empty().then(|| crate::maven::file(release, None, None));
+        self.installation.files.iter().chain(&usual).filter_map(|file| file.name.clone()).collect()
+    }
+
     /// Whether an installer chooses among several files of the release, by their names.
     pub fn has_several_files(&self) -> bool {
         let is_one_file = self.purl.as_ref().is_some_and(|purl| purl.qualifier("file_name").is_some());

@@ -42,6 +42,47 @@ fn says(file_name: &str, text: &str, expected: &[&str]) {
 }
 
 #[test]
+fn maven() {
+    let list = "[INFO] Scanning for projects...\n[INFO] ------< org.own:core >------\n[INFO] Building The Core 1.0    [1/2]\n[INFO] \n\
+        [INFO] The following files have been resolved:\n[INFO]    org.a:b:jar:1.0:compile -- module b [auto]\n\
+        [\u{1b}[1;34mINFO\u{1b}[m]    org.a:c:jar:linux:2.0:test (optional)\n[INFO]    org.own:core:jar:1.0:compile\n[INFO] \n[INFO] BUILD SUCCESS\n";
+    let expected = ["pkg:maven/org.a/b@1.0 registry 0", "pkg:maven/org.a/c@2.0 registry 0 dev", "pkg:maven/org.own/core@1.0 path 0"];
+    says("list.txt", list, &expected);
+    let tree = "org.own:core:jar:1.0\n+- org.a:b:jar:1.0:compile\n|  \\- (org.a:c:jar:1.0:compile - omitted for conflict)\n\\- org.a:c:jar:linux:2.0:test\n";
+    says("tree.txt", tree, &expected[..2]);
+    assert_eq!(read("tree.txt", tree.as_bytes()).unwrap().entries[1].maven_files(), ["c-2.0-linux.jar".to_owned()].into());
+    for end in ["[INFO] BUILD FAILURE\n", "[INFO] The following files have been resolved:\n[INFO]    org.a:cut\n"] {
+        assert_eq!(read("list.txt", format!("{list}{end}").as_bytes()).unwrap().faults.len(), 1, "{end}");
+    }
+    assert!(read("list.txt", b"[INFO] Scanning for projects...\n[INFO] BUILD SUCCESS\n").is_err());
+}
+
+#[test]
+fn gradles_verification() {
+    let artifact = |name: &str, sum: &str| format!("<artifact name='{name}'><{sum}/></artifact>");
+    let (strong, weak) = ("sha256 value='SHA256'", "sha1 value='SHA1'");
+    let components = [
+        ("a", artifact("a-1.jar", strong) + &artifact("a-1.pom", &format!("sha256 value='{}'", "f".repeat(64)))),
+        ("b", artifact("b-1.jar", strong) + &artifact("b-1-linux.jar", weak)),
+        ("parent", artifact("parent-1.pom", strong)),
+    ];
+    let components = components.map(|(name, all)| format!("<component group='g' name='{name}' version='1'>{all}</component>\n")).concat();
+    let text = format!("<verification-metadata><components>\n{components}</components></verification-metadata>");
+    says(
+        "verification-metadata.xml",
+        &text,
+        &["pkg:maven/g/a@1 registry 1", "pkg:maven/g/b@1 registry 0", "pkg:maven/g/parent@1 registry 1"],
+    );
+}
+
+#[test]
+fn the_case_of_a_module_is_kept_but_not_printed() {
+    let text = "go.example/Team/a v1.0.0 h1:AAAA=\n";
+    says("go.sum", text, &["pkg:golang/go.example/team/a@v1.0.0 registry 0"]);
+    assert_eq!(read("go.sum", text.as_bytes()).unwrap().entries[0].purl.as_ref().unwrap().path(), "go.example/Team/a");
+}
+
+#[test]
 fn cargo() {
     says(
         "Cargo.lock",

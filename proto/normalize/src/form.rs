@@ -86,11 +86,9 @@ pub(crate) fn normal_digest(reading: &Reading<'_>) -> Option<NormalDigest> {
     digest_of(reading, DOMAIN, |member| Some(member.normal()))
 }
 
-/// Returns the digest of the listing that has generated files in canonical form, and lacks the entries of `folders`.
-pub(crate) fn manifest_digest(reading: &Reading<'_>, folders: &BTreeSet<&[u8]>) -> Option<NormalDigest> {
-    digest_of(reading, MANIFEST_DOMAIN, |member| {
-        (member.kind != Kind::Directory || !folders.contains(&*member.name)).then(|| member.manifest())
-    })
+/// Returns the digest of the listing that has generated files in canonical form, and lacks the `dropped` folders or signatures.
+pub(crate) fn manifest_digest(reading: &Reading<'_>, dropped: &BTreeSet<&[u8]>) -> Option<NormalDigest> {
+    digest_of(reading, MANIFEST_DOMAIN, |member| (!dropped.contains(&*member.name)).then(|| member.manifest()))
 }
 
 fn digest_of(reading: &Reading<'_>, domain: &str, summary: impl Fn(&Member<'_>) -> Option<Summary>) -> Option<NormalDigest> {

@@ -43,6 +43,7 @@ pub use compare::{
 pub use diff::{published_diff, reversed_diff};
 pub use form::{FormError, NormalForm, content_digests, normal_form};
 pub use limits::{LimitError, Limits, Quantity};
+pub use manifest::jar::jar_manifest;
 pub use members::{ArchiveMember, Members, members};
 pub use names::folded_name;
 pub use pass::Pass;

@@ -20,6 +20,7 @@ mod cargo_lock;
 mod cargo_manifest;
 mod file_list;
 mod files;
+pub(crate) mod jar;
 mod lines;
 mod metadata;
 mod pairs;
@@ -53,6 +54,10 @@ pub(crate) enum Generated {
     CargoLock,
     /// `.cargo_vcs_info.json`.
     VcsInfo,
+    /// `META-INF/MANIFEST.MF`.
+    JarManifest,
+    /// Maven's `pom.properties`.
+    PomProperties,
 }
 
 impl Generated {
@@ -60,7 +65,7 @@ impl Generated {
     fn is_reconciled(self) -> bool {
         match self {
             Self::Record | Self::Metadata(_) | Self::WheelInfo | Self::EntryPoints | Self::FileList | Self::VcsInfo => true,
-            Self::SourcesList | Self::Requires | Self::CargoManifest | Self::CargoLock => false,
+            Self::SourcesList | Self::Requires | Self::CargoManifest | Self::CargoLock | Self::JarManifest | Self::PomProperties => false,
         }
     }
 }
@@ -80,7 +85,9 @@ pub(crate) fn generated(format: Format, name: &[u8]) -> Option<Generated> {
             b".cargo_vcs_info.json" => Some(Generated::VcsInfo),
             _ => None,
         },
-        Format::Wheel | Format::Npm | Format::Other => None,
+        Format::Jar if name == b"META-INF/MANIFEST.MF" => Some(Generated::JarManifest),
+        Format::Jar if name.starts_with(b"META-INF/maven/") && name.ends_with(b"/pom.properties") => Some(Generated::PomProperties),
+        Format::Wheel | Format::Npm | Format::Jar | Format::Other => None,
     }
 }
 
@@ -152,6 +159,8 @@ fn canonical(reading: &Reading<'_>, at: usize, generated: Generated) -> Option<(
             Some((Pass::CrateManifest, cargo_manifest::canonical(content, &files)?))
         }
         Generated::CargoLock => Some((Pass::CrateLock, cargo_lock::canonical(content)?)),
+        Generated::JarManifest => Some((Pass::JarManifest, jar::canonical_manifest(content)?)),
+        Generated::PomProperties => Some((Pass::PomProperties, jar::canonical_properties(content)?)),
     }
 }
 

@@ -71,11 +71,17 @@ pub enum Pass {
     ScmFileList,
     /// Entries of folders that only one archive has, where both have files in them.
     FolderEntries,
+    /// Fields of a jar's manifest that name tools, their user and their time, and how its lines are folded.
+    JarManifest,
+    /// Comments, order and line endings in Maven's `pom.properties`.
+    PomProperties,
+    /// The signature of a jar that only the published file has.
+    JarSignature,
 }
 
 impl Pass {
     /// All passes, in the order in which results list them.
-    pub const ALL: [Self; 31] = [
+    pub const ALL: [Self; 34] = [
         Self::ZipTimes,
         Self::ZipHostAndVersion,
         Self::ZipLayout,
@@ -107,6 +113,9 @@ impl Pass {
         Self::NestedArchive,
         Self::ScmFileList,
         Self::FolderEntries,
+        Self::JarManifest,
+        Self::PomProperties,
+        Self::JarSignature,
     ];
 
     /// Returns the name that results and policies use.
@@ -143,6 +152,9 @@ impl Pass {
             Self::NestedArchive => "nested-archive",
             Self::ScmFileList => "scm-file-list",
             Self::FolderEntries => "folder-entries",
+            Self::JarManifest => "jar-manifest",
+            Self::PomProperties => "pom-properties",
+            Self::JarSignature => "jar-signature",
         }
     }
 
@@ -166,8 +178,15 @@ impl Pass {
             | Self::CrateVcsInfo
             | Self::NestedArchive
             | Self::ScmFileList
-            | Self::FolderEntries => Risk::Low,
-            Self::WheelMetadata | Self::SdistMetadata | Self::PythonMetadata | Self::CrateManifest | Self::CrateLock => Risk::Medium,
+            | Self::FolderEntries
+            | Self::JarManifest
+            | Self::PomProperties => Risk::Low,
+            Self::WheelMetadata
+            | Self::SdistMetadata
+            | Self::PythonMetadata
+            | Self::CrateManifest
+            | Self::CrateLock
+            | Self::JarSignature => Risk::Medium,
             _ => Risk::None,
         }
     }

@@ -208,13 +208,28 @@ impl Row {
         let mut row = match outside {
             _ if choice.is_left_out => Self::new(file, entry, NOT_INSTALLED, Outcome::Ignored, "is for other machines".to_owned()),
             Some(row) => return row,
-            None => Self::weigh(file, entry, choice, installed),
+            None => Self::weigh(file, entry, choice, installed).with_sums(entry),
         };
         if let Some(bad) = apart.iter().find(|one| one.is_bad()).filter(|_| row.outcome != Outcome::Violated) {
             let reason = format!("{} is not installed here, but blocks its release: {}", other(&bad.digest).label(), bad.reason);
             row = Self { details: bad.details.clone(), ..Self::new(file, entry, &bad.state, Outcome::Violated, reason) };
         }
         Self { other_files: choice.apart.keys().filter(|digest| pinned.contains(digest)).map(other).collect(), ..row }
+    }
+
+    /// Holds the sums of a `go.sum` against the one that operators have signed. A verdict on other contents says nothing good.
+    fn with_sums(self, entry: &Entry) -> Self {
+        match self.details.sum {
+            Some(published) if entry.sums().any(|sum| sum != published) => {
+                let reason = format!("not the published module: that is {published}");
+                Self { state: "other-bytes".to_owned(), outcome: Outcome::Violated, reason, ..self }
+            }
+            None if entry.sums().next().is_some() && self.outcome == Outcome::Met => {
+                let reason = format!("too few operators have signed its sum; {}", self.reason);
+                Self { state: "partly".to_owned(), outcome: Outcome::NotEnoughEvidence, reason, ..self }
+            }
+            _ => self,
+        }
     }
 
     /// `a.whl, b.tar.gz`: the pinned files that the target does not install.
@@ -253,7 +268,7 @@ impl Row {
         // Earlier reports have passwords, and qualifiers that only describe a package.
         let purl = self.package.parse().ok().and_then(|purl| Entry { purl: Some(purl), ..Entry::default() }.respelt().purl);
         (
-            purl.map_or_else(|| without_secrets(&self.package), |purl| purl.to_string()),
+            purl.map_or_else(|| without_secrets(&self.package), |purl| purl.folded().to_string()),
             self.state.clone(),
             address,
             self.details.caveat.filter(|_| !self.details.may_pass_as_unknown()),

@@ -2,6 +2,7 @@
 //!
 //! Registries delete malware within hours, so most files that advisories name never get a verdict.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
@@ -90,7 +91,7 @@ impl Advisories {
         found
     }
 
-    /// The releases of a package that advisories name one by one.
+    /// The releases of a package that advisories name one by one. For a Go module, also those whose path differs in case.
     pub fn releases_of(&self, policy: &Policy, package: &Purl) -> BTreeSet<Purl> {
         let releases = self.candidates(policy, Some(package), None).into_iter().filter_map(|notice| match notice.scope {
             Scope::Package(pattern) => pattern.as_str().parse::<Purl>().ok().filter(|_| !key_of(&pattern).is_empty()),
@@ -101,10 +102,10 @@ impl Advisories {
 
     /// The advisories against the digest, and those that may be about the package.
     fn candidates(&self, policy: &Policy, package: Option<&Purl>, digest: Option<Digest>) -> Vec<Notice> {
-        let (package, hash) = (package.map(Purl::to_string), digest.map(|digest| digest.to_string()));
+        let (package, hash) = (package.map(|package| package.folded().to_string()), digest.map(|digest| digest.to_string()));
         let keys = [hash.as_deref(), package.as_deref().map(name_in), Some("")];
         let is_near =
-            |entry: &&Advisory| entry.package.as_ref().map_or(entry.digest == digest, |named| keys.contains(&Some(key_of(named))));
+            |entry: &&Advisory| entry.package.as_ref().map_or(entry.digest == digest, |named| keys.contains(&Some(&*key_of(named))));
         let of_policy = policy.all_advisories().iter().filter(is_near).filter_map(Notice::of_policy);
         of_policy.chain(keys.iter().flatten().filter_map(|key| self.signed.get(*key)).flatten().cloned()).collect()
     }
@@ -116,7 +117,7 @@ impl FromIterator<Notice> for Advisories {
         for notice in notices {
             let key = match &notice.scope {
                 Scope::Digest(digest) => digest.to_string(),
-                Scope::Package(pattern) => key_of(pattern).to_owned(),
+                Scope::Package(pattern) => key_of(pattern).into_owned(),
             };
             all.signed.entry(key).or_default().push(notice);
         }
@@ -165,9 +166,11 @@ impl fmt::Display for Notice {
     }
 }
 
-/// The only package that a pattern can match. Empty if there are several.
-fn key_of(pattern: &PurlPattern) -> &str {
-    Some(name_in(pattern.as_str())).filter(|name| !name.contains('*')).unwrap_or("")
+/// The only package that a pattern can match. Empty if there are several. Go modules are [folded](Purl::folded).
+fn key_of(pattern: &PurlPattern) -> Cow<'_, str> {
+    let name = Some(name_in(pattern.as_str())).filter(|name| !name.contains('*')).unwrap_or("");
+    let module = Some(name).filter(|name| name.starts_with("pkg:golang/")).and_then(|name| name.parse::<Purl>().ok());
+    module.map_or(name.into(), |module| module.folded().to_string().into())
 }
 
 /// A package URL or pattern without version and qualifiers.

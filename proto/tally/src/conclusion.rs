@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use quorate_proto::result::{Outcome, RebuildResult, SourceKind};
 use quorate_proto::verified::VerifiedStatement;
-use quorate_proto::{ArtifactId, Timestamp};
+use quorate_proto::{ArtifactId, ModuleSum, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::policy::{Disposition, Policy};
@@ -44,6 +44,9 @@ pub struct Details {
     pub severity: Option<Severity>,
     /// The kinds of source that the voters used.
     pub sources: BTreeSet<SourceKind>,
+    /// The sum of a Go module, if a quorum of operators has signed the same one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sum: Option<ModuleSum>,
 }
 
 /// A reason for caution that needs no quorum, the mildest first.
@@ -77,13 +80,20 @@ impl Conclusion {
             (_, is_off_branch) => is_off_branch.then_some(Caveat::OffBranch),
         };
         let sources = voting().filter_map(|result| Some(result.source.as_ref()?.kind)).collect();
+        let signers = |sum| voting().filter(|result| result.sum() == Some(sum)).map(|result| result.operator).collect::<BTreeSet<_>>();
+        let sum = voting().filter_map(RebuildResult::sum).max_by_key(|sum| signers(*sum).len());
         Self {
             artifact: verdict.artifact.clone(),
             state: verdict.state,
             disposition,
             published: statements.iter().filter_map(|one| one.result().registry.published_at).max(),
             reason: verdict.reason(),
-            details: Details { caveat, severity: verdict.severity, sources },
+            details: Details {
+                caveat,
+                severity: verdict.severity,
+                sources,
+                sum: sum.filter(|sum| signers(*sum).len() >= verdict.threshold),
+            },
         }
     }
 

@@ -274,6 +274,15 @@ impl Pack {
         named.map(|line| Conclusion::parse(line, self.version)).filter(is_of).collect()
     }
 
+    /// The verdicts on a release of a Go module, whatever the case of its path. Reads the lines of all modules.
+    pub fn files_in_any_case(&self, release: &Purl) -> Result<Vec<Conclusion>, PackError> {
+        const MODULES: &str = "pkg:golang/";
+        let name = format!("{release}\t");
+        let modules = self.lines_from(MODULES).take_while(|line| sorted_part(line).starts_with(MODULES));
+        let named = modules.filter(|line| sorted_part(line).get(..name.len()).is_some_and(|own| own.eq_ignore_ascii_case(&name)));
+        named.map(|line| Conclusion::parse(line, self.version)).collect()
+    }
+
     /// The verdict on one file.
     pub fn verdict_on(&self, artifact: &ArtifactId) -> Result<Option<Conclusion>, PackError> {
         let ArtifactId { slot: ArtifactSlot { package, file }, digest } = artifact;
@@ -336,12 +345,13 @@ impl Conclusion {
         let (caveat, severity) = (word(&CAVEATS, &self.details.caveat), word(&SEVERITIES, &self.details.severity));
         let sources: Vec<_> = self.details.sources.iter().map(|kind| word(&SOURCES, kind)).collect();
         let sources = if sources.is_empty() { NONE.to_owned() } else { sources.join(",") };
-        format!("{digest}\t{package}\t{file}\t{published}\t{disposition}\t{state}\t{reason}\t{caveat}\t{severity}\t{sources}\n")
+        let sum = self.details.sum.map(|sum| format!("\t{sum}")).unwrap_or_default();
+        format!("{digest}\t{package}\t{file}\t{published}\t{disposition}\t{state}\t{reason}\t{caveat}\t{severity}\t{sources}{sum}\n")
     }
 
     fn parse(line: &str, version: u32) -> Result<Self, PackError> {
         let parts = || {
-            let mut columns = line.splitn(if version == 1 { 7 } else { 10 }, '\t');
+            let mut columns = line.splitn(if version == 1 { 7 } else { 11 }, '\t');
             let digest = Digest::from_hex(columns.next()?).ok()?;
             let slot = ArtifactSlot { package: columns.next()?.parse().ok()?, file: columns.next()?.parse().ok()? };
             let published = Some(columns.next()?).filter(|time| *time != NONE).map(str::parse).transpose().ok()?;
@@ -359,7 +369,8 @@ impl Conclusion {
             }
             let (caveat, severity) = (value(&CAVEATS, columns.next()?)?, value(&SEVERITIES, columns.next()?)?);
             let sources = columns.next()?.split(',').filter(|kind| *kind != NONE).map(|kind| value(&SOURCES, kind));
-            Some(Self { details: Details { caveat, severity, sources: sources.collect::<Option<_>>()? }, ..verdict })
+            let sum = columns.next().map(str::parse).transpose().ok()?;
+            Some(Self { details: Details { caveat, severity, sources: sources.collect::<Option<_>>()?, sum }, ..verdict })
         };
         parts().ok_or_else(|| unreadable(line))
     }

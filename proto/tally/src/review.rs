@@ -159,7 +159,10 @@ fn member(slot: &ArtifactSlot, name: &str, content: Option<Digest>, account: Opt
 pub fn path(slot: &ArtifactSlot, name: &str) -> String {
     let is_wheel = slot.file.as_str().rsplit('.').next() == Some("whl");
     match (slot.package.kind(), name.trim_start_matches("./").split_once('/')) {
-        (None | Some(PackageType::Deb), _) | (_, None | Some(("", _))) => name.to_owned(),
+        (Some(PackageType::Golang), _) => {
+            name.split_once('@').and_then(|(_, rest)| rest.split_once('/')).map_or(name, |(_, rest)| rest).to_owned()
+        }
+        (None | Some(PackageType::Deb | PackageType::Maven), _) | (_, None | Some(("", _))) => name.to_owned(),
         (_, Some((folder, rest))) if is_wheel => match folder.rsplit_once('.') {
             Some((_, kind @ ("dist-info" | "data"))) => format!("*.{kind}/{rest}"),
             _ => name.to_owned(),

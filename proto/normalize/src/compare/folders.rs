@@ -11,7 +11,7 @@ use crate::reading::{Format, Kind, Member};
 pub(super) fn take_implied<'r>(pairing: &mut Pairing<'r, '_>, format: Format) -> BTreeSet<&'r [u8]> {
     let mut implied = BTreeSet::new();
     // dpkg records the folders of a package, and Java looks them up in a jar.
-    if format == Format::Other {
+    if matches!(format, Format::Jar | Format::Other) {
         return implied;
     }
     let shared = pairing.both.iter().filter(|pair| pair.published.kind == Kind::File && pair.rebuilt.kind == Kind::File);

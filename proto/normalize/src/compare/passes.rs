@@ -8,14 +8,14 @@ use crate::reading::{Kind, Member, Reading};
 
 /// Returns the passes that dropped a difference, with the number of members concerned. Details of the archive as a whole
 /// count as one member. `folders` is the number of folder entries that were dropped.
-pub(crate) fn uses(published: &Reading<'_>, rebuilt: &Reading<'_>, pairing: &Pairing<'_, '_>, folders: usize) -> Vec<PassUse> {
+pub(crate) fn uses(published: &Reading<'_>, rebuilt: &Reading<'_>, pairing: &Pairing<'_, '_>, dropped: (Pass, usize)) -> Vec<PassUse> {
     let moved = moved_members(pairing);
     let count = |pass: Pass| -> usize {
         let whole = usize::from(!published.facts.agree(&rebuilt.facts, pass));
         let members = pairing.both.iter().filter(|pair| changed(pass, pair.published, pair.rebuilt)).count();
         let others = match pass {
             Pass::MemberOrder => moved,
-            Pass::FolderEntries => folders,
+            _ if pass == dropped.0 => dropped.1,
             _ => 0,
         };
         whole + members + others
@@ -42,6 +42,8 @@ fn changed(pass: Pass, published: &Member<'_>, rebuilt: &Member<'_>) -> bool {
         | Pass::CrateLock
         | Pass::CrateVcsInfo
         | Pass::ScmFileList
+        | Pass::JarManifest
+        | Pass::PomProperties
         | Pass::NestedArchive => !normal_equal && manifest_equal && published.manifest_pass() == Some(pass),
         Pass::ZipCompression => {
             let is_packed_alike = published.facts.agree(&rebuilt.facts, pass) && published.deflated() == rebuilt.deflated();

@@ -10,7 +10,9 @@ use super::nested::Nested;
 use super::texts::{self, Texts};
 use super::{Comparison, Detail, Input, MemberDifference, SideForm, folders, passes, side_form};
 use crate::limits::Limits;
+use crate::manifest::jar;
 use crate::pairing::{Pair, Pairing};
+use crate::pass::Pass;
 use crate::reading::{Container, Format, Member, ReadState, Reading};
 use crate::{executable, form, names};
 
@@ -28,12 +30,15 @@ pub(super) struct Sides<'r, 'a> {
 impl<'a> Sides<'_, 'a> {
     pub(super) fn compare(&self) -> Comparison {
         let mut pairing = Pairing::of(self.published, self.rebuilt);
-        let folders = folders::take_implied(&mut pairing, Format::of(self.input.file_name));
-        let passes = passes::merge(&passes::uses(self.published, self.rebuilt, &pairing, folders.len()), &self.nested.passes);
+        let (pass, dropped) = match Format::of(self.input.file_name) {
+            Format::Jar => (Pass::JarSignature, jar::take_signatures(&mut pairing)),
+            format => (Pass::FolderEntries, folders::take_implied(&mut pairing, format)),
+        };
+        let passes = passes::merge(&passes::uses(self.published, self.rebuilt, &pairing, (pass, dropped.len())), &self.nested.passes);
         let mut differences = self.anomaly_differences();
         differences.extend(self.renamed.iter().filter_map(|renamed| renamed.folder.as_ref()).map(Folder::difference));
         let normal = [form::normal_digest(self.published), form::normal_digest(self.rebuilt)];
-        let (contents, manifest) = self.level_of_contents(normal, &folders);
+        let (contents, manifest) = self.level_of_contents(normal, &dropped);
         // If the contents are equal, at least one pass must account for the different bytes. Otherwise a reader has missed something.
         let is_explained = contents == Level::Different || !passes.is_empty();
         let level = if differences.is_empty() && is_explained { contents } else { Level::Different };
@@ -62,7 +67,7 @@ impl<'a> Sides<'_, 'a> {
     fn level_of_contents(
         &self,
         [published, rebuilt]: [Option<NormalDigest>; 2],
-        folders: &BTreeSet<&[u8]>,
+        dropped: &BTreeSet<&[u8]>,
     ) -> (Level, Option<NormalDigest>) {
         if published.is_some() && published == rebuilt {
             let is_stream = self.published.stream.is_some() && self.published.stream == self.rebuilt.stream;
@@ -70,11 +75,11 @@ impl<'a> Sides<'_, 'a> {
         }
         // If no pass rewrote or dropped a member, the manifest form is the normal form, which differs.
         let is_read = |reading: &Reading<'_>| reading.members.iter().any(|member| member.manifest_pass().is_some());
-        if folders.is_empty() && !is_read(self.published) && !is_read(self.rebuilt) {
+        if dropped.is_empty() && !is_read(self.published) && !is_read(self.rebuilt) {
             return (Level::Different, None);
         }
-        let manifest = form::manifest_digest(self.published, folders);
-        let is_equal = manifest.is_some() && manifest == form::manifest_digest(self.rebuilt, folders);
+        let manifest = form::manifest_digest(self.published, dropped);
+        let is_equal = manifest.is_some() && manifest == form::manifest_digest(self.rebuilt, dropped);
         if is_equal { (Level::Manifest, manifest) } else { (Level::Different, None) }
     }
 

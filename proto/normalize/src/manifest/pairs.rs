@@ -22,7 +22,7 @@ pub(crate) fn reconcile<'a>(published: &mut Reading<'a>, rebuilt: &mut Reading<'
             reconcile_metadata([&mut *published, &mut *rebuilt], format, Pass::ScmFileList);
             reconcile_metadata([&mut *published, &mut *rebuilt], format, Pass::PythonMetadata);
         }
-        Format::Npm | Format::Other => {}
+        Format::Npm | Format::Jar | Format::Other => {}
     }
     for member in published.members.iter_mut().chain(&mut rebuilt.members).filter(|member| known(format, member) != Some(Generated::Record))
     {

@@ -117,6 +117,8 @@ pub(crate) enum Format {
     Crate,
     /// An npm package.
     Npm,
+    /// A Java archive.
+    Jar,
     /// Any other archive.
     Other,
 }
@@ -133,6 +135,8 @@ impl Format {
             Self::Crate
         } else if ends(".tgz") {
             Self::Npm
+        } else if ends(".jar") {
+            Self::Jar
         } else {
             Self::Other
         }

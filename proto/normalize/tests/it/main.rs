@@ -8,6 +8,7 @@ mod build_formats;
 mod build_tar;
 mod build_zip;
 mod ecosystems;
+mod jars;
 mod levels;
 mod lists;
 mod nested;
