@@ -241,8 +241,13 @@ pub struct RegistryConfig {
     pub deb: DebConfig,
     /// `[registry.conda]`: a mirror of conda-forge, for toolchains. Default: the one in `.condarc`, else the channel itself.
     pub conda: RegistryAddress,
-    /// `[registry.go]`: the proxy for the modules of Go programs. Default: the one that Go uses.
+    /// `[registry.go]`: the proxy of Go modules. Default: the one that Go uses.
+    #[serde(alias = "golang")]
     pub go: RegistryAddress,
+    /// `[registry.maven]`: the repository. Default: the one that Maven uses.
+    pub maven: RegistryAddress,
+    /// `[registry.buildspecs]`: a copy of the folder `content` of Reproducible Central, for hints. Default: none.
+    pub buildspecs: RegistryAddress,
 }
 
 /// A section such as `[registry.pypi]`.
@@ -261,9 +266,14 @@ impl RegistryConfig {
             PackageType::Npm => &self.npm.index_url,
             PackageType::Cargo => &self.cargo.index_url,
             PackageType::Deb => &self.deb.index_url,
+            PackageType::Golang => &self.go.index_url,
+            PackageType::Maven => &self.maven.index_url,
         };
-        let others =
-            [(quorate_engine::toolchain::download::REGISTRY, &self.conda.index_url), (quorate_engine::go::REGISTRY, &self.go.index_url)];
+        let others = [
+            (quorate_engine::toolchain::download::REGISTRY, &self.conda.index_url),
+            (quorate_engine::go::REGISTRY, &self.go.index_url),
+            (quorate_engine::maven::HINTS, &self.buildspecs.index_url),
+        ];
         let all = PackageType::ALL.into_iter().map(|kind| (kind.as_str(), url(kind))).chain(others);
         all.filter_map(|(kind, url)| Some((kind.to_owned(), url.clone()?))).collect()
     }
@@ -389,7 +399,8 @@ impl Config {
         let base = path.parent().unwrap_or(Path::new(""));
         let base = fs::canonicalize(if base.as_os_str().is_empty() { Path::new(".") } else { base });
         let base = base.map_err(|source| ConfigError::Io { path: path.to_owned(), source })?;
-        let config: Self = toml::from_str(&text).map_err(|source| ConfigError::Malformed { path: path.to_owned(), source })?;
+        let config = toml::from_str::<Self>(&text).map_err(|error| quorate_registries::secret::masking(&text, error));
+        let config = config.map_err(|source| ConfigError::Malformed { path: path.to_owned(), source })?;
         config.under(&base).checked()
     }
 
@@ -572,7 +583,7 @@ mod tests {
             ("[commit]\ndeadline_seconds = 0", "commit.deadline_seconds"),
             ("[commit]\ndeadline_seconds = 43201", "commit.deadline_seconds"),
             ("[commit]\noperators = 0", "commit.operators"),
-            ("[watch]\npackages = [\"pkg:golang/x\"]", "watch.packages"),
+            ("[watch]\npackages = [\"pkg:gem/x\"]", "watch.packages"),
             ("[registry]\ncontact = \"two words\"", "registry.contact"),
             ("[watch]\nevery_seconds = 0", "watch.every_seconds"),
             ("[watch.deb]\nsuites = [\"../x\"]", "watch.deb"),

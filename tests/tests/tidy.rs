@@ -44,7 +44,7 @@ const EDGES: &[(&str, &[&str])] = &[
     ("quorate-registries", &["quorate-proto", "quorate-durable", "quorate-lockfile"]),
     ("quorate-projects", &["quorate-lockfile"]),
     ("quorate-traces", &[]),
-    ("quorate-engine", &["quorate-proto", "quorate-lockfile", "quorate-normalize", "quorate-registries"]),
+    ("quorate-engine", &["quorate-proto", "quorate-lockfile", "quorate-normalize", "quorate-registries", "quorate-tlog"]),
     (
         "quorate-node",
         &[
@@ -131,7 +131,7 @@ const ENGINE_LAYERS: &[&[&str]] = &[
     &["account", "changes", "doctor", "environment"],
     &["fetch"],
     &["ecosystem"],
-    &["cargo", "deb", "go", "npm", "pypi"],
+    &["cargo", "deb", "go", "golang", "maven", "npm", "pypi"],
     &["pipeline"],
 ];
 

@@ -3,19 +3,15 @@
 //! Run `cargo bench -p quorate-node --bench account -- LIST.json MIRROR_RULE`, with a list as for `quorate-node rebuild --list`. Each
 //! release is accounted for twice, and the second time is measured, so that downloads do not count. Goal: a median under 2 s.
 
-use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+mod engine;
+
 use std::process::ExitCode;
 use std::time::Instant;
 
 use anyhow::Context as _;
-use quorate_node::archive::address::ArchiveSettings;
-use quorate_node::ecosystem::ToolchainUse;
-use quorate_node::pipeline::{DebianUse, Engine, EngineConfig, Job};
+use quorate_node::pipeline::Job;
 use quorate_node::resolve::GitAccess;
-use quorate_node::sandbox;
 use quorate_proto::{FileName, Purl};
-use quorate_registries::cache::Reuse;
 
 const MEDIAN_SECONDS_MAX: f64 = 2.0;
 
@@ -38,7 +34,7 @@ async fn main() -> anyhow::Result<ExitCode> {
     let mut times = Vec::new();
     for row in serde_json::from_slice::<Vec<Row>>(&std::fs::read(list)?)? {
         let mirror_ends = row.mirror_ends.iter().map(|end| end.parse()).collect::<Result<_, _>>().map_err(anyhow::Error::msg)?;
-        let engine = engine(folder.path(), GitAccess { mirrors: vec![mirror.parse()?], mirror_ends, ..GitAccess::default() })?;
+        let engine = engine::engine(folder.path(), GitAccess { mirrors: vec![mirror.parse()?], mirror_ends, ..GitAccess::default() })?;
         let kind = if row.ecosystem.starts_with("crates") { "cargo" } else { &row.ecosystem };
         let job = Job { file: row.artifact, ..Job::of(Purl::of(kind, &row.name, Some(&row.version))?) };
         if let Err(error) = engine.account(&job).await {
@@ -56,24 +52,4 @@ async fn main() -> anyhow::Result<ExitCode> {
     let median = *times.get(times.len() / 2).context("no release has its repository in the mirror")?;
     println!("{} files: median {median:.2} s, longest {:.2} s; goal: under {MEDIAN_SECONDS_MAX} s", times.len(), times[times.len() - 1]);
     Ok(ExitCode::from(u8::from(median >= MEDIAN_SECONDS_MAX)))
-}
-
-fn engine(folder: &Path, git: GitAccess) -> anyhow::Result<Engine> {
-    Ok(Engine::new(EngineConfig {
-        work_dir: folder.join("work"),
-        cache_dir: std::env::var_os("QUORATE_BENCH_CACHE").map_or_else(|| folder.join("cache"), PathBuf::from),
-        reuse: Reuse::Kept,
-        registries: BTreeMap::new(),
-        deb: ArchiveSettings::default(),
-        toolchains: ToolchainUse::Machine,
-        toolchain_wait: None,
-        git,
-        debian: DebianUse::Off,
-        python: "python3".into(),
-        sandbox: sandbox::Config { init_binary: Some(env!("CARGO_BIN_EXE_quorate-node").into()), ..sandbox::Config::default() },
-        limits: sandbox::Limits::default(),
-        definitions: None,
-        images: Vec::new(),
-        secrets: Vec::new(),
-    })?)
 }

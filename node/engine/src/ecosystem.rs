@@ -9,8 +9,9 @@ use std::future::Future;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use quorate_proto::account::Conclusion;
 use quorate_proto::result::{Assist, NotAttemptedReason, Outcome, Phase, RegistryView, Tool};
-use quorate_proto::{Digest, FileName, Purl};
+use quorate_proto::{Digest, FileName, PackageType, Purl};
 use quorate_registries::address::AddressError;
 use quorate_registries::attestation::Attestation;
 use quorate_registries::cache::{Cache, Currency};
@@ -18,7 +19,7 @@ use quorate_registries::{Download, Http, RegistryError};
 use serde_json::{Map, Value};
 
 use crate::account::history::History;
-use crate::account::inventory::{Field, Packer};
+use crate::account::inventory::{Field, Inventory, Packer};
 use crate::archive::address::ArchiveSettings;
 use crate::archive::debian::Debian;
 use crate::build_dir::{BuildDir, BuildError, Cause, Failure, Tools};
@@ -33,6 +34,9 @@ use crate::resolve::{Candidate, GitAccess, LaidOut, ResolveError, SourceTier};
 use crate::sandbox::{Limits, Sandbox};
 use crate::toolchain::download::{self, DownloadError, Downloads};
 use crate::toolchain::{Kind, Toolchain};
+
+/// The key of Go's module proxy among the configured registries.
+pub(crate) const GO_PROXY: &str = "go";
 
 /// Services and settings for every ecosystem. Cheap to clone.
 #[derive(Clone, Debug)]
@@ -79,12 +83,17 @@ impl Context {
         BuildDir::new(&self.work_dir, Tools { sandbox: self.sandbox.clone(), limits, decoys: self.decoys.clone() })
     }
 
-    /// The source of cargo, Go and Python.
+    /// The configured proxy of Go modules, under either of its names.
+    pub(crate) fn go_proxy(&self) -> Option<&str> {
+        [GO_PROXY, PackageType::Golang.as_str()].into_iter().find_map(|key| self.registries.get(key)).map(String::as_str)
+    }
+
+    /// The source of cargo, Go, Java and Python.
     pub fn downloads(&self) -> Downloads {
         Downloads::new(self.http.clone(), self.cache.clone(), self.registries.get(download::REGISTRY).cloned())
     }
 
-    /// Gets cargo, Go or Python in a version such as `3.12` or `1.23.12`.
+    /// Gets cargo, Go, Java or Python in a version such as `3.12` or `1.23.12`.
     ///
     /// `None` if the channel lacks the version, or the node uses only installed tools. A channel that fails is an error that
     /// says nothing about the release.
@@ -164,6 +173,9 @@ pub enum ListError {
         /// Why the file was not downloaded.
         why: String,
     },
+    /// Go's settings keep the module away from the proxy.
+    #[error("{0} is private by GOPRIVATE or GONOPROXY, so the proxy is not asked: name its own with `?repository_url=`")]
+    Private(String),
     /// No registry address is known.
     #[error("cannot find the registry's address")]
     Address(#[from] AddressError),
@@ -248,6 +260,11 @@ pub trait Ecosystem: Sync {
     /// comparison reports what is wrong with the file.
     fn facts(&self, listed: Listed<Self::Listing>, download: &Download) -> impl Future<Output = Self::Facts> + Send;
 
+    /// Why the node does not rebuild the file, if only the facts show that.
+    fn refusal(&self, _facts: &Self::Facts) -> Option<NotAttemptedReason> {
+        None
+    }
+
     /// The publisher's attestations of the file, if the registry has any.
     fn attestation<'a>(&self, _facts: &'a Self::Facts) -> Option<&'a Attestation> {
         None
@@ -317,6 +334,11 @@ pub trait Accounted: Ecosystem<Listing: Clone> {
     /// The fields that installers take from the registry's entry, and that the file's own manifest lacks.
     fn only_indexed(_facts: &Self::Facts) -> &[Field] {
         &[]
+    }
+
+    /// The conclusion about a file that differs from its rebuild only as other versions of the build tools would make it.
+    fn of_other_tools(_published: &Inventory, _rebuilt: &Inventory, _assists: &[Assist]) -> Option<Conclusion> {
+        None
     }
 
     /// Describes a release to the search in repositories.

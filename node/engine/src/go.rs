@@ -15,4 +15,4 @@ mod toolchain;
 pub use rebuild::{Compiled, Program, Request, compile};
 
 /// The key of the module proxy among the configured registries.
-pub const REGISTRY: &str = "go";
+pub const REGISTRY: &str = crate::ecosystem::GO_PROXY;

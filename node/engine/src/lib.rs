@@ -3,7 +3,7 @@
 //! In scope: registries, sources, the [`sandbox`], builds and their comparison with the published file.
 //! Out of scope: signing keys, signed feeds, peers and queues.
 //!
-//! Each ecosystem has one module: [`cargo`], [`deb`], [`npm`], [`pypi`]. It implements the trait in [`ecosystem`] with the
+//! Each ecosystem has one module: [`cargo`], [`deb`], [`golang`], [`maven`], [`npm`], [`pypi`]. It implements the trait in [`ecosystem`] with the
 //! shared stages: `registry` → [`release`] → [`resolve`] → [`account`] → [`fetch`] → [`rebuild`] → [`mod@compare`].
 //! [`pipeline`] runs the stages in this order, and alone knows every ecosystem. No stage calls an earlier one.
 //! [`go`] compiles the Go programs that packages of npm and PyPI contain.
@@ -25,7 +25,9 @@ pub mod environment;
 pub mod fetch;
 pub mod finding;
 pub mod go;
+pub mod golang;
 pub mod intermediates;
+pub mod maven;
 pub mod npm;
 pub mod pipeline;
 pub mod proxy;

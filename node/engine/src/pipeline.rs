@@ -15,6 +15,7 @@ mod judge;
 mod large_files;
 mod lineage;
 mod locate;
+mod module;
 mod ordered;
 mod programs;
 mod record;
@@ -45,6 +46,8 @@ use crate::definition::{DefinitionError, Definitions, Field, Settings};
 use crate::ecosystem::{Context, Ecosystem, ListError, Listed, ToolchainUse};
 use crate::environment::{EnvironmentError, Host, ImageRule};
 use crate::finding::Finding;
+use crate::golang::Modules;
+use crate::maven::Maven;
 use crate::npm::Npm;
 use crate::pypi::Pypi;
 use crate::release::{ARTIFACT_BYTES_MAX, Release};
@@ -266,8 +269,8 @@ impl RebuildError {
 
 /// The supported package URL types.
 pub const KINDS: &[&str] = &{
-    let [pypi, npm, cargo, deb] = PackageType::ALL;
-    [cargo.as_str(), deb.as_str(), npm.as_str(), pypi.as_str()]
+    let [pypi, npm, cargo, deb, golang, maven] = PackageType::ALL;
+    [cargo.as_str(), deb.as_str(), golang.as_str(), maven.as_str(), npm.as_str(), pypi.as_str()]
 };
 
 /// Rebuilds artifacts.
@@ -279,6 +282,8 @@ pub struct Engine {
     npm: Npm,
     pypi: Pypi,
     cargo: Crates,
+    golang: Modules,
+    maven: Maven,
 }
 
 /// The outcome of asking the registry about an artifact.
@@ -337,6 +342,8 @@ impl Engine {
             npm: Npm::new(context.clone()),
             pypi: Pypi::new(context.clone()),
             cargo: Crates::new(context.clone()),
+            golang: Modules::new(context.clone()),
+            maven: Maven::new(context.clone()),
             context,
         })
     }
@@ -372,6 +379,8 @@ impl Engine {
             match job.package.kind() {
                 Some(PackageType::Cargo) => Box::pin(self.rebuild_as(&self.cargo, job, refusal, progress)).await,
                 Some(PackageType::Deb) => Box::pin(self.rebuild_as(&self.deb, job, refusal, progress)).await,
+                Some(PackageType::Golang) => Box::pin(self.rebuild_as(&self.golang, job, refusal, progress)).await,
+                Some(PackageType::Maven) => Box::pin(self.rebuild_as(&self.maven, job, refusal, progress)).await,
                 Some(PackageType::Npm) => Box::pin(self.rebuild_as(&self.npm, job, refusal, progress)).await,
                 Some(PackageType::Pypi) => Box::pin(self.rebuild_as(&self.pypi, job, refusal, progress)).await,
                 None => Err(RebuildError::Ecosystem(Box::new(job.package.clone()))),
@@ -387,8 +396,10 @@ impl Engine {
         let failed = |source| RebuildError::List { package: Box::new(package.clone()), source };
         let files = match package.kind().filter(|_| !pinned.is_empty()) {
             Some(PackageType::Pypi) => self.pypi.pinned(package, pinned).await.map_err(failed)?,
-            // Their releases have one file for this machine.
-            Some(PackageType::Npm | PackageType::Cargo | PackageType::Deb) | None => return Ok(vec![job(None)]),
+            // Their releases have one usual file for this machine.
+            Some(PackageType::Npm | PackageType::Cargo | PackageType::Deb | PackageType::Golang | PackageType::Maven) | None => {
+                return Ok(vec![job(None)]);
+            }
         };
         Ok(files.into_iter().map(|file| job(Some(file))).collect())
     }
@@ -399,6 +410,8 @@ impl Engine {
         match job.package.kind() {
             Some(PackageType::Cargo) => Box::pin(self.infer_as(&self.cargo, job)).await,
             Some(PackageType::Deb) => Box::pin(self.infer_as(&self.deb, job)).await,
+            Some(PackageType::Golang) => Box::pin(self.infer_as(&self.golang, job)).await,
+            Some(PackageType::Maven) => Box::pin(self.infer_as(&self.maven, job)).await,
             Some(PackageType::Npm) => Box::pin(self.infer_as(&self.npm, job)).await,
             Some(PackageType::Pypi) => Box::pin(self.infer_as(&self.pypi, job)).await,
             None => Err(RebuildError::Ecosystem(Box::new(job.package.clone()))),
@@ -475,6 +488,7 @@ impl Engine {
             way: job.way.clone(),
             facts: ecosystem.facts(listed, &download).await,
         };
+        let refusal = refusal.or(ecosystem.refusal(&release.facts));
         Ok(Found::Release(Box::new(release), refusal))
     }
 

@@ -54,6 +54,8 @@ pub enum Kind {
     Go,
     /// The Python interpreter, with its libraries. Run it only where it cannot write to its folder, or with `-B`.
     Python,
+    /// A Java development kit.
+    Java,
 }
 
 /// A toolchain in the cache.
@@ -132,10 +134,11 @@ impl Kind {
             Self::Yarn => "yarn",
             Self::Go => "go",
             Self::Python => "python",
+            Self::Java => "java",
         }
     }
 
-    const ALL: [Self; 7] = [Self::Cargo, Self::Node, Self::Npm, Self::Pnpm, Self::Yarn, Self::Go, Self::Python];
+    const ALL: [Self; 8] = [Self::Cargo, Self::Node, Self::Npm, Self::Pnpm, Self::Yarn, Self::Go, Self::Python, Self::Java];
 }
 
 impl std::fmt::Display for Kind {
@@ -157,7 +160,7 @@ impl std::str::FromStr for Kind {
 }
 
 impl Toolchain {
-    /// The path of a downloaded cargo, Go or Python. A sandbox must show [`Toolchain::folder`] to run it.
+    /// The path of a downloaded cargo, Go, Java or Python. A sandbox must show [`Toolchain::folder`] to run it.
     pub fn program(&self) -> PathBuf {
         self.folder.join("bin").join(self.kind.name())
     }

@@ -11,6 +11,7 @@ use crate::manifest::{comparable, mentions, required};
 use crate::names::{Family, Kind, is_no_project, kind};
 use crate::{File, Origin, open_regular};
 
+const POM: &str = "a pom.xml cannot be read: audit the output of `mvn dependency:list` in its place, and pass --exclude";
 const FOREIGN: &str = "files of this format cannot be read: audit a bill of materials in its place, and pass --exclude";
 const NO_LOCK: &str = "it has dependencies that no lock file pins: make or update one, or pass --exclude";
 
@@ -86,7 +87,7 @@ fn sorted_out(paths: &BTreeSet<PathBuf>) -> Vec<File> {
     }
     let origin = |path| match kind(path) {
         Some(Kind::Manifest(family)) => (!locks.cover(family, path)).then_some(Origin::Unreadable(NO_LOCK)),
-        Some(Kind::Foreign) => Some(Origin::Unreadable(FOREIGN)),
+        Some(Kind::Foreign) => Some(Origin::Unreadable(if path.ends_with("pom.xml") { POM } else { FOREIGN })),
         // pip-compile has pinned it.
         Some(Kind::Lock(_)) if path.extension().is_some_and(|it| it == "in") && paths.contains(&path.with_extension("txt")) => None,
         Some(Kind::Lock(_)) if locks.include(path) => None,

@@ -1,17 +1,89 @@
-//! Finds Go's module proxy on this machine: the first address in `go env GOPROXY`, which reads Go's variables and files.
+//! Go's settings on this machine, from its variables and files: the module proxy, the checksum database, and the private modules.
 
 use url::Url;
 
 use crate::address::{AddressError, parse};
-use crate::answer;
 use crate::former::behind_gate;
+use crate::{answer, home, text_of};
+
+/// Which modules may be asked for where.
+#[derive(Clone, Debug, Default)]
+pub struct Settings {
+    /// `GOSUMDB`: a name, perhaps with a key and an address, or `off`. Empty if the machine does not say.
+    pub database: String,
+    private: String,
+    no_proxy: String,
+    no_database: String,
+}
+
+impl Settings {
+    /// Asks Go, or else reads what it would read.
+    pub async fn of_this_machine() -> Self {
+        let [database, private, no_proxy, no_database] = variables(["GOSUMDB", "GOPRIVATE", "GONOPROXY", "GONOSUMDB"]).await;
+        let or_private = |own: String| if own.is_empty() { private.clone() } else { own };
+        Self { database, no_proxy: or_private(no_proxy), no_database: or_private(no_database), private }
+    }
+
+    /// Whether the name of a module must not be published.
+    pub fn is_private(&self, module: &str) -> bool {
+        [&self.private, &self.no_proxy, &self.no_database].into_iter().any(|patterns| is_among(patterns, module))
+    }
+
+    /// Whether the proxy may be asked for a module.
+    pub fn uses_proxy(&self, module: &str) -> bool {
+        !is_among(&self.no_proxy, module)
+    }
+
+    /// Whether the checksum database may be asked for a module.
+    pub fn uses_database(&self, module: &str) -> bool {
+        self.database != "off" && !is_among(&self.no_database, module)
+    }
+}
+
+/// Whether one of these patterns matches the first parts of a module's path.
+fn is_among(patterns: &str, module: &str) -> bool {
+    patterns.split(',').map(|pattern| pattern.trim().trim_end_matches('/')).filter(|pattern| !pattern.is_empty()).any(|pattern| {
+        let mut parts = module.split('/');
+        pattern.split('/').all(|own| parts.next().is_some_and(|part| glob::Pattern::new(own).is_ok_and(|own| own.matches(part))))
+    })
+}
+
+async fn variables<const N: usize>(names: [&str; N]) -> [String; N] {
+    let asked = answer("go", &[&["env"], &names[..]].concat()).await;
+    if let Some(values) = asked.and_then(|text| text.lines().map(str::to_owned).collect::<Vec<_>>().try_into().ok()) {
+        return values;
+    }
+    let file = home().map(|home| text_of(home.join(".config/go/env"))).unwrap_or_default();
+    names.map(|name| std::env::var(name).ok().or_else(|| assigned(&file, name).map(str::to_owned)).unwrap_or_default())
+}
+
+/// The value of a variable in a file such as `go.env`.
+pub fn assigned<'t>(file: &'t str, name: &str) -> Option<&'t str> {
+    file.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix('='))
+}
+
+/// Writes `B` as `!b`, as module paths and versions are written in addresses.
+pub fn escaped(text: &str) -> String {
+    text.chars().flat_map(|c| c.is_ascii_uppercase().then_some('!').into_iter().chain([c.to_ascii_lowercase()])).collect()
+}
+
+/// Reads `!b` as `B`.
+pub fn unescaped(text: &str) -> String {
+    let mut is_capital = false;
+    let letter = |c: char| {
+        let capital = std::mem::replace(&mut is_capital, c == '!');
+        (c != '!').then(|| if capital { c.to_ascii_uppercase() } else { c })
+    };
+    text.chars().filter_map(letter).collect()
+}
 
 /// The proxy of all modules.
 pub async fn default_proxy(configured: Option<&str>) -> Result<Url, AddressError> {
     if let Some(text) = configured {
         return parse(text, "the configuration");
     }
-    match answer("go", &["env", "GOPROXY"]).await.as_deref().and_then(first) {
+    let [list] = variables(["GOPROXY"]).await;
+    match first(&list) {
         Some(text) => behind_gate(parse(text, "Go's configuration")?, "go"),
         None => Err(AddressError::Unknown { client: "go env GOPROXY".to_owned() }),
     }
@@ -25,6 +97,19 @@ fn first(list: &str) -> Option<&str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn capitals_are_escaped_in_addresses() {
+        assert_eq!(escaped("forge.example/BurntSushi/toml"), "forge.example/!burnt!sushi/toml");
+        assert_eq!(unescaped("forge.example/!burnt!sushi/toml"), "forge.example/BurntSushi/toml");
+    }
+
+    #[test]
+    fn a_pattern_matches_whole_parts_from_the_start() {
+        let is_private = |module| is_among("*.corp.example, forge.example/team/,", module);
+        assert!(["git.corp.example/a/b", "forge.example/team", "forge.example/team/a"].into_iter().all(is_private));
+        assert!(!["corp.example/a", "forge.example/teams/a", "forge.example", "a.example/x.corp.example"].into_iter().any(is_private));
+    }
 
     #[test]
     fn the_first_address_is_the_proxy() {

@@ -39,7 +39,7 @@ pub(crate) struct EngineArgs {
     /// Registry for a package type, such as `npm=http://127.0.0.1:4873/`
     ///
     /// Default: the registry that the machine's own package client uses. `conda` names a mirror of conda-forge, from which
-    /// cargo, Go and Python are downloaded. `go` names the proxy for the modules of Go programs.
+    /// cargo, Go, Java and Python are downloaded. `go` is another name for `golang`. `buildspecs` names a copy of Reproducible Central.
     #[arg(long, value_name = "TYPE=URL", value_parser = typed)]
     registry: Vec<(String, String)>,
     /// Folder with reviewed definitions, one YAML file each
@@ -129,7 +129,8 @@ fn url(text: &str) -> Result<Url, AddressError> {
 }
 
 fn typed(text: &str) -> Result<(String, String), String> {
-    let kinds = [KINDS, &[quorate_engine::toolchain::download::REGISTRY, quorate_engine::go::REGISTRY]].concat();
+    let kinds =
+        [KINDS, &[quorate_engine::toolchain::download::REGISTRY, quorate_engine::go::REGISTRY, quorate_engine::maven::HINTS]].concat();
     let pair = text.split_once('=').filter(|(kind, _)| kinds.contains(kind));
     let (kind, url) = pair.ok_or_else(|| format!("expected TYPE=URL, where TYPE is one of {}", kinds.join(", ")))?;
     Ok((kind.to_owned(), url.to_owned()))

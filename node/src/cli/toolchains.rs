@@ -128,8 +128,8 @@ async fn list(args: &List) -> anyhow::Result<ExitCode> {
 
 async fn fetch(args: &Fetch) -> anyhow::Result<ExitCode> {
     let Fetch { kind, version, .. } = args;
-    let is_downloaded = matches!(kind, Kind::Cargo | Kind::Go | Kind::Python);
-    anyhow::ensure!(is_downloaded, "this command cannot fetch {kind}: only `cargo`, `go` and `python` are supported");
+    let is_downloaded = matches!(kind, Kind::Cargo | Kind::Go | Kind::Java | Kind::Python);
+    anyhow::ensure!(is_downloaded, "this command cannot fetch {kind}: only `cargo`, `go`, `java` and `python` are supported");
     let scratch = tempfile::Builder::new().prefix("quorate-toolchain-").tempdir().context("making a scratch folder")?;
     let engine = Engine::new(args.engine.config(scratch.path()))?;
     let failed = || format!("cannot get {kind} {version}");

@@ -124,6 +124,9 @@ impl WatchConfig {
         if self.packages.len() > PACKAGES_MAX {
             return Err(("watch.packages", format!("{} packages: the limit is {PACKAGES_MAX}", self.packages.len())));
         }
+        if let Some(kind) = self.feeds.iter().find(|kind| matches!(kind, Kind::Golang | Kind::Maven)) {
+            return Err(("watch.feeds", format!("{} has no feed: list its packages in `watch.packages`", kind.as_str())));
+        }
         let is_lost = |package: &&Purl| package.version().is_none() && Kind::of(package).is_none();
         if let Some(package) = self.packages.iter().find(is_lost) {
             return Err(("watch.packages", format!("releases of {package} cannot be listed: add a version")));

@@ -11,12 +11,14 @@ use quorate_engine::changes::listing::{Listing, Page, Position};
 use quorate_engine::changes::problem::Problem;
 use quorate_engine::changes::wire::Wire;
 use quorate_engine::deb::watch::{Debian, Extent};
+use quorate_engine::golang::watch::Proxy;
+use quorate_engine::maven::watch::Repository;
 use quorate_engine::npm::watch::{Npm, Times};
 use quorate_engine::pypi::watch::Pypi;
 use quorate_proto::Purl;
 use quorate_registries::address::{self, AddressError, with_slash, without_secret};
 use quorate_registries::secret::Hidden;
-use quorate_registries::{cargo, npm, pypi};
+use quorate_registries::{cargo, go, maven, npm, pypi};
 use url::Url;
 
 use super::machine::{Detail, Feed, Settings, Wanted};
@@ -69,6 +71,10 @@ pub enum Source {
     Cargo(Cargo),
     /// A suite of a Debian archive.
     Debian(Debian),
+    /// A proxy of Go modules.
+    Golang(Proxy),
+    /// A Maven repository.
+    Maven(Repository),
 }
 
 /// Reasons why a registry cannot be watched.
@@ -151,6 +157,11 @@ impl Plan {
                 let index = with_slash(cargo::default_index(configured).await?);
                 vec![Source::Cargo(Cargo { index, updates: given(&places.watch.cargo.updates_url)?, repository })]
             }
+            Kind::Golang => {
+                let base = with_slash(go::default_proxy(configured).await?);
+                vec![Source::Golang(Proxy { base, repository, settings: go::Settings::of_this_machine().await })]
+            }
+            Kind::Maven => vec![Source::Maven(Repository { base: with_slash(maven::default_repository(configured).await?), repository })],
             Kind::Deb => self.suites(configured, places)?,
         })
     }
@@ -192,7 +203,7 @@ impl Plan {
         let feed = match (self.kind, self.follow) {
             (Kind::Deb, Follow::Feed) => Feed::WholeIndex,
             (Kind::Deb, Follow::List) => Feed::IndexOfList,
-            (_, Follow::List) => Feed::None,
+            (Kind::Golang | Kind::Maven, _) | (_, Follow::List) => Feed::None,
             (Kind::Cargo, Follow::Feed) => Feed::Window,
             (Kind::Pypi | Kind::Npm, Follow::Feed) => Feed::Serial,
         };
@@ -209,6 +220,8 @@ impl Source {
             Self::Npm(npm) => has_password(&npm.registry),
             Self::Cargo(cargo) => has_password(&cargo.index),
             Self::Debian(debian) => has_password(&debian.archive),
+            Self::Golang(proxy) => has_password(&proxy.base),
+            Self::Maven(repository) => has_password(&repository.base),
         }
     }
 
@@ -219,6 +232,8 @@ impl Source {
             Self::Npm(npm) => (Kind::Npm, &npm.registry, None),
             Self::Cargo(cargo) => (Kind::Cargo, &cargo.index, None),
             Self::Debian(debian) => (Kind::Deb, &debian.archive, Some(debian.suite.clone())),
+            Self::Golang(proxy) => (Kind::Golang, &proxy.base, None),
+            Self::Maven(repository) => (Kind::Maven, &repository.base, None),
         };
         Watched { kind: kind.as_str().to_owned(), address: address.to_string(), suite }
     }
@@ -230,6 +245,7 @@ impl Source {
             Self::Npm(npm) => npm.poll(wire, since).await,
             Self::Cargo(cargo) => cargo.poll(wire, since).await,
             Self::Debian(debian) => debian.poll(wire, since).await,
+            Self::Golang(_) | Self::Maven(_) => Err(Problem::malformed("this registry has no feed")),
         }
     }
 
@@ -248,6 +264,8 @@ impl Source {
             Self::Pypi(pypi) => pypi.look(wire, package, validator).await,
             Self::Npm(npm) => npm.look(wire, package, validator, times).await,
             Self::Cargo(cargo) => cargo.look(wire, package, validator).await,
+            Self::Golang(proxy) => proxy.look(wire, package, validator).await,
+            Self::Maven(repository) => repository.look(wire, package, validator).await,
             Self::Debian(_) => Err(Problem::malformed("a Debian archive has no pages for single packages")),
         }
     }
@@ -280,7 +298,7 @@ mod tests {
             "pkg:pypi/click@8.1.8",
             "pkg:pypi/Click@8.1.08",
             "pkg:pypi/a?repository_url=http://registry.example/s",
-            "pkg:golang/x@1",
+            "pkg:gem/x@1",
         ];
         let watch =
             WatchConfig { packages: packages.map(|text| text.parse().unwrap()).to_vec(), feeds: vec![Kind::Npm], ..WatchConfig::default() };

@@ -25,6 +25,16 @@ pub trait Packer: Sync {
         true
     }
 
+    /// The path in the source of a file that is no archive. Such a file is its own only member.
+    fn single(&self, _file: &str) -> Option<&'static str> {
+        None
+    }
+
+    /// Whether any build may make a member at this path, so that only a rebuild can judge it.
+    fn may_make(&self, _path: &str) -> bool {
+        false
+    }
+
     /// The role of the member at `path`, below the top folder.
     fn role(&self, path: &str, member: &ArchiveMember) -> Role;
 
@@ -118,7 +128,8 @@ impl Inventory {
     pub fn of(bytes: &[u8], file: &str, version: &str, packer: &dyn Packer) -> Self {
         let mut read = quorate_normalize::members(bytes, file, &Limits::default(), HELD_BYTES_MAX).unwrap_or_default();
         if !read.is_complete {
-            read.all.push(ArchiveMember { name: file.to_owned(), digest: Digest::of(bytes), executable: Executable::Code, content: None });
+            let (name, content) = packer.single(file).map_or((file, None), |path| (path, Some(bytes.into())));
+            read.all.push(ArchiveMember { name: name.to_owned(), digest: Digest::of(bytes), executable: Executable::Code, content });
         }
         let has_top_folder = packer.has_top_folder(file);
         let member = |packed: ArchiveMember| {

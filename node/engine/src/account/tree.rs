@@ -10,7 +10,7 @@ use crate::source::git::{Entry, EntryKind, GitError, Repository};
 /// Largest source file that is read, in bytes.
 const TEXT_BYTES_MAX: u64 = 4 << 20;
 /// Folders that packers remove from the start of a path.
-const LAYOUTS: [&str; 4] = ["", "src/", "lib/", "python/"];
+const LAYOUTS: [&str; 5] = ["", "src/", "lib/", "python/", "src/main/java/"];
 /// Tools that compile sources which have no telling extension.
 const COMPILERS: [&str; 4] = ["mypyc", "cython", "nuitka", "cffi"];
 const IGNORE_FILE: &str = ".gitignore";

@@ -14,7 +14,7 @@ use quorate_proto::Digest;
 use quorate_registries::Http;
 use quorate_registries::address::{AddressError, below, parse, with_slash};
 use quorate_registries::cache::Currency;
-use quorate_registries::go::default_proxy;
+use quorate_registries::go::{assigned, default_proxy, unescaped};
 use url::Url;
 
 use crate::ecosystem::Context;
@@ -36,10 +36,10 @@ struct Modules {
 
 /// The configured proxy, else that of this machine's Go, else the default of the Go in `root`.
 pub(super) async fn upstream(context: &Context, root: &Path) -> Result<Url, AddressError> {
-    let found = default_proxy(context.registries.get(super::REGISTRY).map(String::as_str)).await;
+    let found = default_proxy(context.go_proxy()).await;
     let Err(error @ AddressError::Unknown { .. }) = found else { return found.map(with_slash) };
     let defaults = std::fs::read_to_string(root.join("go.env")).unwrap_or_default();
-    let list = std::env::var("GOPROXY").ok().or_else(|| defaults.lines().find_map(|line| line.strip_prefix("GOPROXY=")).map(str::to_owned));
+    let list = std::env::var("GOPROXY").ok().or_else(|| assigned(&defaults, "GOPROXY").map(str::to_owned));
     parse(list.ok_or(error)?.split([',', '|']).next().unwrap_or_default(), "Go's configuration").map(with_slash)
 }
 
@@ -60,11 +60,10 @@ impl Modules {
         let (Some(url), Ok(name)) = (below(upstream, &path), path.replace("/@v/", "@").replace('/', "_").parse()) else { return Ok(None) };
         let _permit = self.recorder.ask(module).await?;
         let bytes = self.http.bytes(&url, "*/*", KEPT, self.recorder.bytes_left().min(MODULE_BYTES_MAX)).await?.bytes;
-        // A proxy spells `A` as `!a`.
-        let project = module.replace("%21", "").replace('!', "");
+        let [project, version] = [module, version].map(|text| unescaped(&text.replace("%21", "!")));
         let uri = format!("pkg:golang/{project}@{version}");
         // Go reads the manifests of many versions that it does not use.
-        let version = if ending == "zip" { version.to_owned() } else { String::new() };
+        let version = if ending == "zip" { version } else { String::new() };
         let fetched = FetchedFile { name, project, version, uri, url, digest: Digest::of(&bytes), size_bytes: bytes.len() as u64 };
         self.recorder.hand_out(&path, fetched)?;
         Ok(Some(bytes))

@@ -71,13 +71,12 @@ impl<E: Accounted> Judged for E {
         let mut survey = Box::pin(engine.survey(target.ecosystem, target.release, LookBack::IfUnexplained)).await?;
         let mut ledger = survey.with_evidence(None, Ledger::of);
         record.lap("account");
-        let accusation = survey.standing.before_build(&ledger);
-        let mut decided = None;
+        let (accusation, mut decided, mut control) = (survey.standing.before_build(&ledger), None, None);
         let mut finding = match accusation {
-            Some(Conclusion::UnexplainedCode) => {
-                record.unbuilt(target.release, Outcome::SourceUnavailable { summary: ONLY_INDEXED.to_owned() })
+            Some(accusation) => {
+                let summary = if accusation == Conclusion::UnexplainedCode { ONLY_INDEXED.to_owned() } else { lack(&survey) };
+                record.unbuilt(target.release, Outcome::SourceUnavailable { summary })
             }
-            Some(_) => record.unbuilt(target.release, Outcome::SourceUnavailable { summary: lack(&survey) }),
             None => match Box::pin(engine.with_programs(target, (&survey, &ledger), &mut decided, record)).await? {
                 Some(finding) => finding,
                 None => Box::pin(engine.build(target, &survey, &ledger, record)).await?,
@@ -97,11 +96,13 @@ impl<E: Accounted> Judged for E {
             ledger = survey.with_evidence(rebuilt.as_ref(), Ledger::of);
         }
         let mut conclusion = accusation.unwrap_or_else(|| survey.standing.after_build(&ledger, &finding.outcome, kind));
-        let mut control = None;
         if let Some(decided) = decided {
             (conclusion, control) = decided.apply(&mut ledger, &survey.published);
         } else if let Some(rebuilt) = &rebuilt {
-            if survey.standing.must_weigh(conclusion) {
+            let is_open = conclusion == Conclusion::NoObjection && !ledger.has_new_code();
+            if let Some(of_tools) = E::of_other_tools(&survey.published, rebuilt, &finding.assists).filter(|_| is_open) {
+                conclusion = of_tools;
+            } else if survey.standing.must_weigh(conclusion) {
                 let differing = Differing { survey: &survey, finding: &finding, rebuilt, ledger: &ledger };
                 let weights;
                 (weights, control) = Box::pin(engine.weigh(target, differing)).await?;

@@ -287,8 +287,7 @@ impl<'a, E: Accounted> Lineage<'a, E> {
 
 /// Another release of the same package in the same registry.
 pub(super) fn release_of(own: &Purl, version: &str) -> Option<Purl> {
-    let name = [own.namespace().as_str(), own.name()].join("/");
-    let package = Purl::of(own.package_type(), name.trim_start_matches('/'), Some(version)).ok()?;
+    let package = Purl::of(own.package_type(), &own.path(), Some(version)).ok()?;
     Some(own.qualifier("repository_url").into_iter().fold(package, Purl::in_repository))
 }
 

@@ -29,6 +29,7 @@ mod history;
 mod inspect;
 mod lacks;
 mod listing;
+mod revisions;
 mod submodules;
 mod target;
 mod upstream;
@@ -37,7 +38,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use quorate_proto::Timestamp;
-use quorate_proto::result::{FoundBy, SOURCE_EVIDENCE_CHARS_MAX, SignedObject, Source, SourceKind, is_commit};
+use quorate_proto::result::{FoundBy, SOURCE_EVIDENCE_CHARS_MAX, Source, SourceKind, is_commit};
 
 use super::{Candidate, Material, ResolveError};
 use crate::definition::{Field, Settings};
@@ -52,6 +53,7 @@ pub use miss::{Miss, Misses};
 pub use order::{PublishedMember, blob_id};
 pub use package::{ManifestRule, Named};
 use quorate_registries::cache::{Cache, Reuse};
+pub use revisions::Revisions;
 pub use signature::SourceKeys;
 pub use submodules::Submodule;
 use target::Target;
@@ -407,12 +409,7 @@ impl Search<'_> {
         let (repository, commit) = (self.target.repository(), &found.inspection.commit);
         self.target.blobs.complete(&commit.id).await?;
         let tag_object = found.tag.as_ref().filter(|tag| tag.object != commit.id).map(|tag| tag.object.as_str());
-        let mut signature = None;
-        for (id, object) in [(tag_object, SignedObject::Tag), (Some(commit.id.as_str()), SignedObject::Commit)] {
-            if let (None, Some(id)) = (&signature, id) {
-                signature = signature::of(repository, id, object, keys).await?;
-            }
-        }
+        let signature = signature::of(repository, tag_object, &commit.id, keys).await?;
         let directory = found.inspection.package.as_ref().map(|package| package.directory.clone()).ok();
         let source = Source {
             kind: SourceKind::Git,

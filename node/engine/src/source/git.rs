@@ -84,6 +84,15 @@ impl Repository {
     ///
     /// Fails if the files have more than `bytes_left` bytes. Returns how many of these are then left.
     pub async fn export(&self, commit: &str, into: &Path, bytes_left: u64) -> Result<u64, GitError> {
+        self.export_with(&[], commit, into, bytes_left).await
+    }
+
+    /// The same with the line endings of git on Windows.
+    pub async fn export_with_crlf(&self, commit: &str, into: &Path, bytes_left: u64) -> Result<u64, GitError> {
+        self.export_with(&["-c", "core.autocrlf=true", "-c", "core.eol=crlf"], commit, into, bytes_left).await
+    }
+
+    async fn export_with(&self, settings: &[&str], commit: &str, into: &Path, bytes_left: u64) -> Result<u64, GitError> {
         let listing = self.git(&["ls-tree", "-r", "-l", "-z", "--full-tree", "--end-of-options", commit]).await?;
         let bytes_left = bytes_left.checked_sub(fits::listing(&listing)?).ok_or_else(fits::too_many_bytes)?;
         let scratch = tempfile::tempdir().map_err(|source| GitError::Run { command: "read-tree".to_owned(), source })?;
@@ -96,7 +105,7 @@ impl Repository {
             Call::new(&args).within(&self.git_dir).envs(&envs).input(missing.as_bytes()).text().await?;
         }
         let checkout = ["--work-tree".as_ref(), into.as_os_str(), OsStr::new("checkout-index"), "--all".as_ref(), "--quiet".as_ref()];
-        Call::new(&checkout).within(&self.git_dir).envs(&envs).text().await?;
+        Call::new(&[&words(settings)[..], &checkout].concat()).within(&self.git_dir).envs(&envs).text().await?;
         tree::reset_modes(into).map_err(|source| GitError::Run { command: "checkout-index".to_owned(), source })?;
         Ok(bytes_left)
     }

@@ -32,13 +32,14 @@ const OTHER_BUILDS: [&str; 3] = ["pypy", "graalpy", "debug"];
 pub(super) enum Product {
     Cargo,
     Go,
+    Java,
     Python,
 }
 
 impl Product {
     /// `None` for tools that come from npm's registry. conda-forge's node compresses with another zlib.
     pub(super) fn of(kind: Kind) -> Option<Self> {
-        [(Kind::Cargo, Self::Cargo), (Kind::Go, Self::Go), (Kind::Python, Self::Python)]
+        [(Kind::Cargo, Self::Cargo), (Kind::Go, Self::Go), (Kind::Java, Self::Java), (Kind::Python, Self::Python)]
             .into_iter()
             .find_map(|(own, product)| (own == kind).then_some(product))
     }
@@ -48,6 +49,7 @@ impl Product {
         match self {
             Self::Cargo => "rust",
             Self::Go => "go",
+            Self::Java => "openjdk",
             Self::Python => "python",
         }
     }
@@ -65,6 +67,9 @@ impl Product {
             Self::Go => {
                 let is_test = path.iter().any(|part| part == "testdata") || path.to_string_lossy().ends_with("_test.go");
                 is_below(&["bin", "go"]) && !is_below(&["go/api", "go/doc", "go/test"]) && !is_test
+            }
+            Self::Java => {
+                !path.starts_with("info") && !path.ends_with("src.zip") && !path.iter().any(|part| part == "man" || part == "demo")
             }
             Self::Python => is_below(&["bin", "include", "lib", "ssl"]) && path.extension().is_none_or(|ending| ending != "a"),
         }
@@ -87,7 +92,7 @@ impl Product {
         package.name == self.package() && !is_free_threaded && !OTHER_BUILDS.iter().any(|word| package.build.contains(word))
     }
 
-    /// cargo and Go need only the system's own libraries.
+    /// cargo, Go and Java need only the system's own libraries.
     fn requirements(self, package: &Package) -> impl Iterator<Item = &str> {
         let is_needed = |name: &str| !name.starts_with('_') && !name.starts_with("ld_impl") && !LEFT_OUT.contains(&name);
         package.depends.iter().map(String::as_str).filter(move |text| self == Self::Python && is_needed(name_of(text)))

@@ -1,4 +1,4 @@
-//! Downloads cargo, Go and Python from conda-forge. Every package must have the SHA-256 that the channel's list states.
+//! Downloads cargo, Go, Java and Python from conda-forge. Every package must have the SHA-256 that the channel's list states.
 //!
 //! Only the unpacked files stay in the cache, and an excerpt of the list for each toolchain.
 
@@ -65,7 +65,7 @@ impl Downloads {
         Self { http, cache, mirror }
     }
 
-    /// Gets cargo, Go or Python in a version such as `3.12.4`. For `3.12` any cached patch release will do, else the newest.
+    /// Gets cargo, Go, Java or Python in a version such as `3.12.4`. For `3.12` any cached patch release will do, else the newest.
     ///
     /// A download goes on when the caller stops waiting, so that the next caller finds the toolchain.
     pub async fn get(&self, kind: Kind, version: &str) -> Result<Toolchain, DownloadError> {

@@ -152,6 +152,10 @@ impl Task {
     /// One job for each installed file without a lasting result.
     async fn jobs(&self, engine: &Engine) -> anyhow::Result<Vec<Job>> {
         let (Audit { results, memo, .. }, usual) = (&*self.audit, Job::of(self.package.clone()));
+        let named: BTreeSet<_> = self.entries.iter().flat_map(Entry::maven_files).collect();
+        if !named.is_empty() {
+            return named.iter().map(|name| Ok(Job { file: Some(name.parse()?), ..usual.clone() })).collect();
+        }
         if self.package.kind() != Some(quorate_proto::PackageType::Pypi) || self.package.qualifier("file_name").is_some() {
             return Ok(vec![usual]);
         }

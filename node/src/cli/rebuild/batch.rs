@@ -259,10 +259,12 @@ mod tests {
             (entry("crates.io", "itoa", "1.0.15", "itoa-1.0.15.crate"), "pkg:cargo/itoa@1.0.15"),
             (entry("npm", "@scope/a", "1.0.0", "a-1.0.0.tgz"), "pkg:npm/%40scope/a@1.0.0"),
             (entry("debian", "a", "1+deb12u1", "a_1_all.deb"), "pkg:deb/debian/a@1%2Bdeb12u1"),
+            (entry("go", "forge.example/A", "v1.0.0", "v1.0.0.zip"), "pkg:golang/forge.example/A@v1.0.0"),
+            (entry("maven", "org.a:b", "1", "b-1.jar"), "pkg:maven/org.a/b@1"),
         ] {
             assert_eq!(entry.job().unwrap().package, purl.parse().unwrap());
         }
-        assert!(entry("maven", "a", "1", "a.jar").job().is_err());
+        assert!(entry("gem", "a", "1", "a.gem").job().is_err());
         assert!(entry("npm", "a", "1", "../a.tgz").job().is_err());
     }
 

@@ -116,7 +116,7 @@ fn as_expected(row: &Value) -> Option<bool> {
     let expected = match row["expected"].as_str()? {
         text if text.starts_with("byte") => "byte",
         "stream" | "normalised-tar-identical" => "stream",
-        "normal" | "normalised" => "normal",
+        "normal" | "normalised" | "h1" => "normal",
         text if text == "manifest" || text.starts_with("normalised+") => "manifest",
         "different" => "different",
         _ => return None,

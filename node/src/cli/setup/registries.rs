@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use quorate_proto::PackageType;
-use quorate_registries::{cargo, npm, pypi, secret};
+use quorate_registries::{cargo, go, maven, npm, pypi, secret};
 use url::Url;
 
 /// The addresses that the configuration can stand in for. It has no place for passwords and further indexes.
@@ -14,6 +14,8 @@ pub(super) async fn of_this_user() -> Vec<(PackageType, Url)> {
         pypi.map(|indexes| (PackageType::Pypi, indexes.main, indexes.extra.is_empty())),
         npm.map(|address| (PackageType::Npm, address, true)),
         cargo.map(|address| (PackageType::Cargo, address, true)),
+        go::default_proxy(None).await.map(|address| (PackageType::Golang, address, true)),
+        maven::default_repository(None).await.map(|address| (PackageType::Maven, address, true)),
     ];
     let mut addresses = Vec::new();
     // `doctor` reports the clients that are missing.

@@ -146,7 +146,7 @@ pub(super) fn of(address: &str, error: GitError) -> ResolveError {
 }
 
 /// Turns an error during a search into a reason. The repository exists, so the error never says that it lacks the release.
-pub(super) fn of_search(address: &str, error: GitError) -> ResolveError {
+pub(crate) fn of_search(address: &str, error: GitError) -> ResolveError {
     if error.is_temporary() && !matches!(error, GitError::TooLong { .. }) {
         return error.into();
     }

@@ -28,7 +28,7 @@ pub struct PublishedMember {
 /// Git's object name of an empty file. Almost every repository has one, so it proves nothing.
 pub(super) const EMPTY_BLOB: &str = "e69de29bb2d1d6434b8b29ae775ad8c2e48c5391";
 /// Folders that packaging tools remove from the start of a path.
-const LAYOUTS: [&str; 3] = ["", "src/", "lib/"];
+const LAYOUTS: [&str; 4] = ["", "src/", "lib/", "src/main/java/"];
 
 /// The object names of recent contents, by SHA-256, which is much faster to compute. Most members recur in each predecessor.
 static NAMES: Recent<PublishedMember> = Recent::new(32 << 20);

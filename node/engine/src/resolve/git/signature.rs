@@ -38,13 +38,16 @@ struct Signed {
 /// Reads and verifies the signature of a tag object or a commit. Returns `None` if it has none.
 pub(super) async fn of(
     repository: &Repository,
-    id: &str,
-    object: SignedObject,
+    tag: Option<&str>,
+    commit: &str,
     keys: &SourceKeys,
 ) -> Result<Option<SourceSignature>, GitError> {
-    let Some(bytes) = repository.object(id, OBJECT_BYTES_MAX).await? else { return Ok(None) };
-    let Some(signed) = signed_in(&bytes, object) else { return Ok(None) };
-    let Some(key) = key(&signed) else { return Ok(None) };
+    let (ids, kinds): (Vec<_>, Vec<_>) = tag.map(|id| (id, SignedObject::Tag)).into_iter().chain([(commit, SignedObject::Commit)]).unzip();
+    let mut signed = repository.objects(&ids, OBJECT_BYTES_MAX).await?.into_iter().zip(kinds).filter_map(|(bytes, object)| {
+        let signed = signed_in(&bytes?, object)?;
+        Some((key(&signed)?, signed, object))
+    });
+    let Some((key, signed, object)) = signed.next() else { return Ok(None) };
     let state = match signed.format {
         SignatureFormat::Ssh => ssh_state(&signed, keys.allowed_signers.as_deref()).await,
         SignatureFormat::OpenPgp => openpgp_state(&signed, keys.keyring.as_deref()).await,

@@ -65,9 +65,13 @@ impl Target {
         &self.blobs.repository
     }
 
+    pub(super) async fn all_tags(&self) -> Result<Vec<Tag>, GitError> {
+        if self.blobs.url.is_some() { Ok(remote::tags_in(&self.state)) } else { self.repository().tags().await }
+    }
+
     /// Tags that may mean the wanted version, best first.
     pub(super) async fn tags(&self, names: &[String], version: &str, rule: VersionRule) -> Result<Vec<Tag>, GitError> {
-        let all = if self.blobs.url.is_some() { remote::tags_in(&self.state) } else { self.repository().tags().await? };
+        let all = self.all_tags().await?;
         let short = all.iter().map(|tag| tag.name.as_str()).filter(|name| name.len() <= TAG_BYTES_MAX);
         let best = tags::matching(short, names, version, rule);
         Ok(best.into_iter().filter_map(|name| all.iter().find(|tag| tag.name == name).cloned()).take(TAGS_MAX).collect())

@@ -80,9 +80,7 @@ impl Upstream {
         let repository = &self.blobs.repository;
         let Some(commit) = repository.find_commit(commit).await? else { return Ok(false) };
         let references = repository.references().await?;
-        let branches =
-            references.lines().filter_map(|line| line.split_once(" refs/heads/").or_else(|| line.split_once(" refs/remotes/origin/")));
-        let tips: Vec<_> = branches.filter(|(_, name)| is_release_branch(name)).map(|(id, _)| id).chain(self.tip.as_deref()).collect();
+        let tips: Vec<_> = release_tips(&references).chain(self.tip.as_deref()).collect();
         repository.contains(&tips, &commit).await.map_err(|error| self.failure(error))
     }
 
@@ -102,6 +100,13 @@ impl Upstream {
     fn failure(&self, error: GitError) -> ResolveError {
         miss::of_search(&self.address, error)
     }
+}
+
+/// The newest commits of the release branches among a repository's references.
+pub(super) fn release_tips(references: &str) -> impl Iterator<Item = &str> {
+    let branches =
+        references.lines().filter_map(|line| line.split_once(" refs/heads/").or_else(|| line.split_once(" refs/remotes/origin/")));
+    branches.filter(|(_, name)| is_release_branch(name)).map(|(id, _)| id)
 }
 
 fn is_release_branch(name: &str) -> bool {

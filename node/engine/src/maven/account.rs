@@ -1,0 +1,127 @@
+//! What Maven writes into a jar, which of it makes something run, and which differences another JDK explains. Does no I/O.
+
+use std::collections::HashMap;
+
+use quorate_normalize::{ArchiveMember, jar_manifest};
+use quorate_proto::account::{Conclusion, Effect};
+use quorate_proto::result::Assist;
+
+use super::class::Class;
+use super::jdk::OTHER_JDK;
+use super::pom::{GRADLE, POM, Pom, may_be};
+use crate::account::inventory::{Declared, Field, Inventory, Manifests, Member, Packer, REGISTRY_ENTRY, Role};
+use crate::account::kinds::{extension, file_name, is_inert};
+
+pub(super) const MANIFEST: &str = "META-INF/MANIFEST.MF";
+/// Fields of a jar's manifest that choose the code that runs.
+const ENTRY_POINTS: [&str; 8] = [
+    "main-class",
+    "class-path",
+    "multi-release",
+    "premain-class",
+    "agent-class",
+    "launcher-agent-class",
+    "boot-class-path",
+    "bundle-activator",
+];
+/// Extensions of source files.
+pub(super) const SOURCES: [&str; 4] = ["java", "kt", "scala", "groovy"];
+/// Plugins that publish another POM than the source has.
+pub(super) const POM_WRITERS: [&str; 2] = ["flatten-maven-plugin", "maven-shade-plugin"];
+
+/// The rules of Maven.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct MavenPacker;
+
+impl Packer for MavenPacker {
+    fn has_top_folder(&self, _: &str) -> bool {
+        false
+    }
+
+    fn single(&self, file: &str) -> Option<&'static str> {
+        (extension(file) == "pom").then_some(POM)
+    }
+
+    fn may_make(&self, path: &str) -> bool {
+        !SOURCES.contains(&extension(path))
+    }
+
+    fn role(&self, path: &str, member: &ArchiveMember) -> Role {
+        let content = member.content.as_deref().unwrap_or_default();
+        let is_signature =
+            path.strip_prefix("META-INF/").is_some_and(|name| !name.contains('/') && ["SF", "RSA", "DSA", "EC"].contains(&extension(name)));
+        match path {
+            POM => Pom::parse(content).map_or(Role::Plain, |pom| Role::Manifest(pom.fields)),
+            MANIFEST => jar_manifest(content).and_then(|sections| sections.into_iter().next()).map_or(Role::Plain, |main| {
+                let running = main.iter().filter(|(name, _)| ENTRY_POINTS.contains(&name.to_ascii_lowercase().as_str()));
+                Role::Manifest(running.map(|(name, value)| Field::new(Effect::EntryPoint, name, value)).collect())
+            }),
+            _ if is_signature || (path.starts_with("META-INF/maven/") && file_name(path) == "pom.properties") => Role::Metadata,
+            _ => Role::Plain,
+        }
+    }
+
+    fn terms(&self, member: &Member) -> Vec<Field> {
+        Pom::parse(member.content()).filter(|_| member.path == POM).map_or_else(|| member.fields().to_vec(), |pom| pom.terms)
+    }
+
+    fn is_source_manifest(&self, path: &str) -> bool {
+        path == POM || GRADLE.contains(&path)
+    }
+
+    fn declares(&self, source: &Manifests, field: &Field) -> Declared {
+        let poms = || source.texts().filter_map(|text| Pom::parse(text.as_bytes()));
+        // A parent's `${project.groupId}` is that of each module.
+        let names =
+            |pom: Pom| pom.fields.into_iter().chain(pom.terms.into_iter().filter(|term| term.name.starts_with("${project.groupId}:")));
+        let is_written = source.text(POM).is_empty() || source.texts().any(|text| POM_WRITERS.iter().any(|plugin| text.contains(plugin)));
+        match field.effect {
+            Effect::Dependency if poms().flat_map(names).any(|own| own.name == field.name || is_open(&own.name, &field.name)) => {
+                Declared::Yes
+            }
+            Effect::Dependency if !is_written => Declared::No,
+            _ => Declared::Derivable,
+        }
+    }
+}
+
+/// Whether a name with a property of another POM may be this one. It must have some text of its own.
+fn is_open(own: &str, name: &str) -> bool {
+    (!own.starts_with('$') || !own.ends_with('}')) && may_be(own, name)
+}
+
+/// `None` if a difference may be new code. SPEC build-maven: Differences of the compiler.
+pub(super) fn of_other_tools(published: &Inventory, rebuilt: &Inventory, assists: &[Assist]) -> Option<Conclusion> {
+    let made: HashMap<_, _> = rebuilt.members.iter().map(|member| (&*member.path, member)).collect();
+    let is_other_jdk = assists.iter().any(|assist| assist.name == OTHER_JDK);
+    let is_of_compiler = |own: &Member| match made.get(&*own.path) {
+        Some(other) => {
+            is_other_jdk || Class::parse(own.content()).zip(Class::parse(other.content())).is_some_and(|(a, b)| a.adds_nothing_to(&b))
+        }
+        // Compilers number their helper classes in different ways.
+        None => match own.path.split_once('$') {
+            Some((outer, _)) => is_other_jdk && made.contains_key(&*format!("{outer}.class")),
+            None => file_name(&own.path) == "package-info.class" && Class::parse(own.content()).is_some_and(|class| class.has_no_code()),
+        },
+    };
+    let mut conclusion = None;
+    for own in published.members.iter().filter(|own| own.path != REGISTRY_ENTRY) {
+        let other = made.get(&*own.path);
+        match &own.role {
+            _ if other.is_some_and(|other| other.packed.digest == own.packed.digest) => {}
+            Role::Plain if extension(&own.path) == "class" && is_of_compiler(own) => conclusion = Some(Conclusion::TooDifferent),
+            Role::Manifest(fields)
+                if own.path == MANIFEST && other.is_some_and(|other| fields.iter().all(|it| other.fields().contains(it))) =>
+            {
+                conclusion = conclusion.or(Some(Conclusion::OtherPacking));
+            }
+            Role::Metadata => conclusion = conclusion.or(Some(Conclusion::OtherPacking)),
+            _ if is_inert(&own.path, own.content()) => {}
+            _ => return None,
+        }
+    }
+    // Two members of one name hide each other.
+    conclusion.filter(|_| {
+        published.members.iter().map(|own| &own.path).collect::<std::collections::HashSet<_>>().len() == published.members.len()
+    })
+}

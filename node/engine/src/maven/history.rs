@@ -1,0 +1,76 @@
+//! Chooses the earlier releases of an artifact. A repository tells the time of each only when it is asked for its file.
+
+use std::cmp::Ordering;
+use std::sync::Arc;
+
+use quorate_proto::account::Conclusion;
+use quorate_proto::result::Assist;
+use quorate_registries::RegistryError;
+
+use super::account::{MavenPacker, of_other_tools};
+use super::repository::{compare, is_prerelease};
+use super::{Facts, Listing, Maven};
+use crate::account::history::{ESTABLISHED, History, Other};
+use crate::account::inventory::{Field, Inventory, Packer};
+use crate::ecosystem::{Accounted, ListError, Listed};
+use crate::release::Release;
+use crate::resolve::ResolveError;
+use crate::resolve::git::Wanted;
+
+/// The nearest releases that are always listed. Behind them the steps double, until one is a year older.
+const NEAREST: usize = 3;
+/// The releases that are listed if the repository has no times. The lowest one establishes the address.
+const UNDATED: usize = 2;
+
+impl Accounted for Maven {
+    const PACKER: &'static dyn Packer = &MavenPacker;
+    const STAMPS_VERSION: bool = false;
+
+    fn repositories(facts: &Facts) -> &[String] {
+        &facts.description.repositories
+    }
+
+    async fn history(&self, release: &Release<Facts>) -> Result<History<Listed<Listing>>, ListError> {
+        let (own, at) = (&release.facts.listing, release.registry.published_at);
+        let mut lower = own.repository.versions(&own.release).await?;
+        lower.retain(|version| compare(version, &own.release.version).is_lt());
+        let mut others = Vec::new();
+        for (back, version) in (1_usize..).zip(lower.iter().rev()) {
+            if back > UNDATED && at.is_none() {
+                break;
+            } else if back > NEAREST && !back.is_power_of_two() && back < lower.len() {
+                continue;
+            }
+            let listing = Listing { release: own.release.at(version), description: Arc::default(), ..own.clone() };
+            let published_at = match at {
+                None => None,
+                Some(_) => match own.repository.uploaded_at(&listing.release, &own.ending).await {
+                    Err(RegistryError::NotFound { .. }) => continue,
+                    time => time?,
+                },
+            };
+            let Some(mut file) = listing.listed() else { continue };
+            file.view.published_at = published_at;
+            others.insert(
+                0,
+                Other { version: version.clone(), order: Ordering::Less, is_prerelease: is_prerelease(version), published_at, file },
+            );
+            if back >= NEAREST && published_at.is_some_and(|time| Some(time.plus(ESTABLISHED)) <= at) {
+                break;
+            }
+        }
+        Ok(History { others, is_prerelease: is_prerelease(&own.release.version), has_deleted: false })
+    }
+
+    fn only_indexed(facts: &Facts) -> &[Field] {
+        &facts.fields
+    }
+
+    fn of_other_tools(published: &Inventory, rebuilt: &Inventory, assists: &[Assist]) -> Option<Conclusion> {
+        of_other_tools(published, rebuilt, assists)
+    }
+
+    async fn wanted<'a>(&self, release: &'a Release<Facts>) -> Result<Wanted<'a>, ResolveError> {
+        Ok(super::wanted(release))
+    }
+}

@@ -1,0 +1,272 @@
+//! Decides how to run Maven, and what to try after a build that failed or differs.
+
+use std::fmt;
+use std::path::{Path, PathBuf};
+
+use quorate_proto::result::{Assist, Outcome, Phase};
+use serde_json::json;
+
+use super::account::{MANIFEST, POM_WRITERS};
+use super::hints::Hints;
+use super::jdk::{Jdk, USUAL};
+use super::pom::{POM, POM_BYTES_MAX, Pom};
+use super::{Facts, Part};
+use crate::build_dir::{BuildError, Cause, Failure};
+use crate::definition::Field;
+use crate::ecosystem::{Context, Described, Tried, assist, refuse_environment};
+use crate::release::Release;
+use crate::resolve::{Candidate, LaidOut, Material};
+use crate::source::git::adopt::Head;
+use crate::source::git::remote::Depth;
+use crate::source::line_endings::converted;
+use crate::source::tree;
+
+/// The usual Maven, and the last one with the old defaults for plugins without a version.
+pub(super) const MAVEN: &str = "3.9.9";
+const OLD_MAVEN: &str = "3.6.3";
+const ATTEMPTS_MAX: usize = 4;
+const USUAL_UMASK: u32 = 0o022;
+/// Switches off what checks, signs or documents a release. None of it changes a jar.
+const SKIPPED: [&str; 13] = [
+    "gpg.skip",
+    "maven.javadoc.skip",
+    "enforcer.skip",
+    "rat.skip",
+    "checkstyle.skip",
+    "japicmp.skip",
+    "animal.sniffer.skip",
+    "jacoco.skip",
+    "spotless.check.skip",
+    "cyclonedx.skip",
+    "spdx.skip",
+    "assembly.skipAssembly",
+    "skipTests",
+];
+
+/// One way to run Maven.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "independent switches")]
+pub struct Attempt {
+    /// Whether tests are compiled. They never run.
+    tests: bool,
+    old_maven: bool,
+    /// Whether the lifecycle runs twice, as under the release plugin.
+    twice: bool,
+    /// Whether the profiles for a release are on.
+    release: bool,
+}
+
+/// The project in a source tree.
+#[derive(Debug)]
+pub struct Project {
+    /// The module's POM. `None` in a tree of another build tool.
+    pom: Option<Vec<u8>>,
+    /// The folder of the topmost POM that builds the module.
+    root: PathBuf,
+    /// Whether a plugin writes the POM that is published.
+    writes_pom: bool,
+    /// The options in `.mvn/jvm.config`.
+    options: Vec<String>,
+}
+
+/// How a file is made.
+#[derive(Debug)]
+pub enum Plan {
+    /// It is the source's POM.
+    Pom {
+        /// Its text.
+        text: Vec<u8>,
+        /// What was done to that.
+        assists: Vec<Assist>,
+    },
+    /// Maven builds it.
+    Build(Box<Build>),
+}
+
+/// A run of Maven.
+#[derive(Debug)]
+pub struct Build {
+    pub(super) jdk: Jdk,
+    pub(super) maven: String,
+    /// The folders of the module, and of the POM that Maven starts with.
+    pub(super) folder: PathBuf,
+    pub(super) root: PathBuf,
+    /// Options for Java, and arguments for Maven.
+    pub(super) options: Vec<String>,
+    pub(super) arguments: Vec<String>,
+    pub(super) runs: usize,
+    pub(super) umask: u32,
+    pub(super) has_crlf: bool,
+    pub(super) head: Option<Head>,
+    assists: Vec<Assist>,
+}
+
+impl fmt::Display for Attempt {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let words =
+            [(true, "package"), (self.tests, " tests"), (self.old_maven, " old-maven"), (self.twice, " twice"), (self.release, " release")];
+        words.iter().filter(|(is_on, _)| *is_on).try_for_each(|(_, word)| f.write_str(word))
+    }
+}
+
+impl Project {
+    pub(super) fn read(tree: &Path, folder: &Path) -> std::io::Result<Self> {
+        let (mut root, mut writes_pom) = (folder.to_owned(), false);
+        for above in folder.ancestors() {
+            let Some(text) = tree::read(tree, above.join(POM), POM_BYTES_MAX)? else { continue };
+            writes_pom |= POM_WRITERS.iter().any(|plugin| String::from_utf8_lossy(&text).contains(plugin));
+            if Pom::parse(&text).is_some_and(|pom| pom.modules.iter().any(|module| above.join(module) == root)) {
+                above.clone_into(&mut root);
+            }
+        }
+        let options = tree::read(tree, root.join(".mvn/jvm.config"), POM_BYTES_MAX)?.unwrap_or_default();
+        let options = String::from_utf8_lossy(&options).split_whitespace().map(str::to_owned).collect();
+        Ok(Self { pom: tree::read(tree, folder.join(POM), POM_BYTES_MAX)?, root, writes_pom, options })
+    }
+}
+
+pub(super) fn next_attempt(tried: &[Tried<Attempt>], facts: &Facts) -> Option<Attempt> {
+    let is_sources = facts.listing.part() == Some(Part::Sources);
+    let Some(Tried { attempt, outcome, cause, .. }) = tried.last() else {
+        return Some(Attempt { tests: false, old_maven: false, twice: facts.published.was_packed_twice, release: is_sources });
+    };
+    let has_profiles = is_sources || !facts.description.release_profiles.is_empty();
+    let other_profiles = Attempt { release: attempt.release != has_profiles, ..*attempt };
+    let was_built = tried.iter().any(|tried| tried.outcome.rebuilt().is_some());
+    let next = match outcome {
+        _ if facts.listing.part() == Some(Part::Pom) || tried.len() >= ATTEMPTS_MAX => Vec::new(),
+        Outcome::BuildFailed { phase: Phase::Plan, .. } => Vec::new(),
+        Outcome::BuildFailed { .. } if !was_built && *cause != Some(Cause::Stopped) => {
+            let all =
+                [Attempt { release: false, ..*attempt }, Attempt { tests: true, ..*attempt }, Attempt { old_maven: true, ..*attempt }];
+            all.into()
+        }
+        // The settings of a release change the manifest and the choice of members, and not how a class is compiled.
+        Outcome::Different { differences, .. } if differences.members.iter().any(|one| one.member == MANIFEST || is_one_sided(one)) => {
+            vec![Attempt { twice: !is_sources, ..*attempt }, other_profiles]
+        }
+        _ => Vec::new(),
+    };
+    next.into_iter().find(|next| tried.iter().all(|tried| tried.attempt != *next))
+}
+
+fn is_one_sided(difference: &quorate_proto::comparison::Difference) -> bool {
+    difference.published.is_none() || difference.rebuilt.is_none()
+}
+
+pub(super) async fn plan(
+    context: &Context,
+    release: &Release<Facts>,
+    candidate: &Candidate,
+    LaidOut { folder, manifest: project, .. }: &LaidOut<Project>,
+    attempt: Attempt,
+) -> Result<Plan, BuildError> {
+    refuse_environment(&release.settings, "a Maven build")?;
+    let Facts { listing, description, published, .. } = &release.facts;
+    let Some(pom) = &project.pom else {
+        return Err(Failure::found(Phase::Plan, "the source has no pom.xml, and builds of Gradle are not run").into());
+    };
+    if listing.part() == Some(Part::Pom) {
+        return plan_pom(release, pom, project.writes_pom);
+    }
+    let (hints, defined) =
+        (Hints::of(context, &listing.release).await?, |tool: &str| release.settings.get(&Field::Tool(tool.to_owned())).cloned());
+    // A hint may know the patch release of a JDK that the file states only roughly.
+    let hinted = hints.jdk.clone().filter(|hint| published.jdk.as_ref().is_none_or(|own| hint.starts_with(own.as_str())));
+    let usual = || USUAL.into_iter().find(|usual| *usual >= published.jdk_min).unwrap_or(published.jdk_min).to_string();
+    let stated = defined("java").or(hinted).or_else(|| published.jdk.clone());
+    let wanted = stated.clone().unwrap_or_else(usual);
+    let jdk = Jdk::nearest(context, &wanted).await?;
+    let maven = defined("maven").or(attempt.old_maven.then(|| OLD_MAVEN.to_owned())).or_else(|| published.maven.clone()).or(hints.maven);
+    let offset =
+        |seconds: i64| format!("GMT{}{:02}:{:02}", if seconds < 0 { '-' } else { '+' }, seconds.abs() / 3600, seconds.abs() / 60 % 60);
+    let (zone, umask) = (published.zone.map(offset).or(hints.zone), published.umask.or(hints.umask).unwrap_or(USUAL_UMASK));
+    let has_crlf = (published.has_crlf && !pom.contains(&b'\r')) || hints.has_crlf;
+    let unstated = || assist(super::jdk::OTHER_JDK, &format!("java {}", jdk.tool.version), "the file does not say which JDK built it");
+    let assists = [
+        if stated.is_some() { jdk.assist(&wanted) } else { Some(unstated()) },
+        zone.as_ref().map(|zone| assist("time-zone", zone, "the times of the published members are of this zone")),
+        (umask != USUAL_UMASK).then(|| assist("umask", &format!("{umask:03o}"), "the published members have such modes")),
+        has_crlf.then(crlf),
+    ];
+    let mut options = project.options.clone();
+    options.push(format!("-Duser.timezone={}", zone.as_deref().unwrap_or("UTC")));
+    options.extend((published.writes_crlf || hints.has_crlf).then(|| "-Dline.separator=\r\n".to_owned()));
+    let profiles: Vec<_> =
+        description.release_profiles.iter().filter(|_| attempt.release).chain(&hints.profiles).map(String::as_str).collect();
+    let head = match &candidate.material {
+        Material::Commit { repository, commit, .. } => Some(Head {
+            repository: repository.clone(),
+            commit: commit.clone(),
+            tag: candidate.source.reference.clone(),
+            depth: Depth::Tips,
+        }),
+        Material::Archive { .. } | Material::Files(_) => None,
+    };
+    Ok(Plan::Build(Box::new(Build {
+        maven: maven.unwrap_or_else(|| MAVEN.to_owned()),
+        arguments: arguments(&release.facts, attempt, (pom, folder.strip_prefix(&project.root).unwrap_or(folder)), &profiles),
+        folder: folder.clone(),
+        root: project.root.clone(),
+        runs: 1 + usize::from(attempt.twice),
+        assists: assists.into_iter().flatten().collect(),
+        jdk,
+        options,
+        umask,
+        has_crlf,
+        head,
+    })))
+}
+
+fn plan_pom(release: &Release<Facts>, pom: &[u8], is_written: bool) -> Result<Plan, BuildError> {
+    let other = converted(pom).filter(|_| release.facts.published.has_crlf != pom.contains(&b'\r'));
+    let (assists, text) = (other.iter().map(|_| crlf()).collect(), other.unwrap_or_else(|| pom.to_vec()));
+    if is_written && quorate_proto::Digest::of(&text) != release.digest {
+        return Err(
+            Failure::found(Phase::Plan, "a plugin writes the published POM, so only its dependencies are held against the source").into()
+        );
+    }
+    Ok(Plan::Pom { text, assists })
+}
+
+fn crlf() -> Assist {
+    assist("line-endings", "as published", "the POM was published with other line endings than in the source, as by git on Windows")
+}
+
+/// `module` is the module's folder below that in which Maven starts.
+fn arguments(facts: &Facts, attempt: Attempt, (pom, module): (&[u8], &Path), profiles: &[&str]) -> Vec<String> {
+    let mut all: Vec<_> =
+        SKIPPED.iter().chain((!attempt.tests).then_some(&"maven.test.skip")).map(|name| format!("-D{name}=true")).collect();
+    if Pom::parse(pom).is_some_and(|pom| pom.own.version.contains("${revision}")) {
+        all.extend([format!("-Drevision={}", facts.listing.release.version), "-Dsha1=".to_owned(), "-Dchangelist=".to_owned()]);
+    }
+    if !module.as_os_str().is_empty() {
+        all.extend([format!("--projects=./{}", module.display()), "--also-make".to_owned()]);
+    }
+    all.extend((!profiles.is_empty()).then(|| format!("-P{}", profiles.join(","))));
+    all.extend(attempt.release.then(|| "-DperformRelease=true".to_owned()));
+    all.push("package".to_owned());
+    if facts.listing.part() == Some(Part::Sources) && !attempt.release {
+        all.push("org.apache.maven.plugins:maven-source-plugin:jar-no-fork".to_owned());
+    }
+    all
+}
+
+impl Plan {
+    pub(super) fn describe(&self) -> Described {
+        let build = match self {
+            Self::Pom { assists, .. } => return Described { words: POM.to_owned(), assists: assists.clone(), ..Described::default() },
+            Self::Build(build) => build,
+        };
+        let (java, maven) = (&build.jdk.tool.version, &build.maven);
+        let parameters =
+            json!({ "java": java, "maven": maven, "options": build.options, "arguments": build.arguments, "runs": build.runs });
+        Described {
+            words: format!("Maven {maven}, JDK {java}"),
+            parameters: parameters.as_object().cloned().unwrap_or_default(),
+            assists: build.assists.clone(),
+            settings: [("java", java), ("maven", maven)].map(|(tool, version)| (Field::Tool(tool.to_owned()), version.clone())).into(),
+            tools: vec![build.jdk.tool.clone()],
+        }
+    }
+}

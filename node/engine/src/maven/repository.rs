@@ -1,0 +1,219 @@
+//! Reads a Maven repository: the files of a release, its POM with the parents, and the versions of an artifact.
+
+use std::fs::File;
+
+use quorate_proto::version::{VersionOrder, list_order};
+use quorate_proto::{Purl, Timestamp};
+use quorate_registries::address::below;
+use quorate_registries::cache::{Cache, Currency};
+use quorate_registries::http::date::rfc2822;
+use quorate_registries::integrity::Integrity;
+use quorate_registries::{Download, Http, RegistryError};
+use url::Url;
+
+use super::pom::{POM_BYTES_MAX, Pom, filled};
+use crate::release::ChoiceError;
+
+/// The files of a release never change.
+pub(super) const KEPT: Currency = Currency::Within(std::time::Duration::from_hours(30 * 24));
+pub(super) const METADATA: &str = "maven-metadata.xml";
+const PARENTS_MAX: usize = 12;
+
+/// A release, or with an empty version an artifact.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Coordinates {
+    pub(super) group: String,
+    pub(super) artifact: String,
+    pub(super) version: String,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Repository {
+    /// Ends in a slash.
+    pub(super) base: Url,
+    pub(super) http: Http,
+}
+
+/// What the POM of a release and its parents say.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Description {
+    pub(super) pom: Pom,
+    /// The artifacts of the parents, the nearest first.
+    pub(super) parents: Vec<String>,
+    /// Those of the nearest POM that names any.
+    pub(super) repositories: Vec<String>,
+    /// The profiles that are named as those for a release are.
+    pub(super) release_profiles: Vec<String>,
+    /// `project.build.outputTimestamp`, in Unix seconds.
+    pub(super) output_timestamp: Option<i64>,
+}
+
+impl Coordinates {
+    pub(super) fn of(package: &Purl) -> Result<Self, ChoiceError> {
+        let artifact = Self::artifact_of(package).ok_or_else(|| ChoiceError::NoProject(Box::new(package.clone())))?;
+        let version = package.version().filter(|version| is_plain(version) && !version.ends_with("-SNAPSHOT"));
+        Ok(artifact.at(version.ok_or_else(|| ChoiceError::NoVersion(Box::new(package.clone())))?))
+    }
+
+    pub(super) fn artifact_of(package: &Purl) -> Option<Self> {
+        let (group, artifact) = (package.namespace(), package.name().to_owned());
+        (group.split('.').all(is_plain) && is_plain(&artifact)).then_some(Self { group, artifact, version: String::new() })
+    }
+
+    pub(super) fn at(&self, version: &str) -> Self {
+        Self { version: version.to_owned(), ..self.clone() }
+    }
+
+    /// The name of a file. `ending` is such as `.jar`.
+    pub(super) fn file(&self, ending: &str) -> String {
+        format!("{}-{}{ending}", self.artifact, self.version)
+    }
+
+    /// The folder of all releases.
+    pub(super) fn folder(&self) -> String {
+        format!("{}/{}/", self.group.replace('.', "/"), self.artifact)
+    }
+
+    pub(super) fn path(&self, ending: &str) -> String {
+        format!("{}{}/{}", self.folder(), self.version, self.file(ending))
+    }
+}
+
+impl Repository {
+    pub(super) fn address(&self, release: &Coordinates, ending: &str) -> Option<Url> {
+        below(&self.base, &release.path(ending))
+    }
+
+    fn url(&self, path: &str) -> Result<Url, RegistryError> {
+        below(&self.base, path)
+            .ok_or_else(|| RegistryError::Malformed { url: Box::new(self.base.clone()), reason: format!("{path:?} is not in it") })
+    }
+
+    pub(super) async fn describe(&self, release: &Coordinates) -> Result<Description, RegistryError> {
+        let mut poms = vec![self.pom(release).await?];
+        while let Some(parent) = poms.last().and_then(|pom| pom.parent.clone()).filter(|_| poms.len() <= PARENTS_MAX) {
+            match self.pom(&parent).await {
+                Err(error) if !error.is_temporary() => break,
+                pom => poms.push(pom?),
+            }
+        }
+        let properties = poms.iter().rev().flat_map(|pom| pom.properties.clone()).collect();
+        let stamp = filled("${project.build.outputTimestamp}", &properties);
+        let mut release_profiles: Vec<_> = poms.iter().flat_map(|pom| pom.profiles.clone()).filter(|id| is_for_release(id)).collect();
+        release_profiles.sort_unstable();
+        release_profiles.dedup();
+        // The repository of an organisation's parent POM has none of its projects.
+        let is_of_project = |pom: &&Pom| pom.own == poms[0].own || pom.own.version == release.version || !pom.modules.is_empty();
+        Ok(Description {
+            parents: poms[1..].iter().map(|pom| pom.own.artifact.clone()).collect(),
+            repositories: poms.iter().filter(is_of_project).map(Pom::repositories).find(|all| !all.is_empty()).unwrap_or_default(),
+            release_profiles,
+            output_timestamp: stamp.parse().ok().or_else(|| Some(stamp.parse::<jiff::Timestamp>().ok()?.as_second())),
+            pom: poms.swap_remove(0),
+        })
+    }
+
+    async fn pom(&self, release: &Coordinates) -> Result<Pom, RegistryError> {
+        let url = self.url(&release.path(".pom"))?;
+        let body = self.http.bytes(&url, "*/*", KEPT, POM_BYTES_MAX).await?;
+        match Pom::parse(&body.bytes) {
+            Some(pom) => Ok(pom),
+            None => Err(self.http.unreadable(url, "*/*", "it is cut off, or no POM".to_owned()).await),
+        }
+    }
+
+    /// Downloads a file, and checks it against the SHA-1 beside it.
+    pub(super) async fn download(&self, release: &Coordinates, ending: &str, limit: u64, cache: &Cache) -> Result<Download, RegistryError> {
+        let (url, beside) = (self.url(&release.path(ending))?, self.url(&release.path(&format!("{ending}.sha1")))?);
+        let integrity = match self.http.bytes(&beside, "*/*", KEPT, 4 << 10).await {
+            Ok(body) => Integrity::parse("", String::from_utf8_lossy(&body.bytes).split_whitespace().next()),
+            Err(RegistryError::NotFound { .. }) => Integrity::default(),
+            Err(error) => return Err(error),
+        };
+        let download = if ending == ".pom" {
+            // A download of XML is taken for an error page.
+            let bytes = self.http.bytes(&url, "*/*", KEPT, POM_BYTES_MAX).await?.bytes;
+            let (digest, path) = cache.put(&bytes).map_err(|source| RegistryError::Disk { url: Box::new(url.clone()), source })?;
+            Download { path, digest, size_bytes: bytes.len() as u64 }
+        } else {
+            self.http.download(&url, None, limit, cache).await?
+        };
+        match File::open(&download.path).and_then(|file| integrity.verify(file)) {
+            Ok(None) => Ok(download),
+            Ok(Some(algorithm)) => {
+                self.http.forget(&beside, "*/*").await;
+                self.http.forget(&url, "*/*").await;
+                Err(RegistryError::Integrity { url: Box::new(url), algorithm, got: download.digest })
+            }
+            Err(source) => Err(RegistryError::Disk { url: Box::new(url), source }),
+        }
+    }
+
+    /// The `Last-Modified` of a file, which is the only time of upload that a repository has.
+    pub(super) async fn uploaded_at(&self, release: &Coordinates, ending: &str) -> Result<Option<Timestamp>, RegistryError> {
+        let response = self.http.open(&self.url(&release.path(ending))?, u64::MAX).await?;
+        Ok(response.headers().get("last-modified").and_then(|value| rfc2822(value.to_str().ok()?)))
+    }
+
+    /// The releases of an artifact, the lowest first. A repository need not list them.
+    pub(super) async fn versions(&self, artifact: &Coordinates) -> Result<Vec<String>, RegistryError> {
+        let url = self.url(&(artifact.folder() + METADATA))?;
+        match self.http.bytes(&url, "*/*", Currency::Latest, POM_BYTES_MAX).await {
+            Err(RegistryError::NotFound { .. }) => Ok(Vec::new()),
+            Err(error) => Err(error),
+            Ok(body) => match versions_in(&body.bytes) {
+                Some(versions) => Ok(versions),
+                None => Err(self.http.unreadable(url, "*/*", "it is no list of versions".to_owned()).await),
+            },
+        }
+    }
+}
+
+/// Reads the releases in a `maven-metadata.xml`, the lowest first.
+pub(super) fn versions_in(bytes: &[u8]) -> Option<Vec<String>> {
+    let text = String::from_utf8_lossy(bytes);
+    let document = roxmltree::Document::parse(&text).ok().filter(|document| document.root_element().tag_name().name() == "metadata")?;
+    let listed = document.descendants().filter(|node| node.parent().is_some_and(|parent| parent.tag_name().name() == "versions"));
+    let versions =
+        listed.filter_map(|node| Some(node.text()?.trim())).filter(|version| is_plain(version) && !version.ends_with("-SNAPSHOT"));
+    let mut versions: Vec<_> = versions.map(str::to_owned).collect();
+    versions.sort_by(|one, other| compare(one, other));
+    Some(versions)
+}
+
+/// Orders versions by their numbers, and those with equal numbers by the rest. Pre-releases come first.
+pub(super) fn compare(one: &str, other: &str) -> std::cmp::Ordering {
+    let key = |version: &str| {
+        let numbers = version.split(|c: char| !c.is_ascii_digit() && c != '.').next().unwrap_or_default();
+        (numbers.split('.').filter_map(|number| number.parse::<u64>().ok()).collect::<Vec<_>>(), !is_prerelease(version))
+    };
+    key(one).cmp(&key(other)).then_with(|| list_order(Some(VersionOrder::Pep440), one, other))
+}
+
+pub(super) fn is_prerelease(version: &str) -> bool {
+    let version = version.to_ascii_lowercase();
+    version
+        .split(|c: char| !c.is_ascii_alphabetic())
+        .any(|word| ["alpha", "a", "beta", "b", "m", "milestone", "rc", "cr", "ea"].contains(&word))
+}
+
+fn is_for_release(profile: &str) -> bool {
+    is_plain(profile) && (profile == "release" || profile.ends_with("-release") || profile.starts_with("release-"))
+}
+
+pub(super) fn is_plain(text: &str) -> bool {
+    text.starts_with(|c: char| c.is_ascii_alphanumeric()) && text.chars().all(|c| c.is_ascii_alphanumeric() || "._-+".contains(c))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn versions_are_ordered_as_their_publishers_mean_them() {
+        let ordered = ["1.9", "1.10-alpha-2", "1.10-rc1", "1.10", "2.0.0.M1", "2.0.0.Final", "33.0-jre", "20240303"];
+        let listed: String = ordered.iter().rev().chain(&["2.1-SNAPSHOT"]).flat_map(|one| ["\n<version>", one, "</version>"]).collect();
+        let versions = versions_in(format!("<metadata><version>0</version><versions>{listed}</versions></metadata>").as_bytes());
+        assert_eq!(versions, Some(ordered.map(str::to_owned).into()));
+    }
+}
