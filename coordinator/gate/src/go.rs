@@ -17,6 +17,7 @@ use quorate_proto::{Purl, Timestamp};
 use quorate_registries::RegistryError;
 use quorate_registries::address::{below, with_slash};
 use quorate_registries::cache::Currency;
+use quorate_registries::go::unescaped;
 use quorate_registries::integrity::Integrity;
 use semver::Version;
 use serde::Deserialize;
@@ -106,24 +107,4 @@ impl Modules {
 fn offer(module: &str, version: &str) -> Option<Offer> {
     let package = Purl::of("golang", &unescaped(module), Some(version)).ok()?;
     Some(Offer { package, file: format!("{version}.zip").parse().ok()?, digest: None, published: None })
-}
-
-/// Reads `!b` as `B`, as module paths are written in addresses.
-fn unescaped(text: &str) -> String {
-    let mut is_capital = false;
-    let letter = |c: char| {
-        let capital = std::mem::replace(&mut is_capital, c == '!');
-        (c != '!').then(|| if capital { c.to_ascii_uppercase() } else { c })
-    };
-    text.chars().filter_map(letter).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn capitals_are_escaped_in_addresses() {
-        assert_eq!(unescaped("github.com/!burnt!sushi/toml"), "github.com/BurntSushi/toml");
-    }
 }

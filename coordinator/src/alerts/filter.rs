@@ -121,8 +121,8 @@ impl PackageSet {
     }
 
     fn has(&self, package: &Purl) -> bool {
-        let name = Digest::of(rows::unqualified(&package.without_version()).as_bytes());
-        name.as_bytes().first_chunk().is_some_and(|short| self.0.contains(short))
+        let names = [package.clone(), package.folded()].map(|package| Digest::of(rows::unqualified(&package.without_version()).as_bytes()));
+        names.iter().any(|name| name.as_bytes().first_chunk().is_some_and(|short| self.0.contains(short)))
     }
 }
 

@@ -46,11 +46,13 @@ struct Found {
 
 pub(super) async fn database(State(app): State<App>, Path(ecosystem): Path<String>) -> Result<impl IntoResponse, ApiError> {
     let known = PackageType::ALL.into_iter().find(|kind| match kind {
-        PackageType::Pypi | PackageType::Npm | PackageType::Cargo => kind.osv_ecosystem() == ecosystem,
+        PackageType::Pypi | PackageType::Npm | PackageType::Cargo | PackageType::Golang | PackageType::Maven => {
+            kind.osv_ecosystem() == ecosystem
+        }
         // OSV names Debian's source packages, and verdicts are about binary ones.
         PackageType::Deb => false,
     });
-    let kind = known.ok_or_else(|| ApiError::not_found("there are databases for PyPI, npm and crates.io"))?;
+    let kind = known.ok_or_else(|| ApiError::not_found("there are databases for PyPI, npm, crates.io, Go and Maven"))?;
     let filter = Filter {
         packages: vec![format!("pkg:{}/*", kind.as_str()).parse().expect("a constant pattern")],
         states: vec![VerdictState::Compromised, VerdictState::Suspect],
@@ -155,7 +157,7 @@ fn record(files: &[Found]) -> (String, Vec<u8>) {
             "advisories": files.iter().filter_map(|file| file.advisory.as_ref()).collect::<Vec<_>>(),
         },
     });
-    match release.version() {
+    match release.osv_version() {
         Some(version) => record["affected"][0]["versions"] = json!([version]),
         None => record["affected"][0]["ranges"] = json!([{"type": "ECOSYSTEM", "events": [{"introduced": "0"}]}]),
     }

@@ -73,7 +73,7 @@ pub(super) fn release_of_file(package: &Purl, name: &str) -> Option<Purl> {
         // Tags or the architecture follow.
         PackageType::Pypi if ending == ".whl" => version.split('-').next()?,
         PackageType::Deb => version.split('_').next()?,
-        PackageType::Pypi | PackageType::Npm | PackageType::Cargo => version,
+        PackageType::Pypi | PackageType::Npm | PackageType::Cargo | PackageType::Golang | PackageType::Maven => version,
     };
     format!("{package}@{version}").parse().ok()
 }
@@ -85,6 +85,8 @@ fn releases(text: &str) -> Vec<Purl> {
     let prefixed = text.split_once(':').and_then(|(registry, rest)| Some((vec![PackageType::from_alias(registry.trim())?], rest)));
     let (kinds, rest) = prefixed.unwrap_or_else(|| (PackageType::ALL.to_vec(), text));
     let (name, version) = split_version(rest.trim());
+    let coordinates = name.rsplit_once(':').filter(|(name, _)| PackageType::of_name(name) == Some(PackageType::Maven));
+    let (name, version) = coordinates.map_or((name, version), |(name, version)| (name, Some(version)));
     named(&kinds, name, version)
 }
 
@@ -93,8 +95,11 @@ fn named(kinds: &[PackageType], name: &str, version: Option<&str>) -> Vec<Purl> 
     let possible = kinds.iter().filter(|kind| match kind {
         PackageType::Npm => true,
         PackageType::Pypi | PackageType::Cargo | PackageType::Deb => !name.contains('/'),
+        PackageType::Golang | PackageType::Maven => PackageType::of_name(name) == Some(**kind),
     });
-    possible.filter(|_| !name.is_empty()).filter_map(|kind| kind.purl(name, version).ok()).collect()
+    let tag = version.map(|version| format!("v{version}"));
+    let purl = |kind: &PackageType| kind.purl(name, if *kind == PackageType::Golang { tag.as_deref() } else { version }).ok();
+    possible.filter(|_| !name.is_empty()).filter_map(purl).collect()
 }
 
 /// Splits `click==8.1.8`, `left-pad@1.3.0`, `click 8.1.8` or `xz-utils (= 5.4.1-0.2)`. The first character belongs to the name, as
@@ -144,7 +149,7 @@ mod tests {
             assert!(packages(text).contains(&expected.to_owned()), "{text}: {:?}", packages(text));
         }
         assert_eq!(packages("@babel/parser").len(), 1, "only npm has scopes");
-        assert_eq!(packages("click").len(), PackageType::ALL.len());
+        assert_eq!(packages("click").len(), PackageType::OF_BARE_NAMES.len());
         assert_eq!(packages(""), Vec::<String>::new());
         assert_eq!(packages(&format!("a{}.whl", "-1".repeat(500))).len(), PACKAGES_OF_FILE_MAX);
     }

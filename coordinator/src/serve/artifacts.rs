@@ -27,8 +27,12 @@ pub(super) struct PackageQuery {
 }
 
 pub(super) async fn artifacts(State(app): State<App>, Path(text): Path<String>) -> Result<Json<Artifacts>, ApiError> {
-    let digest = digest(&text)?;
-    let rows = app.read(move |store| store.artifacts(digest, None)?.into_iter().map(|artifact| artifact_row(store, artifact)).collect());
+    let sum = text.parse::<quorate_proto::ModuleSum>().ok();
+    let digest = sum.map_or_else(|| digest(&text), |sum| Ok(sum.0))?;
+    let rows = app.read(move |store| {
+        let found = sum.map_or_else(|| store.artifacts(digest, None), |sum| store.artifacts_with_sum(sum))?;
+        found.into_iter().map(|artifact| artifact_row(store, artifact)).collect()
+    });
     let artifacts: Vec<_> = rows.await?;
     if artifacts.is_empty() {
         return Err(ApiError::not_found("there is no result about this artifact"));

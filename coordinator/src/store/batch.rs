@@ -348,6 +348,9 @@ impl<'s> Batch<'s> {
             self.rows.put(rows::package(&statement.artifact().slot.package, &artifact), Vec::new());
             terms::note_package(&mut self.rows, &statement.artifact().slot.package);
         }
+        if let Some(sum) = statement.result().sum() {
+            self.rows.put(rows::sum(sum, &artifact), Vec::new());
+        }
         self.effects.dirty.entry(artifact.slot).or_insert(leaves.leaf);
         self.effects.statements.push((leaves.leaf, statement));
         Ok(())

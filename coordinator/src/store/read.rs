@@ -144,14 +144,25 @@ impl Store {
         self.index.scan(&rows::artifact_prefix(digest), Order::Ascending).take(2).count() == 1
     }
 
+    /// The artifacts for which a result has this sum.
+    pub fn artifacts_with_sum(&self, sum: quorate_proto::ModuleSum) -> Result<Vec<ArtifactId>, StoreError> {
+        let rows = self.index.scan(&rows::sum_prefix(sum), Order::Ascending).take(SLOTS_OF_A_DIGEST_MAX);
+        rows.map(|row| Ok(self.artifact(&rows::artifact_of_sum(&row?.0)?)?.ok_or(IndexError::Row("sum"))?)).collect()
+    }
+
     /// The files of a release, or of all releases of a package, and whether there may be more. A package URL without qualifiers stands
-    /// for all registries, one with qualifiers for itself only.
+    /// for all registries, one with qualifiers for itself only. A Go module in lower case stands for its path in any case.
     pub fn artifacts_of(&self, package: &Purl, limit: usize, budget: &Budget) -> Result<(Vec<ArtifactId>, bool), StoreError> {
         let (name, version) = (rows::unqualified(package), package.version());
         let is_qualified = name != package.to_string();
+        let is_module = package.kind() == Some(quorate_proto::PackageType::Golang);
         let is_meant = |slot: &ArtifactSlot| {
             let found = if version.is_none() { &slot.package.without_version() } else { &slot.package };
-            if is_qualified { slot.is_of(package) } else { rows::unqualified(found) == name }
+            if is_qualified {
+                slot.is_of(package)
+            } else {
+                rows::unqualified(found) == name || (is_module && rows::unqualified(&found.folded()) == name)
+            }
         };
         let mut found = Vec::new();
         for row in self.index.scan(&rows::package_prefix(package), Order::Ascending) {

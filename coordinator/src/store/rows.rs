@@ -3,7 +3,7 @@
 //! Keys begin with a letter and a slash. Texts of any length are hashed, so that keys and values stay short. A changed key or value
 //! is a new version of the index. `docs/spec/coordinator-storage.md`, section "Rows".
 
-use quorate_proto::{ArtifactId, ArtifactSlot, Digest, NodeId, OperatorId, Purl, Timestamp};
+use quorate_proto::{ArtifactId, ArtifactSlot, Digest, ModuleSum, NodeId, OperatorId, Purl, Timestamp};
 use quorate_tally::history::{self, Past};
 use quorate_tally::share::Kind;
 use quorate_tally::{ENGINE, Mark, State};
@@ -233,9 +233,24 @@ pub(crate) fn leaf_at_end(key: &[u8]) -> Result<u64, IndexError> {
     key.last_chunk::<8>().map(|bytes| u64::from_be_bytes(*bytes)).ok_or(IndexError::Row("leaf"))
 }
 
-/// The artifacts of a package from all registries: in its version, or in all versions if it has none.
+/// The artifacts for which a result has this sum.
+pub(crate) fn sum_prefix(sum: ModuleSum) -> Vec<u8> {
+    key(b'S', &[sum.0.as_bytes()])
+}
+
+pub(crate) fn sum(sum: ModuleSum, artifact: &ArtifactKey) -> Vec<u8> {
+    [sum_prefix(sum), artifact.bytes()].concat()
+}
+
+/// The artifact at the end of a sum's row.
+pub(crate) fn artifact_of_sum(key: &[u8]) -> Result<ArtifactKey, IndexError> {
+    ArtifactKey::read(key.get(2 + 32..).ok_or(IndexError::Row("sum"))?)
+}
+
+/// The artifacts of a package from all registries: in its version, or in all versions if it has none. Go modules whose paths differ
+/// in case share it.
 pub(crate) fn package_prefix(package: &Purl) -> Vec<u8> {
-    let name = Digest::of(unqualified(&package.without_version()).as_bytes());
+    let name = Digest::of(unqualified(&package.without_version().folded()).as_bytes());
     let version = package.version().map(version_key);
     key(b'p', &[name.as_bytes(), version.as_ref().map_or(&[], |version| version)])
 }

@@ -264,7 +264,7 @@ pub(crate) fn registry_term(host: &str) -> String {
 
 /// The term of a package.
 pub(crate) fn purl_term(purl: &Purl) -> String {
-    format!("purl:{}", rows::unqualified(purl))
+    format!("purl:{}", rows::unqualified(&purl.folded()))
 }
 
 fn tool_terms(terms: &mut Terms, name: &str, version: &str) {

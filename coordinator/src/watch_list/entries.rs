@@ -19,9 +19,10 @@ pub(super) fn named(words: &[String], mirrors: &[String]) -> anyhow::Result<BTre
         WatchList::takes(&package).map_err(|reason| anyhow!("`{}` {reason}", url.split('?').next().unwrap_or(url)))?;
         packages.insert(package);
     }
+    let go = wait(quorate_registries::go::Settings::of_this_machine())?;
     let mut left_out = BTreeMap::<_, Vec<_>>::new();
     for item in items(&paths.into_iter().map(PathBuf::from).collect::<Vec<_>>(), mirrors)? {
-        match public(&item) {
+        match public(&item, &go) {
             Ok(release) => packages.extend([release.without_version(), release.clone()]),
             Err(reason) => {
                 let place = || item.entry.line.map_or_else(|| item.file.clone(), |line| format!("{}:{line}", item.file));
@@ -61,13 +62,16 @@ fn items(paths: &[PathBuf], mirrors: &[String]) -> anyhow::Result<Vec<Item>> {
     for item in &mut items {
         item.entry.digests.clear();
     }
-    let of_machine =
-        tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(quorate_registries::mirrors::for_items(&items));
+    let of_machine = wait(quorate_registries::mirrors::for_items(&items))?;
     let mirrors = [mirrors, &of_machine].concat();
     for item in &mut items {
         item.entry.take_as_public(&mirrors);
     }
     Ok(items)
+}
+
+fn wait<T>(answer: impl Future<Output = T>) -> std::io::Result<T> {
+    Ok(tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(answer))
 }
 
 /// The registries in the addresses of npm's tarballs in a file, by package.
@@ -84,7 +88,7 @@ fn registries_in(file: &Path) -> BTreeMap<String, BTreeSet<String>> {
 }
 
 /// The release of an item. The error continues a sentence about it.
-fn public(Item { entry, .. }: &Item) -> Result<&Purl, String> {
+fn public<'i>(Item { entry, .. }: &'i Item, go: &quorate_registries::go::Settings) -> Result<&'i Purl, String> {
     if let Some(reason) = &entry.unread {
         return Err(format!("was not read: {reason}"));
     }
@@ -95,5 +99,8 @@ fn public(Item { entry, .. }: &Item) -> Result<&Purl, String> {
         return Err(format!("comes from {registry} (if all packages there are public, pass it as --mirror)"));
     }
     let release = entry.purl.as_ref().ok_or("has no package URL")?;
+    if release.kind() == Some(PackageType::Golang) && go.is_private(&release.path()) {
+        return Err("is private by GOPRIVATE, GONOPROXY or GONOSUMDB".to_owned());
+    }
     Ok(WatchList::takes(release).map(|()| release)?)
 }

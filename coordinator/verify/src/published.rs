@@ -1,6 +1,8 @@
 //! Names of published files: the packages that they belong to. Pure.
 
-use quorate_proto::{PackageType, Purl};
+use std::collections::BTreeSet;
+
+use quorate_proto::{ArtifactId, PackageType, Purl};
 
 use crate::release::Releases;
 
@@ -19,10 +21,18 @@ pub(crate) fn releases_of(file: &str) -> Vec<Purl> {
             stem.split_once('-').and_then(|(name, rest)| release(name, rest.split('-').next()?)).into_iter().collect()
         }
         // A name may have hyphens and digits as well, so each place where a version could begin is tried.
-        PackageType::Pypi | PackageType::Npm | PackageType::Cargo => {
+        PackageType::Pypi | PackageType::Npm | PackageType::Cargo | PackageType::Golang | PackageType::Maven => {
             stem.match_indices('-').filter_map(|(at, _)| release(&stem[..at], &stem[at + 1..])).collect()
         }
     }
+}
+
+/// What `asked` stands for among the packages of these files and advisories: itself if it has a file, else all that differ in case.
+pub(crate) fn spellings(asked: &Purl, files: &[ArtifactId], advised: &BTreeSet<Purl>) -> BTreeSet<Purl> {
+    let known = files.iter().map(|file| &file.slot.package).chain(advised);
+    let spelt = known.filter_map(|other| Purl::of(other.package_type(), &other.path(), asked.version()).ok());
+    let others: BTreeSet<_> = spelt.filter(|other| other.folded() == *asked).collect();
+    if others.is_empty() || files.iter().any(|file| file.slot.is_of(asked)) { [asked.clone()].into() } else { others }
 }
 
 /// The releases that a file's name tells, with the version and architecture of a Debian file.

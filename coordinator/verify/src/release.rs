@@ -71,9 +71,13 @@ impl FromStr for Releases {
             return Self::of_page(text).ok_or_else(|| ReleasesError::Page(text.to_owned()));
         }
         let (registry, rest) = text.split_once(':').unwrap_or(("", text));
-        let of = |kind: PackageType, text: &str| Self::of_purl(&format!("pkg:{}/{text}", kind.path()));
+        let of = |kind: PackageType, text: &str| match kind {
+            PackageType::Maven => Self::of_purl(&format!("pkg:maven/{}", text.replacen(':', "/", 1).replacen(':', "@", 1))),
+            _ => Self::of_purl(&format!("pkg:{}/{text}", kind.path())),
+        };
         match PackageType::from_alias(registry.trim()) {
             Some(kind) => of(kind, rest.trim()),
+            None if let Some(kind) = by_form(text) => of(kind, text),
             None if is_debian(text) => of(PackageType::Deb, text),
             // Only Python writes `==` or `>=` behind a name.
             None if is_python(text) => of(PackageType::Pypi, text),
@@ -87,6 +91,15 @@ impl From<&Purl> for Releases {
         let versions = purl.version().map_or(Versions::Any, |version| Versions::One(version.to_owned()));
         Self { package: purl.without_version(), versions }
     }
+}
+
+/// The kind of a release that is written as only Go or Maven do: `forge.example/team/module@v1.0.0`, `org.example:library:1.0`.
+fn by_form(text: &str) -> Option<PackageType> {
+    let (name, version) = split_name(text);
+    let module =
+        PackageType::of_name(name).filter(|kind| *kind == PackageType::Golang && version.trim_start_matches(['@', ' ']).starts_with('v'));
+    let coordinates = name.rsplit_once(':').filter(|(_, version)| version.starts_with(|c: char| c.is_ascii_digit()));
+    module.or_else(|| PackageType::of_name(coordinates?.0).filter(|kind| *kind == PackageType::Maven))
 }
 
 /// Whether a text is written as for apt: with one `=`, and a version that no Python package has.
@@ -125,7 +138,7 @@ impl Releases {
                 PackageType::Pypi => ("project", ""),
                 PackageType::Npm => ("package", "v"),
                 PackageType::Cargo => ("crates", ""),
-                PackageType::Deb => return None,
+                PackageType::Deb | PackageType::Golang | PackageType::Maven => return None,
             };
             Some((kind, between, segments.strip_prefix(&[folder])?))
         })?;
@@ -142,7 +155,7 @@ impl Releases {
 
     /// The releases of this name in every registry, for a text that names none.
     pub fn in_any_registry(text: &str) -> Vec<Self> {
-        PackageType::ALL.iter().filter_map(|kind| format!("{}:{text}", kind.as_str()).parse().ok()).collect()
+        PackageType::OF_BARE_NAMES.iter().filter_map(|kind| format!("{}:{text}", kind.as_str()).parse().ok()).collect()
     }
 
     /// The package URL, if one release or the whole package is meant.
@@ -158,7 +171,8 @@ impl Releases {
     pub fn release(&self, version: &str) -> Result<Purl, ReleasesError> {
         let bare = match self.package.kind() {
             Some(PackageType::Pypi | PackageType::Npm | PackageType::Cargo) => without_v(version),
-            Some(PackageType::Deb) | None => version,
+            Some(PackageType::Golang) => &format!("v{}", without_v(version)),
+            Some(PackageType::Deb | PackageType::Maven) | None => version,
         };
         let version: String = url::form_urlencoded::byte_serialize(bare.as_bytes()).collect();
         let package = self.package.to_string();
@@ -167,10 +181,11 @@ impl Releases {
     }
 
     /// Whether a package URL names one of these releases. Qualifiers are ignored, because a compromised release is as
-    /// dangerous when it comes from a mirror.
+    /// dangerous when it comes from a mirror. So is the case of a Go module's path, which lists and old evidence have lost.
     pub fn include(&self, found: &Purl) -> bool {
         let of = |purl: &Purl| (purl.package_type().to_owned(), purl.namespace(), purl.name().to_owned());
-        of(found) == of(&self.package) && found.version().map_or(self.versions == Versions::Any, |version| self.include_version(version))
+        of(&found.folded()) == of(&self.package.folded())
+            && found.version().map_or(self.versions == Versions::Any, |version| self.include_version(version))
     }
 
     /// Whether this version of the package may be meant. One that cannot be ordered may.
@@ -211,6 +226,10 @@ mod tests {
             ("pkg:pypi/click@v8.1.8?repository_url=https://a.example", "pkg:pypi/click@8.1.8?repository_url=https:%2F%2Fa.example"),
             ("pkg:pypi/a@1%2Blocal", "pkg:pypi/a@1%2Blocal"),
             ("pkg:golang/example.com/mod@v1.2.3", "pkg:golang/example.com/mod@v1.2.3"),
+            ("example.com/Mod@v1.2.3+incompatible", "pkg:golang/example.com/Mod@v1.2.3%2Bincompatible"),
+            ("go:example.com/mod@1.2.3", "pkg:golang/example.com/mod@v1.2.3"),
+            ("org.example:core:1.0.Final", "pkg:maven/org.example/core@1.0.Final"),
+            ("maven:org.example:core", "pkg:maven/org.example/core"),
             ("pkg:npm/@angular/core@1.0.0", "pkg:npm/%40angular/core@1.0.0"),
             ("click==8.1.8", "pkg:pypi/click@8.1.8"),
             ("click == 8.1.8", "pkg:pypi/click@8.1.8"),

@@ -64,10 +64,12 @@ impl Found {
         let is_meant = |artifact: &ArtifactId| match query {
             Query::Packages(purls) => purls.iter().any(|purl| artifact.slot.is_of(purl)),
             Query::File(digest, _) => artifact.digest == digest,
+            Query::Sum(_) => artifact.slot.package.kind() == Some(quorate_proto::PackageType::Golang),
         };
         let assessments =
             artifacts.into_iter().filter(is_meant).map(|one| assess(trust, Subject::Artifact(one), &gathered, times)).collect();
-        Ok(Self { assessments, notes, ..Self::default() })
+        let found = Self { assessments, notes, ..Self::default() };
+        Ok(if let Query::Sum(sum) = query { found.with_sum(sum) } else { found })
     }
 }
 

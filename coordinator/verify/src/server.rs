@@ -313,6 +313,11 @@ impl Server {
         self.json(self.url(&["api", "v1", "artifacts", &digest.to_string()]), LIST_BYTES_MAX).await
     }
 
+    /// The artifacts for which an operator has signed this sum.
+    pub async fn artifacts_with_sum(&self, sum: quorate_proto::ModuleSum) -> Result<Option<ArtifactList>, ServerError> {
+        self.json(self.url(&["api", "v1", "artifacts", &sum.to_string()]), LIST_BYTES_MAX).await
+    }
+
     /// The artifacts of a package.
     pub async fn package(&self, purl: &Purl) -> Result<Option<ArtifactList>, ServerError> {
         self.packages(purl).await

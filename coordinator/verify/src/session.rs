@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use quorate_proto::bundle::Bundle;
 use quorate_proto::verified::FeedItem;
-use quorate_proto::{ArtifactId, Digest, PackageType, Purl};
+use quorate_proto::{ArtifactId, Digest, ModuleSum, PackageType, Purl};
 use quorate_report::text::plain;
 use quorate_tally::decision::Question;
 use quorate_tally::{Disposition, Policy};
@@ -13,7 +13,7 @@ use quorate_tally::{Disposition, Policy};
 use crate::advisories::LoggedAdvisories;
 use crate::assess::{Assessment, Gathered, Subject, Times, assess, assess_bundle};
 use crate::claim::Claim;
-use crate::published::{named_releases, releases_of};
+use crate::published::{named_releases, releases_of, spellings};
 use crate::release::Releases;
 use crate::server::{ArtifactList, KnownKind, Server, ServerError};
 use crate::trust::Trust;
@@ -50,6 +50,8 @@ pub enum Query<'a> {
     Packages(&'a [Purl]),
     /// A file by its digest, with its name if that is known.
     File(Digest, Option<&'a str>),
+    /// A Go module by its sum.
+    Sum(ModuleSum),
 }
 
 /// The assessments of the artifacts that queries name.
@@ -89,9 +91,31 @@ impl Session {
     /// package are done, and how many it has.
     pub async fn find(&self, query: Query<'_>, package: Option<&Purl>, progress: impl Fn(usize, usize)) -> Result<Found, ServerError> {
         match query {
-            Query::Packages(purls) => self.find_packages(purls, progress).await,
+            Query::Packages(purls) => self.find_packages(&self.spelt(purls).await?, progress).await,
             Query::File(digest, name) => self.find_bytes(digest, name, package).await,
+            Query::Sum(sum) => self.find_sum(sum, package).await,
         }
+    }
+
+    /// Assesses the files for which a quorum has signed this sum.
+    async fn find_sum(&self, sum: ModuleSum, package: Option<&Purl>) -> Result<Found, ServerError> {
+        let listed = self.server.artifacts_with_sum(sum).await?.unwrap_or_default().artifacts;
+        let mut found = Found::default();
+        for artifact in listed.into_iter().filter(|one| package.is_none_or(|package| one.slot.is_of(package))).take(SLOTS_MAX) {
+            found.assessments.push(self.assess(artifact).await?);
+        }
+        self.apply_advisories(&mut found, &[]).await?;
+        Ok(found.with_sum(sum))
+    }
+
+    /// The packages that these may mean. People and bills of materials write the paths of Go modules in lower case.
+    async fn spelt(&self, purls: &[Purl]) -> Result<Vec<Purl>, ServerError> {
+        let [purl] = purls else { return Ok(purls.to_vec()) };
+        if purl.kind() != Some(PackageType::Golang) || purl.folded() != *purl {
+            return Ok(purls.to_vec());
+        }
+        let (policy, files) = (&self.trust.policy, self.server.package(purl).await?.unwrap_or_default().artifacts);
+        Ok(Vec::from_iter(spellings(purl, &files, &self.logged.once(&self.server, policy).await?.releases_of(policy, purl))))
     }
 
     /// Assesses a package. If the user named no registry, `purls` are the packages of this name in every registry.
@@ -142,7 +166,7 @@ impl Session {
         let meant = Releases::from(purl);
         let is_meant = |release: &Purl| {
             let architectures = release.qualifier("arch").zip(purl.qualifier("arch"));
-            meant.include(release) && architectures.is_none_or(|(named, asked)| named == asked)
+            meant.include(release) && release.path() == purl.path() && architectures.is_none_or(|(named, asked)| named == asked)
         };
         for release in [purl.clone()].into_iter().chain(advisories.releases_of(policy, purl).into_iter().filter(is_meant)) {
             let subject = Subject::Release(release);
@@ -400,6 +424,7 @@ impl Found {
         let other = package.iter().chain(queries).find_map(|query| match query {
             Query::Packages(purls) => (!purls.iter().any(|purl| slot.is_of(purl))).then_some(*digest),
             Query::File(asked, _) => (asked != digest).then_some(*asked),
+            Query::Sum(sum) => (assess_bundle(trust, bundle, times).conclusion.details.sum != Some(*sum)).then_some(*digest),
         });
         let Some(other) = other else { return Self { assessments: vec![assess_bundle(trust, bundle, times)], ..Self::default() } };
         let note = format!("the bundle is about another artifact: {} of {}, {digest}", slot.file, slot.package);
@@ -407,6 +432,17 @@ impl Found {
         // Not just a lack of evidence: whoever names both file and bundle expects them to belong together.
         nothing.disposition = Disposition::Violated;
         Self { assessments: vec![nothing], notes: vec![note], ..Self::default() }
+    }
+
+    /// Keeps the assessments of the module with this sum. One operator may claim any sum for a file, so only a quorum counts.
+    pub(crate) fn with_sum(mut self, sum: ModuleSum) -> Self {
+        self.assessments.retain(|assessment| assessment.conclusion.details.sum == Some(sum));
+        if self.assessments.is_empty() {
+            let unknown = UnknownPackage { purl: sum.to_string(), instead: None };
+            self.notes.push(unknown.note());
+            self.unknown.push(unknown);
+        }
+        self
     }
 
     /// The worst outcome. A target without an artifact is a lack of evidence.

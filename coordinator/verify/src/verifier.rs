@@ -1,5 +1,6 @@
 //! Answers questions about published files under one policy, from any source of evidence.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::SystemTime;
@@ -14,6 +15,7 @@ use quorate_tally::{Pack, Policy, State};
 use crate::assess::{Times, assess_bundle};
 use crate::error::Error;
 use crate::file::{read_bundle, read_file};
+use crate::published::spellings;
 use crate::release::Releases;
 use crate::results::Results;
 use crate::server::Server;
@@ -182,6 +184,17 @@ impl Verifier {
             }
         }
         Ok(files)
+    }
+
+    /// The releases that a Go module in lower case may stand for: those with a known file, or else with an advisory.
+    pub async fn spellings(&self, release: &Purl) -> Result<BTreeSet<Purl>, Error> {
+        let files = match &self.source {
+            Source::Server(session) => session.server.package(release).await?.unwrap_or_default().artifacts,
+            Source::Pack(pack) => pack.files_in_any_case(release)?.into_iter().map(|file| file.artifact).collect(),
+            Source::Bundle(bundle) => vec![bundle.artifact.clone()],
+            Source::Results(results) => results.files.iter().cloned().collect(),
+        };
+        Ok(spellings(release, &files, &self.advisories().await?.releases_of(self.policy(), release)))
     }
 
     /// A listed file with these bytes, under whatever name.

@@ -229,8 +229,8 @@ fn answer(ordered: &str, sent: &[VerifiedOrder], releases: &[Purl], notes: Vec<S
 fn file_of(artifact: &ArtifactId) -> Purl {
     let (package, file) = (&artifact.slot.package, artifact.slot.file.as_str());
     match package.kind() {
-        Some(PackageType::Pypi) => {}
-        Some(PackageType::Npm | PackageType::Cargo | PackageType::Deb) | None => return package.clone(),
+        Some(PackageType::Pypi | PackageType::Maven) => {}
+        Some(PackageType::Npm | PackageType::Cargo | PackageType::Deb | PackageType::Golang) | None => return package.clone(),
     }
     let file: String = url::form_urlencoded::byte_serialize(file.as_bytes()).collect();
     let (text, sign) = (package.to_string(), if package.to_string().contains('?') { '&' } else { '?' });

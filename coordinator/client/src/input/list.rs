@@ -209,8 +209,13 @@ impl Named {
     /// The releases that it may mean: those of its registry, or of every one.
     pub(crate) fn releases(&self) -> Vec<Releases> {
         let own = self.registry.as_deref().map(|registry| vec![PackageType::from_name(registry).map_or(registry, |kind| kind.path())]);
-        let paths = own.unwrap_or_else(|| PackageType::ALL.map(PackageType::path).into());
-        let packages = paths.into_iter().filter_map(|path| Purl::of(path, &self.name, None).ok());
+        let paths = own.unwrap_or_else(|| {
+            PackageType::of_name(&self.name)
+                .map_or_else(|| PackageType::OF_BARE_NAMES.map(PackageType::path).into(), |kind| vec![kind.path()])
+        });
+        let packages = paths
+            .into_iter()
+            .filter_map(|path| Purl::of(path, &self.name.replace(':', if path == "maven" { "/" } else { ":" }), None).ok());
         packages.map(|package| Releases { package, versions: self.versions.clone().unwrap_or_default() }).collect()
     }
 

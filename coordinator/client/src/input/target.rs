@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::sync::OnceLock;
 
-use quorate_proto::{Digest, NodeId, Purl};
+use quorate_proto::{Digest, ModuleSum, NodeId, Purl};
 use quorate_verify::release::{Releases, ReleasesError, split_name};
 use quorate_verify::session::{Found, Query, Session};
 use sha2::{Digest as _, Sha256};
@@ -16,8 +16,8 @@ use crate::output::progress::progress;
 
 /// Help of targets.
 pub(crate) const TARGETS: &str = "\
-Files, packages or digests. A package is written like `click==8.1.8`,
-`npm:left-pad@1.3.0` or `pkg:pypi/click@8.1.8`";
+Files, packages, digests, or an `h1:` of go.sum. A package is written like
+`click==8.1.8`, `npm:left-pad@1.3.0`, `org.jsoup:jsoup:1.18.1` or `pkg:pypi/click@8.1.8`";
 
 /// An artifact or package, as given on the command line.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,6 +26,8 @@ pub(crate) enum Target {
     Packages(Vec<Purl>),
     /// A digest: `sha256:…`, or only its hex digits.
     Digest(Digest),
+    /// The sum of a Go module: `h1:…`, alone or in its line of `go.sum`.
+    Sum(ModuleSum),
     /// A path: any other text.
     File(PathBuf),
     /// An invalid package or digest, with the reason. Not taken for a path, since a typing error would then look like a
@@ -73,6 +75,7 @@ impl Target {
         Ok(match self {
             Self::Packages(purls) => Query::Packages(purls),
             Self::Digest(digest) => Query::File(*digest, None),
+            Self::Sum(sum) => Query::Sum(*sum),
             Self::File(path) => Query::File(digest_of_file(path)?, path.file_name().and_then(|name| name.to_str())),
             Self::Malformed(reason) => anyhow::bail!("{reason}"),
         })
@@ -113,6 +116,9 @@ impl FromStr for Target {
         let malformed = |reason: &dyn std::fmt::Display| Self::Malformed(reason.to_string());
         if text.get(..7).is_some_and(|begin| begin.eq_ignore_ascii_case("sha256:")) {
             return Ok(text.to_ascii_lowercase().parse().map_or_else(|error| malformed(&error), Self::Digest));
+        }
+        if let Some(sum) = text.split_whitespace().last().filter(|word| word.starts_with("h1:")) {
+            return Ok(sum.parse().map_or_else(|error| malformed(&error), Self::Sum));
         }
         // A file goes before everything that its name could also mean, except for a package URL.
         if !text.starts_with("pkg:") && Path::new(text).exists() {

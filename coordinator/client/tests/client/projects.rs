@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use quorate_proto::{ArtifactId, ArtifactSlot, Digest, SecretKey};
+use quorate_proto::{ArtifactId, ArtifactSlot, Digest, ModuleSum, SecretKey};
 use quorate_tally::conclusion::{Conclusion, Details};
 use quorate_tally::pack::Imprint;
 use quorate_tally::{Disposition, Pack, Policy, State};
@@ -27,6 +27,8 @@ pub(crate) fn world_at(time: &str, suspect: &[(&str, &str)]) -> World {
         ("npm/NAME@1.0.0", "NAME-1.0.0.tgz"),
         ("maven/org.example/NAME@1.0.0", "NAME-1.0.0.jar"),
         ("golang/go.example/NAME@v1.0.0", "NAME.zip"),
+        ("golang/go.example/Team/NAME@v1.0.0", "Team-NAME.zip"),
+        ("maven/org.example/NAME@2.0.0", "NAME-2.0.0.pom"),
         ("deb/debian/NAME@1:1.0.0-1?arch=amd64", "NAME_1.0.0-1_amd64.deb"),
     ];
     let verdict = |name: &str, (purl, file): &(&str, &str)| {
@@ -35,7 +37,8 @@ pub(crate) fn world_at(time: &str, suspect: &[(&str, &str)]) -> World {
         let (state, disposition) =
             if name == "good" { (State::Reproduced, Disposition::Met) } else { (State::Suspect, Disposition::Violated) };
         let artifact = ArtifactId { slot, digest: Digest::of(file.as_bytes()) };
-        Conclusion { artifact, state, disposition, published: None, reason: "rebuilt".to_owned(), details: Details::default() }
+        let details = Details { sum: file.starts_with("Team").then_some(ModuleSum(artifact.digest)), ..Details::default() };
+        Conclusion { artifact, state, disposition, published: None, reason: "rebuilt".to_owned(), details }
     };
     let verdicts: Vec<_> =
         usual.iter().map(|one| verdict("good", one)).chain(usual.iter().chain(suspect).map(|one| verdict("bad", one))).collect();
@@ -109,6 +112,34 @@ fn no_spelling_hides_a_bad_release() {
     ] {
         assert_eq!(findings(&[(name, &text)]), (1, vec![format!("suspect {name}:{line}")]), "{text}");
     }
+}
+
+#[test]
+fn a_module_counts_by_its_own_case_and_its_sum() {
+    let sum = |name: &str| ModuleSum(Digest::of(name.as_bytes()));
+    for (module, sum, code, state) in [
+        ("Team/good", sum("Team-good.zip"), 0, None),
+        ("Team/good", sum("other"), 1, Some("other-bytes")),
+        ("Team/bad", sum("Team-bad.zip"), 1, Some("suspect")),
+        ("team/good", sum("Team-good.zip"), 0, Some("unknown")),
+        ("team/bad", sum("other"), 0, Some("unknown")),
+        ("good", sum("good.zip"), 0, Some("partly")),
+    ] {
+        let found = findings(&[("go.sum", &format!("go.example/{module} v1.0.0 {sum}\n"))]);
+        assert_eq!(found, (code, Vec::from_iter(state.map(|state| format!("{state} go.sum:1")))), "{module}");
+    }
+    let of_bill =
+        |name: &str| findings(&[("bom.json", &bill(&json!({"name": name, "purl": format!("pkg:golang/go.example/team/{name}@v1.0.0")})))]);
+    assert_eq!([of_bill("good"), of_bill("bad")], [(0, Vec::new()), (1, vec!["suspect bom.json:1".to_owned()])]);
+}
+
+#[test]
+fn a_pom_never_answers_for_a_jar_but_can_block_it() {
+    let lock = "org.example:good:1.0.0=a\norg.example:good:2.0.0=a\norg.example:bad:2.0.0=a\n";
+    assert_eq!(
+        findings(&[("gradle.lockfile", lock)]),
+        (1, vec!["suspect gradle.lockfile:3".to_owned(), "unknown gradle.lockfile:2".to_owned()])
+    );
 }
 
 #[test]

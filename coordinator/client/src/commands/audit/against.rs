@@ -160,7 +160,9 @@ fn is_of(named: &Named, purl: &Purl, name: &str) -> bool {
     let is_same = match purl.kind() {
         Some(kind @ PackageType::Pypi) => kind.purl(&named.name, None).is_ok_and(|listed| listed.name() == name),
         Some(PackageType::Cargo) => named.name.replace('_', "-").eq_ignore_ascii_case(&name.replace('_', "-")),
-        Some(PackageType::Npm | PackageType::Deb) | None => named.name.eq_ignore_ascii_case(name),
+        Some(PackageType::Npm | PackageType::Deb | PackageType::Golang | PackageType::Maven) | None => {
+            named.name.eq_ignore_ascii_case(name)
+        }
     };
     is_same && named.registry.as_deref().is_none_or(|registry| registry == purl.package_type())
 }

@@ -51,6 +51,15 @@ pub(super) struct Checker<'a> {
 impl Checker<'_> {
     /// Checks a package, and says when it was published if the lock file or an operator knows. `names` are those that its index lists.
     pub(super) async fn check(&self, Item { file, entry }: &Item, names: &Names) -> anyhow::Result<(Row, Option<Timestamp>)> {
+        if let Some(release) = entry.purl.as_ref().filter(|purl| entry.may_lack_case() && purl.version().is_some()) {
+            let mut rows = Vec::new();
+            for spelling in self.verifier.spellings(release).await? {
+                rows.push(self.of_entry(file, &Entry { purl: Some(spelling), ..entry.clone() }, names).await?);
+            }
+            if let Some(worst) = rows.into_iter().max_by_key(|(row, _)| row.outcome) {
+                return Ok(worst);
+            }
+        }
         let (row, published) = self.of_entry(file, entry, names).await?;
         let Some(addressed) = entry.addressed().filter(|_| entry.sha256().is_empty()) else { return Ok((row, published)) };
         Ok((row.or_addressed(self.of_entry(file, &addressed, names).await?.0), published))

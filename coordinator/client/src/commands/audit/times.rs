@@ -68,7 +68,7 @@ impl Registries {
                     |line: &cargo::index::Line| line.version.to_string() == version && pinned.iter().all(|it| *it == line.checksum);
                 lines.map(|lines| lines.into_iter().find(is_meant)?.published_at)
             }
-            Some(PackageType::Deb) | None => Ok(None),
+            Some(PackageType::Deb | PackageType::Golang | PackageType::Maven) | None => Ok(None),
         };
         match time {
             Err(RegistryError::NotFound { .. }) => Ok(None),

@@ -43,7 +43,7 @@ fn is_elsewhere(package: &Purl) -> bool {
 
 fn package_entry(package: &Purl, artifacts: &[&AffectedArtifact]) -> Value {
     let named: Vec<_> = artifacts.iter().map(|affected| as_named(affected)).collect();
-    let versions: BTreeSet<_> = named.iter().filter_map(|release| release.version()).collect();
+    let versions: BTreeSet<_> = named.iter().filter_map(|release| release.osv_version()).collect();
     let file = |affected: &&AffectedArtifact| {
         let artifact = &affected.artifact;
         json!({
