@@ -242,7 +242,6 @@ pub struct RegistryConfig {
     /// `[registry.conda]`: a mirror of conda-forge, for toolchains. Default: the one in `.condarc`, else the channel itself.
     pub conda: RegistryAddress,
     /// `[registry.go]`: the proxy of Go modules. Default: the one that Go uses.
-    #[serde(alias = "golang")]
     pub go: RegistryAddress,
     /// `[registry.maven]`: the repository. Default: the one that Maven uses.
     pub maven: RegistryAddress,

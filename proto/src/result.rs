@@ -350,9 +350,10 @@ impl RebuildResult {
 }
 
 /// Normalises a tool's name for comparison: lower case, with runs of `-`, `_` and `.` as one `-`. PyPI compares names in
-/// the same way (PEP 503).
+/// the same way (PEP 503). A tool of Maven is named without its group.
 pub fn canonical_tool_name(name: &str) -> String {
-    crate::purl::python_name(name)
+    let is_group = |group: &str| group.split('.').nth(1).is_some_and(|part| part.starts_with(char::is_alphabetic));
+    crate::purl::python_name(name.split_once(':').filter(|(group, _)| is_group(group)).map_or(name, |(_, artifact)| artifact))
 }
 
 impl RebuildResult {

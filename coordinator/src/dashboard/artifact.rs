@@ -127,7 +127,10 @@ impl ArtifactData {
                 }
                 @if let Some((leaf, statement)) = rests_on {
                     @let result = statement.result();
-                    td data-label="Source" { (source(result.source.as_ref())) }
+                    td data-label="Source" {
+                        (source(result.source.as_ref()))
+                        @if let Some(sum) = result.sum() { span class="detail break" { (sum) } }
+                    }
                     td data-label="Tools" class="tools" { (toolchain(result)) }
                     td data-label="Finished (UTC)" class="time" { time datetime=(result.finished_at) { (words::time(result.finished_at)) } }
                     td data-label="Log entry" class="num" { (words::number(leaf)) }

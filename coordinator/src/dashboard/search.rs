@@ -65,8 +65,11 @@ impl SearchQuery {
 
 impl Search {
     pub(super) fn load(store: &Store, policy: &Policy, text: String) -> Result<Self, StoreError> {
-        let typed = Typed::read(&text);
-        let mut search = Self { text, ..Self::default() };
+        // A line of go.sum means its sum, whichever module it names.
+        let sum = text.split_whitespace().find_map(|word| word.parse::<quorate_proto::ModuleSum>().ok());
+        let typed = if sum.is_some() { Typed::default() } else { Typed::read(&text) };
+        let files = sum.map(|sum| store.artifacts_with_sum(sum)).transpose()?.unwrap_or_default();
+        let mut search = Self { text, files, ..Self::default() };
         if let Some(digest) = &typed.digest {
             search.files = store.artifacts_beginning(digest, FILES_MAX)?;
         }
@@ -136,6 +139,8 @@ impl Search {
             match (files_of(store, package)?.as_slice(), package.version()) {
                 ([], Some(_)) if !files_of(store, &package.without_version())?.is_empty() => other_versions.push(package.clone()),
                 ([], _) => {}
+                ([file], Some(_)) if self.files.contains(file) => {}
+                _ if self.packages.iter().any(|known| known != package && known.folded() == *package) => {}
                 ([file], Some(_)) => self.files.push(file.clone()),
                 _ => self.packages.push(package.clone()),
             }

@@ -96,8 +96,9 @@ impl From<&Purl> for Releases {
 /// The kind of a release that is written as only Go or Maven do: `forge.example/team/module@v1.0.0`, `org.example:library:1.0`.
 fn by_form(text: &str) -> Option<PackageType> {
     let (name, version) = split_name(text);
-    let module =
-        PackageType::of_name(name).filter(|kind| *kind == PackageType::Golang && version.trim_start_matches(['@', ' ']).starts_with('v'));
+    let module = PackageType::of_name(name).filter(|kind| {
+        *kind == PackageType::Golang && without_v(version.trim_start_matches(['@', ' '])).starts_with(|c: char| c.is_ascii_digit())
+    });
     let coordinates = name.rsplit_once(':').filter(|(_, version)| version.starts_with(|c: char| c.is_ascii_digit()));
     module.or_else(|| PackageType::of_name(coordinates?.0).filter(|kind| *kind == PackageType::Maven))
 }
@@ -227,6 +228,7 @@ mod tests {
             ("pkg:pypi/a@1%2Blocal", "pkg:pypi/a@1%2Blocal"),
             ("pkg:golang/example.com/mod@v1.2.3", "pkg:golang/example.com/mod@v1.2.3"),
             ("example.com/Mod@v1.2.3+incompatible", "pkg:golang/example.com/Mod@v1.2.3%2Bincompatible"),
+            ("example.com/mod@1.2.3", "pkg:golang/example.com/mod@v1.2.3"),
             ("go:example.com/mod@1.2.3", "pkg:golang/example.com/mod@v1.2.3"),
             ("org.example:core:1.0.Final", "pkg:maven/org.example/core@1.0.Final"),
             ("maven:org.example:core", "pkg:maven/org.example/core"),

@@ -97,15 +97,31 @@ impl Session {
         }
     }
 
-    /// Assesses the files for which a quorum has signed this sum.
+    /// Assesses the files for which a quorum has signed this sum. If it has signed another one for `package`, the module is not that.
     async fn find_sum(&self, sum: ModuleSum, package: Option<&Purl>) -> Result<Found, ServerError> {
-        let listed = self.server.artifacts_with_sum(sum).await?.unwrap_or_default().artifacts;
-        let mut found = Found::default();
-        for artifact in listed.into_iter().filter(|one| package.is_none_or(|package| one.slot.is_of(package))).take(SLOTS_MAX) {
+        let listed = match package.filter(|package| package.version().is_some()) {
+            Some(release) => self.listed(release).await?,
+            None => self.server.artifacts_with_sum(sum).await?,
+        };
+        let (listed, mut found) = (listed.unwrap_or_default().artifacts.into_iter(), Found::default());
+        for artifact in listed.filter(|one| package.is_none_or(|package| one.slot.is_of(package))).take(SLOTS_MAX) {
             found.assessments.push(self.assess(artifact).await?);
         }
         self.apply_advisories(&mut found, &[]).await?;
-        Ok(found.with_sum(sum))
+        let sums: BTreeSet<_> = found.assessments.iter().filter_map(|one| one.conclusion.details.sum).collect();
+        let Some((published, release)) = sums.first().zip(package.filter(|package| package.version().is_some() && !sums.contains(&sum)))
+        else {
+            return Ok(found.with_sum(sum));
+        };
+        let other = Assessment {
+            disposition: Disposition::Violated,
+            ..assess(&self.trust, Subject::Bytes(sum.0), &Gathered::default(), self.times)
+        };
+        Ok(Found {
+            assessments: vec![other],
+            notes: vec![format!("not the published module: {release} has {published}")],
+            ..Found::default()
+        })
     }
 
     /// The packages that these may mean. People and bills of materials write the paths of Go modules in lower case.

@@ -12,12 +12,11 @@ pub mod watch;
 
 use std::convert::Infallible;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, SystemTime};
+use std::time::SystemTime;
 
 use quorate_proto::result::RegistryView;
 use quorate_proto::{FileName, Purl};
 use quorate_registries::address::{self, AddressError, with_slash};
-use quorate_registries::cache::Currency;
 use quorate_registries::go::{Settings, assigned, default_proxy};
 use quorate_registries::{Download, RegistryError};
 use tokio::sync::OnceCell;
@@ -35,8 +34,6 @@ pub(crate) use database::Recorded;
 use module::Module;
 pub(crate) use verdict::Held;
 
-/// The files of a module version never change.
-const KEPT: Currency = Currency::Within(Duration::from_hours(30 * 24));
 /// Largest small answer of a proxy, in bytes.
 const PAGE_BYTES_MAX: u64 = 1 << 20;
 
@@ -188,7 +185,7 @@ struct Origin {
 impl Listing {
     async fn info(&self, context: &Context) -> Result<Info, RegistryError> {
         let Some(url) = self.module.on(&self.proxy, "info") else { return Ok(Info::default()) };
-        Ok(serde_json::from_slice(&context.http.bytes(&url, "*/*", KEPT, PAGE_BYTES_MAX).await?.bytes).unwrap_or_default())
+        Ok(serde_json::from_slice(&context.http.lasting(&url, PAGE_BYTES_MAX).await?).unwrap_or_default())
     }
 }
 

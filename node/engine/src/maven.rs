@@ -161,7 +161,7 @@ impl Ecosystem for Maven {
     }
 
     fn refusal(&self, facts: &Facts) -> Option<NotAttemptedReason> {
-        (facts.listing.part().is_none() || facts.description.pom.is_of_gradle).then_some(NotAttemptedReason::UnsupportedKind)
+        facts.listing.part().is_none().then_some(NotAttemptedReason::UnsupportedKind)
     }
 
     async fn candidates(&self, _: SourceTier, release: &Release<Facts>) -> Result<Vec<Candidate>, ResolveError> {

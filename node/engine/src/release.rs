@@ -44,7 +44,7 @@ pub enum ChoiceError {
     #[error("{0} does not name a valid project")]
     NoProject(Box<Purl>),
     /// The package URL has no valid version.
-    #[error("{0} has no valid version: add one, such as `@1.0.0`")]
+    #[error("{0} has no valid version: add one, such as `@1.0.0`, or `@v1.0.0` for Go")]
     NoVersion(Box<Purl>),
     /// The package URL chooses a file by a text that is not a file name.
     #[error("the qualifier `file_name` of {package} is not a valid file name")]

@@ -144,6 +144,15 @@ impl Http {
         limited(document.answer(url)?, url, limit)
     }
 
+    /// Returns a file that never changes once it exists. A stored copy is used, but never a stored "not found".
+    pub async fn lasting(&self, url: &Url, limit: u64) -> Result<Bytes, RegistryError> {
+        let answer = self.bytes(url, "*/*", Currency::Within(Duration::from_hours(30 * 24)), limit).await;
+        if matches!(answer, Err(RegistryError::NotFound { .. })) {
+            self.forget(url, "*/*").await;
+        }
+        Ok(answer?.bytes)
+    }
+
     /// Begins to download a file, for callers that pass it on while it arrives. They must check it.
     pub async fn open(&self, url: &Url, limit: u64) -> Result<Response, RegistryError> {
         self.send(self.get(url).header("accept", "*/*").header(ACCEPT_ENCODING, "identity"), url, limit).await

@@ -80,7 +80,9 @@ pub(crate) fn xml(text: &str) -> Result<Parts, String> {
     let options = ParsingOptions { nodes_limit: NODES_MAX, ..ParsingOptions::default() };
     let document = Document::parse_with_options(text, options).map_err(|error| error.to_string())?;
     let bill = document.root_element();
-    if bill.tag_name().name() != "bom" {
+    if bill.tag_name().name() == "project" {
+        return Err("it is a POM: audit the output of `mvn dependency:list` in its place".to_owned());
+    } else if bill.tag_name().name() != "bom" {
         return Err(format!("its first element is `{}`, not `bom`", bill.tag_name().name()));
     }
     check_version("xmlns", bill.tag_name().namespace().and_then(|namespace| Some(namespace.rsplit_once("/bom/")?.1)), 1)?;

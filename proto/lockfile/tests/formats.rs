@@ -554,7 +554,7 @@ proptest! {
     /// Whatever follows the mark of a format, reading ends with an answer.
     #[test]
     fn any_text_gets_an_answer(
-        begin in prop::sample::select(vec!["", "{", "<bom>", "[[package]]\n", "# yarn lockfile v1\n", "__metadata:\n", "lockfileVersion: 9\n", "SPDXVersion: 2\nPackageName: a\n", "module a\n", "# This is a Gradle generated file\n"]),
+        begin in prop::sample::select(vec!["", "{", "<bom>", "[[package]]\n", "# yarn lockfile v1\n", "__metadata:\n", "lockfileVersion: 9\n", "SPDXVersion: 2\nPackageName: a\n", "module a\n", "[INFO] The following files have been resolved:\n[INFO]  ", "a:b:jar:1\n+- a:b:jar:1:test\n", "<verification-metadata>", "# This is a Gradle generated file\n"]),
         rest in "[-a-z0-9@/:=\"'{}\\[\\],.# \n]{0,80}",
     ) {
         let _ = read("unknown", format!("{begin}{rest}").as_bytes());

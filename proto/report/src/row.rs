@@ -208,7 +208,7 @@ impl Row {
         let mut row = match outside {
             _ if choice.is_left_out => Self::new(file, entry, NOT_INSTALLED, Outcome::Ignored, "is for other machines".to_owned()),
             Some(row) => return row,
-            None => Self::weigh(file, entry, choice, installed).with_sums(entry),
+            None => Self::weigh(file, entry, choice, installed).with_sums(entry).with_names(entry, facts),
         };
         if let Some(bad) = apart.iter().find(|one| one.is_bad()).filter(|_| row.outcome != Outcome::Violated) {
             let reason = format!("{} is not installed here, but blocks its release: {}", other(&bad.digest).label(), bad.reason);
@@ -230,6 +230,20 @@ impl Row {
             }
             _ => self,
         }
+    }
+
+    /// Blocks a Maven release if a quorum has seen one of the entry's files with other bytes than the entry pins.
+    fn with_names(self, entry: &Entry, facts: Facts<'_>) -> Self {
+        let pinned = entry.sha256();
+        let published = entry.maven_files().into_iter().filter(|_| !pinned.is_empty()).find_map(|name| {
+            let is_it = |file: &&Conclusion| file.state.is_seen() && file.artifact.slot.file.as_str() == name;
+            let own = facts.known.iter().filter(is_it).filter(|file| entry.purl.as_ref().is_some_and(|own| file.artifact.slot.is_of(own)));
+            let seen: BTreeSet<_> = own.map(|file| file.artifact.digest).collect();
+            seen.first().copied().filter(|_| seen.is_disjoint(&pinned))
+        });
+        let Some(published) = published.filter(|_| self.outcome != Outcome::Violated) else { return self };
+        let reason = format!("not the published file: that is {published}");
+        Self { state: "other-bytes".to_owned(), outcome: Outcome::Violated, reason, ..self }
     }
 
     /// `a.whl, b.tar.gz`: the pinned files that the target does not install.

@@ -16,8 +16,9 @@ use crate::output::progress::progress;
 
 /// Help of targets.
 pub(crate) const TARGETS: &str = "\
-Files, packages, digests, or an `h1:` of go.sum. A package is written like
-`click==8.1.8`, `npm:left-pad@1.3.0`, `org.jsoup:jsoup:1.18.1` or `pkg:pypi/click@8.1.8`";
+Files, packages, digests, or an `h1:` of go.sum. A package is written
+like `click==8.1.8`, `npm:left-pad@1.3.0`, `org.jsoup:jsoup:1.18.1` or
+`pkg:pypi/click@8.1.8`";
 
 /// An artifact or package, as given on the command line.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,8 +27,8 @@ pub(crate) enum Target {
     Packages(Vec<Purl>),
     /// A digest: `sha256:…`, or only its hex digits.
     Digest(Digest),
-    /// The sum of a Go module: `h1:…`, alone or in its line of `go.sum`.
-    Sum(ModuleSum),
+    /// The sum of a Go module: `h1:…`, alone or in its line of `go.sum`, which names the release.
+    Sum(ModuleSum, Option<Purl>),
     /// A path: any other text.
     File(PathBuf),
     /// An invalid package or digest, with the reason. Not taken for a path, since a typing error would then look like a
@@ -54,7 +55,8 @@ pub(crate) async fn find_all(session: &Session, targets: &[Target], package: Opt
             bar.set_length(total as u64);
             bar.set_position(done as u64);
         };
-        all.extend(session.find(target.query()?, package, advance).await?);
+        let own = if let Target::Sum(_, release) = target { release.as_ref() } else { None };
+        all.extend(session.find(target.query()?, package.or(own), advance).await?);
         all.notes.extend(target.advice());
     }
     Ok(all)
@@ -75,7 +77,7 @@ impl Target {
         Ok(match self {
             Self::Packages(purls) => Query::Packages(purls),
             Self::Digest(digest) => Query::File(*digest, None),
-            Self::Sum(sum) => Query::Sum(*sum),
+            Self::Sum(sum, _) => Query::Sum(*sum),
             Self::File(path) => Query::File(digest_of_file(path)?, path.file_name().and_then(|name| name.to_str())),
             Self::Malformed(reason) => anyhow::bail!("{reason}"),
         })
@@ -118,7 +120,8 @@ impl FromStr for Target {
             return Ok(text.to_ascii_lowercase().parse().map_or_else(|error| malformed(&error), Self::Digest));
         }
         if let Some(sum) = text.split_whitespace().last().filter(|word| word.starts_with("h1:")) {
-            return Ok(sum.parse().map_or_else(|error| malformed(&error), Self::Sum));
+            let release = text.trim_end().strip_suffix(sum).and_then(|line| line.parse::<Releases>().ok()?.purl().ok());
+            return Ok(sum.parse().map_or_else(|error| malformed(&error), |sum| Self::Sum(sum, release)));
         }
         // A file goes before everything that its name could also mean, except for a package URL.
         if !text.starts_with("pkg:") && Path::new(text).exists() {

@@ -24,6 +24,7 @@ mod import;
 mod incidents;
 mod known_bad;
 mod lists;
+mod modules;
 mod monitor;
 mod network;
 mod ordering;

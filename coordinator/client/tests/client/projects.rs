@@ -143,6 +143,17 @@ fn a_pom_never_answers_for_a_jar_but_can_block_it() {
 }
 
 #[test]
+fn another_checksum_than_the_published_jar_has_is_blocked() {
+    let pinning = |content: &str| {
+        let artifact = format!("<artifact name='good-1.0.0.jar'><sha256 value='{}'/></artifact>", Digest::of(content.as_bytes()).to_hex());
+        let component = format!("<component group='org.example' name='good' version='1.0.0'>{artifact}</component>");
+        findings(&[("gradle/verification-metadata.xml", &format!("<verification-metadata>{component}</verification-metadata>"))])
+    };
+    assert_eq!(pinning("good-1.0.0.jar"), (0, Vec::new()));
+    assert_eq!(pinning("other"), (1, vec!["other-bytes gradle/verification-metadata.xml:1".to_owned()]));
+}
+
+#[test]
 fn includes_and_constraints_count_as_they_do_for_pip() {
     let both = [("requirements.txt", "-c base.txt\n-rweb.txt"), ("web.txt", "--pre --requirem base.txt"), ("base.txt", "bad==1.0.0")];
     assert_eq!(findings(&both), (1, vec!["suspect base.txt:1".to_owned()]));

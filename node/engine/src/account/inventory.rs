@@ -35,6 +35,11 @@ pub trait Packer: Sync {
         false
     }
 
+    /// Whether nodes can build a source with these manifests.
+    fn builds(&self, _source: &Manifests) -> bool {
+        true
+    }
+
     /// The role of the member at `path`, below the top folder.
     fn role(&self, path: &str, member: &ArchiveMember) -> Role;
 

@@ -3,7 +3,6 @@
 
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
 
 use axum::Router;
 use axum::body::Bytes;
@@ -13,7 +12,6 @@ use axum::response::Response;
 use quorate_proto::Digest;
 use quorate_registries::Http;
 use quorate_registries::address::{AddressError, below, parse, with_slash};
-use quorate_registries::cache::Currency;
 use quorate_registries::go::{assigned, default_proxy, unescaped};
 use url::Url;
 
@@ -22,8 +20,6 @@ use crate::proxy::{FetchedFile, Recorder, ServeError};
 
 /// The proxy's port inside the sandbox.
 pub(super) const PORT: u16 = 3141;
-/// The files of a module version never change.
-const KEPT: Currency = Currency::Within(Duration::from_hours(30 * 24));
 /// Go's own limit for a module.
 const MODULE_BYTES_MAX: u64 = 500 << 20;
 
@@ -59,7 +55,7 @@ impl Modules {
         let path = format!("{module}/@v/{file}");
         let (Some(url), Ok(name)) = (below(upstream, &path), path.replace("/@v/", "@").replace('/', "_").parse()) else { return Ok(None) };
         let _permit = self.recorder.ask(module).await?;
-        let bytes = self.http.bytes(&url, "*/*", KEPT, self.recorder.bytes_left().min(MODULE_BYTES_MAX)).await?.bytes;
+        let bytes = self.http.lasting(&url, self.recorder.bytes_left().min(MODULE_BYTES_MAX)).await?;
         let [project, version] = [module, version].map(|text| unescaped(&text.replace("%21", "!")));
         let uri = format!("pkg:golang/{project}@{version}");
         // Go reads the manifests of many versions that it does not use.

@@ -135,3 +135,38 @@ fn packed(content: &[u8]) -> io::Result<(u32, usize, Vec<u8>)> {
     encoder.write_all(content)?;
     Ok((crc32fast::hash(content), content.len(), encoder.finish()?))
 }
+
+#[cfg(test)]
+mod tests {
+    #![expect(clippy::unwrap_used, reason = "tests")]
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn written(count: usize) -> Vec<u8> {
+        let files = (0..count).map(|number| (format!("m@v1/{number}"), Content::Other(b"package m".into())));
+        Archive { bytes: Vec::new(), files: Vec::new() }.write(files).unwrap()
+    }
+
+    fn read(bytes: &[u8]) -> io::Result<Archive> {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, bytes).unwrap();
+        Archive::read(file.path())
+    }
+
+    #[test]
+    fn more_files_than_a_plain_zip_can_count_are_written() {
+        let small = read(&written(1)).unwrap();
+        let files = (0..70_000).map(|number| (number.to_string(), Content::AsPublished(&small.files[0])));
+        assert_eq!(ZipArchive::new(Cursor::new(small.write(files).unwrap())).unwrap().len(), 70_000);
+    }
+
+    proptest! {
+        #[test]
+        fn damage_never_gives_another_content(at: prop::sample::Index, byte: u8) {
+            let mut bytes = written(2);
+            *at.get_mut(&mut bytes) = byte;
+            prop_assert!(read(&bytes).iter().all(|zip| zip.files.iter().all(|file| zip.content(file) == b"package m")));
+        }
+    }
+}

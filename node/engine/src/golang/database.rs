@@ -4,7 +4,6 @@ use quorate_proto::module_sum::SumEntry;
 use quorate_proto::{Digest, ModuleSum};
 use quorate_registries::RegistryError;
 use quorate_registries::address::{self, below, with_slash};
-use quorate_registries::cache::Currency;
 use quorate_registries::go::escaped;
 use quorate_tlog::merkle::{TreeView, consistency_tiles, inclusion_tiles};
 use quorate_tlog::tile::{MemoryTiles, TilePath};
@@ -12,7 +11,7 @@ use quorate_tlog::{SignedNote, TreeHead, VerifierKey, leaf_hash};
 use url::Url;
 
 use super::module::Module;
-use super::{Facts, KEPT, Modules, PAGE_BYTES_MAX};
+use super::{Facts, Modules, PAGE_BYTES_MAX};
 use crate::ecosystem::Context;
 use crate::proxy::describe;
 use crate::resolve::git::Direct;
@@ -52,7 +51,7 @@ impl Modules {
         let direct = format!("https://{}/", key.name()).parse().ok().filter(|_| context.git.direct == Direct::Clone);
         let base = match (own, relayed) {
             (Some(own), _) => Some(with_slash(own)),
-            (None, Some(relayed)) if get(context, &relayed, "supported", Currency::Latest).await?.is_some() => Some(relayed),
+            (None, Some(relayed)) if get(context, &relayed, "supported").await?.is_some() => Some(relayed),
             (None, _) => direct,
         };
         let Some(base) = base else { return Ok(Recorded::Nothing("the proxy does not relay the checksum database")) };
@@ -63,7 +62,7 @@ impl Modules {
 impl Database<'_> {
     async fn look_up(&self, Module { path, version }: &Module) -> Result<Recorded, RegistryError> {
         let page = escaped(&format!("lookup/{path}@{version}"));
-        let Some(answer) = get(self.context, &self.base, &page, KEPT).await? else {
+        let Some(answer) = get(self.context, &self.base, &page).await? else {
             return Ok(Recorded::Nothing("the checksum database has no entry for it"));
         };
         let answer = String::from_utf8_lossy(&answer);
@@ -123,7 +122,7 @@ impl Database<'_> {
             let own = path.path().replacen("tile/", "tile/8/", 1);
             for page in [own.as_str()].into_iter().chain(own.split_once(".p/").map(|(full, _)| full)) {
                 pages.push(page.to_owned());
-                if let Some(tile) = get(self.context, &self.base, page, KEPT).await? {
+                if let Some(tile) = get(self.context, &self.base, page).await? {
                     tiles.0.insert(path, tile);
                     break;
                 }
@@ -142,10 +141,10 @@ impl Database<'_> {
     }
 }
 
-async fn get(context: &Context, base: &Url, page: &str, currency: Currency) -> Result<Option<Vec<u8>>, RegistryError> {
+async fn get(context: &Context, base: &Url, page: &str) -> Result<Option<Vec<u8>>, RegistryError> {
     let Some(url) = below(base, page) else { return Ok(None) };
-    match context.http.bytes(&url, ANY, currency, PAGE_BYTES_MAX).await {
+    match context.http.lasting(&url, PAGE_BYTES_MAX).await {
         Err(RegistryError::NotFound { .. }) => Ok(None),
-        body => Ok(Some(body?.bytes.to_vec())),
+        body => Ok(Some(body?.to_vec())),
     }
 }

@@ -46,6 +46,10 @@ impl Packer for MavenPacker {
         !SOURCES.contains(&extension(path))
     }
 
+    fn builds(&self, source: &Manifests) -> bool {
+        source.own.contains_key(POM)
+    }
+
     fn role(&self, path: &str, member: &ArchiveMember) -> Role {
         let content = member.content.as_deref().unwrap_or_default();
         let is_signature =

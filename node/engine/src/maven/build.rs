@@ -7,7 +7,7 @@ use quorate_proto::result::Phase;
 
 use super::plan::{Build, MAVEN};
 use super::proxy::{self, PORT};
-use super::repository::{Coordinates, KEPT, is_plain};
+use super::repository::{Coordinates, is_plain};
 use super::{Facts, Listing, Part};
 use crate::build_dir::{BuildDir, BuildError, Failure, OUT, SOURCE, TOOLS, Task};
 use crate::ecosystem::{Context, NEAREST_TOOLCHAIN, assist};
@@ -82,8 +82,8 @@ async fn install(context: &Context, listing: &Listing, build_dir: &BuildDir, wan
     for version in [wanted, MAVEN].into_iter().filter(|version| is_plain(version)) {
         let maven = Coordinates { group: "org.apache.maven".to_owned(), artifact: "apache-maven".to_owned(), version: version.to_owned() };
         let Some(url) = listing.repository.address(&maven, ENDING) else { continue };
-        let bytes = match context.http.bytes(&url, "*/*", KEPT, MAVEN_BYTES_MAX).await {
-            Ok(body) => body.bytes,
+        let bytes = match context.http.lasting(&url, MAVEN_BYTES_MAX).await {
+            Ok(bytes) => bytes,
             Err(error) if error.is_temporary() && version == MAVEN => return Err(BuildError::Registry(describe(&error))),
             Err(_) => continue,
         };

@@ -110,3 +110,40 @@ impl<'c> Class<'c> {
         })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    #![expect(clippy::unwrap_used, reason = "tests")]
+    use proptest::prelude::*;
+
+    use super::*;
+
+    /// A class with one method, these further constants, these instructions, and a table of lines.
+    fn class(constants: &[&[u8]], instructions: [u8; 2], line: u8) -> Vec<u8> {
+        let count = [0, u8::try_from(constants.len()).unwrap() + 2];
+        let method =
+            [&[0, 1, 0, 0, 0, 0, 0, 0, 0, 1, 0, 1, 0, 0, 0, 13, 0, 0, 0, 0, 0, 0, 0, 2][..], &instructions, &[0, 0, line]].concat();
+        [&b"\xca\xfe\xba\xbe\0\0\0\x34"[..], &count, b"\x01\0\x04Code", &constants.concat(), &[0; 10], &method].concat()
+    }
+
+    #[test]
+    fn lines_and_the_compilers_names_are_nothing_new() {
+        let rebuilt = class(&[], [1, 2], 7);
+        let is_old = |published: Vec<u8>| Class::parse(&published).unwrap().adds_nothing_to(&Class::parse(&rebuilt).unwrap());
+        assert!(is_old(class(&[], [1, 2], 8)) && is_old(class(&[b"\x01\0\x07valueOf"], [1, 3], 7)));
+        assert!(!is_old(class(&[], [1, 3], 7)));
+        for new in [&[&b"\x01\0\x04exec"[..]][..], &[b"\x03\0\0\0\x09"], &[b"\x01\0\x0810.0.0.1", b"\x08\0\x02"]] {
+            assert!(!is_old(class(new, [1, 2], 7)), "{new:?}");
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn no_damage_makes_the_reader_panic(at in 0..60_usize, byte: u8, length in 0..70_usize) {
+            let mut bytes = class(&[b"\x01\0\x01a", b"\x08\0\x02"], [1, 2], 7);
+            bytes[at] = byte;
+            bytes.truncate(length);
+            prop_assert!(Class::parse(&bytes).is_none_or(|class| class.adds_nothing_to(&class)));
+        }
+    }
+}

@@ -82,11 +82,11 @@ impl Published {
                 self.was_packed_twice = field("Originally-Created-By").is_some();
             }
             (Some("pom.properties"), _) => {
-                (self.maven, self.writes_crlf) = (self.maven.take().or_else(|| maven(&text)), text.contains('\r'))
+                (self.maven, self.writes_crlf) = (self.maven.take().or_else(|| maven(&text)), text.contains('\r'));
             }
             (Some(POM), _) => self.has_crlf = text.contains('\r'),
             (_, "class") => {
-                self.jdk_min = self.jdk_min.max(Class::parse(content).map_or(0, |class| class.format.saturating_sub(FORMAT_BASE)))
+                self.jdk_min = self.jdk_min.max(Class::parse(content).map_or(0, |class| class.format.saturating_sub(FORMAT_BASE)));
             }
             (_, extension) if SOURCES.contains(&extension) => self.members.push(PublishedMember::of(name, content, false)),
             _ => {}

@@ -28,8 +28,9 @@ pub(super) struct Jdk {
 impl Jdk {
     pub(super) async fn nearest(context: &Context, wanted: &str) -> Result<Self, BuildError> {
         let own = major(wanted);
-        let (installed, later) = (installed(), USUAL.into_iter().filter(|usual| *usual > own));
-        for version in [wanted.to_owned(), own.to_string()].into_iter().chain(later.map(|major| major.to_string())) {
+        let (installed, mut others) = (installed(), USUAL);
+        others.sort_by_key(|usual| (*usual < own, usual.abs_diff(own)));
+        for version in [wanted.to_owned(), own.to_string()].into_iter().chain(others.map(|major| major.to_string())) {
             if let Some(toolchain) = context.toolchain(Kind::Java, &version).await? {
                 let home = Some(toolchain.folder.join("lib/jvm")).filter(|home| home.is_dir()).unwrap_or_else(|| toolchain.folder.clone());
                 return Ok(Self { home, tool: toolchain.tool(), folders: vec![toolchain.folder] });
@@ -41,7 +42,7 @@ impl Jdk {
                 return Ok(Self { home: home.clone(), folders, tool: tool(Kind::Java.name(), own, None) });
             }
         }
-        Err(Failure::found(Phase::Plan, format!("JDK {wanted} cannot be had, nor a later one")).into())
+        Err(Failure::found(Phase::Plan, format!("JDK {wanted} cannot be had, nor any other")).into())
     }
 
     /// What a result must say if this is not the wanted JDK.

@@ -31,7 +31,6 @@ pub(super) struct Pom {
     pub(super) fields: Vec<Field>,
     /// The same with the versions.
     pub(super) terms: Vec<Field>,
-    pub(super) is_of_gradle: bool,
 }
 
 impl Pom {
@@ -61,7 +60,6 @@ impl Pom {
             profiles: profiles().map(|profile| text_of(profile, "id")).collect(),
             modules: modules.map(content).collect(),
             fields: terms.iter().map(|term| Field::new(term.effect, &filled(&term.name, &properties), "")).collect(),
-            is_of_gradle: text.contains("published-with-gradle-metadata"),
             own,
             parent,
             properties,
@@ -187,6 +185,15 @@ mod tests {
             "https://gitbox.apache.org/repos/asf?p=demo.git;a=summary",
         ] {
             assert_eq!(repository_in(text).as_deref(), Some("https://github.com/apache/demo"), "{text}");
+        }
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn no_text_makes_the_reader_panic(text in "([$][{]|[}&:é/@]|project[.]version|scm:git:|[a-z]){0,20}") {
+            let parts = ["groupId", "version", "url"].map(|name| format!("<{name}>{text}</{name}>")).concat();
+            let pom = Pom::parse(format!("<project>{parts}<parent>{parts}</parent></project>").as_bytes()).unwrap();
+            proptest::prop_assert!(pom.repositories().is_empty() && pom.fields.len() == 1);
         }
     }
 

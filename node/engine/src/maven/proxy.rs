@@ -13,7 +13,7 @@ use quorate_registries::address::below;
 use quorate_registries::cache::Currency;
 use sha1::Digest as _;
 
-use super::repository::{Coordinates, KEPT, METADATA, Repository};
+use super::repository::{Coordinates, METADATA, Repository};
 use crate::proxy::{FetchedFile, Recorder, ServeError};
 
 /// The proxy's port inside the sandbox.
@@ -51,11 +51,15 @@ impl Shown {
             return Ok(None);
         };
         let _permit = self.recorder.ask(folder).await?;
-        let (currency, limit) = (if name == METADATA { Currency::Latest } else { KEPT }, self.recorder.bytes_left().min(FILE_BYTES_MAX));
-        let bytes = match self.repository.http.bytes(&url, "*/*", currency, limit).await {
+        let (http, limit) = (&self.repository.http, self.recorder.bytes_left().min(FILE_BYTES_MAX));
+        let answer = match name {
+            METADATA => http.bytes(&url, "*/*", Currency::Latest, limit).await.map(|body| body.bytes),
+            _ => http.lasting(&url, limit).await,
+        };
+        let bytes = match answer {
             // Maven asks for much that need not exist.
             Err(RegistryError::NotFound { .. }) => return Ok(None),
-            body => body?.bytes,
+            bytes => bytes?,
         };
         if name == METADATA {
             self.recorder.offer(folder, 0, false)?;

@@ -14,8 +14,6 @@ use url::Url;
 use super::pom::{POM_BYTES_MAX, Pom, filled};
 use crate::release::ChoiceError;
 
-/// The files of a release never change.
-pub(super) const KEPT: Currency = Currency::Within(std::time::Duration::from_hours(30 * 24));
 pub(super) const METADATA: &str = "maven-metadata.xml";
 const PARENTS_MAX: usize = 12;
 
@@ -115,8 +113,7 @@ impl Repository {
 
     async fn pom(&self, release: &Coordinates) -> Result<Pom, RegistryError> {
         let url = self.url(&release.path(".pom"))?;
-        let body = self.http.bytes(&url, "*/*", KEPT, POM_BYTES_MAX).await?;
-        match Pom::parse(&body.bytes) {
+        match Pom::parse(&self.http.lasting(&url, POM_BYTES_MAX).await?) {
             Some(pom) => Ok(pom),
             None => Err(self.http.unreadable(url, "*/*", "it is cut off, or no POM".to_owned()).await),
         }
@@ -125,14 +122,14 @@ impl Repository {
     /// Downloads a file, and checks it against the SHA-1 beside it.
     pub(super) async fn download(&self, release: &Coordinates, ending: &str, limit: u64, cache: &Cache) -> Result<Download, RegistryError> {
         let (url, beside) = (self.url(&release.path(ending))?, self.url(&release.path(&format!("{ending}.sha1")))?);
-        let integrity = match self.http.bytes(&beside, "*/*", KEPT, 4 << 10).await {
-            Ok(body) => Integrity::parse("", String::from_utf8_lossy(&body.bytes).split_whitespace().next()),
+        let integrity = match self.http.lasting(&beside, 4 << 10).await {
+            Ok(body) => Integrity::parse("", String::from_utf8_lossy(&body).split_whitespace().next()),
             Err(RegistryError::NotFound { .. }) => Integrity::default(),
             Err(error) => return Err(error),
         };
         let download = if ending == ".pom" {
             // A download of XML is taken for an error page.
-            let bytes = self.http.bytes(&url, "*/*", KEPT, POM_BYTES_MAX).await?.bytes;
+            let bytes = self.http.lasting(&url, POM_BYTES_MAX).await?;
             let (digest, path) = cache.put(&bytes).map_err(|source| RegistryError::Disk { url: Box::new(url.clone()), source })?;
             Download { path, digest, size_bytes: bytes.len() as u64 }
         } else {

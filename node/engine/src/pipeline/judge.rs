@@ -2,7 +2,7 @@
 
 use quorate_proto::Digest;
 use quorate_proto::account::Conclusion;
-use quorate_proto::result::{Outcome, SourceKind};
+use quorate_proto::result::{NotAttemptedReason, Outcome, SourceKind};
 
 use super::control::Differing;
 use super::fallback::{Sources, Target};
@@ -149,7 +149,9 @@ impl Engine {
     ) -> Result<Finding, RebuildError> {
         let Survey { located, standing, obstacle, .. } = survey;
         let has_recipe = located.has_recipe::<E>();
-        let refused = target.refusal.map(|reason| Outcome::NotAttempted { reason });
+        let is_of_other_tool = !located.candidates.is_empty() && !survey.with_evidence(None, |all| all.packer.builds(&all.tree.manifests));
+        let refusal = target.refusal.or(is_of_other_tool.then_some(NotAttemptedReason::UnsupportedKind));
+        let refused = refusal.map(|reason| Outcome::NotAttempted { reason });
         if let Some(outcome) = refused.or_else(|| (!has_recipe).then(|| Outcome::SourceUnavailable { summary: lack(survey) })) {
             let source = located.candidates.first().filter(|_| located.tie() == Some(Tie::Versioned)).map(|own| own.source.clone());
             return Ok(Finding { source, ..record.unbuilt(target.release, outcome) });

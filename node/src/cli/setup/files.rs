@@ -81,7 +81,8 @@ pub(super) fn configuration(places: &Places, wishes: &Wishes<'_>) -> String {
         );
     }
     for (kind, address) in wishes.registries {
-        let _ = writeln!(text, "[registry.{}]\nindex_url = {}", kind.as_str(), quoted(address.as_str()));
+        let section = if *kind == PackageType::Golang { quorate_engine::go::REGISTRY } else { kind.as_str() };
+        let _ = writeln!(text, "[registry.{section}]\nindex_url = {}", quoted(address.as_str()));
     }
     text.push_str("\n# Releases are held against their repositories, which are cloned unless they have a mirror.\n");
     text.push_str("[source]\ngit_direct = \"clone\"\n");
@@ -136,12 +137,16 @@ mod tests {
         places.make_folders().unwrap();
         let joined = Joined { policy: String::new(), mesh: vec!["/ip4/192.0.2.1/tcp/4001".to_owned()] };
         let (invitation, watch) = (invitation(), ["pkg:pypi/click".parse().unwrap()]);
-        let registries = [(PackageType::Npm, "https://registry.example/npm/".parse().unwrap())];
+        let registries = [
+            (PackageType::Npm, "https://registry.example/npm/".parse().unwrap()),
+            (PackageType::Golang, "https://registry.example/go".parse().unwrap()),
+        ];
         let wishes = Wishes { coordinator: Some((&invitation, &joined)), watch: &watch, registries: &registries, ..Wishes::default() };
         let text = configuration(&places, &wishes);
         std::fs::write(places.config(), text).unwrap();
         let config = Config::load(&places.config()).unwrap();
-        assert_eq!(config.registry.by_type(), [("npm".to_owned(), "https://registry.example/npm/".to_owned())].into());
+        let found = config.registry.by_type();
+        assert_eq!([&found["npm"], &found["golang"]], ["https://registry.example/npm/", "https://registry.example/go"]);
         assert_eq!((config.data_dir, config.node.policy), (places.data.clone(), places.settings.join("policy.toml")));
         assert_eq!(config.coordinator.submit.as_deref(), Some("https://quorate.example"));
         assert_eq!((config.mesh.bootstrap.len(), config.watch.packages.as_slice()), (1, watch.as_slice()));

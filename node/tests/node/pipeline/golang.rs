@@ -115,6 +115,15 @@ async fn a_private_module_and_one_in_another_case_are_not_found() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_proxy_that_lacked_a_version_is_asked_again() {
+    let site = site().await;
+    site.commit(&FILES, &["v1.0.0"]);
+    assert!(site.rebuild(&[RELEASE], &[]).await.2.contains("does not exist"));
+    publish(&site, MODULE, "v1.0.0");
+    assert_eq!(site.answer(&[RELEASE]).await, "0 identical no-objection");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_checksum_database_must_have_the_sum_in_its_only_history() {
     let (site, sum) = published().await;
     let key = Signer::from_seed("sums.example".parse().unwrap(), &[7; 32]);

@@ -100,7 +100,7 @@ async fn a_changed_jar_is_accused_unless_another_jdk_may_have_made_it() {
 async fn a_release_of_gradle_is_not_built_but_its_sources_are_accounted_for() {
     let site = Site::serve("", String::new()).await;
     site.commit(&[("build.gradle", "plugins { id 'java' }\n"), (SOURCE, CODE)], &["v1.1"]);
-    site.write(&file("1.1", ".pom"), pom("1.1").replace("</project>", "<!-- published-with-gradle-metadata --></project>"));
+    site.write(&file("1.1", ".pom"), pom("1.1"));
     let jar = |name: &str, content: &[u8]| {
         repacked(b"PK\x05\x06\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0", |all| all.push((name.to_owned(), content.into())))
     };

@@ -168,7 +168,11 @@ async fn a_worker_that_lies_is_outvoted_shut_out_and_named_and_strangers_get_not
     let other = Site::start(Machine::new().await, "").await;
     let foreign = other.invite("b", site.port).await;
     assert!(matches!(link(&foreign).hello().await, Err(LinkError::Refused(why)) if why.contains("not the node that made this line")));
-    let disguised = format!("{},{}", foreign.rsplit_once(',').unwrap().0, invitation.rsplit_once(',').unwrap().1);
+    let [theirs, ours] = [&foreign, &invitation].map(|line| line.split(',').collect::<Vec<_>>());
+    let parts = [theirs[1], theirs[2], ours[3]].join(",");
+    assert!(format!("{},{parts},{}", theirs[0], theirs[4]).parse::<JoinLine>().is_err(), "a changed line is told from a node that is away");
+    let disguised =
+        format!("{},{parts},{}", theirs[0], data_encoding::BASE64URL_NOPAD.encode(&Digest::of(parts.as_bytes()).as_bytes()[..6]));
     assert!(matches!(link(&disguised).hello().await, Err(LinkError::Unreachable(_))), "TLS refuses it");
     assert_eq!(links[1].hello().await.unwrap().name, "b");
     let cut = site.machine.run("quorate-node", &format!("worker --join {}", &invitation[..invitation.len() - 8])).await;

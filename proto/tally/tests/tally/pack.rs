@@ -151,12 +151,7 @@ fn a_pack_keeps_advisories_and_details_and_cannot_be_relabelled_to_lose_them() {
         .collect();
     let sources = [SourceKind::Git, SourceKind::SourceArchive].into();
     let mut content = content();
-    content[5].details = Details {
-        caveat: Some(Caveat::Accused),
-        severity: Some(Severity::Critical),
-        sources,
-        sum: Some(quorate_proto::ModuleSum(Digest::of(b"sum"))),
-    };
+    content[5].details = Details { caveat: Some(Caveat::Accused), severity: Some(Severity::Critical), sources, sum: None };
     let made = Pack::sign_with(imprint(&taking()), &advisories, &content, &key());
     assert_eq!(String::from_utf8_lossy(&made), String::from_utf8_lossy(STORED_V2));
     let pack = Pack::open(made, &taking()).unwrap();
