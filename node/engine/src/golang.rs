@@ -43,6 +43,8 @@ pub struct Modules {
     context: Context,
     proxy: OnceCell<Url>,
     settings: OnceCell<Settings>,
+    /// The text of Go's `go.env`.
+    defaults: OnceCell<String>,
 }
 
 /// A module version on a proxy.
@@ -64,7 +66,7 @@ pub struct Facts {
 impl Modules {
     /// Creates the ecosystem. Asks the proxy and Go nothing yet.
     pub fn new(context: Context) -> Self {
-        Self { context, proxy: OnceCell::new(), settings: OnceCell::new() }
+        Self { context, proxy: OnceCell::new(), settings: OnceCell::new(), defaults: OnceCell::new() }
     }
 
     async fn usual_proxy(&self) -> Result<Url, AddressError> {
@@ -88,8 +90,11 @@ impl Modules {
 
     /// A default of Go, from the files of a downloaded one. This program has no addresses of its own.
     async fn default_of(&self, variable: &str) -> Option<String> {
-        let go = self.context.toolchain(Kind::Go, "1").await.ok()??;
-        assigned(&std::fs::read_to_string(go.folder.join("go/go.env")).ok()?, variable).map(str::to_owned)
+        let read = async || {
+            let go = self.context.toolchain(Kind::Go, "1").await.ok().flatten().ok_or(())?;
+            std::fs::read_to_string(go.folder.join("go/go.env")).map_err(drop)
+        };
+        assigned(self.defaults.get_or_try_init(read).await.ok()?, variable).map(str::to_owned)
     }
 }
 

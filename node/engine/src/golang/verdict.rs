@@ -110,11 +110,13 @@ impl Modules {
             return Ok(Held { account, report, rebuilt: None, reason, obstacle });
         };
         account.commit = Some(own.commit.id.clone());
-        account.off_branch = match search.has_left_branches(&own.commit).await {
+        let candidate = revisions.candidate(&own.commit, own.found_by, own.tag, &self.context.git.keys);
+        let (has_left, candidate) = tokio::join!(search.has_left_branches(&own.commit), candidate);
+        account.off_branch = match has_left {
             Err(GitError::TooLarge { .. }) => false,
             answer => answer?,
         };
-        let mut candidate = revisions.candidate(&own.commit, own.found_by, own.tag, &self.context.git.keys).await?;
+        let mut candidate = candidate?;
         candidate.directory = Some(own.base.trim_end_matches('/').into());
         let words =
             [Some(place.told_by.words().to_owned()), candidate.source.evidence.take(), Some(reason.clone()).filter(|_| !is_settled)];

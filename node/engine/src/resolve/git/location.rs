@@ -154,10 +154,11 @@ impl GitAccess {
 async fn local(address: &str, current: &str, folder: &Path, cache: &Cache) -> Result<Target, ResolveError> {
     let repository = in_any_case(folder).and_then(|folder| Repository::open(&folder));
     let repository = repository.ok_or_else(|| Miss::NoRepository(address.to_owned()))?;
-    if repository.references().await.map_err(|error| miss::of(address, error))?.is_empty() {
+    let (references, origin) = tokio::join!(repository.references(), repository.origin());
+    if references.map_err(|error| miss::of(address, error))?.is_empty() {
         return Err(Miss::Empty(address.to_owned()).into());
     }
-    let moved = repository.origin().await.and_then(|origin| elsewhere(current, &origin));
+    let moved = origin.and_then(|origin| elsewhere(current, &origin));
     let mut target = Target::folder(address, repository, cache);
     target.moved = moved.or_else(|| (current != address).then(|| current.to_owned()));
     Ok(target)
