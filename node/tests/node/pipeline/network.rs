@@ -172,7 +172,8 @@ async fn invitations_and_one_watch_list_are_all_that_a_network_needs() {
     assert!(code == Some(3) && said.contains("+ operator bravo ed25519:") && said.contains("threshold 2, was 1"), "{said}");
     assert_eq!(read(&machine, "consumer.toml"), before);
     assert_eq!(network.consumer("policy update --yes").await.0, Some(0));
-    let (code, said) = network.consumer("verify pkg:pypi/good@1.0").await;
+    // By now the watch list may have brought in the source distribution too, which names no repository.
+    let (code, said) = network.consumer(&format!("verify {}", Digest::of(&wheel_of("good", "1.0", CODE)))).await;
     assert!(code == Some(0) && said.contains("3 of 3"), "{said}");
 
     nodes.push(Ending(network.join("delta").await));
