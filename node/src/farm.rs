@@ -17,6 +17,7 @@ use quorate_engine::account::memory::Precedent;
 use quorate_engine::finding::Finding;
 use quorate_engine::pipeline::Job;
 use quorate_proto::Purl;
+use quorate_proto::attested::Signers;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Notify, watch};
 
@@ -57,6 +58,9 @@ pub struct Assignment {
     pub moves: Vec<(Purl, String)>,
     /// The release that the node remembers. An uploader may have deleted it, and this worker may never have seen it.
     pub precedent: Option<Precedent>,
+    /// Whose provenance verifies.
+    #[serde(default)]
+    pub signers: Signers,
 }
 
 /// What a builder hands in.
@@ -116,10 +120,15 @@ impl Farm {
     }
 
     /// Puts a claimed job out for building.
-    pub(crate) fn offer(&self, pending: Pending, moves: Vec<(Purl, String)>, precedent: Option<Precedent>) {
+    pub(crate) fn offer(&self, pending: Pending, moves: Vec<(Purl, String)>, precedent: Option<Precedent>, signers: Signers) {
         let is_drawn = getrandom::u32().map_or(true, |lot| lot % 100 < u32::from(self.0.check_percent));
         let is_doubted = pending.retry.is_some_and(|retry| retry.reason.starts_with(opinions::UNCONFIRMED));
-        self.dispatch().offer(pending.id, Assignment { job: pending.job, moves, precedent }, is_drawn || is_doubted, Instant::now());
+        self.dispatch().offer(
+            pending.id,
+            Assignment { job: pending.job, moves, precedent, signers },
+            is_drawn || is_doubted,
+            Instant::now(),
+        );
         self.0.offered.send_replace(());
     }
 

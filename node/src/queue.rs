@@ -257,7 +257,7 @@ impl Queue {
         if job.package.version().is_none() {
             return Err(QueueError::NoVersion(job.package.to_string()));
         }
-        if job.package.kind().is_none() {
+        if !KINDS.contains(&job.package.package_type()) {
             return Err(QueueError::Kind(job.package.to_string()));
         }
         let stored = Stored { job: job.without_secret(), lane };

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::attested::Attested;
 use crate::module_sum::SumEntry;
 use crate::{Digest, ModuleSum};
 
@@ -57,6 +58,9 @@ pub struct Account {
     /// The entry of the checksum database that has this sum. Absent if the node has verified none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sum_entry: Option<SumEntry>,
+    /// The publisher's provenance. Absent if neither the file nor its predecessor has any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub attested: Option<Attested>,
 }
 
 /// The answer of an account.

@@ -15,6 +15,7 @@
 
 pub mod account;
 pub mod artifact;
+pub mod attested;
 mod base64;
 pub mod beacon;
 pub mod build_witness;

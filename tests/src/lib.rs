@@ -3,7 +3,9 @@
 //! Certificates, envelopes and feeds come from the same code that nodes use, and pass the same checks.
 
 pub mod accounts;
+pub mod cluster;
 pub mod example;
+pub mod images;
 pub mod programs;
 pub mod rebuilders;
 pub mod services;

@@ -222,7 +222,7 @@ pub fn shared(postgres: &str, bucket: &str) -> String {
 }
 
 /// A folder with the password, an authority, and its certificate for this machine.
-fn with_secrets() -> TempDir {
+pub(crate) fn with_secrets() -> TempDir {
     let folder = tempfile::tempdir().unwrap();
     fs::write(folder.path().join("secret"), format!("{SECRET}\n")).unwrap();
     for options in [
@@ -237,13 +237,13 @@ fn with_secrets() -> TempDir {
     folder
 }
 
-fn output(command: &mut Command) -> String {
+pub(crate) fn output(command: &mut Command) -> String {
     let ended = command.output().unwrap_or_else(|error| panic!("{command:?}: {error}; `tests/run foreign` installs it"));
     assert!(ended.status.success(), "{command:?}: {}", String::from_utf8_lossy(&ended.stderr));
     String::from_utf8_lossy(&ended.stdout).into_owned()
 }
 
-fn await_success(folder: &Path, works: impl Fn() -> bool) {
+pub(crate) fn await_success(folder: &Path, works: impl Fn() -> bool) {
     let began = Instant::now();
     while !works() {
         assert!(began.elapsed() < Duration::from_mins(2), "{}", fs::read_to_string(folder.join("log")).unwrap_or_default());

@@ -41,14 +41,29 @@ const EDGES: &[(&str, &[&str])] = &[
             "quorate-node",
         ],
     ),
-    ("quorate-registries", &["quorate-proto", "quorate-durable", "quorate-lockfile"]),
+    ("quorate-provenance", &["quorate-proto"]),
+    ("quorate-registries", &["quorate-proto", "quorate-durable", "quorate-lockfile", "quorate-provenance"]),
+    ("quorate-images", &["quorate-proto", "quorate-lockfile", "quorate-registries"]),
     ("quorate-projects", &["quorate-lockfile"]),
     ("quorate-traces", &[]),
-    ("quorate-engine", &["quorate-proto", "quorate-lockfile", "quorate-normalize", "quorate-registries", "quorate-tlog"]),
+    (
+        "quorate-engine",
+        &[
+            "quorate-proto",
+            "quorate-lockfile",
+            "quorate-normalize",
+            "quorate-registries",
+            "quorate-tlog",
+            "quorate-images",
+            "quorate-provenance",
+        ],
+    ),
     (
         "quorate-node",
         &[
             "quorate-engine",
+            "quorate-images",
+            "quorate-provenance",
             "quorate-proto",
             "quorate-lockfile",
             "quorate-report",
@@ -88,6 +103,7 @@ const EDGES: &[(&str, &[&str])] = &[
     (
         "quorate-gate",
         &[
+            "quorate-images",
             "quorate-durable",
             "quorate-proto",
             "quorate-lockfile",
@@ -111,6 +127,8 @@ const EDGES: &[(&str, &[&str])] = &[
             "quorate-verify",
             "quorate-manual",
             "quorate-gate",
+            "quorate-images",
+            "quorate-listen",
             "quorate-projects",
             "quorate-registries",
         ],
@@ -132,6 +150,7 @@ const ENGINE_LAYERS: &[&[&str]] = &[
     &["fetch"],
     &["ecosystem"],
     &["cargo", "deb", "go", "golang", "maven", "npm", "pypi"],
+    &["oci", "release_file"],
     &["pipeline"],
 ];
 

@@ -33,7 +33,7 @@ Examples:
 
 /// The groups in which `quorate --help` lists the commands.
 const GROUPS: [(&str, &[&str]); 3] = [
-    ("Check", &["verify", "explain", "audit", "compare", "bundle", "pack", "gate", "policy"]),
+    ("Check", &["verify", "explain", "audit", "compare", "bundle", "pack", "gate", "admission", "policy"]),
     ("Respond", &["watch", "affected", "what-if", "incident", "order", "advise", "vouch", "declare", "import"]),
     ("Audit the log", &["history", "monitor", "mirror"]),
 ];
@@ -79,7 +79,7 @@ pub(crate) enum Command {
     Verify(commands::verify::Args),
     /// Show what each operator found, what differs, and what is missing
     Explain(commands::explain::Args),
-    /// Check all packages of lock files, or those that are installed
+    /// Check all packages of lock files or images, or those that are installed
     Audit(commands::audit::Args),
     /// Save a verdict with its evidence, to verify it later without a server
     Bundle(commands::bundle::Args),
@@ -88,6 +88,9 @@ pub(crate) enum Command {
     /// Run a proxy that lets package clients install only what your policy allows
     #[cfg(unix)]
     Gate(commands::gate::Args),
+    /// Run a Kubernetes webhook that admits only the images that your policy allows
+    #[cfg(unix)]
+    Admission(commands::admission::Args),
     /// Find artifacts by what they were built with or from, by whom, or when
     #[command(after_help = "`--format` also takes csv, markdown, osv, openvex and cyclonedx.")]
     Affected(commands::affected::args::Args),
@@ -128,7 +131,7 @@ fn with_groups(program: clap::Command) -> clap::Command {
     for (title, names) in GROUPS {
         let _ = writeln!(template, "\n {header}{title}{header:#}");
         for command in names.iter().filter_map(|name| program.find_subcommand(name)) {
-            let _ = writeln!(template, "  {literal}{:<10}{literal:#}{}", command.get_name(), command.get_about().unwrap_or_default());
+            let _ = writeln!(template, "  {literal}{:<11}{literal:#}{}", command.get_name(), command.get_about().unwrap_or_default());
         }
     }
     let program = program.help_template(template + "\n{all-args}{after-help}");
@@ -144,7 +147,7 @@ mod tests {
         let program = Cli::command();
         let mut commands: Vec<_> = program.get_subcommands().map(clap::Command::get_name).collect();
         let mut grouped = GROUPS.map(|(_, names)| names).concat();
-        grouped.retain(|name| cfg!(unix) || *name != "gate");
+        grouped.retain(|name| cfg!(unix) || !["gate", "admission"].contains(name));
         commands.sort_unstable();
         grouped.sort_unstable();
         assert_eq!(grouped, commands);

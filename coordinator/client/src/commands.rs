@@ -1,5 +1,7 @@
 //! One module for each command, with its arguments.
 
+#[cfg(unix)]
+pub(crate) mod admission;
 pub(crate) mod advise;
 pub(crate) mod affected;
 pub(crate) mod audit;

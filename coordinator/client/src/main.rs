@@ -26,10 +26,10 @@ use quorate_verify::{Server, Trust, Verifier};
 
 use crate::cli::{Cli, Command};
 use crate::commands::affected::export::{self, ListFormat};
-#[cfg(unix)]
-use crate::commands::gate;
 use crate::commands::policy::{self, PolicyCommand};
 use crate::commands::what_if::{self, Alternatives};
+#[cfg(unix)]
+use crate::commands::{admission, gate};
 use crate::commands::{
     advise, affected, audit, bundle, compare, declare, explain, history, import, incident, mirror, monitor, order, pack, verify, vouch,
     watch,
@@ -66,7 +66,7 @@ fn run(cli: &Cli) -> anyhow::Result<Answer> {
     let mut runtime = match cli.command {
         // It passes many files on at the same time.
         #[cfg(unix)]
-        Command::Gate(_) => tokio::runtime::Builder::new_multi_thread(),
+        Command::Gate(_) | Command::Admission(_) => tokio::runtime::Builder::new_multi_thread(),
         _ => tokio::runtime::Builder::new_current_thread(),
     };
     let runtime = runtime.enable_all().build().context("starting the async runtime")?;
@@ -83,6 +83,10 @@ async fn dispatch(setup: &Setup<'_>) -> anyhow::Result<Answer> {
             Ok(verify::answer(&trust, found, format, paint))
         }
         Command::Explain(args) => explain::run(&setup.session()?, &args.targets, format?, paint).await,
+        #[cfg(unix)]
+        Command::Audit(args) if audit::images::are_asked(args) => setup.audit_images(args, paint).await,
+        #[cfg(unix)]
+        Command::Admission(args) => admission::serve(setup.trust()?, setup.server().ok(), args).await,
         Command::Audit(args) if args.entries => audit::entries(args),
         Command::Audit(args) if !args.against.is_empty() => audit::against::run(args, cli.format, paint),
         Command::Audit(args) => audit::run(&setup.verifier(args)?, args, cli.format, paint).await,
@@ -169,6 +173,16 @@ impl Setup<'_> {
             None if !args.results.is_empty() => Verifier::from_results(trust, &args.results)?,
             None => Verifier::from_server(trust, self.server()?),
         })
+    }
+
+    /// A list needs neither policy nor server, but with them the answer names commits.
+    #[cfg(unix)]
+    async fn audit_images(&self, args: &audit::Args, paint: Paint) -> anyhow::Result<Answer> {
+        if args.against.is_empty() {
+            audit::images::run(&self.verifier(args)?, args, self.cli.format, paint).await
+        } else {
+            audit::images::against(self.verifier(args).ok().as_ref(), args, self.cli.format, paint).await
+        }
     }
 
     fn times(&self, args: &verify::Args) -> Times {

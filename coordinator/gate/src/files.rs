@@ -12,7 +12,6 @@ use std::time::{Duration, Instant};
 use futures::FutureExt as _;
 use futures::future::{BoxFuture, Shared};
 use quorate_proto::{Digest, Timestamp};
-use quorate_registries::cache::parts::surplus;
 use quorate_registries::cache::{Cache, Incoming};
 use quorate_registries::http::{date, served};
 use quorate_registries::integrity::Integrity;
@@ -198,13 +197,7 @@ impl Files {
     /// Removes the files that were not used for the longest time, until the others have at most `bytes_max` bytes. Downloads that use
     /// them hold them open.
     pub(crate) fn trim(&self, bytes_max: u64) -> io::Result<()> {
-        for part in surplus(self.cache.parts()?, bytes_max) {
-            match std::fs::remove_file(&part.path) {
-                Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-                _ => {}
-            }
-        }
-        Ok(())
+        self.cache.trim(bytes_max)
     }
 
     async fn held(&self, noted: &Noted) -> Option<Flow> {

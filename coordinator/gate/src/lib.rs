@@ -10,10 +10,12 @@
 //! | What does one registry's protocol look like? | `pypi`, `npm`, `cargo`, `go`, `maven`, `apt` |
 //! | What has the gate done? | `journal`, `status` |
 //! | Which registries does it serve? | [`upstreams`], `registries` |
+//! | Which images may a Kubernetes cluster run? | [`admission`] |
 //! | How are package clients pointed at it? | [`clients`] |
 //!
 //! In scope: which bytes reach a package client. Out of scope: how a verdict is made, which `quorate_verify` knows.
 
+pub mod admission;
 mod answers;
 mod apt;
 mod cargo;

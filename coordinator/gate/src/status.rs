@@ -11,7 +11,8 @@ use quorate_report::page;
 
 use crate::decide::Action;
 use crate::gate::{Gate, now};
-use crate::journal::Line;
+use crate::journal::{Journal, Line};
+use crate::judge::Judge;
 
 const STYLE: &str = include_str!("status.css");
 
@@ -81,14 +82,19 @@ fn word(action: Action) -> &'static str {
 
 /// `GET /metrics`.
 pub(crate) async fn metrics(State(gate): State<Arc<Gate>>, asked: HeaderMap) -> Response {
+    figures(&gate.journal, gate.judge.as_ref(), &asked)
+}
+
+/// The same for whoever keeps this journal.
+pub(crate) fn figures(journal: &Journal, judge: &dyn Judge, asked: &HeaderMap) -> Response {
     let mut text = "# HELP quorate_gate_decisions Decisions about files.\n# TYPE quorate_gate_decisions counter\n".to_owned();
-    for (action, count) in gate.journal.counts() {
+    for (action, count) in journal.counts() {
         let name = serde_json::to_value(action).expect("a word");
         let _ = writeln!(text, "quorate_gate_decisions_total{{action={name}}} {count}");
     }
-    if let Some(packed_at) = gate.judge.packed_at() {
+    if let Some(packed_at) = judge.packed_at() {
         let (name, age) = ("quorate_gate_pack_age_seconds", now().unix_seconds() - packed_at.unix_seconds());
         let _ = writeln!(text, "# HELP {name} Age of the pack that the verdicts come from.\n# TYPE {name} gauge\n{name} {age}");
     }
-    quorate_listen::metrics(&asked, text)
+    quorate_listen::metrics(asked, text)
 }

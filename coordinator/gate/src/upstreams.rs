@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::str::FromStr;
 
+use quorate_images::published::Sources;
 use quorate_registries::address::AddressError;
 use quorate_registries::pypi::Indexes;
 use quorate_registries::{apt, cargo, go, maven, npm, pypi};
@@ -67,6 +68,19 @@ pub async fn find(named: &[Registry]) -> Result<Discovery, AddressError> {
         shown.push(("apt", joined(apt.iter())));
     }
     Ok(Discovery { found: Upstreams { pypi, npm, cargo, go, maven, apt }, shown })
+}
+
+/// Finds the registries with whose packages the files of images are compared. Debian has two archives, so `apt` can be repeated.
+pub async fn of_images(named: &[Registry]) -> Result<Sources, AddressError> {
+    let all = |kind: &'static str| named.iter().filter(move |registry| registry.kind == kind).map(|registry| registry.address.as_str());
+    let (pypi, npm) = tokio::join!(pypi::default_index(all("pypi").next(), Path::new(PYTHON)), npm::default_registry(all("npm").next()));
+    let mut apt: Vec<_> = all("apt").map(|text| quorate_registries::address::parse(text, "`--registry`")).collect::<Result<_, _>>()?;
+    if apt.is_empty() {
+        apt = apt::settings().parent().map(apt::addresses_in).unwrap_or_default();
+        apt.dedup();
+    }
+    let unshown = &mut Vec::new();
+    Ok(Sources { pypi: shown_as(unshown, "pypi", pypi, |_| String::new())?, npm: shown_as(unshown, "npm", npm, |_| String::new())?, apt })
 }
 
 /// A client that is not installed needs no registry. A wrong address is an error.

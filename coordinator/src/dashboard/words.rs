@@ -107,6 +107,8 @@ pub(super) fn alarm(flag: Flag) -> &'static str {
         Flag::SourceSplit => "One name in a source repository, such as a tag, led operators to different contents.",
         Flag::Withheld => "An operator committed to a result and did not reveal it in time.",
         Flag::OffBranch => "The release's commit is on no default or release branch, unlike that of the release before it.",
+        Flag::ProvenanceContradicted => "The file is not what the publisher's provenance says.",
+        Flag::ProvenanceDropped => "The release has no provenance, unlike the release before it.",
         Flag::Drill => {
             "This is a drill. The coordinator's operator made this file wrong on purpose, to see who agrees with it. No real package is affected."
         }

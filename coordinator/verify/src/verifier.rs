@@ -6,6 +6,8 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use quorate_proto::bundle::Bundle;
+use quorate_proto::result::RebuildResult;
+use quorate_proto::verified::VerifiedStatement;
 use quorate_proto::{ArtifactId, Digest, PackageType, Purl};
 use quorate_tally::advisories::Advisories;
 use quorate_tally::decision::{Decision, Ground, Question, decide};
@@ -155,6 +157,23 @@ impl Verifier {
             }
         };
         Ok(assessment.has_weight().then_some(assessment.conclusion))
+    }
+
+    /// The repositories and commits that operators name for a file, as `ADDRESS@COMMIT`. Only a server and a bundle have them.
+    pub async fn commits(&self, artifact: ArtifactId) -> Result<BTreeSet<String>, Error> {
+        let assessment = match &self.source {
+            Source::Server(session) => session.at(now()).assess(artifact.clone()).await?,
+            Source::Bundle(bundle) => assess_bundle(&self.trust, bundle, now()),
+            Source::Pack(_) | Source::Results(_) => return Ok(BTreeSet::new()),
+        };
+        let results = assessment.evidence.statements().iter().filter(|one| *one.artifact() == artifact).map(VerifiedStatement::result);
+        let named = |result: &RebuildResult| {
+            let built = result.source.as_ref().and_then(|source| Some((&source.uri, source.commit.as_ref()?)));
+            let (address, commit) =
+                built.or_else(|| result.account.as_ref().and_then(|it| it.repository.as_ref().zip(it.commit.as_ref())))?;
+            Some(format!("{address}@{commit}"))
+        };
+        Ok(results.filter_map(named).collect())
     }
 
     /// The files of a release that the source lists.

@@ -72,3 +72,25 @@ frontEnds:
   resources:
     requests: { cpu: 500m, memory: 512Mi }
     limits: { memory: 2Gi }
+
+# The webhook `quorate admission`, for namespaces with the label `quorate/admission: enabled`. Without `name`, the release has no node.
+# The config map RELEASE-admission needs `policy.toml`. docs/images.md
+admission:
+  enabled: false
+  # The coordinator, such as https://quorate.example.
+  server: ""
+  # Each keeps its own audits.
+  count: 2
+  # More options, such as ["--strict", "--registry", "apt=https://registry.example/debian"].
+  options: []
+  # A secret of the type kubernetes.io/dockerconfigjson, with the logins for your images.
+  pullSecret: ""
+  # What happens while the webhook is away: Fail refuses, Ignore admits without a word.
+  failurePolicy: Fail
+  # For a webhook that runs outside of the cluster: its address, and its certificate authority in PEM.
+  url: ""
+  authority: ""
+  disk: 30Gi
+  resources:
+    requests: { cpu: 250m, memory: 256Mi }
+    limits: { memory: 2Gi }

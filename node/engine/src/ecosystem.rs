@@ -331,6 +331,11 @@ pub trait Accounted: Ecosystem<Listing: Clone> {
     /// Lists the package's other releases. Downloads none of them.
     fn history(&self, release: &Release<Self::Facts>) -> impl Future<Output = Result<History<Listed<Self::Listing>>, ListError>> + Send;
 
+    /// Whether the registry has provenance for a file.
+    fn is_attested(_listing: &Self::Listing) -> bool {
+        false
+    }
+
     /// The fields that installers take from the registry's entry, and that the file's own manifest lacks.
     fn only_indexed(_facts: &Self::Facts) -> &[Field] {
         &[]

@@ -7,7 +7,7 @@ pub mod binary;
 mod flags;
 pub mod pack;
 mod plan;
-mod proxy;
+pub(crate) mod proxy;
 mod rebuild;
 mod recipes;
 mod toolchain;

@@ -6,7 +6,7 @@
 //! Each ecosystem has one module: [`cargo`], [`deb`], [`golang`], [`maven`], [`npm`], [`pypi`]. It implements the trait in [`ecosystem`] with the
 //! shared stages: `registry` → [`release`] → [`resolve`] → [`account`] → [`fetch`] → [`rebuild`] → [`mod@compare`].
 //! [`pipeline`] runs the stages in this order, and alone knows every ecosystem. No stage calls an earlier one.
-//! [`go`] compiles the Go programs that packages of npm and PyPI contain.
+//! [`go`] compiles the Go programs that packages of npm and PyPI contain. `oci` and `release_file` judge what no package registry has.
 //!
 //! The sandbox runs its stages by starting the calling program again. So `main` must call [`sandbox::intercept`] first,
 //! before it parses arguments or starts a thread.
@@ -29,11 +29,13 @@ pub mod golang;
 pub mod intermediates;
 pub mod maven;
 pub mod npm;
+mod oci;
 pub mod pipeline;
 pub mod proxy;
 pub mod pypi;
 pub mod rebuild;
 pub mod release;
+mod release_file;
 pub mod resolve;
 pub mod sandbox;
 pub mod source;

@@ -110,7 +110,7 @@ impl Npm {
     }
 
     /// The registry that the package URL names, else the default one.
-    async fn registry(&self, package: &Purl) -> Result<Registry, AddressError> {
+    pub(crate) async fn registry(&self, package: &Purl) -> Result<Registry, AddressError> {
         let http = self.context.http.clone();
         match address::named_by(package) {
             Some(named) => Ok(Registry::new(http, named?).with_scope(&package.namespace())),

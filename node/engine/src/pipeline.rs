@@ -20,6 +20,7 @@ mod ordered;
 mod programs;
 mod record;
 mod shortfall;
+mod standalone;
 mod survey;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -202,6 +203,12 @@ pub enum RebuildError {
     /// The node does not support this kind of package.
     #[error("cannot rebuild {0}: supported package types are {kinds}", kinds = KINDS.join(", "))]
     Ecosystem(Box<Purl>),
+    /// An image could not be read.
+    #[error("cannot read the image")]
+    Image(#[from] quorate_images::ImageError),
+    /// The request or this machine lacks something that a release file or image needs.
+    #[error("{0}")]
+    Lacking(String),
     /// The reviewed definitions are not valid.
     #[error("cannot use the reviewed definitions")]
     Definitions(#[from] DefinitionError),
@@ -246,7 +253,8 @@ impl RebuildError {
         match self {
             Self::Registry { source, .. } if !source.is_temporary() => Disposition::Reject,
             Self::List { source: ListError::Registry(error), .. } if error.is_temporary() => Disposition::Retry,
-            Self::List { .. } | Self::Ecosystem(_) => Disposition::Reject,
+            Self::Image(error) if !error.is_temporary() => Disposition::Reject,
+            Self::List { .. } | Self::Ecosystem(_) | Self::Lacking(_) => Disposition::Reject,
             _ => Disposition::Retry,
         }
     }
@@ -270,7 +278,7 @@ impl RebuildError {
 /// The supported package URL types.
 pub const KINDS: &[&str] = &{
     let [pypi, npm, cargo, deb, golang, maven] = PackageType::ALL;
-    [cargo.as_str(), deb.as_str(), golang.as_str(), maven.as_str(), npm.as_str(), pypi.as_str()]
+    [cargo.as_str(), deb.as_str(), standalone::FILE, golang.as_str(), maven.as_str(), npm.as_str(), standalone::IMAGE, pypi.as_str()]
 };
 
 /// Rebuilds artifacts.
@@ -278,6 +286,7 @@ pub const KINDS: &[&str] = &{
 pub struct Engine {
     context: Context,
     host: OnceCell<Host>,
+    signers: attested::Accepted,
     deb: Deb,
     npm: Npm,
     pypi: Pypi,
@@ -338,6 +347,7 @@ impl Engine {
         };
         Ok(Self {
             host: OnceCell::new(),
+            signers: attested::Accepted::default(),
             deb: Deb::new(context.clone()),
             npm: Npm::new(context.clone()),
             pypi: Pypi::new(context.clone()),
@@ -365,15 +375,25 @@ impl Engine {
 
     /// Rebuilds one artifact.
     pub async fn rebuild(&self, job: &Job, progress: &dyn Progress) -> Result<Finding, RebuildError> {
-        self.examine(job, None, progress).await
+        self.examine(job, (None, &[]), progress).await
+    }
+
+    /// The same for a release file or image, with documents of provenance besides those that are published with it.
+    pub async fn rebuild_attested(&self, job: &Job, provenance: &[Vec<u8>], progress: &dyn Progress) -> Result<Finding, RebuildError> {
+        self.examine(job, (None, provenance), progress).await
     }
 
     /// Accounts for the members of one artifact as if it were of a kind that is not rebuilt.
     pub async fn account(&self, job: &Job) -> Result<Finding, RebuildError> {
-        self.examine(job, Some(NotAttemptedReason::UnsupportedKind), &Silent).await
+        self.examine(job, (Some(NotAttemptedReason::UnsupportedKind), &[]), &Silent).await
     }
 
-    async fn examine(&self, job: &Job, refusal: Option<NotAttemptedReason>, progress: &dyn Progress) -> Result<Finding, RebuildError> {
+    async fn examine(
+        &self,
+        job: &Job,
+        (refusal, provenance): (Option<NotAttemptedReason>, &[Vec<u8>]),
+        progress: &dyn Progress,
+    ) -> Result<Finding, RebuildError> {
         let job = &job.without_secret().with_chosen_file()?;
         let (finding, fetched) = traffic::counted(async {
             match job.package.kind() {
@@ -383,7 +403,7 @@ impl Engine {
                 Some(PackageType::Maven) => Box::pin(self.rebuild_as(&self.maven, job, refusal, progress)).await,
                 Some(PackageType::Npm) => Box::pin(self.rebuild_as(&self.npm, job, refusal, progress)).await,
                 Some(PackageType::Pypi) => Box::pin(self.rebuild_as(&self.pypi, job, refusal, progress)).await,
-                None => Err(RebuildError::Ecosystem(Box::new(job.package.clone()))),
+                None => Box::pin(self.standalone(job, (refusal, provenance), progress)).await,
             }
         })
         .await;
@@ -446,9 +466,8 @@ impl Engine {
                     (Some(_), Some(reason)) => record.unbuilt(&release, Outcome::NotAttempted { reason }),
                 };
                 finding.assists.splice(0..0, assists);
-                // An ordered or defined build may differ without the attestation's fault.
-                let attestation = ecosystem.attestation(&release.facts).filter(|_| job.way.is_usual() && definition.is_none());
-                self.held_against(attestation, finding).await
+                self.held_against(ecosystem.attestation(&release.facts), &release, job.way.is_usual() && definition.is_none(), finding)
+                    .await
             }
         };
         Ok(record.close(ordered::marked(&job.way, finding), now()))

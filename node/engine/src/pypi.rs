@@ -108,7 +108,7 @@ impl Pypi {
     }
 
     /// The registries of build requirements: the artifact's own first, then the default one.
-    async fn registries(&self, package: &Purl) -> Result<Vec<Registry>, address::AddressError> {
+    pub(crate) async fn registries(&self, package: &Purl) -> Result<Vec<Registry>, address::AddressError> {
         let mut all = vec![self.registry(package).await?];
         if let Ok(indexes) = self.default_index().await {
             let usual = Registry::of(self.context.http.clone(), indexes);

@@ -31,6 +31,7 @@ mod run;
 mod seccomp;
 mod space;
 mod tree;
+mod users;
 mod wanted;
 mod watch;
 mod writable;
@@ -117,6 +118,9 @@ pub enum Root {
     /// The system in this folder, such as an unpacked Debian root. The path is absolute. The folder's own `/dev`,
     /// `/home`, `/proc`, `/run`, `/sys` and `/tmp` are hidden: the sandbox makes its own.
     Folder(PathBuf),
+    /// The tools of this machine, for a builder of images. The command is root of a user namespace with 65,536 users, and may mount.
+    /// That exposes more of the kernel. It cannot undo the sandbox's own mounts, which belong to a namespace above its own.
+    Builder,
 }
 
 /// One host path shown inside.

@@ -131,6 +131,8 @@ fn url(text: &str) -> Result<Url, AddressError> {
 fn typed(text: &str) -> Result<(String, String), String> {
     let kinds =
         [KINDS, &[quorate_engine::toolchain::download::REGISTRY, quorate_engine::go::REGISTRY, quorate_engine::maven::HINTS]].concat();
+    // Their package URLs say where they are.
+    let kinds: Vec<_> = kinds.into_iter().filter(|kind| !["generic", "oci"].contains(kind)).collect();
     let pair = text.split_once('=').filter(|(kind, _)| kinds.contains(kind));
     let (kind, url) = pair.ok_or_else(|| format!("expected TYPE=URL, where TYPE is one of {}", kinds.join(", ")))?;
     Ok((kind.to_owned(), url.to_owned()))

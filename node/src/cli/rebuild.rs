@@ -2,6 +2,7 @@
 
 mod batch;
 mod report;
+mod standalone;
 mod table;
 
 use std::num::NonZeroUsize;
@@ -33,8 +34,10 @@ const SCHEMA_VERSION: u32 = 1;
 #[derive(clap::Args)]
 pub(crate) struct Args {
     /// The release, such as `pkg:pypi/click@8.1.8`
-    #[arg(required_unless_present = "list")]
+    #[arg(required_unless_present_any = ["list", "image", "provenance"])]
     purl: Option<Purl>,
+    #[command(flatten)]
+    standalone: standalone::Args,
     /// Rebuild a JSON list of artifacts, and write the results to `--out`
     ///
     /// Each row has the fields `ecosystem`, `name`, `version`, `artifact` and `sha256`.
@@ -78,12 +81,14 @@ pub(crate) async fn run(args: Args) -> anyhow::Result<ExitCode> {
     let scratch = tempfile::Builder::new().prefix("quorate-rebuild-").tempdir().context("making a scratch folder")?;
     let engine = Engine::new(args.engine.config(scratch.path()))?;
     let _in_use = engine.cache().lock_for_use().context("locking the cache")?;
+    engine.accept_signers(&args.standalone.signers()?)?;
     if let (Some(list), Some(out)) = (&args.list, &args.out) {
         let options = batch::Options { jobs: args.jobs, time_limit: Duration::from_secs(args.time_limit) };
         return batch::run(Arc::new(engine), list, out, options, args.format).await;
     }
-    let job = job(&args)?;
-    let finding = match engine.rebuild(&job, &StderrProgress).await {
+    let provenance = args.standalone.documents()?;
+    let job = job(&args, &engine, &provenance)?;
+    let finding = match engine.rebuild_attested(&job, &provenance, &StderrProgress).await {
         Ok(finding) => finding,
         Err(error @ (RebuildError::Waiting(_) | RebuildError::Resolve(_))) => {
             eprintln!("error: {}", super::clean(&format!("{:#}", with_hint(error))));
@@ -121,11 +126,11 @@ pub(super) const fn word(step: Step) -> &'static str {
     }
 }
 
-fn job(args: &Args) -> anyhow::Result<Job> {
-    let package = args.purl.clone().context("no release is given: pass a package URL, such as pkg:pypi/click@8.1.8")?;
+fn job(args: &Args, engine: &Engine, provenance: &[Vec<u8>]) -> anyhow::Result<Job> {
+    let job = args.standalone.job(args.purl.as_ref(), args.artifact.as_deref(), (engine, provenance))?;
     let way = BuildOverrides { without: args.without.clone(), commit: args.commit.clone(), newest_tools: args.newest_tools };
-    way.check(std::slice::from_ref(&package)).map_err(anyhow::Error::msg)?;
-    let mut job = Job { way, ..Job::of(package) };
+    way.check(std::slice::from_ref(&job.package)).map_err(anyhow::Error::msg)?;
+    let mut job = Job { way, ..job };
     if let Some(artifact) = &args.artifact {
         let name =
             artifact.file_name().and_then(|name| name.to_str()).with_context(|| format!("`{}` is not a file name", artifact.display()))?;
@@ -142,6 +147,7 @@ fn job(args: &Args) -> anyhow::Result<Job> {
 fn with_hint(error: RebuildError) -> anyhow::Error {
     let hint = match (&error, error.disposition()) {
         (RebuildError::Sandbox(_) | RebuildError::Environment(_), _) => "run `quorate-node doctor` to see what this machine lacks",
+        (RebuildError::Lacking(_) | RebuildError::Image(_), Disposition::Reject) => return error.into(),
         (RebuildError::Waiting(_), _) => "a release is judged only with its repository at hand",
         (_, Disposition::Retry) => "the same command may succeed later",
         (_, Disposition::Reject) => "check the package URL, the file name and the registry's address",

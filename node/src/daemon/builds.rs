@@ -6,6 +6,7 @@ use quorate_engine::ecosystem::ListError;
 use quorate_engine::finding::Finding;
 use quorate_engine::pipeline::{Disposition, Engine, EngineConfig, Job, RebuildError, Silent};
 use quorate_engine::release::ChoiceError;
+use quorate_proto::attested::Signers;
 use quorate_proto::result::Outcome;
 use tokio::task::{self, JoinError, JoinSet};
 
@@ -53,7 +54,10 @@ fn describe(error: JoinError) -> String {
     }
 }
 
-pub(super) async fn rebuild(engine: &Engine, job: &Job, cache_bytes_max: u64) -> Result<Finding, Failure> {
+pub(super) async fn rebuild(engine: &Engine, job: &Job, signers: &Signers, cache_bytes_max: u64) -> Result<Finding, Failure> {
+    if let Err(error) = engine.accept_signers(signers) {
+        tracing::warn!(%error, "the policy's `[provenance]` is not used");
+    }
     let cache = engine.cache();
     let in_use = disk::enter(cache).await.map_err(|error| Failure::Temporary(format!("cannot use the cache: {error}")))?;
     let finding = engine.rebuild(job, &Silent).await.map_err(failure).and_then(about_a_file);

@@ -69,6 +69,11 @@ impl Moves {
         self.known.borrow().clone()
     }
 
+    /// Whose provenance verifies under the same policy.
+    pub(super) fn signers(&self) -> quorate_proto::attested::Signers {
+        self.policy.signers()
+    }
+
     /// Keeps [`Self::known`] up to date, for the jobs of workers.
     pub(super) async fn follow(self: Arc<Self>) {
         loop {

@@ -219,7 +219,8 @@ impl Desk {
     fn queue(&self, order: &Order, place: usize, signed: &BTreeMap<ArtifactId, bool>) -> Result<Option<u32>, QueueError> {
         let package = &order.packages[place];
         let job = Job { way: order.way.clone(), ..Job::of(package.clone()) };
-        let Ok(job) = job.with_chosen_file() else { return Ok(Some(0)) };
+        // Only a node's own operator has it build images and release files.
+        let (Ok(job), Some(_)) = (job.with_chosen_file(), package.kind()) else { return Ok(Some(0)) };
         let is_wanted = match (order.way.is_usual(), is_done(&job, signed.keys())) {
             (true, is_done) => order.again || !is_done,
             // A build in another way only confirms that a file was reproduced.

@@ -123,14 +123,19 @@ impl Slot {
     }
 
     /// Builds a job and hands in the outcome. Returns whether this machine may be at fault.
-    async fn work(&self, builds: &mut Builds, fence: u64, Assignment { job, moves, precedent }: Assignment) -> Result<bool, LinkError> {
+    async fn work(
+        &self,
+        builds: &mut Builds,
+        fence: u64,
+        Assignment { job, moves, precedent, signers }: Assignment,
+    ) -> Result<bool, LinkError> {
         tracing::info!(package = %job.package, "build begins");
         let (engine, package, cache_bytes_max) = (Arc::clone(&self.engine), job.package.clone(), self.cache_bytes_max);
         builds.begin(fence, async move {
             engine.accept_moves(moves);
             let remembered = engine.memory(&job.package).replace(precedent.as_ref());
             remembered.map_err(|error| Failure::Temporary(format!("cannot use the cache: {error}")))?;
-            rebuild(&engine, &job, cache_bytes_max).await
+            rebuild(&engine, &job, &signers, cache_bytes_max).await
         });
         let (_, outcome) = builds.next().await.expect("a build has begun");
         match &outcome {

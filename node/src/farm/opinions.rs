@@ -71,7 +71,16 @@ pub(super) fn rule(findings: &[&Finding]) -> Ruling {
 pub(super) fn belongs(finding: &Finding, job: &Job) -> bool {
     let Ok(job) = job.clone().with_chosen_file() else { return false };
     let ordered = finding.assists.iter().filter(|assist| assist.is_ordered());
-    finding.artifact().slot.is_of(&job.package) && job.file.is_none_or(|file| file == finding.file) && ordered.eq(&job.way.assists())
+    let (asked, named) = (&job.package, &finding.package);
+    let is_of_release = match asked.package_type() {
+        // A result names an image by its digest, and neither kind with the qualifiers that say where to look.
+        "oci" => {
+            quorate_images::Location::of_package(asked).and_then(|image| image.package(named.version())).is_ok_and(|own| own == *named)
+        }
+        "generic" => asked.is_same_release(named),
+        _ => finding.artifact().slot.is_of(asked),
+    };
+    is_of_release && job.file.is_none_or(|file| file == finding.file) && ordered.eq(&job.way.assists())
 }
 
 /// A worker's last disagreements, each with its package if the worker was alone.

@@ -6,7 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
-use quorate_proto::{PackageType, Purl, Timestamp};
+use quorate_engine::pipeline::KINDS;
+use quorate_proto::{Purl, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use super::JobId;
@@ -64,7 +65,7 @@ impl Lane {
 
 /// The type of a package that this release can rebuild. Jobs of all other types share one turn, in which they are given up.
 pub(super) fn kind_of(package: &Purl) -> &'static str {
-    package.kind().map_or("", PackageType::as_str)
+    KINDS.iter().copied().find(|kind| *kind == package.package_type()).unwrap_or_default()
 }
 
 impl Line {

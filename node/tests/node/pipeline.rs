@@ -20,6 +20,7 @@ mod publisher;
 mod python;
 mod real;
 pub(crate) mod release;
+mod release_files;
 mod setup;
 mod workers;
 

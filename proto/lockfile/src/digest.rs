@@ -7,6 +7,12 @@ use serde::Serialize;
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct Digest(String);
 
+impl From<quorate_proto::Digest> for Digest {
+    fn from(digest: quorate_proto::Digest) -> Self {
+        Self(digest.to_string())
+    }
+}
+
 impl Digest {
     /// The text of the digest.
     pub fn as_str(&self) -> &str {

@@ -4,11 +4,13 @@
 //! Out of scope: the origin of verdicts. `quorate` counts the results of others, `quorate-node` its own.
 
 mod baseline;
+mod image;
 pub mod page;
 mod report;
 mod row;
 pub mod text;
 
 pub use baseline::accept;
+pub use image::{FileCounts, ImagePackage, ImageSummary, Workload};
 pub use report::{Checked, Format, Report};
 pub use row::{Facts, FileVerdict, OtherFile, Outcome, Row};

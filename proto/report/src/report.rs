@@ -10,6 +10,7 @@ use quorate_lockfile::Target;
 use quorate_proto::Digest;
 use serde::Serialize;
 
+use crate::image::ImageSummary;
 use crate::row::{LISTED, NOT_INSTALLED, NOT_READ, Outcome, Row};
 use crate::text::{Paint, Tone, count, json_line, plain};
 
@@ -77,6 +78,8 @@ pub struct Report {
     /// Number of packages by state.
     totals: BTreeMap<String, usize>,
     packages: Vec<Row>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    images: Vec<ImageSummary>,
 }
 
 /// What was held against a list. Only the findings have rows.
@@ -126,6 +129,7 @@ impl Report {
             target: None,
             totals,
             packages,
+            images: Vec::new(),
         }
     }
 
@@ -133,6 +137,12 @@ impl Report {
     #[must_use]
     pub fn for_target(self, target: &Target) -> Self {
         Self { target: target.name(), ..self }
+    }
+
+    /// Adds the images that the rows are about.
+    #[must_use]
+    pub fn of_images(self, images: Vec<ImageSummary>) -> Self {
+        Self { images, ..self }
     }
 
     /// The exit code: that of the worst outcome, or 2 if a whole file could not be read.
@@ -166,24 +176,32 @@ impl Report {
     /// `212 of 240 packages meet the policy; 27 unknown, 1 suspect`.
     fn summary(&self) -> String {
         let met = self.packages.iter().filter(|package| package.outcome == Outcome::Met).count();
-        let mut others: BTreeMap<&str, usize> = BTreeMap::new();
+        let mut others: BTreeMap<(bool, &str), usize> = BTreeMap::new();
         for package in self.packages.iter().filter(|package| package.outcome != Outcome::Met) {
-            *others.entry(&package.state).or_default() += 1;
+            *others.entry((package.is_of_file(), &package.state)).or_default() += 1;
         }
-        let others: Vec<String> = others.iter().map(|(state, number)| format!("{number} {state}")).collect();
+        let others: Vec<String> = others
+            .iter()
+            .map(|((is_file, state), number)| if *is_file { count(*number, &format!("{state} file")) } else { format!("{number} {state}") })
+            .collect();
         let rest = if others.is_empty() { String::new() } else { format!("; {}", others.join(", ")) };
         let Some(Checked { files, packages, listed }) = self.checked else {
-            let packages = self.packages.iter().filter(|row| row.state != NOT_READ).count();
+            let packages = self.packages.iter().filter(|row| row.state != NOT_READ && !row.is_of_file()).count();
             return format!("{met} of {} meet the policy{rest}", count(packages, "package"));
         };
         let rest = if self.totals.contains_key(LISTED) { rest } else { format!("; none is listed{}", rest.replacen(';', ", but", 1)) };
-        format!("{} in {} held against a list of {listed}{rest}", count(packages, "package"), count(files, "file"))
+        format!(
+            "{} in {} held against a list of {listed}{rest}",
+            count(packages, "package"),
+            count(files, if self.images.is_empty() { "file" } else { "image" })
+        )
     }
 
     /// The line `read     uv.lock, web/package-lock.json`. Empty for a single file.
     fn files(&self) -> String {
         let files: BTreeSet<_> = self.packages.iter().filter(|row| row.state != NOT_READ).map(|row| plain(&row.file)).collect();
         match files.len() {
+            _ if !self.images.is_empty() => self.images.iter().map(ImageSummary::human).collect(),
             number if number < 2 || self.checked.is_some() => String::new(),
             ..=FILES_SHOWN_MAX => format!("read     {}\n", Vec::from_iter(files).join(", ")),
             number => format!("read     {number} files; `--format csv` names that of each package\n"),

@@ -28,6 +28,9 @@ pub(crate) const LISTED: &str = "listed";
 /// The state of a package that such a list may have.
 pub(crate) const UNCLEAR: &str = "unclear";
 
+/// The states of a file in an image.
+const OF_FILES: [&str; 4] = ["changed", "configured", "not-checked", "unowned"];
+
 /// The states that speak of a lack of evidence, and not against a file.
 const LACKING: [State; 4] = [State::Unbuildable, State::Unverified, State::Inconclusive, State::Pending];
 
@@ -42,7 +45,7 @@ pub struct Row {
     /// The package, or else the place that was not read.
     pub package: String,
     /// The verdict's state, or `unknown`, `partly`, `other-bytes`, `unpinned`, `other-host`, `not-installed`, `not-read`,
-    /// `listed`, `unclear`, or the kind of source: `git`, `path`, `url`.
+    /// `listed`, `unclear`, or the kind of source: `git`, `path`, `url`. In an image also `not-compared`, or that of a file.
     pub state: String,
     /// What the line means for the exit code.
     pub outcome: Outcome,
@@ -256,6 +259,11 @@ impl Row {
         ![OTHER_HOST, NOT_READ].contains(&&*self.state) && self.details.may_pass_as_unknown()
     }
 
+    /// Whether it is about a file in an image, and not about a package.
+    pub(crate) fn is_of_file(&self) -> bool {
+        OF_FILES.contains(&&*self.state)
+    }
+
     /// `FILE:LINE`.
     pub fn place(&self) -> String {
         self.line.map_or_else(|| self.file.clone(), |line| format!("{}:{line}", self.file))
@@ -279,6 +287,8 @@ impl Row {
     /// What must be the same in two reports. The reason has the address or host of a package whose bytes nobody compared.
     pub(crate) fn identity(&self) -> (String, String, Option<String>, Option<Caveat>) {
         let address = ["git", "url", OTHER_HOST].contains(&&*self.state).then(|| without_secrets(&self.reason));
+        // That of a changed file has its digest, and then where it runs.
+        let address = address.or_else(|| (self.state == OF_FILES[0]).then(|| self.reason.split(';').next().unwrap_or_default().to_owned()));
         // Earlier reports have passwords, and qualifiers that only describe a package.
         let purl = self.package.parse().ok().and_then(|purl| Entry { purl: Some(purl), ..Entry::default() }.respelt().purl);
         (

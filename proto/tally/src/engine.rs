@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use quorate_proto::ArtifactId;
 use quorate_proto::account::{Account, Conclusion};
+use quorate_proto::attested::Attested;
 use quorate_proto::declaration::{Declaration, VerifiedDeclaration};
 use quorate_proto::result::{Outcome, RebuildResult};
 use quorate_proto::verified::VerifiedStatement;
@@ -113,7 +114,8 @@ impl Engine {
 /// Whether a result has an account that could change a verdict.
 fn account_matters(result: &RebuildResult) -> bool {
     let differs = matches!(result.outcome, Outcome::Different { .. });
-    result.account.as_ref().is_some_and(|account| differs || account.off_branch || account.conclusion != Conclusion::NoObjection)
+    let is_flagged = |account: &Account| account.off_branch || account.attested.as_ref().is_some_and(Attested::is_flagged);
+    result.account.as_ref().is_some_and(|account| differs || is_flagged(account) || account.conclusion != Conclusion::NoObjection)
 }
 
 /// Whether the policy or a declaration revokes or retracts anything.

@@ -30,9 +30,11 @@ pub(crate) fn flags(engine: Engine, artifact: &ArtifactId, selection: &Selection
     if is_source_split(selection.all().filter(|statement| statement.artifact().digest == artifact.digest)) {
         flags.insert(Flag::SourceSplit);
     }
-    let mut latest = votes.iter().flat_map(|vote| selection.latest(&vote.operator, artifact.digest));
-    if engine >= Engine::V12 && latest.any(|statement| statement.result().account.as_ref().is_some_and(|account| account.off_branch)) {
-        flags.insert(Flag::OffBranch);
+    let latest = votes.iter().flat_map(|vote| selection.latest(&vote.operator, artifact.digest));
+    for account in latest.filter_map(|statement| engine.account(statement.result())) {
+        flags.extend(account.off_branch.then_some(Flag::OffBranch));
+        let flagged = account.attested.as_ref().filter(|attested| attested.is_flagged());
+        flags.extend(flagged.map(|attested| if attested.contradicted { Flag::ProvenanceContradicted } else { Flag::ProvenanceDropped }));
     }
     flags
 }

@@ -228,6 +228,11 @@ impl Policy {
         self.file.log.as_ref()
     }
 
+    /// Whose provenance nodes verify.
+    pub fn signers(&self) -> quorate_proto::attested::Signers {
+        self.file.provenance.clone().unwrap_or_default()
+    }
+
     /// What `quorate gate` does with files that this policy does not decide.
     pub fn gate(&self) -> GateRules {
         self.file.gate.clone().unwrap_or_default()

@@ -33,6 +33,10 @@ pub enum Flag {
     Drill,
     /// The release's commit is on no default or release branch, although that of its predecessor is.
     OffBranch,
+    /// The published file is not what its provenance says.
+    ProvenanceContradicted,
+    /// The release has no provenance, although its predecessor had.
+    ProvenanceDropped,
 }
 
 /// The counts of one group.
@@ -156,6 +160,8 @@ impl Flag {
             Self::Withheld => "withheld",
             Self::Drill => "drill",
             Self::OffBranch => "off-branch",
+            Self::ProvenanceContradicted => "provenance-contradicted",
+            Self::ProvenanceDropped => "provenance-dropped",
         }
     }
 }

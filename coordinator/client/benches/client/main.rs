@@ -1,5 +1,5 @@
 //! Measures how many bundles and log entries are checked per second of processor time, compared with verifying the
-//! signatures alone, and how long an audit with a pack takes.
+//! signatures alone, and how long an audit with a pack, that of an image, and an admission take.
 //!
 //! `cargo bench -p quorate-client` runs everything, and names select benchmarks. `--quick` only shows that everything
 //! works. `audit --million` audits a million entries and needs about two gigabytes in the folder for temporary files.
@@ -36,7 +36,10 @@ mod trigger;
 
 mod audits;
 mod bundles;
+mod images;
 mod packs;
+#[path = "../../tests/client/web.rs"]
+mod web;
 
 use std::time::Duration;
 
@@ -57,6 +60,9 @@ fn main() {
     }
     if chosen("packs") {
         packs::run(if has("--quick") { 3_000 } else { 300_000 });
+    }
+    if chosen("images") {
+        images::run(if has("--quick") { 4 } else { 250 });
     }
     if chosen("audit") {
         audits::run(if has("--quick") {

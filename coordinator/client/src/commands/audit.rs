@@ -3,6 +3,8 @@
 pub(crate) mod against;
 mod check;
 #[cfg(unix)]
+pub(crate) mod images;
+#[cfg(unix)]
 mod index;
 #[cfg(unix)]
 mod times;
@@ -37,13 +39,23 @@ pub(crate) use check::Candidates;
 #[command(after_help = "`--format` also takes sarif, junit, markdown and csv.")]
 pub(crate) struct Args {
     /// Lock files, requirements, bills of materials, or folders [default: this folder]
+    ///
+    /// `-` reads the objects that `kubectl get -o json` prints, and audits their images.
     #[arg(value_name = "PATH")]
     pub(crate) files: Vec<PathBuf>,
+    /// Audit this image: a reference, an OCI layout, or a file of `docker save`. Can be repeated
+    #[cfg(unix)]
+    #[arg(long, value_name = "REF", conflicts_with_all = ["files", "installed", "entries", "ask_index", "all_files"])]
+    pub(crate) image: Vec<quorate_images::Location>,
+    /// Another registry for the packages in images. KIND is pypi, npm or apt
+    #[cfg(unix)]
+    #[arg(long = "registry", value_name = "KIND=URL")]
+    pub(crate) registries: Vec<quorate_gate::upstreams::Registry>,
     /// Leave out this pattern, as in `.gitignore`. Can be repeated
     #[arg(long, value_name = "PATTERN")]
     pub(crate) exclude: Vec<String>,
     /// Only look for the releases of this list. Can be repeated
-    #[arg(long, value_name = "LIST", conflicts_with_all = ["pack", "results", "min_age", "ask_index", "entries", "platform", "python"])]
+    #[arg(long, value_name = "LIST", conflicts_with_all = ["pack", "results", "min_age", "ask_index", "entries", "python"])]
     pub(crate) against: Vec<PathBuf>,
     /// Take this registry for the public one. Can be repeated
     #[arg(long, value_name = "URL")]

@@ -33,8 +33,11 @@ pub(crate) struct Args {
     #[arg(long, value_name = "PURL", value_parser = package)]
     pub(crate) package: Option<Purl>,
     /// Path of the new bundle
-    #[arg(short, long, value_name = "FILE")]
-    pub(crate) output: PathBuf,
+    #[arg(short, long, value_name = "FILE", required_unless_present = "attach")]
+    pub(crate) output: Option<PathBuf>,
+    /// Attach the bundle to the image that it is about, as a referrer in its registry
+    #[arg(long)]
+    pub(crate) attach: bool,
 }
 
 /// The JSON answer.
@@ -43,6 +46,8 @@ pub(crate) struct Args {
 struct BundleView<'a> {
     policy: Digest,
     written: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    attached: Option<&'a str>,
     size_bytes: usize,
     refused: Option<&'a str>,
     artifact: ArtifactView<'a>,
@@ -74,20 +79,25 @@ pub(crate) async fn run(session: &Session, args: &Args, format: FormatName, pain
     let exit = fault.map_or(assessment.disposition.max(found.disposition()).into(), |_| Exit::Violated);
     // Written anew from what was parsed, so that the file has no content that nobody has checked.
     let mut bytes = bundle.to_bytes();
+    let mut attached = None;
     if fault.is_none() {
         if is_sigstore {
             bytes = sigstore::fetch(session, &bundle).await?;
         }
-        write_file(&args.output, &bytes)?;
+        args.output.iter().try_for_each(|path| write_file(path, &bytes))?;
+        if args.attach {
+            attached = Some(attach(&assessment, &artifact, (&bytes, is_sigstore)).await?);
+        }
     }
     let stdout = match format {
-        Format::Human => human(args, &assessment, fault, bytes.len(), paint),
+        Format::Human => human(args, &assessment, fault, (bytes.len(), attached.as_deref()), paint),
         Format::Json => json_answer(
             "bundle",
             exit,
             &BundleView {
                 policy: session.trust.policy.digest(),
-                written: fault.is_none().then(|| args.output.display().to_string()),
+                written: args.output.as_ref().filter(|_| fault.is_none()).map(|path| path.display().to_string()),
+                attached: attached.as_deref(),
                 size_bytes: bytes.len(),
                 refused: fault,
                 artifact: ArtifactView::from(&assessment),
@@ -95,6 +105,30 @@ pub(crate) async fn run(session: &Session, args: &Args, format: FormatName, pain
         ),
     };
     Ok(Answer { stdout, notes: found.notes, exit })
+}
+
+/// Returns the reference of the referrer.
+#[cfg(unix)]
+async fn attach(assessment: &Assessment, artifact: &ArtifactId, (bytes, is_sigstore): (&[u8], bool)) -> anyhow::Result<String> {
+    let package = &artifact.slot.package;
+    let is_image = package.package_type() == "oci" && package.qualifier("repository_url").is_some();
+    let (true, Ok(quorate_images::Location::Registry(image))) = (is_image, quorate_images::Location::of_package(package)) else {
+        bail!("{package} is no image in a registry, so nothing can be attached to it");
+    };
+    let (kind, name) = if is_sigstore {
+        ("application/vnd.dev.sigstore.bundle.v0.3+json", "verdict.sigstore.json")
+    } else {
+        ("application/vnd.quorate.bundle.v1+json", "verdict.quorate")
+    };
+    let annotations = serde_json::json!({ "quorate.verdict": assessment.verdict.state });
+    let attached = quorate_images::Registry::of(&image).await?.attach(artifact.digest, kind, (name, bytes), annotations).await;
+    Ok(format!("{}/{}@{}", image.registry(), image.repository(), attached.context("attaching the bundle")?))
+}
+
+#[cfg(not(unix))]
+#[expect(clippy::unused_async, reason = "only Unix reads container registries")]
+async fn attach(_: &Assessment, _: &ArtifactId, _: (&[u8], bool)) -> anyhow::Result<String> {
+    bail!("--attach works on Linux and macOS")
 }
 
 /// The artifact to save. If several packages contain the same file, the one with the worst verdict.
@@ -130,11 +164,15 @@ fn fault(bundle: &Bundle, artifact: &ArtifactId, assessment: &Assessment) -> Opt
     }
 }
 
-fn human(args: &Args, assessment: &Assessment, fault: Option<&str>, size: usize, paint: Paint) -> String {
+fn human(args: &Args, assessment: &Assessment, fault: Option<&str>, (size, attached): (usize, Option<&str>), paint: Paint) -> String {
     let mut text = render::verdict(assessment, paint);
-    match fault {
-        Some(fault) => render::line(&mut text, "not written", fault),
-        None => render::line(&mut text, "written", &format!("{} ({size} bytes)", args.output.display())),
+    match (fault, &args.output) {
+        (Some(fault), _) => render::line(&mut text, "not written", fault),
+        (None, Some(path)) => render::line(&mut text, "written", &format!("{} ({size} bytes)", path.display())),
+        (None, None) => {}
+    }
+    if let Some(referrer) = attached {
+        render::line(&mut text, "attached", referrer);
     }
     text
 }

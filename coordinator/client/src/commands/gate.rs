@@ -69,24 +69,9 @@ pub(crate) struct Serve {
 
 /// Runs the gate until it is told to end.
 pub(crate) async fn serve(trust: Trust, server: Option<Server>, args: &Serve) -> anyhow::Result<Answer> {
-    let filter = tracing_subscriber::EnvFilter::try_from_default_env().unwrap_or_else(|_| "warn,quorate=info".into());
-    tracing_subscriber::fmt()
-        .with_env_filter(filter)
-        .with_writer(std::io::stderr)
-        .with_ansi(std::io::stderr().is_terminal())
-        .with_target(false)
-        .init();
-    let usual = || Some(user_folder("XDG_CACHE_HOME", ".cache")?.join("gate"));
-    let folder = args.data.clone().or_else(usual).context("there is no home folder: pass `--data FOLDER`")?;
     let policy = trust.policy.clone();
+    let (folder, judge) = start(trust, server, (args.data.as_deref(), "gate"), args.pack.as_deref(), args.node.as_deref())?;
     let rules = policy.gate();
-    let judge = match (&args.pack, server) {
-        (Some(path), _) => Verdicts::from_pack(trust, path)?,
-        (None, Some(server)) => Verdicts::from_server(trust, server),
-        (None, None) => anyhow::bail!("the gate needs verdicts: pass `--server URL` or `--pack FILE`"),
-    };
-    let needs_node = rules.unknown == Unknown::Rebuild && rules.mode == GateMode::Enforce;
-    ensure!(args.node.is_some() || !needs_node, "your policy lets a node rebuild what is unknown: pass its data folder with `--node`");
     let upstreams = upstreams::find(&args.registries).await?;
     let listener = TcpListener::bind(args.listen).await.with_context(|| format!("listening on {}", args.listen))?;
     let address = listener.local_addr().context("reading the gate's own address")?;
@@ -95,6 +80,34 @@ pub(crate) async fn serve(trust: Trust, server: Option<Server>, args: &Serve) ->
         .with_context(|| format!("opening the folder `{}`", folder.display()))?;
     quorate_gate::serve(listener, gate, upstreams.found, end()?).await.context("answering package clients")?;
     Ok(Answer { stdout: String::new(), notes: Vec::new(), exit: Exit::Met })
+}
+
+/// Begins to log, and returns the data folder and the source of verdicts.
+pub(super) fn start(
+    trust: Trust,
+    server: Option<Server>,
+    (data, name): (Option<&Path>, &str),
+    pack: Option<&Path>,
+    node: Option<&Path>,
+) -> anyhow::Result<(PathBuf, Verdicts)> {
+    let filter = tracing_subscriber::EnvFilter::try_from_default_env().unwrap_or_else(|_| "warn,quorate=info".into());
+    tracing_subscriber::fmt()
+        .with_env_filter(filter)
+        .with_writer(std::io::stderr)
+        .with_ansi(std::io::stderr().is_terminal())
+        .with_target(false)
+        .init();
+    let usual = || Some(user_folder("XDG_CACHE_HOME", ".cache")?.join(name));
+    let folder = data.map(Path::to_owned).or_else(usual).context("there is no home folder: pass `--data FOLDER`")?;
+    let rules = trust.policy.gate();
+    let judge = match (pack, server) {
+        (Some(path), _) => Verdicts::from_pack(trust, path)?,
+        (None, Some(server)) => Verdicts::from_server(trust, server),
+        (None, None) => anyhow::bail!("the gate needs verdicts: pass `--server URL` or `--pack FILE`"),
+    };
+    let needs_node = rules.unknown == Unknown::Rebuild && rules.mode == GateMode::Enforce;
+    ensure!(node.is_some() || !needs_node, "your policy lets a node rebuild what is unknown: pass its data folder with `--node`");
+    Ok((folder, judge))
 }
 
 fn greeting(address: &str, rules: &GateRules, upstreams: &upstreams::Discovery) -> String {
@@ -114,7 +127,7 @@ fn greeting(address: &str, rules: &GateRules, upstreams: &upstreams::Discovery) 
 }
 
 /// Hands releases to the queue of the user's own node.
-fn rebuild(node: Option<PathBuf>) -> Rebuild {
+pub(super) fn rebuild(node: Option<PathBuf>) -> Rebuild {
     Box::new(move |release| {
         if let Some(folder) = node.clone() {
             let release = release.clone();
@@ -134,7 +147,7 @@ fn enqueue(folder: &Path, release: &Purl) {
 }
 
 /// Ends when the process is asked to.
-fn end() -> anyhow::Result<impl Future<Output = ()> + Send + 'static> {
+pub(super) fn end() -> anyhow::Result<impl Future<Output = ()> + Send + 'static> {
     let mut terminate = signal(SignalKind::terminate()).context("waiting for signals")?;
     Ok(async move {
         tokio::select! {

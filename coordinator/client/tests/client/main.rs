@@ -1,6 +1,7 @@
 //! The real binary against real statements: five operators with real keys, a real log, and a
 //! coordinator that can be made to lie in every way that this file could think of.
 
+mod admission;
 mod advise;
 mod affected;
 mod agreement;
@@ -20,6 +21,7 @@ mod gate;
 mod gate_left_on;
 mod gate_setup;
 mod history;
+mod images;
 mod import;
 mod incidents;
 mod known_bad;

@@ -34,8 +34,17 @@ const STATES: [State; 12] = [
     State::Unverified,
 ];
 
-const FLAGS: [Flag; 7] =
-    [Flag::Equivocation, Flag::RegistrySplit, Flag::Mutated, Flag::SourceSplit, Flag::Withheld, Flag::Drill, Flag::OffBranch];
+const FLAGS: [Flag; 9] = [
+    Flag::Equivocation,
+    Flag::RegistrySplit,
+    Flag::Mutated,
+    Flag::SourceSplit,
+    Flag::Withheld,
+    Flag::Drill,
+    Flag::OffBranch,
+    Flag::ProvenanceContradicted,
+    Flag::ProvenanceDropped,
+];
 
 impl VerdictRow {
     pub(crate) fn write(&self) -> Vec<u8> {
@@ -65,7 +74,7 @@ pub fn needs_attention(state: State, flags: u8) -> bool {
     !is_drill && (flags != 0 || matches!(state, State::Suspect | State::Contested | State::Compromised))
 }
 
-/// The bit of a flag in a row.
+/// The bit of a flag in a row. The two flags about provenance share one, so a search for either finds both.
 pub fn flag_bit(flag: Flag) -> u8 {
     match flag {
         Flag::Equivocation => 1,
@@ -75,6 +84,7 @@ pub fn flag_bit(flag: Flag) -> u8 {
         Flag::Withheld => 16,
         Flag::Drill => 32,
         Flag::OffBranch => 64,
+        Flag::ProvenanceContradicted | Flag::ProvenanceDropped => 128,
     }
 }
 
@@ -106,6 +116,6 @@ mod tests {
             assert_eq!(state_of(state_byte(state)).ok(), Some(state));
             assert_eq!(state_named(state.name()), Some(state));
         }
-        assert_eq!(FLAGS.into_iter().map(flag_bit).sum::<u8>(), 0b111_1111);
+        assert_eq!(FLAGS.into_iter().filter(|flag| *flag != Flag::ProvenanceDropped).map(flag_bit).sum::<u8>(), u8::MAX);
     }
 }

@@ -1,4 +1,4 @@
-{{- if or .Values.name .Values.workers.count (not .Values.frontEnds.count) }}
+{{- if or .Values.name .Values.workers.count (not (or .Values.frontEnds.count .Values.admission.enabled)) }}
 {{- $pod := dict "Values" .Values "builds" (not .Values.workers.count) "disk" .Values.disk -}}
 apiVersion: apps/v1
 kind: StatefulSet

@@ -82,6 +82,12 @@ pub fn families(package: &Purl, configured: Option<&str>, settings: &ArchiveSett
     Ok(names(package.qualifier("distro"), settings)?.into_iter().map(family).collect())
 }
 
+/// The main archive and that of security updates.
+pub(crate) fn archives(configured: Option<&str>, settings: &ArchiveSettings) -> [Option<Url>; 2] {
+    let named = configured.and_then(|text| address::parse(text, "the configuration").ok());
+    [named.or_else(|| settings.mirror().ok()), settings.security.clone().or_else(|| security_in(Path::new(APT)))]
+}
+
 /// The suite to build in, if it is not the one that is searched.
 pub fn base(settings: &ArchiveSettings) -> Result<Option<Suite>, AddressError> {
     let Some(name) = &settings.base else { return Ok(None) };

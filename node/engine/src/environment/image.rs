@@ -4,20 +4,19 @@
 
 mod folder;
 mod layer;
-mod layout;
 mod rule;
 
 use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use quorate_images::{Location, Wanted, own_architecture};
 use quorate_proto::Digest;
 use quorate_proto::result::EnvironmentClass;
 use quorate_registries::cache::Cache;
 
 use super::{Inventory, InventoryTool, Rootfs, RootfsError, Surroundings};
 use crate::source::unpack::{Limits, UnpackError};
-use layout::Manifest;
 pub use rule::{ImageRule, ImageRuleError, Platform};
 
 /// Most entries and bytes of an image. A manylinux image has about 60,000 entries and 2 GiB.
@@ -75,6 +74,15 @@ pub enum ImageError {
     },
 }
 
+impl From<quorate_images::ImageError> for ImageError {
+    fn from(error: quorate_images::ImageError) -> Self {
+        match error {
+            quorate_images::ImageError::Damaged { expected, got } => Self::Damaged { expected, got },
+            error => Self::Layout(error.to_string()),
+        }
+    }
+}
+
 impl ImageError {
     fn read(path: &Path) -> impl FnOnce(io::Error) -> Self + '_ {
         move |source| Self::Read { path: path.to_owned(), source }
@@ -98,19 +106,27 @@ impl Image {
     }
 
     async fn of_layout(path: &Path, cache: &Cache) -> Result<Self, ImageError> {
-        let layout = path.to_owned();
-        let Manifest { digest, layers, mut variables } = blocking(move || Manifest::read(&layout, LIMITS)).await?;
+        let limits = quorate_images::layer::Limits { entries: LIMITS.entries as u64, bytes: LIMITS.bytes };
+        let location = Location::File { path: path.to_owned(), tag: None };
+        let image = quorate_images::Image::open(&location, &Wanted { limits, ..Wanted::default() }, cache).await?.swap_remove(0);
+        if image.platform().split('/').take(2).ne(["linux", own_architecture()]) {
+            return Err(ImageError::Layout(format!("the image is for {}; this node needs linux/{}", image.platform(), own_architecture())));
+        }
+        let lines = image.config["config"]["Env"].as_array().into_iter().flatten().filter_map(|line| line.as_str()?.split_once('='));
+        let mut variables: BTreeMap<_, _> = lines.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+        let (digest, layers) = (image.digest, image.layers);
         // The sandbox has a home folder of its own.
         variables.remove("HOME");
         variables.entry("PATH".to_owned()).or_insert_with(|| PATH.to_owned());
         let surroundings = surroundings("oci", digest);
-        let (layout, inventory) = (path.to_owned(), surroundings.inventory.clone());
+        let inventory = surroundings.inventory.clone();
         let fill = |dir: PathBuf| {
             blocking(move || {
                 let root = dir.join("root");
                 let mut stack = layer::Stack::new(&root, LIMITS)?;
                 for layer in &layers {
-                    stack.apply(layer.open(&layout)?)?;
+                    layer.check()?;
+                    stack.apply(layer.open().map_err(UnpackError::Io)?)?;
                 }
                 Ok(std::fs::write(dir.join("inventory.json"), inventory).map_err(UnpackError::Io)?)
             })

@@ -39,7 +39,7 @@ pub(super) async fn upstream(context: &Context, root: &Path) -> Result<Url, Addr
     parse(list.ok_or(error)?.split([',', '|']).next().unwrap_or_default(), "Go's configuration").map(with_slash)
 }
 
-pub(super) fn routes(upstream: Result<Url, String>, http: Http, recorder: Recorder) -> Router {
+pub(crate) fn routes(upstream: Result<Url, String>, http: Http, recorder: Recorder) -> Router {
     Router::new().fallback(answer).with_state(Arc::new(Modules { upstream, http, recorder }))
 }
 

@@ -21,6 +21,10 @@ impl Accounted for Npm {
         &facts.repositories
     }
 
+    fn is_attested(listing: &Self::Listing) -> bool {
+        listing.entry.dist.attestations["url"].is_string()
+    }
+
     fn only_indexed(facts: &Facts) -> &[Field] {
         &facts.only_indexed
     }

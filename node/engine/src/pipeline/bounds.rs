@@ -40,6 +40,9 @@ pub(super) fn bounded(mut finding: Finding) -> Finding {
     for anomaly in &mut finding.anomalies {
         anomaly.member.iter_mut().chain([&mut anomaly.detail]).for_each(|text| clip(text, WORD_BYTES_MAX));
     }
+    if let Some(attested) = finding.account.as_mut().and_then(|account| account.attested.as_mut()) {
+        attested.repository.iter_mut().chain([&mut attested.detail]).for_each(|text| clip(text, WORD_BYTES_MAX));
+    }
     if let Some(source) = &mut finding.source {
         let texts = [&mut source.directory, &mut source.reference].into_iter().flatten();
         texts.chain([&mut source.uri]).for_each(|text| clip(text, TEXT_BYTES_MAX));

@@ -295,7 +295,7 @@ impl Trial {
         }
     }
 
-    fn take(&mut self, inputs: Inputs) {
+    pub(super) fn take(&mut self, inputs: Inputs) {
         self.violations.extend(inputs.violations.iter().cloned());
         if !inputs.unfiltered.is_empty() {
             let reason = "no moment of upload is known or kept to, so newer build tools could not be left out".to_owned();

@@ -4,6 +4,8 @@
 
 mod packing;
 
+pub(super) use packing::with_go;
+
 use quorate_proto::PackageType;
 use quorate_proto::account::{Conclusion, Effect};
 use quorate_proto::result::{NotAttemptedReason, Outcome, Phase};
@@ -25,7 +27,7 @@ use crate::go::{self, Compiled, Request};
 use crate::resolve::{Candidate, LaidOut, Material, ResolveError};
 
 /// Most programs of one file. Each takes about a minute.
-const PROGRAMS_MAX: usize = 16;
+pub(super) const PROGRAMS_MAX: usize = 16;
 
 /// A conclusion that needs no further weighing.
 pub(super) struct Decided {
@@ -109,7 +111,7 @@ impl Engine {
     }
 
     /// The inner error is about the release.
-    async fn compile(&self, request: &Request<'_>) -> Result<Result<Compiled, Failure>, RebuildError> {
+    pub(super) async fn compile(&self, request: &Request<'_>) -> Result<Result<Compiled, Failure>, RebuildError> {
         let build_dir = self.build_dir()?;
         match request.candidate.lay_out(&build_dir.source()).await {
             Err(error) if error.is_temporary() => return Err(error.into()),

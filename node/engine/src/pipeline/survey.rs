@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use quorate_proto::account::{self, Account, Conclusion};
+use quorate_proto::attested::Attested;
 use quorate_proto::result::FoundBy;
 use quorate_proto::{Digest, FileName};
 
@@ -44,6 +45,8 @@ pub(super) struct Survey {
     pub(super) obstacle: Option<String>,
     named: Option<String>,
     is_off_branch: bool,
+    /// The record of a predecessor with provenance, if this release has none.
+    dropped: Option<Attested>,
 }
 
 /// When a survey looks for the predecessors.
@@ -100,6 +103,9 @@ impl Engine {
         let obstacle =
             located.obstacle().or(ended.map(|own| format!("mirror-ends: the mirror of {} ends before the release", own.source.uri)));
         let (named, is_prerelease) = (lineage.named().first().cloned(), lineage.history.is_prerelease);
+        let before = lineage.history.predecessors(release.registry.published_at).into_iter().next();
+        let before = before.filter(|before| E::is_attested(&before.file.listing) && ecosystem.attestation(&release.facts).is_none());
+        let dropped = before.map(|before| Attested::dropped(&before.version));
         let predecessors = lineage.into_precedents();
         let predecessor = predecessors.first().map(|nearest| nearest.tie);
         let is_same_commit = own.and_then(|own| own.source.commit.as_ref()) == predecessors.first().map(|nearest| &nearest.commit);
@@ -113,7 +119,19 @@ impl Engine {
             is_believable: !is_rollback && (is_versioned || is_usual || predecessor.is_none() || located.manifest == Rewrite::Kept),
         };
         let obstacle = obstacle.filter(|_| !is_versioned);
-        Ok(Survey { packer: E::PACKER, published, located, tree, own_precedent, predecessors, standing, obstacle, named, is_off_branch })
+        Ok(Survey {
+            packer: E::PACKER,
+            published,
+            located,
+            tree,
+            own_precedent,
+            predecessors,
+            standing,
+            obstacle,
+            named,
+            is_off_branch,
+            dropped,
+        })
     }
 }
 
@@ -143,6 +161,7 @@ impl Survey {
                 releases_with_commit: u32::try_from(self.predecessors.len()).unwrap_or(u32::MAX),
                 control: control.map(|control| control.digest),
             }),
+            attested: self.dropped.clone(),
             members: ledger.origins,
             compiled: ledger.compiled,
             ..Account::default()

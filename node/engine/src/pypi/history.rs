@@ -23,6 +23,10 @@ impl Accounted for Pypi {
         &facts.metadata.repositories
     }
 
+    fn is_attested(listing: &Listing) -> bool {
+        listing.file.provenance.is_some()
+    }
+
     async fn history(&self, release: &Release<Facts>) -> Result<History<Listed<Listing>>, ListError> {
         let name = release::project_of(&release.package)?;
         let project = self.registry(&release.package).await?.project(&name, JUST_LISTED).await?;

@@ -105,16 +105,22 @@ pub(super) fn check(command: &Command) -> Result<(), SandboxError> {
         Root::Folder(folder) if !folder.is_absolute() || !folder.join("etc").symlink_metadata().is_ok_and(|data| data.is_dir()) => {
             refuse(format!("{} is not the root of a system: it must be absolute and contain `etc`", folder.display()))
         }
-        Root::Folder(_) | Root::Host => Ok(()),
+        Root::Folder(_) | Root::Host | Root::Builder => Ok(()),
     }
 }
 
 /// Builds the argument list, including the command itself.
 pub(super) fn build(command: &Command, setting: &Setting<'_>) -> Result<Vec<Arg>, SandboxError> {
     let mut list = List(Vec::new());
-    list.isolate();
+    let is_builder = command.root == Root::Builder;
+    list.isolate(is_builder);
     match &command.root {
         Root::Host => list.host(),
+        Root::Builder => {
+            list.host();
+            // Builders mount it into each step. It stays empty.
+            list.text(&["--dir", "/sys"]);
+        }
         Root::Folder(folder) => list.folder(folder, command)?,
     }
     list.scratch(command);
@@ -146,6 +152,9 @@ pub(super) fn build(command: &Command, setting: &Setting<'_>) -> Result<Vec<Arg>
         list.text(&[LOADER_INSIDE, "--library-path", LIBRARIES_INSIDE]);
     }
     list.text(&[INIT_INSIDE, SUBCOMMAND, "init", &init_spec(command)?]);
+    if is_builder {
+        list.text(&["/bin/sh", "-c", super::users::NEST, "sh"]);
+    }
     list.0.extend(command.argv.iter().cloned().map(Arg::Text));
     Ok(list.0)
 }
@@ -184,16 +193,20 @@ impl List {
         self.text(&[inside]);
     }
 
-    fn isolate(&mut self) {
-        // Hides the host's users, processes, network, shared memory and name. Only loopback is left of the network.
-        self.text(&["--unshare-user", "--unshare-pid", "--unshare-net", "--unshare-ipc", "--unshare-uts"]);
-        // `--disable-userns` stops the command from making user namespaces of its own, in which it would have all
-        // capabilities and so reach far more kernel code.
-        self.text(&["--unshare-cgroup-try", "--disable-userns", "--cap-drop", "ALL"]);
+    fn isolate(&mut self, is_builder: bool) {
+        // Hides the host's processes, network, shared memory and name. Only loopback is left of the network.
+        self.text(&["--unshare-pid", "--unshare-net", "--unshare-ipc", "--unshare-uts", "--unshare-cgroup-try"]);
+        if is_builder {
+            // The stage before has made the user namespace, and the capabilities hold only in there.
+            self.text(&["--cap-add", "ALL"]);
+        } else {
+            // `--disable-userns` stops the command from making user namespaces of its own, in which it would have all
+            // capabilities and so reach far more kernel code.
+            self.text(&["--unshare-user", "--disable-userns", "--cap-drop", "ALL", "--uid", INSIDE_ID, "--gid", INSIDE_ID]);
+        }
         // A new session has no terminal, so the command cannot type into the operator's shell (TIOCSTI).
         self.text(&["--die-with-parent", "--new-session", "--as-pid-1", "--hostname", "build"]);
-        self.text(&["--uid", INSIDE_ID, "--gid", INSIDE_ID]);
-        if let Some(filter) = seccomp::filter() {
+        if let Some(filter) = if is_builder { seccomp::filter_of_builder() } else { seccomp::filter() } {
             self.text(&["--seccomp"]);
             self.0.push(Arg::Data(filter));
         }

@@ -17,6 +17,7 @@ use serde::{Deserialize, Serialize};
 
 use super::BuildUser;
 use super::argv::Arg;
+use super::users::Users;
 
 /// The folder on which the private mount namespace puts its mounts. Every Linux has it, and every user may enter it.
 /// The host's own `/tmp` does not change.
@@ -33,6 +34,8 @@ pub(super) struct LaunchSpec {
     pub(super) cgroup_procs: Vec<PathBuf>,
     /// The user to switch to. `None` when the node runs as an ordinary user.
     pub(super) build_user: Option<BuildUser>,
+    /// The users of the namespace, if the command needs more than one.
+    pub(super) users: Option<Users>,
 }
 
 /// Encodes a specification as its length and JSON. The length is needed because process 1's messages follow on the
@@ -107,7 +110,10 @@ fn prepare(spec: LaunchSpec) -> io::Result<std::process::Command> {
             Arg::Data(bytes) => command.arg(inherited(&bytes)?.as_raw_fd().to_string()),
         };
     }
-    if let Some(user) = spec.build_user {
+    if let Some(users) = &spec.users {
+        users.enter()?;
+        command.uid(0).gid(0);
+    } else if let Some(user) = spec.build_user {
         // When root sets a user, the standard library also drops all supplementary groups.
         command.uid(user.uid).gid(user.gid);
     }

@@ -21,6 +21,7 @@ use super::decoy::Decoys;
 use super::init::{Ended, Report};
 use super::launch::{self, LaunchSpec};
 use super::space::Space;
+use super::users::Users;
 use super::wanted::host_in;
 use super::{Command, Exit, Finished, Mode, Network, SUBCOMMAND, Sandbox, SandboxError, Violation, cgroup, log, seccomp, watch};
 
@@ -77,7 +78,7 @@ impl Sandbox {
                 .map_err(SandboxError::host("giving the proxy's socket to the build user"))?;
         }
         let loader = match command.root {
-            super::Root::Host => None,
+            super::Root::Host | super::Root::Builder => None,
             super::Root::Folder(_) => {
                 super::loader::of(&self.init_binary).await.map_err(SandboxError::host("finding our own libraries"))?
             }
@@ -88,6 +89,10 @@ impl Sandbox {
             args: argv::build(command, &setting)?,
             cgroup_procs: cgroup.procs(),
             build_user: self.build_user,
+            users: (command.root == super::Root::Builder)
+                .then(|| Users::of_this_machine(self.build_user))
+                .transpose()
+                .map_err(SandboxError::host("finding users for the build of an image"))?,
         };
         let spec = launch::encode(&spec).map_err(SandboxError::host("describing the sandbox"))?;
         Running::start(self, command, spec).await.map_err(SandboxError::host("starting the sandbox"))

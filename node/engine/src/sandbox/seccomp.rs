@@ -40,6 +40,8 @@ struct Table {
     missing: &'static [u32],
     /// Calls that fail with `EPERM`.
     refused: &'static [u32],
+    /// Those of them that a builder of images needs: `mount`, `umount2`, `pivot_root`.
+    mounts: [u32; 3],
     /// `prlimit64`. The kernel lets processes of one user change each other's limits, so the command could disable
     /// process 1 with it. Allowed for every other process.
     limits: u32,
@@ -57,6 +59,7 @@ const TABLE: Option<Table> = Some(Table {
     sockets: [41, 53],
     missing: &[425, 426, 427],
     refused: &[248, 249, 250, 321, 298, 323, 246, 320, 304, 165, 166, 155, 308, 175, 313, 103, 428, 429, 430, 431, 432, 442],
+    mounts: [165, 166, 155],
     limits: 302,
     foreign_from: 0x4000_0000,
 });
@@ -66,6 +69,7 @@ const TABLE: Option<Table> = Some(Table {
     sockets: [198, 199],
     missing: &[425, 426, 427],
     refused: &[217, 218, 219, 280, 241, 282, 104, 294, 265, 40, 39, 41, 268, 105, 273, 116, 428, 429, 430, 431, 432, 442],
+    mounts: [40, 39, 41],
     limits: 261,
     foreign_from: 0x4000_0000,
 });
@@ -74,10 +78,15 @@ const TABLE: Option<Table> = None;
 
 /// The filter in the form that bubblewrap reads. `None` on an architecture without a table.
 pub(super) fn filter() -> Option<Vec<u8>> {
-    TABLE.map(|table| assemble(&table))
+    TABLE.map(|table| assemble(&table, &[]))
 }
 
-fn assemble(table: &Table) -> Vec<u8> {
+/// The same for a builder of images.
+pub(super) fn filter_of_builder() -> Option<Vec<u8>> {
+    TABLE.map(|table| assemble(&table, &table.mounts))
+}
+
+fn assemble(table: &Table, allowed: &[u32]) -> Vec<u8> {
     let mut code = Vec::new();
     // Without this check, 32-bit calls on a 64-bit kernel would pass, because they have other numbers.
     push(&mut code, LOAD, (0, 0), ARCHITECTURE);
@@ -87,7 +96,7 @@ fn assemble(table: &Table) -> Vec<u8> {
     push(&mut code, JUMP_AT_LEAST, (0, 1), table.foreign_from);
     push(&mut code, RETURN, (0, 0), ERRNO | ENOSYS);
     for (numbers, errno) in [(table.missing, ENOSYS), (table.refused, EPERM)] {
-        for number in numbers {
+        for number in numbers.iter().filter(|number| !allowed.contains(number)) {
             push(&mut code, JUMP_EQUAL, (0, 1), *number);
             push(&mut code, RETURN, (0, 0), ERRNO | errno);
         }

@@ -31,6 +31,14 @@ pub fn surplus(mut parts: Vec<Part>, bytes_max: u64) -> Vec<Part> {
 }
 
 impl Cache {
+    /// Removes the files that were not used for the longest time, until the rest has at most `bytes_max` bytes.
+    pub fn trim(&self, bytes_max: u64) -> io::Result<()> {
+        surplus(self.parts()?, bytes_max).iter().try_for_each(|part| match std::fs::remove_file(&part.path) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
+            _ => Ok(()),
+        })
+    }
+
     /// Everything in the cache except its locks. Leaves out what other processes remove meanwhile.
     pub fn parts(&self) -> io::Result<Vec<Part>> {
         let toolchains = self.toolchains();

@@ -9,6 +9,7 @@ use anyhow::Context as _;
 use quorate_engine::build_dir::BuildDir;
 use quorate_engine::pipeline::{Engine, EngineConfig};
 use quorate_proto::Purl;
+use quorate_proto::attested::Signers;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::task::JoinSet;
 
@@ -23,10 +24,16 @@ const ACCOUNTS_PER_JOB: usize = 2;
 pub(super) type Failures = BTreeMap<Purl, String>;
 
 /// Works on the tasks, with `jobs` builds at a time. `moves` are the accepted repositories.
-pub(super) async fn run(tasks: Vec<Task>, config: EngineConfig, moves: Vec<(Purl, String)>, jobs: usize) -> anyhow::Result<Failures> {
+pub(super) async fn run(
+    tasks: Vec<Task>,
+    config: EngineConfig,
+    (moves, signers): (Vec<(Purl, String)>, Signers),
+    jobs: usize,
+) -> anyhow::Result<Failures> {
     let (began, all, work_dir) = (Instant::now(), tasks.len(), config.work_dir.clone());
     let engine = Arc::new(Engine::new(config)?);
     engine.accept_moves(moves);
+    engine.accept_signers(&signers)?;
     BuildDir::remove_abandoned(&work_dir).context("removing what a killed run has left")?;
     let _in_use = engine.cache().lock_for_use().context("locking the cache")?;
     // One listener for the whole run: a new one for each package would miss a signal that comes in between.

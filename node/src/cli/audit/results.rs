@@ -71,6 +71,11 @@ impl Results {
         self.policy.accepted_moves(&self.vouches, SystemTime::now().into())
     }
 
+    /// Whose provenance verifies.
+    pub(super) fn signers(&self) -> quorate_proto::attested::Signers {
+        self.policy.signers()
+    }
+
     /// The policy in which this operator stands alone.
     pub(super) const fn policy(&self) -> &Policy {
         &self.policy

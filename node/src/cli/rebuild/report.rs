@@ -78,6 +78,9 @@ fn account_lines(finding: &Finding, line: &mut impl FnMut(&str, String)) -> Vec<
     if let Some(predecessor) = &account.predecessor {
         line("predecessor", format!("{} at {}", predecessor.version, predecessor.commit));
     }
+    if let Some(attested) = &account.attested {
+        line("provenance", attested.line());
+    }
     if account.off_branch {
         line("flag", "off-branch: the commit is on no default or release branch, unlike those of earlier releases".to_owned());
     }

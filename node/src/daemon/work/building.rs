@@ -42,7 +42,7 @@ impl Work {
             // A restart of the database may have undone a claim whose build still runs.
             if self.claims.insert(job.id, claim).is_none() {
                 let precedent = remembered(config, &job.job.package, |memory| memory.recall()).flatten();
-                self.farm.offer(job, self.moves.known(), precedent);
+                self.farm.offer(job, self.moves.known(), precedent, self.moves.signers());
             }
         }
     }
@@ -57,7 +57,7 @@ impl Work {
             self.builds.begin(fence, async move {
                 let engine = engine.get_or_try_init(|| prepare(engine_config)).await?;
                 engine.accept_moves(moves.current().await);
-                rebuild(engine, &assignment.job, cache_bytes_max).await
+                rebuild(engine, &assignment.job, &assignment.signers, cache_bytes_max).await
             });
         }
         Ok(())

@@ -3,6 +3,7 @@
 
 use quorate_engine::pipeline::Job;
 use quorate_proto::Digest;
+use quorate_proto::attested::Signers;
 use quorate_proto::order::way::BuildOverrides;
 use quorate_proto::result::{DifferenceList, Outcome, Phase, RebuiltFile};
 
@@ -43,7 +44,12 @@ impl Played {
     }
 
     fn offer(&mut self, job: Job, is_checked: bool) {
-        self.dispatch.offer(JobId::of(&job), Assignment { job, moves: Vec::new(), precedent: None }, is_checked, self.now);
+        self.dispatch.offer(
+            JobId::of(&job),
+            Assignment { job, moves: Vec::new(), precedent: None, signers: Signers::default() },
+            is_checked,
+            self.now,
+        );
     }
 
     fn lease(&mut self, name: &str) -> Option<u64> {

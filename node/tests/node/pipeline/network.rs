@@ -1,5 +1,6 @@
 //! A network after people have joined: members, work and alerts, with the commands of the manual.
 
+mod images;
 mod sharing;
 
 use std::net::TcpListener;
@@ -107,7 +108,11 @@ impl<'m> Network<'m> {
 
     /// Waits for a verdict in this state, with this number of votes.
     async fn verdict(&self, wheel: &[u8], state: &str, votes: usize) -> Value {
-        let url = format!("{}/api/v1/artifacts/{}/verdict", self.address, Digest::of(wheel));
+        self.verdict_on(Digest::of(wheel), state, votes).await
+    }
+
+    async fn verdict_on(&self, file: Digest, state: &str, votes: usize) -> Value {
+        let url = format!("{}/api/v1/artifacts/{file}/verdict", self.address);
         let look = async || {
             let answer: Value = serde_json::from_str(&self.text(&url).await?).ok()?;
             let cast = answer["verdict"]["votes"].as_array()?.iter().filter(|vote| vote["ballot"]["says"] != "absent").count();

@@ -55,12 +55,25 @@ struct Listed {
     dependencies: Value,
     /// The commit in the registry's entry.
     commit: Option<String>,
+    /// The provenance in the registry's entry.
+    attestations: Value,
 }
 
 impl Listed {
     fn new(package: &'static str, version: &'static str, time: &'static str, bytes: Vec<u8>) -> Self {
         let integrity = format!("sha512-{}", BASE64.encode(&Sha512::digest(&bytes)));
-        Self { package, version, time, bytes, integrity, status: 200, program: None, dependencies: Value::Null, commit: None }
+        Self {
+            package,
+            version,
+            time,
+            bytes,
+            integrity,
+            status: 200,
+            program: None,
+            dependencies: Value::Null,
+            commit: None,
+            attestations: Value::Null,
+        }
     }
 }
 
@@ -86,7 +99,7 @@ async fn answer(State(state): State<Arc<(String, Vec<Listed>)>>, uri: Uri) -> Re
             one.version.to_owned(),
             json!({
                 "bin": one.program, "dependencies": one.dependencies, "gitHead": one.commit,
-                "dist": { "tarball": tarball, "integrity": one.integrity },
+                "dist": { "tarball": tarball, "integrity": one.integrity, "attestations": one.attestations },
             }),
         );
         times.insert(one.version, one.time);

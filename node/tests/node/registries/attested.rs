@@ -29,9 +29,9 @@ fn committed(repository: &Path, code: &str, at: &str) -> String {
 }
 
 /// An extension of a signing certificate: its number below 1.3.6.1.4.1.57264.1, and its text.
-fn extension(number: u8, text: &str) -> Vec<u8> {
-    let length = u8::try_from(text.len()).unwrap();
-    [&[6, 10, 0x2b, 6, 1, 4, 1, 0x83, 0xbf, 0x30, 1, number, 4, length + 2, 12, length], text.as_bytes()].concat()
+fn extension(number: u64, text: &str) -> rcgen::CustomExtension {
+    let content = [&[12, u8::try_from(text.len()).unwrap()], text.as_bytes()].concat();
+    rcgen::CustomExtension::from_oid_content(&[1, 3, 6, 1, 4, 1, 57264, 1, number], content)
 }
 
 /// Rebuilds a wheel with `x = 1`. The attested commit has `attested`, and a later one with the tag of the version has `x = 1`.
@@ -44,8 +44,10 @@ async fn rebuilt(attested: &str) -> (Finding, String) {
     let first = committed(&repository, attested, COMMITTED);
     committed(&repository, "x = 1\n", LATER);
     git(&repository, &["tag", "v1.0"]);
-    let certificate = [extension(12, "https://github.com/example/demo"), extension(13, &first)].concat();
-    let statement = json!({ "subject": [{ "digest": { "sha256": release.published.to_hex() } }] }).to_string();
+    let mut asked = rcgen::CertificateParams::default();
+    asked.custom_extensions = vec![extension(12, "https://github.com/example/demo"), extension(13, &first)];
+    let certificate = asked.self_signed(&rcgen::KeyPair::generate().unwrap()).unwrap().der().to_vec();
+    let statement = json!({ "predicateType": "https://registry.example/attestations/publish/v1", "subject": [{ "digest": { "sha256": release.published.to_hex() } }] }).to_string();
     let attestation = json!({
         "verification_material": { "certificate": BASE64.encode(&certificate) },
         "envelope": { "statement": BASE64.encode(statement.as_bytes()) },
@@ -62,7 +64,11 @@ async fn rebuilt(attested: &str) -> (Finding, String) {
 }
 
 fn is_contradicted(finding: &Finding) -> bool {
-    finding.assists.iter().any(|assist| assist.name == "attestation-contradicted")
+    let attested = finding.account.as_ref().unwrap().attested.as_ref().unwrap();
+    // Nobody has issued its certificate.
+    assert!(attested.line().starts_with("only a hint"), "{attested:?}");
+    assert_eq!(attested.contradicted, finding.assists.iter().any(|assist| assist.name == "attestation-contradicted"));
+    attested.contradicted
 }
 
 #[tokio::test]

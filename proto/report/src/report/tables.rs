@@ -44,6 +44,9 @@ impl Report {
             let (severity, source) = (details.severity.map_or("", Severity::name), details.source());
             let _ = writeln!(text, "| {} | {state} | {} | {} | {severity} | {source} |", cell(package), cell(reason), cell(&row.place()));
         }
+        for (image, files) in self.images.iter().filter_map(|image| Some((image, image.files_line()?))) {
+            let _ = writeln!(text, "\n{}: {files}", code_span(&plain(&image.name)));
+        }
         if let Some(apart) = self.apart() {
             let _ = writeln!(text, "\n<details><summary>{apart}</summary>\n");
             for row in self.left_out() {

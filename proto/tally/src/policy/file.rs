@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU64;
 
+use quorate_proto::attested::Signers;
 use quorate_proto::comparison::{Level, Risk};
 use quorate_proto::declaration::VouchedMember;
 use quorate_proto::result::SourceKind;
@@ -62,6 +63,7 @@ pub(super) struct PolicyFile {
     pub(super) revocation: Vec<Revocation>,
     pub(super) log: Option<LogPolicy>,
     pub(super) gate: Option<GateRules>,
+    pub(super) provenance: Option<Signers>,
 }
 
 #[derive(Clone, Debug, Deserialize)]
@@ -262,6 +264,7 @@ impl PolicyFile {
             (accepted.chain(meant).any(|state| *state == State::Unverified), "unverified", 5),
             (!self.package_vouch.is_empty(), "package_vouch", 5),
             (self.person.iter().any(|person| person.packages.is_some()), "person.packages", 5),
+            (self.provenance.is_some(), "provenance", 5),
             (!self.rebuilder.is_empty(), "rebuilder", 4),
             (self.gate.is_some(), "gate", 3),
             (has(May::Pack), "person.may = [\"pack\"]", 3),

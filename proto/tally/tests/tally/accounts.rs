@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use proptest::prelude::*;
 use quorate_proto::account::{Account, Conclusion, Effect};
+use quorate_proto::attested::{Attested, Standing};
 use quorate_proto::commitment::{Commitment, Promise, Reveals, Secret, answer_digest};
 use quorate_proto::declaration::{Declaration, VerifiedDeclaration};
 use quorate_proto::entry::VerifiedCommitment;
@@ -220,6 +221,21 @@ fn the_reason_begins_with_the_headline_that_most_operators_share() {
 fn one_vote_is_enough_for_warnings() {
     let verdict = Poll::changed(1, "", "+i +i", |seat, result| result.account.as_mut().unwrap().off_branch = seat == 0).after(0);
     assert_eq!((verdict.state, Vec::from_iter(verdict.flags)), (State::Reproduced, vec![Flag::OffBranch]));
+    let verified = Attested { state: Standing::Verified, ..Attested::dropped("1.0") };
+    for (attested, flag) in [
+        (Attested::dropped("1.0"), Some(Flag::ProvenanceDropped)),
+        (Attested { contradicted: true, ..verified.clone() }, Some(Flag::ProvenanceContradicted)),
+        (verified.clone(), None),
+    ] {
+        let with = |row| {
+            Poll::changed(1, "", row, |seat, result| {
+                result.account.as_mut().unwrap().attested = Some(attested.clone()).filter(|_| seat == 0);
+            })
+        };
+        let verdict = with("+i +i").after(0);
+        assert_eq!((verdict.state, verdict.flags.first().copied()), (State::Reproduced, flag));
+        assert_eq!(with("Ua Ua").after(0).state, State::Suspect, "provenance is no vote");
+    }
     for (row, expected) in [("C. C. Ta", (false, true)), ("C. C. U.", (true, false)), ("-a", (true, false)), ("Pa Pa", (false, false))] {
         let verdict = Poll::of(1, "", row).after(0);
         assert_eq!((verdict.is_accused(), verdict.is_too_different()), expected, "{row}");

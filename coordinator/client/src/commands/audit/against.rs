@@ -24,9 +24,9 @@ const THREADS_MAX: usize = 4;
 const ORIGINS_SHOWN_MAX: usize = 3;
 
 /// A list, by the names and digests in it.
-struct Index<'l> {
+pub(super) struct Index<'l> {
     names: HashMap<String, Vec<&'l Named>>,
-    digests: HashMap<&'l str, &'l str>,
+    pub(super) digests: HashMap<&'l str, &'l str>,
 }
 
 /// What some files have. Their other packages are only counted, so memory does not grow with the number of files.
@@ -37,6 +37,7 @@ struct Findings {
 }
 
 pub(crate) fn run(args: &Args, format: FormatName, paint: Paint) -> anyhow::Result<Answer> {
+    anyhow::ensure!(args.platform.is_empty(), "`--against` looks at the packages of all platforms: leave out `--platform`");
     let (format, files) = (format.of_audit()?, files(args)?);
     let list = List::read(&args.against, None)?;
     let index = Index::of(&list);
@@ -68,7 +69,7 @@ pub(crate) fn run(args: &Args, format: FormatName, paint: Paint) -> anyhow::Resu
 }
 
 impl<'l> Index<'l> {
-    fn of(list: &'l List) -> Self {
+    pub(super) fn of(list: &'l List) -> Self {
         let mut names: HashMap<_, Vec<_>> = HashMap::new();
         for named in &list.named {
             names.entry(loose(&named.name)).or_insert_with(|| Vec::with_capacity(1)).push(named);
@@ -111,7 +112,7 @@ impl<'l> Index<'l> {
     }
 
     /// The finding about a package, by its name. A folder of this machine is the user's own.
-    fn row(&self, file: &str, entry: &Entry) -> Option<Row> {
+    pub(super) fn row(&self, file: &str, entry: &Entry) -> Option<Row> {
         let (mut certain, mut possible) = (Vec::new(), Vec::new());
         let spellings = [entry.purl.as_ref(), entry.source_package.as_ref()].into_iter().flatten();
         let spellings = spellings.map(|purl| (name_of(purl), Some(purl), purl.version()));

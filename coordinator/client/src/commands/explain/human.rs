@@ -174,6 +174,7 @@ fn account(account: &Account) -> Facts {
     let facts = [
         account.repository.as_ref().map(|repository| ("repository", plain(repository))),
         account.predecessor.as_ref().map(|earlier| ("follows", format!("{}, commit {}", plain(&earlier.version), short(&earlier.commit)))),
+        account.attested.as_ref().map(|attested| ("provenance", plain(&attested.line()))),
         (!members.is_empty()).then(|| ("members", members.join(", "))),
     ];
     facts.into_iter().flatten().collect()

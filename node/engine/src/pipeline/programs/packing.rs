@@ -91,7 +91,7 @@ impl Engine {
 }
 
 /// Adds the tools, modules and settings of the programs.
-fn with_go(mut trial: Trial, Compiled { described, inputs, .. }: &Compiled) -> Trial {
+pub(in crate::pipeline) fn with_go(mut trial: Trial, Compiled { described, inputs, .. }: &Compiled) -> Trial {
     trial.described.tools.extend(described.tools.iter().cloned());
     trial.described.parameters.extend(described.parameters.clone());
     trial.assists.extend(described.assists.iter().cloned());

@@ -300,3 +300,18 @@ async fn a_release_that_only_reserves_the_name_leaves_the_address_to_the_next_on
         assert_eq!(package.answers(["1.1.0"]).await, [expected]);
     }
 }
+
+#[tokio::test]
+async fn a_release_without_the_provenance_that_its_predecessor_had_is_flagged() {
+    let mut package = Package::honest();
+    package.release.listed[0].attestations = json!({ "url": "/-/attestations/demo@1.0.0" });
+    package.release.publish().await;
+    for (version, expected) in [
+        ("1.0.0", "only a hint: the registry lists it, but did not serve it"),
+        ("1.1.0", "dropped: 1.0.0 had provenance, and this release has none"),
+    ] {
+        let finding = package.release.bench.rebuild_package(&format!("pkg:npm/demo@{version}")).await.unwrap();
+        assert!(finding.outcome.reproduces(), "{finding:?}");
+        assert_eq!(finding.account.unwrap().attested.unwrap().line(), expected);
+    }
+}

@@ -1,0 +1,72 @@
+//! `quorate admission`: runs the Kubernetes webhook of [`quorate_gate::admission`].
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+
+use anyhow::Context as _;
+use quorate_gate::admission::{Admission, Settings};
+use quorate_gate::upstreams::{self, Registry};
+use quorate_images::Wanted;
+use quorate_listen::Tls;
+use quorate_lockfile::target::Platform;
+use quorate_report::text::word;
+use quorate_verify::{Server, Trust};
+use tokio::net::TcpListener;
+
+use super::audit::images::architectures;
+use super::gate::{end, rebuild, start};
+use crate::output::answer::Answer;
+use crate::output::exit::Exit;
+
+/// `admission`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    /// Address for the API server
+    #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:8443")]
+    listen: SocketAddr,
+    /// Its certificate chain in PEM. It is read again when it changes
+    #[arg(long, value_name = "FILE")]
+    tls_certificate: PathBuf,
+    /// The key of that certificate
+    #[arg(long, value_name = "FILE")]
+    tls_key: PathBuf,
+    /// Folder for audits, downloads and decisions [default: ~/.cache/quorate/admission]
+    #[arg(long, value_name = "FOLDER")]
+    data: Option<PathBuf>,
+    /// Greatest size of the audits and downloads that it keeps, in GiB
+    #[arg(long, value_name = "GIB", default_value = "20")]
+    cache_gib: u64,
+    /// Take the verdicts from this pack, and ask no server
+    #[arg(long, value_name = "FILE")]
+    pack: Option<PathBuf>,
+    /// Another registry for the packages in images. KIND is pypi, npm or apt
+    #[arg(long = "registry", value_name = "KIND=URL")]
+    registries: Vec<Registry>,
+    /// A platform of the cluster. Can be repeated [default: linux/amd64, linux/arm64]
+    #[arg(long, value_name = "PLATFORM")]
+    platform: Vec<Platform>,
+    /// Refuse code that belongs to no package, unless operators have reproduced the image
+    #[arg(long)]
+    strict: bool,
+    /// Data folder of your node, for the rule `unknown = "rebuild"`
+    #[arg(long, value_name = "FOLDER")]
+    node: Option<PathBuf>,
+}
+
+/// Answers the API server until it is told to end.
+pub(crate) async fn serve(trust: Trust, server: Option<Server>, args: &Args) -> anyhow::Result<Answer> {
+    let (policy, tls) = (trust.policy.clone(), Tls::load(&args.tls_certificate, &args.tls_key)?);
+    let (folder, judge) = start(trust, server, (args.data.as_deref(), "admission"), args.pack.as_deref(), args.node.as_deref())?;
+    let settings = Settings {
+        sources: upstreams::of_images(&args.registries).await?,
+        wanted: Wanted { architectures: architectures(&args.platform), ..Wanted::default() },
+        bytes_max: args.cache_gib.saturating_mul(1 << 30),
+        is_strict: args.strict,
+    };
+    let admission = Admission::open(&folder, settings, &policy, Box::new(judge), rebuild(args.node.clone()));
+    let admission = admission.with_context(|| format!("opening the folder `{}`", folder.display()))?;
+    let listener = TcpListener::bind(args.listen).await.with_context(|| format!("listening on {}", args.listen))?;
+    eprintln!("The webhook is open at https://{}/, in the mode `{}`.", listener.local_addr()?, word(&policy.gate().mode));
+    admission.serve(listener, tls, end()?).await;
+    Ok(Answer { stdout: String::new(), notes: Vec::new(), exit: Exit::Met })
+}

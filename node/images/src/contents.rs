@@ -1,0 +1,210 @@
+//! What an image contains: its packages, and the files that these do not explain. It says nothing about verdicts.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use futures::StreamExt as _;
+use quorate_proto::{Digest, Purl};
+use quorate_registries::cache::Cache;
+use serde::{Deserialize, Serialize};
+
+use crate::installed::{self, Installed, Kind};
+use crate::published::{Lack, Packages, PublishedFile, Sources};
+use crate::tie::Ties;
+use crate::{Image, ImageError, Location, Tree, Wanted, blocking, bytecode};
+
+const PACKAGES_AT_ONCE: usize = 8;
+
+/// The package databases that are not read, with their managers.
+const UNREAD: [(&str, &str); 3] = [("lib/apk/db/installed", "apk"), ("var/lib/rpm", "rpm"), ("usr/lib/sysimage/rpm", "rpm")];
+
+/// The contents of the image of one platform.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Contents {
+    /// The digest of its manifest.
+    pub digest: Digest,
+    /// The digest of the index that lists it.
+    pub index: Option<Digest>,
+    /// Such as `linux/amd64`.
+    pub platform: String,
+    /// The numbers of its files.
+    pub counts: Counts,
+    /// Its packages.
+    pub packages: Vec<Package>,
+    /// The files that they do not explain.
+    pub findings: Vec<Finding>,
+    /// What was not looked at.
+    pub notes: Vec<String>,
+}
+
+/// The numbers of regular files.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Counts {
+    /// All.
+    pub files: u64,
+    /// Equal to a member of a published package, or written for one by its installer.
+    pub of_packages: u64,
+    /// Bytecode that its source gives.
+    pub recomputed: u64,
+    /// Of packages whose published files were not at hand.
+    pub not_compared: u64,
+}
+
+/// A package in an image.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Package {
+    /// Its release.
+    pub package: Purl,
+    /// Its source package, if it is one of Debian.
+    pub source: Option<Purl>,
+    /// The file of the image that names it.
+    pub path: String,
+    /// The published file with which the image was compared, or why there is none.
+    pub published: Result<PublishedFile, Lack>,
+    /// How many files and links of the image equal its members.
+    pub files: usize,
+}
+
+/// A file that no package explains.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Finding {
+    /// Its path.
+    pub path: String,
+    /// Its SHA-256, if it is a regular file.
+    pub digest: Option<Digest>,
+    /// Whether it may have been published by itself: machine code, or a jar.
+    pub is_program: bool,
+    /// What is odd about it.
+    pub oddity: Oddity,
+}
+
+/// What is odd about a file.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Oddity {
+    /// It differs from the member of this package.
+    Changed(Purl),
+    /// It differs from a setting of this package, or is a link that leads to another package's file.
+    Configured(Purl),
+    /// It can run, and belongs to no package.
+    Unowned,
+    /// It is bytecode that no Python of this machine gives for its source.
+    NotChecked,
+}
+
+/// Finds out what images contain.
+#[derive(Debug)]
+pub struct Auditor {
+    packages: Packages,
+    cache: Cache,
+    wanted: Wanted,
+    python: Option<PathBuf>,
+}
+
+impl Oddity {
+    /// Its state in reports.
+    pub const fn name(&self) -> &'static str {
+        match self {
+            Self::Changed(_) => "changed",
+            Self::Configured(_) => "configured",
+            Self::Unowned => "unowned",
+            Self::NotChecked => "not-checked",
+        }
+    }
+
+    /// What it says about a file, for people.
+    pub fn meaning(&self) -> String {
+        match self {
+            Self::Changed(package) => format!("differs from the file in {package}"),
+            Self::Configured(package) => format!("a setting or link of {package} that was edited"),
+            Self::Unowned => "can run, and belongs to no package".to_owned(),
+            Self::NotChecked => "bytecode that no Python of this machine gives for its source".to_owned(),
+        }
+    }
+}
+
+impl Package {
+    /// The package as the image claims it.
+    pub fn claimed(installed: &Installed, published: Result<PublishedFile, Lack>) -> Self {
+        let source = if let Kind::Deb { source } = &installed.kind { Some(source.clone()) } else { None };
+        Self { package: installed.package.clone(), source, path: format!("/{}", installed.record), published, files: 0 }
+    }
+}
+
+impl Contents {
+    /// Whether another audit would find the same.
+    pub fn is_final(&self) -> bool {
+        !self.packages.iter().any(|package| package.published.as_ref().is_err_and(|lack| lack.is_temporary))
+    }
+}
+
+/// Says what an audit of this image does not look at.
+pub fn notes(image: &Image, tree: &Tree) -> Vec<String> {
+    let unread = UNREAD.iter().find(|(path, _)| tree.get(path).is_some());
+    let unread = unread.map(|(_, manager)| format!("the packages of {manager} are not read, so their files belong to no package"));
+    let others = (!image.others.is_empty()).then(|| format!("not audited: {}; `--platform` chooses others", image.others.join(", ")));
+    unread.into_iter().chain(others).collect()
+}
+
+impl Auditor {
+    /// `python` recomputes bytecode, besides the interpreters in `PATH`.
+    pub fn new(sources: Sources, cache: Cache, wanted: Wanted, python: Option<PathBuf>) -> Result<Self, ImageError> {
+        Ok(Self { packages: Packages::new(sources, cache.clone())?, cache, wanted, python })
+    }
+
+    /// The platforms and limits.
+    pub fn wanted(&self) -> &Wanted {
+        &self.wanted
+    }
+
+    /// The contents of the wanted platforms of an image.
+    pub async fn audit(&self, location: &Location) -> Result<Vec<Contents>, ImageError> {
+        let mut all = Vec::new();
+        for image in Image::open(location, &self.wanted, &self.cache).await? {
+            all.push(self.contents(image).await?);
+        }
+        Ok(all)
+    }
+
+    async fn contents(&self, image: Image) -> Result<Contents, ImageError> {
+        let tree = Arc::new(Tree::of(&image, self.wanted.limits).await?);
+        let (all, mut ties, mut packages) = (installed::all(&tree), Ties::new(&tree), Vec::new());
+        // No registry is asked for what came within a package before it.
+        let depth = |one: &Installed| {
+            (!matches!(one.kind, Kind::Deb { .. }))
+                .then(|| one.record.matches("node_modules/").count() + one.record.matches("/_vendor/").count())
+        };
+        let mut rounds = std::collections::BTreeMap::<_, Vec<_>>::new();
+        for one in &all {
+            rounds.entry(depth(one)).or_default().push(one);
+        }
+        for mut round in rounds.into_values() {
+            round.retain(|one| !ties.is_part(one));
+            let listings: Vec<_> = round.iter().map(|one| self.packages.listing(one)).collect();
+            let mut listings = futures::stream::iter(listings).buffered(PACKAGES_AT_ONCE);
+            for one in round {
+                let Some(listing) = listings.next().await else { break };
+                if listing.is_err() {
+                    ties.claim(one);
+                }
+                let files = listing.as_ref().map_or(0, |listing| ties.compare(one, listing));
+                packages.push(Package { files, ..Package::claimed(one, listing.map(|listing| listing.file)) });
+            }
+        }
+        all.iter().filter(|one| matches!(one.kind, Kind::Wheel { .. })).for_each(|one| ties.tie_launchers(one));
+        let ((mut counts, mut findings), notes) = (ties.conclude(), notes(&image, &tree));
+        let (digest, index, platform, python) = (image.digest, image.index, image.platform(), self.python.clone());
+        blocking(move || {
+            let unchecked: Vec<_> = findings.iter().filter(|one| one.oddity == Oddity::NotChecked).map(|one| &one.path[1..]).collect();
+            let same = bytecode::recomputed(&unchecked, &tree, &image.layers, python.as_deref())?;
+            findings.retain(|finding| !same.contains(&finding.path[1..]));
+            counts.recomputed = same.len() as u64;
+            Ok(Contents { digest, index, platform, counts, packages, findings, notes })
+        })
+        .await
+    }
+}

@@ -1,0 +1,158 @@
+//! The packages that an image claims to have. That is the image's own word: it only says which packages to compare its files with.
+
+use std::collections::BTreeSet;
+
+use quorate_lockfile::deb822::{self, value};
+use quorate_proto::{PackageType, Purl};
+use serde_json::{Value, json};
+
+use crate::Tree;
+
+/// dpkg's folder.
+pub(crate) const DPKG: &str = "var/lib/dpkg";
+
+/// A package that an image claims to have.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Installed {
+    /// Its release.
+    pub package: Purl,
+    /// The file of the image that names it.
+    pub record: String,
+    /// What only its kind has.
+    pub kind: Kind,
+}
+
+/// The kind of an installed package.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Kind {
+    /// Installed by dpkg.
+    Deb {
+        /// Its source package.
+        source: Purl,
+    },
+    /// Installed from a wheel.
+    Wheel {
+        /// The folder that has its `.dist-info`.
+        site: String,
+        /// The tags of the wheel.
+        tags: BTreeSet<String>,
+    },
+    /// A folder of `node_modules`.
+    Npm {
+        /// That folder.
+        folder: String,
+    },
+}
+
+/// Whether the text of a file tells about a package.
+pub(crate) fn is_telling(path: &str, name: &str) -> bool {
+    match name {
+        "package.json" => path.contains("node_modules/"),
+        "METADATA" | "WHEEL" | "RECORD" | "entry_points.txt" => path.contains(".dist-info/"),
+        "PKG-INFO" => path.contains(".egg-info/"),
+        "os-release" | "conffiles" => true,
+        "status" => path.starts_with(DPKG),
+        _ => path.starts_with(DPKG) && (path.contains("/status.d/") || name.rsplit('.').next() == Some("list")),
+    }
+}
+
+/// The part of such a text that is needed.
+pub(crate) fn essence(name: &str, bytes: &[u8]) -> String {
+    let text = String::from_utf8_lossy(bytes);
+    let text = text.trim_start_matches('\u{feff}');
+    match name {
+        "package.json" => {
+            let manifest: Value = serde_json::from_str(text).unwrap_or_default();
+            json!([manifest["name"], manifest["version"]]).to_string()
+        }
+        "METADATA" | "PKG-INFO" => {
+            text.lines().filter(|line| line.starts_with("Name:") || line.starts_with("Version:")).take(2).collect::<Vec<_>>().join("\n")
+        }
+        "RECORD" => text.lines().filter_map(|line| line.split(',').next()).collect::<Vec<_>>().join("\n"),
+        _ => text.to_owned(),
+    }
+}
+
+/// All packages: those of dpkg first, and each before those within it.
+pub fn all(tree: &Tree) -> Vec<Installed> {
+    let release = ["etc/os-release", "usr/lib/os-release"].into_iter().find_map(|path| tree.text(path)).unwrap_or_default();
+    let distribution =
+        release.lines().find_map(|line| line.strip_prefix("ID=")).map_or("debian", |name| name.trim_matches(['"', '\'', '\r']));
+    let distribution = if distribution.chars().all(char::is_alphanumeric) && !distribution.is_empty() { distribution } else { "debian" };
+    let (mut debs, mut others) = (Vec::new(), Vec::new());
+    for (path, text) in tree.nodes().filter_map(|(path, node)| Some((path, node.content()?.text.as_deref()?))) {
+        let (folder, name) = path.rsplit_once('/').unwrap_or(("", path));
+        let is_status =
+            (folder == DPKG && name == "status") || (folder.strip_prefix(DPKG) == Some("/status.d") && !name.ends_with(".md5sums"));
+        let found = |(package, kind)| Installed { package, record: path.to_owned(), kind };
+        match name {
+            _ if is_status => debs.extend(deb822::paragraphs(text).iter().filter_map(|fields| deb(fields, distribution)).map(found)),
+            "METADATA" | "PKG-INFO" => others.extend(wheel(tree, folder, text).map(found)),
+            "package.json" => others.extend(npm(folder, text).map(found)),
+            _ => {}
+        }
+    }
+    others.sort_by_key(|package| package.record.matches('/').count());
+    debs.extend(others);
+    debs
+}
+
+fn deb(fields: &deb822::Paragraph, distribution: &str) -> Option<(Purl, Kind)> {
+    let is_gone = value(fields, "Status").is_some_and(|status| status.ends_with(" not-installed") || status.ends_with(" config-files"));
+    let (name, version) = (value(fields, "Package").filter(|_| !is_gone)?, value(fields, "Version")?);
+    let source = value(fields, "Source").unwrap_or(name);
+    let (source, source_version) = source.split_once('(').map_or((source, version), |(name, own)| (name.trim(), own.trim_end_matches(')')));
+    let purl = |name: &str, version| Purl::of("deb", &format!("{distribution}/{name}"), Some(version)).ok();
+    Some((purl(name, version)?.for_architecture(value(fields, "Architecture")?), Kind::Deb { source: purl(source, source_version)? }))
+}
+
+fn wheel(tree: &Tree, info: &str, metadata: &str) -> Option<(Purl, Kind)> {
+    let (site, name) = info.rsplit_once('/').unwrap_or(("", info));
+    let field = |name: &str| metadata.lines().find_map(|line| line.strip_prefix(name)).map(str::trim);
+    let tags = tree.text(&format!("{info}/WHEEL")).unwrap_or_default().lines().filter_map(|line| line.strip_prefix("Tag:"));
+    let kind = Kind::Wheel { site: site.to_owned(), tags: tags.flat_map(|tag| expanded(tag.trim())).collect() };
+    Some((Purl::pypi(field("Name:").filter(|_| name.ends_with("-info"))?, field("Version:")?).ok()?, kind))
+}
+
+/// The tags for which `py2.py3-none-any` stands.
+pub(crate) fn expanded(tags: &str) -> Vec<String> {
+    tags.splitn(3, '-').fold(vec![String::new()], |all, part| {
+        all.iter().flat_map(|before| part.split('.').take(16).map(move |one| format!("{before}-{}", one.to_lowercase()))).collect()
+    })
+}
+
+fn npm(folder: &str, essence: &str) -> Option<(Purl, Kind)> {
+    let (_, own) = folder.rsplit_once("node_modules/")?;
+    let (name, version): (String, String) = serde_json::from_str(essence).ok()?;
+    let is_top = own.matches('/').count() == usize::from(own.starts_with('@'));
+    Some((PackageType::Npm.purl(&name, Some(&version)).ok().filter(|_| is_top)?, Kind::Npm { folder: folder.to_owned() }))
+}
+
+impl Installed {
+    /// The paths at which dpkg may keep a control file of the package.
+    pub(crate) fn control_paths(&self, file: &str) -> [String; 2] {
+        let (name, architecture) = (self.package.name(), self.package.qualifier("arch").unwrap_or_default());
+        [format!("{DPKG}/info/{name}:{architecture}.{file}"), format!("{DPKG}/info/{name}.{file}")]
+    }
+
+    /// The paths that the image itself gives to the package.
+    pub(crate) fn claimed(&self, tree: &Tree) -> Vec<String> {
+        let lines = |path: &str| tree.text(path).unwrap_or_default().lines();
+        match &self.kind {
+            Kind::Deb { .. } => {
+                let scripts =
+                    ["preinst", "postinst", "prerm", "postrm", "config"].into_iter().flat_map(|script| self.control_paths(script));
+                // Distroless images have only the list of checksums.
+                let summed = lines(&format!("{}.md5sums", self.record)).filter_map(|line| line.split_once("  ")).map(|(_, path)| path);
+                self.control_paths("list").iter().flat_map(|list| lines(list)).chain(summed).map(str::to_owned).chain(scripts).collect()
+            }
+            Kind::Wheel { site, .. } => lines(&self.record.replace("/METADATA", "/RECORD")).map(|path| format!("{site}/{path}")).collect(),
+            Kind::Npm { folder } => tree
+                .below(folder)
+                .map(|(path, _)| path)
+                .filter(|path| !path[folder.len()..].contains("/node_modules/"))
+                .map(str::to_owned)
+                .collect(),
+        }
+    }
+}

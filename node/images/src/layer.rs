@@ -1,0 +1,284 @@
+//! Reads the entries of a tar stream, and hashes their contents. Only the few texts that tell about packages are kept.
+
+use std::io::{self, Read};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use quorate_proto::Digest;
+use sha2::{Digest as _, Sha256};
+use tar::EntryType;
+
+use crate::ImageError;
+
+/// The header of a `.pyc` file: the version of Python, and which source it fits.
+const BYTECODE_HEADER: usize = 16;
+/// Longest path, as in Linux.
+const PATH_BYTES_MAX: usize = 4096;
+/// Most bytes of one entry's headers.
+const HEADERS_BYTES_MAX: u64 = 1 << 20;
+/// Largest file that is read into memory, and largest script that is kept.
+pub(crate) const TEXT_BYTES_MAX: u64 = 16 << 20;
+const SCRIPT_BYTES_MAX: u64 = 1 << 10;
+/// Most bytes of all names and kept texts.
+const HELD_BYTES_MAX: u64 = 192 << 20;
+
+/// Endings of files that an interpreter or loader runs without an executable bit.
+const CODE: [&str; 19] =
+    ["cjs", "class", "jar", "js", "lua", "mjs", "node", "php", "pl", "pm", "preload", "pth", "py", "pyc", "rb", "sh", "so", "war", "wasm"];
+
+/// The limits of one image. They hold for all its layers together.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Limits {
+    /// Most entries.
+    pub entries: u64,
+    /// Most bytes, stored or unpacked.
+    pub bytes: u64,
+}
+
+impl Default for Limits {
+    fn default() -> Self {
+        Self { entries: 1_000_000, bytes: 32 << 30 }
+    }
+}
+
+/// What an image has used of its limits. Threads share it.
+#[derive(Debug, Default)]
+pub(crate) struct Budget {
+    limits: Limits,
+    entries: AtomicU64,
+    bytes: AtomicU64,
+    held: AtomicU64,
+}
+
+/// A file, folder or link.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Node {
+    /// Its type, with its content.
+    pub kind: Kind,
+    /// Its permissions, with the set-id bits.
+    pub mode: u32,
+    /// Its user and group.
+    pub owner: (u64, u64),
+    /// The digest of its file capabilities, if it has any.
+    pub capabilities: Option<Digest>,
+}
+
+/// The type of a node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Kind {
+    /// A folder.
+    Folder,
+    /// A regular file.
+    File(Arc<Content>),
+    /// A symbolic link with its target.
+    Link(String),
+    /// A device or pipe.
+    Special,
+}
+
+/// What is known of a file's bytes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Content {
+    /// Their SHA-256.
+    pub digest: Digest,
+    /// Their number.
+    pub size_bytes: u64,
+    /// What they begin with.
+    pub form: Form,
+    /// Their text or its beginning, if it tells about a package.
+    pub(crate) text: Option<Box<str>>,
+}
+
+/// What a file begins with.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Form {
+    /// Machine code.
+    Elf,
+    /// `#!`.
+    Script,
+    /// Compiled Python.
+    Bytecode {
+        /// The number of its format.
+        magic: u16,
+        /// SHA-256 of all after its header.
+        body: Digest,
+        /// The path under which its source was compiled.
+        source: Option<Box<str>>,
+    },
+    /// Anything else.
+    Other,
+}
+
+/// An entry of a tar stream.
+#[derive(Debug)]
+pub(crate) struct Entry {
+    pub(crate) path: String,
+    pub(crate) node: Node,
+    /// For a hard link, the path of the original.
+    pub(crate) original: Option<String>,
+}
+
+impl Budget {
+    pub(crate) fn new(limits: Limits) -> Self {
+        Self { limits, ..Self::default() }
+    }
+
+    pub(crate) fn hold(&self, bytes: usize) -> Result<(), ImageError> {
+        spend(&self.held, bytes as u64, HELD_BYTES_MAX, "bytes of names and package lists")
+    }
+}
+
+fn spend(used: &AtomicU64, more: u64, limit: u64, what: &'static str) -> Result<(), ImageError> {
+    ImageError::limit(more, limit, what)?;
+    ImageError::limit(used.fetch_add(more, Ordering::Relaxed) + more, limit, what)
+}
+
+impl Node {
+    pub(crate) const FOLDER: Self = Self { kind: Kind::Folder, mode: 0o755, owner: (0, 0), capabilities: None };
+
+    /// Its content, if it is a regular file.
+    pub fn content(&self) -> Option<&Content> {
+        if let Kind::File(content) = &self.kind { Some(content) } else { None }
+    }
+
+    /// Whether it is a file that can run under this path: by its mode, its first bytes or its ending.
+    pub fn is_code(&self, path: &str) -> bool {
+        self.content()
+            .is_some_and(|content| content.size_bytes > 0 && (self.mode & 0o111 != 0 || content.form != Form::Other || has_code_name(path)))
+    }
+}
+
+pub(crate) fn has_code_name(path: &str) -> bool {
+    path.rsplit_once('.').is_some_and(|(_, ending)| CODE.contains(&ending))
+}
+
+/// A name as a text. Different names give different texts.
+pub(crate) fn text_of(name: &[u8]) -> String {
+    let part = |part: &[u8]| match std::str::from_utf8(part) {
+        Ok(text) if !text.starts_with('\u{fffd}') => text.to_owned(),
+        _ => format!("\u{fffd}{}", part.escape_ascii()),
+    };
+    name.split(|byte| *byte == b'/').map(part).collect::<Vec<_>>().join("/")
+}
+
+/// The path below the root, without empty parts and dots.
+pub(crate) fn normal(name: &[u8]) -> Result<String, ImageError> {
+    let text = text_of(&name[..name.len().min(PATH_BYTES_MAX)]);
+    let parts: Vec<_> = text.split('/').filter(|part| !matches!(*part, "" | ".")).collect();
+    let refused = |reason| Err(ImageError::Refused { entry: text.chars().take(200).collect(), reason });
+    match (parts.contains(&".."), name.len() > PATH_BYTES_MAX || name.contains(&0)) {
+        (true, _) => refused("its path leads out of the image"),
+        (_, true) => refused("its path is longer than 4096 bytes, or has a NUL"),
+        _ => Ok(parts.join("/")),
+    }
+}
+
+/// Counts and hashes a stream. Between two contents it allows only the bytes that headers need.
+struct Metered<'a, R> {
+    inner: R,
+    hash: Sha256,
+    budget: &'a Budget,
+    allowed: &'a AtomicU64,
+}
+
+impl<R: Read> Read for Metered<'_, R> {
+    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
+        let count = self.inner.read(into)?;
+        self.hash.update(&into[..count]);
+        spend(&self.budget.bytes, count as u64, self.budget.limits.bytes, "bytes once unpacked").map_err(io::Error::other)?;
+        let left = self.allowed.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(count as u64));
+        left.map_err(|_| io::Error::other(ImageError::TooLarge { what: "bytes in the headers of an entry", limit: HEADERS_BYTES_MAX }))?;
+        Ok(count)
+    }
+}
+
+/// Reads a tar stream to its end. Returns its entries and its digest.
+pub(crate) fn scan(tar: impl Read, budget: &Budget) -> Result<(Vec<Entry>, Digest), ImageError> {
+    let (allowed, mut entries, mut buffer) = (AtomicU64::new(HEADERS_BYTES_MAX), Vec::new(), vec![0; 128 << 10]);
+    let metered = Metered { inner: tar, hash: Sha256::new(), budget, allowed: &allowed };
+    let mut archive = tar::Archive::new(io::BufReader::with_capacity(64 << 10, metered));
+    for entry in archive.entries()? {
+        let mut entry = entry?;
+        spend(&budget.entries, 1, budget.limits.entries, "entries")?;
+        // A sparse file has more bytes than the stream.
+        let holes = if entry.header().entry_type() == EntryType::GNUSparse { entry.size() } else { 0 };
+        spend(&budget.bytes, holes, budget.limits.bytes, "bytes once unpacked")?;
+        ImageError::limit(entry.size(), budget.limits.bytes, "bytes once unpacked")?;
+        allowed.store(entry.size().saturating_add(HEADERS_BYTES_MAX), Ordering::Relaxed);
+        entries.extend(read(&mut entry, &mut buffer, budget)?);
+    }
+    allowed.store(u64::MAX, Ordering::Relaxed);
+    let mut rest = archive.into_inner();
+    io::copy(&mut rest, &mut io::sink())?;
+    Ok((entries, Digest::from_bytes(rest.into_inner().hash.finalize().into())))
+}
+
+fn read(entry: &mut tar::Entry<'_, impl Read>, buffer: &mut [u8], budget: &Budget) -> Result<Option<Entry>, ImageError> {
+    let header = entry.header().clone();
+    if header.entry_type() == EntryType::XGlobalHeader {
+        return Ok(None);
+    }
+    let (path, target) = (normal(&entry.path_bytes())?, entry.link_name_bytes().unwrap_or_default().into_owned());
+    let refused = |reason| ImageError::Refused { entry: path.clone(), reason };
+    let mut capabilities = None;
+    for extension in entry.pax_extensions()?.into_iter().flatten().flatten() {
+        match extension.key_bytes() {
+            b"SCHILY.xattr.security.capability" => capabilities = Some(Digest::of(extension.value_bytes())),
+            // Runtimes would give it another name and content than this reader does.
+            key if key.starts_with(b"GNU.sparse.") => return Err(refused("it is a sparse file in the pax format")),
+            _ => {}
+        }
+    }
+    let kind = match header.entry_type() {
+        EntryType::Regular | EntryType::Continuous | EntryType::GNUSparse if !entry.path_bytes().ends_with(b"/") => {
+            let size = entry.size();
+            Kind::File(Arc::new(content(entry, (&path, size), buffer, budget)?))
+        }
+        // Some runtimes would take these bytes for further entries.
+        _ if entry.size() > 0 => return Err(refused("it has content, but is no regular file")),
+        EntryType::Directory | EntryType::Regular => Kind::Folder,
+        EntryType::Symlink => Kind::Link(text_of(&target)),
+        _ => Kind::Special,
+    };
+    budget.hold(path.len() + target.len())?;
+    let original = (header.entry_type() == EntryType::Link).then(|| normal(&target)).transpose()?;
+    let owner = (header.uid().unwrap_or_default(), header.gid().unwrap_or_default());
+    Ok(Some(Entry { path, node: Node { kind, mode: header.mode().unwrap_or_default() & 0o7777, owner, capabilities }, original }))
+}
+
+/// Hashes a file of a stated size.
+pub(crate) fn content(file: &mut impl Read, (path, size): (&str, u64), buffer: &mut [u8], budget: &Budget) -> Result<Content, ImageError> {
+    let (name, mut hash, mut head) = (path.rsplit('/').next().unwrap_or_default(), Sha256::new(), Vec::new());
+    let is_bytecode = name.rsplit('.').next() == Some("pyc");
+    let is_whole = size <= TEXT_BYTES_MAX && (is_bytecode || crate::installed::is_telling(path, name));
+    file.take(if is_whole { size } else { SCRIPT_BYTES_MAX }).read_to_end(&mut head)?;
+    hash.update(&head);
+    let mut size_bytes = head.len() as u64;
+    while let count @ 1.. = file.read(buffer)? {
+        hash.update(&buffer[..count]);
+        size_bytes += count as u64;
+    }
+    if size_bytes != size {
+        return Err(ImageError::Malformed(format!("an archive ends within `{}`", path.escape_debug())));
+    }
+    let form = match &head[..] {
+        [0x7f, b'E', b'L', b'F', ..] => Form::Elf,
+        [b'#', b'!', ..] => Form::Script,
+        [low, high, b'\r', b'\n', ..] if is_bytecode && is_whole && head.len() > BYTECODE_HEADER => {
+            let body = &head[BYTECODE_HEADER..];
+            Form::Bytecode {
+                magic: u16::from_le_bytes([*low, *high]),
+                body: Digest::of(body),
+                source: crate::bytecode::compiled_as(name, body),
+            }
+        }
+        _ => Form::Other,
+    };
+    let text = match form {
+        Form::Script if size <= SCRIPT_BYTES_MAX => Some(String::from_utf8_lossy(&head).into()),
+        Form::Other if is_whole && !is_bytecode => Some(crate::installed::essence(name, &head).into_boxed_str()),
+        _ => None,
+    };
+    budget.hold(text.as_deref().map_or(0, str::len))?;
+    Ok(Content { digest: Digest::from_bytes(hash.finalize().into()), size_bytes, form, text })
+}

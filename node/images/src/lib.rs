@@ -1,0 +1,40 @@
+//! Reads container images, and ties their files to published packages. Nothing of an image runs, and nothing is unpacked to disk.
+//!
+//! | question | module |
+//! |---|---|
+//! | Where is an image? | [`Location`], [`Registry`], `store` |
+//! | Which manifest, configuration and layers has it? | [`Image`] |
+//! | Which files has it? | `codec`, [`layer`], [`Tree`] |
+//! | Which packages does it claim to have? | [`installed`] |
+//! | What do these packages really contain? | [`published`] |
+//! | Which file belongs to which package? | `tie`, `bytecode`, [`contents`] |
+//! | Which images does a Kubernetes object run? | [`workload`] |
+//!
+//! Out of scope: verdicts, and how an image is built. Implements `docs/spec/images.md`.
+
+mod bytecode;
+mod codec;
+pub mod contents;
+mod error;
+mod image;
+pub mod installed;
+pub mod layer;
+mod location;
+pub mod published;
+mod registry;
+mod store;
+mod tie;
+mod tree;
+pub mod workload;
+
+pub use error::ImageError;
+pub use image::{Image, Layer, Wanted, architecture, own_architecture};
+pub use location::Location;
+pub use oci_client::Reference;
+pub use registry::Registry;
+pub use tree::Tree;
+
+/// Runs blocking work in a thread for it.
+async fn blocking<T: Send + 'static>(work: impl FnOnce() -> Result<T, ImageError> + Send + 'static) -> Result<T, ImageError> {
+    tokio::task::spawn_blocking(work).await.map_err(std::io::Error::other)?
+}

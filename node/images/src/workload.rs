@@ -1,0 +1,53 @@
+//! Finds the images of Kubernetes objects: pods, and whatever has a template for pods. Does no I/O.
+
+use serde_json::Value;
+
+/// Where pods, their controllers and cron jobs keep the specification of a pod.
+const SPECIFICATIONS: [&str; 3] = ["/spec", "/spec/template/spec", "/spec/jobTemplate/spec/template/spec"];
+
+/// The lists of a pod that name images: each with the place of the name in an item, and with the list of its states.
+const LISTS: [(&str, &str, &str); 4] = [
+    ("initContainers", "/image", "initContainerStatuses"),
+    ("containers", "/image", "containerStatuses"),
+    ("ephemeralContainers", "/image", "ephemeralContainerStatuses"),
+    ("volumes", "/image/reference", ""),
+];
+
+/// An image in an object.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Use {
+    /// The name of the container or volume.
+    pub name: String,
+    /// The reference, as it was typed.
+    pub image: String,
+    /// The JSON pointer to that reference.
+    pub pointer: String,
+    /// The reference with the digest that a node has pulled, if the object says so.
+    pub pulled: Option<String>,
+}
+
+/// The images of an object.
+pub fn uses(object: &Value) -> Vec<Use> {
+    let mut all = Vec::new();
+    for (specification, (list, place, states)) in SPECIFICATIONS.into_iter().flat_map(|at| LISTS.map(|list| (at, list))) {
+        let items = object.pointer(&format!("{specification}/{list}")).and_then(Value::as_array);
+        for (number, item) in items.into_iter().flatten().enumerate() {
+            let Some(image) = item.pointer(place).and_then(Value::as_str) else { continue };
+            let state = object["status"][states].as_array().into_iter().flatten().find(|state| state["name"] == item["name"]);
+            let pulled = state.and_then(|state| state["imageID"].as_str()).filter(|id| id.contains('@'));
+            all.push(Use {
+                name: item["name"].as_str().unwrap_or_default().to_owned(),
+                image: image.to_owned(),
+                pointer: format!("{specification}/{list}/{number}{place}"),
+                pulled: pulled.map(|id| id.trim_start_matches("docker-pullable://").to_owned()),
+            });
+        }
+    }
+    all
+}
+
+/// The objects in what `kubectl get -o json` prints. `None` for any other document.
+pub fn objects(document: &Value) -> Option<Vec<&Value>> {
+    document["apiVersion"].as_str().and(document["kind"].as_str())?;
+    Some(document["items"].as_array().map_or_else(|| vec![document], |items| items.iter().collect()))
+}

@@ -1,0 +1,100 @@
+//! Checks signatures: those of Sigstore against trust roots, and others against the keys of builders.
+
+use data_encoding::HEXLOWER;
+use quorate_proto::attested::Signers;
+use sigstore_verify::crypto::VerificationKey;
+use sigstore_verify::trust_root::{SIGSTORE_GITHUB_TRUSTED_ROOT, SIGSTORE_PRODUCTION_TRUSTED_ROOT, TrustedRoot};
+use sigstore_verify::types::{ArtifactDigest, Bundle, DerPublicKey, HashAlgorithm, SignatureBytes, pae};
+use sigstore_verify::{VerificationPolicy, Verifier};
+
+use crate::envelope::{Envelope, IN_TOTO};
+use crate::statement::{Origin, Statement};
+
+/// Trust roots and keys, ready for use.
+pub struct Trust {
+    roots: Vec<(Verifier, VerificationPolicy)>,
+    keys: Vec<(String, VerificationKey)>,
+}
+
+/// Why signers cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub enum TrustError {
+    /// A trust root is not valid.
+    #[error("a Sigstore trust root is not valid: {0}; use a file of `cosign trusted-root create` or `gh attestation trusted-root`")]
+    Root(String),
+    /// A key is not valid.
+    #[error("the provenance key `{0}` is no public key in PEM: {1}")]
+    Key(String, String),
+}
+
+impl std::fmt::Debug for Trust {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{} trust roots and {} keys", self.roots.len(), self.keys.len())
+    }
+}
+
+impl Trust {
+    /// Without roots of their own, the signers have those of Sigstore's public instance and of GitHub.
+    pub fn of(signers: &Signers) -> Result<Self, TrustError> {
+        let pinned = [SIGSTORE_PRODUCTION_TRUSTED_ROOT, SIGSTORE_GITHUB_TRUSTED_ROOT].into_iter().filter(|_| signers.roots.is_empty());
+        let mut roots = Vec::new();
+        for text in pinned.chain(signers.roots.iter().map(String::as_str)) {
+            // One text may have a root in each line.
+            let values: Result<Vec<serde_json::Value>, _> = serde_json::Deserializer::from_str(text).into_iter().collect();
+            for value in values.map_err(|error| TrustError::Root(error.to_string()))? {
+                roots.push(root(&value.to_string()).map_err(TrustError::Root)?);
+            }
+        }
+        let key = |pem: &str| VerificationKey::from_spki(&DerPublicKey::from_pem(pem.trim()).map_err(text)?).map_err(text);
+        let keys =
+            signers.key.iter().map(|one| Ok((one.name.clone(), key(&one.pem).map_err(|why| TrustError::Key(one.name.clone(), why))?)));
+        Ok(Self { roots, keys: keys.collect::<Result<_, _>>()? })
+    }
+
+    /// Returns the signer and the source for which it vouches, or why the envelope does not verify for the file with this digest.
+    pub(crate) fn verify(&self, envelope: &Envelope, statement: &Statement, digest: &str) -> Result<(String, Origin), String> {
+        let signed = pae(IN_TOTO, &envelope.payload().unwrap_or_default());
+        let has_signed =
+            |key: &VerificationKey| envelope.signatures().any(|bytes| key.verify(&signed, &SignatureBytes::new(bytes)).is_ok());
+        if let Some((name, _)) = self.keys.iter().find(|(_, key)| has_signed(key)) {
+            return Ok((format!("the key `{name}`"), statement.origin()));
+        }
+        if envelope.certificate().is_none() {
+            return Err("no key in the policy's `[provenance]` has signed it".to_owned());
+        }
+        let bundle = Bundle::from_json(&envelope.0.to_string()).map_err(|error| format!("it is no valid Sigstore bundle: {error}"))?;
+        let bytes = HEXLOWER.decode(digest.as_bytes()).map_err(text)?;
+        let algorithm = if bytes.len() == 64 { HashAlgorithm::Sha2512 } else { HashAlgorithm::Sha2256 };
+        let file = ArtifactDigest::new(algorithm, bytes).map_err(text)?;
+        let mut first_fault = None;
+        for (verifier, policy) in &self.roots {
+            match verifier.verify(file.clone(), &bundle, policy) {
+                Ok(verified) => {
+                    let origin =
+                        verified.certificate().and_then(Origin::of_certificate).ok_or("its signer is no workflow of a repository")?;
+                    return Ok((verified.identity().map_or("a workflow", |signer| signer.as_str()).to_owned(), origin));
+                }
+                Err(error) => drop(first_fault.get_or_insert(error)),
+            }
+        }
+        Err(first_fault.map_or_else(|| "there is no trust root".to_owned(), |error| format!("its signature does not verify: {error}")))
+    }
+}
+
+/// An instance without logs, such as GitHub's, proves the time of a signature by signed timestamps alone.
+fn root(json: &str) -> Result<(Verifier, VerificationPolicy), String> {
+    let root = TrustedRoot::from_json(json).map_err(text)?;
+    let mut policy = VerificationPolicy::any_identity();
+    if root.tlogs.is_empty() {
+        policy = policy.skip_tlog_unsafe();
+    }
+    if root.ctlogs.is_empty() {
+        policy = policy.skip_sct();
+    }
+    Ok((Verifier::new(&root).map_err(text)?, policy))
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "it is for `map_err`")]
+fn text(error: impl ToString) -> String {
+    error.to_string()
+}
