@@ -1,7 +1,6 @@
-"""Prints the SHA-256 of the bytecode of each source in a list, or an empty line. No source is run."""
+"""Writes the bytecode of each source in a list after its length, or nothing. No source is run."""
 
 import contextlib
-import hashlib
 import importlib.util
 import json
 import marshal
@@ -12,15 +11,15 @@ SECONDS_MAX = 600
 MEMORY_BYTES_MAX = 2 << 30
 
 
-def body(source: str, compiled_as: str, magic: int, level: int) -> str:
+def body(source: str, magic: int, level: int) -> bytes:
     if magic != int.from_bytes(importlib.util.MAGIC_NUMBER[:2], "little"):
-        return ""
+        return b""
     try:
         with open(source, "rb") as file:
-            code = compile(file.read(), compiled_as, "exec", dont_inherit=True, optimize=level)
-        return hashlib.sha256(marshal.dumps(code)).hexdigest()
+            code = compile(file.read(), "source", "exec", dont_inherit=True, optimize=level)
+        return marshal.dumps(code)
     except (OSError, SyntaxError, ValueError, MemoryError, RecursionError):
-        return ""
+        return b""
 
 
 for limit, value in ((resource.RLIMIT_CPU, SECONDS_MAX), (resource.RLIMIT_AS, MEMORY_BYTES_MAX)):
@@ -28,4 +27,6 @@ for limit, value in ((resource.RLIMIT_CPU, SECONDS_MAX), (resource.RLIMIT_AS, ME
         resource.setrlimit(limit, (value, value))
 with open(sys.argv[1], encoding="utf-8") as tasks:
     for task in json.load(tasks):
-        print(body(*task), flush=True)
+        compiled = body(*task)
+        sys.stdout.buffer.write(len(compiled).to_bytes(4, "little") + compiled)
+        sys.stdout.buffer.flush()

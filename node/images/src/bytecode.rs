@@ -19,27 +19,12 @@ struct Task<'t> {
     magic: u16,
     body: Digest,
     source: Digest,
-    compiled_as: &'t str,
 }
 
 /// The path of the source of `folder/__pycache__/name.cpython-311.pyc`.
 pub(crate) fn source_of(path: &str) -> Option<String> {
     let (folder, name) = path.rsplit_once("__pycache__/")?;
     Some(format!("{folder}{}.py", name.split_once(".cpython-")?.0))
-}
-
-/// Finds the path under which a source was compiled: a text of at most 255 bytes, after its type and its length.
-pub(crate) fn compiled_as(name: &str, body: &[u8]) -> Option<Box<str>> {
-    let ending = format!("{}.py", name.split_once(".cpython-")?.0);
-    let texts = memchr::memmem::find_iter(body, &ending).take(64).filter_map(|at| {
-        let end = at + ending.len();
-        let is_start = |length: &usize| {
-            end.checked_sub(length + 2)
-                .is_some_and(|head| matches!(body[head] & 0x7f, b'z' | b'Z') && usize::from(body[head + 1]) == *length)
-        };
-        std::str::from_utf8(&body[end - (ending.len()..=255).find(is_start)?..end]).ok()
-    });
-    texts.max_by_key(|text| text.len()).map(Box::from)
 }
 
 /// Selects the files that their sources give. `python` is tried before the interpreters in `PATH`.
@@ -49,9 +34,9 @@ pub(crate) fn recomputed(paths: &[&str], tree: &Tree, layers: &[Layer], python: 
         let (Some((path, content)), Some((_, source))) = (tree.file(path), source_of(path).and_then(|source| tree.file(&source))) else {
             continue;
         };
-        let Form::Bytecode { magic, body, source: Some(compiled_as) } = &content.form else { continue };
+        let Form::Bytecode { magic, body } = &content.form else { continue };
         let version = path.rsplit(".cpython-3").next().and_then(|rest| rest.split('.').next()).filter(|minor| minor.parse::<u8>().is_ok());
-        let task = Task { path, magic: *magic, body: *body, source: source.digest, compiled_as };
+        let task = Task { path, magic: *magic, body: *body, source: source.digest };
         by_version.entry(version.unwrap_or_default()).or_default().push(task);
     }
     let (folder, mut same) = (tempfile::tempdir()?, HashSet::new());
@@ -63,8 +48,8 @@ pub(crate) fn recomputed(paths: &[&str], tree: &Tree, layers: &[Layer], python: 
         // Patch releases compile some sources differently, so each interpreter gets what the ones before it have left.
         for interpreter in python.into_iter().chain(named.iter().map(PathBuf::as_path)) {
             let bodies = if tasks.is_empty() { break } else { compile(interpreter, &tasks, folder.path())? };
-            let mut bodies = bodies.lines();
-            tasks.retain(|task| !(bodies.next() == Some(&task.body.to_hex()) && same.insert(task.path.to_owned())));
+            let mut bodies = bodies.into_iter();
+            tasks.retain(|task| !(bodies.next() == Some(Some(task.body)) && same.insert(task.path.to_owned())));
         }
     }
     Ok(same)
@@ -86,13 +71,22 @@ fn extract(layers: &[Layer], wanted: &BTreeSet<Digest>, folder: &Path) -> io::Re
     Ok(())
 }
 
-/// Returns a line for each task, with the digest of its bytecode. An interpreter that is missing or fails returns fewer.
-fn compile(interpreter: &Path, tasks: &[Task<'_>], folder: &Path) -> io::Result<String> {
+/// Returns the digest of each task's code. An interpreter that is missing or fails returns fewer.
+fn compile(interpreter: &Path, tasks: &[Task<'_>], folder: &Path) -> io::Result<Vec<Option<Digest>>> {
     let level =
         |path: &str| ["opt-1", "opt-2"].iter().position(|mark| path.ends_with(&format!(".{mark}.pyc"))).map_or(0, |place| place + 1);
-    let rows = tasks.iter().map(|task| json!([folder.join(task.source.to_hex()), task.compiled_as, task.magic, level(task.path)]));
+    let rows = tasks.iter().map(|task| json!([folder.join(task.source.to_hex()), task.magic, level(task.path)]));
     let list = folder.join("tasks.json");
     std::fs::write(&list, json!(rows.collect::<Vec<_>>()).to_string())?;
     let ended = Command::new(interpreter).args(["-I", "-S", "-c", COMPILE]).arg(list).stdin(Stdio::null()).stderr(Stdio::null()).output();
-    Ok(ended.map(|ended| String::from_utf8_lossy(&ended.stdout).into_owned()).unwrap_or_default())
+    let (output, mut bodies) = (ended.map(|ended| ended.stdout).unwrap_or_default(), Vec::new());
+    let mut rest = &output[..];
+    while let Some((length, more)) = rest.split_first_chunk()
+        && let Some((body, more)) = more.split_at_checked(u32::from_le_bytes(*length) as usize)
+        && let Some(task) = tasks.get(bodies.len())
+    {
+        bodies.push(crate::marshal::meaning(task.magic, body));
+        rest = more;
+    }
+    Ok(bodies)
 }

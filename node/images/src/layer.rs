@@ -100,10 +100,8 @@ pub enum Form {
     Bytecode {
         /// The number of its format.
         magic: u16,
-        /// SHA-256 of all after its header.
+        /// The digest of its code, which is the same however a compiler has written it down.
         body: Digest,
-        /// The path under which its source was compiled.
-        source: Option<Box<str>>,
     },
     /// Anything else.
     Other,
@@ -265,12 +263,8 @@ pub(crate) fn content(file: &mut impl Read, (path, size): (&str, u64), buffer: &
         [0x7f, b'E', b'L', b'F', ..] => Form::Elf,
         [b'#', b'!', ..] => Form::Script,
         [low, high, b'\r', b'\n', ..] if is_bytecode && is_whole && head.len() > BYTECODE_HEADER => {
-            let body = &head[BYTECODE_HEADER..];
-            Form::Bytecode {
-                magic: u16::from_le_bytes([*low, *high]),
-                body: Digest::of(body),
-                source: crate::bytecode::compiled_as(name, body),
-            }
+            let magic = u16::from_le_bytes([*low, *high]);
+            crate::marshal::meaning(magic, &head[BYTECODE_HEADER..]).map_or(Form::Other, |body| Form::Bytecode { magic, body })
         }
         _ => Form::Other,
     };

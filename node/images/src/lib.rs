@@ -7,7 +7,7 @@
 //! | Which files has it? | `codec`, [`layer`], [`Tree`] |
 //! | Which packages does it claim to have? | [`installed`] |
 //! | What do these packages really contain? | [`published`] |
-//! | Which file belongs to which package? | `tie`, `bytecode`, [`contents`] |
+//! | Which file belongs to which package? | `tie`, `bytecode`, `marshal`, [`contents`] |
 //! | Which images does a Kubernetes object run? | [`workload`] |
 //!
 //! Out of scope: verdicts, and how an image is built. Implements `docs/spec/images.md`.
@@ -20,6 +20,7 @@ mod image;
 pub mod installed;
 pub mod layer;
 mod location;
+mod marshal;
 pub mod published;
 mod registry;
 mod store;

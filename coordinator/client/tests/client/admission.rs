@@ -44,8 +44,9 @@ impl Scene {
         cluster.kubectl("label namespace default quorate/admission=enabled", "").expect("labelled");
         cluster.kubectl("apply -f -", &chart(&options)).expect("applied");
         let began = Instant::now();
-        for probe in ["run probe --image=A --dry-run=server", "create deployment probe --image=A --dry-run=server"] {
-            while !cluster.kubectl(probe, "").unwrap_or_else(|said| said).contains("quorate: A") {
+        for kind in ["run", "create deployment"] {
+            let probe = format!("{kind} probe --image={}/absent --dry-run=server", registry.address);
+            while !cluster.kubectl(&probe, "").unwrap_or_else(|said| said).contains("the registry does not have") {
                 assert!(began.elapsed() < Duration::from_mins(1), "the API server does not ask the webhook");
             }
         }
@@ -103,8 +104,11 @@ fn a_good_image_is_pinned_and_admitted_and_bad_ones_are_refused_by_every_way_in(
     kubectl("label deployment web team=a", "").expect("labelled");
     let log = std::fs::read_to_string(scene.site.network.world.path("data/decisions.jsonl")).expect("a log");
     assert!(log.lines().any(|line| line.contains("\"block\"") && line.contains("tester default/Deployment/bad")), "{log}");
-    kubectl("apply --dry-run=server -f -", &chart(&["--set=admission.server=https://quorate.example,admission.pullSecret=a".to_owned()]))
-        .expect("valid");
+    kubectl(
+        "-n free apply --dry-run=server -f -",
+        &chart(&["--set=admission.server=https://quorate.example,admission.pullSecret=a".to_owned()]),
+    )
+    .expect("valid");
     responder_finds_the_pod(&scene);
 }
 

@@ -117,7 +117,7 @@ fn line(path: &str, node: &Node) -> Line {
         Kind::Folder => ("folder", node.mode, Digest::of(b"")),
         Kind::Special => ("special", node.mode, Digest::of(b"")),
         Kind::Link(target) => ("link", 0, Digest::of(target.as_bytes())),
-        // The header has the time of the source.
+        // The header has the time of the source, and the rest depends on the state of the compiler.
         Kind::File(content)
             if is_cached(path)
                 && let Form::Bytecode { body, .. } = content.form =>

@@ -64,7 +64,7 @@ async fn three_operators_reproduce_an_image_and_one_with_a_file_added_is_suspect
         network.verdict_on(client("crane digest %/app:1.0").parse().unwrap(), state, 3).await
     };
     let asked = format!("pkg:oci/app@1.0?repository_url={}/app", registry.address);
-    assert_eq!(rebuilt(&asked, "equivalent").await["verdict"]["flags"], Value::Null);
+    assert_eq!(rebuilt(&asked, "equivalent").await["verdict"]["flags"], serde_json::json!([]));
     assert_eq!(network.consumer("policy init").await.0, Some(0));
     let (code, said) = network.consumer(&format!("explain {honest}")).await;
     assert!(code == Some(0) && said.contains("verified, signed by the key `chains`") && said.contains(&commit[..12]), "{said}");
