@@ -54,6 +54,7 @@ use crate::pypi::Pypi;
 use crate::release::{ARTIFACT_BYTES_MAX, Release};
 use crate::resolve::{GitAccess, ResolveError};
 use crate::sandbox::{self, Limits, Sandbox, SandboxError};
+pub use attested::subject_digests;
 use fallback::{Sources, Target};
 use judge::Judged;
 use record::Record;

@@ -87,7 +87,7 @@ pub(crate) async fn run(args: Args) -> anyhow::Result<ExitCode> {
         return batch::run(Arc::new(engine), list, out, options, args.format).await;
     }
     let provenance = args.standalone.documents()?;
-    let job = job(&args, &engine, &provenance)?;
+    let job = job(&args, &engine, &provenance).await?;
     let finding = match engine.rebuild_attested(&job, &provenance, &StderrProgress).await {
         Ok(finding) => finding,
         Err(error @ (RebuildError::Waiting(_) | RebuildError::Resolve(_))) => {
@@ -126,8 +126,8 @@ pub(super) const fn word(step: Step) -> &'static str {
     }
 }
 
-fn job(args: &Args, engine: &Engine, provenance: &[Vec<u8>]) -> anyhow::Result<Job> {
-    let job = args.standalone.job(args.purl.as_ref(), args.artifact.as_deref(), (engine, provenance))?;
+async fn job(args: &Args, engine: &Engine, provenance: &[Vec<u8>]) -> anyhow::Result<Job> {
+    let job = args.standalone.job(args.purl.as_ref(), args.artifact.as_deref(), (engine, provenance)).await?;
     let way = BuildOverrides { without: args.without.clone(), commit: args.commit.clone(), newest_tools: args.newest_tools };
     way.check(std::slice::from_ref(&job.package)).map_err(anyhow::Error::msg)?;
     let mut job = Job { way, ..job };

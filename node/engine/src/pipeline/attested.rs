@@ -1,8 +1,10 @@
 //! Verifies the publisher's provenance of a file, and holds it against the finding. SPEC provenance.
 
+use std::path::Path;
 use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 
 use data_encoding::HEXLOWER;
+use quorate_proto::Digest;
 use quorate_proto::account::Conclusion;
 use quorate_proto::attested::{Attested, Signers, Standing};
 use quorate_proto::result::{Assist, Outcome};
@@ -52,8 +54,7 @@ impl Engine {
         let Some(attestation) = attestation else { return finding };
         // The search has just read the page, so it is in the cache.
         let document = attestation.document(&self.context.http).await.ok().flatten();
-        let sha512 = tokio::fs::read(&release.path).await.map(|bytes| HEXLOWER.encode(&Sha512::digest(bytes)));
-        let digests: Vec<_> = [release.digest.to_hex()].into_iter().chain(sha512).collect();
+        let digests = subject_digests(&release.path, release.digest).await;
         let claim = self.claim(document.as_slice(), Subject { name: release.file.as_str(), digests: &digests });
         let claim = match (claim, finding.account.as_ref().and_then(|account| account.repository.as_ref())) {
             (Some(claim), Some(own)) => Some(claim.of_repository(own)),
@@ -63,6 +64,12 @@ impl Engine {
         let unserved = Attested { state: Standing::Hint, detail, repository: None, commit: None, contradicted: false };
         with_provenance(claim.map_or(unserved, |claim| claim.attested), is_usual, finding)
     }
+}
+
+/// The digests by which provenance may name a file: its SHA-256, and the SHA-512 that npm uses.
+pub async fn subject_digests(path: &Path, sha256: Digest) -> Vec<String> {
+    let sha512 = tokio::fs::read(path).await.map(|bytes| HEXLOWER.encode(&Sha512::digest(bytes)));
+    [sha256.to_hex()].into_iter().chain(sha512).collect()
 }
 
 /// Records provenance in a finding, and whether the attested commit was built and gave another file.

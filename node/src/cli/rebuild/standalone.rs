@@ -4,7 +4,7 @@ use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail, ensure};
-use quorate_engine::pipeline::{Engine, Job};
+use quorate_engine::pipeline::{Engine, Job, subject_digests};
 use quorate_images::Location;
 use quorate_proto::Purl;
 use quorate_proto::attested::Signers;
@@ -45,7 +45,7 @@ impl Args {
     }
 
     /// The job for a package URL, an image, or a file whose provenance names its release.
-    pub(super) fn job(
+    pub(super) async fn job(
         &self,
         package: Option<&Purl>,
         artifact: Option<&Path>,
@@ -67,18 +67,18 @@ impl Args {
                 Job { artifact_path: Some(std::path::absolute(image.to_string())?), ..Job::of(package) }
             }
             (None, Some(package), _) => Job::of(package.clone()),
-            (None, None, Some(file)) => Job::of(release_of(file, engine, documents)?),
+            (None, None, Some(file)) => Job::of(release_of(file, engine, documents).await?),
             (None, None, None) => bail!("no release is given: pass a package URL, `--image REF`, or `--artifact FILE` with `--provenance`"),
         })
     }
 }
 
 /// `pkg:generic/FORGE/OWNER/NAME@TAG`, from the file's provenance.
-fn release_of(file: &Path, engine: &Engine, documents: &[Vec<u8>]) -> anyhow::Result<Purl> {
+async fn release_of(file: &Path, engine: &Engine, documents: &[Vec<u8>]) -> anyhow::Result<Purl> {
     let (digest, _) = digest_of_file(file).with_context(|| format!("reading `{}`", file.display()))?;
     let name = file.file_name().unwrap_or_default().to_string_lossy();
-    let claim =
-        engine.claim(documents, Subject { name: &name, digests: &[digest.to_hex()] }).context("pass its provenance with `--provenance`")?;
+    let digests = subject_digests(file, digest).await;
+    let claim = engine.claim(documents, Subject { name: &name, digests: &digests }).context("pass its provenance with `--provenance`")?;
     let (Some(repository), Some(commit)) = (&claim.attested.repository, &claim.attested.commit) else {
         bail!(
             "the provenance names no commit for this file ({}): name the release, such as pkg:generic/github.com/owner/name@v1.0.0",

@@ -3,10 +3,12 @@
 use std::fs;
 use std::process::Command;
 
+use data_encoding::HEXLOWER;
 use quorate_proto::Digest;
 use quorate_tests::images::{Chains, gzip, tar, zip};
 use quorate_tests::{Member, accounts};
-use serde_json::Value;
+use serde_json::{Value, json};
+use sha2::{Digest as _, Sha512};
 
 use super::release::{COMMITTED, commit, git};
 use super::setup::Machine;
@@ -81,6 +83,16 @@ async fn an_archive_of_a_tag_needs_no_definition_and_new_code_contradicts_its_pr
     assert_eq!((&attested["state"], &attested["contradicted"]), (&"hint".into(), &true.into()));
     let (code, _, attested) = publisher.rebuild("tool.zip", &zip(&FILES[..3]), None, release).await;
     assert_eq!((code, &attested["state"]), (0, &"dropped".into()));
+}
+
+#[tokio::test]
+async fn provenance_may_name_a_file_by_its_sha512() {
+    let (publisher, bytes) = (Publisher::new().await, gzip(&tar(&FILES)));
+    let mut statement = Chains::statement(("tool.tgz", Digest::of(&bytes)), REPOSITORY, &publisher.commit);
+    statement["subject"][0]["digest"] = json!({ "sha512": HEXLOWER.encode(&Sha512::digest(&bytes)) });
+    fs::write(publisher.machine.path("sha512.jsonl"), publisher.chains.sign(&statement)).unwrap();
+    let (code, _, attested) = publisher.rebuild("tool.tgz", &bytes, None, "--provenance sha512.jsonl").await;
+    assert_eq!((code, &attested["state"]), (0, &"verified".into()));
 }
 
 #[tokio::test]

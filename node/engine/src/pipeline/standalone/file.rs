@@ -20,7 +20,7 @@ use crate::go::{Compiled, Request};
 use crate::pipeline::fallback::Trial;
 use crate::pipeline::programs::{PROGRAMS_MAX, with_go};
 use crate::pipeline::record::Record;
-use crate::pipeline::{Engine, Job, Progress, RebuildError, Step, now};
+use crate::pipeline::{Engine, Job, Progress, RebuildError, Step, now, subject_digests};
 use crate::rebuild::Built;
 use crate::release::repository::repository;
 use crate::release::{ARTIFACT_BYTES_MAX, Release};
@@ -70,8 +70,9 @@ impl Engine {
         let registry = RegistryView { url, size_bytes: download.size_bytes, index_checksum: None, published_at: None, observed_at: now() };
         let (package, Download { path, digest, .. }) = (plain(&job.package), download);
         let own = repository(&format!("https://{}", package.path()));
+        let digests = subject_digests(&path, digest).await;
         let release = Release { package, file, digest, path, registry, settings: [].into(), way: job.way.clone(), facts: None };
-        Ok(Published { release, documents, digests: vec![digest.to_hex()], own, named: (None, None) })
+        Ok(Published { release, documents, digests, own, named: (None, None) })
     }
 
     pub(super) async fn judge_file<F>(
