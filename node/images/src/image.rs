@@ -133,10 +133,14 @@ impl Image {
         let store = blocking(move || Store::open(&owned, limits)).await?;
         let is_meant =
             |name: &str| tag.is_none_or(|tag| name == tag || name.ends_with(&format!(":{tag}")) || name.ends_with(&format!("/{tag}")));
-        let unclear = |count| ImageError::Malformed(format!("`{}` has {count} such images: choose one as PATH:TAG", path.display()));
+        let unclear = |count, tags: &[String]| {
+            let tags = tags.iter().take(10).map(|tag| format!("`{}`", tag.escape_debug())).collect::<Vec<_>>().join(", ");
+            ImageError::Malformed(format!("`{}` has {count} such images: choose one as PATH:TAG. Its tags: [{tags}]", path.display()))
+        };
         if let Some(index) = store.blob("index.json")? {
             let mut listed = parse::<Document>(&index.document()?, "index.json")?.manifests;
             let names = ["org.opencontainers.image.ref.name", "io.containerd.image.name"];
+            let tags: Vec<_> = listed.iter().filter_map(|one| Some(one.annotations[names[0]].as_str()?.to_owned())).collect();
             listed.retain(|one| names.iter().any(|key| is_meant(one.annotations[key].as_str().unwrap_or_default())));
             // One image may be listed under several names, and beside its signatures.
             listed.retain(|one| one.annotations["kind"].as_str().is_none_or(|kind| kind.contains("cosignproject.cosign/image")));
@@ -144,7 +148,7 @@ impl Image {
             listed.dedup_by_key(|one| one.digest);
             let platforms: std::collections::BTreeSet<_> = listed.iter().map(|one| one.platform.to_string()).collect();
             if platforms.len() != listed.len() || listed.is_empty() {
-                return Err(unclear(listed.len()));
+                return Err(unclear(listed.len(), &tags));
             }
             let is_single = listed.len() == 1;
             let entry = |one: &Descriptor| json!({ "digest": one.digest, "size": one.size, "platform": if is_single { &Value::Null } else { &one.platform } });
@@ -153,8 +157,9 @@ impl Image {
         }
         let lacking = || ImageError::Malformed(format!("`{}` is no OCI layout, and no file of `docker save`", path.display()));
         let mut saved: Vec<Saved> = parse(&store.blob("manifest.json")?.ok_or_else(lacking)?.document()?, "manifest.json")?;
+        let tags: Vec<_> = saved.iter().flat_map(|one| one.repo_tags.iter().flatten().cloned()).collect();
         saved.retain(|one| tag.is_none() || one.repo_tags.iter().flatten().any(|name| is_meant(name)));
-        let [saved] = <[Saved; 1]>::try_from(saved).map_err(|saved| unclear(saved.len()))?;
+        let [saved] = <[Saved; 1]>::try_from(saved).map_err(|saved| unclear(saved.len(), &tags))?;
         ImageError::limit(saved.layers.len() as u64, LAYERS_MAX, "layers")?;
         let config = member(&store, &saved.config)?.document()?;
         let layers = saved.layers.iter().map(|name| Ok((member(&store, name)?, None))).collect::<Result<_, ImageError>>()?;

@@ -36,7 +36,9 @@ impl FromStr for Location {
         let whole = named.unwrap_or(text);
         let tagged = whole.split_once(':').map(|(path, tag)| (path, Some(tag)));
         // A folder of the project may be named like its image.
-        let is_image = |path: &Path| path.join("oci-layout").exists() || (path.exists() && (named.is_some() || !path.is_dir()));
+        let is_image = |path: &Path| {
+            path.join("oci-layout").exists() || (path.exists() && (named.is_some() || text.starts_with(['.', '/']) || !path.is_dir()))
+        };
         match [(whole, None)].into_iter().chain(tagged).find(|(path, _)| is_image(Path::new(path))) {
             Some((path, tag)) => Ok(Self::File { path: path.into(), tag: tag.map(str::to_owned) }),
             None if named.is_some() || text.starts_with(['.', '/']) || text.split('.').skip(1).any(|end| matches!(end, "tar" | "tgz")) => {

@@ -154,7 +154,9 @@ fn scan_all(layers: &[Layer], budget: &Budget) -> Result<Vec<Vec<Entry>>, ImageE
 
 /// Runtimes identify a layer by its unpacked bytes, so that digest is the one to check.
 fn scan_one(layer: &Layer, budget: &Budget) -> Result<Vec<Entry>, ImageError> {
-    let expected = layer.diff_id.ok_or_else(|| ImageError::Malformed("the configuration lacks the digest of a layer".to_owned()))?;
+    let expected = layer
+        .diff_id
+        .ok_or_else(|| ImageError::Malformed("it is no container image: its configuration lacks the digest of a layer".to_owned()))?;
     match scan(layer.open()?, budget) {
         Ok((entries, got)) if got == expected => Ok(entries),
         Ok((_, got)) => Err(ImageError::Damaged { expected, got }),

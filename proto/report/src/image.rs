@@ -99,7 +99,8 @@ impl ImageSummary {
     }
 
     pub(crate) fn human(&self) -> String {
-        let mut text = format!("image    {} {} {}\n", plain(&self.name), plain(&self.platform), self.digest);
+        let name = self.name.strip_suffix(&format!(" ({})", self.platform)).unwrap_or(&self.name);
+        let mut text = format!("image    {} {} {}\n", plain(name), plain(&self.platform), self.digest);
         for (label, line) in [("files", self.files_line()), ("runs", Some(self.places()).filter(|places| !places.is_empty()))] {
             if let Some(line) = line {
                 let _ = writeln!(text, "  {label:<7}{}", plain(&line));

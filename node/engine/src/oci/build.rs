@@ -10,7 +10,7 @@ use quorate_images::{Image, ImageError, Location, Registry, Tree, Wanted};
 use quorate_proto::result::{Phase, Tool};
 use serde_json::json;
 
-use super::containerfile::{self, Containerfile};
+use super::containerfile::{self, Containerfile, Steered};
 use super::context::Given;
 use super::proxy::{self, Registries};
 use crate::build_dir::{BuildDir, BuildError, BuildRoot, Failure, SOURCE, Task};
@@ -27,6 +27,7 @@ const BUILD: &str = include_str!("build.sh");
 const NAMES: [&str; 2] = ["Containerfile", "Dockerfile"];
 const CONTAINERFILE_BYTES_MAX: u64 = 256 << 10;
 const BASES_MAX: usize = 16;
+const VALUE_BYTES_MAX: usize = 1024;
 
 /// This machine's buildah.
 #[derive(Debug)]
@@ -42,6 +43,8 @@ pub(crate) struct Plan {
     name: &'static str,
     file: Containerfile,
     arguments: BTreeMap<String, String>,
+    /// The values that the published image's history states for open arguments. Its publisher wrote them, so only the control uses them.
+    stated: BTreeMap<String, String>,
     bases: Vec<(String, Image)>,
     epoch: i64,
     pub(super) given: Given,
@@ -62,7 +65,7 @@ impl Plan {
         context: &Context,
         source: PathBuf,
         settings: &Settings,
-        (epoch, is_local): (i64, bool),
+        (published, epoch, is_local): (&Image, i64, bool),
     ) -> Result<Self, BuildError> {
         let folder = PathBuf::from(settings.get(&Field::Directory).cloned().unwrap_or_default());
         let read = |name| Some((name, tree::read(&source, folder.join(name), CONTAINERFILE_BYTES_MAX).ok()??));
@@ -94,7 +97,17 @@ impl Plan {
             given.contents.extend(tree.nodes().filter_map(|(_, node)| Some(node.content()?.digest)));
             bases.push((base.clone(), image));
         }
-        Ok(Self { folder, name, file, arguments, bases, epoch, given })
+        let steps = published.config["history"].as_array().into_iter().flatten().filter_map(|step| step["created_by"].as_str());
+        let mut stated = containerfile::stated(steps);
+        stated.retain(|name, value| file.open.contains(name) && value.len() <= VALUE_BYTES_MAX && !value.contains('\0'));
+        Ok(Self { folder, name, file, arguments, stated, bases, epoch, given })
+    }
+
+    /// Whether the publisher may have decided this in a way that neither the build nor its control repeats.
+    pub(super) fn may_differ_in(&self, what: Steered) -> bool {
+        let is_open =
+            |(name, steered): &(String, Steered)| [what, Steered::Everything].contains(steered) && !self.stated.contains_key(name);
+        self.file.has_other_target || self.given.has_other_containerfile || self.file.steered.iter().any(is_open)
     }
 
     /// Whether the publisher may have set arguments that the node does not know.
@@ -119,12 +132,12 @@ impl Builder {
         Some(Self { tool: tool("buildah", String::from_utf8(said).ok()?.split(' ').nth(2)?, None), path })
     }
 
-    /// Builds the source in `build_dir`.
+    /// Builds the source in `build_dir`. A control build has the arguments that the published image states.
     pub(crate) async fn build(
         &self,
         context: &Context,
         build_dir: &BuildDir,
-        plan: &Plan,
+        (plan, is_control): (&Plan, bool),
         registries: Registries,
     ) -> Result<(Image, Tree, Inputs), BuildError> {
         let (tools, text, images) = (build_dir.tools(), plan.file.text.clone(), plan.bases.clone());
@@ -137,7 +150,8 @@ impl Builder {
         let proxy = Proxy::start(|recorder| registries.routes(recorder))?;
         let first = ["/bin/sh", "-c", BUILD, "sh", &self.path.to_string_lossy(), &plan.folder.to_string_lossy(), &plan.epoch.to_string()]
             .map(str::to_owned);
-        let options = plan.arguments.iter().map(|(name, value)| format!("--build-arg={name}={value}"));
+        let stated = plan.stated.iter().filter(|_| is_control);
+        let options = plan.arguments.iter().chain(stated).map(|(name, value)| format!("--build-arg={name}={value}"));
         let argv =
             first.into_iter().chain(plan.bases.iter().map(|(name, _)| name.clone())).chain(["--".to_owned()]).chain(options).collect();
         let folders = self.path.ancestors().nth(2).filter(|prefix| !prefix.starts_with("/usr") && prefix.join("conda-meta").is_dir());

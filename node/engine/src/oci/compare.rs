@@ -11,6 +11,7 @@ use quorate_proto::{Digest, NormalDigest, Purl};
 use serde_json::{Value, json};
 
 use super::Plan;
+use super::containerfile::Steered;
 use crate::account::kinds::is_inert;
 use crate::build_dir::clip;
 
@@ -149,7 +150,7 @@ fn setting(name: &str, value: &Value) -> Option<Value> {
 }
 
 impl Compared {
-    /// `again` is a second build of the same source. What differs between the two accuses nobody.
+    /// `again` is the control, a second build of the same source. What differs between the two accuses nobody.
     pub(crate) fn of(published: &Listing, rebuilt: &Listing, again: Option<&Listing>, plan: &Plan) -> Self {
         let text = rebuilt.text();
         let file = RebuiltFile { digest: Digest::of(text.as_bytes()), size_bytes: text.len() as u64, normal: Some(rebuilt.normal()) };
@@ -168,6 +169,11 @@ impl Compared {
             .iter()
             .filter_map(|one| Some(Change { effect: effect(one), member: one.member.clone(), field: None, published: one.published? }))
             .collect();
+        // Folders would crowd the files in them out of a headline.
+        let is_file = |change: &Change| published.tree.get(&change.member).is_none_or(|(_, node)| node.kind != Kind::Folder);
+        if changes.iter().any(is_file) {
+            changes.retain(is_file);
+        }
         changes.sort();
         // Other versions of packages, or generated files under other names, show that the node has built something else.
         let has_drifted = !rebuilt.packages.is_subset(&published.packages)
@@ -225,17 +231,20 @@ fn differences(published: &Listing, rebuilt: &Listing) -> Vec<Difference> {
 /// What a difference does. [`Effect::Generated`] if the publisher's build may honestly have made it.
 fn effect(difference: &Difference, published: &Listing, (rebuilt, again): (&Listing, Option<&Listing>), plan: &Plan) -> Effect {
     let (path, is_code) = (&*difference.member, difference.executable == Executable::Code);
-    if path.starts_with(SETTING) {
-        return if is_code && !plan.has_open_arguments() { Effect::EntryPoint } else { Effect::Generated };
+    let is_unsteady = again.is_some_and(|again| again.lines.get(path) != rebuilt.lines.get(path));
+    if let Some(name) = path.strip_prefix(SETTING) {
+        let is_open = SETTINGS.into_iter().any(|known| known == name && plan.may_differ_in(Steered::Setting(known)));
+        return if is_code && !is_open && !is_unsteady { Effect::EntryPoint } else { Effect::Generated };
     }
     let Some((_, node)) = published.tree.get(path) else { return Effect::Data };
-    let is_unsteady = again.is_some_and(|again| again.lines.get(path) != rebuilt.lines.get(path));
+    // A mount of the publisher's build leaves an empty file.
+    let is_empty = node.content().is_some_and(|content| content.size_bytes == 0);
     let gains_rights =
         |ours: &Node| node.mode & !ours.mode & 0o6000 != 0 || (node.capabilities.is_some() && node.capabilities != ours.capabilities);
     match difference.class {
         DifferenceClass::Metadata if is_code && rebuilt.tree.get(path).is_some_and(|(_, ours)| gains_rights(ours)) => Effect::ChangedCode,
-        _ if node.kind == Kind::Folder || (!is_code && is_inert(path, b"")) => Effect::Data,
-        _ if is_unsteady || is_cached(path) => Effect::Generated,
+        _ if node.kind == Kind::Folder || (!is_code && (is_empty || is_inert(path, b""))) => Effect::Data,
+        _ if is_unsteady || is_cached(path) || plan.may_differ_in(Steered::Files) => Effect::Generated,
         DifferenceClass::OnlyPublished if !plan.given.may_be_untracked(path, &rebuilt.tree) && (is_code || !path.starts_with("tmp/")) => {
             Effect::AddedCode
         }

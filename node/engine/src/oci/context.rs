@@ -25,6 +25,8 @@ pub(crate) struct Given {
     ignored: Gitignore,
     /// Whether the commit has submodules or large files, which the node does not fetch.
     pub(super) is_incomplete: bool,
+    /// Whether the build's folder has several, such as `Dockerfile.debug`.
+    pub(super) has_other_containerfile: bool,
 }
 
 impl Given {
@@ -49,7 +51,10 @@ impl Given {
             let _ = rules.add_line(None, line);
         }
         let is_incomplete = source.join(".gitmodules").exists() || text(Path::new(".gitattributes"))?.contains("filter=lfs");
-        Ok(Self { contents, top, ignored: rules.build().unwrap_or_else(|_| Gitignore::empty()), is_incomplete })
+        let is_recipe = |name: &str| name.split(['.', '-', '_']).any(|part| matches!(part, "containerfile" | "dockerfile"));
+        let recipes = top.iter().filter(|(name, _)| is_recipe(&name.to_lowercase()) && !name.ends_with("ignore"));
+        let has_other_containerfile = recipes.map(|(_, digest)| digest).collect::<HashSet<_>>().len() > 1;
+        Ok(Self { contents, top, ignored: rules.build().unwrap_or_else(|_| Gitignore::empty()), is_incomplete, has_other_containerfile })
     }
 
     /// Whether `COPY . FOLDER` may have brought a file that git does not track, such as the output of an earlier step of a workflow.

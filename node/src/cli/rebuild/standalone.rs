@@ -79,6 +79,7 @@ async fn release_of(file: &Path, engine: &Engine, documents: &[Vec<u8>]) -> anyh
     let name = file.file_name().unwrap_or_default().to_string_lossy();
     let digests = subject_digests(file, digest).await;
     let claim = engine.claim(documents, Subject { name: &name, digests: &digests }).context("pass its provenance with `--provenance`")?;
+    ensure!(!claim.attested.contradicted, "`{name}` is not the file that its provenance names: its digest is another");
     let (Some(repository), Some(commit)) = (&claim.attested.repository, &claim.attested.commit) else {
         bail!(
             "the provenance names no commit for this file ({}): name the release, such as pkg:generic/github.com/owner/name@v1.0.0",

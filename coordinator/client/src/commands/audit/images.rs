@@ -53,6 +53,10 @@ pub(crate) async fn run(verifier: &Verifier, args: &Args, format: FormatName, pa
         };
         for contents in &all {
             notes.extend(contents.notes.iter().map(|note| format!("{}: {note}", subject.name)));
+            let is_asked = |name: &String| contents.platform.split('/').nth(1) == Some(name);
+            if !args.platform.is_empty() && !architectures(&args.platform).iter().any(is_asked) {
+                notes.push(format!("{}: the image is only for {}, so that was audited", subject.name, contents.platform));
+            }
             let audited = audited(&checker, args, subject, (contents, all.len())).await?;
             let (more, image) = with_ways(Some(verifier), audited).await?;
             rows.extend(more);

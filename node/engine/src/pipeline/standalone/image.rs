@@ -94,19 +94,19 @@ impl Engine {
         candidate.lay_out(&build_dir.source()).await?;
         let compared = async {
             progress.step(Step::Fetch, "base images");
-            let plan = Plan::of(&self.context, build_dir.source(), &release.settings, (epoch, is_local)).await?;
+            let plan = Plan::of(&self.context, build_dir.source(), &release.settings, (image, epoch, is_local)).await?;
             trial.described = plan.described(&builder);
             trial.assists.clone_from(&trial.described.assists);
             let cutoff = Timestamp::from_unix_seconds(epoch.max(candidate.time.unwrap_or_default()));
             let registries = Registries::at(cutoff, &self.context, &self.pypi, &self.npm).await;
             let site = Site { builder: &builder, candidate, plan: &plan, registries: &registries };
             progress.step(Step::Build, release.file.as_str());
-            let (rebuilt, inputs) = self.built_image(&site).await?;
+            let (rebuilt, inputs) = self.built_image(&site, false).await?;
             trial.take(inputs);
             let mut compared = Compared::of(&published, &rebuilt, None, &plan);
             if compared.conclusion.accuses() {
                 progress.step(Step::Build, "the same again, as the control");
-                compared = Compared::of(&published, &rebuilt, Some(&self.built_image(&site).await?.0), &plan);
+                compared = Compared::of(&published, &rebuilt, Some(&self.built_image(&site, true).await?.0), &plan);
             }
             Ok((self.cache().put(rebuilt.text().as_bytes())?.0, compared))
         };
@@ -131,10 +131,10 @@ impl Engine {
         Ok(Finding { account: Some(Box::new(account)), ..finding })
     }
 
-    async fn built_image(&self, site: &Site<'_>) -> Result<(Listing, Inputs), BuildError> {
+    async fn built_image(&self, site: &Site<'_>, is_control: bool) -> Result<(Listing, Inputs), BuildError> {
         let build_dir = self.context.build_dir(self.context.limits.clone())?;
         site.candidate.lay_out(&build_dir.source()).await.map_err(std::io::Error::other)?;
-        let (image, tree, inputs) = site.builder.build(&self.context, &build_dir, site.plan, site.registries.clone()).await?;
+        let (image, tree, inputs) = site.builder.build(&self.context, &build_dir, (site.plan, is_control), site.registries.clone()).await?;
         Ok((Listing::of(&image, tree), inputs))
     }
 }

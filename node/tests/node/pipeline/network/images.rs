@@ -20,19 +20,22 @@ CMD ["/app/run.sh"]
 "#;
 
 /// Commits a Containerfile, and publishes its image as `app:1.0`. Returns the commit.
-fn publish(folder: &Path, registry: &Registry) -> String {
+fn publish(folder: &Path, registry: &Registry, steps: &str, options: &str) -> String {
     let busybox = std::env::split_paths(&std::env::var_os("PATH").unwrap()).find_map(|path| fs::read(path.join("busybox")).ok()).unwrap();
     let links = ["sh", "touch", "chown", "mkdir", "cat", "wget", "grep"].map(|name| (format!("bin/{name}->busybox"), Vec::new()));
     let base =
         registry.push("base:1", &[tar(&[&[("bin/".to_owned(), Vec::new()), ("bin/busybox*".to_owned(), busybox)], &links[..]].concat())]);
     fs::create_dir(folder).unwrap();
-    fs::write(folder.join("Containerfile"), format!("FROM {base}@{}{STEPS}", registry.client(folder, "crane digest %/base:1"))).unwrap();
+    fs::write(folder.join("Containerfile"), format!("FROM {base}@{}{steps}", registry.client(folder, "crane digest %/base:1"))).unwrap();
     fs::write(folder.join("run.sh"), "#!/bin/sh\n").unwrap();
     git(folder, &["init", "--quiet"]);
     let commit = commit(folder, "2025-01-01T00:00:00Z");
     git(folder, &["tag", "v1.0"]);
     let storage = "--root ../storage --runroot ../run --storage-driver vfs";
-    registry.client(folder, &format!("buildah {storage} build --quiet --isolation chroot --tls-verify=false --tag docker://%/app:1.0 ."));
+    registry.client(
+        folder,
+        &format!("buildah {storage} build --quiet --isolation chroot --tls-verify=false {options}--tag docker://%/app:1.0 ."),
+    );
     registry.client(folder, &format!("buildah {storage} rmi --all --force"));
     commit
 }
@@ -43,7 +46,7 @@ async fn three_operators_reproduce_an_image_and_one_with_a_file_added_is_suspect
     let (folder, registry, chains) = (tempfile::tempdir().unwrap(), Registry::start(false), Chains::default());
     let index = serve(&[release_in(folder.path(), "good", "", CODE, CODE)]).await;
     let machine = Machine::with(folder, index);
-    let (commit, client) = (publish(&machine.path("app"), &registry), |words: &str| registry.client(&machine.path(""), words));
+    let (commit, client) = (publish(&machine.path("app"), &registry, STEPS, ""), |words: &str| registry.client(&machine.path(""), words));
     let honest: Digest = client("crane digest %/app:1.0").parse().unwrap();
     fs::write(machine.path("provenance.json"), chains.sign(&Chains::statement(("app", honest), REPOSITORY, &commit))).unwrap();
     client("oras attach --plain-http --artifact-type application/json %/app:1.0 provenance.json:application/vnd.dsse.envelope.v1+json");
@@ -87,4 +90,23 @@ async fn three_operators_reproduce_an_image_and_one_with_a_file_added_is_suspect
     assert!(verdict["verdict"]["finding"]["headline"].as_str().unwrap().ends_with("Unexplained: update"), "{verdict}");
     let (code, said) = network.consumer(&format!("audit --image {}/app:1.0", registry.address)).await;
     assert!(code == Some(1) && said.contains("suspect"), "{said}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "foreign: buildah, a registry"]
+async fn an_argument_or_a_mount_of_the_publisher_excuses_only_what_it_makes() {
+    let (machine, registry) = (Machine::new().await, Registry::start(false));
+    let steps = "\nARG DEBUG=0\nCOPY run.sh /\nRUN if [ $DEBUG = 1 ]; then cat /run.sh >/debug.sh; fi\nCMD [\"/run.sh\"]\n";
+    let options = format!("--build-arg DEBUG=1 --volume {}:/.npmrc:ro ", machine.path("app/run.sh").display());
+    let commit = publish(&machine.path("app"), &registry, steps, &options);
+    let labels = format!("--label org.opencontainers.image.source={REPOSITORY} --label org.opencontainers.image.revision={commit}");
+    fs::write(machine.path("more.tar"), tar(&[("bin/update*", "#!/bin/sh\n")])).unwrap();
+    for (change, expected) in [("", "too-different"), (" --append more.tar", "unexplained-code"), (" --entrypoint sh", "unexplained-code")]
+    {
+        registry.client(&machine.path(""), &format!("crane mutate %/app:1.0 --tag %/app:2 {labels}{change}"));
+        let said =
+            machine.run("quorate-node", &format!("rebuild --format json --image {}/app:2 {}", registry.address, machine.mirror())).await;
+        let finding: Value = serde_json::from_str(&said.out).unwrap_or_else(|_| panic!("{said:?}"));
+        assert_eq!(finding["account"]["conclusion"], expected, "{change}: {finding}");
+    }
 }
