@@ -30,22 +30,22 @@ pub(crate) struct Args {
     /// The key of that certificate
     #[arg(long, value_name = "FILE")]
     tls_key: PathBuf,
-    /// Folder for audits, downloads and decisions [default: ~/.cache/quorate/admission]
+    /// Its data folder [default: ~/.cache/quorate/admission]
     #[arg(long, value_name = "FOLDER")]
     data: Option<PathBuf>,
-    /// Greatest size of the audits and downloads that it keeps, in GiB
+    /// Size limit of the stored audits and downloads
     #[arg(long, value_name = "GIB", default_value = "20")]
     cache_gib: u64,
     /// Take the verdicts from this pack, and ask no server
     #[arg(long, value_name = "FILE")]
     pack: Option<PathBuf>,
-    /// Another registry for the packages in images. KIND is pypi, npm or apt
+    /// A registry for the packages in images: KIND is pypi, npm or apt
     #[arg(long = "registry", value_name = "KIND=URL")]
     registries: Vec<Registry>,
-    /// A platform of the cluster. Can be repeated [default: linux/amd64, linux/arm64]
+    /// Platforms of the cluster [default: linux/amd64, linux/arm64]
     #[arg(long, value_name = "PLATFORM")]
     platform: Vec<Platform>,
-    /// Refuse code that belongs to no package, unless operators have reproduced the image
+    /// Refuse code of no package, unless its image was reproduced
     #[arg(long)]
     strict: bool,
     /// Data folder of your node, for the rule `unknown = "rebuild"`

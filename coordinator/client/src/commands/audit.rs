@@ -43,11 +43,11 @@ pub(crate) struct Args {
     /// `-` reads the objects that `kubectl get -o json` prints, and audits their images.
     #[arg(value_name = "PATH")]
     pub(crate) files: Vec<PathBuf>,
-    /// Audit this image: a reference, an OCI layout, or a file of `docker save`. Can be repeated
+    /// Audit an image: a reference, an OCI layout or a `docker save` file
     #[cfg(unix)]
     #[arg(long, value_name = "REF", conflicts_with_all = ["files", "installed", "entries", "ask_index", "all_files"])]
     pub(crate) image: Vec<quorate_images::Location>,
-    /// Another registry for the packages in images. KIND is pypi, npm or apt
+    /// A registry for the packages in images: KIND is pypi, npm or apt
     #[cfg(unix)]
     #[arg(long = "registry", value_name = "KIND=URL")]
     pub(crate) registries: Vec<quorate_gate::upstreams::Registry>,

@@ -35,7 +35,7 @@ pub(crate) struct Args {
     /// Path of the new bundle
     #[arg(short, long, value_name = "FILE", required_unless_present = "attach")]
     pub(crate) output: Option<PathBuf>,
-    /// Attach the bundle to the image that it is about, as a referrer in its registry
+    /// Attach the bundle to its image, as a referrer in the registry
     #[arg(long)]
     pub(crate) attach: bool,
 }
