@@ -10,6 +10,7 @@ use tar::EntryType;
 
 use crate::account::inventory::{Member, Role};
 use crate::account::kinds::{file_name, is_inert, is_stamped};
+use crate::account::report::{CHANGES_MAX, DIFF_BYTES_MAX, DIFFS_MAX};
 use crate::go::binary::BuildInfo;
 use crate::go::pack::{self, Contents};
 use crate::release::ARTIFACT_BYTES_MAX;
@@ -19,9 +20,6 @@ use crate::source::{tree, unpack};
 const HELD_BYTES_MAX: u64 = 1 << 30;
 /// Most files that are added to a whole tree and still accuse. More are the work of a tool, such as a folder of dependencies.
 const ADDED_MAX: usize = 5;
-const CHANGES_MAX: usize = 1000;
-const DIFFS_MAX: usize = 16;
-const DIFF_BYTES_MAX: usize = 8 << 10;
 
 /// A release file: one Go program, or an archive.
 #[derive(Debug)]

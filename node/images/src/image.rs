@@ -182,6 +182,11 @@ impl Image {
         platform(&self.config)
     }
 
+    /// Whether it is for Linux on this machine's processor.
+    pub fn is_for_this_machine(&self) -> bool {
+        self.platform().split('/').take(2).eq(["linux", own_architecture()])
+    }
+
     /// The value of a label, or of an annotation of the manifest.
     pub fn label(&self, name: &str) -> Option<String> {
         let manifest: Value = serde_json::from_slice(&self.manifest).unwrap_or_default();

@@ -12,10 +12,10 @@ use super::ledger::{Evidence, Ledger, Open};
 use crate::build_dir::clip;
 
 /// Most changes and diffs in a report, and the longest diff and name in bytes.
-const CHANGES_MAX: usize = 1000;
-const DIFFS_MAX: usize = 16;
-const DIFF_BYTES_MAX: usize = 8 << 10;
-const NAME_BYTES_MAX: usize = 300;
+pub(crate) const CHANGES_MAX: usize = 1000;
+pub(crate) const DIFFS_MAX: usize = 16;
+pub(crate) const DIFF_BYTES_MAX: usize = 8 << 10;
+pub(crate) const NAME_BYTES_MAX: usize = 300;
 
 /// Lists what is unexplained. Lines are compared with the rebuilt file, else with the source, else with the predecessor.
 pub fn report(ledger: &Ledger, conclusion: Conclusion, evidence: &Evidence<'_>, predecessor: Option<&Inventory>) -> Report {

@@ -109,7 +109,7 @@ impl Image {
         let limits = quorate_images::layer::Limits { entries: LIMITS.entries as u64, bytes: LIMITS.bytes };
         let location = Location::File { path: path.to_owned(), tag: None };
         let image = quorate_images::Image::open(&location, &Wanted { limits, ..Wanted::default() }, cache).await?.swap_remove(0);
-        if image.platform().split('/').take(2).ne(["linux", own_architecture()]) {
+        if !image.is_for_this_machine() {
             return Err(ImageError::Layout(format!("the image is for {}; this node needs linux/{}", image.platform(), own_architecture())));
         }
         let lines = image.config["config"]["Env"].as_array().into_iter().flatten().filter_map(|line| line.as_str()?.split_once('='));

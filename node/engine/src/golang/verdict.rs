@@ -10,16 +10,13 @@ use super::place::{Place, ToldBy};
 use super::search::{Compared, Search};
 use super::{Facts, Modules};
 use crate::account::kinds::is_inert;
+use crate::account::report::{DIFF_BYTES_MAX, DIFFS_MAX};
 use crate::definition::Field;
 use crate::release::Release;
 use crate::resolve::git::miss::of_search;
 use crate::resolve::git::{Miss, Misses};
 use crate::resolve::{Candidate, ResolveError};
 use crate::source::git::GitError;
-
-/// Most members whose changed lines are reported, and the size of each diff in bytes.
-const DIFFS_MAX: usize = 16;
-const DIFF_BYTES_MAX: usize = 8 << 10;
 
 /// What a repository says about a module.
 #[derive(Default)]

@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 use super::Plan;
 use super::containerfile::Steered;
 use crate::account::kinds::is_inert;
+use crate::account::report::{CHANGES_MAX, NAME_BYTES_MAX};
 use crate::build_dir::clip;
 
 /// Logs and caches of package managers. Only folders, and files that cannot run, are left out.
@@ -37,8 +38,6 @@ const SETTINGS: [&str; 10] =
 /// Begins the name under which a setting is listed. No path begins with `/` here.
 const SETTING: &str = "/config.";
 const USUAL_PATH: &str = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
-const NAME_BYTES_MAX: usize = 300;
-const CHANGES_MAX: usize = 1000;
 
 /// The normal form of an image.
 #[derive(Debug)]

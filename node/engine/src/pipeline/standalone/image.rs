@@ -70,7 +70,7 @@ impl Engine {
         record: &mut Record,
         progress: &dyn Progress,
     ) -> Result<Finding, RebuildError> {
-        if image.platform().split('/').take(2).ne(["linux", own_architecture()]) {
+        if !image.is_for_this_machine() {
             return Ok(unbuilt(
                 record,
                 release,
