@@ -236,13 +236,13 @@ fn effect(difference: &Difference, published: &Listing, (rebuilt, again): (&List
         return if is_code && !is_open && !is_unsteady { Effect::EntryPoint } else { Effect::Generated };
     }
     let Some((_, node)) = published.tree.get(path) else { return Effect::Data };
-    // A mount of the publisher's build leaves an empty file.
-    let is_empty = node.content().is_some_and(|content| content.size_bytes == 0);
+    // A mount of the publisher's build adds an empty file. A setting that was emptied is something else.
+    let is_of_mount = difference.class == DifferenceClass::OnlyPublished && node.content().is_some_and(|content| content.size_bytes == 0);
     let gains_rights =
         |ours: &Node| node.mode & !ours.mode & 0o6000 != 0 || (node.capabilities.is_some() && node.capabilities != ours.capabilities);
     match difference.class {
         DifferenceClass::Metadata if is_code && rebuilt.tree.get(path).is_some_and(|(_, ours)| gains_rights(ours)) => Effect::ChangedCode,
-        _ if node.kind == Kind::Folder || (!is_code && (is_empty || is_inert(path, b""))) => Effect::Data,
+        _ if node.kind == Kind::Folder || (!is_code && (is_of_mount || is_inert(path, b""))) => Effect::Data,
         _ if is_unsteady || is_cached(path) || plan.may_differ_in(Steered::Files) => Effect::Generated,
         DifferenceClass::OnlyPublished if !plan.given.may_be_untracked(path, &rebuilt.tree) && (is_code || !path.starts_with("tmp/")) => {
             Effect::AddedCode

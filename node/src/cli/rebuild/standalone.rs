@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail, ensure};
 use quorate_engine::pipeline::{Engine, Job, subject_digests};
+use quorate_engine::release::ARTIFACT_BYTES_MAX;
 use quorate_images::Location;
 use quorate_proto::Purl;
 use quorate_proto::attested::Signers;
@@ -75,8 +76,9 @@ impl Args {
 
 /// `pkg:generic/FORGE/OWNER/NAME@TAG`, from the file's provenance.
 async fn release_of(file: &Path, engine: &Engine, documents: &[Vec<u8>]) -> anyhow::Result<Purl> {
-    let (digest, _) = digest_of_file(file).with_context(|| format!("reading `{}`", file.display()))?;
+    let (digest, size_bytes) = digest_of_file(file).with_context(|| format!("reading `{}`", file.display()))?;
     let name = file.file_name().unwrap_or_default().to_string_lossy();
+    ensure!(size_bytes <= ARTIFACT_BYTES_MAX, "`{name}` has more than 256 MiB");
     let digests = subject_digests(file, digest).await;
     let claim = engine.claim(documents, Subject { name: &name, digests: &digests }).context("pass its provenance with `--provenance`")?;
     ensure!(!claim.attested.contradicted, "`{name}` is not the file that its provenance names: its digest is another");

@@ -40,6 +40,15 @@ fn publish(folder: &Path, registry: &Registry, steps: &str, options: &str) -> St
     commit
 }
 
+/// Rebuilds `app:1.0` after a change by crane, with labels that name its commit.
+async fn conclusion(machine: &Machine, registry: &Registry, commit: &str, change: &str) -> Value {
+    let labels = format!("--label org.opencontainers.image.source={REPOSITORY} --label org.opencontainers.image.revision={commit}");
+    registry.client(&machine.path(""), &format!("crane mutate %/app:1.0 --tag %/app:2 {labels}{change}"));
+    let said = machine.run("quorate-node", &format!("rebuild --format json --image {}/app:2 {}", registry.address, machine.mirror())).await;
+    let finding: Value = serde_json::from_str(&said.out).unwrap_or_else(|_| panic!("{said:?}"));
+    finding["account"]["conclusion"].clone()
+}
+
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "foreign: buildah, a registry"]
 async fn three_operators_reproduce_an_image_and_one_with_a_file_added_is_suspect() {
@@ -99,14 +108,20 @@ async fn an_argument_or_a_mount_of_the_publisher_excuses_only_what_it_makes() {
     let steps = "\nARG DEBUG=0\nCOPY run.sh /\nRUN if [ $DEBUG = 1 ]; then cat /run.sh >/debug.sh; fi\nCMD [\"/run.sh\"]\n";
     let options = format!("--build-arg DEBUG=1 --volume {}:/.npmrc:ro ", machine.path("app/run.sh").display());
     let commit = publish(&machine.path("app"), &registry, steps, &options);
-    let labels = format!("--label org.opencontainers.image.source={REPOSITORY} --label org.opencontainers.image.revision={commit}");
     fs::write(machine.path("more.tar"), tar(&[("bin/update*", "#!/bin/sh\n")])).unwrap();
     for (change, expected) in [("", "too-different"), (" --append more.tar", "unexplained-code"), (" --entrypoint sh", "unexplained-code")]
     {
-        registry.client(&machine.path(""), &format!("crane mutate %/app:1.0 --tag %/app:2 {labels}{change}"));
-        let said =
-            machine.run("quorate-node", &format!("rebuild --format json --image {}/app:2 {}", registry.address, machine.mirror())).await;
-        let finding: Value = serde_json::from_str(&said.out).unwrap_or_else(|_| panic!("{said:?}"));
-        assert_eq!(finding["account"]["conclusion"], expected, "{change}: {finding}");
+        assert_eq!(conclusion(&machine, &registry, &commit, change).await, expected, "{change}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "foreign: buildah, a registry"]
+async fn an_added_empty_file_is_inert_and_an_emptied_setting_is_not() {
+    let (machine, registry) = (Machine::new().await, Registry::start(false));
+    let commit = publish(&machine.path("app"), &registry, "\nRUN echo deny >/access\n", "");
+    for (name, expected) in [("mounted", "inert-data"), ("access", "too-different")] {
+        fs::write(machine.path("more.tar"), tar(&[(name, "")])).unwrap();
+        assert_eq!(conclusion(&machine, &registry, &commit, " --append more.tar").await, expected, "{name}");
     }
 }
