@@ -14,6 +14,7 @@ mod backlog;
 mod failures;
 mod jobs;
 mod line;
+mod lock;
 mod news;
 mod revisit;
 mod table;
@@ -42,6 +43,7 @@ pub use failures::{Failure, Retry};
 pub use jobs::{Completed, Jobs};
 pub use line::Lane;
 use line::{Line, Ticket};
+use lock::Unlocking;
 pub use revisit::Sourceless;
 pub use table::Table;
 
@@ -96,7 +98,7 @@ pub struct Claim {
 #[derive(Debug)]
 enum Hold {
     Lock {
-        _file: File,
+        _file: Unlocking,
     },
     /// The fence of a lease in the database. The lease is renewed for as long as this exists.
     Lease(Arc<i64>),
@@ -324,9 +326,9 @@ impl Queue {
         };
         let id = JobId::of(&job);
         let added = file.metadata().and_then(|metadata| metadata.modified()).map_err(failed)?.into();
-        let retry = self.failures(id)?;
+        let (retry, file) = (self.failures(id)?, Unlocking(file));
         let state = match &retry {
-            _ if matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock)) => State::Building,
+            _ if matches!(file.0.try_lock_shared(), Err(TryLockError::WouldBlock)) => State::Building,
             _ if self.path(id, "staged").exists() => State::Staged,
             Some(retry) if retry.not_before > now => State::Resting { until: retry.not_before },
             _ => State::Ready,
@@ -338,7 +340,7 @@ impl Queue {
     pub fn claim(&self, id: JobId) -> Result<Option<Claim>, QueueError> {
         let path = self.path(id, "job");
         match File::open(&path).and_then(|file| file.try_lock().map(|()| file).map_err(io::Error::from)) {
-            Ok(file) => Ok(Some(Claim { id, hold: Hold::Lock { _file: file } })),
+            Ok(file) => Ok(Some(Claim { id, hold: Hold::Lock { _file: Unlocking(file) } })),
             Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::WouldBlock) => Ok(None),
             Err(source) => Err(QueueError::Io { path, source }),
         }
