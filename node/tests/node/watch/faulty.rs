@@ -16,15 +16,24 @@ use serde_json::{Value, json};
 
 use crate::watch::node::{Builds, Node};
 
-/// One fault in this many requests.
-const FAULT_EVERY: u64 = 3;
+/// One fault in this many requests to a feed. A poll takes at most two, so the poll after a fault succeeds.
+const FAULT_EVERY: usize = 3;
+const FAULTS: [Fault; 4] = [Fault::Overloaded, Fault::Halved, Fault::SomethingElse, Fault::Refused];
+
+#[derive(Clone, Copy)]
+enum Fault {
+    Overloaded,
+    Halved,
+    SomethingElse,
+    Refused,
+}
 
 #[derive(Default)]
 struct World {
     /// Versions of the package, each with its position in the log.
     releases: Vec<(u64, String, Timestamp)>,
-    requests: u64,
-    faults: BTreeMap<&'static str, u32>,
+    /// Requests by feed. With one count for all, feeds that poll in step could leave every fault to the same feed.
+    requests: BTreeMap<&'static str, usize>,
     /// A page fails once.
     failed_page: bool,
 }
@@ -41,31 +50,32 @@ impl World {
         self.releases.last().map_or(9, |(serial, ..)| *serial)
     }
 
+    fn has_served_every_fault_on_every_feed(&self) -> bool {
+        self.requests.values().filter(|requests| **requests >= FAULT_EVERY * FAULTS.len()).count() == 3
+    }
+
     fn behind(&self, since: u64) -> Vec<(u64, String, Timestamp)> {
         self.releases.iter().filter(|(serial, ..)| *serial > since).cloned().collect()
     }
 }
 
 /// An answer, or a fault in its place.
-fn answered(world: &Shared, kind: &'static str, body: String) -> Response {
-    let mut world = world.lock().unwrap();
-    world.requests += 1;
-    if !world.requests.is_multiple_of(FAULT_EVERY) {
+fn answered(world: &Shared, feed: &'static str, kind: &'static str, body: String) -> Response {
+    let request = *world.lock().unwrap().requests.entry(feed).and_modify(|requests| *requests += 1).or_insert(1);
+    if !request.is_multiple_of(FAULT_EVERY) {
         return ([(header::CONTENT_TYPE, kind)], body).into_response();
     }
-    let fault = ["refused", "overloaded", "halved", "something else"][usize::try_from(world.requests / FAULT_EVERY % 4).unwrap()];
-    *world.faults.entry(fault).or_default() += 1;
-    match fault {
-        "refused" => StatusCode::BAD_GATEWAY.into_response(),
-        "overloaded" => (StatusCode::TOO_MANY_REQUESTS, [("retry-after", "1")]).into_response(),
-        "halved" => ([(header::CONTENT_TYPE, kind)], body[..body.len() / 2].to_owned()).into_response(),
-        _ => ([(header::CONTENT_TYPE, "text/html")], "<html><body>Service notice</body></html>").into_response(),
+    match FAULTS[(request / FAULT_EVERY - 1) % FAULTS.len()] {
+        Fault::Refused => StatusCode::BAD_GATEWAY.into_response(),
+        Fault::Overloaded => (StatusCode::TOO_MANY_REQUESTS, [("retry-after", "1")]).into_response(),
+        Fault::Halved => ([(header::CONTENT_TYPE, kind)], body[..body.len() / 2].to_owned()).into_response(),
+        Fault::SomethingElse => ([(header::CONTENT_TYPE, "text/html")], "<html><body>Service notice</body></html>").into_response(),
     }
 }
 
 async fn npm_database(State(world): State<Shared>) -> Response {
     let head = world.lock().unwrap().head();
-    answered(&world, "application/json", json!({ "db_name": "registry", "update_seq": head }).to_string())
+    answered(&world, "npm", "application/json", json!({ "db_name": "registry", "update_seq": head }).to_string())
 }
 
 async fn npm_changes(State(world): State<Shared>, Query(query): Query<BTreeMap<String, String>>) -> Response {
@@ -79,7 +89,7 @@ async fn npm_changes(State(world): State<Shared>, Query(query): Query<BTreeMap<S
     let rows: Vec<_> =
         behind.iter().take(2).map(|(serial, ..)| json!({ "seq": serial, "id": "watched-demo", "changes": [{ "rev": "1" }] })).collect();
     let last = behind.iter().take(2).next_back().map_or_else(|| world.lock().unwrap().head(), |(serial, ..)| *serial);
-    answered(&world, "application/json", json!({ "results": rows, "last_seq": last }).to_string())
+    answered(&world, "npm", "application/json", json!({ "results": rows, "last_seq": last }).to_string())
 }
 
 async fn npm_packument(State(world): State<Shared>) -> Response {
@@ -110,6 +120,7 @@ async fn pypi_changelog(State(world): State<Shared>, body: Bytes) -> Response {
         if call.contains("changelog_last_serial") { format!("<int>{head}</int>") } else { format!("<array><data>{value}</data></array>") };
     answered(
         &world,
+        "pypi",
         "text/xml",
         format!("<?xml version='1.0'?><methodResponse><params><param><value>{value}</value></param></params></methodResponse>"),
     )
@@ -134,7 +145,7 @@ async fn cargo_updates(State(world): State<Shared>) -> Response {
         };
         world.releases.iter().rev().map(item).collect::<String>()
     };
-    answered(&world, "application/rss+xml", format!("<rss version=\"2.0\"><channel><title>t</title>{items}</channel></rss>"))
+    answered(&world, "cargo", "application/rss+xml", format!("<rss version=\"2.0\"><channel><title>t</title>{items}</channel></rss>"))
 }
 
 async fn cargo_index(State(world): State<Shared>, Path(_): Path<String>) -> Response {
@@ -193,10 +204,9 @@ async fn three_faulty_feeds_bring_every_release_once_across_kills() {
     let expected: Vec<&str> = expected.iter().map(String::as_str).collect();
     tokio::task::block_in_place(|| {
         node.wait_for(&expected);
+        node.until("every kind of fault on every feed", || world.lock().unwrap().has_served_every_fault_on_every_feed());
         node.wait_for_poll();
         node.wait_for(&expected);
     });
-    let world = world.lock().unwrap();
-    assert_eq!(world.faults.len(), 4, "every kind of fault was met: {:?}", world.faults);
     assert!(node.log().contains("watch: polling fails") && node.log().contains("watch: polling works again"));
 }
