@@ -5,6 +5,7 @@
 pub(crate) enum FormatName {
     Human,
     Json,
+    #[value(hide = true)]
     Html,
     #[value(hide = true)]
     Sigstore,
