@@ -28,6 +28,7 @@ mod relay;
 mod removal;
 mod root;
 mod run;
+mod scratch;
 mod seccomp;
 mod space;
 mod tree;
@@ -46,6 +47,7 @@ pub use counters::Counters;
 pub use init::{Ended, Report, intercept, sandbox_init};
 pub use output::open_output;
 pub use removal::{lock_folder, remove_abandoned, remove_tree};
+pub use scratch::Scratch;
 pub use wanted::wanted_host;
 
 /// The home folder inside the sandbox. It is private to the run and deleted after it.

@@ -38,7 +38,7 @@ pub(crate) struct Args {
 pub(crate) async fn run(command: Command) -> anyhow::Result<ExitCode> {
     let Command::Check(args) = command;
     let definitions = args.files.iter().map(|file| definition::read(file)).collect::<Result<Vec<_>, _>>()?;
-    let scratch = tempfile::Builder::new().prefix("quorate-definition-").tempdir().context("making a scratch folder")?;
+    let scratch = super::engine::scratch()?;
     let engine = Engine::new(args.engine.config(scratch.path()))?;
     let mut views = Vec::new();
     for (file, definition) in args.files.iter().zip(&definitions) {

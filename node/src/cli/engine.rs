@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use anyhow::Context as _;
 use quorate_engine::archive::address::ArchiveSettings;
 use quorate_engine::ecosystem::ToolchainUse;
 use quorate_engine::environment::ImageRule;
@@ -9,7 +10,7 @@ use quorate_engine::pipeline::{DebianUse, EngineConfig, KINDS};
 use quorate_engine::release::repository::Forge;
 use quorate_engine::resolve::GitAccess;
 use quorate_engine::resolve::git::{Direct, Mirror, MirrorEnd};
-use quorate_engine::sandbox;
+use quorate_engine::sandbox::{self, Scratch};
 use quorate_registries::address::{self, AddressError};
 use quorate_registries::cache::Reuse;
 use url::Url;
@@ -80,6 +81,11 @@ pub(crate) struct EngineArgs {
     /// Ignore cached registry pages and files, and download everything again
     #[arg(long)]
     refresh: bool,
+}
+
+/// Makes the temporary folder of a command, and removes those of killed commands.
+pub(crate) fn scratch() -> anyhow::Result<Scratch> {
+    Scratch::below(&std::env::temp_dir(), "quorate-scratch-").context("making a temporary folder; TMPDIR can name another place")
 }
 
 impl EngineArgs {

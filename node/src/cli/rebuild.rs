@@ -78,7 +78,7 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: Args) -> anyhow::Result<ExitCode> {
-    let scratch = tempfile::Builder::new().prefix("quorate-rebuild-").tempdir().context("making a scratch folder")?;
+    let scratch = super::engine::scratch()?;
     let engine = Engine::new(args.engine.config(scratch.path()))?;
     let _in_use = engine.cache().lock_for_use().context("locking the cache")?;
     engine.accept_signers(&args.standalone.signers()?)?;

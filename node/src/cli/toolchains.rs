@@ -130,7 +130,7 @@ async fn fetch(args: &Fetch) -> anyhow::Result<ExitCode> {
     let Fetch { kind, version, .. } = args;
     let is_downloaded = matches!(kind, Kind::Cargo | Kind::Go | Kind::Java | Kind::Python);
     anyhow::ensure!(is_downloaded, "this command cannot fetch {kind}: only `cargo`, `go`, `java` and `python` are supported");
-    let scratch = tempfile::Builder::new().prefix("quorate-toolchain-").tempdir().context("making a scratch folder")?;
+    let scratch = super::engine::scratch()?;
     let engine = Engine::new(args.engine.config(scratch.path()))?;
     let failed = || format!("cannot get {kind} {version}");
     let toolchain = if *kind == Kind::Cargo {

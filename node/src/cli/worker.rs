@@ -39,7 +39,7 @@ pub(crate) async fn run(args: Args) -> anyhow::Result<ExitCode> {
         Some(path) => std::fs::read_to_string(path).with_context(|| format!("reading `{}`", path.display()))?,
         None => args.join.unwrap_or_default(),
     };
-    let scratch = tempfile::Builder::new().prefix("quorate-worker-").tempdir().context("making a temporary folder")?;
+    let scratch = super::engine::scratch()?;
     let mut engine = args.engine.config(scratch.path());
     engine.work_dir = args.work_dir.map_or(Ok(engine.work_dir), std::path::absolute)?;
     engine.secrets.extend(args.join_file.map(std::path::absolute).transpose()?);

@@ -25,13 +25,12 @@ use tokio::io::AsyncReadExt;
 use tokio::process::Command;
 
 use self::extension::Extension;
-use self::scratch::Scratch;
 use super::cache_entry::CacheEntry;
 use super::inventory::{self, Inventory};
 use super::{EnvironmentError, clipped_tail};
 use crate::archive::debian::Debian;
 use crate::proxy::FetchedFile;
-use crate::sandbox::{find_in_path, remove_tree};
+use crate::sandbox::{Scratch, find_in_path, remove_tree};
 
 /// Part of every key. Increase it when roots are made in another way.
 const RECIPE: u32 = 1;
@@ -272,7 +271,7 @@ impl Request<'_> {
 
 async fn fill(request: &Request<'_>, dir: &Path) -> Result<(), RootfsError> {
     let root = dir.join("root");
-    let scratch = Scratch::in_memory();
+    let scratch = scratch::in_memory();
     let mut unpacked = unpack(request, dir, &root, scratch.as_ref()).await;
     if scratch.is_some() && unpacked.as_ref().is_err_and(RootfsError::is_full) {
         // The root is too large for memory. Try again on the disk.

@@ -126,6 +126,35 @@ async fn an_accusation_is_signed_only_after_a_second_worker_has_found_the_same()
     assert!(fs::read_to_string(site.machine.path("workers.log")).unwrap().contains("this worker was removed"));
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_worker_removes_the_folder_of_a_killed_worker_and_not_that_of_a_running_one() {
+    let site = Site::start(Machine::new().await, "").await;
+    until("the node listens", async || !site.metrics().await.is_empty()).await;
+    let line = site.invite("one", site.port).await;
+    let folders = || -> BTreeSet<_> {
+        let paths = fs::read_dir(site.machine.path("")).unwrap().map(|entry| entry.unwrap().path());
+        paths.filter(|path| path.to_string_lossy().contains("quorate-scratch-")).collect()
+    };
+    let joined = || fs::read_to_string(site.machine.path("workers.log")).unwrap().matches("joined: waiting for jobs").count();
+    let mut killed = site.worker(&line, "one");
+    until("the first has joined", async || joined() == 1).await;
+    let left = folders();
+    let mut running = site.worker(&line, "two");
+    until("the second has joined", async || joined() == 2).await;
+    let used = &folders() - &left;
+    assert!(left.len() == 1 && used.len() == 1 && folders().is_superset(&left));
+
+    killed.kill().await.unwrap();
+    let mut next = site.worker(&line, "one");
+    until("the third has joined", async || joined() == 3).await;
+    assert!(folders().is_disjoint(&left) && folders().is_superset(&used), "{:?}", folders());
+    for worker in [&mut running, &mut next] {
+        terminate(worker);
+        assert_eq!(worker.wait().await.unwrap().code(), Some(0));
+    }
+    assert_eq!(folders(), BTreeSet::new());
+}
+
 /// Takes the next job, and hands in a finding about it with these published bytes.
 async fn answer(link: &mut Link, published: &str) {
     let (fence, assignment) = loop {

@@ -1,15 +1,13 @@
 //! Chooses where to make a root: in memory, if there is enough. dpkg waits for the disk after each package, which takes
 //! most of the time on a disk.
-//!
-//! A lock protects a folder while it is in use. Folders of killed processes have no lock, and the next root removes them.
 
-use std::fs::{self, File};
+use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use rustix::fs::{StatVfsMountFlags, statvfs};
 
-use crate::sandbox::{lock_folder, remove_abandoned, remove_tree};
+use crate::sandbox::Scratch;
 
 /// The file system in memory.
 const MEMORY: &str = "/dev/shm";
@@ -17,13 +15,6 @@ const PREFIX: &str = "quorate-root-";
 /// The space that must be free. A root needs half a gigabyte, and up to two with many build requirements. A larger one
 /// is made on the disk.
 const ENOUGH: Room = Room { files_bytes: 4 << 30, memory_bytes: 8 << 30 };
-
-/// A folder that is removed when this value is dropped.
-#[derive(Debug)]
-pub(super) struct Scratch {
-    folder: PathBuf,
-    _in_use: File,
-}
 
 /// Free space.
 struct Room {
@@ -33,39 +24,18 @@ struct Room {
     memory_bytes: u64,
 }
 
-impl Scratch {
-    /// Makes a folder in memory; `None` if there is not enough space.
-    pub(super) fn in_memory() -> Option<Self> {
-        Self::below(Path::new(MEMORY), &ENOUGH)
-    }
-
-    fn below(parent: &Path, enough: &Room) -> Option<Self> {
-        remove_abandoned(parent, PREFIX)
-            .inspect_err(|error| tracing::warn!(%error, "incomplete roots in memory could not be removed"))
-            .ok()?;
-        let room = room(parent)?;
-        if room.files_bytes < enough.files_bytes || room.memory_bytes < enough.memory_bytes {
-            return None;
-        }
-        let folder = tempfile::Builder::new().prefix(PREFIX).tempdir_in(parent).ok()?.keep();
-        // Another process may have removed the folder before it was locked.
-        let in_use = lock_folder(&folder).filter(|_| folder.exists())?;
-        // The new system has other users than this one. They must be able to enter the folder.
-        fs::set_permissions(&folder, fs::Permissions::from_mode(0o711)).ok()?;
-        Some(Self { folder, _in_use: in_use })
-    }
-
-    pub(super) fn path(&self) -> &Path {
-        &self.folder
-    }
+/// Makes a folder in memory; `None` if there is not enough space.
+pub(super) fn in_memory() -> Option<Scratch> {
+    below(Path::new(MEMORY), &ENOUGH)
 }
 
-impl Drop for Scratch {
-    fn drop(&mut self) {
-        if let Err(error) = remove_tree(&self.folder) {
-            tracing::warn!(%error, folder = %self.folder.display(), "an incomplete root in memory could not be removed");
-        }
-    }
+fn below(parent: &Path, enough: &Room) -> Option<Scratch> {
+    // This comes first, because it frees the space of killed processes.
+    let scratch = Scratch::below(parent, PREFIX).ok()?;
+    room(parent).filter(|room| room.files_bytes >= enough.files_bytes && room.memory_bytes >= enough.memory_bytes)?;
+    // The new system has other users than this one. They must be able to enter the folder.
+    fs::set_permissions(scratch.path(), fs::Permissions::from_mode(0o711)).ok()?;
+    Some(scratch)
 }
 
 /// Measures the free space; `None` if programs cannot run there, because packages run their own scripts.
@@ -85,12 +55,12 @@ mod tests {
     fn folders_of_killed_processes_are_removed_and_used_ones_stay() {
         let dir = tempfile::tempdir().unwrap();
         let some = Room { files_bytes: 1, memory_bytes: 1 };
-        let first = Scratch::below(dir.path(), &some).unwrap();
+        let first = below(dir.path(), &some).unwrap();
         fs::create_dir_all(first.path().join("root/etc")).unwrap();
         let [left, other] = ["quorate-root-left", "other"].map(|name| dir.path().join(name));
         fs::create_dir_all(left.join("root/etc")).unwrap();
         fs::create_dir(&other).unwrap();
-        let second = Scratch::below(dir.path(), &some).unwrap();
+        let second = below(dir.path(), &some).unwrap();
         assert!(!left.exists() && other.exists() && first.path().join("root/etc").exists() && second.path().exists());
         drop((first, second));
         assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1);
@@ -100,7 +70,7 @@ mod tests {
     fn the_disk_is_used_if_memory_is_short() {
         let dir = tempfile::tempdir().unwrap();
         for enough in [Room { files_bytes: u64::MAX, memory_bytes: 1 }, Room { files_bytes: 1, memory_bytes: u64::MAX }] {
-            assert!(Scratch::below(dir.path(), &enough).is_none());
+            assert!(below(dir.path(), &enough).is_none());
         }
         assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 0);
     }
