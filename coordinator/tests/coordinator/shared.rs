@@ -14,6 +14,7 @@ use quorate_proto::declaration::Declaration;
 use quorate_proto::verified::FeedItem;
 use quorate_proto::{ArtifactId, Digest, SecretKey, api};
 use quorate_tests::services::{Postgres, S3, SECRET, free_port, shared};
+use serde_json::Value;
 
 use crate::alerts::inbox::Inbox;
 use crate::declarations::declare;
@@ -52,6 +53,37 @@ async fn until(what: &str, mut is_so: impl AsyncFnMut() -> bool) {
     while !is_so().await {
         assert!(began.elapsed() < PATIENCE, "waited in vain until {what}");
         tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+}
+
+/// A successful answer. A coordinator that is short of time may refuse first.
+async fn answer(running: &Running, path: &str) -> Vec<u8> {
+    let began = Instant::now();
+    loop {
+        let (status, body) = running.get(path).await;
+        if status == 200 {
+            return body;
+        }
+        assert!([408, 503].contains(&status) && began.elapsed() < PATIENCE, "{path}: {status} {}", String::from_utf8_lossy(&body));
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+}
+
+/// All results that were built with xz-utils. A page ends when its time is up, so single pages cannot be compared.
+async fn affected(running: &Running) -> Vec<Value> {
+    let (mut rows, mut cursor) = (Vec::new(), String::new());
+    loop {
+        let page: Value = serde_json::from_slice(&answer(running, &format!("/api/v1/affected?tool=xz-utils{cursor}")).await).unwrap();
+        rows.extend_from_slice(page["affected"].as_array().unwrap());
+        let Some(next) = page["next"].as_u64() else { return rows };
+        cursor = format!("&before={next}");
+    }
+}
+
+/// Waits for every verdict. The tally does not follow the order of the results.
+async fn await_reproduced(running: &Running, about: &[ArtifactId]) {
+    for artifact in about {
+        running.await_state(&artifact.digest, "reproduced").await;
     }
 }
 
@@ -102,6 +134,7 @@ async fn any_front_end_takes_and_answers_everything_over_tls() {
     let (about, items) = releases(&mut network, "package", 300);
     submit(&mut follower, &items).await;
     assert!(follower.head().await.size > 300, "a sender finds what it has sent");
+    await_reproduced(&follower, &about).await;
     let blobs = vec![inventory().into()];
     assert_eq!(follower.client.submit_blobs(api::SubmitBlobsRequest { blobs }).await.unwrap().into_inner().taken.len(), 1);
     let bad = artifact("bad", "1", "");
@@ -114,17 +147,19 @@ async fn any_front_end_takes_and_answers_everything_over_tls() {
     follower.await_state(&about[7].digest, "compromised").await;
     assert_eq!(inbox.next().await.json()["data"]["digest"], about[7].digest.to_string(), "only the sequencer alerts");
     command(&b, "watch add pkg:pypi/click").unwrap();
-    follower.await_state(&about[299].digest, "reproduced").await;
+    follower.await_state(&about[7].digest, "compromised").await;
     follower.quiet().await;
 
     let late = front_end(&first, &more);
     let late = late.start().await;
     let (bundle, blob) = (format!("/api/v1/artifacts/{}/bundle", about[7].digest), format!("/api/v1/blobs/{}", Digest::of(&inventory())));
-    let lists = ["/api/v1/verdicts", "/api/v1/affected?tool=xz-utils", "/api/v1/declarations", "/api/v1/watch-list", "/api/v1/operators"];
+    let lists = ["/api/v1/verdicts", "/api/v1/declarations", "/api/v1/watch-list", "/api/v1/operators"];
     for path in lists.into_iter().chain([&bundle, &blob, "/checkpoint", "/tile/entries/000", "/tile/0/000.p/7", "/readyz"]) {
-        let answer = sequencer.get(path).await;
-        assert!(answer.0 == 200 && follower.get(path).await == answer && late.get(path).await == answer, "{path}");
+        let first = answer(&sequencer, path).await;
+        assert!(answer(&follower, path).await == first && answer(&late, path).await == first, "{path}");
     }
+    let rows = affected(&sequencer).await;
+    assert!(rows.len() >= about.len() && affected(&follower).await == rows && affected(&late).await == rows);
     until("partial tiles are gone", async || !s3.list("log/log/tile").iter().any(|name| name.starts_with("entries/000.p/"))).await;
 
     // An operator joins at one front end, and all take up the policy.
@@ -172,8 +207,9 @@ async fn a_log_moves_there_and_back_to_the_byte_and_never_runs_in_both() {
     };
     let answers = async |running: &Running| {
         let blob = format!("/api/v1/blobs/{}", Digest::of(&inventory()));
-        let paths = ["/checkpoint", "/api/v1/verdicts", "/api/v1/affected?tool=xz-utils", "/api/v1/watch-list", "/api/v1/policy", &blob];
-        futures::future::join_all(paths.map(|path| running.get(path))).await
+        let paths = ["/checkpoint", "/api/v1/verdicts", "/api/v1/watch-list", "/api/v1/policy", &blob];
+        let texts = paths.map(async |path| String::from_utf8_lossy(&answer(running, path).await).into_owned());
+        (futures::future::join_all(texts).await, affected(running).await)
     };
     configure("");
     command(&place, "watch add pkg:pypi/click").unwrap();
@@ -181,7 +217,7 @@ async fn a_log_moves_there_and_back_to_the_byte_and_never_runs_in_both() {
     let (about, items) = releases(&mut network, "before", 200);
     submit(&mut running, &items).await;
     running.client.submit_blobs(api::SubmitBlobsRequest { blobs: vec![inventory().into()] }).await.unwrap();
-    running.await_state(&about[199].digest, "reproduced").await;
+    await_reproduced(&running, &about).await;
     running.quiet().await;
     let before = answers(&running).await;
     configure(&section);
@@ -198,10 +234,10 @@ async fn a_log_moves_there_and_back_to_the_byte_and_never_runs_in_both() {
     configure(&section);
     let front = front_end(&place, &section);
     let mut running = front.start().await;
-    assert!(before.iter().all(|(status, _)| *status == 200) && answers(&running).await == before);
+    assert_eq!(answers(&running).await, before);
     let (about, items) = releases(&mut network, "after", 100);
     submit(&mut running, &items).await;
-    running.await_state(&about[99].digest, "reproduced").await;
+    await_reproduced(&running, &about).await;
     command(&front, &format!("remove {}", network.nodes[1].name)).unwrap();
     let policy = command(&front, "policy").unwrap();
     until("the policy is logged", async || text(&running, "/api/v1/policy").await == policy && sequences(&running).await).await;
@@ -209,6 +245,7 @@ async fn a_log_moves_there_and_back_to_the_byte_and_never_runs_in_both() {
     submit(&mut running, &items).await;
     running.quiet().await;
     let after = answers(&running).await;
+    assert_eq!((before.1.len(), after.1.len()), (200, 300));
     running.stop();
 
     command(&place, "move --to folder").unwrap();
@@ -220,7 +257,7 @@ async fn a_log_moves_there_and_back_to_the_byte_and_never_runs_in_both() {
         assert!(said.contains("moved out of the shared store"), "{words}: {said}");
     }
     configure("");
-    assert!(answers(&place.start().await).await == after);
+    assert_eq!(answers(&place.start().await).await, after);
 }
 
 #[test]

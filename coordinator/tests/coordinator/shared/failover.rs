@@ -74,8 +74,8 @@ impl Cluster {
         let name = format!("package{}", self.network.nodes[0].head.next());
         let (about, items) = releases(&mut self.network, &name, count);
         self.hand_in(to, items).await;
-        for front in &self.fronts {
-            let verdict = format!("/api/v1/artifacts/{}/verdict", about[count - 1].digest);
+        for (front, artifact) in self.fronts.iter().flat_map(|front| about.iter().map(move |artifact| (front, artifact))) {
+            let verdict = format!("/api/v1/artifacts/{}/verdict", artifact.digest);
             until("both have the verdict", async || text(&front.running, &verdict).await.contains("\"state\":\"reproduced\"")).await;
         }
         self.fronts[to].running.quiet().await;
