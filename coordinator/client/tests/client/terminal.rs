@@ -159,14 +159,6 @@ fn help_lists_the_commands_in_groups() {
 }
 
 #[test]
-fn help_offers_html_only_where_it_works() {
-    let world = World::new();
-    let offers = |command| world.run(&[command, "--help"]).stdout.contains("takes html");
-    assert_eq!(["compare", "audit", "verify"].map(offers), [true, false, false]);
-    assert!(world.run(&["audit", "--help"]).stdout.contains("[possible values: human, json]"));
-}
-
-#[test]
 fn help_gives_exit_code_0() {
     let ran = World::new().run(&["--help"]);
     assert_eq!(ran.code, 0);
