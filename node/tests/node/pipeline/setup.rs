@@ -120,9 +120,15 @@ impl Machine {
         let options = format!("setup --address {address} --listen 127.0.0.1:{port} --config c/coordinator.toml --no-start");
         let made = self.run("quorate-coordinator", &options).await;
         assert_eq!(made.code, Some(0), "{made:?}");
-        // Several tests may run at the same time, and the usual ports of the mesh are there once.
+        // Several tests may run at the same time, and the usual ports of the mesh are there once. The ports must be fixed, because
+        // the coordinator starts anew when an operator joins, and earlier nodes keep its address.
+        let [tcp, udp] =
+            [quorate_tests::services::free_port(), std::net::UdpSocket::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port()];
         let config = std::fs::read_to_string(self.path("c/coordinator.toml")).unwrap();
-        let config = config.replace("0.0.0.0", "127.0.0.1").replace("/4001", "/0");
+        let config = config
+            .replace("0.0.0.0", "127.0.0.1")
+            .replace("/tcp/4001", &format!("/tcp/{tcp}"))
+            .replace("/udp/4001", &format!("/udp/{udp}"));
         std::fs::write(self.path("c/coordinator.toml"), config).unwrap();
         let policy = std::fs::read_to_string(self.path("c/data/policy.toml")).unwrap();
         std::fs::write(self.path("c/data/policy.toml"), change(policy)).unwrap();
