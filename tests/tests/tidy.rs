@@ -371,7 +371,7 @@ fn one_routine_writes_files_atomically() {
             .iter()
             .map(|call| code.matches(call).count())
             .sum();
-        if count > 0 && name.contains("/src/") && !name.contains("tests") && !name.starts_with("node/durable/") {
+        if count > 0 && name.contains("/src/") && !name.contains("tests") && !name.starts_with("proto/io/durable/") {
             found.insert(name, count);
         }
     }

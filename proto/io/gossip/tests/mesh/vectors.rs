@@ -12,7 +12,7 @@ use quorate_gossip::record::Record;
 use serde_json::{Value, json};
 
 fn path() -> PathBuf {
-    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../tests/vectors/mesh-peers.json")
+    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../../tests/vectors/mesh-peers.json")
 }
 
 fn made() -> Value {
