@@ -141,7 +141,7 @@ const EDGES: &[(&str, &[&str])] = &[
 ];
 
 /// The layers of `node/engine/src`, from the bottom up. A module uses only modules in layers below its own, so no two modules
-/// depend on each other, and no ecosystem knows another one.
+/// depend on each other.
 const ENGINE_LAYERS: &[&[&str]] = &[
     &["definition", "finding", "sandbox", "source"],
     &["archive", "build_dir", "intermediates", "release", "workflow"],
@@ -149,10 +149,12 @@ const ENGINE_LAYERS: &[&[&str]] = &[
     &["account", "changes", "doctor", "environment"],
     &["fetch"],
     &["ecosystem"],
-    &["cargo", "deb", "go", "golang", "maven", "npm", "pypi"],
-    &["oci", "release_file"],
+    &["ecosystems"],
     &["pipeline"],
 ];
+
+/// The layers of `node/engine/src/ecosystems`, from the bottom up. No ecosystem knows another one.
+const ECOSYSTEM_LAYERS: &[&[&str]] = &[&["cargo", "deb", "go", "golang", "maven", "npm", "pypi"], &["oci", "release_file"]];
 
 /// The layers of `node/src`, from the bottom up.
 const NODE_LAYERS: &[&[&str]] = &[
@@ -305,6 +307,43 @@ fn modules_use_only_layers_below_their_own() {
     assert_layered("node/src", NODE_LAYERS);
 }
 
+#[test]
+fn no_ecosystem_knows_another() {
+    let src = "node/engine/src/ecosystems";
+    let layer = |module: &str| ECOSYSTEM_LAYERS.iter().position(|layer| layer.contains(&module));
+    for path in sources(src) {
+        let inner = path.strip_prefix(root().join(src)).unwrap().with_extension("");
+        let module: Vec<String> = inner.iter().map(|name| name.display().to_string()).collect();
+        let own = layer(&module[0]).unwrap_or_else(|| panic!("add the module {} to the layers of {src}", module[0]));
+        let from_root = [vec!["ecosystems".to_owned()], module.clone()].concat();
+        for used in paths_used(&from_root, &fs::read_to_string(&path).unwrap()) {
+            if used[0] == "ecosystems" && used[1] != module[0] {
+                assert!(layer(&used[1]).is_some_and(|used| used < own), "{} must not use {used:?}", path.display());
+            }
+        }
+    }
+}
+
+/// Development dependencies count here too: what one side needs of the other belongs in `proto/`.
+#[test]
+fn node_and_coordinator_import_nothing_of_each_other() {
+    let manifests = tracked("Cargo.toml");
+    let side = |folder: &str| -> Vec<toml::Table> {
+        let inside = manifests.iter().filter(|path| path.starts_with(root().join(folder)));
+        inside.map(|path| fs::read_to_string(path).unwrap().parse().unwrap()).collect()
+    };
+    for (user, other) in [("node", "coordinator"), ("coordinator", "node"), ("proto", "node"), ("proto", "coordinator")] {
+        let banned: Vec<_> = side(other).iter().map(|manifest| manifest["package"]["name"].as_str().unwrap().to_owned()).collect();
+        assert!(!banned.is_empty(), "{other}/ has no crates");
+        for manifest in side(user) {
+            let sections = manifest.iter().filter(|(name, _)| name.ends_with("dependencies"));
+            for used in sections.flat_map(|(_, section)| section.as_table().unwrap().keys()) {
+                assert!(!banned.contains(used), "{} is in {user}/, and must not use {used} of {other}/", manifest["package"]["name"]);
+            }
+        }
+    }
+}
+
 /// The dependencies of a crate, at any depth.
 fn reached<'g>(graph: &'g BTreeMap<String, BTreeSet<String>>, name: &'g str) -> BTreeSet<&'g str> {
     let mut reached = BTreeSet::new();
@@ -350,7 +389,7 @@ const MOVES: &[(&str, usize)] = &[
     ("node/engine/src/environment/cache_entry.rs", 1),
     ("node/engine/src/environment/image/layer.rs", 1),
     ("node/engine/src/environment/rootfs.rs", 1),
-    ("node/engine/src/pypi/fetch/environment.rs", 1),
+    ("node/engine/src/ecosystems/pypi/fetch/environment.rs", 1),
     ("node/engine/src/sandbox/removal.rs", 1),
     ("node/engine/src/toolchain.rs", 2),
     ("node/src/daemon/disk.rs", 1),

@@ -17,8 +17,8 @@ use crate::account::inventory::Inventory;
 use crate::account::ledger::Ledger;
 use crate::account::report::{attach, report};
 use crate::account::unstamped::unstamped;
-use crate::deb::Deb;
 use crate::ecosystem::{Accounted, Ecosystem};
+use crate::ecosystems::deb::Deb;
 use crate::finding::Finding;
 use crate::resolve::{ResolveError, SourceTier};
 

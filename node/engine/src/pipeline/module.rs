@@ -9,8 +9,8 @@ use super::record::Record;
 use super::{Engine, RebuildError, Step, now};
 use crate::account::report::attach;
 use crate::ecosystem::assist;
+use crate::ecosystems::golang::{Held, Modules, Recorded};
 use crate::finding::Finding;
-use crate::golang::{Held, Modules, Recorded};
 use crate::rebuild::Built;
 use crate::resolve::{LaidOut, SourceTier};
 

@@ -21,9 +21,9 @@ use crate::account::kinds::{file_name, is_compiled};
 use crate::account::ledger::{Evidence, Ledger};
 use crate::build_dir::{BuildError, Failure};
 use crate::ecosystem::Accounted;
+use crate::ecosystems::go::binary::BuildInfo;
+use crate::ecosystems::go::{self, Compiled, Request};
 use crate::finding::Finding;
-use crate::go::binary::BuildInfo;
-use crate::go::{self, Compiled, Request};
 use crate::resolve::{Candidate, LaidOut, Material, ResolveError};
 
 /// Most programs of one file. Each takes about a minute.

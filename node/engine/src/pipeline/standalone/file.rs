@@ -15,8 +15,9 @@ use crate::account::report::attach;
 use crate::build_dir::Failure;
 use crate::definition::Field;
 use crate::ecosystem::assist;
+use crate::ecosystems::go::{Compiled, Request};
+use crate::ecosystems::release_file::{Held, ReleaseFile, pack};
 use crate::finding::Finding;
-use crate::go::{Compiled, Request};
 use crate::pipeline::fallback::Trial;
 use crate::pipeline::programs::{PROGRAMS_MAX, with_go};
 use crate::pipeline::record::Record;
@@ -24,7 +25,6 @@ use crate::pipeline::{Engine, Job, Progress, RebuildError, Step, now, subject_di
 use crate::rebuild::Built;
 use crate::release::repository::repository;
 use crate::release::{ARTIFACT_BYTES_MAX, Release};
-use crate::release_file::{Held, ReleaseFile, pack};
 use crate::resolve::{Candidate, LaidOut, Material, ResolveError};
 use crate::source::unpack::is_ours;
 

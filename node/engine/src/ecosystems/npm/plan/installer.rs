@@ -1,0 +1,162 @@
+//! Finds the project's own package manager and its version, if that is pnpm or yarn. Pure.
+
+use std::fmt;
+
+use quorate_proto::result::Assist;
+use quorate_registries::npm::packument::word;
+use semver::Version;
+use serde_json::Value;
+
+use super::era::{NEWEST, newest_of};
+use crate::ecosystem::assist;
+use crate::ecosystems::npm::source::Project;
+use crate::ecosystems::npm::source::lock::LockKind;
+use crate::workflow::Tool;
+
+/// Since when most publishers used each major version of pnpm, in Unix seconds.
+const PNPM_MAJORS: [(i64, u64); 6] = [
+    (0, 6),
+    (1_651_363_200, 7),  // 2022-05
+    (1_679_875_200, 8),  // 2023-03-27
+    (1_713_225_600, 9),  // 2024-04-16
+    (1_736_294_400, 10), // 2025-01-08
+    (1_780_272_000, 11), // 2026-06
+];
+
+/// A package manager other than npm, in this version or the nearest one.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Manager {
+    /// pnpm.
+    Pnpm(Version),
+    /// yarn. Version 1 and the later ones are different programs.
+    Yarn(Version),
+}
+
+impl Manager {
+    /// The name of its program.
+    pub fn name(&self) -> &'static str {
+        match self {
+            Self::Pnpm(_) => "pnpm",
+            Self::Yarn(_) => "yarn",
+        }
+    }
+
+    /// The wanted version.
+    pub fn version(&self) -> &Version {
+        let (Self::Pnpm(version) | Self::Yarn(version)) = self;
+        version
+    }
+
+    /// Whether it is yarn 2 or later.
+    pub fn is_berry(&self) -> bool {
+        matches!(self, Self::Yarn(version) if version.major > 1)
+    }
+}
+
+impl fmt::Display for Manager {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.version() {
+            version if version.minor == NEWEST => write!(f, "{} {}", self.name(), version.major),
+            version => write!(f, "{} {version}", self.name()),
+        }
+    }
+}
+
+/// The manager that installs the project: the one that wrote its lock file. Without a lock file, pnpm if the project asks for it.
+pub fn own(project: &Project, date: Option<i64>) -> Option<Manager> {
+    let is_for_pnpm = || declared(project, "pnpm").is_some() || project.is_pnpm_workspace;
+    match project.lock.as_ref().map(|lock| (lock.kind, lock.format.as_str())) {
+        Some((LockKind::Pnpm, _)) => Some(Manager::Pnpm(pnpm(project, date))),
+        Some((LockKind::Yarn, format)) => Some(Manager::Yarn(declared(project, "yarn").unwrap_or_else(|| yarn_of(format)))),
+        Some((LockKind::Npm | LockKind::Shrinkwrap, _)) => None,
+        None => is_for_pnpm().then(|| Manager::Pnpm(pnpm(project, date))),
+    }
+}
+
+/// The assist for a manager whose version no manifest states.
+pub fn guess(project: &Project, manager: &Manager) -> Option<Assist> {
+    let reason = "no manifest states its version, so the release workflow, the lock file's format or the date chose it";
+    declared(project, manager.name()).is_none().then(|| assist("manager-version", &manager.to_string(), reason))
+}
+
+/// The version of pnpm: from a manifest, else from the release workflow, else the one of the time that reads the lock file.
+pub(super) fn pnpm(project: &Project, date: Option<i64>) -> Version {
+    let hinted = || loose(project.publication.as_ref()?.tool(Tool::Pnpm)?);
+    declared(project, "pnpm").or_else(hinted).unwrap_or_else(|| {
+        let of_day = PNPM_MAJORS.iter().rev().find(|(since, _)| date.is_none_or(|date| *since <= date)).unwrap_or(&PNPM_MAJORS[0]).1;
+        newest_of(match project.lock.as_ref().filter(|lock| lock.kind == LockKind::Pnpm).map(|lock| lock.format.as_str()) {
+            None | Some("") => of_day,
+            Some("5.4") => 7,
+            Some(format) if format.starts_with('5') => 6,
+            Some(format) if format.starts_with('6') => 8,
+            Some(_) => of_day.max(9),
+        })
+    })
+}
+
+fn yarn_of(format: &str) -> Version {
+    newest_of(match format.parse::<u64>() {
+        Err(_) => 1,
+        Ok(..=4) => 2,
+        Ok(5..=6) => 3,
+        Ok(_) => 4,
+    })
+}
+
+fn declared(project: &Project, name: &str) -> Option<Version> {
+    let mut manifests = [project.workspace.as_ref(), Some(&project.manifest)].into_iter().flatten();
+    manifests.find_map(|manifest| loose(declared_in(manifest).filter(|(found, _)| *found == name)?.1))
+}
+
+/// The manager and the version in `"packageManager": "pnpm@8.14.0+sha256.…"` or in `devEngines`.
+pub fn declared_in(manifest: &Value) -> Option<(&str, &str)> {
+    let engine = &manifest["devEngines"]["packageManager"];
+    let in_engines = || Some((word(&engine["name"])?, word(&engine["version"])?));
+    word(&manifest["packageManager"]).and_then(|text| text.split_once('@')).or_else(in_engines)
+}
+
+/// Reads an exact version. A range such as `10`, `10.x` or `^10.1.0` stands for the newest of its major version.
+pub fn loose(text: &str) -> Option<Version> {
+    let major = || text.trim_start_matches(['^', '~', '>', '=']).split('.').next()?.parse().ok();
+    Version::parse(text.split('+').next()?).ok().or_else(|| major().map(newest_of))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ecosystems::npm::source::lock::parse;
+    use serde_json::json;
+
+    fn chosen(manifest: Value, lock: Option<(LockKind, &str)>) -> String {
+        let project = Project { manifest, lock: lock.map(|(kind, text)| parse(kind, text.as_bytes())), ..Project::default() };
+        let Some(manager) = own(&project, Some(1_750_000_000)) else { return "npm".to_owned() };
+        format!("{manager}{}", if guess(&project, &manager).is_some() { "?" } else { "" })
+    }
+
+    #[test]
+    fn the_format_of_the_lock_file_limits_the_version() {
+        for (kind, text, manager) in [
+            (LockKind::Pnpm, "lockfileVersion: 5.3\n", "pnpm 6?"),
+            (LockKind::Pnpm, "lockfileVersion: 5.4\r\n", "pnpm 7?"),
+            (LockKind::Pnpm, "lockfileVersion: '6.0'\n", "pnpm 8?"),
+            (LockKind::Pnpm, "---\nlockfileVersion: \"9.0\"\n", "pnpm 10?"),
+            (LockKind::Yarn, "# yarn lockfile v1\n\na@1:\n  version \"1.0.0\"\n", "yarn 1?"),
+            (LockKind::Yarn, "__metadata:\n  version: 6\n", "yarn 3?"),
+            (LockKind::Yarn, "__metadata:\r\n  version: 8\r\n", "yarn 4?"),
+            (LockKind::Npm, "{}", "npm"),
+        ] {
+            assert_eq!(chosen(json!({}), Some((kind, text))), manager, "{text}");
+        }
+    }
+
+    #[test]
+    fn the_version_in_the_manifest_comes_first() {
+        let lock = Some((LockKind::Pnpm, "lockfileVersion: '9.0'\n"));
+        assert_eq!(chosen(json!({ "packageManager": "pnpm@9.1.0+sha256.abc" }), lock), "pnpm 9.1.0");
+        assert_eq!(chosen(json!({ "devEngines": { "packageManager": { "name": "pnpm", "version": "^11.1.0" } } }), lock), "pnpm 11");
+        assert_eq!(chosen(json!({ "packageManager": "yarn@1.22.0" }), lock), "pnpm 10?");
+        assert_eq!(chosen(json!({ "packageManager": "pnpm@https://forge.example/pnpm.tgz" }), lock), "pnpm 10?");
+        assert_eq!(chosen(json!({ "packageManager": "pnpm@9.1.0" }), None), "pnpm 9.1.0");
+        assert_eq!(chosen(json!({}), None), "npm");
+    }
+}

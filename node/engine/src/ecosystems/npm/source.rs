@@ -1,0 +1,299 @@
+//! Reads the manifest and the lock file of an npm package from a source tree. Runs nothing from it.
+
+pub mod lock;
+pub mod siblings;
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use quorate_proto::PackageType;
+use quorate_registries::npm::PackageName;
+use quorate_registries::npm::packument::{version, word};
+use semver::Version;
+use serde_json::Value;
+
+use crate::ecosystems::npm::plan::installer::declared_in;
+use crate::ecosystems::npm::release::manifest as release_manifest;
+use crate::resolve::ResolveError;
+use crate::source::tree;
+use crate::workflow::{Publication, publications};
+use lock::{Lock, LockKind};
+use siblings::Sibling;
+
+/// The file that names what npm leaves out of a package.
+pub const IGNORE_FILE: &str = ".npmignore";
+
+pub(super) const MANIFEST_BYTES_MAX: u64 = 4 << 20;
+const LOCK_BYTES_MAX: u64 = 64 << 20;
+/// Limits for the search for a package: depth and number of folders.
+const DEPTH_MAX: usize = 4;
+const FOLDERS_MAX: usize = 4000;
+/// Licence files that some publishing tools copy from the workspace into a package without one.
+const LICENCES: [&str; 6] = ["LICENSE", "LICENSE.md", "LICENSE.txt", "LICENCE", "LICENCE.md", "license"];
+
+/// An npm package in a source tree.
+#[derive(Clone, Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
+pub struct Project {
+    /// Its `package.json`.
+    pub manifest: Value,
+    /// The bytes of `package.json`.
+    pub manifest_text: Vec<u8>,
+    /// The nearest lock file, in the package's folder or above.
+    pub lock: Option<Lock>,
+    /// The folder of the lock file, else of the workspace, else the package's own.
+    pub root: PathBuf,
+    /// The manifest in that folder, if it is not the package's own.
+    pub workspace: Option<Value>,
+    /// Whether lerna alone links the packages of the workspace. Then the workspace's own scripts do not see them.
+    pub is_lerna: bool,
+    /// Whether that folder lists packages for pnpm.
+    pub is_pnpm_workspace: bool,
+    /// The job of the release workflow that publishes the package, if there is one.
+    pub publication: Option<Publication>,
+    /// Licence files in that folder.
+    pub licences: Vec<String>,
+    /// Other packages below that folder that this one needs, in the order in which they must be built.
+    pub siblings: Vec<Sibling>,
+    /// Whether the package's folder has an `.npmignore`.
+    pub has_ignore_file: bool,
+    /// Whether the manifest has only a placeholder for the version, which the release process sets.
+    pub is_placeholder: bool,
+}
+
+impl Project {
+    /// Whether the lock file has every requirement of the package and of its workspace. `npm ci` refuses others.
+    pub fn is_locked(&self) -> bool {
+        let manifests = [Some(&self.manifest), self.workspace.as_ref()].into_iter().flatten();
+        let required = manifests.flat_map(|manifest| ["dependencies", "devDependencies"].map(|kind| &manifest[kind]));
+        let mut names = required.filter_map(Value::as_object).flat_map(|required| required.keys());
+        let fits = |lock: &Lock| self.workspace.is_none() || lock.has_workspaces;
+        self.lock.as_ref().is_some_and(|lock| fits(lock) && names.all(|name| lock.names.contains(name)))
+    }
+}
+
+/// Finds the package in a tree: in the folder that the publisher names, then at the top, then in folders below.
+pub fn find(tree: &Path, name: &PackageName, wanted: &Version, named: Option<&str>) -> Result<(PathBuf, Project), ResolveError> {
+    let mut others = Vec::new();
+    for folder in named.map(PathBuf::from).into_iter().chain(folders(tree)) {
+        let Some(bytes) = tree::read(tree, folder.join("package.json"), MANIFEST_BYTES_MAX)? else { continue };
+        let manifest = release_manifest(&bytes);
+        if word(&manifest["name"]) != Some(name.as_str()) {
+            others.push(word(&manifest["name"]).unwrap_or("a package without a name").to_owned());
+            continue;
+        }
+        let found = word(&manifest["version"]).unwrap_or_default();
+        let is_placeholder = is_placeholder(found) && version(found).as_ref() != Some(wanted);
+        if version(found).as_ref() != Some(wanted) && !is_placeholder {
+            return Err(ResolveError::None(format!("the source has version {found}, not {wanted}")));
+        }
+        let (lock, root) = lock_above(tree, &folder)?;
+        let has_ignore_file = tree::open(tree, &folder.join(IGNORE_FILE))?.is_some();
+        let mut project = Project { manifest, manifest_text: bytes, lock, root, has_ignore_file, is_placeholder, ..Project::default() };
+        let listing = tree::read(tree, project.root.join("pnpm-workspace.yaml"), MANIFEST_BYTES_MAX)?.unwrap_or_default();
+        project.is_pnpm_workspace = String::from_utf8_lossy(&listing).lines().any(|line| line.starts_with("packages:"));
+        project.publication = publication(tree, &folder);
+        if project.root != folder {
+            let bytes = tree::read(tree, project.root.join("package.json"), MANIFEST_BYTES_MAX)?;
+            project.workspace = bytes.map(|bytes| release_manifest(&bytes));
+            project.is_lerna = is_lerna(tree, &project)?;
+            project.licences = licences(tree, &project.root)?;
+            project.siblings = siblings::needed(tree, &project.root, &folder, &project.manifest)?;
+        }
+        return Ok((folder, project));
+    }
+    others.truncate(3);
+    Err(ResolveError::None(format!(
+        "the source has no package {name}; it has {}",
+        if others.is_empty() { "none".to_owned() } else { others.join(", ") }
+    )))
+}
+
+/// Reads the package in a folder that a search has chosen. Its manifest may have another version, which the release process replaces.
+pub fn chosen(tree: &Path, name: &PackageName, wanted: &Version, folder: &str) -> Result<(PathBuf, Project), ResolveError> {
+    let manifest = release_manifest(&tree::read(tree, Path::new(folder).join("package.json"), MANIFEST_BYTES_MAX)?.unwrap_or_default());
+    let stated = word(&manifest["version"]).and_then(version).unwrap_or_else(|| wanted.clone());
+    let (folder, project) = find(tree, name, &stated, Some(folder))?;
+    Ok((folder, Project { is_placeholder: project.is_placeholder || stated != *wanted, ..project }))
+}
+
+/// The likeliest job that publishes the package in `folder`. A job that publishes the folder of another package does not count.
+fn publication(tree: &Path, folder: &Path) -> Option<Publication> {
+    let is_other = |named: &Path| !folder.starts_with(named) && matches!(tree::open(tree, &named.join("package.json")), Ok(Some(_)));
+    let found = publications(tree, PackageType::Npm).into_iter().filter(|found| !is_other(&found.publish.folder));
+    found.min_by_key(|found| !found.publish.folder.starts_with(folder))
+}
+
+/// Whether the version in a manifest is only a placeholder.
+fn is_placeholder(text: &str) -> bool {
+    text.is_empty() || text == "0.0.0" || text.starts_with("0.0.0-")
+}
+
+/// Finds the nearest lock file, and the folder to install in.
+///
+/// A package of a workspace may have a lock file of its own, but the build tools of all packages stand in the workspace's
+/// manifest. So both lock files count, and the workspace is installed.
+fn lock_above(tree: &Path, folder: &Path) -> Result<(Option<Lock>, PathBuf), ResolveError> {
+    let workspace = workspace_root(tree, folder)?;
+    for above in folder.ancestors() {
+        let Some(lock) = lock_in(tree, above)? else { continue };
+        let Some(root) = workspace.filter(|root| above != root && above.starts_with(root)) else {
+            return Ok((Some(lock), above.to_owned()));
+        };
+        let joined = match lock_in(tree, &root)? {
+            Some(of_workspace) => of_workspace.joined(lock),
+            None => Lock { names: BTreeSet::new(), ..lock },
+        };
+        return Ok((Some(joined), root));
+    }
+    Ok((None, workspace.unwrap_or_else(|| folder.to_owned())))
+}
+
+/// The lock file of a folder. Of several, the one of the package manager that the manifest names.
+fn lock_in(tree: &Path, folder: &Path) -> Result<Option<Lock>, ResolveError> {
+    let manifest = release_manifest(&tree::read(tree, folder.join("package.json"), MANIFEST_BYTES_MAX)?.unwrap_or_default());
+    let mut kinds = LockKind::ALL;
+    kinds.sort_by_key(|kind| declared_in(&manifest).is_none_or(|(name, _)| name == "npm" || !kind.file().starts_with(name)));
+    for kind in kinds {
+        if let Some(bytes) = tree::read(tree, folder.join(kind.file()), LOCK_BYTES_MAX)? {
+            return Ok(Some(lock::parse(kind, &bytes)));
+        }
+    }
+    Ok(None)
+}
+
+/// Finds the workspace of a package: the nearest folder above whose manifest lists workspaces. If there is none and the
+/// package has no development dependencies, the nearest folder above that has some.
+fn workspace_root(tree: &Path, folder: &Path) -> Result<Option<PathBuf>, ResolveError> {
+    let requires = |manifest: &Value| manifest["devDependencies"].as_object().is_some_and(|required| !required.is_empty());
+    let read = |above: &Path| -> Result<Value, ResolveError> {
+        let bytes = tree::read(tree, above.join("package.json"), MANIFEST_BYTES_MAX)?;
+        Ok(bytes.map(|bytes| release_manifest(&bytes)).unwrap_or_default())
+    };
+    let mut builder = None;
+    for above in folder.ancestors().skip(1) {
+        let manifest = read(above)?;
+        let mut is_workspace = !manifest["workspaces"].is_null();
+        for file in ["pnpm-workspace.yaml", "lerna.json"] {
+            is_workspace |= tree::open(tree, &above.join(file))?.is_some();
+        }
+        if is_workspace {
+            return Ok(Some(above.to_owned()));
+        }
+        if builder.is_none() && requires(&manifest) {
+            builder = Some(above.to_owned());
+        }
+    }
+    Ok(builder.filter(|_| read(folder).is_ok_and(|own| !requires(&own))))
+}
+
+fn is_lerna(tree: &Path, project: &Project) -> Result<bool, ResolveError> {
+    let has = |file| tree::open(tree, &project.root.join(file)).map(|file| file.is_some());
+    let is_listed = project.workspace.as_ref().is_some_and(|manifest| !manifest["workspaces"].is_null());
+    Ok(!is_listed && has("lerna.json")? && !has("pnpm-workspace.yaml")?)
+}
+
+fn licences(tree: &Path, root: &Path) -> Result<Vec<String>, ResolveError> {
+    let mut found = Vec::new();
+    for name in LICENCES {
+        if tree::open(tree, &root.join(name))?.is_some() {
+            found.push(name.to_owned());
+        }
+    }
+    Ok(found)
+}
+
+/// Folders that may have the package. The top folder is first, deeper ones follow.
+fn folders(tree: &Path) -> Vec<PathBuf> {
+    tree::levels(tree, &[".git", "node_modules"]).take(1 + DEPTH_MAX).flatten().take(FOLDERS_MAX).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    #![expect(clippy::unwrap_used, reason = "tests")]
+    use std::fs;
+
+    use super::*;
+
+    fn tree(files: &[(&str, &str)]) -> tempfile::TempDir {
+        let dir = tempfile::tempdir().unwrap();
+        for (name, text) in files {
+            fs::create_dir_all(dir.path().join(name).parent().unwrap()).unwrap();
+            fs::write(dir.path().join(name), text).unwrap();
+        }
+        dir
+    }
+
+    fn found(files: &[(&str, &str)], named: Option<&str>) -> Result<(PathBuf, Project), String> {
+        find(tree(files).path(), &"demo".parse().unwrap(), &Version::new(1, 0, 0), named).map_err(|error| error.to_string())
+    }
+
+    #[test]
+    fn a_package_is_found_in_a_workspace_with_the_lock_of_its_root() {
+        let files = [
+            ("package.json", r#"{"name":"root","workspaces":["packages/*"]}"#),
+            ("package-lock.json", r#"{"packages":{"node_modules/a":{"version":"1.2.3"}}}"#),
+            ("packages/demo/package.json", r#"{"name":"demo","version":"1.0.0"}"#),
+            ("packages/other/package.json", r#"{"name":"other","version":"1.0.0"}"#),
+        ];
+        let (folder, project) = found(&files, None).unwrap();
+        assert_eq!((folder, project.root), (PathBuf::from("packages/demo"), PathBuf::new()));
+        assert!(project.lock.unwrap().pins.contains_key(&"a".parse().unwrap()));
+        assert_eq!(found(&files, Some("packages/demo")).unwrap().0, PathBuf::from("packages/demo"));
+        assert!(found(&files, Some("../..")).is_ok());
+    }
+
+    #[test]
+    fn build_tools_may_be_required_in_a_folder_above() {
+        let above = r#"{"name":"root","devDependencies":{"rollup":"3"}}"#;
+        let root = |own: &str| found(&[("package.json", above), ("LICENSE", ""), ("demo/package.json", own)], None).unwrap().1;
+        let built_above = root(r#"{"name":"demo","version":"1.0.0"}"#);
+        assert_eq!((built_above.root.to_str(), built_above.licences), (Some(""), vec!["LICENSE".to_owned()]));
+        assert_eq!(built_above.workspace.unwrap()["name"], "root");
+        let own = root(r#"{"name":"demo","version":"1.0.0","devDependencies":{"tsc":"1"}}"#);
+        assert_eq!((own.root.to_str(), own.workspace), (Some("demo"), None));
+    }
+
+    #[test]
+    fn the_tools_of_a_workspace_are_installed_although_the_package_has_a_lock_file() {
+        let lock = |name: &str| format!(r#"{{"packages":{{"node_modules/{name}":{{"version":"1.0.0"}}}}}}"#);
+        let (own, shared) = (lock("own"), lock("typescript"));
+        let files = [
+            ("package.json", r#"{"name":"root","devDependencies":{"typescript":"^1.0.0"}}"#),
+            ("lerna.json", r#"{"packages":["packages/*"]}"#),
+            ("package-lock.json", &shared),
+            ("packages/demo/package.json", r#"{"name":"demo","version":"1.0.0","devDependencies":{"own":"1"}}"#),
+            ("packages/demo/package-lock.json", &own),
+        ];
+        let project = found(&files, None).unwrap().1;
+        assert_eq!(project.root, PathBuf::new());
+        assert!(!project.is_locked());
+        assert_eq!(project.lock.unwrap().pins.keys().map(PackageName::as_str).collect::<Vec<_>>(), ["own", "typescript"]);
+    }
+
+    #[test]
+    fn a_lock_file_without_a_requirement_does_not_count_for_npm() {
+        let project = |required: &str| {
+            let manifest = format!(r#"{{"name":"demo","version":"1.0.0","devDependencies":{{"{required}":"1"}}}}"#);
+            let lock = r#"{"packages":{"node_modules/a":{"version":"1.0.0"},"node_modules/sibling":{"link":true}}}"#;
+            found(&[("package.json", &manifest), ("package-lock.json", lock)], None).unwrap().1
+        };
+        assert!(project("a").is_locked() && project("sibling").is_locked());
+        assert!(!project("b").is_locked());
+    }
+
+    #[test]
+    fn another_version_or_only_other_packages_are_refused() {
+        assert!(found(&[("package.json", r#"{"name":"demo","version":"1.0.1"}"#)], None).unwrap_err().contains("1.0.1"));
+        assert!(found(&[("package.json", r#"{"name":"other","version":"1.0.0"}"#)], None).unwrap_err().contains("other"));
+        assert!(found(&[("README", "")], None).is_err());
+    }
+
+    #[test]
+    fn a_version_that_is_set_at_release_is_a_placeholder() {
+        for text in [r#"{"name":"demo","version":"0.0.0-development"}"#, r#"{"name":"demo"}"#] {
+            assert!(found(&[("package.json", text)], None).unwrap().1.is_placeholder, "{text}");
+        }
+        assert!(!found(&[("package.json", r#"{"name":"demo","version":"1.0.0"}"#)], None).unwrap().1.is_placeholder);
+    }
+}
