@@ -4,6 +4,9 @@
 //! [`daemon`] connects them as [`config`] says. Workers may do the builds: see [`farm`]. The node is also a [`witness`] of transparency logs.
 //!
 //! `tests/tests/tidy.rs` lists the layers of both crates: a module uses only modules in layers below its own.
+//!
+//! This crate is internal: see "Libraries" in `CONTRIBUTING.md`.
+#![cfg_attr(doc, doc(hidden))]
 
 pub mod attest;
 pub mod blob;

@@ -2,6 +2,9 @@
 //!
 //! [`read`] takes a file's name and bytes, and returns its entries. It opens nothing and asks nobody: what a file includes is
 //! named in [`Reading::includes`], and the caller decides. A [`Target`] tells which of their files a machine installs.
+//!
+//! This crate is internal: see "Libraries" in `CONTRIBUTING.md`.
+#![cfg_attr(doc, doc(hidden))]
 
 mod address;
 mod cargo;

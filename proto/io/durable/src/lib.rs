@@ -1,6 +1,9 @@
 //! Writes a file atomically: readers see the old content or the new one, never a part.
 //!
 //! A [`Draft`] is written under a temporary name and then renamed. [`replace`] and [`create`] cover the usual cases.
+//!
+//! This crate is internal: see "Libraries" in `CONTRIBUTING.md`.
+#![cfg_attr(doc, doc(hidden))]
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};

@@ -12,6 +12,9 @@
 //!
 //! Reading order: [`config`], [`store`], [`wanted`], [`sync`], [`record`], [`penalty`], [`book`], then `limit`, `gate`,
 //! `port`, `dial`, `circuits`, `codec`, `topics`, `behaviour`, `priority`, `ingest`, `actor`, [`snapshot`] and [`mesh`].
+//!
+//! This crate is internal: see "Libraries" in `CONTRIBUTING.md`.
+#![cfg_attr(doc, doc(hidden))]
 
 pub mod book;
 pub mod config;

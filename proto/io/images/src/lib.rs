@@ -11,6 +11,9 @@
 //! | Which images does a Kubernetes object run? | [`workload`] |
 //!
 //! Out of scope: verdicts, and how an image is built. Implements `docs/spec/images.md`.
+//!
+//! This crate is internal: see "Libraries" in `CONTRIBUTING.md`.
+#![cfg_attr(doc, doc(hidden))]
 
 mod bytecode;
 mod codec;

@@ -7,6 +7,9 @@
 //!
 //! If a limit is reached, a new connection is accepted, and the network with the most connections loses its oldest one.
 //! Refusing new connections instead would let an attacker block the port by holding all of them.
+//!
+//! This crate is internal: see "Libraries" in `CONTRIBUTING.md`.
+#![cfg_attr(doc, doc(hidden))]
 
 pub mod connections;
 pub mod metrics;

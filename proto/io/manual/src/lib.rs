@@ -2,6 +2,9 @@
 //!
 //! In scope: the hidden command `PROGRAM manual FOLDER`, which all our programs have.
 //! Out of scope: the folders in which a system looks for these files. `deploy/packages/build` knows them.
+//!
+//! This crate is internal: see "Libraries" in `CONTRIBUTING.md`.
+#![cfg_attr(doc, doc(hidden))]
 
 use std::ffi::OsString;
 use std::io;

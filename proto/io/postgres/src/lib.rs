@@ -2,6 +2,9 @@
 //!
 //! In scope: TLS, time limits, versions of schemas, and errors that name their cause and no secret. Out of scope: the tables.
 //! Every call blocks, as reading a file does, and works on any thread.
+//!
+//! This crate is internal: see "Libraries" in `CONTRIBUTING.md`.
+#![cfg_attr(doc, doc(hidden))]
 
 mod settings;
 

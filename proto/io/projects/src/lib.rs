@@ -2,6 +2,9 @@
 //!
 //! In scope: the search, the limit on a file's size, and that every file which is found ends as items.
 //! Out of scope: the formats, which are those of [`quorate_lockfile`].
+//!
+//! This crate is internal: see "Libraries" in `CONTRIBUTING.md`.
+#![cfg_attr(doc, doc(hidden))]
 
 mod manifest;
 mod names;

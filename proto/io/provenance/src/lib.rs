@@ -4,6 +4,9 @@
 //!
 //! In scope: who signed what about which file. Out of scope: where documents are, and whether the repository that they name is
 //! the package's own.
+//!
+//! This crate is internal: see "Libraries" in `CONTRIBUTING.md`.
+#![cfg_attr(doc, doc(hidden))]
 
 mod envelope;
 mod statement;

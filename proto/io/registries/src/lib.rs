@@ -18,6 +18,9 @@
 //!
 //! Passwords are parted from addresses at once. [`secret::header`] gives them back, each for its own host only. Secrets that
 //! only another program knows are not read.
+//!
+//! This crate is internal: see "Libraries" in `CONTRIBUTING.md`.
+#![cfg_attr(doc, doc(hidden))]
 
 pub mod address;
 pub mod apt;

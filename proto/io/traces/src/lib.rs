@@ -6,6 +6,9 @@
 //!
 //! In scope: when, where and under which id spans are sent. Out of scope: what they say. Spans are made of times that programs know
 //! anyway, once the work is over.
+//!
+//! This crate is internal: see "Libraries" in `CONTRIBUTING.md`.
+#![cfg_attr(doc, doc(hidden))]
 
 use std::sync::OnceLock;
 use std::time::{Duration, SystemTime};
