@@ -25,7 +25,7 @@ spec:
       description: Image that has `quorate`, curl to fetch it, or cargo to build it
       default: rust:1
     source:
-      description: Where cargo finds Quorate, such as `--git https://forge.example/quorate --tag v0.1.0`. Not needed if the image has it
+      description: Where cargo finds Quorate, such as `--git https://forge.example/quorate --rev COMMIT`. Not needed if the image has it
       default: ""
 ---
 quorate-audit:
