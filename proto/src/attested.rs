@@ -31,7 +31,7 @@ pub enum Standing {
     Verified,
     /// Anybody may have written it.
     Hint,
-    /// The file has none, although its predecessor had.
+    /// The file has none, although its predecessor had. Or it has only a hint, although that of its predecessor was verified.
     Dropped,
 }
 
@@ -75,7 +75,7 @@ impl Attested {
         match self.state {
             Standing::Verified => format!("verified, signed by {}{source}{contradicted}", self.detail),
             Standing::Hint => format!("only a hint: {}{source}{contradicted}", self.detail),
-            Standing::Dropped => format!("dropped: {}", self.detail),
+            Standing::Dropped => format!("dropped: {}{source}{contradicted}", self.detail),
         }
     }
 }

@@ -117,8 +117,8 @@ impl Context {
     ) -> Result<Vec<Candidate>, ResolveError> {
         let attested = match attestation {
             Some(attestation) => match attestation.source(&self.http).await {
-                // It is only a hint, unless nothing else names the source.
-                Err(error) if error.is_temporary() && wanted.repositories.is_empty() => return Err(error.into()),
+                // Without the attested commit the node might build another one than its peers.
+                Err(error) if error.is_temporary() => return Err(error.into()),
                 answer => answer.ok().flatten(),
             },
             None => None,
@@ -334,6 +334,11 @@ pub trait Accounted: Ecosystem<Listing: Clone> {
     /// Whether the registry has provenance for a file.
     fn is_attested(_listing: &Self::Listing) -> bool {
         false
+    }
+
+    /// The address of a file's provenance, if the registry's page has it.
+    fn listed_attestation(_listing: &Self::Listing) -> Option<Attestation> {
+        None
     }
 
     /// The fields that installers take from the registry's entry, and that the file's own manifest lacks.

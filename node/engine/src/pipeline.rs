@@ -15,6 +15,7 @@ mod judge;
 mod large_files;
 mod lineage;
 mod locate;
+mod memory;
 mod module;
 mod ordered;
 mod programs;
@@ -32,6 +33,7 @@ use quorate_proto::order::way::BuildOverrides;
 use quorate_proto::result::{NotAttemptedReason, Outcome, RegistryView};
 use quorate_proto::{Digest, FileName, PackageType, Purl, Timestamp};
 use quorate_registries::address::without_secret;
+use quorate_registries::cache::memory::MemoryFolder;
 use quorate_registries::cache::{Cache, Reuse, digest_of_file};
 use quorate_registries::traffic;
 use quorate_registries::{Download, Http, RegistryError};
@@ -288,6 +290,7 @@ pub struct Engine {
     context: Context,
     host: OnceCell<Host>,
     signers: attested::Accepted,
+    memory_folder: MemoryFolder,
     deb: Deb,
     npm: Npm,
     pypi: Pypi,
@@ -319,6 +322,8 @@ impl Engine {
             Some(site) => cache.sharing(site.clone()).map_err(RebuildError::disk(format!("opening {}", site.display())))?,
             None => cache,
         };
+        let memory_folder = MemoryFolder::open_in_cache(&cache)
+            .map_err(RebuildError::disk(format!("opening the memory in {}", config.cache_dir.display())))?;
         let debian = match config.debian {
             DebianUse::Off => None,
             DebianUse::OfThisMachine => {
@@ -349,6 +354,7 @@ impl Engine {
         Ok(Self {
             host: OnceCell::new(),
             signers: attested::Accepted::default(),
+            memory_folder,
             deb: Deb::new(context.clone()),
             npm: Npm::new(context.clone()),
             pypi: Pypi::new(context.clone()),
@@ -468,7 +474,7 @@ impl Engine {
                 };
                 finding.assists.splice(0..0, assists);
                 self.held_against(ecosystem.attestation(&release.facts), &release, job.way.is_usual() && definition.is_none(), finding)
-                    .await
+                    .await?
             }
         };
         Ok(record.close(ordered::marked(&job.way, finding), now()))

@@ -1,9 +1,14 @@
-//! Remembers a package's latest release with a commit. Whoever can upload a release can often delete the earlier ones too.
+//! Remembers the latest release with a commit of each package, release file and image. Whoever can upload a release can often
+//! delete the earlier ones too.
 
+use std::borrow::Cow;
 use std::io;
 
+use quorate_proto::attested::Standing;
 use quorate_proto::{Digest, FileName, Purl, Timestamp};
 use quorate_registries::cache::Cache;
+use quorate_registries::cache::memory::MemoryFolder;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::baseline::Baseline;
@@ -31,35 +36,146 @@ pub struct Precedent {
     pub baseline: Baseline,
 }
 
-/// The place in the cache for one package of one registry.
+/// The last release of a release file or image that was reproduced.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct Origin {
+    /// The repository that has its commit.
+    pub repository: String,
+    /// Its version.
+    pub version: String,
+    /// The time of its commit, in seconds since 1970.
+    pub committed_at: Option<i64>,
+    /// What its provenance was worth, if it had any.
+    pub provenance: Option<Standing>,
+}
+
+/// Version 1 of an [`Origin`]. It does not say whether the provenance was verified.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct OriginV1 {
+    repository: String,
+    version: String,
+    committed_at: Option<i64>,
+    was_attested: bool,
+}
+
+/// The place for one package of one registry.
 #[derive(Debug)]
 pub struct Memory<'a> {
-    cache: &'a Cache,
+    folder: Cow<'a, MemoryFolder>,
     name: String,
 }
 
+/// The place for one release file or image.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct OriginMemory<'a> {
+    folder: &'a MemoryFolder,
+    key: String,
+}
+
 impl<'a> Memory<'a> {
-    /// The place for a package. `registry` is the configured address, if there is one.
+    /// The place for a package in an engine without a data folder. `registry` is the configured address, if there is one.
     pub fn of(cache: &'a Cache, package: &Purl, registry: Option<&str>) -> Self {
+        Self::new(Cow::Owned(MemoryFolder::in_cache(cache)), package, registry)
+    }
+
+    /// The place for a package in this folder.
+    pub fn in_folder(folder: &'a MemoryFolder, package: &Purl, registry: Option<&str>) -> Self {
+        Self::new(Cow::Borrowed(folder), package, registry)
+    }
+
+    fn new(folder: Cow<'a, MemoryFolder>, package: &Purl, registry: Option<&str>) -> Self {
         let key = format!("{} {}", package.without_version(), registry.unwrap_or_default());
-        Self { cache, name: format!("precedent-1-{}-{}", rustix::process::geteuid().as_raw(), Digest::of(key.as_bytes()).to_hex()) }
+        Self { folder, name: format!("precedent-1-{}", Digest::of(key.as_bytes()).to_hex()) }
     }
 
     /// The remembered release.
+    pub fn read(&self) -> io::Result<Option<Precedent>> {
+        read(&self.folder, &self.name)
+    }
+
+    /// The remembered release. `None` also if the disk fails.
     pub fn recall(&self) -> Option<Precedent> {
-        serde_json::from_slice(&self.cache.own_derived_bytes(&self.name)?).ok()
+        self.read().ok().flatten()
     }
 
     /// Remembers this release, or none, whatever was remembered before.
     pub fn replace(&self, precedent: Option<&Precedent>) -> io::Result<()> {
-        self.cache.put_own_derived(&self.name, &[&serde_json::to_vec(&precedent)?])
+        replace(&self.folder, &self.name, precedent)
     }
 
     /// Remembers a release, unless a later one is remembered.
     pub fn keep(&self, precedent: &Precedent) -> io::Result<()> {
-        if self.recall().is_some_and(|known| known.published_at > precedent.published_at) {
+        if self.read()?.is_some_and(|known| known.published_at > precedent.published_at) {
             return Ok(());
         }
         self.replace(Some(precedent))
+    }
+}
+
+impl Origin {
+    /// Whether a release with a commit of this time comes after it. A release without a commit does.
+    pub(crate) fn precedes(&self, committed_at: Option<i64>) -> bool {
+        committed_at.is_none() || self.committed_at <= committed_at
+    }
+}
+
+impl From<OriginV1> for Origin {
+    /// Takes any provenance as verified: one needless flag is better than a missed one.
+    fn from(old: OriginV1) -> Self {
+        let provenance = old.was_attested.then_some(Standing::Verified);
+        Self { repository: old.repository, version: old.version, committed_at: old.committed_at, provenance }
+    }
+}
+
+impl<'a> OriginMemory<'a> {
+    /// The place in this folder. `package` is the name of the release file or image in results.
+    pub fn in_folder(folder: &'a MemoryFolder, package: &Purl) -> Self {
+        Self { folder, key: Digest::of(package.without_version().to_string().as_bytes()).to_hex() }
+    }
+
+    /// The remembered release.
+    pub fn read(&self) -> io::Result<Option<Origin>> {
+        match read(self.folder, &self.name(2))? {
+            Some(origin) => Ok(Some(origin)),
+            None => Ok(read::<OriginV1>(self.folder, &self.name(1))?.map(Origin::from)),
+        }
+    }
+
+    /// Remembers this release, or none, whatever was remembered before.
+    pub fn replace(&self, origin: Option<&Origin>) -> io::Result<()> {
+        replace(self.folder, &self.name(2), origin)?;
+        self.folder.remove(&self.name(1))
+    }
+
+    /// Remembers a release, unless a later one is remembered.
+    pub fn keep(&self, origin: &Origin) -> io::Result<()> {
+        if self.read()?.is_some_and(|known| !known.precedes(origin.committed_at)) {
+            return Ok(());
+        }
+        self.replace(Some(origin))
+    }
+
+    fn name(&self, version: u8) -> String {
+        format!("origin-{version}-{}", self.key)
+    }
+}
+
+/// A damaged file counts as missing. Earlier programs did not flush these files, and wrote `null` for no release.
+fn read<T: DeserializeOwned>(folder: &MemoryFolder, name: &str) -> io::Result<Option<T>> {
+    let Some(bytes) = folder.read(name)? else { return Ok(None) };
+    Ok(serde_json::from_slice(&bytes).unwrap_or_else(|error| {
+        tracing::warn!(%error, name, "a remembered release is damaged, and is ignored");
+        None
+    }))
+}
+
+fn replace(folder: &MemoryFolder, name: &str, release: Option<&impl Serialize>) -> io::Result<()> {
+    match release {
+        Some(release) => folder.write(name, &serde_json::to_vec(release)?),
+        None => folder.remove(name),
     }
 }

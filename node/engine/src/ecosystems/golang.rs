@@ -17,6 +17,7 @@ use std::time::SystemTime;
 use quorate_proto::result::RegistryView;
 use quorate_proto::{FileName, Purl};
 use quorate_registries::address::{self, AddressError, with_slash};
+use quorate_registries::cache::memory::MemoryFolder;
 use quorate_registries::go::{Settings, assigned, default_proxy};
 use quorate_registries::{Download, RegistryError};
 use tokio::sync::OnceCell;
@@ -41,6 +42,8 @@ const PAGE_BYTES_MAX: u64 = 1 << 20;
 #[derive(Debug)]
 pub struct Modules {
     context: Context,
+    /// Holds the largest known head of each checksum database.
+    memory_folder: MemoryFolder,
     proxy: OnceCell<Url>,
     settings: OnceCell<Settings>,
     /// The text of Go's `go.env`.
@@ -66,7 +69,13 @@ pub struct Facts {
 impl Modules {
     /// Creates the ecosystem. Asks the proxy and Go nothing yet.
     pub fn new(context: Context) -> Self {
-        Self { context, proxy: OnceCell::new(), settings: OnceCell::new(), defaults: OnceCell::new() }
+        let memory_folder = MemoryFolder::in_cache(&context.cache);
+        Self { context, memory_folder, proxy: OnceCell::new(), settings: OnceCell::new(), defaults: OnceCell::new() }
+    }
+
+    /// Keeps the heads of checksum databases in another folder.
+    pub(crate) fn remember_in(&mut self, folder: MemoryFolder) {
+        self.memory_folder = folder;
     }
 
     async fn usual_proxy(&self) -> Result<Url, AddressError> {

@@ -256,7 +256,7 @@ impl Ecosystem for Pypi {
             metadata.generator = self.generator_beside(listed.listing.wheel.as_ref()).await;
         }
         let Listing { file, version, source_distribution, newest, .. } = listed.listing;
-        let attestation = file.provenance.zip(file.sha256).map(|(url, digest)| Attestation { url, digest: digest.to_hex() });
+        let attestation = release::attestation(&file);
         Facts { version, target, metadata, source_distribution, newest, attestation }
     }
 

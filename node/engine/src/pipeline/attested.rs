@@ -4,15 +4,18 @@ use std::path::Path;
 use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 
 use data_encoding::HEXLOWER;
-use quorate_proto::Digest;
 use quorate_proto::account::Conclusion;
 use quorate_proto::attested::{Attested, Signers, Standing};
 use quorate_proto::result::{Assist, Outcome};
-use quorate_provenance::{Claim, Subject, Trust, TrustError, examine};
+use quorate_proto::{Digest, Purl};
+use quorate_provenance::{Claim, Subject, Trust, TrustError, examine_for};
 use quorate_registries::attestation::Attestation;
 use sha2::{Digest as _, Sha512};
 
-use super::Engine;
+use super::lineage::Lineage;
+use super::{Engine, RebuildError};
+use crate::account::memory::Origin;
+use crate::ecosystem::Accounted;
 use crate::finding::Finding;
 use crate::release::Release;
 
@@ -39,8 +42,35 @@ impl Engine {
 
     /// Reads and verifies the best provenance of a file in these documents.
     pub fn claim(&self, documents: &[impl AsRef<[u8]>], subject: Subject<'_>) -> Option<Claim> {
+        self.claim_for(documents, subject, None)
+    }
+
+    /// The same for a package whose repository may be known.
+    pub(super) fn claim_for(&self, documents: &[impl AsRef<[u8]>], subject: Subject<'_>, repository: Option<&str>) -> Option<Claim> {
         let accepted = self.signers.0.lock().unwrap_or_else(PoisonError::into_inner).as_ref().map(|(_, trust)| Arc::clone(trust));
-        documents.first().and_then(|_| examine(documents, subject, accepted.as_deref().unwrap_or_else(|| &PINNED)))
+        documents.first().and_then(|_| examine_for(documents, subject, accepted.as_deref().unwrap_or_else(|| &PINNED), repository))
+    }
+
+    /// The record of dropped provenance that a package's release gets, unless [`Self::held_against`] verifies its own.
+    pub(super) async fn dropped_unless_verified<E: Accounted>(
+        &self,
+        ecosystem: &E,
+        release: &Release<E::Facts>,
+        lineage: &Lineage<'_, E>,
+    ) -> Result<Option<Attested>, RebuildError> {
+        let predecessors = lineage.history.predecessors(release.registry.published_at);
+        let Some(before) = predecessors.first().filter(|before| E::is_attested(&before.file.listing)) else { return Ok(None) };
+        let dropped = Attested::dropped(&before.version);
+        if ecosystem.attestation(&release.facts).is_none() {
+            return Ok(Some(dropped));
+        }
+        let Some(attestation) = E::listed_attestation(&before.file.listing) else { return Ok(None) };
+        let Ok(document) = self.listed_document(&attestation, &release.package).await? else { return Ok(None) };
+        let subject = Subject { name: before.file.file.as_str(), digests: &[attestation.digest] };
+        let was_verified = lineage.established.iter().any(|repository| {
+            self.claim_for(&[&document], subject, Some(repository)).is_some_and(|claim| claim.attested.state == Standing::Verified)
+        });
+        Ok(was_verified.then_some(dropped))
     }
 
     /// Adds the provenance in a package registry to a finding. An ordered or defined build may differ without its fault.
@@ -50,20 +80,52 @@ impl Engine {
         release: &Release<F>,
         is_usual: bool,
         finding: Finding,
-    ) -> Finding {
-        let Some(attestation) = attestation else { return finding };
-        // The search has just read the page, so it is in the cache.
-        let document = attestation.document(&self.context.http).await.ok().flatten();
-        let digests = subject_digests(&release.path, release.digest).await;
-        let claim = self.claim(document.as_slice(), Subject { name: release.file.as_str(), digests: &digests });
-        let claim = match (claim, finding.account.as_ref().and_then(|account| account.repository.as_ref())) {
-            (Some(claim), Some(own)) => Some(claim.of_repository(own)),
-            (claim, _) => claim,
+    ) -> Result<Finding, RebuildError> {
+        let Some(attestation) = attestation else { return Ok(finding) };
+        let account = finding.account.as_deref();
+        let own = match self.listed_document(attestation, &release.package).await? {
+            Ok(document) => {
+                let digests = subject_digests(&release.path, release.digest).await;
+                let subject = Subject { name: release.file.as_str(), digests: &digests };
+                let repository = account.and_then(|account| account.repository.as_deref());
+                self.claim_for(&[document], subject, repository).expect("a document always gives a claim").attested
+            }
+            Err(detail) => Attested { state: Standing::Hint, detail, repository: None, commit: None, contradicted: false },
         };
-        let detail = "the registry lists it, but did not serve it".to_owned();
-        let unserved = Attested { state: Standing::Hint, detail, repository: None, commit: None, contradicted: false };
-        with_provenance(claim.map_or(unserved, |claim| claim.attested), is_usual, finding)
+        let dropped = account.and_then(|account| account.attested.as_ref());
+        let attested = dropped.into_iter().fold(own, after_verified);
+        Ok(with_provenance(attested, is_usual, finding))
     }
+
+    /// Downloads the provenance that a registry lists. The inner error says why there will never be any. An outer error is
+    /// temporary, so the job is tried again.
+    async fn listed_document(&self, attestation: &Attestation, package: &Purl) -> Result<Result<Vec<u8>, String>, RebuildError> {
+        match attestation.document(&self.context.http).await {
+            Ok(Some(document)) => Ok(Ok(document.into())),
+            Ok(None) => Ok(Err("the registry lists it, but did not serve it".to_owned())),
+            Err(source) if source.is_temporary() => Err(RebuildError::Registry { package: Box::new(package.clone()), source }),
+            Err(error) => Ok(Err(crate::proxy::describe(&error))),
+        }
+    }
+}
+
+/// The record of a release file's or image's provenance, given the earlier release that the node remembers.
+pub(super) fn since_origin(earlier: Option<&Origin>, own: Option<Attested>) -> Option<Attested> {
+    let Some(earlier) = earlier else { return own };
+    let dropped = Attested::dropped(&earlier.version);
+    match (earlier.provenance, own) {
+        (Some(Standing::Verified), Some(own)) => Some(after_verified(own, &dropped)),
+        (Some(_), None) => Some(dropped),
+        (_, own) => own,
+    }
+}
+
+/// The record of a release whose predecessor had verified provenance. A hint counts as `dropped`, because anybody can write one.
+fn after_verified(own: Attested, dropped: &Attested) -> Attested {
+    if own.state == Standing::Verified {
+        return own;
+    }
+    Attested { state: Standing::Dropped, detail: format!("{} that verifies: {}", dropped.detail, own.detail), ..own }
 }
 
 /// The digests by which provenance may name a file: its SHA-256, and the SHA-512 that npm uses.

@@ -10,7 +10,7 @@ use crate::account::baseline::Baseline;
 use crate::account::conclusion::{Address, Tie};
 use crate::account::history::{ESTABLISHED, History, ONE_UPLOAD, Other};
 use crate::account::inventory::Inventory;
-use crate::account::memory::{Memory, Precedent};
+use crate::account::memory::Precedent;
 use crate::account::tree::Tree;
 use crate::definition::{Field, Settings};
 use crate::ecosystem::{Accounted, Listed};
@@ -48,18 +48,13 @@ impl Engine {
     pub fn accept_moves(&self, moves: Vec<(Purl, String)>) {
         self.context.definitions.moves.replace(moves);
     }
-
-    /// What the engine remembers of the earlier releases of a package.
-    pub fn memory(&self, package: &Purl) -> Memory<'_> {
-        Memory::of(self.cache(), package, self.context.registries.get(package.package_type()).map(String::as_str))
-    }
 }
 
 impl<'a, E: Accounted> Lineage<'a, E> {
     pub(super) async fn of(engine: &'a Engine, ecosystem: &'a E, release: &'a Release<E::Facts>) -> Result<Self, RebuildError> {
         let failed = |source| RebuildError::List { package: Box::new(release.package.clone()), source };
         let history = ecosystem.history(release).await.map_err(failed)?;
-        let remembered = engine.memory(&release.package).recall().filter(|known| {
+        let remembered = engine.recall_precedent(&release.package)?.filter(|known| {
             let is_beside = Some(&*known.version) == release.package.version() && history.others.iter().any(|other| other.order.is_eq());
             known.file != release.file && !is_beside && known.published_at <= release.registry.published_at
         });

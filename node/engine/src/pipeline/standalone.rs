@@ -3,16 +3,15 @@
 mod file;
 mod image;
 
+use quorate_proto::Purl;
 use quorate_proto::account::{Account, Conclusion};
-use quorate_proto::attested::Attested;
 use quorate_proto::result::{FoundBy, NotAttemptedReason, Outcome, is_commit};
-use quorate_proto::{Digest, Purl};
 use quorate_provenance::{Claim, Subject};
-use serde::{Deserialize, Serialize};
 
-use super::attested::with_provenance;
+use super::attested::{since_origin, with_provenance};
 use super::record::Record;
 use super::{Engine, Job, Progress, RebuildError, Step, now, ordered};
+use crate::account::memory::Origin;
 use crate::definition::Field;
 use crate::ecosystem::assist;
 use crate::finding::Finding;
@@ -39,16 +38,6 @@ struct Published {
     named: (Option<String>, Option<String>),
 }
 
-/// What the node remembers of the last release that it has reproduced.
-#[derive(Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Remembered {
-    repository: String,
-    version: String,
-    committed_at: Option<i64>,
-    was_attested: bool,
-}
-
 impl Engine {
     pub(super) async fn standalone(
         &self,
@@ -73,8 +62,10 @@ impl Engine {
         release.settings =
             definition.iter().flat_map(|one| &one.overrides).map(|change| (change.field.clone(), change.to.clone())).collect();
         release.settings.extend(job.way.commit.iter().map(|commit| (Field::Commit, commit.clone())));
-        let claim = self.claim(&published.documents, Subject { name: published.release.file.as_str(), digests: &published.digests });
-        let (release, remembered) = (&published.release, self.remembered(&published.release.package));
+        let release = &published.release;
+        let subject = Subject { name: release.file.as_str(), digests: &published.digests };
+        let claim = self.claim(&published.documents, subject);
+        let remembered = self.recall_origin(&release.package)?;
         let asked = job.package.qualifier("vcs_url").map(str::to_owned);
         let established = [
             release.settings.get(&Field::Repository).cloned(),
@@ -84,7 +75,7 @@ impl Engine {
         ];
         let claimed = [claim.as_ref().and_then(|claim| claim.attested.repository.clone()), published.named.0.clone()];
         let address = established.into_iter().chain(claimed).flatten().next().map(|address| repository(&address).unwrap_or(address));
-        let claim = claim.map(|claim| address.iter().fold(claim, |claim, address| claim.of_repository(address)));
+        let claim = self.claim_for(&published.documents, subject, address.as_deref());
         progress.step(Step::Resolve, address.as_deref().unwrap_or("none"));
         let found = Box::pin(self.source_of(job, &published, address.as_deref(), claim.as_ref())).await?;
         record.lap("resolve");
@@ -99,17 +90,17 @@ impl Engine {
             }
         };
         let (source, committed_at) = found.as_ref().map_or((None, None), |(candidate, _)| (Some(&candidate.source), candidate.time));
-        let is_later = remembered.as_ref().is_none_or(|known| committed_at.is_none() || known.committed_at <= committed_at);
+        let earlier = remembered.filter(|known| known.precedes(committed_at));
         let account = finding.account.get_or_insert_default();
         (account.repository, account.commit) = (address.clone(), source.and_then(|source| source.commit.clone()));
         account.off_branch = found.as_ref().is_ok_and(|(_, is_off_branch)| *is_off_branch);
         finding.assists.extend(definition.map(|one| assist("definition", &one.digest.to_string(), &one.reason)));
-        if let Some(repository) = address.filter(|_| finding.outcome.reproduces() && is_later && job.way.is_usual()) {
+        if let Some(repository) = address.filter(|_| finding.outcome.reproduces() && job.way.is_usual()) {
             let version = job.package.version().unwrap_or_default().to_owned();
-            self.remember(&release.package, &Remembered { repository, version, committed_at, was_attested: claim.is_some() })?;
+            let provenance = claim.as_ref().map(|claim| claim.attested.state);
+            self.keep_origin(&release.package, &Origin { repository, version, committed_at, provenance })?;
         }
-        let dropped = remembered.filter(|known| known.was_attested && is_later).map(|known| Attested::dropped(&known.version));
-        if let Some(attested) = claim.map(|claim| claim.attested).or(dropped) {
+        if let Some(attested) = since_origin(earlier.as_ref(), claim.map(|claim| claim.attested)) {
             finding = with_provenance(attested, job.way.is_usual() && definition.is_none(), finding);
         }
         Ok(record.close(ordered::marked(&job.way, finding), now()))
@@ -175,20 +166,6 @@ impl Engine {
         }
         Ok(None)
     }
-
-    fn remembered(&self, package: &Purl) -> Option<Remembered> {
-        serde_json::from_slice(&self.cache().own_derived_bytes(&memory_of(package))?).ok()
-    }
-
-    fn remember(&self, package: &Purl, release: &Remembered) -> Result<(), RebuildError> {
-        let written =
-            serde_json::to_vec(release).map_err(Into::into).and_then(|bytes| self.cache().put_own_derived(&memory_of(package), &[&bytes]));
-        written.map_err(RebuildError::disk("remembering the release"))
-    }
-}
-
-fn memory_of(package: &Purl) -> String {
-    format!("origin-1-{}-{}", rustix::process::geteuid().as_raw(), Digest::of(package.without_version().to_string().as_bytes()).to_hex())
 }
 
 /// The name without the qualifiers that only say where to look, so that votes count together however the file was asked for.

@@ -45,7 +45,7 @@ pub(super) struct Survey {
     pub(super) obstacle: Option<String>,
     named: Option<String>,
     is_off_branch: bool,
-    /// The record of a predecessor with provenance, if this release has none.
+    /// The record of dropped provenance. The release's own provenance replaces it if that verifies.
     dropped: Option<Attested>,
 }
 
@@ -103,9 +103,7 @@ impl Engine {
         let obstacle =
             located.obstacle().or(ended.map(|own| format!("mirror-ends: the mirror of {} ends before the release", own.source.uri)));
         let (named, is_prerelease) = (lineage.named().first().cloned(), lineage.history.is_prerelease);
-        let before = lineage.history.predecessors(release.registry.published_at).into_iter().next();
-        let before = before.filter(|before| E::is_attested(&before.file.listing) && ecosystem.attestation(&release.facts).is_none());
-        let dropped = before.map(|before| Attested::dropped(&before.version));
+        let dropped = Box::pin(self.dropped_unless_verified(ecosystem, release, &lineage)).await?;
         let predecessors = lineage.into_precedents();
         let predecessor = predecessors.first().map(|nearest| nearest.tie);
         let is_same_commit = own.and_then(|own| own.source.commit.as_ref()) == predecessors.first().map(|nearest| &nearest.commit);

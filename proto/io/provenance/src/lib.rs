@@ -41,9 +41,16 @@ pub struct Claim {
 
 /// Reads the best provenance of a file in these documents. `None` if there are no documents.
 pub fn examine(documents: &[impl AsRef<[u8]>], subject: Subject<'_>, trust: &Trust) -> Option<Claim> {
+    examine_for(documents, subject, trust, None)
+}
+
+/// The same for a package whose repository may be known. Provenance from another repository is then only a hint.
+pub fn examine_for(documents: &[impl AsRef<[u8]>], subject: Subject<'_>, trust: &Trust, repository: Option<&str>) -> Option<Claim> {
     let envelopes = documents.iter().flat_map(|document| envelope::all_in(document.as_ref()));
     let claims = envelopes.map(|envelope| claim(&envelope, subject, trust));
-    let best = claims.min_by_key(|Claim { attested, .. }| (attested.state, attested.commit.is_none(), !attested.contradicted));
+    let claims = claims.map(|claim| repository.into_iter().fold(claim, Claim::of_repository));
+    // Anybody can write a hint with a commit, so a contradiction, which is signed, comes first.
+    let best = claims.min_by_key(|Claim { attested, .. }| (attested.state, !attested.contradicted, attested.commit.is_none()));
     best.or_else(|| (!documents.is_empty()).then(|| hint("it has no signed in-toto statement".to_owned(), Origin::default())))
 }
 

@@ -4,6 +4,7 @@
 //! a damaged file counts as missing. Locks prevent processes from deriving the same file at the same time.
 
 pub mod currency;
+pub mod memory;
 pub mod parts;
 mod site;
 

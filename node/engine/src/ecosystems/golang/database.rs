@@ -4,6 +4,7 @@ use quorate_proto::module_sum::SumEntry;
 use quorate_proto::{Digest, ModuleSum};
 use quorate_registries::RegistryError;
 use quorate_registries::address::{self, below, with_slash};
+use quorate_registries::cache::memory::MemoryFolder;
 use quorate_registries::go::escaped;
 use quorate_tlog::merkle::{TreeView, consistency_tiles, inclusion_tiles};
 use quorate_tlog::tile::{MemoryTiles, TilePath};
@@ -30,6 +31,7 @@ pub(crate) enum Recorded {
 
 struct Database<'c> {
     context: &'c Context,
+    memory_folder: &'c MemoryFolder,
     base: Url,
     key: VerifierKey,
 }
@@ -55,7 +57,7 @@ impl Modules {
             (None, _) => direct,
         };
         let Some(base) = base else { return Ok(Recorded::Nothing("the proxy does not relay the checksum database")) };
-        Database { context, base, key }.look_up(&listing.module).await
+        Database { context, memory_folder: &self.memory_folder, base, key }.look_up(&listing.module).await
     }
 }
 
@@ -86,9 +88,9 @@ impl Database<'_> {
 
     /// The larger of this tree and the largest one so far, which must have the other at its beginning.
     async fn advance(&self, head: TreeHead, note: &str, page: &str) -> Result<TreeHead, RegistryError> {
-        let (cache, user) = (&self.context.cache, rustix::process::geteuid().as_raw());
-        let name = format!("sumdb-{user}-{}", Digest::of(self.key.public()).to_hex());
-        let known = cache.own_derived(&name).and_then(|note| self.head(&note));
+        let name = format!("sumdb-{}", Digest::of(self.key.public()).to_hex());
+        let disk = |source| RegistryError::Disk { url: Box::new(self.base.clone()), source };
+        let known = self.memory_folder.read(&name).map_err(disk)?.and_then(|note| self.head(&String::from_utf8_lossy(&note)));
         if let Some(known) = known.filter(|known| *known != head) {
             let (old, new) = if known.size < head.size { (known, head) } else { (head, known) };
             let (tiles, mut pages) = self.tiles(consistency_tiles(old.size, new.size)).await?;
@@ -102,9 +104,7 @@ impl Database<'_> {
         if let Some(known) = known.filter(|known| known.size >= head.size) {
             return Ok(known);
         }
-        cache
-            .put_own_derived(&name, &[note.as_bytes()])
-            .map_err(|source| RegistryError::Disk { url: Box::new(self.base.clone()), source })?;
+        self.memory_folder.write(&name, note.as_bytes()).map_err(disk)?;
         Ok(head)
     }
 

@@ -1,6 +1,7 @@
 //! Lists the other releases of an npm package.
 
 use quorate_proto::Purl;
+use quorate_registries::attestation::Attestation;
 use quorate_registries::npm::packument::version;
 
 use super::account::NpmPacker;
@@ -23,6 +24,10 @@ impl Accounted for Npm {
 
     fn is_attested(listing: &Self::Listing) -> bool {
         listing.entry.dist.attestations["url"].is_string()
+    }
+
+    fn listed_attestation(listing: &Self::Listing) -> Option<Attestation> {
+        release::attestation(listing)
     }
 
     fn only_indexed(facts: &Facts) -> &[Field] {

@@ -161,7 +161,7 @@ fn is_own(address: &str, package: &PackageName, named: &[String]) -> bool {
 }
 
 /// The attestations name the tarball by its SHA-512.
-fn attestation(published: &Published) -> Option<Attestation> {
+pub(super) fn attestation(published: &Published) -> Option<Attestation> {
     let url = published.tarball.join(word(&published.entry.dist.attestations["url"])?).ok()?;
     let digest = published.entry.integrity().key()?.strip_prefix("sha512-")?.to_owned();
     matches!(url.scheme(), "http" | "https").then(|| Attestation { url: stripped(url), digest })

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use quorate_registries::attestation::Attestation;
 use quorate_registries::pypi::file_name::{Distribution, Kind};
 use quorate_registries::pypi::simple::PublishedFile;
 
@@ -25,6 +26,10 @@ impl Accounted for Pypi {
 
     fn is_attested(listing: &Listing) -> bool {
         listing.file.provenance.is_some()
+    }
+
+    fn listed_attestation(listing: &Listing) -> Option<Attestation> {
+        release::attestation(&listing.file)
     }
 
     async fn history(&self, release: &Release<Facts>) -> Result<History<Listed<Listing>>, ListError> {

@@ -44,6 +44,11 @@ pub struct Facts {
     pub attestation: Option<Attestation>,
 }
 
+/// The attestations name a file by its SHA-256.
+pub(super) fn attestation(file: &PublishedFile) -> Option<Attestation> {
+    Some(Attestation { url: file.provenance.clone()?, digest: file.sha256?.to_hex() })
+}
+
 /// The version of a package URL.
 pub fn version_of(package: &Purl) -> Result<Version, ChoiceError> {
     let version = package.version().and_then(|version| version.parse().ok());

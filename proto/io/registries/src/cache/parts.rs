@@ -39,7 +39,7 @@ impl Cache {
         })
     }
 
-    /// Everything in the cache except its locks. Leaves out what other processes remove meanwhile.
+    /// Everything in the cache except its locks and its [memory](super::memory). Leaves out what other processes remove meanwhile.
     pub fn parts(&self) -> io::Result<Vec<Part>> {
         let toolchains = self.toolchains();
         let mut paths = Vec::new();
