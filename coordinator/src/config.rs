@@ -17,11 +17,11 @@ use quorate_proto::format::{Format, FormatError};
 use quorate_tlog::Signer;
 use serde::Deserialize;
 
-use crate::alerts::filter::Filter;
 pub use crate::alerts::receivers::Template;
 use crate::store::files::{Paths, write_new};
 pub use crate::store::shared::{BucketSection, SharedSection};
 use crate::store::state::State;
+use crate::verdicts::filter::Filter;
 
 /// Key files. Version 1 is the seed in hex and has no marker; a later one has to begin with a line such as `quorate-key/2`.
 const KEY: Format = Format { name: "quorate-key", version: 1 };

@@ -1,4 +1,6 @@
-//! The command `quorate-coordinator run`: builds the parts, connects them, and announces when they are ready.
+//! The running coordinator: builds the parts, connects them, and announces when they are ready.
+
+pub(crate) mod lobby;
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
@@ -19,28 +21,27 @@ use tokio::sync::oneshot;
 use tokio::task::{JoinHandle, JoinSet};
 
 use crate::alerts::receivers::Receivers;
+use crate::commands::policy::InForce;
 use crate::config::{Config, MeshSection, SharedSection, load_key, make_key};
-use crate::door::Door;
-use crate::drill::{self, Desk};
+use crate::ingest::door::Door;
 use crate::ingest::inbox::Inbox;
+use crate::ingest::untallied::Untallied;
+use crate::ingest::views::Views;
 use crate::ingest::{Ingest, Watchers, resume_tally};
-use crate::joining::Joining;
-use crate::lobby;
-use crate::mesh::{MeshStore, tell_checkpoints};
+use crate::members::joining::Joining;
 use crate::metrics::Metrics;
-use crate::old_copy::{Elsewhere, OldCopy, Others};
-use crate::policy::InForce;
+use crate::peers::mesh::{MeshStore, tell_checkpoints};
+use crate::peers::old_copy::{Elsewhere, OldCopy, Others};
+use crate::peers::witnesses::{Cosigning, Witnesses};
 use crate::serve::router;
-use crate::site::{App, Limits, Site};
+use crate::serve::site::{App, Limits, Site};
 use crate::store::files::{Paths, Publication, write_new};
 use crate::store::leaf::POLICY_LEAF_BYTES_MAX;
 use crate::store::shared::Shared;
 use crate::store::state::State;
 use crate::store::{LogKey, StoreError, Writer};
-use crate::untallied::Untallied;
 use crate::verdicts::Tallier;
-use crate::views::Views;
-use crate::witnesses::{Cosigning, Witnesses};
+use crate::verdicts::drill::{self, Desk};
 
 /// Time for open requests to end after the process was told to stop.
 const GRACE: Duration = Duration::from_secs(5);

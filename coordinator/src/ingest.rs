@@ -2,11 +2,16 @@
 //!
 //! Callers hold an [`Ingest`] handle. It verifies items on all cores and sends them to the writer, the one thread that owns
 //! the [`Writer`]. [`writing`] decides what goes into one batch, and what happens when the store fails.
+//!
+//! The [`door`] does the verifying. After each batch the writer updates the tally's queue ([`untallied`]) and the cache ([`views`]).
 
+pub mod door;
 mod following;
 pub(crate) mod inbox;
 mod request;
 mod under_way;
+pub mod untallied;
+pub mod views;
 mod writing;
 
 use std::sync::Arc;
@@ -19,9 +24,9 @@ use quorate_proto::{Digest, Timestamp};
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
-use crate::door::{Door, Refused};
 use crate::metrics::Metrics;
 use crate::store::{Admitted, BlobRefused, Glance, Store, StoreError, Writer};
+use door::{Door, Refused};
 use request::Request;
 use under_way::UnderWay;
 use writing::{Actor, refuse_blob};

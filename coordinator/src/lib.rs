@@ -5,46 +5,79 @@
 //! In scope: receiving results over the mesh and gRPC, storing them, making verdicts, and serving all of it over HTTP, gRPC and the
 //! dashboard. Out of scope: the meaning of results, the counting of votes, and the hashing of the log. `proto/` does that.
 //!
-//! Read the modules in the order of the data: [`door`], [`ingest`], [`store`], [`untallied`], [`verdicts`], [`witnesses`],
-//! [`views`], [`site`], [`serve`], [`dashboard`], [`mesh`]. Then [`config`], [`metrics`] and the commands: [`daemon`], [`setup`],
-//! [`drill`], [`policy`], [`moving`] and [`check`]. [`old_copy`] stops a coordinator that was restored from an old backup. New operators come through
-//! [`invitations`], [`joining`] and, while there is no policy yet, the [`lobby`].
+//! The modules form layers, here from the bottom up. A module uses only those in rows above its own; `tests/tests/tidy` checks that.
+//!
+//! | module | job |
+//! |---|---|
+//! | `store` | keeps the log, its index and the evidence: in the data folder, or in PostgreSQL and a bucket |
+//! | `metrics`, `outbound`, `rpc` | counters, the HTTP client, and generated gRPC code |
+//! | `ingest` | verifies what comes in, and writes it in batches |
+//! | `verdicts` | tallies results, and logs the verdicts that have changed |
+//! | `config` | reads the configuration file and the keys |
+//! | `alerts`, `members`, `peers` | send webhooks and mail; let operators join; talk to the mesh and to witnesses |
+//! | `serve` | answers HTTP and gRPC, and shows the dashboard |
+//! | `daemon` | starts all of these, and stops them |
+//! | `commands` | the other commands of the program |
+//!
+//! This library is internal to the program `quorate-coordinator`, so its items are hidden from the API docs.
 
-pub mod door;
-pub mod ingest;
+#[doc(hidden)]
 pub mod store;
-pub mod untallied;
-pub mod verdicts;
-pub mod views;
-pub mod witnesses;
 
-mod advisories;
-pub mod alerts;
-pub mod dashboard;
-pub mod mesh;
-pub mod orders;
-pub mod serve;
-pub mod site;
-
-pub mod cache;
-pub mod check;
-pub mod config;
-pub mod daemon;
-pub mod drill;
-pub mod invitations;
-pub mod joining;
-mod lobby;
+#[doc(hidden)]
 pub mod metrics;
-pub mod moving;
-pub mod old_copy;
 mod outbound;
-pub mod policy;
-pub mod removal;
-pub mod setup;
-pub mod watch_list;
+#[doc(hidden)]
+pub mod rpc;
 
-/// Generated gRPC code. Its messages are `quorate_proto::api`.
-#[allow(missing_docs, unreachable_pub, clippy::pedantic, reason = "generated code")]
-pub mod rpc {
-    include!(concat!(env!("OUT_DIR"), "/quorate.v1.rs"));
+#[doc(hidden)]
+pub mod ingest;
+
+#[doc(hidden)]
+pub mod verdicts;
+
+#[doc(hidden)]
+pub mod config;
+
+#[doc(hidden)]
+pub mod alerts;
+#[doc(hidden)]
+pub mod members;
+#[doc(hidden)]
+pub mod peers;
+
+#[doc(hidden)]
+pub mod serve;
+
+#[doc(hidden)]
+pub mod daemon;
+
+#[doc(hidden)]
+pub mod commands;
+
+// The paths of earlier releases. Code in this crate uses the paths above.
+
+#[doc(hidden)]
+pub use commands::{check, moving, policy, remove as removal, setup, watch as watch_list};
+#[doc(hidden)]
+pub use ingest::{door, untallied, views};
+#[doc(hidden)]
+pub use members::joining;
+#[doc(hidden)]
+pub use peers::{mesh, old_copy, witnesses};
+#[doc(hidden)]
+pub use serve::{dashboard, orders, site};
+#[doc(hidden)]
+pub use store::cache;
+
+#[doc(hidden)]
+pub mod drill {
+    pub use crate::commands::drill as command;
+    pub use crate::verdicts::drill::*;
+}
+
+#[doc(hidden)]
+pub mod invitations {
+    pub use crate::commands::invite as command;
+    pub use crate::members::invitations::*;
 }

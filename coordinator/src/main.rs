@@ -7,14 +7,13 @@ use std::process::ExitCode;
 
 use anyhow::Context as _;
 use clap::{CommandFactory as _, Parser, Subcommand, ValueEnum};
-use quorate_coordinator::check::check;
+use quorate_coordinator::commands::check::check;
+use quorate_coordinator::commands::{drill, invite, moving, policy, remove, setup, watch};
 use quorate_coordinator::config::{Config, make_log};
 use quorate_coordinator::daemon::{Ended, FirstSignature, run_with};
-use quorate_coordinator::drill;
-use quorate_coordinator::invitations;
-use quorate_coordinator::old_copy::OldCopy;
+use quorate_coordinator::peers::old_copy::OldCopy;
 use quorate_coordinator::store::files::Paths;
-use quorate_coordinator::{moving, policy, removal, setup, watch_list};
+use quorate_coordinator::verdicts::drill::AskError;
 
 #[cfg(feature = "jemalloc")]
 #[global_allocator]
@@ -61,11 +60,11 @@ enum Command {
         alone: bool,
     },
     /// Prints the line with which a new operator joins, valid once. The coordinator may be running.
-    Invite(invitations::command::Arguments),
+    Invite(invite::Arguments),
     /// Removes an operator from the network. The coordinator may be running.
-    Remove(removal::Arguments),
+    Remove(remove::Arguments),
     /// Changes the list of packages that the network's nodes rebuild. The coordinator may be running.
-    Watch(watch_list::Arguments),
+    Watch(watch::Arguments),
     /// Prints the policy in force, or replaces it. The coordinator may be running.
     Policy(policy::Arguments),
     /// Moves the log between its data folder and a shared store. The coordinator must not run.
@@ -77,7 +76,7 @@ enum Command {
         dir: PathBuf,
     },
     /// Runs drills: publishes files that are known to be wrong on a registry of your own, to see who agrees with them.
-    Drill(drill::command::Arguments),
+    Drill(drill::Arguments),
 }
 
 fn main() -> ExitCode {
@@ -132,9 +131,9 @@ fn dispatch(command: Command) -> anyhow::Result<()> {
                 }
             }
         }
-        Command::Invite(arguments) => invitations::command::run(&arguments),
-        Command::Remove(arguments) => removal::run(&arguments),
-        Command::Watch(arguments) => watch_list::run(&arguments),
+        Command::Invite(arguments) => invite::run(&arguments),
+        Command::Remove(arguments) => remove::run(&arguments),
+        Command::Watch(arguments) => watch::run(&arguments),
         Command::Policy(arguments) => policy::run(&arguments),
         Command::Move(arguments) => moving::run(&arguments),
         Command::Check { dir } => {
@@ -142,7 +141,7 @@ fn dispatch(command: Command) -> anyhow::Result<()> {
             println!("{report}");
             Ok(())
         }
-        Command::Drill(arguments) => drill::command::run(arguments),
+        Command::Drill(arguments) => drill::run(arguments),
     }
 }
 
@@ -175,7 +174,7 @@ fn hint(error: &anyhow::Error) -> Option<&'static str> {
     if error.downcast_ref::<OldCopy>().is_some() {
         return Some("put a newer copy of the log in its place: docs/run-a-coordinator.md, section \"Back up and restore\"");
     }
-    if let Some(drill::AskError::Silent { .. }) = error.downcast_ref() {
+    if let Some(AskError::Silent { .. }) = error.downcast_ref() {
         return Some("the running coordinator logs drills: start it, and name its data folder with --dir");
     }
     if error.chain().filter_map(|cause| cause.downcast_ref::<std::io::Error>()).any(is_full) {

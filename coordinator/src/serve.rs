@@ -1,10 +1,14 @@
 //! The HTTP server: the JSON API, the log's files, the dashboard and gRPC, all on one port.
 //!
 //! Decides routes, limits and headers. `docs/spec/http-api.md`.
+//!
+//! [`site`] has the state that all handlers share. Every other module answers a group of routes.
 
 mod artifacts;
+pub mod dashboard;
 mod declarations;
 mod evidence;
+mod feeds;
 mod grpc;
 mod health;
 mod join;
@@ -14,8 +18,10 @@ mod metrics;
 mod network;
 mod openapi;
 mod operators;
+pub mod orders;
 mod outside;
 mod rebuilderd;
+pub mod site;
 mod tags;
 
 use std::sync::Arc;
@@ -30,8 +36,7 @@ use axum::routing::{get, post};
 use quorate_proto::declaration::DECLARATION_BYTES_MAX;
 use tower_http::compression::CompressionLayer;
 
-use crate::site::{ApiError, App, PROBLEM};
-use crate::{alerts, dashboard, orders};
+use site::{ApiError, App, PROBLEM};
 
 pub(crate) use join::answer as answer_join;
 
@@ -71,7 +76,7 @@ pub fn router(app: &App) -> Router {
         .route("/metrics", get(metrics::metrics))
         .route("/healthz", get(health::healthz))
         .route("/readyz", get(health::readyz));
-    let others = dashboard::routes().merge(alerts::routes()).merge(orders::routes());
+    let others = dashboard::routes().merge(feeds::routes()).merge(orders::routes());
     let compressed = of_log.merge(of_address).merge(changing).merge(others).layer(CompressionLayer::new());
     // The one look-up that every client makes for every file. It has no layers of its own, because they would slow it down.
     let fast = Router::new().route("/api/v1/artifacts/{digest}/verdict", get(artifacts::verdict));

@@ -1,13 +1,14 @@
 //! The store: the log as plain files, an index beside it, and evidence by digest.
 //!
 //! In scope: the commit rule, recovery, migrations, look-ups. `docs/spec/coordinator-storage.md`.
-//! Out of scope: whether an item is accepted (`door.rs`), the size of batches (`ingest.rs`), verdicts.
+//! Out of scope: whether an item is accepted (`ingest/door.rs`), the size of batches (`ingest.rs`), verdicts.
 //! Everything here blocks: async tasks call it through `spawn_blocking`.
 //!
 //! Reading order: [`files`], `formats`, `migrate`, [`stage`], [`leaf`], `log`, [`index`], [`rows`], [`batch`], [`writer`], `recover`,
 //! `read`, `blobs`, `state`. `shared` keeps the same in PostgreSQL and a bucket.
 
 pub mod batch;
+pub mod cache;
 pub mod files;
 pub mod index;
 pub mod leaf;
@@ -21,16 +22,15 @@ mod blobs;
 mod budget;
 mod declarations;
 mod drills;
+mod embedded;
 mod formats;
 mod history;
-mod inspect;
 mod log;
 mod marks;
 mod migrate;
 mod outside;
 mod policies;
 mod read;
-mod recover;
 mod search;
 pub(crate) mod shared;
 pub(crate) mod state;
@@ -59,19 +59,20 @@ use quorate_tlog::bundle::BundleError;
 use quorate_tlog::checkpoint::CheckpointError;
 use quorate_tlog::{Checkpoint, VerifierKey};
 
-use crate::cache::Bounded;
 use affected::Found;
 pub use affected::{Affected, AffectedQuery, AffectedResult, EmptyQuery, Reach, Span};
 pub use batch::{Admitted, Census, SignedVerdict};
 pub use blobs::BlobRefused;
 pub(crate) use blobs::Glance;
 pub use budget::Budget;
+use cache::Bounded;
 pub use drills::KeepError;
 pub(crate) use drills::prepare as prepare_drills;
+use embedded::index::Embedded;
+pub use embedded::inspect::Inspection;
 pub use files::DurableWrites;
 use files::{Disk, Paths, Point};
-use index::{CommitError, Embedded, Index, IndexError};
-pub use inspect::Inspection;
+use index::{CommitError, Index, IndexError};
 use leaf::LeafError;
 use leaves::{LeafReader, Shown};
 pub use log::LogKey;

@@ -2,6 +2,13 @@
 //!
 //! `quorate-tally` counts the votes. This module selects the evidence: everything about the slot in the log before one size. It
 //! also makes sure that a restart loses no verdict.
+//!
+//! The modules below serve those who read verdicts: a [`filter`] selects them, and `advisories` finds the advisories behind them.
+//! A [`drill`] tests the operators whose votes make a verdict.
+
+pub(crate) mod advisories;
+pub mod drill;
+pub mod filter;
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,12 +29,12 @@ use quorate_tally::summary::VERDICT_ENVELOPE_BYTES_MAX;
 use quorate_tally::{Circumstances, Confirmation, Drilled, Policy, State, Verdict, Verifier, marks, tally_as_of};
 use quorate_traces::Span;
 
+use crate::ingest::untallied::Untallied;
 use crate::ingest::{Ingest, Round};
 use crate::store::batch::MarkChanges;
 use crate::store::leaf::content_of;
 use crate::store::rows::{ArtifactKey, SlotKey};
 use crate::store::{SignedVerdict, Store, StoreError};
-use crate::untallied::Untallied;
 
 /// Largest number of slots in a round. Their verdicts fit into one batch of the writer.
 const ROUND_SLOTS_MAX: usize = 1_024;

@@ -382,9 +382,9 @@ const MOVES: &[(&str, usize)] = &[
     ("coordinator/gate/src/journal.rs", 1),
     ("coordinator/src/store/faults.rs", 1),
     ("coordinator/src/store/files.rs", 1),
-    ("coordinator/src/store/index/register.rs", 2),
+    ("coordinator/src/store/embedded/index/register.rs", 2),
     // No rename: fjall flushes its journal.
-    ("coordinator/src/store/index/tables.rs", 1),
+    ("coordinator/src/store/embedded/index/tables.rs", 1),
     ("node/engine/src/build_dir.rs", 1),
     ("node/engine/src/environment/cache_entry.rs", 1),
     ("node/engine/src/environment/image/layer.rs", 1),

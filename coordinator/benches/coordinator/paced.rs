@@ -56,7 +56,7 @@ pub(crate) fn run(runtime: &Runtime, scale: Scale, a_second: f64) {
 }
 
 /// For each result how long it took from the moment that it was due.
-async fn steadily(app: quorate_coordinator::site::App, feed: Vec<FeedItem>, first: Instant, every: Duration) -> Vec<Duration> {
+async fn steadily(app: quorate_coordinator::serve::site::App, feed: Vec<FeedItem>, first: Instant, every: Duration) -> Vec<Duration> {
     let mut waits = Vec::with_capacity(feed.len());
     let due = |number: usize| first + every * u32::try_from(number).unwrap();
     let mut feed = feed.into_iter();

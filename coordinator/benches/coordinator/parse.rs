@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use quorate_coordinator::door::Door;
+use quorate_coordinator::ingest::door::Door;
 use quorate_proto::Timestamp;
 
 use crate::fixture::Network;

@@ -4,9 +4,9 @@ use quorate_proto::ArtifactId;
 use reqwest::Url;
 use serde_json::{Value, json};
 
-use crate::advisories::Bulletin;
 use crate::serve::json::{ArtifactRow, RowVerdict};
 use crate::store::VerdictView;
+use crate::verdicts::advisories::Bulletin;
 
 /// The address of an artifact's page, from that of the dashboard on.
 pub(crate) fn page_of(artifact: &ArtifactId) -> String {
@@ -17,7 +17,7 @@ pub(crate) fn page_of(artifact: &ArtifactId) -> String {
 }
 
 /// The alert about a verdict, with the advisories behind it.
-pub(super) fn alert(view: &VerdictView, advisories: &[Bulletin]) -> Value {
+pub(crate) fn alert(view: &VerdictView, advisories: &[Bulletin]) -> Value {
     let verdict = RowVerdict { advisories: advisories.to_vec(), history: view.verdict.history, ..view.into() };
     json!(ArtifactRow { artifact: view.verdict.artifact.clone(), verdict: Some(verdict) })
 }

@@ -9,11 +9,11 @@ use quorate_proto::declaration::VerifiedDeclaration;
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 
-use super::filter::Filter;
-use crate::site::{ApiError, Site};
+use crate::ingest::views::{Logged, Views};
+use crate::serve::site::{ApiError, Site};
 use crate::store::leaves::Published;
 use crate::store::{Store, StoreError, VerdictView};
-use crate::views::{Logged, Views};
+use crate::verdicts::filter::Filter;
 
 /// Entries after which a follower reports its place although it has found nothing.
 const STRIDE: u64 = 256;

@@ -8,12 +8,12 @@ use quorate_tally::Policy;
 use serde_json::{Value, json};
 
 use super::alert::{alert, page_of};
-use crate::advisories::{Bulletin, behind};
 use crate::store::{Store, VerdictView};
+use crate::verdicts::advisories::{Bulletin, behind};
 
 /// The subject of one message.
 #[derive(Debug)]
-pub(super) enum News {
+pub(crate) enum News {
     Verdict(Arc<VerdictView>, Vec<Bulletin>),
     Advised(Bulletin, Timestamp),
     /// The signer has taken the advisory back.
@@ -21,13 +21,13 @@ pub(super) enum News {
 }
 
 impl News {
-    pub(super) fn of_verdict(view: Arc<VerdictView>, policy: &Policy, store: &Store) -> Self {
+    pub(crate) fn of_verdict(view: Arc<VerdictView>, policy: &Policy, store: &Store) -> Self {
         let advisories = behind(&view.verdict, policy, &store.declarations());
         Self::Verdict(view, advisories)
     }
 
     /// The news in a declaration, if it is an advisory that the policy hears, or takes one back.
-    pub(super) fn of_declaration(declared: &VerifiedDeclaration, policy: &Policy, store: &Store) -> Option<Self> {
+    pub(crate) fn of_declaration(declared: &VerifiedDeclaration, policy: &Policy, store: &Store) -> Option<Self> {
         let time = declared.declaration().signed_at();
         let Declaration::Retraction(back) = declared.declaration() else {
             return Some(Self::Advised(Bulletin::declared(policy, declared)?, time));
@@ -38,7 +38,7 @@ impl News {
     }
 
     /// The advisory, unless this is a verdict.
-    pub(super) fn bulletin(&self) -> Option<&Bulletin> {
+    pub(crate) fn bulletin(&self) -> Option<&Bulletin> {
         match self {
             Self::Verdict(..) => None,
             Self::Advised(bulletin, _) | Self::Withdrawn(bulletin, _) => Some(bulletin),
@@ -46,7 +46,7 @@ impl News {
     }
 
     /// The type of its event.
-    pub(super) fn kind(&self) -> &'static str {
+    pub(crate) fn kind(&self) -> &'static str {
         match self {
             Self::Verdict(..) => "verdict.published",
             Self::Advised(..) => "advisory.published",
@@ -55,7 +55,7 @@ impl News {
     }
 
     /// A name that is the same whenever it is sent, so that receivers can tell a repetition.
-    pub(super) fn id(&self) -> String {
+    pub(crate) fn id(&self) -> String {
         match self {
             Self::Verdict(view, _) => format!("verdict_{}", Digest::of(&view.envelope).to_hex()),
             Self::Advised(bulletin, _) => format!("advisory_{}", bulletin.key().to_hex()),
@@ -63,7 +63,7 @@ impl News {
         }
     }
 
-    pub(super) fn time(&self) -> Timestamp {
+    pub(crate) fn time(&self) -> Timestamp {
         match self {
             Self::Verdict(view, _) => view.time,
             Self::Advised(_, time) | Self::Withdrawn(_, time) => *time,
@@ -71,7 +71,7 @@ impl News {
     }
 
     /// Its JSON.
-    pub(super) fn data(&self) -> Value {
+    pub(crate) fn data(&self) -> Value {
         match self {
             Self::Verdict(view, advisories) => alert(view, advisories),
             Self::Advised(bulletin, _) | Self::Withdrawn(bulletin, _) => json!(bulletin),
@@ -79,7 +79,7 @@ impl News {
     }
 
     /// The address of its page, from that of the dashboard on.
-    pub(super) fn page(&self) -> String {
+    pub(crate) fn page(&self) -> String {
         match self {
             Self::Verdict(view, _) => page_of(&view.verdict.artifact),
             Self::Advised(bulletin, _) => bulletin.page(),

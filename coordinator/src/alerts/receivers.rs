@@ -19,19 +19,19 @@ use quorate_tally::{Policy, Severity, Verdict};
 use tokio::task::{JoinSet, block_in_place};
 use tokio::time::sleep;
 
-use super::filter::{Filter, is_alert};
 use super::follow::{Follower, Step};
 use super::news::News;
-use crate::advisories::{Bulletin, of_policy};
 use crate::config::{Config, kept_key};
+use crate::ingest::views::Views;
 use crate::metrics::{Metrics, ToReceiver};
-use crate::site::Site;
+use crate::serve::site::Site;
 use crate::store::state::WEBHOOK_KEY;
 use crate::store::{Store, VerdictView};
-use crate::views::Views;
+use crate::verdicts::advisories::{Bulletin, of_policy};
+use crate::verdicts::filter::{Filter, is_alert};
 use mail::Mail;
 pub use message::Template;
-pub(super) use message::{lines, one_line};
+pub(crate) use message::{lines, one_line};
 use place::{Place, name_of};
 use webhook::Webhook;
 

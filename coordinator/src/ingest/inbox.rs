@@ -18,7 +18,7 @@ use tokio::task::{JoinSet, spawn_blocking};
 use super::request::Request;
 use super::writing::answer_all;
 use super::{Ingest, Unavailable};
-use crate::door;
+use crate::ingest::door;
 use crate::store::StoreError;
 use crate::store::shared::Shared;
 

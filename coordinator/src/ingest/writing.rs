@@ -17,13 +17,13 @@ use tokio::time::timeout;
 
 use super::request::{Request, Round};
 use super::under_way::UnderWay;
+use crate::ingest::untallied::Untallied;
+use crate::ingest::views::Views;
 use crate::metrics::Metrics;
 use crate::store::batch::{Batch, Effects};
 use crate::store::rows::SlotKey;
 use crate::store::writer::Durable;
 use crate::store::{BlobRefused, StoreError, Writer};
-use crate::untallied::Untallied;
-use crate::views::Views;
 
 /// Largest number of items in a batch. A batch waits for the disk three times whatever its size, so large ones are cheaper.
 const BATCH_ITEMS_MAX: usize = 4_000;

@@ -11,9 +11,9 @@ use quorate_proto::{ArtifactId, ArtifactSlot, Digest, Purl};
 use serde::Deserialize;
 
 use super::json::{self, Artifacts, Package, artifact_row, readable};
-use crate::site::{ApiError, App, Parsed, Site, SlotQuery, digest, pick};
+use crate::ingest::views::Rendered;
+use crate::serve::site::{ApiError, App, Parsed, Site, SlotQuery, digest, pick};
 use crate::store::{Budget, StoreError};
-use crate::views::Rendered;
 
 /// Largest number of artifacts in an answer about a package.
 const PACKAGE_ARTIFACTS_MAX: usize = 500;

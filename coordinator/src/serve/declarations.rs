@@ -17,8 +17,8 @@ use serde::{Deserialize, Serialize};
 use super::json::envelope_text;
 use super::lists::limited;
 use super::outside;
-use crate::door::{Refused, TOO_MANY, declaration};
-use crate::site::{ApiError, App, Parsed};
+use crate::ingest::door::{Refused, TOO_MANY, declaration};
+use crate::serve::site::{ApiError, App, Parsed};
 use crate::store::Store;
 
 /// Number of declarations in an answer: by default, and at most.

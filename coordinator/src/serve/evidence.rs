@@ -7,7 +7,7 @@ use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
 use quorate_tlog::{BundlePath, TilePath};
 
-use crate::site::{self, ApiError, App, Parsed};
+use crate::serve::site::{self, ApiError, App, Parsed};
 use crate::store::leaves::LeafReader;
 use crate::store::{Store, StoreError};
 

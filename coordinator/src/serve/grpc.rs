@@ -27,12 +27,12 @@ use tokio_stream::wrappers::BroadcastStream;
 use tonic::{Request, Response, Status};
 
 use super::{evidence, json};
-use crate::alerts::filter::Filter;
 use crate::alerts::follow::{Follower, Step};
+use crate::ingest::views::VerdictEvent;
 use crate::rpc::coordinator_server::{Coordinator, CoordinatorServer};
-use crate::site::{ApiError, App, Site, SlotQuery, digest, pick};
+use crate::serve::site::{ApiError, App, Site, SlotQuery, digest, pick};
 use crate::store::VerdictView;
-use crate::views::VerdictEvent;
+use crate::verdicts::filter::Filter;
 
 /// Largest number of items in a submission.
 const SUBMIT_ITEMS_MAX: usize = 1_000;

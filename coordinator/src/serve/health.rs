@@ -4,7 +4,7 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
 
-use crate::site::{ApiError, App, Site};
+use crate::serve::site::{ApiError, App, Site};
 
 /// What keeps the coordinator from its work.
 #[derive(Clone, Copy, Debug, thiserror::Error)]
@@ -13,7 +13,7 @@ pub(super) enum Problem {
     Index,
     #[error("clients get no checkpoint: too few witnesses have cosigned the first one")]
     Checkpoint,
-    #[error("{}", crate::old_copy::WAITING)]
+    #[error("{}", crate::peers::old_copy::WAITING)]
     Unconfirmed,
     #[error("the database or the bucket does not answer, or the database was restored and catches up: the process log says which")]
     Store,

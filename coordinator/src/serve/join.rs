@@ -11,8 +11,8 @@ use axum::response::{IntoResponse as _, Response};
 use quorate_proto::Timestamp;
 use serde_json::json;
 
-use crate::joining::{Joining, Refusal};
-use crate::site::{ApiError, App};
+use crate::members::joining::{Joining, Refusal};
+use crate::serve::site::{ApiError, App};
 
 pub(super) async fn join(State(app): State<App>, body: Bytes) -> Result<Response, ApiError> {
     let _permit = app.limits.calls.acquire().await.map_err(|_| ApiError::unavailable())?;

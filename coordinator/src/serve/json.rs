@@ -8,9 +8,9 @@ use quorate_proto::{ArtifactId, Digest, Purl, Timestamp};
 use quorate_tally::{History, Severity, Verdict};
 use serde::Serialize;
 
-use crate::advisories::Bulletin;
-use crate::site::ApiError;
+use crate::serve::site::ApiError;
 use crate::store::{SlotResults, Store, StoreError, VerdictView};
+use crate::verdicts::advisories::Bulletin;
 
 /// A row of a list: an artifact, with its verdict if there is one.
 #[derive(Clone, Debug, Serialize)]

@@ -10,10 +10,10 @@ use quorate_tally::Policy;
 use serde::{Deserialize, Serialize};
 
 use super::json::{ArtifactRow, VerdictList};
-use crate::advisories::behind;
-use crate::site::{ApiError, App, Parsed};
+use crate::serve::site::{ApiError, App, Parsed};
 use crate::store::rows::{flag_named, state_named};
 use crate::store::{Affected, AffectedQuery, AffectedResult, Budget, Reach, Span, Store, VerdictFilter};
+use crate::verdicts::advisories::behind;
 
 const VERDICTS_DEFAULT: usize = 50;
 const VERDICTS_MAX: usize = 500;

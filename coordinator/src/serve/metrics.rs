@@ -10,7 +10,7 @@ use prometheus_client::registry::Registry;
 
 use super::health::Problem;
 use crate::metrics::Part;
-use crate::site::{ApiError, App};
+use crate::serve::site::{ApiError, App};
 use crate::store::shared::Shared;
 
 pub(super) async fn metrics(State(app): State<App>, headers: HeaderMap) -> Result<Response, ApiError> {

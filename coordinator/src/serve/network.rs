@@ -11,7 +11,7 @@ use quorate_proto::beacon::Beacon;
 use quorate_proto::network::Network;
 use quorate_proto::{Digest, Timestamp};
 
-use crate::site::{ApiError, App};
+use crate::serve::site::{ApiError, App};
 use crate::store::state::WATCH_LIST;
 use crate::store::{Store, StoreError};
 

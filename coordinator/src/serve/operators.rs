@@ -6,9 +6,9 @@ use quorate_proto::{ArtifactSlot, Digest, NodeId, OperatorId, Timestamp};
 use quorate_tally::{MarkKind, Policy};
 use serde::Serialize;
 
-use crate::drill::{DrillView, in_log};
-use crate::site::{ApiError, App};
+use crate::serve::site::{ApiError, App};
 use crate::store::{NodeSummary, Store, StoreError, StoredMark};
+use crate::verdicts::drill::{DrillView, in_log};
 
 /// Largest number of drills in an answer. The newest are listed.
 const DRILLS_MAX: usize = 500;

@@ -11,8 +11,8 @@ use serde::{Deserialize, Serialize};
 
 use super::declarations::{Logged, log, refuse};
 use super::lists::limited;
-use crate::door::{Refused, TOO_MANY, UNHEARD};
-use crate::site::{ApiError, App, Parsed};
+use crate::ingest::door::{Refused, TOO_MANY, UNHEARD};
+use crate::serve::site::{ApiError, App, Parsed};
 
 /// Number of outside results in an answer: by default, and at most.
 const LISTED_DEFAULT: usize = 1_000;

@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 
 use super::artifacts::json_body;
 use super::lists::limited;
-use crate::site::{ApiError, App, Parsed, Site};
+use crate::serve::site::{ApiError, App, Parsed, Site};
 use crate::store::{Budget, Store, StoreError, VerdictView};
 use board::Board;
 use link::{SignedLink, public_key};

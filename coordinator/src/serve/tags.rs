@@ -6,7 +6,7 @@ use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 
-use crate::site::App;
+use crate::serve::site::App;
 
 /// Tags answers that follow from the log and the policy.
 pub(super) async fn of_log(State(app): State<App>, request: Request, next: Next) -> Response {

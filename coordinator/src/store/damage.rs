@@ -13,7 +13,7 @@ use super::faults::fixture::{artifact, identical};
 use super::faults::{door, filled, open, rows_of, submit};
 use super::files::Paths;
 use super::index::Rung;
-use crate::check::check;
+use crate::commands::check::check;
 
 /// The bytes that are damaged: one at least in each block, since few blocks are shorter.
 fn in_each_block(bytes: &[u8]) -> impl Iterator<Item = usize> + use<> {

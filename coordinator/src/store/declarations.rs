@@ -146,7 +146,7 @@ mod tests {
     use super::super::LogKey;
     use super::super::files::{Fault, Paths, Point};
     use super::*;
-    use crate::check::check;
+    use crate::commands::check::check;
     use quorate_gossip::Accepted;
     use quorate_proto::SecretKey;
     use quorate_tests::{advisory, retraction};

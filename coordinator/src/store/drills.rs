@@ -148,7 +148,7 @@ mod tests {
     use super::super::files::Fault;
     use super::super::{LogKey, Writer as Opens};
     use super::*;
-    use crate::check::check;
+    use crate::commands::check::check;
     use quorate_proto::SecretKey;
     use quorate_tests::{artifact, drill, on_own_registry, opening};
     use quorate_tlog::Signer;

@@ -17,13 +17,14 @@ use quorate_proto::Digest;
 use quorate_proto::verified::FeedItem;
 use quorate_tlog::Signer;
 
+use super::embedded::index::Embedded;
 use super::files::{Fault, Paths, Point, Publication};
-use super::index::{Embedded, Order, Rung};
+use super::index::{Order, Rung};
 use super::leaves::Shown;
 use super::rows::SlotKey;
 use super::{AffectedQuery, Backend, BlobRefused, Budget, Glance, LogKey, StoreError, Writer};
-use crate::check::check;
-use crate::door::Door;
+use crate::commands::check::check;
+use crate::ingest::door::Door;
 
 const ORIGIN: &str = "quorate.example/test";
 

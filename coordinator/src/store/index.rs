@@ -1,6 +1,6 @@
 //! The index: makes look-ups fast. The log is the truth, and every row can be derived from it again.
 //!
-//! In scope: how rows are read, wherever they are kept: `embedded` has them in the data folder, and a shared store in PostgreSQL.
+//! In scope: how rows are read, wherever they are kept: `embedded` has them in the data folder, and `shared` in PostgreSQL.
 //! Out of scope: what the rows mean (`rows.rs`). Everything here blocks: async tasks must not call it.
 
 use std::collections::BTreeMap;
@@ -12,21 +12,15 @@ use std::sync::Arc;
 use quorate_postgres::DatabaseError;
 use quorate_proto::format::FormatError;
 
-use key::RowKey;
+pub(super) use key::RowKey;
 use scan::behind;
 
 mod draft;
-mod embedded;
 mod key;
-mod layers;
-mod register;
 mod scan;
-mod tables;
 
 pub(crate) use draft::{IndexDraft, List};
 use draft::{POSTING_BYTES, chunk_key};
-pub(crate) use embedded::Embedded;
-pub(crate) use layers::Layers;
 pub(crate) use scan::{Order, Scan};
 
 /// Largest value of a row.
@@ -161,6 +155,3 @@ impl Index {
         Ok(only.into_iter().map(Ok).chain(all.into_iter().flatten().map(|row| row.map(|(_, value)| value))))
     }
 }
-
-#[cfg(test)]
-mod tests;

@@ -17,7 +17,7 @@ use tokio::sync::watch;
 
 use super::files::{Paths, Publication};
 use super::shared::Bucket;
-use crate::cache::Bounded;
+use crate::store::cache::Bounded;
 
 /// Bundles whose entry offsets are cached: 1 KiB each.
 const OFFSETS_KEPT: usize = 2_048;

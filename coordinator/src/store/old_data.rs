@@ -18,7 +18,7 @@ use super::formats::DATA;
 use super::index::Rung;
 use super::leaf::Leaf;
 use super::{KeepError, LogKey, StoreError, VerdictFilter, Writer, leaf, migrate, stage};
-use crate::check::check;
+use crate::commands::check::check;
 use crate::config::load_key;
 
 const ORIGIN: &str = "log.quorate.example/devnet";

@@ -19,7 +19,7 @@ use super::budget::Budget;
 use super::index::{IndexError, Order};
 use super::rows::{self, ArtifactKey, FeedRow, NodeRow, ShareRow, SlotKey, VerdictRow};
 use super::{Store, StoreError, leaf};
-use crate::cache::Bounded;
+use crate::store::cache::Bounded;
 
 /// Verdicts that a filter reads for one request.
 const FILTERED_MAX: usize = 20_000;

@@ -19,8 +19,9 @@ use quorate_tlog::{Entry, TreeHead};
 use rustix::fs::{FlockOperation, flock};
 
 use super::batch::{Batch, Effects, Ledger};
+use super::embedded::index::{Embedded, Layers};
 use super::files::{Disk, Paths};
-use super::index::{Embedded, Index, IndexError, Layers, Order, Rows, Rung};
+use super::index::{Index, IndexError, Order, Rows, Rung};
 use super::leaf::Leaf;
 use super::log::{Grown, Log, LogKey, Publisher, Unsettled, sign};
 use super::rows::{self, SlotKey};

@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use quorate_coordinator::daemon::Core;
-use quorate_coordinator::mesh::MeshStore;
-use quorate_coordinator::old_copy::Elsewhere;
+use quorate_coordinator::peers::mesh::MeshStore;
+use quorate_coordinator::peers::old_copy::Elsewhere;
 use quorate_gossip::{Accepted, FeedStore as _};
 use quorate_proto::wire::Notice;
 use quorate_tlog::{Checkpoint, LogEquivocation, Signer, Tree, leaf_hash};

@@ -1,6 +1,6 @@
 //! Requests to the witnesses of a log.
 //!
-//! The rounds follow `coordinator/src/witnesses.rs`. A round asks all witnesses at once to cosign the newest checkpoint. The
+//! The rounds follow `coordinator/src/peers/witnesses.rs`. A round asks all witnesses at once to cosign the newest checkpoint. The
 //! checkpoint is published when a quorum has cosigned it.
 
 use std::collections::BTreeMap;

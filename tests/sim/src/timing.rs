@@ -25,12 +25,12 @@ pub const TALLY_WAIT_MAX: Duration = Duration::from_millis(600);
 /// Time within which a witness must answer (`coordinator/src/config.rs`).
 pub const WITNESS_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Shortest pause after a round of witnesses without a quorum (`coordinator/src/witnesses.rs`).
+/// Shortest pause after a round of witnesses without a quorum (`coordinator/src/peers/witnesses.rs`).
 pub const WITNESS_RETRY_FIRST: Duration = Duration::from_millis(250);
 /// Longest pause after a round of witnesses without a quorum.
 pub const WITNESS_RETRY_LAST: Duration = Duration::from_secs(15);
 
-/// Largest number of requests to one witness for one checkpoint (`coordinator/src/witnesses/ask.rs`).
+/// Largest number of requests to one witness for one checkpoint (`coordinator/src/peers/witnesses/ask.rs`).
 pub const WITNESS_REQUESTS_MAX: u8 = 3;
 
 /// Assumed time of a durable write of a node.
@@ -59,9 +59,9 @@ mod tests {
             ("coordinator/src/ingest/writing.rs", "GROUP_MAX: Duration = Duration::from_millis(50);"),
             ("coordinator/src/verdicts.rs", "YIELD: Duration = Duration::from_millis(600);"),
             ("coordinator/src/config.rs", "5_000"),
-            ("coordinator/src/witnesses.rs", "RETRY_FIRST: Duration = Duration::from_millis(250);"),
-            ("coordinator/src/witnesses.rs", "RETRY_LAST: Duration = Duration::from_secs(15);"),
-            ("coordinator/src/witnesses/ask.rs", "QUESTIONS_MAX: usize = 3;"),
+            ("coordinator/src/peers/witnesses.rs", "RETRY_FIRST: Duration = Duration::from_millis(250);"),
+            ("coordinator/src/peers/witnesses.rs", "RETRY_LAST: Duration = Duration::from_secs(15);"),
+            ("coordinator/src/peers/witnesses/ask.rs", "QUESTIONS_MAX: usize = 3;"),
         ];
         let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
         for (file, line) in lines {

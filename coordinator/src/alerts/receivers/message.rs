@@ -8,9 +8,9 @@ use quorate_tally::{Flag, State, Verdict};
 use serde::Deserialize;
 use serde_json::json;
 
-use crate::advisories::Bulletin;
-use crate::alerts::filter::is_alert;
 use crate::alerts::news::News;
+use crate::verdicts::advisories::Bulletin;
+use crate::verdicts::filter::is_alert;
 
 /// Longest foreign text in a message, in characters.
 const THEIRS_CHARS_MAX: usize = 300;
@@ -69,7 +69,7 @@ impl Template {
 }
 
 /// The lines of a plain message. The first one is its subject.
-pub(in crate::alerts) fn lines(news: &News, address: Option<&str>) -> Vec<String> {
+pub(crate) fn lines(news: &News, address: Option<&str>) -> Vec<String> {
     written(news, address, plain)
 }
 
@@ -157,7 +157,7 @@ fn in_markdown(part: &Part) -> String {
 }
 
 /// Foreign text on one line, without invisible characters and those that reorder a line.
-pub(in crate::alerts) fn one_line(text: &str) -> String {
+pub(crate) fn one_line(text: &str) -> String {
     let mut shown: String = text.chars().take(THEIRS_CHARS_MAX).map(|c| if is_hidden(c) { '\u{fffd}' } else { c }).collect();
     if text.chars().nth(THEIRS_CHARS_MAX).is_some() {
         shown.push('…');

@@ -19,7 +19,7 @@ use tonic_reflection::server::Builder;
 
 use crate::rpc::coordinator_server::SERVICE_NAME;
 use crate::serve::health::Problem;
-use crate::site::App;
+use crate::serve::site::App;
 
 /// Everything that `coordinator.proto` says.
 const DESCRIPTION: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/coordinator.pb"));

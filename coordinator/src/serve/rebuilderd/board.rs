@@ -10,7 +10,7 @@ use quorate_tally::Policy;
 use tokio::sync::Mutex;
 
 use super::package::{Package, Place};
-use crate::site::{ApiError, Site};
+use crate::serve::site::{ApiError, Site};
 use crate::store::{Store, StoreError, VerdictFilter};
 
 /// Verdicts that are read at once, some KiB each.

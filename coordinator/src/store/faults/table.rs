@@ -8,7 +8,7 @@ use quorate_tlog::{Signer, TreeView};
 
 use super::fixture::{Network, artifact, identical, inventory};
 use super::{ORIGIN, door, held, open_as, rows_of, submit};
-use crate::check::check;
+use crate::commands::check::check;
 use crate::store::files::{Fault, Paths, Point, Publication};
 use crate::store::index::Index;
 use crate::store::shared::{Shared, SharedSection};

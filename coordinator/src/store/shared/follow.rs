@@ -9,10 +9,10 @@ use quorate_tlog::Entry;
 use quorate_tlog::tile::TILE_WIDTH;
 
 use super::{Seen, Shared};
+use crate::store::embedded::recover::checked_bundle;
 use crate::store::files::{Paths, Point};
 use crate::store::leaf::Leaf;
 use crate::store::log::Log;
-use crate::store::recover::checked_bundle;
 use crate::store::{Backend, LogKey, Store, StoreError, Writer, writer};
 
 impl Writer {

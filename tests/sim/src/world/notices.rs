@@ -146,7 +146,7 @@ impl World {
         self.after_notice(to);
     }
 
-    /// Lets a node with a copy of a tree answer its questions from that copy, as a coordinator does (`coordinator/src/mesh.rs`).
+    /// Lets a node with a copy of a tree answer its questions from that copy, as a coordinator does (`coordinator/src/peers/mesh.rs`).
     fn compare_with_own_tree(&mut self, number: usize) {
         for question in self.nodes[number].views.open() {
             let Some(Beginning { root, path }) = self.beginning(number, &wanted(&question)) else { continue };

@@ -1,0 +1,12 @@
+//! The commands of `quorate-coordinator`, each with its arguments and its output.
+//!
+//! `run` is the [`daemon`](crate::daemon). No other module imports a command.
+
+pub mod check;
+pub mod drill;
+pub mod invite;
+pub mod moving;
+pub mod policy;
+pub mod remove;
+pub mod setup;
+pub mod watch;

@@ -1,0 +1,127 @@
+//! The command `quorate-coordinator watch`: changes and signs the list of packages that the network's nodes rebuild.
+//!
+//! The list is kept beside the log. The running coordinator serves it as it is. `docs/spec/network.md`.
+
+mod entries;
+
+use std::io::Write as _;
+use std::path::PathBuf;
+use std::time::SystemTime;
+
+use anyhow::{Context as _, ensure};
+use quorate_proto::network::{WATCHED_MAX, WatchList};
+use quorate_proto::{Purl, SecretKey, Timestamp};
+use quorate_report::text::count;
+
+use crate::commands::invite::{CONFIG, load};
+use crate::config::{Config, load_key};
+use crate::store::state::{State, WATCH_LIST};
+
+/// The options of `watch`.
+#[derive(Debug, clap::Args)]
+pub struct Arguments {
+    #[command(subcommand)]
+    command: Command,
+    /// The configuration file.
+    #[arg(long, global = true, default_value = CONFIG)]
+    config: PathBuf,
+    /// A registry in a lock file that has only public packages, as an address or host. Those of this machine's pip and npm count too.
+    #[arg(long, global = true, value_name = "URL")]
+    mirror: Vec<String>,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Command {
+    /// Adds packages, or those of lock files together with the versions that they pin.
+    Add {
+        /// Package URLs such as `pkg:pypi/click`, lock files, or folders with lock files.
+        #[arg(required = true, value_name = "PURL|PATH")]
+        wanted: Vec<String>,
+    },
+    /// Removes releases, or packages with all their releases.
+    Remove {
+        /// Package URLs, lock files, or folders with lock files.
+        #[arg(required = true, value_name = "PURL|PATH")]
+        unwanted: Vec<String>,
+    },
+    /// Sets the address of a registry's feed, for nodes that follow the whole registry.
+    Feed {
+        /// The type of its packages.
+        #[arg(value_parser = ["pypi", "npm", "cargo"])]
+        kind: String,
+        /// The address. Without one, the list names no feed for this registry.
+        address: Option<reqwest::Url>,
+    },
+    /// Prints the list.
+    List,
+}
+
+/// Runs the command. The coordinator may be running.
+pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
+    let config = load(&arguments.config)?;
+    let key = load_key(&config.log.key_file).context("loading the log's key")?;
+    let state = config.state()?;
+    // Another command may change the list meanwhile.
+    while !change(arguments, &config, &key, &state)? {}
+    Ok(())
+}
+
+/// Returns false, and changes nothing, if the list is no longer the one that was read.
+fn change(arguments: &Arguments, config: &Config, key: &SecretKey, state: &State) -> anyhow::Result<bool> {
+    let path = state.place(WATCH_LIST);
+    let reading = || format!("reading `{}`", path.display());
+    let signed = state.get(WATCH_LIST).with_context(reading)?;
+    let held = signed.as_ref().map(|bytes| WatchList::verify(bytes, &key.signer_id())).transpose().with_context(reading)?;
+    let held = held.unwrap_or_else(|| WatchList { origin: config.log.origin.clone(), ..WatchList::default() });
+    let mut list = held.clone();
+    match &arguments.command {
+        Command::List if list.packages.is_empty() && list.feeds.is_empty() => {
+            eprintln!("the list is empty, so nodes have nothing to do: run `quorate-coordinator watch add`");
+            return Ok(true);
+        }
+        Command::List => return print(&list).map(|()| true),
+        Command::Add { wanted } => {
+            list.packages.extend(entries::named(wanted, &arguments.mirror)?);
+            list.packages.difference(&held.packages).for_each(|package| eprintln!("added {package}"));
+        }
+        Command::Remove { unwanted } => {
+            let unwanted = entries::named(unwanted, &arguments.mirror)?;
+            list.packages.retain(|package| !unwanted.contains(package) && !unwanted.contains(&package.without_version()));
+            ensure!(list != held, "the list has none of these: `quorate-coordinator watch list` prints it");
+            held.packages.difference(&list.packages).for_each(|package| eprintln!("removed {package}"));
+        }
+        Command::Feed { kind, address: None } => drop(list.feeds.remove(kind)),
+        Command::Feed { kind, address: Some(address) } => {
+            let is_plain = ["http", "https"].contains(&address.scheme()) && address.username().is_empty() && address.password().is_none();
+            ensure!(is_plain, "the list is public: give an HTTP or HTTPS address without a password");
+            list.feeds.insert(kind.clone(), address.to_string());
+            eprintln!("nodes that follow all of {kind} read the feed at {address}");
+        }
+    }
+    let (all, pinned) = (list.packages.len(), list.packages.iter().filter(|package| package.version().is_some()).count());
+    ensure!(all <= WATCHED_MAX, "the list would have {all} entries, and the limit is {WATCHED_MAX}: nothing was changed");
+    if list != held
+        && !state.swap(WATCH_LIST, signed.as_deref(), &sign(list, key)?).with_context(|| format!("writing `{}`", path.display()))?
+    {
+        return Ok(false);
+    }
+    println!("the network watches {}, and rebuilds {}", count(all - pinned, "package"), count(pinned, "pinned release"));
+    Ok(true)
+}
+
+fn sign(list: WatchList, key: &SecretKey) -> anyhow::Result<Vec<u8>> {
+    // The time keeps the serial rising after the file was lost, or restored from a backup.
+    let now = u64::try_from(Timestamp::from(SystemTime::now()).unix_seconds())?;
+    let envelope = WatchList { serial: now.max(list.serial + 1), ..list }.sign(key);
+    WatchList::verify(envelope.bytes(), &key.signer_id())?;
+    Ok(envelope.into_bytes())
+}
+
+fn print(list: &WatchList) -> anyhow::Result<()> {
+    let mut out = std::io::stdout().lock();
+    let feeds = list.feeds.iter().map(|(kind, address)| format!("feed {kind} {address}"));
+    match list.packages.iter().map(Purl::to_string).chain(feeds).try_for_each(|line| writeln!(out, "{line}")) {
+        Err(error) if error.kind() != std::io::ErrorKind::BrokenPipe => Err(error.into()),
+        _ => Ok(()),
+    }
+}

@@ -1,0 +1,126 @@
+//! Verifies everything that comes in: size → form → certificate → signature → statement → time.
+//!
+//! Bytes become an [`Admitted`] item or a named error. Later code relies on this and does not check again. The writer decides
+//! whether an item is new and continues its feed, because the door has no access to the store.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use quorate_gossip::store::reason;
+use quorate_proto::certificate::VerifiedCertificate;
+use quorate_proto::declaration::{DeclarationError, VerifiedDeclaration};
+use quorate_proto::entry::VerifiedEntry;
+use quorate_proto::verified::{FeedItem, RejectError};
+use quorate_proto::wire::FEED_ITEM_BYTES_MAX;
+use quorate_proto::{Digest, OperatorId, Timestamp};
+use quorate_tally::Policy;
+
+use crate::store::Admitted;
+use crate::store::cache::Bounded;
+
+/// Number of verified certificates that are cached, about 2 KiB each.
+const CERTIFICATES_KEPT: usize = 4_096;
+
+/// Name of the error about a declaration whose signer the policy does not trust for it.
+pub const UNHEARD: &str = "unknown-signer";
+
+/// Name of the error after the last declaration or order that a signer is allowed.
+pub(crate) const TOO_MANY: &str = "too-many";
+
+/// Verifies feed items of the operators in the policy.
+#[derive(Debug)]
+pub struct Door {
+    enrolled: BTreeSet<OperatorId>,
+    certificates: Bounded<Digest, Arc<VerifiedCertificate>>,
+}
+
+/// The reason why an item or a declaration is refused.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{name}: {detail}")]
+pub struct Refused {
+    /// The name of the error: one of `RejectError::name()` or `DeclarationError::name()`, `oversized`, `future`, [`UNHEARD`].
+    pub name: &'static str,
+    /// An explanation for people.
+    pub detail: String,
+}
+
+impl From<RejectError> for Refused {
+    fn from(error: RejectError) -> Self {
+        Self { name: error.name(), detail: error.to_string() }
+    }
+}
+
+impl From<DeclarationError> for Refused {
+    fn from(error: DeclarationError) -> Self {
+        let cause = std::error::Error::source(&error).map_or_else(String::new, |cause| format!(": {cause}"));
+        Self { name: error.name(), detail: format!("{error}{cause}") }
+    }
+}
+
+/// Verifies a declaration: size → form → signature → time → whether the policy trusts the signer for it.
+pub fn declaration(envelope: &[u8], policy: &Policy, now: Timestamp) -> Result<VerifiedDeclaration, Refused> {
+    let declared = VerifiedDeclaration::verify(envelope)?;
+    let said = declared.declaration();
+    if declared.is_ahead_of(now) {
+        return Err(Refused { name: reason::FUTURE, detail: format!("signed at {}, but it is {now} here", said.signed_at()) });
+    }
+    if !policy.hears(said) {
+        return Err(Refused {
+            name: UNHEARD,
+            detail: format!("the policy does not let {} declare this{}", said.signer(), policy.limit_in_words(said.signer())),
+        });
+    }
+    Ok(declared)
+}
+
+impl Door {
+    /// Makes a door for the operators in a policy.
+    pub fn new(enrolled: BTreeSet<OperatorId>) -> Self {
+        Self { enrolled, certificates: Bounded::new(CERTIFICATES_KEPT) }
+    }
+
+    /// Verifies one item. `now` is the time of this machine.
+    pub fn check(&self, item: FeedItem, now: Timestamp) -> Result<Admitted, Refused> {
+        self.check_after(None, item, now)
+    }
+
+    /// Verifies items, and answers in their order. Blocks, because checking signatures takes a core.
+    pub fn check_all(&self, items: Vec<FeedItem>, now: Timestamp) -> Vec<Result<Admitted, Refused>> {
+        let mut latest = None;
+        let check = |item: FeedItem| {
+            let checked = self.check_after(latest.as_ref(), item, now);
+            latest = checked.as_ref().ok().map(|admitted| Arc::clone(&admitted.certificate)).or(latest.take());
+            checked
+        };
+        items.into_iter().map(check).collect()
+    }
+
+    /// Verifies an item. `latest` is the certificate of the item before, which most items share.
+    fn check_after(&self, latest: Option<&Arc<VerifiedCertificate>>, item: FeedItem, now: Timestamp) -> Result<Admitted, Refused> {
+        let got = item.certificate.len() + item.envelope.len();
+        if got > FEED_ITEM_BYTES_MAX {
+            return Err(Refused { name: "oversized", detail: format!("the item has {got} bytes, the limit is {FEED_ITEM_BYTES_MAX}") });
+        }
+        let certificate = match latest.filter(|latest| latest.bytes() == item.certificate) {
+            Some(latest) => Arc::clone(latest),
+            None => self.certificate(&item.certificate)?,
+        };
+        let entry = VerifiedEntry::verify(&item.envelope, &certificate)?;
+        if entry.is_ahead_of(now) {
+            let signed_at = entry.signed_at();
+            return Err(Refused { name: reason::FUTURE, detail: format!("signed at {signed_at}, but it is {now} here") });
+        }
+        Ok(Admitted { certificate, entry, envelope: item.envelope })
+    }
+
+    /// Verifies a certificate, or finds it in the cache by the digest of its exact bytes.
+    fn certificate(&self, bytes: &[u8]) -> Result<Arc<VerifiedCertificate>, RejectError> {
+        let digest = Digest::of(bytes);
+        if let Some(certificate) = self.certificates.get(&digest) {
+            return Ok(certificate);
+        }
+        let certificate = Arc::new(VerifiedCertificate::verify(bytes, &self.enrolled).map_err(RejectError::Certificate)?);
+        self.certificates.put(digest, Arc::clone(&certificate));
+        Ok(certificate)
+    }
+}

@@ -1,0 +1,181 @@
+//! The cache of rendered verdicts, and the stream of new ones. The writer updates both when it publishes a batch. Readers of the log
+//! share the verdicts that they have read.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use quorate_proto::declaration::{Declaration, VerifiedDeclaration};
+use quorate_proto::dsse::Envelope;
+use quorate_proto::statement::{Predicate as _, predicate_type};
+use quorate_proto::{ArtifactId, Digest};
+use quorate_tally::VerdictSummary;
+use quorate_tlog::bundle::ENTRY_BYTES_MAX;
+use tokio::sync::{Semaphore, SemaphorePermit, broadcast, watch};
+
+use crate::store::cache::Bounded;
+use crate::store::leaf::LeafError;
+use crate::store::{Store, StoreError, VerdictView};
+
+/// Number of rendered answers in the cache, a few KiB each.
+const RENDERED_KEPT: usize = 8_192;
+
+/// Number of verdicts that wait for a slow watcher. The stream of a slower one ends with an error.
+const WATCHERS_BEHIND_MAX: usize = 1_024;
+
+/// Number of log entries in the cache, a few KiB for each that is a verdict. Readers at the end of the log all want the same ones.
+const LOGGED_KEPT: usize = 512;
+
+/// Readers of the log that read at the same time. The others wait.
+const READERS_MAX: usize = 8;
+
+/// The cache and the stream.
+#[derive(Debug)]
+pub struct Views {
+    verdicts: Bounded<Digest, Rendered>,
+    stream: broadcast::Sender<VerdictEvent>,
+    /// Log entries, with their content if it can be news.
+    logged: Bounded<u64, Option<Logged>>,
+    readers: Semaphore,
+    stopping: watch::Sender<bool>,
+}
+
+/// A rendered verdict on an artifact. Its digest is published in one slot only, so the digest alone finds it.
+#[derive(Clone, Debug)]
+pub struct Rendered {
+    /// The artifact.
+    pub artifact: Arc<ArtifactId>,
+    /// The answer's body.
+    pub body: Bytes,
+}
+
+/// A log entry that can be news.
+#[derive(Clone, Debug)]
+pub(crate) enum Logged {
+    Verdict(Arc<VerdictView>),
+    Declaration(Arc<VerifiedDeclaration>),
+}
+
+/// A message to watchers.
+#[derive(Clone, Debug)]
+pub enum VerdictEvent {
+    /// A verdict was published.
+    Published(Arc<VerdictView>),
+    /// Verdicts may have been published without a message. The list of verdicts has them.
+    Gap,
+}
+
+impl Default for Views {
+    fn default() -> Self {
+        Self {
+            verdicts: Bounded::new(RENDERED_KEPT),
+            stream: broadcast::channel(WATCHERS_BEHIND_MAX).0,
+            logged: Bounded::new(LOGGED_KEPT),
+            readers: Semaphore::new(READERS_MAX),
+            stopping: watch::Sender::new(false),
+        }
+    }
+}
+
+impl Views {
+    /// Returns the cached verdict on an artifact.
+    pub fn verdict(&self, artifact: &Digest) -> Option<Rendered> {
+        self.verdicts.get(artifact)
+    }
+
+    /// Returns the number to give to [`Self::keep_verdict`]. Call it before the verdict is read from the store.
+    pub fn epoch(&self) -> u64 {
+        self.verdicts.epoch()
+    }
+
+    /// Caches a rendered verdict, unless a verdict was removed from the cache since `epoch`. It may be out of date then.
+    pub fn keep_verdict(&self, epoch: u64, rendered: Rendered) {
+        self.verdicts.put_since(epoch, rendered.artifact.digest, rendered);
+    }
+
+    /// Returns a stream of the verdicts from now on.
+    pub fn watch(&self) -> broadcast::Receiver<VerdictEvent> {
+        self.stream.subscribe()
+    }
+
+    /// Reads the verdict or declaration in a published log entry. `None`: the entry is something else.
+    pub(crate) fn logged(&self, store: &Store, leaf: u64) -> Result<Option<Logged>, StoreError> {
+        if let Some(known) = self.logged.get(&leaf) {
+            return Ok(known);
+        }
+        let bytes = store.log().leaf(leaf).map_err(|source| StoreError::Io { activity: "reading a log entry", source })?;
+        let view = match type_of(&bytes) {
+            Some(kind) if kind == VerdictSummary::TYPE => Some(Logged::Verdict(Arc::new(store.verdict_at(leaf)?))),
+            Some(kind) if Declaration::is_type(&kind) => {
+                Some(Logged::Declaration(Arc::new(VerifiedDeclaration::verify(&bytes).map_err(LeafError::Declaration)?)))
+            }
+            _ => None,
+        };
+        self.logged.put(leaf, view.clone());
+        Ok(view)
+    }
+
+    /// Waits until this reader of the log may read.
+    pub(crate) async fn turn(&self) -> SemaphorePermit<'_> {
+        self.readers.acquire().await.expect("nobody closes it")
+    }
+
+    /// Ends the streams that begin at a place in the log. Otherwise they would keep the process from stopping.
+    pub(crate) fn stop(&self) {
+        self.stopping.send_replace(true);
+    }
+
+    pub(crate) fn stopping(&self) -> watch::Receiver<bool> {
+        self.stopping.subscribe()
+    }
+
+    pub(crate) fn forget(&self, artifacts: impl Iterator<Item = Digest>) {
+        let artifacts: Vec<_> = artifacts.collect();
+        self.verdicts.remove(&artifacts);
+    }
+
+    pub(crate) fn forget_all(&self) {
+        self.verdicts.clear();
+    }
+
+    /// Tells watchers that they may have missed verdicts.
+    pub(crate) fn tell_of_a_gap(&self) {
+        // Fails only without watchers.
+        let _ = self.stream.send(VerdictEvent::Gap);
+    }
+
+    pub(crate) fn announce(&self, store: &Store, verdicts: impl IntoIterator<Item = u64>) {
+        if self.stream.receiver_count() == 0 {
+            return;
+        }
+        for leaf in verdicts {
+            match store.verdict_at(leaf) {
+                Ok(view) => {
+                    // Fails only without watchers.
+                    let _ = self.stream.send(VerdictEvent::Published(Arc::new(view)));
+                }
+                Err(error) => {
+                    tracing::error!(error = &error as &dyn std::error::Error, "a published verdict cannot be read");
+                    self.tell_of_a_gap();
+                }
+            }
+        }
+    }
+}
+
+/// The type of a log entry's statement. Nothing else is parsed, because most entries are no news.
+fn type_of(entry: &[u8]) -> Option<String> {
+    predicate_type(Envelope::parse(entry, ENTRY_BYTES_MAX).ok()?.payload()).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn watchers_learn_of_verdicts_that_were_published_without_a_message() {
+        let views = Views::default();
+        let mut watcher = views.watch();
+        views.tell_of_a_gap();
+        assert!(matches!(watcher.recv().await, Ok(VerdictEvent::Gap)));
+    }
+}

@@ -1,0 +1,8 @@
+//! Talks to the other parties that see the log.
+//!
+//! Nodes exchange results and checkpoints over the [`mesh`], and [`witnesses`] cosign checkpoints. If one of them or a mirror has seen
+//! more of the log than the store has, [`old_copy`] stops the coordinator.
+
+pub mod mesh;
+pub mod old_copy;
+pub mod witnesses;

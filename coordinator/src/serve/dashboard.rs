@@ -1,0 +1,232 @@
+//! The dashboard: HTML pages without scripts or external files.
+//!
+//! Texts in results can be hostile. maud escapes them, and [`words`] shortens them and removes control characters. They never
+//! become links. The only stylesheet is part of the page, and the Content-Security-Policy allows it by its hash.
+
+mod advice;
+mod advised;
+mod artifact;
+mod artifact_data;
+mod chooser;
+mod declared;
+mod diff;
+mod evidence;
+mod home;
+mod incidents;
+mod layout;
+mod listed;
+mod network;
+mod operator;
+mod operators;
+mod package;
+mod package_data;
+mod proof;
+mod registries;
+mod search;
+mod typed;
+mod words;
+
+use std::sync::LazyLock;
+use std::time::SystemTime;
+
+use axum::Router;
+use axum::extract::{Path, Query, Request, State};
+use axum::http::{HeaderValue, StatusCode, Uri, header};
+use axum::response::{IntoResponse as _, Redirect, Response};
+use axum::routing::get;
+use data_encoding::BASE64;
+use maud::Markup;
+use quorate_proto::{Digest, Purl, Timestamp};
+
+use crate::serve::site::{ApiError, App, Parsed, SlotQuery, pick};
+use advised::Advised;
+use layout::{Frame, message};
+
+static STYLE: &str = include_str!("dashboard/style.css");
+
+static POLICY: LazyLock<HeaderValue> = LazyLock::new(|| {
+    let hash = BASE64.encode(Digest::of(STYLE.as_bytes()).as_bytes());
+    let policy = format!(
+        "default-src 'none'; style-src 'sha256-{hash}'; img-src data:; base-uri 'none'; form-action 'self'; frame-ancestors 'none'"
+    );
+    HeaderValue::from_str(&policy).expect("base64 fits a header")
+});
+
+/// The routes of all pages.
+pub(crate) fn routes() -> Router<App> {
+    Router::new()
+        .route("/", get(home))
+        .route("/search", get(search))
+        .route("/package/{*purl}", get(package))
+        .route("/artifact/{digest}", get(artifact))
+        .route("/operators", get(operators))
+        .route("/operator/{operator}", get(operator))
+        .route("/incidents", get(incidents))
+        .route("/registries", get(registries))
+        .route("/network", get(network))
+}
+
+/// The page `/`: artifacts that need attention, then the newest verdicts.
+async fn home(State(app): State<App>, query: Parsed<home::HomeQuery>) -> Response {
+    let query = match query.map_err(ApiError::from).and_then(|Query(query)| query.check()) {
+        Ok(query) => query,
+        Err(error) => return failure(&app, &error),
+    };
+    let operators = app.policy.enrolled().len();
+    match app.read_with_policy(move |store, policy| home::Home::load(store, policy, &query)).await {
+        Ok(home) => page(&app, StatusCode::OK, "Verdicts", &home.render(app.policy.threshold(), operators)),
+        Err(error) => failure(&app, &error),
+    }
+}
+
+/// The page `/search`: an exact match, similar names, or a choice.
+async fn search(State(app): State<App>, query: Parsed<search::SearchQuery>) -> Response {
+    let text = match query {
+        Ok(Query(query)) => query.text(),
+        Err(error) => return failure(&app, &error.into()),
+    };
+    let found = match app.read_with_policy(move |store, policy| search::Search::load(store, policy, text)).await {
+        Ok(found) => found,
+        Err(error) => return failure(&app, &error),
+    };
+    match found.only() {
+        Some(path) => Redirect::to(&path).into_response(),
+        None => page_with(&app, StatusCode::OK, "Search", &found.text, &found.render()),
+    }
+}
+
+/// The page `/package/{purl}`: the releases of a package. The address ends in the package URL as it is written everywhere.
+async fn package(State(app): State<App>, address: Uri) -> Response {
+    let address = address.path_and_query().map_or("", |address| address.as_str());
+    let text = address.trim_start_matches("/package/").trim_start_matches("pkg:");
+    let Ok(purl) = format!("pkg:{text}").parse::<Purl>() else {
+        return failure(&app, &ApiError::not_found("the address of a package must end in a package URL, such as pkg:pypi/click"));
+    };
+    let read = app.read_with_policy(move |store, policy| {
+        Ok((Advised::about(store, policy, |one| one.concerns(&purl)), package_data::Package::load(store, purl)?))
+    });
+    match read.await {
+        Ok((advised, found)) if found.releases.is_empty() && !advised.is_empty() => {
+            page(&app, StatusCode::OK, &found.title(), &advised.page(&found.title()))
+        }
+        Ok((_, found)) if found.releases.is_empty() => {
+            let hint = format!("there are no results about {}: search for a similar name above", found.asked);
+            failure(&app, &ApiError::not_found(hint))
+        }
+        Ok((advised, found)) => page(&app, StatusCode::OK, &found.title(), &found.render(&advised)),
+        Err(error) => failure(&app, &error),
+    }
+}
+
+/// The page `/artifact/{digest}`: one verdict with its evidence.
+async fn artifact(State(app): State<App>, Path(text): Path<String>, query: Parsed<SlotQuery>) -> Response {
+    match load_artifact(&app, &text, query).await {
+        Ok(Found::One(found)) => page(&app, StatusCode::OK, &found.title(), &found.render(&app)),
+        Ok(Found::Advised(advised)) => page(&app, StatusCode::OK, "A compromised file", &advised.page("A compromised file")),
+        Ok(Found::Several(chooser)) => page(&app, StatusCode::OK, "One file, several packages", &chooser.render()),
+        Err(error) => failure(&app, &error),
+    }
+}
+
+/// The page for a digest: one artifact, a choice of several, or the advisories about a file without results.
+enum Found {
+    One(Box<artifact_data::ArtifactData>),
+    Several(chooser::Chooser),
+    Advised(Advised),
+}
+
+async fn load_artifact(app: &App, text: &str, query: Parsed<SlotQuery>) -> Result<Found, ApiError> {
+    let Query(query) = query?;
+    let slot = query.slot()?;
+    let digest: Digest =
+        text.parse().map_err(|_| ApiError::not_found("the address of an artifact must end in `sha256:` and 64 hex digits"))?;
+    let artifacts = app.read(move |store| store.artifacts(digest, slot.as_ref())).await?;
+    if artifacts.is_empty() {
+        let advised =
+            app.read_with_policy(move |store, policy| Ok(Advised::about(store, policy, |one| one.digest() == Some(digest)))).await?;
+        if !advised.is_empty() {
+            return Ok(Found::Advised(advised));
+        }
+    }
+    if artifacts.len() > 1 {
+        return app.read(move |store| chooser::Chooser::load(store, artifacts)).await.map(Found::Several);
+    }
+    let artifact = pick(artifacts)?;
+    app.read(move |store| artifact_data::ArtifactData::load(store, artifact)).await.map(|page| Found::One(Box::new(page)))
+}
+
+/// The page `/operators`: the operators that can vote.
+async fn operators(State(app): State<App>) -> Response {
+    match app.read_with_policy(operators::Operators::load).await {
+        Ok(found) => page(&app, StatusCode::OK, "Operators", &found.render()),
+        Err(error) => failure(&app, &error),
+    }
+}
+
+/// The page `/operator/{operator}`: the record of one operator. The address ends in its key or in its name.
+async fn operator(State(app): State<App>, Path(text): Path<String>) -> Response {
+    let unknown = || ApiError::not_found("no operator has this key or name");
+    let Some(key) = app.policy.named(&text).or_else(|| text.parse().ok()) else { return failure(&app, &unknown()) };
+    match app.read_with_policy(move |store, policy| operator::Operator::load(store, policy, key)).await {
+        Ok(Some(found)) => page(&app, StatusCode::OK, &format!("Operator {}", found.name), &found.render(&app.policy, now())),
+        Ok(None) => failure(&app, &unknown()),
+        Err(error) => failure(&app, &error),
+    }
+}
+
+/// The page `/incidents`: what needs attention now.
+async fn incidents(State(app): State<App>) -> Response {
+    match app.read_with_policy(incidents::Incidents::load).await {
+        Ok(found) => page(&app, StatusCode::OK, "Incidents", &found.render(&app.policy, now())),
+        Err(error) => failure(&app, &error),
+    }
+}
+
+/// The page `/registries`: files that registries showed differently to different nodes.
+async fn registries(State(app): State<App>) -> Response {
+    match app.read_with_policy(registries::Registries::load).await {
+        Ok(found) => page(&app, StatusCode::OK, "Registries", &found.render()),
+        Err(error) => failure(&app, &error),
+    }
+}
+
+/// The page `/network`: the log, its witnesses, and the nodes.
+async fn network(State(app): State<App>) -> Response {
+    match app.read_with_policy(network::Network::load).await {
+        Ok(found) => page(&app, StatusCode::OK, "Health of the network", &found.render(now())),
+        Err(error) => failure(&app, &error),
+    }
+}
+
+/// Answers a request for an address that does not exist. Browsers get a page, programs get JSON.
+pub async fn not_found(State(app): State<App>, request: Request) -> Response {
+    let accepted = request.headers().get(header::ACCEPT).and_then(|formats| formats.to_str().ok()).unwrap_or_default();
+    let error = ApiError::not_found("there is no page at this address");
+    let is_for_people = accepted.contains("text/html") && !request.uri().path().starts_with("/api/");
+    if is_for_people { failure(&app, &error) } else { error.into_response() }
+}
+
+fn now() -> Timestamp {
+    Timestamp::from(SystemTime::now())
+}
+
+fn failure(app: &App, error: &ApiError) -> Response {
+    let title = if error.status() == StatusCode::NOT_FOUND { "Not found" } else { "This page cannot be shown" };
+    page(app, error.status(), title, &message(title, error.hint()))
+}
+
+fn page(app: &App, status: StatusCode, title: &str, body: &Markup) -> Response {
+    page_with(app, status, title, "", body)
+}
+
+/// Renders a page with a text in its search field.
+fn page_with(app: &App, status: StatusCode, title: &str, search: &str, body: &Markup) -> Response {
+    let frame = Frame { title, search, style: STYLE, log_size: app.store().log().published().head.size, vkey: &app.vkey };
+    let html = frame.render(body).into_string();
+    let headers = [
+        (header::CONTENT_TYPE, HeaderValue::from_static("text/html; charset=utf-8")),
+        (header::CONTENT_SECURITY_POLICY, POLICY.clone()),
+        (header::CACHE_CONTROL, HeaderValue::from_static("no-cache")),
+    ];
+    (status, headers, html).into_response()
+}

@@ -1,0 +1,198 @@
+//! Renders the page of one artifact: the verdict, the votes, the differences and the proof.
+
+mod changes;
+mod outside;
+
+use std::sync::Arc;
+use std::time::SystemTime;
+
+use maud::{Markup, html};
+use quorate_proto::ArtifactId;
+use quorate_proto::declaration::Declaration;
+use quorate_proto::result::{RebuildResult, Source};
+use quorate_proto::verified::VerifiedStatement;
+use quorate_tally::{Flag, Proposal, State, Verdict, Vote};
+
+use super::artifact_data::ArtifactData;
+use super::layout::{artifact_path, columns, flag_badge, operator_path, package_path, state_badge};
+use super::{advice, advised, declared, evidence, proof, words};
+use crate::serve::site::Site;
+use crate::store::VerdictView;
+use crate::verdicts::advisories::{Bulletin, behind};
+
+/// Largest number of votes on a page. Usual policies have far fewer operators.
+const VOTES_SHOWN: usize = 200;
+
+/// Largest number of tools that are shown for a vote.
+const TOOLS_SHOWN: usize = 8;
+
+impl ArtifactData {
+    pub(super) fn title(&self) -> String {
+        let (name, version) = words::package(&self.artifact.slot.package);
+        let verdict = self.view.as_ref().map(|view| &view.verdict).filter(|verdict| !verdict.flags.contains(&Flag::Drill));
+        match verdict.map(|verdict| verdict.state) {
+            Some(State::Compromised) => format!("{name} {version} is compromised"),
+            Some(State::Suspect) => format!("{name} {version} does not match its source"),
+            Some(State::Contested) => format!("Operators disagree about {name} {version}"),
+            _ => format!("{name} {version}"),
+        }
+    }
+
+    pub(super) fn render(&self, site: &Site) -> Markup {
+        let (name, version) = words::package(&self.artifact.slot.package);
+        html! {
+            nav class="crumbs" aria-label="Where you are" {
+                a href="/" { "Verdicts" } " / "
+                a href=(package_path(&self.artifact.slot.package.without_version())) { (name) } " / "
+                a href=(package_path(&self.artifact.slot.package)) { (version) }
+            }
+            section class="lead" {
+                h1 { (name) " " span class="ver" { (version) } }
+                p class="file" { (words::plain(self.artifact.slot.file.as_str(), 255)) }
+                @if let Some(origin) = words::origin(&self.artifact.slot.package) { p class="from" { "from " (origin) } }
+                p class="digest" { code class="break" { (self.artifact.digest) } }
+            }
+            @match &self.view {
+                Some(view) => {
+                    (banner(view, &behind(&view.verdict, &site.policy, &site.store().declarations()), &self.sources(&view.verdict)))
+                    (self.declared(&view.verdict, site))
+                    @if let Some((account, report)) = &self.account { (changes::render(account, report.as_ref())) }
+                    (evidence::differences(self))
+                    (advice::render(&view.verdict, self.proposal(&view.verdict, site).as_ref()))
+                    (self.vote_table(&view.verdict))
+                    (outside::render(&view.verdict))
+                    (evidence::anomalies(self))
+                    (evidence::passes(self))
+                    (proof::render(self, view, site))
+                }
+                None => section class="banner s-pending" { p { "There are results, but no verdict yet. Reload this page in a moment." } }
+            }
+        }
+    }
+
+    /// Returns the newest result behind a vote, with its log entry.
+    fn result_of(&self, vote: &Vote) -> Option<(u64, &Arc<VerifiedStatement>)> {
+        let own = self.found.results.iter().filter(|(_, _, statement)| vote.results.contains(&statement.digest()));
+        own.max_by_key(|(leaf, ..)| *leaf).map(|(leaf, _, statement)| (*leaf, statement))
+    }
+
+    /// Names the kinds of source behind the votes.
+    fn sources(&self, verdict: &Verdict) -> String {
+        words::sources(verdict.votes.iter().filter_map(|vote| Some(self.result_of(vote)?.1.result().source.as_ref()?.kind)))
+    }
+
+    /// The vouch that a reviewer could sign.
+    fn proposal(&self, verdict: &Verdict, site: &Site) -> Option<Proposal> {
+        let statements = self.found.results.iter().map(|(_, _, statement)| statement.as_ref());
+        let proposal = Proposal::of(&site.policy, verdict, statements, &self.found.declarations, SystemTime::now().into());
+        proposal.filter(|proposal| proposal.is_advisable(verdict))
+    }
+
+    /// Renders the declarations that the verdict depends on. Advisories stand in the banner.
+    fn declared(&self, verdict: &Verdict, site: &Site) -> Markup {
+        let named = self.found.declarations.iter().filter(|one| verdict.declarations.contains(&one.digest()));
+        html! {
+            @for one in named.filter(|one| !matches!(one.declaration(), Declaration::Advisory(_))) {
+                @let (said, signer) = (one.declaration(), site.policy.name_of_signer(&one.signer()));
+                p class="break" {
+                    strong { (said.kind()) } " by " (words::plain(&signer, 64)) ", " (said.signed_at()) ": " (words::plain(said.reason(), 500))
+                    @if let Declaration::PackageVouch(vouch) = said { br; "It clears " (declared::cleared(vouch)) "." }
+                }
+            }
+        }
+    }
+
+    fn vote_table(&self, verdict: &Verdict) -> Markup {
+        html! {
+            section aria-labelledby="votes" {
+                h2 id="votes" { "Votes" }
+                table class="list votes-table" {
+                    (columns(&["Operator", "Result", "Source", "Tools", "Finished (UTC)", "Log entry"], &["Log entry"]))
+                    tbody { @for vote in verdict.votes.iter().take(VOTES_SHOWN) { (self.vote_row(verdict, vote)) } }
+                }
+            }
+        }
+    }
+
+    fn vote_row(&self, verdict: &Verdict, vote: &Vote) -> Markup {
+        let (style, mark, says) = words::ballot_on(verdict, &vote.ballot);
+        let rests_on = self.result_of(vote);
+        html! {
+            tr class={ "v-" (style) } {
+                td data-label="Operator" class="who" { a href=(operator_path(&vote.operator)) { strong { (words::plain(&vote.name, 64)) } } }
+                td data-label="Result" {
+                    span class={ "says v-" (style) } { span class="mark" aria-hidden="true" { (mark) } (says) }
+                    @if let Some(detail) = words::vote_detail(vote) { span class="detail" { (detail) } }
+                    @if let Some(grade) = vote.grade { span class="detail" title=(words::grade(grade)) { (grade) } }
+                }
+                @if let Some((leaf, statement)) = rests_on {
+                    @let result = statement.result();
+                    td data-label="Source" {
+                        (source(result.source.as_ref()))
+                        @if let Some(sum) = result.sum() { span class="detail break" { (sum) } }
+                    }
+                    td data-label="Tools" class="tools" { (toolchain(result)) }
+                    td data-label="Finished (UTC)" class="time" { time datetime=(result.finished_at) { (words::time(result.finished_at)) } }
+                    td data-label="Log entry" class="num" { (words::number(leaf)) }
+                } @else {
+                    td data-label="Source" class="quiet" { "–" }
+                    td data-label="Tools" class="quiet" { "–" }
+                    td data-label="Finished (UTC)" class="quiet" { "–" }
+                    td data-label="Log entry" class="quiet num" { "–" }
+                }
+            }
+        }
+    }
+}
+
+fn banner(view: &VerdictView, advisories: &[Bulletin], sources: &str) -> Markup {
+    let verdict = &view.verdict;
+    html! {
+        section class={ "banner s-" (verdict.state.name()) } aria-labelledby="verdict" {
+            div class="big" id="verdict" { (state_badge(verdict.state)) @for flag in &verdict.flags { (flag_badge(*flag)) } }
+            p class="meaning break" { (verdict.headline().as_deref().unwrap_or(verdict.state.meaning())) "." }
+            @for bulletin in advisories { p class="break" { (advised::said(bulletin)) } }
+            p class="reason" { (words::plain(&verdict.counted(), 400)) ". Source: " (sources) "." }
+            @if let Some(severity) = words::severity(verdict) { p class="alarm" { (severity) } }
+            @for flag in &verdict.flags { p class="alarm" { (words::alarm(*flag)) } }
+            @if !verdict.other_digests.is_empty() {
+                p class="alarm" { "Other files were published with the same name: "
+                    @for digest in verdict.other_digests.iter().take(5) {
+                        @let other = ArtifactId { digest: *digest, ..verdict.artifact.clone() };
+                        a class="break" href=(artifact_path(&other)) { (digest) } " " }
+                }
+            }
+            p class="since" { "Since " time datetime=(view.time) { (words::time(view.time)) } " UTC. Log entry " (words::number(view.log_index)) "." }
+        }
+    }
+}
+
+fn source(source: Option<&Source>) -> Markup {
+    html! {
+        @if let Some(source) = source {
+            span class="src" { (words::source_kind(source.kind)) }
+            @if let Some(reference) = &source.reference { " " code { (words::plain(reference, 60)) } }
+            @if let Some(commit) = &source.commit { " " code title=(words::plain(commit, 64)) { (words::short(commit)) } }
+            span class="detail break" { (words::plain(&source.uri, 160)) }
+            span class="detail" { "found by: " (words::found_by(source.found_by)) }
+        } @else {
+            span class="quiet" { "no source" }
+        }
+    }
+}
+
+fn toolchain(result: &RebuildResult) -> Markup {
+    html! {
+        @for tool in result.toolchain.iter().take(TOOLS_SHOWN) {
+            span class="tool" { (words::plain(&tool.name, 40)) " " span class="ver" { (words::plain(&tool.version, 40)) } }
+        }
+        @if result.toolchain.len() > TOOLS_SHOWN { span class="detail" { "and " (result.toolchain.len() - TOOLS_SHOWN) " more" } }
+        @for assist in result.assists.iter().take(4) {
+            span class="detail" { "assist: " (words::plain(&assist.name, 40)) " = " (words::plain(&assist.value, 60)) }
+        }
+        @for violation in result.violations.iter().take(3) {
+            span class="detail warn" { "sandbox: " (words::plain(violation, 120)) }
+        }
+        span class="detail" { (words::plain(&result.builder.name, 40)) " " (words::plain(&result.builder.version, 20)) }
+    }
+}

@@ -1,0 +1,64 @@
+//! Renders the account behind a verdict: the unexplained members with their lines, and what the file was held against.
+
+use maud::{Markup, html};
+use quorate_proto::account::{Account, Change, Report};
+
+use crate::serve::dashboard::{diff, words};
+
+pub(super) fn render(account: &Account, report: Option<&Report>) -> Markup {
+    // Several fields of one manifest share its diff.
+    let mut members: Vec<Vec<&Change>> = Vec::new();
+    for change in &account.changes {
+        match members.iter_mut().find(|known| known[0].member == change.member) {
+            Some(known) => known.push(change),
+            None => members.push(vec![change]),
+        }
+    }
+    html! {
+        section aria-labelledby="changes" {
+            h2 id="changes" { @if members.is_empty() { "Origin of its members" } @else { "Unexplained members" } }
+            article class="group account" {
+                ul class="members" { @for changes in &members { (member(changes, report)) } }
+                (basis(account))
+                @if let Some(digest) = report.and(account.report) { a href={ "/api/v1/blobs/" (digest) } { "The whole report (JSON)" } }
+            }
+        }
+    }
+}
+
+fn member(changes: &[&Change], report: Option<&Report>) -> Markup {
+    let name = &changes[0].member;
+    let lines = report.and_then(|report| report.diffs.iter().find(|one| one.member == *name));
+    html! {
+        li class="member" {
+            p {
+                code class="break" { (words::plain(name, 300)) }
+                @for change in changes {
+                    span class={ "kind break" @if change.effect.accuses() { " code" } } {
+                        (change.effect.meaning()) @if let Some(field) = &change.field { ": " (words::plain(field, 80)) }
+                    }
+                }
+            }
+            @if let Some(lines) = lines { (diff::to_published(&lines.diff)) }
+        }
+    }
+}
+
+fn basis(account: &Account) -> Markup {
+    let origins = account.members;
+    html! {
+        dl {
+            @for (label, value) in [("Repository", &account.repository), ("The release names", &account.named_repository), ("Commit", &account.commit)] {
+                @if let Some(value) = value { dt { (label) } dd { code { (words::plain(value, 160)) } } }
+            }
+            @if let Some(earlier) = &account.predecessor {
+                dt { "Predecessor" } dd class="break" { (words::plain(&earlier.version, 60)) ", commit " code { (words::short(&earlier.commit)) } }
+            }
+            dt { "Members" }
+            dd {
+                (origins.source) " from the repository, " (origins.rebuilt) " rebuilt, " (origins.packer) " from the packer, "
+                (origins.unchanged) " unchanged, " (origins.unexplained) " unexplained"
+            }
+        }
+    }
+}

@@ -1,0 +1,40 @@
+//! Renders the section "Proof": how to check a verdict without trusting this server.
+
+use maud::{Markup, html};
+
+use super::artifact_data::ArtifactData;
+use super::layout::slot_query;
+use super::words;
+use crate::serve::site::Site;
+use crate::store::VerdictView;
+
+pub(super) fn render(page: &ArtifactData, view: &VerdictView, site: &Site) -> Markup {
+    let digest = page.artifact.digest;
+    let slot = slot_query(&page.artifact);
+    html! {
+        section aria-labelledby="proof" class="proof" {
+            h2 id="proof" { "Proof" }
+            dl {
+                dt { "Log entry" } dd { (words::number(view.log_index)) " of " (words::number(page.found.log_size)) }
+                dt { "Signed statements" } dd { (view.verdict.rests_on().len()) ", all before entry " (words::number(view.log_size)) }
+                dt { "Policy" } dd { a href="/api/v1/policy" { code class="break" { (view.verdict.policy) } } }
+                dt { "Rules" } dd { (words::plain(&view.verdict.engine, 60)) }
+                dt { "Log key" } dd { code class="break" { (site.vkey) } }
+            }
+            p { "Check this verdict yourself, with your own policy:" }
+            pre tabindex="0" { code { "quorate verify " (digest) " --policy policy.toml --server " (SERVER) "\n"
+                "quorate bundle " (digest) " --server " (SERVER) " -o verdict.bundle\n"
+                "quorate verify " (digest) " --policy policy.toml --bundle verdict.bundle   # works offline" } }
+            p class="links" {
+                a href={ "/api/v1/artifacts/" (digest) "/bundle?" (slot) } { "Bundle" }
+                a href={ "/api/v1/artifacts/" (digest) "/results?" (slot) } { "Signed results" }
+                a href={ "/api/v1/artifacts/" (digest) "/verdict?" (slot) } { "Verdict" }
+                a href="/checkpoint" { "Checkpoint" }
+            }
+            details { summary { "Latest checkpoint" } pre tabindex="0" { (words::plain(&page.checkpoint, 4_000)) } }
+        }
+    }
+}
+
+/// Stands for this server's address. The server does not know it when it is behind a proxy.
+const SERVER: &str = "$QUORATE_SERVER";

@@ -1,0 +1,200 @@
+//! The state that all request handlers share: the store, the policy, the counters and the limits.
+//!
+//! The routes ([`crate::serve`]) and the dashboard ([`crate::serve::dashboard`]) read the store only through [`Site::read`].
+
+mod error;
+mod lookup;
+
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use bytes::Bytes;
+use prometheus_client::registry::Registry;
+use quorate_gossip::Counters;
+use quorate_listen::Shares;
+use quorate_proto::dsse::Envelope;
+use quorate_proto::{SecretKey, Timestamp};
+use quorate_tally::{Policy, Verifier};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+pub use error::ApiError;
+pub(crate) use error::PROBLEM;
+pub(crate) use error::Parsed;
+pub(crate) use lookup::{SlotQuery, digest, pick};
+
+use crate::ingest::Ingest;
+use crate::ingest::views::Views;
+use crate::members::joining::Joining;
+use crate::store::{Store, StoreError, VerdictView};
+
+/// The state that all request handlers share.
+pub struct Site {
+    /// Accepts submissions, and gives access to the store.
+    pub ingest: Ingest,
+    /// Cached answers, and the stream of new verdicts.
+    pub views: Arc<Views>,
+    /// The policy that verdicts are made under.
+    pub policy: Arc<Policy>,
+    /// The policy file's exact bytes.
+    pub policy_bytes: Bytes,
+    /// When the policy was read.
+    pub started: Timestamp,
+    /// The log's verifier key.
+    pub vkey: String,
+    /// The last beacon that was served.
+    pub(crate) beacon: std::sync::Mutex<Option<quorate_proto::beacon::Beacon>>,
+    /// The log's key. It signs verdicts for other people's tools, whose users know it from their policy.
+    pub log_key: SecretKey,
+    /// The name of this coordinator in verdicts.
+    pub id: String,
+    /// The coordinator's counters.
+    pub registry: Registry,
+    /// The mesh's counters. Empty until the mesh runs.
+    pub mesh: OnceLock<Counters>,
+    /// Lets invited operators join. Empty until the coordinator listens.
+    pub joining: OnceLock<Arc<Joining>>,
+    /// Set once the data folder is known not to be an old copy. Nothing is signed before.
+    pub confirmed: OnceLock<()>,
+    /// Time after which an answer is given up.
+    pub request_timeout: Duration,
+    /// Limits on concurrent work for clients.
+    pub limits: Limits,
+}
+
+/// Largest number of concurrent reads of the store. Each blocks one of tokio's 512 threads, and ingest needs some too.
+const READS_MAX: usize = 64;
+
+/// Largest number of concurrent reads that can take seconds. They have places of their own, so that short ones are never refused
+/// because of them.
+const LONG_READS_MAX: usize = 4;
+
+/// How long a long read waits for its place. They are given in the order in which they were asked for, so nobody can keep them all.
+const LONG_READ_WAIT: Duration = Duration::from_secs(4);
+
+/// Largest number of gRPC calls that are answered at once. Each holds its request in memory, up to 8 MiB.
+const CALLS_MAX: usize = 64;
+
+/// Memory for gRPC requests that are arriving or waiting for their turn, in bytes.
+const ARRIVING_BYTES_MAX: usize = 512 << 20;
+
+/// Limits on concurrent work for clients.
+#[derive(Debug)]
+pub struct Limits {
+    reads: Arc<Semaphore>,
+    long_reads: Arc<Semaphore>,
+    pub(crate) calls: Semaphore,
+    pub(crate) arriving: Shares,
+}
+
+impl Default for Limits {
+    fn default() -> Self {
+        Self {
+            reads: Arc::new(Semaphore::new(READS_MAX)),
+            long_reads: Arc::new(Semaphore::new(LONG_READS_MAX)),
+            calls: Semaphore::new(CALLS_MAX),
+            arriving: Shares::new(ARRIVING_BYTES_MAX),
+        }
+    }
+}
+
+/// A handle to the shared state. Cheap to clone.
+pub type App = Arc<Site>;
+
+impl Site {
+    /// The store.
+    pub fn store(&self) -> &Arc<Store> {
+        self.ingest.store()
+    }
+
+    /// Signs a logged verdict for other people's tools. The same verdict always gives the same bytes.
+    pub(crate) fn summary(&self, view: &VerdictView) -> Bytes {
+        let verifier = Verifier { id: self.id.clone(), time: view.time, log_size: view.log_size };
+        Envelope::sign(view.verdict.to_summary(&verifier).to_payload(), &self.log_key).into_bytes().into()
+    }
+
+    /// Reads from the store without blocking the runtime. With too many concurrent reads it refuses at once.
+    pub(crate) async fn read<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&Store) -> Result<T, StoreError> + Send + 'static,
+    ) -> Result<T, ApiError> {
+        let place = Arc::clone(&self.limits.reads).try_acquire_owned().map_err(|_| ApiError::unavailable())?;
+        self.read_in(place, read).await
+    }
+
+    /// Reads as [`Self::read`] does, with the policy at hand.
+    pub(crate) async fn read_with_policy<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&Store, &Policy) -> Result<T, StoreError> + Send + 'static,
+    ) -> Result<T, ApiError> {
+        let policy = Arc::clone(&self.policy);
+        self.read(move |store| read(store, &policy)).await
+    }
+
+    /// Reads as [`Self::read`] does, for an answer that can take seconds.
+    pub(crate) async fn read_long<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&Store) -> Result<T, StoreError> + Send + 'static,
+    ) -> Result<T, ApiError> {
+        let place = tokio::time::timeout(LONG_READ_WAIT, Arc::clone(&self.limits.long_reads).acquire_owned()).await;
+        let place = place.ok().and_then(Result::ok).ok_or_else(ApiError::unavailable)?;
+        self.read_in(place, read).await
+    }
+
+    async fn read_in<T: Send + 'static>(
+        &self,
+        place: OwnedSemaphorePermit,
+        read: impl FnOnce(&Store) -> Result<T, StoreError> + Send + 'static,
+    ) -> Result<T, ApiError> {
+        let store = Arc::clone(self.store());
+        if store.shared().is_some_and(|shared| shared.is_stale()) {
+            return Err(ApiError::away());
+        }
+        // The closure owns the place. A client that goes away does not end the read, so the place must stay taken.
+        let answer = tokio::task::spawn_blocking(move || {
+            let answer = read(&store);
+            drop(place);
+            answer
+        })
+        .await;
+        answer.map_err(|_| ApiError::internal())?.map_err(ApiError::from)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![expect(clippy::unwrap_used, reason = "tests")]
+    use super::*;
+    use crate::daemon::{Core, Parts, PolicyText};
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn too_many_readers_block_others_of_their_kind_but_neither_the_other_kind_nor_ingest() {
+        // 512 threads are tokio's default.
+        assert!(Limits::default().reads.available_permits() <= 512 / 4);
+        let folder = tempfile::tempdir().unwrap();
+        let key = SecretKey::from_seed(&[7; 32]);
+        let policy = format!("version = 1\nthreshold = 1\n[[operator]]\nname = \"alpha\"\nkey = \"{}\"\n", key.operator_id());
+        let parts = Parts {
+            data_dir: folder.path().to_path_buf(),
+            origin: "quorate.example/test".into(),
+            log_key: SecretKey::from_seed(&key.seed()),
+            policy: PolicyText::parse(policy.into_bytes()).unwrap(),
+            statement_key: key,
+            request_timeout: Duration::from_secs(10),
+            witnesses: None,
+        };
+        let core = tokio::task::spawn_blocking(move || Core::start(parts)).await.unwrap().unwrap();
+        let places = u32::try_from(READS_MAX).unwrap();
+        let all = Arc::clone(&core.app.limits.reads).try_acquire_many_owned(places).unwrap();
+        let refused = core.app.read(|_| Ok(())).await.unwrap_err();
+        assert_eq!(refused, ApiError::unavailable());
+        assert_eq!(tonic::Status::from(refused).code(), tonic::Code::Unavailable);
+        assert_eq!(core.app.ingest.keep_blobs(vec![b"nobody names this".to_vec()]).await, Ok(vec![None]));
+        assert_eq!(core.app.read_long(|_| Ok(7)).await, Ok(7));
+        drop(all);
+        let all = Arc::clone(&core.app.limits.long_reads).try_acquire_many_owned(u32::try_from(LONG_READS_MAX).unwrap()).unwrap();
+        assert_eq!(core.app.read_long(|_| Ok(())).await, Err(ApiError::unavailable()));
+        assert_eq!(core.app.read(|_| Ok(7)).await, Ok(7));
+        drop(all);
+        tokio::task::spawn_blocking(move || core.stop()).await.unwrap();
+    }
+}
