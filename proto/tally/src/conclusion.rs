@@ -118,16 +118,6 @@ impl Conclusion {
 }
 
 impl Details {
-    /// Whether the file may be accepted without enough evidence, by somebody who accepts unknown files.
-    pub fn may_pass_as_unknown(&self) -> bool {
-        self.caveat < Some(Caveat::Accused)
-    }
-
-    /// Whether the file may be accepted without enough evidence, because it has been public for long enough.
-    pub fn may_pass_by_age(&self) -> bool {
-        self.caveat < Some(Caveat::TooDifferent)
-    }
-
     /// The kinds of source, for people: `git`, or `none`.
     pub fn source(&self) -> String {
         let kinds: Vec<_> = self.sources.iter().map(|kind| kind.meaning()).collect();

@@ -1,6 +1,7 @@
-//! Decides what a policy says about a file. `quorate verify`, both audits and the gate all ask [`decide`].
+//! Decides what a policy says about a file. Every consumer asks [`decide`], and then
+//! [`decide_passage`](crate::passage::decide_passage), which adds the file's age and the consumer's settings.
 //!
-//! It does not know where conclusions come from, nor how old a file must be. Implements `docs/spec/cli.md`, section "The decision".
+//! It does not know where conclusions come from. Implements `docs/spec/decision.md`.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;

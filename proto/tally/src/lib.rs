@@ -13,7 +13,8 @@
 //!   verification summary ([`summary`]), and an explanation ([`mod@explain`]).
 //! - Conduct of operators: broken promises ([`mod@marks`]), drills ([`drills`]), and operators that only follow others
 //!   ([`record`]).
-//! - The consumer's [`decision`] about a file, from [`advisories`] and the [`conclusion`] of each verdict.
+//! - The consumer's [`decision`] about a file, from [`advisories`] and the [`conclusion`] of each verdict, and whether the file
+//!   then passes, waits or is blocked ([`passage`]).
 //! - Verdicts on many files for use without a server ([`mod@pack`]).
 //! - Who builds which release in a large network ([`crew`]).
 //! - Weak policies: who could fool or block one ([`doctor`]).
@@ -44,6 +45,7 @@ mod in_force;
 pub mod marks;
 pub mod outside;
 pub mod pack;
+pub mod passage;
 pub mod policy;
 mod quorum;
 pub mod record;

@@ -12,6 +12,7 @@ mod history;
 mod marks;
 mod names;
 mod pack;
+mod passage;
 mod properties;
 mod rebuilders;
 mod rules;

@@ -1,0 +1,322 @@
+//! Decides whether a file passes, waits or is blocked. The library, `quorate verify`, both audits, the gate and admission all call
+//! [`decide_passage`], and only render its answer.
+//!
+//! [`decide`](crate::decision::decide) says what the verdicts and the policy mean for a file. This module adds the file's age and the
+//! caller's settings. It reads no clock. Implements `docs/spec/decision.md`.
+
+use quorate_proto::{Purl, Timestamp};
+
+use crate::conclusion::{Caveat, Details};
+use crate::decision::Decision;
+use crate::policy::{Disposition, Exception, GateRules, Unknown};
+
+/// The facts about one file.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct FileCase<'a> {
+    disposition: Disposition,
+    details: &'a Details,
+    age: FileAge,
+    gap: Option<Gap>,
+    package: Option<&'a Purl>,
+}
+
+/// The age of a file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum FileAge {
+    /// The file has been public since this time.
+    Since(Timestamp),
+    /// Nobody knows when the file was published. It counts as too young.
+    Unknown,
+    /// No rule about age applies, for example because the file comes from no registry.
+    NotConsidered,
+}
+
+/// A check that the caller could not make. No file with a gap passes as verified, or by its age.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Gap {
+    /// The verdicts were not looked up: the source of verdicts failed, or a limit was reached.
+    NotLookedUp,
+    /// The files of a package in an image were not compared with the published package.
+    NotCompared,
+    /// A file in an image can run, and no package explains it.
+    Unexplained,
+    /// The package may come from another host, and its bytes cannot be compared.
+    OtherHost,
+    /// A line of a dependency file was not read.
+    NotRead,
+}
+
+/// The settings of a caller: which files it accepts although they are not verified.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct Tolerance<'a> {
+    rules: &'a GateRules,
+    now: Timestamp,
+    role: CallerRole,
+    /// `--min-age`: the latest time of publication that is old enough.
+    published_until: Option<Timestamp>,
+    /// `--allow-unknown`, or `unknown = "warn"`.
+    accepts_unknown: bool,
+    /// Whether a file with [`Gap::Unexplained`] is accepted.
+    accepts_unexplained: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum CallerRole {
+    /// The library, `quorate verify` and the audits. They show the caveat of a verified file, and let it pass.
+    Check,
+    /// The gate and admission. They obey `[gate]`, and every caveat.
+    Gate,
+}
+
+/// The answer about a file.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Passage {
+    /// What happens to the file.
+    pub permission: Permission,
+    /// The rule that decided.
+    pub clause: Clause,
+    /// The exception or the age that decided, for people.
+    pub remark: Option<String>,
+}
+
+/// What happens to a file, the mildest first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Permission {
+    /// It may be used.
+    Pass,
+    /// It may not be used yet. Time or more evidence can change that.
+    Wait,
+    /// It may not be used.
+    Block,
+}
+
+/// The rule that decided about a file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Clause {
+    /// An exception in `[gate]` names the package.
+    Exception,
+    /// The file or its release violates the policy.
+    Violation,
+    /// The file meets the policy.
+    Verified,
+    /// The file is not verified, but has been public for long enough.
+    OldEnough,
+    /// The file is not verified, and has not been public for long enough.
+    TooYoung,
+    /// The file is not verified, and its age does not count. A caller may accept it as unknown.
+    Undecided,
+    /// The file is not verified, and a caveat or gap forbids accepting it as unknown.
+    Held,
+}
+
+/// The effect of a file's age. The texts are remarks.
+enum AgeEffect {
+    None,
+    OldEnough(Option<String>),
+    TooYoung(String),
+}
+
+/// Decides whether a file passes, waits or is blocked. The first rule that applies decides.
+pub fn decide_passage(case: FileCase<'_>, tolerance: Tolerance<'_>) -> Passage {
+    if let Some(exception) = tolerance.exception_for(case) {
+        let remark = format!("an exception until {}: {}", day(exception.until), exception.reason);
+        return Passage::new(Permission::Pass, Clause::Exception, Some(remark));
+    }
+    let binding_caveat = match tolerance.role {
+        CallerRole::Check => None,
+        CallerRole::Gate => case.details.caveat,
+    };
+    if case.disposition == Disposition::Violated || binding_caveat == Some(Caveat::BadRelease) {
+        return Passage::new(Permission::Block, Clause::Violation, None);
+    }
+    if case.disposition == Disposition::Met && binding_caveat.is_none() && case.gap.is_none() {
+        return Passage::new(Permission::Pass, Clause::Verified, None);
+    }
+    let age_effect = match tolerance.role {
+        CallerRole::Check => by_min_age(case, tolerance),
+        CallerRole::Gate => by_wait_days(case, tolerance),
+    };
+    let as_unknown = if tolerance.accepts_as_unknown(case) { Permission::Pass } else { Permission::Wait };
+    match age_effect {
+        AgeEffect::OldEnough(remark) => Passage::new(Permission::Pass, Clause::OldEnough, remark),
+        AgeEffect::TooYoung(remark) => match tolerance.role {
+            CallerRole::Check => Passage::new(Permission::Block, Clause::TooYoung, Some(remark)),
+            CallerRole::Gate => Passage::new(as_unknown, Clause::TooYoung, Some(remark)),
+        },
+        AgeEffect::None if case.may_pass_as_unknown() => Passage::new(as_unknown, Clause::Undecided, None),
+        AgeEffect::None => Passage::new(Permission::Wait, Clause::Held, None),
+    }
+}
+
+/// Applies `--min-age`. A young file is too young also if its caveat would hold it at any age.
+fn by_min_age(case: FileCase<'_>, tolerance: Tolerance<'_>) -> AgeEffect {
+    let Some(published_until) = tolerance.published_until else { return AgeEffect::None };
+    let age = match case.gap {
+        None => case.age,
+        // The time is that of the release, and says nothing about the bytes of another host.
+        Some(Gap::OtherHost) if case.age != FileAge::NotConsidered => FileAge::Unknown,
+        Some(_) => FileAge::NotConsidered,
+    };
+    match age {
+        FileAge::Unknown => AgeEffect::TooYoung("too young, since nobody knows when it was published".to_owned()),
+        FileAge::Since(time) if time > published_until => AgeEffect::TooYoung(format!("too young, published {}", day(time))),
+        FileAge::Since(time) if case.details.may_pass_by_age() => AgeEffect::OldEnough(Some(format!("published {}", day(time)))),
+        FileAge::Since(_) | FileAge::NotConsidered => AgeEffect::None,
+    }
+}
+
+/// Applies `wait_days`.
+fn by_wait_days(case: FileCase<'_>, tolerance: Tolerance<'_>) -> AgeEffect {
+    if case.gap.is_some() || !case.details.may_pass_by_age() {
+        return AgeEffect::None;
+    }
+    match case.age {
+        FileAge::NotConsidered => AgeEffect::None,
+        _ if tolerance.rules.wait_days == 0 => AgeEffect::OldEnough(None),
+        FileAge::Unknown => AgeEffect::TooYoung("the registry does not say how old it is".to_owned()),
+        FileAge::Since(published) => {
+            let since = format!("it is public since {}", day(published));
+            let passes_from = tolerance.rules.passes_from(published);
+            if passes_from <= tolerance.now {
+                AgeEffect::OldEnough(Some(since))
+            } else {
+                AgeEffect::TooYoung(format!("{since} and passes from {}", day(passes_from)))
+            }
+        }
+    }
+}
+
+/// The day of a time, such as `2027-01-31`.
+fn day(time: Timestamp) -> String {
+    time.to_string().chars().take_while(|c| *c != 'T').collect()
+}
+
+impl Details {
+    /// Whether the file may be accepted without enough evidence, by somebody who accepts unknown files.
+    pub fn may_pass_as_unknown(&self) -> bool {
+        self.caveat < Some(Caveat::Accused)
+    }
+
+    /// Whether the file may be accepted without enough evidence, because it has been public for long enough.
+    pub fn may_pass_by_age(&self) -> bool {
+        self.caveat < Some(Caveat::TooDifferent)
+    }
+}
+
+impl<'a> FileCase<'a> {
+    /// A file about which the policy says this.
+    pub const fn new(disposition: Disposition, details: &'a Details, age: FileAge) -> Self {
+        Self { disposition, details, age, gap: None, package: None }
+    }
+
+    /// The file of a decision.
+    pub const fn of(decision: &'a Decision, age: FileAge) -> Self {
+        Self::new(decision.disposition, &decision.details, age)
+    }
+
+    /// Names the check that the caller could not make, if there is one.
+    #[must_use]
+    pub const fn with_gap(self, gap: Option<Gap>) -> Self {
+        Self { gap, ..self }
+    }
+
+    /// Names the file's release, so that an exception for it applies.
+    #[must_use]
+    pub const fn in_package(self, package: &'a Purl) -> Self {
+        Self { package: Some(package), ..self }
+    }
+
+    fn may_pass_as_unknown(self) -> bool {
+        self.details.may_pass_as_unknown() && !matches!(self.gap, Some(Gap::OtherHost | Gap::NotRead))
+    }
+}
+
+impl From<Option<Timestamp>> for FileAge {
+    fn from(published: Option<Timestamp>) -> Self {
+        published.map_or(Self::Unknown, Self::Since)
+    }
+}
+
+impl<'a> Tolerance<'a> {
+    /// The settings of the library, of `quorate verify`, and of an audit without options: only verified files pass.
+    pub const fn of_check(rules: &'a GateRules, now: Timestamp) -> Self {
+        Self { rules, now, role: CallerRole::Check, published_until: None, accepts_unknown: false, accepts_unexplained: false }
+    }
+
+    /// The settings of the gate and of admission.
+    pub fn of_gate(rules: &'a GateRules, now: Timestamp) -> Self {
+        let accepts_unknown = rules.unknown == Unknown::Warn;
+        Self { rules, now, role: CallerRole::Gate, published_until: None, accepts_unknown, accepts_unexplained: true }
+    }
+
+    /// Adds an audit's `--min-age`: a file that is not verified passes if it was published until this time, and is blocked otherwise.
+    #[must_use]
+    pub const fn with_min_age(self, published_until: Timestamp) -> Self {
+        Self { published_until: Some(published_until), ..self }
+    }
+
+    /// Adds an audit's `--allow-unknown`.
+    #[must_use]
+    pub const fn allowing_unknown(self) -> Self {
+        Self { accepts_unknown: true, accepts_unexplained: true, ..self }
+    }
+
+    /// Adds admission's `--strict`: a file that no package explains waits.
+    #[must_use]
+    pub const fn refusing_unexplained(self) -> Self {
+        Self { accepts_unexplained: false, ..self }
+    }
+
+    fn exception_for(self, case: FileCase<'_>) -> Option<&'a Exception> {
+        match self.role {
+            CallerRole::Check => None,
+            CallerRole::Gate => self.rules.exception_for(case.package?, self.now),
+        }
+    }
+
+    fn accepts_as_unknown(self, case: FileCase<'_>) -> bool {
+        let has_no_wait = self.role == CallerRole::Gate && self.rules.wait_days == 0;
+        match case.gap {
+            Some(Gap::Unexplained) => self.accepts_unexplained,
+            // Without a waiting time, every unknown package passes. So does one that may be another than it claims to be.
+            Some(Gap::NotCompared) if has_no_wait && case.details.may_pass_by_age() => true,
+            _ => self.accepts_unknown,
+        }
+    }
+}
+
+impl Passage {
+    const fn new(permission: Permission, clause: Clause, remark: Option<String>) -> Self {
+        Self { permission, clause, remark }
+    }
+
+    /// Whether the file passes only because the caller accepts unknown files. Callers show a warning.
+    pub fn passes_as_unknown(&self) -> bool {
+        self.permission == Permission::Pass && matches!(self.clause, Clause::TooYoung | Clause::Undecided)
+    }
+
+    /// The answer in the terms of exit codes.
+    pub const fn disposition(&self) -> Disposition {
+        match self.permission {
+            Permission::Pass => Disposition::Met,
+            Permission::Wait => Disposition::NotEnoughEvidence,
+            Permission::Block => Disposition::Violated,
+        }
+    }
+
+    /// Completes the reason of a decision. An exception replaces that reason, because it holds whatever is known.
+    pub fn explain(&self, reason: &str) -> String {
+        match &self.remark {
+            None => reason.to_owned(),
+            Some(remark) if self.clause == Clause::Exception => remark.clone(),
+            Some(remark) => format!("{reason}; {remark}"),
+        }
+    }
+}

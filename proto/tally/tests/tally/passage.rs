@@ -1,0 +1,111 @@
+//! Puts every cell of the table in `docs/spec/decision.md` to `decide_passage`.
+
+use std::time::Duration;
+
+use quorate_proto::{Purl, Timestamp};
+use quorate_tally::Disposition;
+use quorate_tally::conclusion::{Caveat, Details};
+use quorate_tally::passage::{FileAge, FileCase, Gap, Passage, Permission, Tolerance, decide_passage};
+use quorate_tally::policy::GateRules;
+
+const MANUAL: &str = include_str!("../../../../docs/spec/decision.md");
+
+const NOW: &str = "2027-01-20T12:00:00Z";
+
+/// Exactly 14 days before [`NOW`].
+const OLD: &str = "2027-01-06T12:00:00Z";
+
+const EXCEPTION: &str = "[[exception]]\npackage = \"pkg:pypi/excepted@1\"\nuntil = 2027-02-01\nreason = \"we built it\"\n";
+
+fn time(text: &str) -> Timestamp {
+    text.parse().unwrap()
+}
+
+fn cells(line: &str) -> Vec<&str> {
+    line.trim_matches('|').split('|').map(str::trim).collect()
+}
+
+/// The ages that a word of the table stands for, at the edge between young and old.
+fn ages(word: &str) -> Vec<FileAge> {
+    let old = FileAge::Since(time(OLD));
+    let young = FileAge::Since(time(OLD).plus(Duration::from_secs(1)));
+    match word {
+        "old" => vec![old],
+        "young" => vec![young, FileAge::Unknown],
+        "any" => vec![old, young, FileAge::Unknown],
+        _ => panic!("unknown age: {word}"),
+    }
+}
+
+/// Decides about the file that a row describes, with the settings that a column names.
+fn decide(row: &[&str], age: FileAge, column: &str) -> Passage {
+    let mut disposition = Disposition::NotEnoughEvidence;
+    let mut details = Details::default();
+    let mut gap = None;
+    let mut package: Purl = "pkg:pypi/a@1".parse().unwrap();
+    for word in row[0].split(", ").map(|word| word.trim_matches('`')) {
+        match word {
+            "met" => disposition = Disposition::Met,
+            "undecided" => disposition = Disposition::NotEnoughEvidence,
+            "violated" => disposition = Disposition::Violated,
+            "off-branch" => details.caveat = Some(Caveat::OffBranch),
+            "too-different" => details.caveat = Some(Caveat::TooDifferent),
+            "accused" => details.caveat = Some(Caveat::Accused),
+            "bad-release" => details.caveat = Some(Caveat::BadRelease),
+            "not-looked-up" => gap = Some(Gap::NotLookedUp),
+            "not-compared" => gap = Some(Gap::NotCompared),
+            "unexplained" => gap = Some(Gap::Unexplained),
+            "other-host" => gap = Some(Gap::OtherHost),
+            "not-read" => gap = Some(Gap::NotRead),
+            "exception" => package = "pkg:pypi/excepted@1".parse().unwrap(),
+            _ => panic!("unknown fact: {word}"),
+        }
+    }
+    let setting = if column.contains(" = ") { column.trim_matches('`') } else { "" };
+    let rules: GateRules = toml::from_str(&format!("{setting}\n{EXCEPTION}")).unwrap();
+    let check = Tolerance::of_check(&rules, time(NOW));
+    let gate = Tolerance::of_gate(&rules, time(NOW));
+    let tolerance = match column {
+        "check" => check,
+        "`--allow-unknown`" => check.allowing_unknown(),
+        "`--min-age`" => check.with_min_age(time(OLD)),
+        "both options" => check.allowing_unknown().with_min_age(time(OLD)),
+        "gate" | "`unknown = \"warn\"`" | "`wait_days = 0`" => gate,
+        "admission `--strict`" => gate.refusing_unexplained(),
+        _ => panic!("unknown column: {column}"),
+    };
+    decide_passage(FileCase::new(disposition, &details, age).with_gap(gap).in_package(&package), tolerance)
+}
+
+fn word(passage: &Passage) -> &'static str {
+    match passage.permission {
+        Permission::Pass if passage.passes_as_unknown() => "warn",
+        Permission::Pass => "pass",
+        Permission::Wait => "wait",
+        Permission::Block => "block",
+        other => panic!("the table has no word for {other:?}"),
+    }
+}
+
+#[test]
+fn files_pass_wait_or_are_blocked_as_the_table_in_the_manual_says() {
+    let lines = MANUAL.lines().skip_while(|line| !line.starts_with("| file | age |")).take_while(|line| !line.is_empty());
+    let table: Vec<_> = lines.map(cells).collect();
+    assert!(table.len() > 20, "the table was not found");
+    let columns = &table[0];
+    for row in &table[2..] {
+        assert_eq!(row.len(), columns.len(), "{row:?}");
+        for (column, expected) in columns.iter().zip(row).skip(2).filter(|(_, expected)| !expected.is_empty()) {
+            for age in ages(row[1]) {
+                assert_eq!(word(&decide(row, age, column)), *expected, "{} at {age:?} under {column}", row[0]);
+            }
+        }
+    }
+}
+
+#[test]
+fn a_file_without_an_age_neither_passes_nor_is_blocked_by_age() {
+    for column in ["`--min-age`", "gate", "`wait_days = 0`"] {
+        assert_eq!(word(&decide(&["undecided"], FileAge::NotConsidered, column)), "wait", "{column}");
+    }
+}
