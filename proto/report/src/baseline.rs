@@ -6,7 +6,8 @@ use serde::Deserialize;
 use serde::de::Error as _;
 
 use crate::report::SCHEMA_VERSION;
-use crate::row::{NOT_READ, Outcome, Row};
+use crate::row::{Outcome, Row};
+use crate::state::RowState;
 
 /// What an earlier report had, as far as it matters here.
 #[derive(Deserialize)]
@@ -29,7 +30,7 @@ pub fn accept(rows: &mut [Row], earlier: &str) -> Result<(), serde_json::Error> 
     }
     let earlier: Baseline = serde_json::from_str(earlier)?;
     let known: BTreeSet<_> = earlier.packages.iter().filter(|known| known.outcome != Outcome::Met).map(Row::identity).collect();
-    for row in rows.iter_mut().filter(|row| row.outcome > Outcome::Ignored && row.state != NOT_READ) {
+    for row in rows.iter_mut().filter(|row| row.outcome > Outcome::Ignored && !row.is(RowState::NotRead)) {
         if known.contains(&row.identity()) {
             row.outcome = Outcome::Ignored;
         }
@@ -44,9 +45,10 @@ mod tests {
     use quorate_tally::conclusion::Details;
 
     use super::*;
-    use crate::row::OTHER_HOST;
     use crate::text::Paint;
     use crate::{Format, Report};
+
+    const OTHER_HOST: &str = "other-host";
 
     #[test]
     fn a_baseline_accepts_only_what_was_wrong_in_the_same_way() {

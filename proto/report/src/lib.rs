@@ -2,15 +2,26 @@
 //!
 //! In scope: what the verdicts on a package's files mean for the package, and the report in every format.
 //! Out of scope: the origin of verdicts. `quorate` counts the results of others, `quorate-node` its own.
+//!
+//! This crate is internal to Quorate, so its items are hidden from the API docs.
 
 mod baseline;
 mod image;
+#[doc(hidden)]
 pub mod page;
 mod report;
 mod row;
+mod state;
+#[doc(hidden)]
 pub mod text;
 
+#[doc(hidden)]
 pub use baseline::accept;
+#[doc(hidden)]
 pub use image::{FileCounts, ImagePackage, ImageSummary, Workload};
+#[doc(hidden)]
 pub use report::{Checked, Format, Report};
+#[doc(hidden)]
 pub use row::{Facts, FileVerdict, OtherFile, Outcome, Row};
+#[doc(hidden)]
+pub use state::RowState;

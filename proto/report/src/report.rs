@@ -7,11 +7,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use quorate_lockfile::Target;
-use quorate_proto::Digest;
+use quorate_proto::{Digest, Timestamp};
+use quorate_tally::State;
+use quorate_tally::passage::{FileAge, Permission, Tolerance};
+use quorate_tally::policy::GateRules;
 use serde::Serialize;
 
 use crate::image::ImageSummary;
-use crate::row::{LISTED, NOT_INSTALLED, NOT_READ, Outcome, Row};
+use crate::row::{Outcome, Row};
+use crate::state::RowState;
 use crate::text::{Paint, Tone, count, json_line, plain};
 
 /// Version of the JSON output.
@@ -65,8 +69,9 @@ pub struct Report {
     exit: u8,
     #[serde(skip)]
     outcome: Outcome,
+    /// For each package, whether it makes the audit fail.
     #[serde(skip)]
-    allow_unknown: bool,
+    failing: Vec<bool>,
     /// Absent if the packages were held against a list.
     #[serde(skip_serializing_if = "Option::is_none")]
     policy: Option<Digest>,
@@ -94,36 +99,50 @@ pub struct Checked {
 }
 
 impl Report {
-    /// Makes a report under the policy with this digest. With `allow_unknown`, packages without enough evidence are warnings
-    /// that do not change the exit code, except those from another host, those that an operator voted against, and what was not read.
+    /// Makes a report under the policy with this digest. The rows have been put [under](Row::under) the same `tolerance`.
+    pub fn under(packages: Vec<Row>, tolerance: Tolerance<'_>, policy: Digest) -> Self {
+        // The rows show the effect of age already. Only the packages that lack evidence may still be accepted as unknown.
+        let is_accepted = |row: &Row| {
+            let passage = row.passage(tolerance, FileAge::NotConsidered);
+            passage.is_some_and(|passage| passage.permission == Permission::Pass)
+        };
+        Self { policy: Some(policy), ..Self::of(packages, is_accepted) }
+    }
+
+    /// Makes a report as [`under`](Self::under) does, with `--allow-unknown` as the only option.
     pub fn new(packages: Vec<Row>, allow_unknown: bool, policy: Digest) -> Self {
-        Self { policy: Some(policy), ..Self::of(packages, allow_unknown) }
+        let rules = GateRules::default();
+        // No age is considered here, so any time will do.
+        let strict = Tolerance::of_check(&rules, Timestamp::from_unix_seconds(0));
+        Self::under(packages, if allow_unknown { strict.allowing_unknown() } else { strict }, policy)
     }
 
     /// Makes the report of a comparison with a list.
     pub fn against_list(findings: Vec<Row>, checked: Checked) -> Self {
-        Self { checked: Some(checked), ..Self::of(findings, false) }
+        Self { checked: Some(checked), ..Self::of(findings, |_| false) }
     }
 
-    fn of(mut packages: Vec<Row>, allow_unknown: bool) -> Self {
+    /// `is_accepted` says whether a row without enough evidence passes.
+    fn of(mut packages: Vec<Row>, is_accepted: impl Fn(&Row) -> bool) -> Self {
         packages.sort_by(|a, b| b.outcome.cmp(&a.outcome).then_with(|| a.order().cmp(&b.order())));
         let mut totals = BTreeMap::new();
         for package in &packages {
             *totals.entry(package.state.clone()).or_default() += 1;
         }
         let worst = packages.first().map_or(Outcome::Met, |worst| worst.outcome);
-        let is_held = |row: &Row| row.outcome == Outcome::NotEnoughEvidence && !row.may_pass_as_unknown();
-        let is_allowed = allow_unknown && worst == Outcome::NotEnoughEvidence && !packages.iter().any(is_held);
+        let fails = |row: &Row| row.outcome == Outcome::Violated || (row.outcome == Outcome::NotEnoughEvidence && !is_accepted(row));
+        let failing: Vec<_> = packages.iter().map(fails).collect();
+        let is_allowed = worst == Outcome::NotEnoughEvidence && !failing.contains(&true);
         let outcome = if is_allowed { Outcome::Ignored } else { worst };
         // A finding matters more than a file that could not be read.
-        let has_failed = outcome != Outcome::Violated && packages.iter().any(|row| row.state == NOT_READ && row.line.is_none());
+        let has_failed = outcome != Outcome::Violated && packages.iter().any(|row| row.is(RowState::NotRead) && row.line.is_none());
         let exit = if has_failed { 2 } else { outcome.code() };
         Self {
             schema_version: SCHEMA_VERSION,
             command: "audit",
             exit,
             outcome,
-            allow_unknown,
+            failing,
             policy: None,
             checked: None,
             target: None,
@@ -186,10 +205,14 @@ impl Report {
             .collect();
         let rest = if others.is_empty() { String::new() } else { format!("; {}", others.join(", ")) };
         let Some(Checked { files, packages, listed }) = self.checked else {
-            let packages = self.packages.iter().filter(|row| row.state != NOT_READ && !row.is_of_file()).count();
+            let packages = self.packages.iter().filter(|row| !row.is(RowState::NotRead) && !row.is_of_file()).count();
             return format!("{met} of {} meet the policy{rest}", count(packages, "package"));
         };
-        let rest = if self.totals.contains_key(LISTED) { rest } else { format!("; none is listed{}", rest.replacen(';', ", but", 1)) };
+        let rest = if self.totals.contains_key(RowState::Listed.name()) {
+            rest
+        } else {
+            format!("; none is listed{}", rest.replacen(';', ", but", 1))
+        };
         format!(
             "{} in {} held against a list of {listed}{rest}",
             count(packages, "package"),
@@ -199,7 +222,7 @@ impl Report {
 
     /// The line `read     uv.lock, web/package-lock.json`. Empty for a single file.
     fn files(&self) -> String {
-        let files: BTreeSet<_> = self.packages.iter().filter(|row| row.state != NOT_READ).map(|row| plain(&row.file)).collect();
+        let files: BTreeSet<_> = self.packages.iter().filter(|row| !row.is(RowState::NotRead)).map(|row| plain(&row.file)).collect();
         match files.len() {
             _ if !self.images.is_empty() => self.images.iter().map(ImageSummary::human).collect(),
             number if number < 2 || self.checked.is_some() => String::new(),
@@ -208,17 +231,11 @@ impl Report {
         }
     }
 
-    /// Whether a row makes the audit fail.
-    fn fails(&self, row: &Row) -> bool {
-        row.outcome == Outcome::Violated
-            || (row.outcome == Outcome::NotEnoughEvidence && !(self.allow_unknown && row.may_pass_as_unknown()))
-    }
-
     /// The line `passed   rebuilt from git (210), signed source archive (2)`, about the packages that meet the policy. Empty without any.
     fn sources(&self) -> String {
         let mut kinds: BTreeMap<String, usize> = BTreeMap::new();
         for row in self.packages.iter().filter(|row| row.outcome == Outcome::Met && !row.details.sources.is_empty()) {
-            let vouched = if row.state == "explained" { " with a vouched difference" } else { "" };
+            let vouched = if row.is(RowState::Verdict(State::Explained)) { " with a vouched difference" } else { "" };
             *kinds.entry(row.details.source() + vouched).or_default() += 1;
         }
         let kinds: Vec<_> = kinds.iter().map(|(kind, number)| format!("{kind} ({number})")).collect();
@@ -228,13 +245,13 @@ impl Report {
     /// The packages that the target leaves out, or of which it leaves out pinned files.
     fn left_out(&self) -> impl Iterator<Item = &Row> {
         // Go leaves out a module on every machine.
-        let is_for_others = |row: &Row| row.state == NOT_INSTALLED && !row.package.starts_with("pkg:golang/");
+        let is_for_others = |row: &Row| row.is(RowState::NotInstalled) && !row.package.starts_with("pkg:golang/");
         self.packages.iter().filter(move |row| is_for_others(row) || !row.other_files.is_empty())
     }
 
     /// Counts what the target leaves out, if anything.
     fn apart(&self) -> Option<String> {
-        let (whole, partly): (Vec<&Row>, Vec<&Row>) = self.left_out().partition(|row| row.state == NOT_INSTALLED);
+        let (whole, partly): (Vec<&Row>, Vec<&Row>) = self.left_out().partition(|row| row.is(RowState::NotInstalled));
         let files: usize = partly.iter().map(|row| row.other_files.len()).sum();
         let numbers = [(whole.len(), "package"), (files, "other pinned file")].into_iter().filter(|(number, _)| *number > 0);
         let numbers: Vec<_> = numbers.map(|(number, noun)| count(number, noun)).collect();
@@ -246,7 +263,7 @@ impl Report {
         let mut text = String::new();
         let width = self
             .troubles()
-            .filter(|row| row.state != NOT_READ)
+            .filter(|row| !row.is(RowState::NotRead))
             .take(SHOWN_MAX)
             .map(|row| row.package.chars().count())
             .max()
@@ -261,7 +278,7 @@ impl Report {
                     continue;
                 }
             }
-            if row.state == NOT_READ {
+            if row.is(RowState::NotRead) {
                 let _ = writeln!(text, "{} {}: {}", paint.tone(Tone::Bad, "NOT READ"), plain(&row.place()), plain(&row.reason));
                 continue;
             }

@@ -8,31 +8,13 @@ use quorate_proto::{Digest, Purl, Timestamp};
 use quorate_tally::advisories::Advisories;
 use quorate_tally::conclusion::{Caveat, Conclusion, Details};
 use quorate_tally::decision::{Decision, Ground, Question, decide};
+use quorate_tally::passage::{Clause, FileAge, FileCase, Passage, Permission, Tolerance, decide_passage};
+use quorate_tally::policy::GateRules;
 use quorate_tally::{Disposition, Policy, State};
 use serde::{Deserialize, Serialize};
 
+use crate::state::RowState;
 use crate::text::plain;
-
-/// The state of a package from another host than most of its file, whose bytes nobody compared.
-pub(crate) const OTHER_HOST: &str = "other-host";
-
-/// The state of a package that the target leaves out.
-pub(crate) const NOT_INSTALLED: &str = "not-installed";
-
-/// The state of a line or file that was not read.
-pub(crate) const NOT_READ: &str = "not-read";
-
-/// The state of a package that a list of bad releases has.
-pub(crate) const LISTED: &str = "listed";
-
-/// The state of a package that such a list may have.
-pub(crate) const UNCLEAR: &str = "unclear";
-
-/// The states of a file in an image.
-const OF_FILES: [&str; 4] = ["changed", "configured", "not-checked", "unowned"];
-
-/// The states that speak of a lack of evidence, and not against a file.
-const LACKING: [State; 4] = [State::Unbuildable, State::Unverified, State::Inconclusive, State::Pending];
 
 /// One line of the report.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -44,8 +26,7 @@ pub struct Row {
     pub line: Option<usize>,
     /// The package, or else the place that was not read.
     pub package: String,
-    /// The verdict's state, or `unknown`, `partly`, `other-bytes`, `unpinned`, `other-host`, `not-installed`, `not-read`,
-    /// `listed`, `unclear`, or the kind of source: `git`, `path`, `url`. In an image also `not-compared`, or that of a file.
+    /// The text of its [`RowState`]. Decide on [`Row::kind`].
     pub state: String,
     /// What the line means for the exit code.
     pub outcome: Outcome,
@@ -131,9 +112,13 @@ impl OtherFile {
 }
 
 impl FileVerdict {
+    fn kind(&self) -> Option<RowState> {
+        RowState::named(&self.state)
+    }
+
     /// Whether it speaks against the file, and not only of a lack of evidence that the policy forbids.
     fn is_bad(&self) -> bool {
-        self.outcome == Outcome::Violated && LACKING.iter().all(|state| state.name() != self.state)
+        self.outcome == Outcome::Violated && !self.kind().is_some_and(RowState::is_undecided)
     }
 }
 
@@ -154,12 +139,31 @@ impl Facts<'_> {
         if is_misled { Choice::of_all(entry) } else { choice }
     }
 
+    /// When a package's newest file was published. The later of the lock file's time and the operators' time counts, because anybody
+    /// can edit a lock file.
+    pub fn published(self, entry: &Entry, choice: &Choice) -> Option<Timestamp> {
+        entry.published.max(self.published_by_operators(entry, choice))
+    }
+
+    /// The time of the newest file, if operators know the time of every file that may be installed.
+    fn published_by_operators(self, entry: &Entry, choice: &Choice) -> Option<Timestamp> {
+        // Without digests any file of the release may be installed, and somebody may have added one.
+        let is_one_file = entry.purl.as_ref().is_some_and(Purl::has_one_file);
+        if (entry.sha256().is_empty() && !is_one_file) || choice.unhashed > 0 {
+            return None;
+        }
+        let is_known = |digest: &Digest| self.known.iter().any(|file| file.artifact.digest == *digest);
+        let installed = self.known.iter().filter(|file| !choice.apart.contains_key(&file.artifact.digest));
+        let times: Option<Vec<_>> = installed.map(|file| file.published).collect();
+        times.filter(|_| choice.installed.iter().all(is_known))?.into_iter().max()
+    }
+
     fn verdict(self, file: &str, entry: &Entry, digest: Digest) -> Option<FileVerdict> {
         let Decision { disposition, ground, reason, details, .. } = self.decide(entry, Some(digest));
         let state = match ground {
             Ground::NoVerdict if details.caveat.is_none() => return None,
             Ground::OtherBytes(published) => Row::other_bytes(file, entry, published)?.state,
-            _ => ground.state().map_or("unknown", State::name).to_owned(),
+            _ => RowState::of_ground(ground).name().to_owned(),
         };
         Some(FileVerdict { digest, state, outcome: disposition.into(), reason, details })
     }
@@ -194,10 +198,7 @@ impl Row {
         let outside = Self::outside(file, entry);
         // A folder of this machine is the user's own, whatever its name is, and Go does not download what it only looks at.
         if release.ground == Ground::Advisory && outside.as_ref().is_none_or(|row| row.outcome != Outcome::Ignored) {
-            return Self {
-                details: release.details,
-                ..Self::new(file, entry, State::Compromised.name(), Outcome::Violated, release.reason)
-            };
+            return Self::of_decision(file, entry, &release);
         }
         let known = facts.known.iter().map(|known| known.artifact.digest).filter(|_| pinned.is_empty());
         let digests: BTreeSet<_> = choice.installed.iter().chain(choice.apart.keys()).copied().chain(known).collect();
@@ -206,10 +207,12 @@ impl Row {
         let other = |digest: &Digest| OtherFile {
             name: choice.apart.get(digest).cloned().flatten(),
             digest: *digest,
-            state: apart.iter().find(|one| one.digest == *digest).map_or("unknown", |one| one.state.as_str()).to_owned(),
+            state: apart.iter().find(|one| one.digest == *digest).map_or(RowState::Unknown.name(), |one| one.state.as_str()).to_owned(),
         };
         let mut row = match outside {
-            _ if choice.is_left_out => Self::new(file, entry, NOT_INSTALLED, Outcome::Ignored, "is for other machines".to_owned()),
+            _ if choice.is_left_out => {
+                Self::in_state(file, entry, RowState::NotInstalled, Outcome::Ignored, "is for other machines".to_owned())
+            }
             Some(row) => return row,
             None => Self::weigh(file, entry, choice, installed).with_sums(entry).with_names(entry, facts),
         };
@@ -220,16 +223,23 @@ impl Row {
         Self { other_files: choice.apart.keys().filter(|digest| pinned.contains(digest)).map(other).collect(), ..row }
     }
 
-    /// Holds the sums of a `go.sum` against the one that operators have signed. A verdict on other contents says nothing good.
+    /// The line of one file, as the policy has decided about it.
+    pub fn of_decision(file: &str, entry: &Entry, decision: &Decision) -> Self {
+        let state = RowState::of_ground(decision.ground);
+        let row = Self::in_state(file, entry, state, decision.disposition.into(), decision.reason.clone());
+        Self { details: decision.details.clone(), ..row }
+    }
+
+    /// Compares the sums of a `go.sum` with the one that operators have signed. A verdict on other contents says nothing good.
     fn with_sums(self, entry: &Entry) -> Self {
         match self.details.sum {
             Some(published) if entry.sums().any(|sum| sum != published) => {
                 let reason = format!("not the published module: that is {published}");
-                Self { state: "other-bytes".to_owned(), outcome: Outcome::Violated, reason, ..self }
+                self.restated(RowState::OtherBytes, Outcome::Violated, reason)
             }
             None if entry.sums().next().is_some() && self.outcome == Outcome::Met => {
                 let reason = format!("too few operators have signed its sum; {}", self.reason);
-                Self { state: "partly".to_owned(), outcome: Outcome::NotEnoughEvidence, reason, ..self }
+                self.restated(RowState::Partly, Outcome::NotEnoughEvidence, reason)
             }
             _ => self,
         }
@@ -246,7 +256,7 @@ impl Row {
         });
         let Some(published) = published.filter(|_| self.outcome != Outcome::Violated) else { return self };
         let reason = format!("not the published file: that is {published}");
-        Self { state: "other-bytes".to_owned(), outcome: Outcome::Violated, reason, ..self }
+        self.restated(RowState::OtherBytes, Outcome::Violated, reason)
     }
 
     /// `a.whl, b.tar.gz`: the pinned files that the target does not install.
@@ -254,14 +264,19 @@ impl Row {
         self.other_files.iter().map(|file| plain(&file.label())).collect::<Vec<_>>().join(", ")
     }
 
-    /// Whether `--allow-unknown` accepts the line, if it lacks evidence.
-    pub(crate) fn may_pass_as_unknown(&self) -> bool {
-        ![OTHER_HOST, NOT_READ].contains(&&*self.state) && self.details.may_pass_as_unknown()
+    /// The row's state. `None` for a text that this release does not know.
+    pub fn kind(&self) -> Option<RowState> {
+        RowState::named(&self.state)
+    }
+
+    /// Whether the row has this state.
+    pub fn is(&self, state: RowState) -> bool {
+        self.kind() == Some(state)
     }
 
     /// Whether it is about a file in an image, and not about a package.
     pub(crate) fn is_of_file(&self) -> bool {
-        OF_FILES.contains(&&*self.state)
+        self.kind().is_some_and(RowState::is_of_file)
     }
 
     /// `FILE:LINE`.
@@ -271,7 +286,7 @@ impl Row {
 
     /// The order of rows with one outcome.
     pub(crate) fn order(&self) -> impl Ord {
-        (&self.state, Some(&self.package).filter(|_| self.state != NOT_READ), &self.file, self.line)
+        (&self.state, Some(&self.package).filter(|_| !self.is(RowState::NotRead)), &self.file, self.line)
     }
 
     /// The state with its severity: `suspect (critical)`.
@@ -286,9 +301,12 @@ impl Row {
 
     /// What must be the same in two reports. The reason has the address or host of a package whose bytes nobody compared.
     pub(crate) fn identity(&self) -> (String, String, Option<String>, Option<Caveat>) {
-        let address = ["git", "url", OTHER_HOST].contains(&&*self.state).then(|| without_secrets(&self.reason));
-        // That of a changed file has its digest, and then where it runs.
-        let address = address.or_else(|| (self.state == OF_FILES[0]).then(|| self.reason.split(';').next().unwrap_or_default().to_owned()));
+        let address = match self.kind() {
+            Some(RowState::Git | RowState::Url | RowState::OtherHost) => Some(without_secrets(&self.reason)),
+            // The reason of a changed file has its digest, and then where it runs.
+            Some(RowState::Changed) => self.reason.split(';').next().map(str::to_owned),
+            _ => None,
+        };
         // Earlier reports have passwords, and qualifiers that only describe a package.
         let purl = self.package.parse().ok().and_then(|purl| Entry { purl: Some(purl), ..Entry::default() }.respelt().purl);
         (
@@ -299,27 +317,57 @@ impl Row {
         )
     }
 
-    /// Decides by its age about a package without enough results: accepts one that was published until `latest`, and blocks a
-    /// younger one. One of unknown age counts as too young. Age never accepts a package that an operator voted against.
+    /// Decides about the package by its age and the audit's options.
     #[must_use]
-    pub fn by_age(mut self, published: Option<Timestamp>, latest: Timestamp) -> Self {
-        if self.outcome != Outcome::NotEnoughEvidence || self.state == NOT_READ {
-            return self;
+    pub fn under(self, tolerance: Tolerance<'_>, age: FileAge) -> Self {
+        match self.passage(tolerance, age) {
+            Some(passage) => self.showing(&passage),
+            None => self,
         }
-        let day = |time: Timestamp| time.to_string().chars().take(10).collect::<String>();
-        // The time is that of the release, and says nothing about the bytes of another host.
-        let (outcome, age) = match published.filter(|_| self.state != OTHER_HOST) {
-            Some(time) if time <= latest && !self.details.may_pass_by_age() => return self,
-            Some(time) if time <= latest => (Outcome::Warning, format!("published {}", day(time))),
-            Some(time) => (Outcome::Violated, format!("too young, published {}", day(time))),
-            None => (Outcome::Violated, "too young, since nobody knows when it was published".to_owned()),
+    }
+
+    /// Decides about the package as [`under`](Self::under) does, with `--min-age` as the only option. `latest` is the latest time of
+    /// publication that is old enough.
+    #[must_use]
+    pub fn by_age(self, published: Option<Timestamp>, latest: Timestamp) -> Self {
+        self.under(Tolerance::of_check(&GateRules::default(), latest).with_min_age(latest), published.into())
+    }
+
+    /// Whether the package passes, waits or is blocked. `None` if the row is ignored or only a warning, so that nothing is left to decide.
+    pub(crate) fn passage(&self, tolerance: Tolerance<'_>, age: FileAge) -> Option<Passage> {
+        let disposition = match self.outcome {
+            Outcome::Met => Disposition::Met,
+            Outcome::NotEnoughEvidence => Disposition::NotEnoughEvidence,
+            Outcome::Violated => Disposition::Violated,
+            Outcome::Ignored | Outcome::Warning => return None,
         };
-        self.outcome = outcome;
-        self.reason = format!("{}; {age}", self.reason);
-        self
+        let gap = self.kind().and_then(RowState::gap);
+        Some(decide_passage(FileCase::new(disposition, &self.details, age).with_gap(gap), tolerance))
+    }
+
+    /// Shows an answer in the row. A package that passes as unknown still lacks evidence; only the exit code accepts it.
+    #[must_use]
+    pub fn showing(self, passage: &Passage) -> Self {
+        let outcome = match passage.permission {
+            Permission::Pass if passage.passes_as_unknown() => Outcome::NotEnoughEvidence,
+            Permission::Pass if passage.clause == Clause::OldEnough => Outcome::Warning,
+            _ => passage.disposition().into(),
+        };
+        Self { outcome, reason: passage.explain(&self.reason), ..self }
+    }
+
+    /// The same package in another state.
+    #[must_use]
+    pub fn restated(self, state: RowState, outcome: Outcome, reason: String) -> Self {
+        Self { state: state.name().to_owned(), outcome, reason, ..self }
     }
 
     /// A line about the package that `entry` names in `file`.
+    pub fn in_state(file: &str, entry: &Entry, state: RowState, outcome: Outcome, reason: String) -> Self {
+        Self::new(file, entry, state.name(), outcome, reason)
+    }
+
+    /// As [`in_state`](Self::in_state), with the state as text.
     pub fn new(file: &str, entry: &Entry, state: &str, outcome: Outcome, reason: String) -> Self {
         let name = || entry.name.clone().or(entry.location.clone()).unwrap_or_default();
         let package = entry.purl.as_ref().map_or_else(name, Purl::to_string);
@@ -337,18 +385,18 @@ impl Row {
 
     /// The line of a package that a list of bad releases has.
     pub fn listed(file: &str, entry: &Entry, reason: String) -> Self {
-        Self::new(file, entry, LISTED, Outcome::Violated, reason)
+        Self::in_state(file, entry, RowState::Listed, Outcome::Violated, reason)
     }
 
     /// The line of a package that such a list may have.
     pub fn unclear(file: &str, entry: &Entry, reason: String) -> Self {
-        Self::new(file, entry, UNCLEAR, Outcome::NotEnoughEvidence, reason)
+        Self::in_state(file, entry, RowState::Unclear, Outcome::NotEnoughEvidence, reason)
     }
 
     /// The line of what nobody can be asked about: it was not read, comes from no registry, or has no version. `None` for others.
     pub fn outside(file: &str, entry: &Entry) -> Option<Self> {
         if let Some(reason) = &entry.unread {
-            let row = Self::new(file, entry, NOT_READ, Outcome::NotEnoughEvidence, reason.clone());
+            let row = Self::in_state(file, entry, RowState::NotRead, Outcome::NotEnoughEvidence, reason.clone());
             return Some(Self { package: row.place(), ..row });
         }
         if !entry.sha256().is_empty() {
@@ -356,15 +404,15 @@ impl Row {
         }
         let from = entry.location.as_deref().map_or_else(String::new, |location| format!(" {location}"));
         let (state, outcome, reason) = match entry.source {
-            _ if entry.gomod_only => (NOT_INSTALLED, Outcome::Ignored, "Go reads only its go.mod".to_owned()),
-            Some(Source::Path) => ("path", Outcome::Ignored, format!("a folder or file of this machine{from}")),
-            Some(Source::Git) => ("git", Outcome::NotEnoughEvidence, format!("comes from the repository{from}")),
-            Some(Source::Url) => ("url", Outcome::NotEnoughEvidence, format!("comes from the address{from}")),
-            _ if entry.purl.is_none() => ("unknown", Outcome::NotEnoughEvidence, "has no package URL".to_owned()),
-            _ if entry.version.is_none() => ("unpinned", Outcome::NotEnoughEvidence, "the file pins no version".to_owned()),
+            _ if entry.gomod_only => (RowState::NotInstalled, Outcome::Ignored, "Go reads only its go.mod".to_owned()),
+            Some(Source::Path) => (RowState::Path, Outcome::Ignored, format!("a folder or file of this machine{from}")),
+            Some(Source::Git) => (RowState::Git, Outcome::NotEnoughEvidence, format!("comes from the repository{from}")),
+            Some(Source::Url) => (RowState::Url, Outcome::NotEnoughEvidence, format!("comes from the address{from}")),
+            _ if entry.purl.is_none() => (RowState::Unknown, Outcome::NotEnoughEvidence, "has no package URL".to_owned()),
+            _ if entry.version.is_none() => (RowState::Unpinned, Outcome::NotEnoughEvidence, "the file pins no version".to_owned()),
             _ => return None,
         };
-        Some(Self::new(file, entry, state, outcome, reason))
+        Some(Self::in_state(file, entry, state, outcome, reason))
     }
 
     /// This row, unless the row of the release that the entry's address names speaks against that release.
@@ -372,7 +420,7 @@ impl Row {
     pub fn or_addressed(self, addressed: Self) -> Self {
         if self.outcome == Outcome::Violated
             || addressed.outcome != Outcome::Violated
-            || LACKING.iter().any(|it| it.name() == addressed.state)
+            || addressed.kind().is_some_and(RowState::is_undecided)
         {
             return self;
         }
@@ -388,7 +436,7 @@ impl Row {
             return None;
         }
         let reason = format!("not the published file: that is {published}");
-        Some(Self::new(file, entry, "other-bytes", Outcome::Violated, reason))
+        Some(Self::in_state(file, entry, RowState::OtherBytes, Outcome::Violated, reason))
     }
 
     /// Weighs the verdicts on a package's files. The worst one decides. Each file that the entry pins must have one, because
@@ -403,7 +451,7 @@ impl Row {
         let origin = unusual.or_else(|| Some(format!("may come from {}, which is not known as a mirror", entry.other_index()?)));
         let Some(origin) = origin.filter(|_| row.outcome != Outcome::Violated) else { return row };
         let reason = format!("{origin}, and its bytes cannot be compared without a SHA-256");
-        Self { state: OTHER_HOST.to_owned(), outcome: Outcome::NotEnoughEvidence, reason, ..row }
+        row.restated(RowState::OtherHost, Outcome::NotEnoughEvidence, reason)
     }
 
     fn of_release(file: &str, entry: &Entry, choice: &Choice, verdicts: Vec<FileVerdict>) -> Self {
@@ -411,15 +459,16 @@ impl Row {
         let missing = choice.installed.difference(&judged).count() + choice.unhashed;
         let sources = verdicts.iter().flat_map(|verdict| &verdict.details.sources).copied().collect();
         let gravity = |verdict: &FileVerdict| {
-            (verdict.outcome, verdict.state == State::Compromised.name(), verdict.details.caveat, verdict.details.severity)
+            let is_compromised = verdict.kind() == Some(RowState::Verdict(State::Compromised));
+            (verdict.outcome, is_compromised, verdict.details.caveat, verdict.details.severity)
         };
         let Some(worst) = verdicts.into_iter().max_by_key(gravity) else {
-            return Self::new(file, entry, "unknown", Outcome::NotEnoughEvidence, "nobody has rebuilt it yet".to_owned());
+            return Self::in_state(file, entry, RowState::Unknown, Outcome::NotEnoughEvidence, "nobody has rebuilt it yet".to_owned());
         };
         let details = Details { sources, ..worst.details };
         if missing > 0 && worst.outcome == Outcome::Met {
             let reason = format!("{missing} of its {} files are not known; {}", choice.installed.len() + choice.unhashed, worst.reason);
-            return Self { details, ..Self::new(file, entry, "partly", Outcome::NotEnoughEvidence, reason) };
+            return Self { details, ..Self::in_state(file, entry, RowState::Partly, Outcome::NotEnoughEvidence, reason) };
         }
         Self { details, ..Self::new(file, entry, &worst.state, worst.outcome, worst.reason) }
     }

@@ -5,10 +5,12 @@ use std::path::Path;
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use quorate_proto::Digest;
+use quorate_tally::State;
 use serde_json::{Value, json};
 
 use super::Report;
-use crate::row::{LISTED, NOT_INSTALLED, NOT_READ, OTHER_HOST, Outcome, Row, UNCLEAR};
+use crate::row::{Outcome, Row};
+use crate::state::RowState;
 
 /// The characters of a path that are escaped in a URI.
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'/').remove(b'.').remove(b'-').remove(b'_').remove(b'~');
@@ -43,7 +45,7 @@ fn result(row: &Row, earlier: usize) -> Value {
     let name = if earlier == 0 { row.package.clone() } else { format!("{} {earlier}", row.package) };
     json!({
         "ruleId": row.state,
-        "level": if row.outcome == Outcome::Violated || row.state == NOT_READ { "error" } else { "warning" },
+        "level": if row.outcome == Outcome::Violated || row.is(RowState::NotRead) { "error" } else { "warning" },
         "message": { "text": text + &row.source_suffix() },
         "properties": row.details,
         "locations": [{ "physicalLocation": { "artifactLocation": { "uri": uri }, "region": { "startLine": row.line.unwrap_or(1) } } }],
@@ -57,24 +59,34 @@ fn rule(state: &str) -> Value {
     let remove = "Remove it, and change the secrets that it could read.";
     let explain = "Run `quorate explain` on the package before you install it.";
     let rebuild = "Wait for operators, rebuild it with `quorate-node audit`, or accept it with a baseline.";
-    let (meaning, help, severity) = match state {
-        "compromised" => ("An advisory names the package", remove, "9.8"),
-        LISTED => ("The list of bad releases has the package", remove, "9.8"),
-        "suspect" => ("The published file is not what its source builds", explain, "8.5"),
-        "other-bytes" => ("The pinned file is not the published one", "Lock the package again, and find out who changed its hash.", "8.5"),
-        "changed" => ("The file differs from that of its package", "Find out which step changed it, or accept it with a baseline.", "8.5"),
-        "unowned" => ("The file can run, and belongs to no package", "Have the image rebuilt, or accept the file with a baseline.", "4.0"),
-        "not-checked" => ("The bytecode was not recomputed", "Pass the image's version of Python with --python.", "3.0"),
-        "not-compared" => ("The package's published file was not at hand", "Pass --registry, or update the package.", "3.0"),
-        "configured" => ("A setting or link of a package was edited", "Nothing has to be done.", "0.1"),
-        "contested" => ("Operators disagree about the package", explain, "7.0"),
-        NOT_READ => ("A line or file was not read, so what it installs was not checked", "Correct it, or pass --exclude.", "6.0"),
-        UNCLEAR => ("The package may be a listed one", "Find out which release is installed, and pin it.", "6.0"),
-        OTHER_HOST => ("The package may come from another registry", "Pin its SHA-256, or pass --mirror if that is a mirror.", "5.0"),
-        "git" | "url" => ("The package comes from no registry", "Review its source, and accept it with a baseline.", "4.0"),
-        "unpinned" => ("The file pins no version of the package", "Audit a lock file.", "3.0"),
-        "reproduced" | "equivalent" | "explained" => ("Operators rebuilt the package from its source", "Nothing has to be done.", "0.1"),
-        "path" | NOT_INSTALLED => ("The package is not fetched here", "Nothing has to be done.", "0.1"),
+    let (meaning, help, severity) = match RowState::named(state).unwrap_or(RowState::Unknown) {
+        RowState::Verdict(State::Compromised) => ("An advisory names the package", remove, "9.8"),
+        RowState::Listed => ("The list of bad releases has the package", remove, "9.8"),
+        RowState::Verdict(State::Suspect) => ("The published file is not what its source builds", explain, "8.5"),
+        RowState::OtherBytes => {
+            ("The pinned file is not the published one", "Lock the package again, and find out who changed its hash.", "8.5")
+        }
+        RowState::Changed => {
+            ("The file differs from that of its package", "Find out which step changed it, or accept it with a baseline.", "8.5")
+        }
+        RowState::Unowned => {
+            ("The file can run, and belongs to no package", "Have the image rebuilt, or accept the file with a baseline.", "4.0")
+        }
+        RowState::NotChecked => ("The bytecode was not recomputed", "Pass the image's version of Python with --python.", "3.0"),
+        RowState::NotCompared => ("The package's published file was not at hand", "Pass --registry, or update the package.", "3.0"),
+        RowState::Configured => ("A setting or link of a package was edited", "Nothing has to be done.", "0.1"),
+        RowState::Verdict(State::Contested) => ("Operators disagree about the package", explain, "7.0"),
+        RowState::NotRead => ("A line or file was not read, so what it installs was not checked", "Correct it, or pass --exclude.", "6.0"),
+        RowState::Unclear => ("The package may be a listed one", "Find out which release is installed, and pin it.", "6.0"),
+        RowState::OtherHost => {
+            ("The package may come from another registry", "Pin its SHA-256, or pass --mirror if that is a mirror.", "5.0")
+        }
+        RowState::Git | RowState::Url => ("The package comes from no registry", "Review its source, and accept it with a baseline.", "4.0"),
+        RowState::Unpinned => ("The file pins no version of the package", "Audit a lock file.", "3.0"),
+        RowState::Verdict(State::Reproduced | State::Equivalent | State::Explained) => {
+            ("Operators rebuilt the package from its source", "Nothing has to be done.", "0.1")
+        }
+        RowState::Path | RowState::NotInstalled => ("The package is not fetched here", "Nothing has to be done.", "0.1"),
         _ => ("Too few operators have rebuilt the package", rebuild, "3.0"),
     };
     json!({

@@ -5,24 +5,26 @@ use std::fmt::Write as _;
 use quorate_tally::Severity;
 
 use super::Report;
-use crate::row::{NOT_INSTALLED, Outcome, Row};
+use crate::row::{Outcome, Row};
+use crate::state::RowState;
 use crate::text::{code_span, count, csv_cell, plain};
 
 impl Report {
     pub(super) fn junit(&self) -> String {
-        let failures = self.packages.iter().filter(|row| self.fails(row)).count();
+        let failures = self.failing.iter().filter(|fails| **fails).count();
         let mut text = format!(
             "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuite name=\"quorate\" tests=\"{}\" failures=\"{failures}\">\n",
             self.packages.len()
         );
-        for row in &self.packages {
-            let (file, line) = (markup(&row.file), row.line.map(|line| format!(" line=\"{line}\"")).unwrap_or_default());
+        for (row, fails) in self.packages.iter().zip(&self.failing) {
+            let file = markup(&row.file);
+            let line = row.line.map(|line| format!(" line=\"{line}\"")).unwrap_or_default();
             let _ = write!(text, "  <testcase classname=\"{file}\" name=\"{}\" file=\"{file}\"{line}>", markup(&row.package));
-            if self.fails(row) {
+            if *fails {
                 let _ = write!(text, "<failure type=\"{}\">{}{}</failure>", row.state, markup(&row.reason), row.source_suffix());
             } else if row.outcome == Outcome::NotEnoughEvidence {
                 let _ = write!(text, "<skipped message=\"allowed: {}\"/>", markup(&row.reason));
-            } else if row.state == NOT_INSTALLED {
+            } else if row.is(RowState::NotInstalled) {
                 text.push_str("<skipped message=\"not installed on the target\"/>");
             }
             if !row.other_files.is_empty() {
@@ -50,7 +52,8 @@ impl Report {
         if let Some(apart) = self.apart() {
             let _ = writeln!(text, "\n<details><summary>{apart}</summary>\n");
             for row in self.left_out() {
-                let what = if row.state == NOT_INSTALLED { "not installed".to_owned() } else { count(row.other_files.len(), "other file") };
+                let what =
+                    if row.is(RowState::NotInstalled) { "not installed".to_owned() } else { count(row.other_files.len(), "other file") };
                 let _ = writeln!(text, "- {}: {what}", code_span(&row.package));
             }
             text += "\n</details>\n";
