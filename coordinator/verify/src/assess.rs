@@ -13,6 +13,7 @@ use quorate_proto::{ArtifactId, ArtifactSlot, Digest, FileName, Purl, Timestamp}
 use quorate_tally::advisories::{Advisories, Notice};
 use quorate_tally::conclusion::Conclusion;
 use quorate_tally::decision::{Decision, Ground, Question, decide};
+use quorate_tally::passage::{FileCase, Tolerance, decide_passage};
 use quorate_tally::{Consequence, Disposition, Policy, State, Verdict, tally_as_of};
 
 use crate::claim::{Basis, Claim, LogCheck, Opinion, VerdictCheck, check_log, check_opinion, named_verdict};
@@ -162,22 +163,23 @@ impl Assessment {
     }
 
     /// Notes that the registry has another file under this name.
-    pub(crate) fn is_not(&mut self, published: &Self) {
-        let (state, reason) = (published.verdict.state, published.verdict.reason());
+    pub(crate) fn is_not(&mut self, published: &Self, policy: &Policy, as_of: Timestamp) {
+        let state = published.verdict.state;
+        let reason = published.verdict.reason();
         self.published = published.subject.artifact().cloned().map(|artifact| PublishedFile { artifact, state, reason });
         let question = Question { digest: self.subject.digest(), ..published.subject.question() };
-        self.disposition = self.disposition.max(decide(question, &[], std::slice::from_ref(&published.conclusion)).disposition);
+        self.obey(&decide(question, &[], std::slice::from_ref(&published.conclusion)), policy, as_of);
     }
 
     /// Adds advisories against the subject, and decides again.
-    pub(crate) fn apply_advisories(&mut self, advisories: Vec<Notice>) {
+    pub(crate) fn apply_advisories(&mut self, advisories: Vec<Notice>, policy: &Policy, as_of: Timestamp) {
         for advisory in advisories {
             if !self.advisories.contains(&advisory) {
                 self.advisories.push(advisory);
             }
         }
-        let decision = self.decision();
-        self.disposition = self.disposition.max(decision.disposition);
+        let decision = decide(self.subject.question(), &self.advisories, std::slice::from_ref(&self.conclusion));
+        self.obey(&decision, policy, as_of);
         // The tally knows only the advisories that came with results.
         if decision.ground == Ground::Advisory && self.verdict.state != State::Compromised {
             self.verdict.state = State::Compromised;
@@ -187,8 +189,11 @@ impl Assessment {
         }
     }
 
-    fn decision(&self) -> Decision {
-        decide(self.subject.question(), &self.advisories, std::slice::from_ref(&self.conclusion))
+    /// Takes the answer that follows from a decision, unless an earlier answer was worse.
+    fn obey(&mut self, decision: &Decision, policy: &Policy, as_of: Timestamp) {
+        let case = FileCase::of(decision, self.conclusion.published.into());
+        let passage = decide_passage(case, Tolerance::of_check(&policy.gate(), as_of));
+        self.disposition = self.disposition.max(passage.disposition());
     }
 
     /// Whether anybody in the policy has said something about it. A server can list any slot for a digest, so others
@@ -229,10 +234,20 @@ pub fn assess(trust: &Trust, subject: Subject, gathered: &Gathered, times: Times
     let consequence = trust.policy.consequence(&verdict);
     let signed = Advisories::among(&trust.policy, evidence.declarations().iter().map(AsRef::as_ref));
     let against = signed.against(&trust.policy, subject.question());
-    let (published, advisories, disposition) = (None, Vec::new(), Disposition::Met);
-    let mut assessment =
-        Assessment { subject, published, verdict, conclusion, advisories, evidence, log, logged, opinion, consequence, disposition };
-    assessment.apply_advisories(against);
+    let mut assessment = Assessment {
+        subject,
+        published: None,
+        verdict,
+        conclusion,
+        advisories: Vec::new(),
+        evidence,
+        log,
+        logged,
+        opinion,
+        consequence,
+        disposition: Disposition::Met,
+    };
+    assessment.apply_advisories(against, &trust.policy, now);
     assessment
 }
 

@@ -26,22 +26,32 @@
 //! Only [`Disposition::Met`] accepts a file. A file that nobody has rebuilt is [`Disposition::NotEnoughEvidence`], and a source that fails
 //! is an [`Error`]. A coordinator is not trusted: every verdict is recomputed from its evidence. TLS needs no setup.
 //!
-//! The items at the root are enough to decide. The modules serve programs that explain a decision, as `quorate` does: a [`session`]
-//! fetches from a [`server`], and [`assess`] verifies the [`evidence`] and the coordinator's [`claim`].
+//! The items at the root are the supported API. The modules are internal and hidden from these docs: `quorate` uses them to explain a
+//! decision. `session` fetches from a `server`, and `assess` verifies the `evidence` and the coordinator's `claim`.
 
 mod advisories;
+#[doc(hidden)]
 pub mod assess;
+#[doc(hidden)]
 pub mod claim;
 mod error;
+#[doc(hidden)]
 pub mod evidence;
+#[doc(hidden)]
 pub mod feed_file;
+#[doc(hidden)]
 pub mod file;
 mod published;
+#[doc(hidden)]
 pub mod release;
 mod results;
+#[doc(hidden)]
 pub mod server;
+#[doc(hidden)]
 pub mod session;
+#[doc(hidden)]
 pub mod trust;
+#[doc(hidden)]
 pub mod trusted_log;
 mod verifier;
 
@@ -49,6 +59,8 @@ pub use error::Error;
 pub use quorate_proto::{ArtifactId, ArtifactSlot, Digest, Purl};
 pub use quorate_tally::decision::{Decision, Ground};
 pub use quorate_tally::{Disposition, Policy, State};
+#[doc(inline)]
 pub use server::Server;
+#[doc(inline)]
 pub use trust::Trust;
 pub use verifier::Verifier;

@@ -170,7 +170,7 @@ impl Session {
             let own = assessment.subject.question();
             let guessed = releases.iter().filter(|_| assessment.voters() == 0).map(|release| Question { package: Some(release), ..own });
             let against = guessed.chain([own]).flat_map(|question| advisories.against(policy, question)).collect();
-            assessment.apply_advisories(against);
+            assessment.apply_advisories(against, policy, self.times.as_of);
         }
         Ok(())
     }
@@ -189,7 +189,7 @@ impl Session {
             let against = advisories.against(policy, subject.question());
             if against.iter().any(|advisory| found.assessments.iter().all(|shown| !shown.advisories.contains(advisory))) {
                 let mut assessment = assess(&self.trust, subject, &Gathered::default(), self.times);
-                assessment.apply_advisories(against);
+                assessment.apply_advisories(against, policy, self.times.as_of);
                 found.assessments.push(assessment);
             }
         }
@@ -274,7 +274,7 @@ impl Session {
             && !found.assessments[0].is_seen_by_a_quorum()
             && let Some(published) = self.published_as(name, digest, package, &found).await?
         {
-            found.assessments[0].is_not(&published);
+            found.assessments[0].is_not(&published, &self.trust.policy, self.times.as_of);
         }
         for artifact in order.others {
             // These artifacts only add a note, so errors are ignored.

@@ -12,6 +12,7 @@ use quorate_proto::{ArtifactId, Digest, PackageType, Purl};
 use quorate_tally::advisories::Advisories;
 use quorate_tally::decision::{Decision, Ground, Question, decide};
 use quorate_tally::pack::{Conclusion, PACK_BYTES_MAX};
+use quorate_tally::passage::{FileCase, Tolerance, decide_passage};
 use quorate_tally::{Pack, Policy, State};
 
 use crate::assess::{Times, assess_bundle};
@@ -76,9 +77,11 @@ impl Verifier {
     pub async fn decide(&self, artifact: &ArtifactId) -> Result<Decision, Error> {
         let ArtifactId { slot, digest } = artifact;
         let question = Question { package: Some(&slot.package), file: Some(&slot.file), digest: Some(*digest) };
-        let (advisories, known) = (self.advisories().await?, self.conclusions(&slot.package).await?);
+        let advisories = self.advisories().await?;
+        let known = self.conclusions(&slot.package).await?;
+        let own = || known.iter().filter(|file| file.artifact.digest == *digest);
         // The caller may have left out the version, or a part of it. An advisory names the release as it was published.
-        let published = known.iter().filter(|file| file.artifact.digest == *digest).map(|file| &file.artifact.slot.package);
+        let published = own().map(|file| &file.artifact.slot.package);
         let against = |package| advisories.against(self.policy(), Question { package: Some(package), ..question });
         let against = [&slot.package].into_iter().chain(published).map(against).find(|found| !found.is_empty());
         let mut decision = decide(question, &against.unwrap_or_default(), &known);
@@ -87,7 +90,9 @@ impl Verifier {
         {
             decision.reason = format!("the bundle is about another file: {}", bundle.artifact.slot.file);
         }
-        Ok(decision)
+        let age = own().filter_map(|file| file.published).max().into();
+        let passage = decide_passage(FileCase::of(&decision, age), Tolerance::of_check(&self.policy().gate(), now().as_of));
+        Ok(Decision { disposition: passage.disposition(), reason: passage.explain(&decision.reason), ..decision })
     }
 
     /// The policy that decides.
