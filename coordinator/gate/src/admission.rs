@@ -23,7 +23,7 @@ use quorate_tally::Policy;
 use quorate_tally::policy::GateRules;
 use tokio::net::TcpListener;
 
-use crate::Rebuild;
+use crate::gate::Rebuild;
 use crate::journal::Journal;
 use crate::judge::Judge;
 use audits::Audits;

@@ -10,7 +10,7 @@ use quorate_tally::Policy;
 use quorate_tally::advisories::{Advisories, Notice};
 use serde::{Deserialize, Serialize};
 
-use crate::gate::now;
+use crate::clock::now;
 use crate::judge::Known;
 
 /// How long an answer is used without asking again.

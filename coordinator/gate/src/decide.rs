@@ -1,4 +1,4 @@
-//! Turns the policy's [decision] about a file into an action, by the rules of `[gate]`. Pure.
+//! Asks [`decide_passage`] about a file, and renders the answer as an action of the gate. Pure.
 //!
 //! Bytes that nobody has examined never pass as others: where operators have seen a release, only the bytes that they saw do.
 
@@ -7,8 +7,9 @@ use std::collections::BTreeSet;
 use quorate_proto::{Digest, FileName, Purl, Timestamp};
 use quorate_tally::State;
 use quorate_tally::advisories::Notice;
-use quorate_tally::conclusion::Caveat;
+use quorate_tally::conclusion::Details;
 use quorate_tally::decision::{self, Ground, Question};
+use quorate_tally::passage::{Clause, FileAge, FileCase, Gap, Passage, Permission, Tolerance, decide_passage};
 use quorate_tally::policy::{Disposition, GateMode, GateRules, Unknown};
 use serde::{Deserialize, Serialize};
 
@@ -53,6 +54,16 @@ pub enum Action {
 impl Action {
     /// All of them.
     pub const ALL: [Self; 5] = [Self::Pass, Self::Warn, Self::Hold, Self::Rebuild, Self::Block];
+
+    /// The action for an answer.
+    pub(crate) fn of(passage: &Passage) -> Self {
+        match passage.permission {
+            Permission::Pass if passage.passes_as_unknown() => Self::Warn,
+            Permission::Pass => Self::Pass,
+            Permission::Wait => Self::Hold,
+            _ => Self::Block,
+        }
+    }
 }
 
 /// A decision with its reason.
@@ -71,6 +82,25 @@ pub struct Decision {
 impl Decision {
     pub(crate) fn new(action: Action, reason: String) -> Self {
         Self { action, reason, state: None, only: None }
+    }
+
+    /// Renders the answer about a file. `by_policy` is the decision that the answer follows from.
+    pub(crate) fn of(by_policy: &decision::Decision, passage: &Passage, rules: &GateRules) -> Self {
+        let mut action = Action::of(passage);
+        // A verified file waits for its caveat, which another rebuild would only find again.
+        let would_rebuild_help = passage.clause == Clause::TooYoung && by_policy.disposition != Disposition::Met;
+        if action == Action::Hold && would_rebuild_help && rules.unknown == Unknown::Rebuild {
+            action = Action::Rebuild;
+        }
+        let state = by_policy.ground.state();
+        let reason = match (by_policy.ground, state) {
+            (Ground::OtherBytes(_), _) => other_bytes(by_policy.only.iter().flatten()),
+            (_, Some(state)) => format!("{state}: {}", by_policy.reason),
+            (_, None) => by_policy.reason.clone(),
+        };
+        let decision = Self::new(action, passage.explain(&reason));
+        // An exception lets any bytes pass.
+        if passage.clause == Clause::Exception { decision } else { Self { state, only: by_policy.only.clone(), ..decision } }
     }
 
     /// Whether the file may be sent.
@@ -109,66 +139,32 @@ pub fn decide(rules: &GateRules, offer: &Offer, known: Result<&[Known], &Away>, 
 
 /// Decides about a file by the advisories against it, and by what is known of its release.
 pub fn decide_with(rules: &GateRules, offer: &Offer, advisories: &[Notice], known: Result<&[Known], &Away>, now: Timestamp) -> Decision {
-    if let Some(exception) = rules.exception_for(&offer.package, now) {
-        return Decision::new(Action::Pass, format!("an exception until {}: {}", day(exception.until), exception.reason));
-    }
-    let known = match known {
-        Ok(known) => known,
-        Err(_) if !advisories.is_empty() => &[],
-        // Its age says nothing here, because somebody may have found out that it is bad.
-        Err(away) if rules.unknown == Unknown::Warn => return Decision::new(Action::Warn, away.to_string()),
-        Err(away) => return Decision::new(Action::Hold, away.to_string()),
+    let by_policy = match known {
+        Ok(known) => decision::decide(offer.question(), advisories, known),
+        Err(away) => without_verdicts(offer.question(), advisories, away),
     };
-    let decision::Decision { disposition, ground, reason, details, only } = decision::decide(offer.question(), advisories, known);
-    let reason = match (ground, ground.state()) {
-        (Ground::OtherBytes(_), _) => other_bytes(only.iter().flatten()),
-        (_, Some(state)) => format!("{state}: {reason}"),
-        (_, None) => reason,
-    };
-    let mut decision = match (disposition, details.caveat) {
-        (Disposition::Met, None) => Decision::new(Action::Pass, reason),
-        (Disposition::Violated, _) | (_, Some(Caveat::BadRelease)) => Decision::new(Action::Block, reason),
-        _ if details.may_pass_by_age() => by_age(rules, offer.published, &reason, now),
-        _ if details.may_pass_as_unknown() && rules.unknown == Unknown::Warn => Decision::new(Action::Warn, reason),
-        _ => Decision::new(Action::Hold, reason),
-    };
-    // Another rebuild would find the same commit off its branch.
-    if decision.action == Action::Rebuild && disposition == Disposition::Met {
-        decision.action = Action::Hold;
-    }
-    Decision { state: ground.state(), only, ..decision }
+    let gap = known.is_err().then_some(Gap::NotLookedUp);
+    let case = FileCase::of(&by_policy, offer.published.into()).with_gap(gap).in_package(&offer.package);
+    Decision::of(&by_policy, &decide_passage(case, Tolerance::of_gate(rules, now)), rules)
 }
 
-/// Decides about a file that nobody has decided about.
-fn by_age(rules: &GateRules, published: Option<Timestamp>, reason: &str, now: Timestamp) -> Decision {
-    if rules.wait_days == 0 {
-        return Decision::new(Action::Pass, reason.to_owned());
-    }
-    let age = match published {
-        Some(published) if rules.passes_from(published) <= now => {
-            return Decision::new(Action::Pass, format!("{reason}; it is public since {}", day(published)));
-        }
-        Some(published) => format!("it is public since {} and passes from {}", day(published), day(rules.passes_from(published))),
-        None => "the registry does not say how old it is".to_owned(),
-    };
-    let action = match rules.unknown {
-        Unknown::Warn => Action::Warn,
-        Unknown::Hold => Action::Hold,
-        Unknown::Rebuild => Action::Rebuild,
-    };
-    Decision::new(action, format!("{reason}; {age}"))
+/// What the policy says about a file whose verdicts were not looked up. An advisory needs no verdict.
+pub(crate) fn without_verdicts(question: Question<'_>, advisories: &[Notice], away: &Away) -> decision::Decision {
+    let decision = decision::decide(question, advisories, &[]);
+    if decision.ground == Ground::Advisory { decision } else { decision::Decision { reason: away.to_string(), ..decision } }
 }
 
-/// The day of a time, such as `2027-01-31`.
-fn day(time: Timestamp) -> String {
-    time.to_string().chars().take_while(|c| *c != 'T').collect()
+/// The answer about something of which only a gap is known.
+pub(crate) fn without_evidence(gap: Gap, tolerance: Tolerance<'_>) -> Passage {
+    let details = Details::default();
+    decide_passage(FileCase::new(Disposition::NotEnoughEvidence, &details, FileAge::NotConsidered).with_gap(Some(gap)), tolerance)
 }
 
 #[cfg(test)]
 mod tests {
     #![expect(clippy::unwrap_used, reason = "tests")]
     use quorate_proto::{ArtifactId, ArtifactSlot};
-    use quorate_tally::conclusion::Details;
+    use quorate_tally::conclusion::Caveat;
 
     use super::*;
 

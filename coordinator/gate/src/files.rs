@@ -22,7 +22,7 @@ use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 use url::Url;
 
-use crate::gate::now;
+use crate::clock::now;
 
 /// Largest file that the gate takes from a registry.
 const FILE_BYTES_MAX: u64 = 8 << 30;

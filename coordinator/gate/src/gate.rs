@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::pin::pin;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use axum::body::Body;
 use axum::http::{HeaderMap, header};
@@ -16,13 +16,14 @@ use quorate_proto::{Purl, Timestamp};
 use quorate_registries::Http;
 use quorate_registries::cache::{Cache, Currency, Reuse};
 use quorate_tally::advisories::Notice;
-use quorate_tally::policy::{GateMode, GateRules, Unknown};
+use quorate_tally::policy::{GateMode, GateRules};
 use quorate_tally::{Disposition, Policy, State};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 use url::Url;
 
 use crate::answers::Answers;
+use crate::clock::now;
 use crate::decide::{Action, Decision, Offer, decide_with};
 use crate::deliver::{Check, Stop, deliver};
 use crate::files::{Files, Origin};
@@ -323,9 +324,8 @@ impl Gate {
             states.entry(release).or_default().push(*state);
         }
         let now = now();
-        let is_young = |offer: &Offer| {
-            self.rules.unknown != Unknown::Warn && offer.published.is_some_and(|published| now < self.rules.passes_from(published))
-        };
+        // Whether its age would hold the file back if nobody had rebuilt it.
+        let is_young = |offer: &Offer| offer.published.is_some() && !decide_with(&self.rules, offer, &[], Ok(&[]), now).passes();
         // An old file passes if a quorum has nothing against it, as far as a list can tell. Only the others are judged.
         let is_doubtful = |offer: &Offer, state: Option<State>| match state {
             None | Some(State::Reproduced | State::Equivalent | State::Explained | State::Unverified | State::Unbuildable) => {
@@ -362,8 +362,4 @@ pub(crate) fn named(package: &Purl, reason: &str) -> String {
 fn name_of(package: &Purl) -> String {
     let scope = package.namespace();
     if scope.is_empty() { package.name().to_owned() } else { format!("{scope}/{}", package.name()) }
-}
-
-pub(crate) fn now() -> Timestamp {
-    Timestamp::from(SystemTime::now()).whole_seconds()
 }

@@ -3,31 +3,41 @@
 //!
 //! | question | module |
 //! |---|---|
-//! | What is known about a release? | [`judge`], [`Verdicts`], `answers` |
-//! | May the file pass? | [`decide`](mod@decide) |
+//! | What is known about a release? | `judge`, `verdicts`, `answers` |
+//! | May the file pass? | `gate` asks `decide`, which renders [`quorate_tally::passage`] |
 //! | Where does it come from, and is it whole? | `files` |
 //! | How does the client get it? | `deliver`, `refusal`, `index` |
 //! | What does one registry's protocol look like? | `pypi`, `npm`, `cargo`, `go`, `maven`, `apt` |
 //! | What has the gate done? | `journal`, `status` |
-//! | Which registries does it serve? | [`upstreams`], `registries` |
-//! | Which images may a Kubernetes cluster run? | [`admission`] |
-//! | How are package clients pointed at it? | [`clients`] |
+//! | Which registries does it serve? | `upstreams`, `registries` |
+//! | May the parts of an image pass? | `image` |
+//! | Which images may a Kubernetes cluster run? | `admission` |
+//! | How are package clients pointed at it? | `clients` |
 //!
 //! In scope: which bytes reach a package client. Out of scope: how a verdict is made, which `quorate_verify` knows.
+//!
+//! This crate is internal to Quorate, so its items are hidden from the API docs.
 
+#[doc(hidden)]
 pub mod admission;
 mod answers;
 mod apt;
 mod cargo;
+#[doc(hidden)]
 pub mod clients;
+mod clock;
+#[doc(hidden)]
 pub mod decide;
 mod deliver;
 mod files;
 mod gate;
 mod go;
 mod held;
+#[doc(hidden)]
+pub mod image;
 mod index;
 mod journal;
+#[doc(hidden)]
 pub mod judge;
 mod maven;
 mod npm;
@@ -36,10 +46,15 @@ mod refusal;
 mod registries;
 mod server;
 mod status;
+#[doc(hidden)]
 pub mod upstreams;
 mod verdicts;
 
+#[doc(hidden)]
 pub use gate::{Gate, Rebuild};
-pub use registries::{Registries, listed};
-pub use server::{Upstreams, serve};
+#[doc(hidden)]
+pub use registries::{Registries, Upstreams, listed};
+#[doc(hidden)]
+pub use server::serve;
+#[doc(hidden)]
 pub use verdicts::Verdicts;

@@ -1,4 +1,4 @@
-//! The private registries that a gate serves: further Python indexes, and those of npm's scopes.
+//! The registries that a gate serves, and the private ones among them: further Python indexes, and those of npm's scopes.
 //!
 //! A client may leave its own to a gate that serves them. Any other gate would ask the public registry for private names. So
 //! `GET /registries` lists them: `{"@own":["https://own.example/npm/"],"pypi-extra":["https://own.example/simple/"]}`.
@@ -6,11 +6,27 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_registries::address::with_slash;
+use quorate_registries::pypi::Indexes;
 use quorate_registries::secret::stripped;
 use quorate_registries::{former, npm};
 use url::Url;
 
-use crate::server::Upstreams;
+/// The registries behind the gate. Those that are missing are not served.
+#[derive(Clone, Debug, Default)]
+pub struct Upstreams {
+    /// The indexes of Python packages.
+    pub pypi: Option<Indexes>,
+    /// The registry of npm packages.
+    pub npm: Option<Url>,
+    /// The index of crates.
+    pub cargo: Option<Url>,
+    /// The proxy of Go modules.
+    pub go: Option<Url>,
+    /// The repository of Maven artifacts.
+    pub maven: Option<Url>,
+    /// The archives of Debian packages.
+    pub apt: Vec<Url>,
+}
 
 /// Addresses as [`listed`] writes them, by the keys of `registries.toml`.
 pub type Registries = BTreeMap<String, BTreeSet<String>>;

@@ -11,31 +11,12 @@ use axum::middleware::from_fn_with_state;
 use axum::routing::get;
 use axum::{Json, Router};
 use quorate_registries::address::with_slash;
-use quorate_registries::pypi::Indexes;
 use tokio::net::TcpListener;
-use url::Url;
 
 use crate::apt::Apt;
 use crate::gate::{Asked, Gate};
-use crate::registries::registries;
+use crate::registries::{Upstreams, registries};
 use crate::{apt, cargo, go, maven, npm, pypi, status};
-
-/// The registries behind the gate. Those that are missing are not served.
-#[derive(Clone, Debug, Default)]
-pub struct Upstreams {
-    /// The indexes of Python packages.
-    pub pypi: Option<Indexes>,
-    /// The registry of npm packages.
-    pub npm: Option<Url>,
-    /// The index of crates.
-    pub cargo: Option<Url>,
-    /// The proxy of Go modules.
-    pub go: Option<Url>,
-    /// The repository of Maven artifacts.
-    pub maven: Option<Url>,
-    /// The archives of Debian packages.
-    pub apt: Vec<Url>,
-}
 
 /// Answers package clients until `end`. Downloads that have begun are finished first.
 pub async fn serve(

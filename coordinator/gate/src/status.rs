@@ -9,8 +9,9 @@ use axum::response::{Html, IntoResponse as _, Response};
 use maud::{DOCTYPE, Markup, html};
 use quorate_report::page;
 
+use crate::clock::now;
 use crate::decide::Action;
-use crate::gate::{Gate, now};
+use crate::gate::Gate;
 use crate::journal::{Journal, Line};
 use crate::judge::Judge;
 

@@ -10,7 +10,7 @@ use quorate_registries::{apt, cargo, go, maven, npm, pypi};
 use url::Url;
 
 use crate::clients::setting::PYTHON;
-use crate::server::Upstreams;
+use crate::registries::Upstreams;
 
 /// A registry on the command line, such as `npm=https://registry.example/`.
 #[derive(Clone, Debug)]

@@ -130,7 +130,7 @@ mod tests {
         let key = quorate_proto::SecretKey::from_seed(&[40; 32]);
         let person = format!("[[person]]\nname = \"team\"\nkey = \"{}\"\nmay = [\"pack\"]\n", key.signer_id());
         let policy = Policy::parse(&(policy(2, &[1, 2, 3].map(Member::new)).replace("version = 1", "version = 3") + &person)).unwrap();
-        let signed_at = crate::gate::now().whole_seconds();
+        let signed_at = crate::clock::now().whole_seconds();
         let imprint = Imprint { signer: key.signer_id(), signed_at, policy: policy.digest(), log: "log.example".to_owned(), log_size: 1 };
         let (click, file) = (artifact("click", "1.0", b"click"), tempfile::NamedTempFile::new().unwrap());
         let known = [Known::of(&policy, &tally(&policy, &click, &[], &[]), &[])];

@@ -14,8 +14,8 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::Semaphore;
 
 use super::Admission;
+use crate::clock::now;
 use crate::decide::Decision;
-use crate::gate::now;
 
 /// A decision is made again once it is this old, and is not used once it is older than that.
 const FRESH: Duration = Duration::from_secs(10);

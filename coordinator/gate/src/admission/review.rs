@@ -15,8 +15,8 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, timeout_at};
 
 use super::Admission;
+use crate::clock::now;
 use crate::decide::{Action, Decision};
-use crate::gate::now;
 use crate::journal::Line;
 
 /// The API server's limit if it states none, and the time that the answer needs to reach it.

@@ -1,30 +1,30 @@
-//! Decides about the contents of an image. Each package is decided as the gate decides about its file, and the worst decision counts.
+//! Looks up the conclusions about an image, and renders the answers of [`decide_image`] as one decision. The worst answer counts.
 
-use futures::StreamExt as _;
-use quorate_images::contents::{Contents, Finding, Oddity, Package};
+use std::sync::Arc;
+
+use futures::{StreamExt as _, stream};
+use quorate_images::contents::{Contents, Oddity, Package};
 use quorate_images::{ImageError, Location, Reference};
-use quorate_proto::{Digest, Purl};
+use quorate_proto::Digest;
 use quorate_report::text::count;
-use quorate_tally::advisories::Advisories;
-use quorate_tally::decision::{Question, decide};
-use quorate_tally::policy::{Disposition, Unknown};
+use quorate_tally::State;
+use quorate_tally::decision::Ground;
+use quorate_tally::passage::{Clause, Gap, Tolerance};
 
 use super::Admission;
-use crate::decide::{Action, Decision, Offer, decide_with};
-use crate::gate::now;
-use crate::judge::Away;
+use crate::clock::now;
+use crate::decide::{Action, Decision, without_evidence};
+use crate::image::{FileDecision, ImageEvidence, ImageRules, PartDecision, decide_image, digests_to_look_up};
 
 /// Questions that are asked at the same time.
 const AT_ONCE: usize = 16;
-/// Most programs of an image that are looked up by their digests.
-const PROGRAMS_MAX: usize = 256;
 /// Reasons that a decision names.
 const REASONS_MAX: usize = 3;
 
 impl Admission {
     /// The decision where nothing could be found out.
     pub(super) fn undecided(&self, reason: String) -> Decision {
-        Decision::new(if self.rules.unknown == Unknown::Warn { Action::Warn } else { Action::Hold }, reason)
+        Decision::new(Action::of(&without_evidence(Gap::NotLookedUp, self.tolerance())), reason)
     }
 
     /// An image that is refused for its layers may be made so that it is not audited.
@@ -36,103 +36,107 @@ impl Admission {
     }
 
     pub(super) async fn decide(&self, image: &Reference, platforms: &[Contents]) -> Decision {
-        let advisories = match self.judge.advisories().await {
-            Ok(advisories) => Ok(advisories),
-            Err(away) => Err(self.undecided(away.to_string())),
-        };
-        // A changed file and the policy's own advisories need no server.
-        let (advisories, mut all) = advisories.map_or_else(|away| (std::sync::Arc::default(), vec![away]), |known| (known, Vec::new()));
+        let mut all = Vec::new();
+        let advisories = self.judge.advisories().await.unwrap_or_else(|away| {
+            all.push(self.undecided(away.to_string()));
+            // A changed file and the policy's own advisories need no server.
+            Arc::default()
+        });
         for contents in platforms {
-            let package = Location::Registry(image.clone()).package(Some(&contents.digest.to_string())).ok();
-            let own = self
-                .of_bytes(package.as_ref(), contents.digest, &advisories)
-                .await
-                .unwrap_or_else(|away| Some(self.undecided(away.to_string())));
-            let is_rebuilt = own.as_ref().is_some_and(|decision| decision.action == Action::Pass);
-            let packages: Vec<_> = contents.packages.iter().map(|package| self.of_package(package, &advisories)).collect();
-            all.extend(futures::stream::iter(packages).buffered(AT_ONCE).collect::<Vec<_>>().await);
-            all.extend(self.of_files(&contents.findings, is_rebuilt, &advisories).await.into_iter().chain(own));
+            let evidence = self.look_up(image, contents).await;
+            let decisions = decide_image(contents, &evidence, ImageRules::of_admission(&self.policy, &advisories, self.tolerance()));
+            for (package, part) in &decisions.packages {
+                let decision = self.of_package(package, part);
+                if decision.action == Action::Rebuild {
+                    (self.rebuild)(&package.package);
+                }
+                all.push(decision);
+            }
+            for (program, part) in &decisions.programs {
+                let decision = of_bytes(program.digest.unwrap_or(contents.digest), part);
+                all.push(Decision { reason: format!("{}: {}", program.path, decision.reason), ..decision });
+            }
+            all.extend(of_files(&decisions.files));
+            all.extend(decisions.image.map(|part| of_bytes(contents.digest, &part)));
         }
-        let action = all.iter().map(|decision| decision.action).max().unwrap_or(Action::Pass);
-        all.retain(|decision| decision.action == action && action != Action::Pass);
-        all.dedup_by(|one, other| one.reason == other.reason);
-        let more = all
-            .len()
-            .checked_sub(REASONS_MAX)
-            .filter(|more| *more > 0)
-            .map(|more| format!("and {more} more: `quorate audit --image` lists all"));
-        let reasons: Vec<_> = all.iter().take(REASONS_MAX).map(|decision| decision.reason.clone()).chain(more).collect();
-        let packages = count(platforms.iter().map(|contents| contents.packages.len()).sum(), "package");
-        let reason = if reasons.is_empty() { format!("{packages}, and no objection") } else { reasons.join("; ") };
-        Decision { state: all.first().and_then(|worst| worst.state), ..Decision::new(action, reason) }
+        worst_of(all, platforms)
     }
 
-    async fn of_package(&self, Package { package, published, .. }: &Package, advisories: &Advisories) -> Decision {
-        let file = published.as_ref().ok();
-        let name = file.map_or_else(|| "unknown".parse().expect("a file name"), |file| file.name.clone());
-        let offer = Offer {
-            package: package.clone(),
-            file: name,
-            digest: file.map(|file| file.digest),
-            published: file.and_then(|file| file.published_at),
-        };
-        let question = Question { file: file.map(|file| &file.name), ..offer.question() };
-        let known = self.judge.release(package).await;
-        let decision = decide_with(&self.rules, &offer, &advisories.against(&self.policy, question), known.as_deref(), now());
-        let decision = match published {
-            // A verdict on the release says nothing good about files that were not compared with it.
-            Err(lack) if decision.action != Action::Block && self.rules.exception_for(package, now()).is_none() => {
-                let unknown = self.undecided(format!("its files were not compared: {}", lack.reason));
-                Decision { action: if self.rules.wait_days == 0 && decision.passes() { Action::Warn } else { unknown.action }, ..unknown }
-            }
+    fn tolerance(&self) -> Tolerance<'_> {
+        let tolerance = Tolerance::of_gate(&self.rules, now());
+        if self.is_strict { tolerance.refusing_unexplained() } else { tolerance }
+    }
+
+    async fn look_up(&self, image: &Reference, contents: &Contents) -> ImageEvidence {
+        let releases: Vec<_> = contents.packages.iter().map(|package| self.judge.release(&package.package)).collect();
+        let packages = stream::iter(releases).buffered(AT_ONCE).collect().await;
+        let digests = stream::iter(digests_to_look_up(contents)).map(|digest| async move { (digest, self.judge.bytes(digest).await) });
+        let digests = digests.buffered(AT_ONCE).collect().await;
+        let image = Location::Registry(image.clone()).package(Some(&contents.digest.to_string())).ok();
+        ImageEvidence { image, packages, digests, ..ImageEvidence::default() }
+    }
+
+    fn of_package(&self, package: &Package, part: &PartDecision) -> Decision {
+        let decision = Decision::of(&part.by_policy, &part.passage, &self.rules);
+        let decision = match (&package.published, part.passage.clause) {
+            (Err(lack), Clause::Undecided) => Decision::new(decision.action, format!("its files were not compared: {}", lack.reason)),
             _ => decision,
         };
-        if decision.action == Action::Rebuild {
-            (self.rebuild)(package);
-        }
-        Decision { reason: format!("{package}: {}", decision.reason), ..decision }
+        Decision { reason: format!("{}: {}", package.package, decision.reason), ..decision }
     }
+}
 
-    /// Decides about an image or program by its digest. `None` if nothing speaks for or against it.
-    async fn of_bytes(&self, package: Option<&Purl>, digest: Digest, advisories: &Advisories) -> Result<Option<Decision>, Away> {
-        let known = self.judge.bytes(digest).await;
-        let package = known.iter().flatten().next().map(|first| &first.artifact.slot.package).or(package);
-        let question = Question { package, file: None, digest: Some(digest) };
-        let against = advisories.against(&self.policy, question);
-        let decided = decide(question, &against, if against.is_empty() { known.as_deref().map_err(Away::clone)? } else { &[] });
-        let action = match decided.disposition {
-            Disposition::Violated => Action::Block,
-            Disposition::Met if decided.details.caveat.is_none() => Action::Pass,
-            _ if decided.details.may_pass_as_unknown() => return Ok(None),
-            _ => Action::Hold,
-        };
-        let (state, name) = (decided.ground.state(), package.map_or_else(|| digest.to_string(), |package| package.name().to_owned()));
-        let reason = format!("{name} is {}: {}", state.map_or("not verified", |state| state.name()), decided.reason);
-        Ok(Some(Decision { state, ..Decision::new(action, reason) }))
+/// Renders the decision about an image or program.
+fn of_bytes(digest: Digest, part: &PartDecision) -> Decision {
+    let action = Action::of(&part.passage);
+    if part.by_policy.ground == Ground::NoVerdict && part.passage.clause == Clause::Undecided {
+        // Its verdicts were not looked up, and the reason says why.
+        return Decision::new(action, part.by_policy.reason.clone());
     }
+    let state = part.by_policy.ground.state();
+    let name = part.package.as_ref().map_or_else(|| digest.to_string(), |package| package.name().to_owned());
+    let reason = format!("{name} is {}: {}", state.map_or("not verified", State::name), part.by_policy.reason);
+    Decision { state, ..Decision::new(action, part.passage.explain(&reason)) }
+}
 
-    /// `is_rebuilt`: whether operators have reproduced the image, so that its source explains every file.
-    async fn of_files(&self, findings: &[Finding], is_rebuilt: bool, advisories: &Advisories) -> Vec<Decision> {
-        let (mut all, mut unexplained, mut asked) = (Vec::new(), Vec::new(), 0);
-        for Finding { path, digest, is_program, oddity } in findings {
-            asked += usize::from(*is_program);
-            let known = match digest.filter(|_| *is_program && asked <= PROGRAMS_MAX) {
-                Some(digest) => self.of_bytes(None, digest, advisories).await.ok().flatten(),
-                None => None,
-            };
-            match (oddity, known) {
-                (Oddity::Unowned, Some(decision)) => all.push(Decision { reason: format!("{path}: {}", decision.reason), ..decision }),
-                (Oddity::Changed(package), _) if !is_rebuilt && self.rules.exception_for(package, now()).is_none() => {
-                    all.push(Decision::new(Action::Block, format!("{path} {}", oddity.meaning())));
-                }
-                (Oddity::Unowned | Oddity::NotChecked, _) if !is_rebuilt => unexplained.push(path),
-                _ => {}
-            }
+/// Renders one decision for each changed file, one for all programs that were not looked up, and one for all unexplained files.
+fn of_files(files: &[FileDecision<'_>]) -> Vec<Decision> {
+    let mut all = Vec::new();
+    let mut not_looked_up = Vec::new();
+    let mut unexplained = Vec::new();
+    for file in files {
+        let Some(action) = file.passage.as_ref().map(Action::of) else { continue };
+        let path = &file.finding.path;
+        match (&file.finding.oddity, &file.not_looked_up) {
+            (oddity @ Oddity::Changed(_), _) => all.push(Decision::new(action, format!("{path} {}", oddity.meaning()))),
+            (_, Some(why)) => not_looked_up.push((action, path, why)),
+            (_, None) => unexplained.push((action, path)),
         }
-        all.extend(unexplained.first().map(|first| {
-            let reason = format!("no package explains {} that can run, such as {first}", count(unexplained.len(), "file"));
-            Decision::new(if self.is_strict { Action::Hold } else { Action::Warn }, reason)
-        }));
-        all
     }
+    // The files of one group have the same action.
+    if let Some((action, first, why)) = not_looked_up.first() {
+        let programs = count(not_looked_up.len(), "program");
+        all.push(Decision::new(*action, format!("no verdict was looked up for {programs}, such as {first}: {why}")));
+    }
+    if let Some((action, first)) = unexplained.first() {
+        let files = count(unexplained.len(), "file");
+        all.push(Decision::new(*action, format!("no package explains {files} that can run, such as {first}")));
+    }
+    all
+}
+
+/// The worst action, with its first reasons.
+fn worst_of(mut all: Vec<Decision>, platforms: &[Contents]) -> Decision {
+    let action = all.iter().map(|decision| decision.action).max().unwrap_or(Action::Pass);
+    if action == Action::Pass {
+        let packages = platforms.iter().map(|contents| contents.packages.len()).sum();
+        return Decision::new(action, format!("{}, and no objection", count(packages, "package")));
+    }
+    all.retain(|decision| decision.action == action);
+    all.dedup_by(|one, other| one.reason == other.reason);
+    let mut reasons: Vec<_> = all.iter().take(REASONS_MAX).map(|decision| decision.reason.clone()).collect();
+    if all.len() > REASONS_MAX {
+        reasons.push(format!("and {} more: `quorate audit --image` lists all", all.len() - REASONS_MAX));
+    }
+    Decision { state: all.first().and_then(|worst| worst.state), ..Decision::new(action, reasons.join("; ")) }
 }

@@ -1,0 +1,10 @@
+//! The gate's clock.
+
+use std::time::SystemTime;
+
+use quorate_proto::Timestamp;
+
+/// The time now, in whole seconds.
+pub(crate) fn now() -> Timestamp {
+    Timestamp::from(SystemTime::now()).whole_seconds()
+}

@@ -1,0 +1,263 @@
+//! Decides about each part of an image, from its contents and the conclusions about them. Pure.
+//!
+//! `quorate audit --image` and admission look up the conclusions, call [`decide_image`], and only render its answers. Implements
+//! `docs/spec/decision.md`, section "Images".
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_images::contents::{Contents, Finding, Oddity, Package};
+use quorate_images::published::PublishedFile;
+use quorate_proto::{Digest, Purl};
+use quorate_tally::advisories::Advisories;
+use quorate_tally::conclusion::Details;
+use quorate_tally::decision::{Decision, Ground, Question, decide};
+use quorate_tally::passage::{Clause, FileAge, FileCase, Gap, Passage, Tolerance, decide_passage};
+use quorate_tally::{Disposition, Policy, State};
+
+use crate::decide::{without_evidence, without_verdicts};
+use crate::judge::{Away, Known};
+
+/// Maximum number of different programs in an image whose verdicts are looked up.
+const PROGRAMS_MAX: usize = 256;
+
+/// The policy and the caller's settings.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct ImageRules<'a> {
+    policy: &'a Policy,
+    advisories: &'a Advisories,
+    tolerance: Tolerance<'a>,
+    purpose: Purpose,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Purpose {
+    Audit,
+    Admission,
+}
+
+/// The conclusions that a caller has looked up for an image.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct ImageEvidence {
+    /// The image's own package URL, for advisories that name it.
+    pub image: Option<Purl>,
+    /// For each package of the image, in their order: the conclusions about its release.
+    pub packages: Vec<Result<Vec<Known>, Away>>,
+    /// For each of [`digests_to_look_up`]: the conclusions about the files with these bytes.
+    pub digests: BTreeMap<Digest, Result<Vec<Known>, Away>>,
+    /// The packages that the source lists for these digests, whether or not any result counts under the policy.
+    pub listed_as: BTreeMap<Digest, Purl>,
+}
+
+/// The decisions about an image.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct ImageDecisions<'c> {
+    /// The decision about the image itself. `None` if nothing speaks for or against its digest.
+    pub image: Option<PartDecision>,
+    /// Whether operators have verified the image, so that its source explains every file.
+    pub is_rebuilt: bool,
+    /// The decision about each package.
+    pub packages: Vec<(&'c Package, PartDecision)>,
+    /// The programs of no package that a verdict or an advisory decides about.
+    pub programs: Vec<(&'c Finding, PartDecision)>,
+    /// The other files that no package explains.
+    pub files: Vec<FileDecision<'c>>,
+}
+
+/// The decision about a package, a program, or the image itself.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct PartDecision {
+    /// Its release, if that is known.
+    pub package: Option<Purl>,
+    /// What the policy says about it.
+    pub by_policy: Decision,
+    /// Whether it passes, waits or is blocked.
+    pub passage: Passage,
+}
+
+/// The decision about a file that no package explains, and that has no verdict.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct FileDecision<'c> {
+    /// The file.
+    pub finding: &'c Finding,
+    /// Whether it passes, waits or is blocked. `None` for an edited setting, and for a file that the image's source explains.
+    pub passage: Option<Passage>,
+    /// Why the verdicts on this program were not looked up.
+    pub not_looked_up: Option<String>,
+}
+
+/// The digests whose conclusions [`decide_image`] needs: that of the image, and those of its first programs.
+pub fn digests_to_look_up(contents: &Contents) -> BTreeSet<Digest> {
+    let mut digests = BTreeSet::new();
+    for digest in contents.findings.iter().filter_map(program_digest) {
+        if digests.len() < PROGRAMS_MAX {
+            digests.insert(digest);
+        }
+    }
+    digests.insert(contents.digest);
+    digests
+}
+
+/// Decides about each part of an image. A part whose conclusions are missing from `evidence` counts as not looked up.
+pub fn decide_image<'c>(contents: &'c Contents, evidence: &ImageEvidence, rules: ImageRules<'_>) -> ImageDecisions<'c> {
+    let unasked = Away(format!("only the first {PROGRAMS_MAX} programs of an image are looked up"));
+    let by_digest = |digest: Digest, fallback: Option<&Purl>| {
+        let known = answer(evidence.digests.get(&digest), &unasked);
+        rules.of_digest(digest, evidence.listed_as.get(&digest).or(fallback), known)
+    };
+    let image = match by_digest(contents.digest, evidence.image.as_ref()) {
+        DigestAnswer::Decided(part) | DigestAnswer::NotLookedUp(part) => Some(part),
+        DigestAnswer::Nothing => None,
+    };
+    let is_rebuilt = image.as_ref().is_some_and(|image| image.passage.clause == Clause::Verified);
+    let mut decisions = ImageDecisions { image, is_rebuilt, packages: Vec::new(), programs: Vec::new(), files: Vec::new() };
+    for (number, package) in contents.packages.iter().enumerate() {
+        let known = answer(evidence.packages.get(number), &unasked);
+        decisions.packages.push((package, rules.of_package(package, known)));
+    }
+    for finding in &contents.findings {
+        let passage = if is_rebuilt { None } else { rules.of_oddity(&finding.oddity) };
+        match program_digest(finding).map_or(DigestAnswer::Nothing, |digest| by_digest(digest, None)) {
+            DigestAnswer::Decided(part) => decisions.programs.push((finding, part)),
+            DigestAnswer::Nothing => decisions.files.push(FileDecision { finding, passage, not_looked_up: None }),
+            // The program may be suspect, which the image's source would not excuse. It is also unexplained, so the worse answer counts.
+            DigestAnswer::NotLookedUp(part) => {
+                let worse = passage.filter(|unexplained| unexplained.permission > part.passage.permission).unwrap_or(part.passage);
+                decisions.files.push(FileDecision { finding, passage: Some(worse), not_looked_up: Some(part.by_policy.reason) });
+            }
+        }
+    }
+    decisions
+}
+
+/// The digest of a file that may have been published by itself.
+fn program_digest(finding: &Finding) -> Option<Digest> {
+    finding.digest.filter(|_| finding.is_program && finding.oddity == Oddity::Unowned)
+}
+
+fn answer<'a>(looked_up: Option<&'a Result<Vec<Known>, Away>>, unasked: &'a Away) -> Result<&'a [Known], &'a Away> {
+    looked_up.map_or(Err(unasked), Result::as_deref)
+}
+
+/// The answer about an image or program that is known only by its digest.
+enum DigestAnswer {
+    /// A verdict or an advisory decides.
+    Decided(PartDecision),
+    /// No advisory names it, and its verdicts were not looked up.
+    NotLookedUp(PartDecision),
+    /// Nothing speaks for or against it.
+    Nothing,
+}
+
+impl<'a> ImageRules<'a> {
+    /// The rules of `quorate audit --image`.
+    pub const fn of_audit(policy: &'a Policy, advisories: &'a Advisories, tolerance: Tolerance<'a>) -> Self {
+        Self { policy, advisories, tolerance, purpose: Purpose::Audit }
+    }
+
+    /// The rules of admission.
+    pub(crate) const fn of_admission(policy: &'a Policy, advisories: &'a Advisories, tolerance: Tolerance<'a>) -> Self {
+        Self { policy, advisories, tolerance, purpose: Purpose::Admission }
+    }
+
+    fn of_package(self, package: &Package, known: Result<&[Known], &Away>) -> PartDecision {
+        let release = &package.package;
+        let published = package.published.as_ref().ok();
+        let question =
+            Question { package: Some(release), file: published.map(|file| &file.name), digest: published.map(|file| file.digest) };
+        let (by_policy, age, gap) = match (known, published) {
+            (Err(away), _) => (self.without_verdicts(question, away), FileAge::NotConsidered, Some(Gap::NotLookedUp)),
+            (Ok(known), None) => (self.of_release(release, known), FileAge::NotConsidered, Some(Gap::NotCompared)),
+            (Ok(known), Some(file)) => (self.of_published(question, known), self.age_of(file, known), None),
+        };
+        let passage = decide_passage(FileCase::of(&by_policy, age).with_gap(gap).in_package(release), self.tolerance);
+        PartDecision { package: Some(release.clone()), by_policy, passage }
+    }
+
+    /// Decides about a published file by its name. A verdict on its bytes under another name counts if it is the only one, or blocks.
+    fn of_published(self, question: Question<'_>, known: &[Known]) -> Decision {
+        let by_name = self.decide(question, known);
+        let by_bytes = self.decide(Question { file: None, ..question }, known);
+        let only_bytes_block = by_bytes.disposition == Disposition::Violated && by_name.disposition != Disposition::Violated;
+        if by_name.ground == Ground::NoVerdict || only_bytes_block { by_bytes } else { by_name }
+    }
+
+    /// Decides about a release of which any file may be in the image. The worst one counts.
+    fn of_release(self, release: &Purl, known: &[Known]) -> Decision {
+        let question = Question { package: Some(release), file: None, digest: None };
+        let of_release = self.decide(question, known);
+        if of_release.ground == Ground::Advisory {
+            return of_release;
+        }
+        let of_files = known.iter().map(|file| self.decide(Question { digest: Some(file.artifact.digest), ..question }, known));
+        // One operator may claim to have seen other bytes. That says nothing about the image.
+        let of_files = of_files.filter(|decision| !matches!(decision.ground, Ground::OtherBytes(_)));
+        let gravity = |decision: &Decision| {
+            let is_compromised = decision.ground.state() == Some(State::Compromised);
+            (decision.disposition, is_compromised, decision.details.caveat, decision.details.severity)
+        };
+        let mut worst = of_files.max_by_key(gravity).unwrap_or(of_release);
+        worst.details.sources.extend(known.iter().flat_map(|file| &file.details.sources));
+        worst
+    }
+
+    fn age_of(self, file: &PublishedFile, known: &[Known]) -> FileAge {
+        let signed: Option<Vec<_>> = known.iter().filter(|one| one.artifact.digest == file.digest).map(|one| one.published).collect();
+        match self.purpose {
+            Purpose::Audit => file.published_at.max(signed.into_iter().flatten().max()).into(),
+            Purpose::Admission => file.published_at.into(),
+        }
+    }
+
+    /// Decides about the image or a program. `listed_as` is its package if no conclusion names one.
+    fn of_digest(self, digest: Digest, listed_as: Option<&Purl>, known: Result<&[Known], &Away>) -> DigestAnswer {
+        let slot = known.unwrap_or_default().iter().find(|one| one.artifact.digest == digest).map(|one| &one.artifact.slot);
+        let package = slot.map(|slot| &slot.package).or(listed_as);
+        let question = Question { package, file: None, digest: Some(digest) };
+        let by_policy = match known {
+            Err(away) => self.without_verdicts(question, away),
+            Ok(known) => {
+                // Only its name tells whether a quorum got other bytes.
+                let by_name = self.decide(Question { file: slot.map(|slot| &slot.file), ..question }, known);
+                if by_name.disposition == Disposition::Violated { by_name } else { self.decide(question, known) }
+            }
+        };
+        let gap = known.is_err().then_some(Gap::NotLookedUp);
+        let passage = decide_passage(FileCase::of(&by_policy, FileAge::NotConsidered).with_gap(gap), self.tolerance);
+        let is_undecided = passage.clause == Clause::Undecided;
+        let is_shown = self.purpose == Purpose::Audit && by_policy.ground != Ground::NoVerdict;
+        let part = PartDecision { package: package.cloned(), by_policy, passage };
+        if !is_undecided || is_shown {
+            DigestAnswer::Decided(part)
+        } else if gap.is_some() {
+            DigestAnswer::NotLookedUp(part)
+        } else {
+            DigestAnswer::Nothing
+        }
+    }
+
+    /// Decides about a file by what is odd about it. `None` if that is harmless.
+    fn of_oddity(self, oddity: &Oddity) -> Option<Passage> {
+        match oddity {
+            Oddity::Changed(package) => {
+                let details = Details::default();
+                let case = FileCase::new(Disposition::Violated, &details, FileAge::NotConsidered).in_package(package);
+                Some(decide_passage(case, self.tolerance))
+            }
+            Oddity::Unowned | Oddity::NotChecked => Some(without_evidence(Gap::Unexplained, self.tolerance)),
+            Oddity::Configured(_) => None,
+        }
+    }
+
+    fn decide(self, question: Question<'_>, known: &[Known]) -> Decision {
+        decide(question, &self.advisories.against(self.policy, question), known)
+    }
+
+    fn without_verdicts(self, question: Question<'_>, away: &Away) -> Decision {
+        without_verdicts(question, &self.advisories.against(self.policy, question), away)
+    }
+}
