@@ -20,8 +20,10 @@ use quorate_lockfile::{Entry, Reading, Target};
 use quorate_projects::File;
 use quorate_proto::Timestamp;
 use quorate_report::text::{Paint, json_line};
-use quorate_report::{Report, Row, accept};
+use quorate_report::{Report, Row, RowState, accept};
 use quorate_tally::advisories::Scope;
+use quorate_tally::passage::{FileAge, Tolerance};
+use quorate_tally::policy::GateRules;
 use quorate_verify::Verifier;
 
 use crate::input::moment::Moment;
@@ -130,22 +132,23 @@ pub(crate) async fn run(verifier: &Verifier, args: &Args, format: FormatName, pa
     anyhow::ensure!(!items.is_empty(), "no file names a package");
     take_mirrors(args, &mut items).await;
     notes.extend(verifier.notes());
-    let latest = args.min_age.map(|age| age.since(SystemTime::now().into()));
+    let rules = verifier.policy().gate();
+    let tolerance = tolerance(args, &rules);
     let advisories = verifier.advisories().await?;
     let has_no_digest: Vec<_> = items.iter().map(|item| item.entry.sha256().is_empty()).collect();
-    let (target, names) = (target(args, &items, &mut notes)?, names(args, &items).await?);
+    let target = target(args, &items, &mut notes)?;
+    let names = names(args, &items).await?;
     let may_ask = args.ask_index.is_none() && !args.all_files;
     let lacks_names: Vec<_> = items.iter().map(|item| item.entry.lacks_names()).collect();
     let judge = check::Checker { verifier, advisories: &advisories, target: &target };
     let checked = try_map(items.iter().zip(&names), async |(item, names)| judge.check(item, names).await).await?;
-    let mut rows = match latest {
-        Some(latest) => by_age(&items, checked, latest, &mut notes).await?,
-        None => checked.into_iter().map(|(row, _)| row).collect(),
-    };
-    if may_ask && rows.iter().zip(lacks_names).any(|(row, lacks_names)| lacks_names && row.state == "partly") {
+    #[cfg(unix)]
+    let checked = if args.min_age.is_some() { times::completed(&items, checked, &mut notes).await? } else { checked };
+    let mut rows: Vec<_> = items.iter().zip(checked).map(|(item, (row, published))| row.under(tolerance, age(item, published))).collect();
+    if may_ask && rows.iter().zip(lacks_names).any(|(row, lacks_names)| lacks_names && row.is(RowState::Partly)) {
         notes.push("a hash that nobody knows may be the file that is installed: pass --ask-index to learn its name".to_owned());
     }
-    let unchecked = rows.iter().zip(has_no_digest).filter(|(row, has_none)| *has_none && row.state == "unknown").count();
+    let unchecked = rows.iter().zip(has_no_digest).filter(|(row, has_none)| *has_none && row.is(RowState::Unknown)).count();
     let in_policy = verifier.policy().all_advisories().iter().any(|advisory| advisory.digest.is_some());
     if unchecked > 0 && (in_policy || advisories.signed().any(|notice| matches!(notice.scope, Scope::Digest(_)))) {
         notes.push(format!(
@@ -154,8 +157,26 @@ pub(crate) async fn run(verifier: &Verifier, args: &Args, format: FormatName, pa
         ));
     }
     apply_baseline(args, &mut rows)?;
-    let report = Report::new(rows, args.allow_unknown, verifier.policy().digest()).for_target(&target);
+    let report = Report::under(rows, tolerance, verifier.policy().digest()).for_target(&target);
     Ok(Answer { stdout: report.render(format, paint), exit: conclude(args, &report)?, notes })
+}
+
+/// The options that accept or block packages without enough evidence.
+fn tolerance<'a>(args: &Args, rules: &'a GateRules) -> Tolerance<'a> {
+    let now = SystemTime::now().into();
+    let mut tolerance = Tolerance::of_check(rules, now);
+    if let Some(min_age) = args.min_age {
+        tolerance = tolerance.with_min_age(min_age.since(now));
+    }
+    if args.allow_unknown {
+        tolerance = tolerance.allowing_unknown();
+    }
+    tolerance
+}
+
+/// The age of a package. One that comes from no registry has none.
+fn age(item: &Item, published: Option<Timestamp>) -> FileAge {
+    if Row::outside(&item.file, &item.entry).is_some() { FileAge::NotConsidered } else { published.into() }
 }
 
 fn apply_baseline(args: &Args, rows: &mut [Row]) -> anyhow::Result<()> {
@@ -181,21 +202,6 @@ async fn take_mirrors(args: &Args, items: &mut [Item]) {
     take(items, &args.mirror);
     #[cfg(unix)]
     take(items, &quorate_registries::mirrors::for_items(items).await);
-}
-
-/// Decides by their age about the packages that lack evidence. The registry is asked where nobody else knows the time.
-#[cfg_attr(not(unix), expect(clippy::unused_async, unused_variables, clippy::ptr_arg, reason = "only Unix asks registries"))]
-async fn by_age(
-    items: &[Item],
-    checked: Vec<(Row, Option<Timestamp>)>,
-    latest: Timestamp,
-    notes: &mut Vec<String>,
-) -> anyhow::Result<Vec<Row>> {
-    #[cfg(unix)]
-    let checked = times::completed(items, checked, notes).await?;
-    // What comes from no registry has no age.
-    let has_age = items.iter().map(|Item { file, entry }| Row::outside(file, entry).is_none());
-    Ok(checked.into_iter().zip(has_age).map(|((row, time), has_age)| if has_age { row.by_age(time, latest) } else { row }).collect())
 }
 
 fn target(args: &Args, items: &[Item], notes: &mut Vec<String>) -> anyhow::Result<Target> {

@@ -98,7 +98,7 @@ struct Change {
 #[serde(rename_all = "camelCase")]
 struct PolicyOutcome {
     state: State,
-    outcome: &'static str,
+    outcome: Disposition,
     reason: String,
 }
 
@@ -208,25 +208,21 @@ async fn artifacts(session: &Session, args: &Args, notes: &mut Vec<String>) -> a
 
 impl PolicyOutcome {
     fn of(assessment: &Assessment) -> Self {
-        Self { state: assessment.verdict.state, outcome: outcome(assessment.disposition), reason: assessment.verdict.reason() }
+        Self { state: assessment.verdict.state, outcome: assessment.disposition, reason: assessment.verdict.reason() }
     }
 }
 
 fn human(changes: &[Change], looked_at: usize, unchecked: usize, paint: Paint) -> String {
     let mut text = String::new();
     for Change { artifact, today, then } in changes {
-        let tone = if then.outcome == outcome(Disposition::Met) { Tone::Good } else { Tone::Bad };
+        let tone = if then.outcome == Disposition::Met { Tone::Good } else { Tone::Bad };
         let head = format!("{} -> {}", today.state, then.state);
         let _ = writeln!(text, "{}  {} of {}", paint.tone(tone, &head), artifact.slot.file, artifact.slot.package);
-        lines(&mut text, "today", &format!("{}: {}", today.outcome, plain(&today.reason)));
-        lines(&mut text, "then", &format!("{}: {}", then.outcome, plain(&then.reason)));
+        lines(&mut text, "today", &format!("{}: {}", outcome(today.outcome), plain(&today.reason)));
+        lines(&mut text, "then", &format!("{}: {}", outcome(then.outcome), plain(&then.reason)));
     }
-    let lost = changes
-        .iter()
-        .filter(|change| change.today.outcome == outcome(Disposition::Met) && change.then.outcome != outcome(Disposition::Met));
-    let won = changes
-        .iter()
-        .filter(|change| change.today.outcome != outcome(Disposition::Met) && change.then.outcome == outcome(Disposition::Met));
+    let lost = changes.iter().filter(|change| change.today.outcome == Disposition::Met && change.then.outcome != Disposition::Met);
+    let won = changes.iter().filter(|change| change.today.outcome != Disposition::Met && change.then.outcome == Disposition::Met);
     let unchecked = if unchecked > 0 { format!("; {} could not be checked", count(unchecked, "artifact")) } else { String::new() };
     let _ = writeln!(
         text,

@@ -13,6 +13,7 @@ use quorate_proto::result::{canonical_tool_name, is_commit};
 use quorate_proto::verified::VerifiedStatement;
 use quorate_proto::version::{UnorderedError, VersionOrder, Versions, VersionsError};
 use quorate_proto::{Digest, NodeId, OperatorId, PackageType, Purl, Timestamp};
+use quorate_report::text::word;
 use quorate_verify::release::{Releases, split_name, versions};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -84,12 +85,36 @@ pub(crate) struct Criteria {
     pub(crate) published: Span,
 }
 
+/// The name of a criterion. Matches are sorted by it, so the order is alphabetical.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Criterion {
+    Builds,
+    Commit,
+    Difference,
+    Digest,
+    Node,
+    Operator,
+    Publication,
+    Purl,
+    Registry,
+    Time,
+    Tool,
+}
+
+impl Criterion {
+    /// The reason for refusing a row whose evidence does not match this criterion.
+    pub(crate) fn refusal(self) -> String {
+        format!("{} does not hold", word(&self))
+    }
+}
+
 /// A match of a criterion: the part of the evidence, and the text.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Match {
     /// Name of the option.
-    pub(crate) criterion: &'static str,
+    pub(crate) criterion: Criterion,
     /// Part of the evidence that matched.
     pub(crate) place: &'static str,
     /// The matching text.
@@ -261,25 +286,25 @@ impl Criteria {
     }
 
     /// Matches of all criteria. If one does not match, its name.
-    pub(crate) fn check(&self, record: Record<'_>) -> Result<Matches, &'static str> {
+    pub(crate) fn check(&self, record: Record<'_>) -> Result<Matches, Criterion> {
         let published = record.statement.result().registry.published_at;
         // The first criterion that fails is reported, so the order is part of the output.
         let parts = [
-            ("operator", self.operator.map(|operator| signed_by(record, operator))),
-            ("node", self.node.map(|node| signed_on(record, node))),
-            ("time", within(self.finished, Some(record.statement.result().finished_at), "result")),
-            ("publication", within(self.published, published, "published")),
-            ("digest", self.digest.map(|digest| find_digest(record, digest))),
-            ("purl", self.has_packages().then(|| self.find_packages(record))),
-            ("commit", self.commit.as_ref().map(|commit| find_commit(record, commit))),
-            ("registry", self.registry.as_ref().map(|registry| find_registry(record, registry))),
+            (Criterion::Operator, self.operator.map(|operator| signed_by(record, operator))),
+            (Criterion::Node, self.node.map(|node| signed_on(record, node))),
+            (Criterion::Time, within(self.finished, Some(record.statement.result().finished_at), "result")),
+            (Criterion::Publication, within(self.published, published, "published")),
+            (Criterion::Digest, self.digest.map(|digest| find_digest(record, digest))),
+            (Criterion::Purl, self.has_packages().then(|| self.find_packages(record))),
+            (Criterion::Commit, self.commit.as_ref().map(|commit| find_commit(record, commit))),
+            (Criterion::Registry, self.registry.as_ref().map(|registry| find_registry(record, registry))),
             (
-                "difference",
+                Criterion::Difference,
                 self.difference
                     .as_ref()
                     .map(|text| if self.is_part { difference::part(record, text) } else { difference::whole(record, text) }),
             ),
-            ("tool", any(&self.tool, |tool| find_tool(record, tool))),
+            (Criterion::Tool, any(&self.tool, |tool| find_tool(record, tool))),
         ];
         let mut all = Matches::new();
         for (criterion, found) in parts {

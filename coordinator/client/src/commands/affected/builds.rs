@@ -9,7 +9,7 @@ use quorate_proto::{ArtifactId, Digest};
 use quorate_tally::State;
 
 use super::list::{AffectedArtifact, AffectedResult, RowFault};
-use crate::input::criteria::Match;
+use crate::input::criteria::{Criterion, Match};
 
 /// A verified result, and how it may be affected.
 pub(super) struct Checked {
@@ -44,7 +44,7 @@ pub(super) fn follow(checked: Vec<Checked>) -> (Vec<AffectedArtifact>, Faults) {
     while let Some(artifact) = ring.pop_front() {
         for (at, found) in users.remove(&artifact.digest).unwrap_or_default() {
             let Checked { artifact: user, result, .. } = &mut results[at];
-            result.matches.insert(Match { criterion: "builds", place: "dependency", found });
+            result.matches.insert(Match { criterion: Criterion::Builds, place: "dependency", found });
             if !paths.contains_key(user) {
                 let path = [paths[&artifact].as_slice(), std::slice::from_ref(&artifact)].concat();
                 paths.insert(user.clone(), path);
@@ -85,7 +85,7 @@ mod tests {
     /// A result about an artifact whose build used others.
     fn built(name: &str, direct: &[&str], used: &[&str]) -> Checked {
         let key = SecretKey::from_seed(&[1; 32]);
-        let found = |text: &&str| Match { criterion: "tool", place: "toolchain", found: (*text).to_owned() };
+        let found = |text: &&str| Match { criterion: Criterion::Tool, place: "toolchain", found: (*text).to_owned() };
         Checked {
             artifact: artifact(name),
             state: State::Pending,
@@ -101,7 +101,7 @@ mod tests {
                 matches: direct.iter().map(found).collect(),
             },
             used: used.iter().map(|used| (artifact(used).digest, (*used).to_owned())).collect(),
-            otherwise: RowFault::Refused("tool does not hold".to_owned()),
+            otherwise: RowFault::Refused(Criterion::Tool.refusal()),
         }
     }
 

@@ -20,7 +20,7 @@ use serde_json::Value;
 
 use super::builds::Checked;
 use super::list::{AffectedResult, List, RowFault};
-use crate::input::criteria::{Criteria, Match, Record, describe};
+use crate::input::criteria::{Criteria, Criterion, Match, Record, describe};
 
 /// The reason for refusing results of operators that the policy does not list.
 pub(super) const NOT_COUNTED: &str = "result does not count";
@@ -158,16 +158,11 @@ impl<'a> Prover<'a> {
 fn matches(criteria: &Criteria, statement: &VerifiedStatement, beside: &Beside) -> Result<BTreeSet<Match>, RowFault> {
     criteria.check(beside.record(statement)).map_err(|criterion| match criterion {
         // The missing file may contain what was asked for.
-        "tool" if beside.inventory.is_none() => RowFault::Unchecked,
-        "difference" if beside.report.is_none() && report_of(statement).is_some() => RowFault::Unchecked,
-        "difference" if beside.changes.is_none() && changes_of(statement).is_some() => RowFault::Unchecked,
-        criterion => RowFault::Refused(does_not_hold(criterion)),
+        Criterion::Tool if beside.inventory.is_none() => RowFault::Unchecked,
+        Criterion::Difference if beside.report.is_none() && report_of(statement).is_some() => RowFault::Unchecked,
+        Criterion::Difference if beside.changes.is_none() && changes_of(statement).is_some() => RowFault::Unchecked,
+        criterion => RowFault::Refused(criterion.refusal()),
     })
-}
-
-/// The reason for refusing a row whose evidence does not match a criterion.
-pub(super) fn does_not_hold(criterion: &str) -> String {
-    format!("{criterion} does not hold")
 }
 
 /// Verifies provenance: it must be signed by the node that signed the result, and be about the rebuilt file.

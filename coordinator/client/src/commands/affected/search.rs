@@ -11,10 +11,10 @@ use quorate_verify::session::Session;
 use super::args::Args;
 use super::list::{Gaps, List};
 use super::listed::{self, NO_MEMBERS, Resolved};
-use super::proof::{NOT_COUNTED, Prover, does_not_hold};
+use super::proof::{NOT_COUNTED, Prover};
 use super::query::{self, QueryError};
 use super::{builds, parts};
-use crate::input::criteria::Criteria;
+use crate::input::criteria::{Criteria, Criterion};
 use crate::input::list;
 use crate::output::progress::try_map;
 
@@ -42,7 +42,7 @@ pub(crate) async fn ask_about(session: &Session, args: &Args, listed: Option<&li
             if !with_part.is_empty() {
                 list = verified(session, Criteria { is_part: true, with_part, ..criteria }, follows_builds).await?;
                 // Other results about these files are not the coordinator's fault.
-                list.gaps.refused.remove(&does_not_hold("difference"));
+                list.gaps.refused.remove(&Criterion::Difference.refusal());
             }
         }
         None => {}
@@ -76,7 +76,7 @@ async fn verified(session: &Session, criteria: Criteria, follows_builds: bool) -
     }
     // A range of a tool is asked for by the order of every ecosystem, so rows outside it are not the coordinator's fault.
     if list.criteria.tool.iter().any(|tool| matches!(tool.versions, Versions::Range(_))) {
-        list.gaps.refused.remove(&does_not_hold("tool"));
+        list.gaps.refused.remove(&Criterion::Tool.refusal());
     }
     // That the results of a node do not count under the policy does not mean that it has signed nothing.
     list.gaps.unknown |= artifacts.is_empty() && list.criteria.node.is_some() && list.gaps.refused.contains_key(NOT_COUNTED);

@@ -1,6 +1,6 @@
 //! `quorate audit --against`: finds the releases of a list in dependency files. Needs neither a server nor a policy.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::num::NonZeroUsize;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -34,6 +34,8 @@ pub(super) struct Index<'l> {
 struct Findings {
     rows: Vec<Row>,
     packages: usize,
+    /// The digests of the list that a package pins.
+    pinned: HashSet<String>,
 }
 
 pub(crate) fn run(args: &Args, format: FormatName, paint: Paint) -> anyhow::Result<Answer> {
@@ -43,16 +45,15 @@ pub(crate) fn run(args: &Args, format: FormatName, paint: Paint) -> anyhow::Resu
     let index = Index::of(&list);
     let mut findings = index.search(&files)?;
     index.check(&installed_items(args)?, &mut findings);
-    let Findings { mut rows, packages } = findings;
+    let Findings { mut rows, packages, pinned } = findings;
     anyhow::ensure!(packages > 0 || !rows.is_empty(), "no file names a package");
     // Several files can include the same one.
     rows.sort_by(|a, b| (&a.file, a.line, &a.package).cmp(&(&b.file, b.line, &b.package)));
     rows.dedup();
     rows.extend(list.unread.iter().filter_map(|item| Row::outside(&item.file, &item.entry)));
     let mut notes = list.notes.clone();
-    if let Some((_, origin)) =
-        list.digests.first().filter(|_| !list.digests.iter().all(|(digest, _)| rows.iter().any(|row| row.reason.contains(digest))))
-    {
+    let are_all_pinned = list.digests.iter().all(|(digest, _)| pinned.contains(digest));
+    if let Some((_, origin)) = list.digests.first().filter(|_| !are_all_pinned) {
         let digests = count(list.digests.len(), "digest");
         let reason = format!("{digests} can only be compared with those that lock files pin, not with the files within packages");
         // Beside names, digests only repeat what the names say.
@@ -92,6 +93,7 @@ impl<'l> Index<'l> {
             workers.into_iter().try_fold(Findings::default(), |mut all, worker| {
                 let found: Findings = worker.join().expect("readers do not panic")?;
                 all.rows.extend(found.rows);
+                all.pinned.extend(found.pinned);
                 Ok(Findings { packages: all.packages + found.packages, ..all })
             })
         })
@@ -105,6 +107,7 @@ impl<'l> Index<'l> {
             }
             findings.packages += 1;
             let pinned = entry.digests.iter().find_map(|digest| self.digests.get_key_value(digest.as_str()));
+            findings.pinned.extend(pinned.map(|(digest, _)| (*digest).to_owned()));
             let pinned = pinned.map(|(digest, origin)| Row::listed(file, entry, format!("{origin} has its digest {digest}")));
             let rows = [pinned, self.row(file, entry), entry.addressed().and_then(|addressed| self.row(file, &addressed))];
             findings.rows.extend(rows.into_iter().flatten().rev().max_by_key(|row| row.outcome));

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use futures::{StreamExt as _, TryStreamExt as _};
 use quorate_lockfile::project::Item;
-use quorate_lockfile::target::{Choice, Names};
+use quorate_lockfile::target::Names;
 use quorate_lockfile::{Entry, Target};
-use quorate_proto::{ArtifactId, Digest, Purl, Timestamp};
+use quorate_proto::{ArtifactId, Timestamp};
 use quorate_report::{Facts, Outcome, Row};
 use quorate_tally::advisories::Advisories;
 use quorate_tally::pack::Conclusion;
@@ -72,35 +72,25 @@ impl Checker<'_> {
             return Ok((Row::of_choice(file, entry, unknown, &unknown.choice(entry, target, names)), None));
         }
         let Candidates { meant, others } = Candidates::of(verifier, entry).await?;
-        let mut known = Vec::new();
-        for artifact in meant {
-            known.extend(verifier.conclusion(artifact).await?);
-        }
-        let choice = Facts { known: &known, ..unknown }.choice(entry, target, names);
-        let row_of = |known: &[Conclusion]| Row::of_choice(file, entry, Facts { known, ..unknown }, &choice);
-        // The later time counts: anybody can edit a lock file.
-        let published = entry.published.max(newest(&known, entry, &choice));
-        let mut row = row_of(&known);
+        let mut known = conclusions(verifier, meant).await?;
+        let facts = Facts { known: &known, ..unknown };
+        let choice = facts.choice(entry, target, names);
+        let published = facts.published(entry, &choice);
+        let mut row = Row::of_choice(file, entry, facts, &choice);
         // The other files of the release matter only where the evidence about these does not decide.
         if row.outcome == Outcome::NotEnoughEvidence && !others.is_empty() {
-            for artifact in others {
-                known.extend(verifier.conclusion(artifact).await?);
-            }
-            row = row_of(&known);
+            known.extend(conclusions(verifier, others).await?);
+            row = Row::of_choice(file, entry, Facts { known: &known, ..unknown }, &choice);
         }
         Ok((row, published))
     }
 }
 
-/// The time when the newest file was published, if operators know it of every file that may be installed.
-fn newest(known: &[Conclusion], entry: &Entry, choice: &Choice) -> Option<Timestamp> {
-    // Without digests any file of the release may be installed, and somebody may have added one.
-    let is_one_file = entry.purl.as_ref().is_some_and(Purl::has_one_file);
-    if (entry.sha256().is_empty() && !is_one_file) || choice.unhashed > 0 {
-        return None;
+/// The conclusions about those of the files that anybody in the policy has examined.
+pub(super) async fn conclusions(verifier: &Verifier, files: Vec<ArtifactId>) -> anyhow::Result<Vec<Conclusion>> {
+    let mut known = Vec::new();
+    for artifact in files {
+        known.extend(verifier.conclusion(artifact).await?);
     }
-    let is_known = |digest: &Digest| known.iter().any(|file| file.artifact.digest == *digest);
-    let installed = known.iter().filter(|file| !choice.apart.contains_key(&file.artifact.digest));
-    let times: Option<Vec<_>> = installed.map(|file| file.published).collect();
-    times.filter(|_| choice.installed.iter().all(is_known))?.into_iter().max()
+    Ok(known)
 }

@@ -4,22 +4,22 @@ mod listed;
 mod subjects;
 
 use std::path::PathBuf;
-use std::time::SystemTime;
 
 use anyhow::Context as _;
+use quorate_gate::image::{FileDecision, ImageDecisions, ImageEvidence, ImageRules, PartDecision, decide_image, digests_to_look_up};
 use quorate_gate::upstreams;
-use quorate_images::contents::{Auditor, Contents, Counts, Finding, Oddity, Package};
-use quorate_lockfile::project::Item;
-use quorate_lockfile::target::Names;
-use quorate_lockfile::{Entry, Target};
+use quorate_images::contents::{Auditor, Contents, Counts, Oddity, Package};
+use quorate_lockfile::Entry;
 use quorate_proto::{Digest, Purl};
 use quorate_registries::cache::Cache;
 use quorate_report::text::Paint;
-use quorate_report::{FileCounts, ImagePackage, ImageSummary, Outcome, Report, Row};
+use quorate_report::{FileCounts, ImagePackage, ImageSummary, Outcome, Report, Row, RowState};
+use quorate_tally::Disposition;
+use quorate_tally::conclusion::Conclusion;
 use quorate_verify::Verifier;
 
-use super::check::{Candidates, Checker};
-use super::{Args, apply_baseline, conclude};
+use super::check::{Candidates, conclusions};
+use super::{Args, apply_baseline, conclude, tolerance};
 use crate::input::settings::user_folder;
 use crate::output::answer::Answer;
 use crate::output::format::FormatName;
@@ -28,8 +28,6 @@ pub(crate) use listed::against;
 use subjects::Subject;
 pub(crate) use subjects::{architectures, are_asked};
 
-/// Most programs of an image that are looked up by their digests.
-const PROGRAMS_MAX: usize = 256;
 /// The size to which the cache of layers and packages is cut after an audit.
 const CACHE_BYTES_MAX: u64 = 20 << 30;
 
@@ -38,14 +36,19 @@ type Audited = (Vec<Row>, ImageSummary);
 
 /// Audits every image.
 pub(crate) async fn run(verifier: &Verifier, args: &Args, format: FormatName, paint: Paint) -> anyhow::Result<Answer> {
-    let (format, cache, mut notes) = (format.of_audit()?, cache()?, verifier.notes());
+    let format = format.of_audit()?;
+    let cache = cache()?;
+    let mut notes = verifier.notes();
     let (subjects, wanted) = subjects::of(args, &mut notes)?;
     let advisories = verifier.advisories().await?;
     let python =
         args.python.as_ref().map(|python| PathBuf::from(if python.starts_with('3') { format!("python{python}") } else { python.clone() }));
     let auditor = Auditor::new(upstreams::of_images(&args.registries).await?, cache.clone(), wanted, python)?;
-    let checker = Checker { verifier, advisories: &advisories, target: &Target::default() };
-    let (mut rows, mut images) = (Vec::new(), Vec::new());
+    let gate_rules = verifier.policy().gate();
+    let tolerance = tolerance(args, &gate_rules);
+    let rules = ImageRules::of_audit(verifier.policy(), &advisories, tolerance);
+    let mut rows = Vec::new();
+    let mut images = Vec::new();
     for subject in &subjects {
         let all = match async { auditor.audit(subject.location()?).await }.await {
             Ok(all) => all,
@@ -57,8 +60,13 @@ pub(crate) async fn run(verifier: &Verifier, args: &Args, format: FormatName, pa
             if !args.platform.is_empty() && !architectures(&args.platform).iter().any(is_asked) {
                 notes.push(format!("{}: the image is only for {}, so that was audited", subject.name, contents.platform));
             }
-            let audited = audited(&checker, args, subject, (contents, all.len())).await?;
-            let (more, image) = with_ways(Some(verifier), audited).await?;
+            let name = subject.label(&contents.platform, all.len());
+            let evidence = look_up(verifier, subject, contents).await?;
+            let decided = rows_of(&name, &decide_image(contents, &evidence, rules));
+            let Counts { files, of_packages, recomputed, not_compared } = contents.counts;
+            let files = Some(FileCounts { all: files, of_packages, recomputed, not_compared });
+            let image = ImageSummary { files, ..summary(name, subject, contents.digest, contents.platform.clone(), &contents.packages) };
+            let (more, image) = with_ways(Some(verifier), decided, image).await?;
             rows.extend(more);
             images.push(image);
         }
@@ -66,7 +74,7 @@ pub(crate) async fn run(verifier: &Verifier, args: &Args, format: FormatName, pa
     notes.dedup();
     cache.trim(CACHE_BYTES_MAX).context("removing old downloads")?;
     apply_baseline(args, &mut rows)?;
-    let report = Report::new(rows, args.allow_unknown, verifier.policy().digest()).of_images(images);
+    let report = Report::under(rows, tolerance, verifier.policy().digest()).of_images(images);
     Ok(Answer { stdout: report.render(format, paint), exit: conclude(args, &report)?, notes })
 }
 
@@ -76,17 +84,17 @@ fn cache() -> anyhow::Result<Cache> {
 }
 
 fn entry(package: Option<&Purl>, digest: Option<Digest>) -> Entry {
-    let (name, version) = (package.map(|it| it.name().to_owned()), package.and_then(Purl::version).map(str::to_owned));
+    let name = package.map(|package| package.name().to_owned());
+    let version = package.and_then(Purl::version).map(str::to_owned);
     Entry { purl: package.cloned(), name, version, digests: digest.into_iter().map(Into::into).collect(), ..Entry::default() }
 }
 
 fn entry_of(package: &Package) -> Entry {
-    let published = package.published.as_ref().ok();
-    let (source_package, time) = (package.source.clone(), published.and_then(|file| file.published_at));
-    Entry { source_package, published: time, ..entry(Some(&package.package), published.map(|file| file.digest)) }
+    let digest = package.published.as_ref().ok().map(|file| file.digest);
+    Entry { source_package: package.source.clone(), ..entry(Some(&package.package), digest) }
 }
 
-fn summary(name: String, subject: &Subject, (digest, platform): (Digest, String), packages: &[Package]) -> ImageSummary {
+fn summary(name: String, subject: &Subject, digest: Digest, platform: String, packages: &[Package]) -> ImageSummary {
     let package = |one: &Package| {
         let digest = one.published.as_ref().ok().map(|file| file.digest);
         ImagePackage { package: one.package.clone(), path: one.path.clone(), digest, files: one.files, commits: Vec::new() }
@@ -101,70 +109,84 @@ fn summary(name: String, subject: &Subject, (digest, platform): (Digest, String)
     }
 }
 
-async fn audited(
-    checker: &Checker<'_>,
-    args: &Args,
-    subject: &Subject,
-    (contents, platforms): (&Contents, usize),
-) -> anyhow::Result<Audited> {
-    let (name, latest) = (subject.label(&contents.platform, platforms), args.min_age.map(|age| age.since(SystemTime::now().into())));
-    let check = async |entry: Entry| checker.check(&Item { file: name.clone(), entry }, &Names::new()).await;
-    let mut rows = try_map(&contents.packages, async |package| {
-        let (row, published) = check(entry_of(package)).await?;
-        Ok(match (&package.published, latest) {
-            // A verdict on the release says nothing good about files that were not compared with it.
-            (Err(lack), _) if row.outcome != Outcome::Violated => {
-                let reason = format!("its files were not compared: {}; the release is {}", lack.reason, row.state);
-                Row { state: "not-compared".to_owned(), outcome: Outcome::NotEnoughEvidence, reason, ..row }
-            }
-            (_, Some(latest)) => row.by_age(published, latest),
-            (_, None) => row,
-        })
-    })
-    .await?;
-    // `None` if nobody has said anything about these bytes.
-    let known = async |package: Option<Purl>, digest: Digest| {
-        let named = checker.verifier.file_with(digest).await?.map(|file| file.slot.package).or(package);
-        let (row, _) = check(entry(named.as_ref(), Some(digest))).await?;
-        anyhow::Ok(Some(row).filter(|row| row.state != "unknown"))
-    };
-    let package = subject.location().ok().and_then(|location| location.package(Some(&contents.digest.to_string())).ok());
-    let own = known(package, contents.digest).await?;
-    let is_rebuilt = own.as_ref().is_some_and(|row| row.outcome == Outcome::Met);
-    let programs: Vec<_> =
-        contents.findings.iter().filter(|one| one.is_program && one.oddity == Oddity::Unowned).take(PROGRAMS_MAX).collect();
-    let published =
-        try_map(&programs, async |one| if let Some(digest) = one.digest { known(None, digest).await } else { Ok(None) }).await?;
-    let is_published = |finding: &Finding| programs.iter().zip(&published).any(|(one, row)| one.path == finding.path && row.is_some());
-    rows.extend(contents.findings.iter().filter(|finding| !is_published(finding)).map(|finding| of_file(&name, finding, is_rebuilt)));
-    let with_path =
-        |(one, row): (&&Finding, Option<Row>)| row.map(|row| Row { reason: format!("{} is its file; {}", one.path, row.reason), ..row });
-    rows.extend(programs.iter().zip(published).filter_map(with_path).chain(own));
-    let Counts { files, of_packages, recomputed, not_compared } = contents.counts;
-    let files = Some(FileCounts { all: files, of_packages, recomputed, not_compared });
-    Ok((rows, ImageSummary { files, ..summary(name.clone(), subject, (contents.digest, contents.platform.clone()), &contents.packages) }))
+/// Looks up the conclusions about the packages and programs of an image, and about the image itself.
+async fn look_up(verifier: &Verifier, subject: &Subject, contents: &Contents) -> anyhow::Result<ImageEvidence> {
+    let mut evidence = ImageEvidence::default();
+    evidence.image = subject.location().ok().and_then(|location| location.package(Some(&contents.digest.to_string())).ok());
+    evidence.packages = try_map(&contents.packages, async |package| Ok(Ok(known_of(verifier, &entry_of(package)).await?))).await?;
+    let of_digests = try_map(digests_to_look_up(contents), async |digest| {
+        let listed_as = verifier.file_with(digest).await?.map(|file| file.slot.package);
+        let package = listed_as.as_ref().or(evidence.image.as_ref().filter(|_| digest == contents.digest));
+        let known = known_of(verifier, &entry(package, Some(digest))).await?;
+        Ok((digest, listed_as, known))
+    });
+    for (digest, listed_as, known) in of_digests.await? {
+        evidence.listed_as.extend(listed_as.map(|package| (digest, package)));
+        evidence.digests.insert(digest, Ok(known));
+    }
+    Ok(evidence)
 }
 
-/// `is_rebuilt`: whether operators have reproduced the image, so that its source explains every file.
-fn of_file(image: &str, finding: &Finding, is_rebuilt: bool) -> Row {
-    let outcome = match finding.oddity {
-        Oddity::Changed(_) if is_rebuilt => Outcome::Warning,
-        _ if is_rebuilt => Outcome::Ignored,
-        Oddity::Changed(_) => Outcome::Violated,
-        Oddity::Configured(_) => Outcome::Warning,
-        Oddity::Unowned | Oddity::NotChecked => Outcome::NotEnoughEvidence,
+/// The conclusions about the files that an entry means. Those about the rest of its release matter only if these are not all met.
+async fn known_of(verifier: &Verifier, entry: &Entry) -> anyhow::Result<Vec<Conclusion>> {
+    let Candidates { meant, others } = Candidates::of(verifier, entry).await?;
+    let mut known = conclusions(verifier, meant).await?;
+    if known.iter().map(|file| file.disposition).max() != Some(Disposition::Met) {
+        known.extend(conclusions(verifier, others).await?);
+    }
+    Ok(known)
+}
+
+/// Renders the decisions about the image with this name.
+fn rows_of(image: &str, decisions: &ImageDecisions<'_>) -> Vec<Row> {
+    let row_of = |part: &PartDecision| Row::of_decision(image, &entry(part.package.as_ref(), None), &part.by_policy);
+    let mut rows = Vec::new();
+    for (package, part) in &decisions.packages {
+        let mut row = row_of(part);
+        if let Some(lack) = package.published.as_ref().err().filter(|_| row.outcome != Outcome::Violated) {
+            let reason = format!("its files were not compared: {}; the release is {}", lack.reason, row.state);
+            row = row.restated(RowState::NotCompared, Outcome::NotEnoughEvidence, reason);
+        }
+        rows.push(row.showing(&part.passage));
+    }
+    for (program, part) in &decisions.programs {
+        let row = row_of(part).showing(&part.passage);
+        rows.push(Row { reason: format!("{} is its file; {}", program.path, row.reason), ..row });
+    }
+    rows.extend(decisions.files.iter().map(|file| of_file(image, file, decisions)));
+    rows.extend(decisions.image.iter().map(|part| row_of(part).showing(&part.passage)));
+    rows
+}
+
+fn of_file(image: &str, file: &FileDecision<'_>, decisions: &ImageDecisions<'_>) -> Row {
+    let finding = file.finding;
+    let state = match finding.oddity {
+        Oddity::Changed(_) => RowState::Changed,
+        Oddity::Configured(_) => RowState::Configured,
+        Oddity::Unowned => RowState::Unowned,
+        Oddity::NotChecked => RowState::NotChecked,
     };
-    let digest = finding
-        .digest
-        .filter(|_| matches!(finding.oddity, Oddity::Changed(_)))
-        .map(|digest| format!(", and is {digest}"))
-        .unwrap_or_default();
-    let reason = finding.oddity.meaning() + &digest + if is_rebuilt { "; the image's source makes it" } else { "" };
-    Row::new(image, &Entry { name: Some(finding.path.clone()), ..Entry::default() }, finding.oddity.name(), outcome, reason)
+    let mut reason = finding.oddity.meaning();
+    if let Some(digest) = finding.digest.filter(|_| state == RowState::Changed) {
+        reason = format!("{reason}, and is {digest}");
+    }
+    if decisions.is_rebuilt {
+        reason += "; the image's source makes it";
+    }
+    if let Some(why) = &file.not_looked_up {
+        reason = format!("{reason}; no verdict was looked up for it: {why}");
+    }
+    // These outcomes are for a file that needs no decision. Neither fails the audit.
+    let outcome = if decisions.is_rebuilt && state != RowState::Changed { Outcome::Ignored } else { Outcome::Warning };
+    let row = Row::in_state(image, &Entry { name: Some(finding.path.clone()), ..Entry::default() }, state, outcome, reason);
+    match &file.passage {
+        Some(passage) => row.showing(passage),
+        None => row,
+    }
 }
 
 /// Adds to each row that fails the commit of its package, and where the image runs.
-async fn with_ways(verifier: Option<&Verifier>, (mut rows, mut image): Audited) -> anyhow::Result<Audited> {
+async fn with_ways(verifier: Option<&Verifier>, mut rows: Vec<Row>, mut image: ImageSummary) -> anyhow::Result<Audited> {
     let places = image.places();
     rows.sort_by(|one, other| (&one.package, &one.reason).cmp(&(&other.package, &other.reason)));
     rows.dedup();

@@ -14,7 +14,7 @@ use serde::Serialize;
 
 use crate::commands::affected::list::AffectedArtifact;
 use crate::commands::affected::proof::Prover;
-use crate::input::criteria::Commit;
+use crate::input::criteria::{Commit, Criterion};
 
 /// What is known about an affected artifact.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -56,7 +56,8 @@ impl Decision {
         // A result that is affected only through other files is not, once these are cleared.
         let mut used = BTreeSet::new();
         for result in &affected.results {
-            let through_builds = evidence.statement(&result.result).filter(|_| result.matches.iter().all(|it| it.criterion == "builds"));
+            let through_builds =
+                evidence.statement(&result.result).filter(|_| result.matches.iter().all(|it| it.criterion == Criterion::Builds));
             if !matches!(through_builds, Some(statement) if prover.clears(statement).await) {
                 used.insert(result.result);
             }

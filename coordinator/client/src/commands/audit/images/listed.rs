@@ -24,16 +24,16 @@ pub(crate) async fn against(verifier: Option<&Verifier>, args: &Args, format: Fo
     let (subjects, wanted) = subjects::of(args, &mut notes)?;
     let mut rows: Vec<_> = list.unread.iter().filter_map(|item| Row::outside(&item.file, &item.entry)).collect();
     for subject in &subjects {
-        let all = match searched(subject, (&wanted, &cache), &index, &mut notes).await {
+        let all = match searched(subject, &wanted, &cache, &index, &mut notes).await {
             Ok(all) => all,
             Err(error) => subject.unread(error, subjects.len(), &mut rows)?,
         };
-        for audited in all {
-            let (more, image) = match with_ways(verifier, audited.clone()).await {
+        for (listed, image) in all {
+            let (more, image) = match with_ways(verifier, listed.clone(), image.clone()).await {
                 Ok(audited) => audited,
                 Err(error) => {
                     notes.push(format!("the commits of listed packages are not known: {error:#}"));
-                    with_ways(None, audited).await?
+                    with_ways(None, listed, image).await?
                 }
             };
             rows.extend(more);
@@ -55,7 +55,8 @@ pub(crate) async fn against(verifier: Option<&Verifier>, args: &Args, format: Fo
 
 async fn searched(
     subject: &Subject,
-    (wanted, cache): (&Wanted, &Cache),
+    wanted: &Wanted,
+    cache: &Cache,
     index: &Index<'_>,
     said: &mut Vec<String>,
 ) -> Result<Vec<Audited>, ImageError> {
@@ -73,7 +74,7 @@ async fn searched(
                 rows.push(Row::listed(&name, &entry, format!("{origin} has its digest {digest}")));
             }
         }
-        all.push((rows, summary(name, subject, (image.digest, image.platform()), &packages)));
+        all.push((rows, summary(name, subject, image.digest, image.platform(), &packages)));
     }
     Ok(all)
 }
