@@ -3,6 +3,7 @@
 //! `run` is the [`daemon`](crate::daemon). No other module imports a command.
 
 pub mod check;
+mod config_file;
 pub mod drill;
 pub mod invite;
 pub mod moving;

@@ -2,6 +2,8 @@
 //!
 //! `coordinator.example.toml` documents every key with its default. A test reads it with this code.
 
+pub(crate) mod log_key;
+
 use std::fs;
 use std::io;
 use std::net::SocketAddr;
@@ -17,7 +19,6 @@ use quorate_proto::format::{Format, FormatError};
 use quorate_tlog::Signer;
 use serde::Deserialize;
 
-pub use crate::alerts::receivers::Template;
 use crate::store::files::{Paths, write_new};
 pub use crate::store::shared::{BucketSection, SharedSection};
 use crate::store::state::State;
@@ -157,6 +158,25 @@ pub struct WebhookSection {
     /// The verdicts that it gets.
     #[serde(default = "Filter::of_alerts")]
     pub only: Filter,
+}
+
+/// The form of a webhook's body.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Template {
+    /// The verdict as JSON.
+    #[default]
+    Json,
+    /// A message for an incoming webhook of Slack, or of a system that reads the same.
+    Slack,
+    /// A message for an incoming webhook of Mattermost.
+    Mattermost,
+    /// A message in a room of Matrix.
+    Matrix,
+    /// A message for a webhook of Discord.
+    Discord,
+    /// An Adaptive Card for a workflow of Microsoft Teams.
+    Teams,
 }
 
 /// A section `[[alerts.mail]]`.

@@ -1,8 +1,8 @@
 //! The running coordinator: builds the parts, connects them, and announces when they are ready.
 
-pub(crate) mod lobby;
+mod lobby;
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -12,16 +12,14 @@ use prometheus_client::registry::Registry;
 use quorate_durable::{Access, Draft, Flush};
 use quorate_gossip::{LimitedAddresses, Mesh, MeshConfig, Reach};
 use quorate_proto::SecretKey;
-use quorate_tally::Policy;
-use quorate_tlog::Signer;
 use serde::Serialize;
 use tokio::net::TcpListener;
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use tokio::task::{JoinHandle, JoinSet};
 
-use crate::alerts::receivers::Receivers;
-use crate::commands::policy::InForce;
+use crate::alerts::receivers::{AlertSources, Receivers};
+use crate::config::log_key::key_of;
 use crate::config::{Config, MeshSection, SharedSection, load_key, make_key};
 use crate::ingest::door::Door;
 use crate::ingest::inbox::Inbox;
@@ -31,14 +29,15 @@ use crate::ingest::{Ingest, Watchers, resume_tally};
 use crate::members::joining::Joining;
 use crate::metrics::Metrics;
 use crate::peers::mesh::{MeshStore, tell_checkpoints};
-use crate::peers::old_copy::{Elsewhere, OldCopy, Others};
+use crate::peers::old_copy::{Elsewhere, OldCopy};
+use crate::peers::others::Others;
 use crate::peers::witnesses::{Cosigning, Witnesses};
 use crate::serve::router;
 use crate::serve::site::{App, Limits, Site};
+pub use crate::store::PolicyText;
 use crate::store::files::{Paths, Publication, write_new};
-use crate::store::leaf::POLICY_LEAF_BYTES_MAX;
 use crate::store::shared::Shared;
-use crate::store::state::State;
+use crate::store::state::{InForce, POLICY, State};
 use crate::store::{LogKey, StoreError, Writer};
 use crate::verdicts::Tallier;
 use crate::verdicts::drill::{self, Desk};
@@ -75,22 +74,6 @@ impl Parts {
     }
 }
 
-/// A policy with its exact bytes, which the log keeps.
-pub struct PolicyText {
-    bytes: Vec<u8>,
-    pub(crate) policy: Policy,
-}
-
-impl PolicyText {
-    /// Parses a policy that fits into a log entry.
-    pub fn parse(bytes: Vec<u8>) -> anyhow::Result<Self> {
-        let got = bytes.len();
-        anyhow::ensure!(got <= POLICY_LEAF_BYTES_MAX, "the policy has {got} bytes, a log entry holds {POLICY_LEAF_BYTES_MAX}");
-        let policy = Policy::parse(std::str::from_utf8(&bytes).context("reading the policy as text")?)?;
-        Ok(Self { bytes, policy })
-    }
-}
-
 /// A running coordinator that does not listen yet.
 pub struct Core {
     /// The state that all handlers share.
@@ -113,15 +96,15 @@ type Go = oneshot::Sender<()>;
 
 /// The content of `ready.json`.
 #[derive(Debug, Serialize)]
-pub(crate) struct Ready<'a> {
-    pub(crate) http: String,
-    pub(crate) mesh: Vec<String>,
-    pub(crate) vkey: &'a str,
-    pub(crate) pid: u32,
+struct Ready<'a> {
+    http: String,
+    mesh: Vec<String>,
+    vkey: &'a str,
+    pid: u32,
 }
 
 /// Removes `ready.json` when it is dropped, so that it stands there only while somebody listens.
-pub(crate) struct Announced(PathBuf);
+struct Announced(PathBuf);
 
 impl Drop for Announced {
     fn drop(&mut self) {
@@ -141,7 +124,7 @@ impl Core {
     /// The same on a shared store. It sequences once the lease is free, if its policy is the one in force there.
     pub fn start_shared(parts: Parts, section: &SharedSection) -> anyhow::Result<Self> {
         let shared = Shared::open(section)?;
-        shared.state().get_or_put(crate::store::state::POLICY, parts.policy.bytes.clone())?;
+        shared.state().get_or_put(POLICY, parts.policy.bytes.clone())?;
         let (core, go) = Self::open(parts, Some(shared), false)?;
         begin_writing(&core.app, go);
         Ok(core)
@@ -265,11 +248,12 @@ pub async fn run_with(config: Config, first: FirstSignature) -> anyhow::Result<E
     // Before the policy is read, so that no later request is lost. Usually there is none.
     let _ = std::fs::remove_file(Paths::new(&config.data_dir).reload());
     let shared = config.shared.as_ref().map(Shared::open).transpose().context("opening the shared store")?;
-    let in_force = InForce::of(&config, shared.as_ref().map_or_else(|| State::Files(config.data_dir.clone()), |shared| shared.state()));
+    let in_force =
+        InForce::new(&config.policy, shared.as_ref().map_or_else(|| State::Files(config.data_dir.clone()), |shared| shared.state()));
     let loading = format!("loading policy `{}`", in_force.place().display());
     let policy = in_force.read().context(loading.clone())?;
     in_force.note_other_file(&policy);
-    if let Some(anybody) = lobby::with_anybody(&policy) {
+    if let Some(anybody) = PolicyText::with_anybody(&policy) {
         // Checked before anybody joins: an invitation is used up, and its node waits for the next run.
         let key = parts_of(&config, anybody)?.key()?;
         return lobby::run(&config, &key.signer.verifier().to_string(), in_force, policy).await;
@@ -293,7 +277,7 @@ async fn serve(
     let may_be_old = first == FirstSignature::Confirmed && (has_peers || !config.log.mirrors.is_empty());
     let (core, go) = tokio::task::spawn_blocking(move || Core::open(parts, shared, may_be_old)).await??;
     // Before the writer begins: a new receiver gets every verdict from now on.
-    let receivers = Receivers::start(&config, &core.app).context("setting up the receivers of alerts")?;
+    let receivers = start_receivers(&config, &core.app)?;
     let mesh = match &config.mesh {
         Some(section) => Some(start_mesh(&config, section, &core)?),
         None => None,
@@ -415,32 +399,6 @@ fn begin_writing(app: &App, go: Go) {
     let _ = go.send(());
 }
 
-/// Refuses another name or key of the log than the data folder has. People already check proofs with the key that they were
-/// given, and would lose the log without a message.
-fn check_vkey(path: &Path, vkey: &str) -> anyhow::Result<()> {
-    match std::fs::read_to_string(path) {
-        Ok(held) if held.trim_end() != vkey => anyhow::bail!(
-            "`{}` has the log's public key `{}`, but the configuration makes it `{vkey}`: give `log.origin` and `log.key_file` the \
-             values that `quorate-coordinator init` used",
-            path.display(),
-            held.trim_end()
-        ),
-        // Folders of the first releases may lack the file.
-        Ok(_) | Err(_) => Ok(()),
-    }
-}
-
-/// The log's key and origin, for a command.
-pub(crate) fn log_key(config: &Config) -> anyhow::Result<LogKey> {
-    key_of(&config.log.origin, &load_key(&config.log.key_file).context("loading the log's key")?, &config.data_dir)
-}
-
-fn key_of(origin: &str, key: &SecretKey, data_dir: &Path) -> anyhow::Result<LogKey> {
-    let signer = Signer::from_seed(origin.parse().context("reading the log's origin as a key name")?, &key.seed());
-    check_vkey(&Paths::new(data_dir).vkey(), &signer.verifier().to_string())?;
-    Ok(LogKey { origin: origin.parse().context("reading the log's origin")?, signer })
-}
-
 fn parts_of(config: &Config, policy: PolicyText) -> anyhow::Result<Parts> {
     let log_key = load_key(&config.log.key_file).context("loading the log's key")?;
     let statement_key = match &config.statement_key_file {
@@ -457,6 +415,11 @@ fn parts_of(config: &Config, policy: PolicyText) -> anyhow::Result<Parts> {
         request_timeout: Duration::from_secs(config.limits.request_seconds.max(1)),
         witnesses,
     })
+}
+
+fn start_receivers(config: &Config, site: &Site) -> anyhow::Result<Receivers> {
+    let sources = AlertSources { ingest: &site.ingest, views: &site.views, policy: &site.policy, started: site.started };
+    Receivers::start(config, &sources).context("setting up the receivers of alerts")
 }
 
 fn start_mesh(config: &Config, section: &MeshSection, core: &Core) -> anyhow::Result<(Mesh, JoinHandle<()>)> {
@@ -492,7 +455,7 @@ async fn addresses(mesh: Option<&Mesh>) -> anyhow::Result<Vec<String>> {
 }
 
 /// Writes `ready.json`. Readers see the whole file or none.
-pub(crate) fn announce(paths: &Paths, ready: &Ready<'_>) -> anyhow::Result<Announced> {
+fn announce(paths: &Paths, ready: &Ready<'_>) -> anyhow::Result<Announced> {
     tracing::info!(http = %ready.http, mesh = ?ready.mesh, "ready");
     let path = paths.ready();
     let (draft, json) = (Draft::named(&path.with_extension("json.new"), Access::Umask), serde_json::to_vec(ready)?);
@@ -501,7 +464,7 @@ pub(crate) fn announce(paths: &Paths, ready: &Ready<'_>) -> anyhow::Result<Annou
 }
 
 /// Catches SIGTERM and SIGINT from now on. The future resolves at the first of them.
-pub(crate) fn stop_signal() -> anyhow::Result<impl Future<Output = ()>> {
+fn stop_signal() -> anyhow::Result<impl Future<Output = ()>> {
     use tokio::signal::unix::{SignalKind, signal};
     let mut terminate = signal(SignalKind::terminate()).context("listening for signals")?;
     let mut interrupt = signal(SignalKind::interrupt()).context("listening for signals")?;

@@ -3,12 +3,13 @@
 //! `quorate-tally` counts the votes. This module selects the evidence: everything about the slot in the log before one size. It
 //! also makes sure that a restart loses no verdict.
 //!
-//! The modules below serve those who read verdicts: a [`filter`] selects them, and `advisories` finds the advisories behind them.
-//! A [`drill`] tests the operators whose votes make a verdict.
+//! The modules below serve those who read verdicts: a [`filter`] selects them, `advisories` finds the advisories behind them, and
+//! `row` is their short form. A [`drill`] tests the operators whose votes make a verdict.
 
 pub(crate) mod advisories;
 pub mod drill;
 pub mod filter;
+pub(crate) mod row;
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};

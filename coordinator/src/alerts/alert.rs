@@ -4,9 +4,9 @@ use quorate_proto::ArtifactId;
 use reqwest::Url;
 use serde_json::{Value, json};
 
-use crate::serve::json::{ArtifactRow, RowVerdict};
 use crate::store::VerdictView;
 use crate::verdicts::advisories::Bulletin;
+use crate::verdicts::row::{ArtifactRow, RowVerdict};
 
 /// The address of an artifact's page, from that of the dashboard on.
 pub(crate) fn page_of(artifact: &ArtifactId) -> String {

@@ -10,7 +10,6 @@ use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 
 use crate::ingest::views::{Logged, Views};
-use crate::serve::site::{ApiError, Site};
 use crate::store::leaves::Published;
 use crate::store::{Store, StoreError, VerdictView};
 use crate::verdicts::filter::Filter;
@@ -42,16 +41,6 @@ impl Follower {
     pub(crate) fn at(next: u64, store: &Arc<Store>, views: &Arc<Views>) -> Self {
         let (published, stopping) = (store.log().follow(), views.stopping());
         Self { store: Arc::clone(store), views: Arc::clone(views), published, stopping, next }
-    }
-
-    /// Begins after the last entry that a client has seen, or at the end of the log.
-    pub(crate) fn after(last: Option<u64>, site: &Site) -> Result<Self, ApiError> {
-        let end = site.store().log().published().head.size;
-        let next = last.map_or(end, |last| last.saturating_add(1));
-        if next > end {
-            return Err(ApiError::query(format!("the log has {end} entries, so nobody can have seen entry {}", next - 1)));
-        }
-        Ok(Self::at(next, site.store(), &site.views))
     }
 
     /// The log entry that is read next.

@@ -22,15 +22,14 @@ use tokio::time::sleep;
 use super::follow::{Follower, Step};
 use super::news::News;
 use crate::config::{Config, kept_key};
+use crate::ingest::Ingest;
 use crate::ingest::views::Views;
 use crate::metrics::{Metrics, ToReceiver};
-use crate::serve::site::Site;
 use crate::store::state::WEBHOOK_KEY;
 use crate::store::{Store, VerdictView};
 use crate::verdicts::advisories::{Bulletin, of_policy};
 use crate::verdicts::filter::{Filter, is_alert};
 use mail::Mail;
-pub use message::Template;
 pub(crate) use message::{lines, one_line};
 use place::{Place, name_of};
 use webhook::Webhook;
@@ -48,6 +47,16 @@ const ASKED_PAUSE_MAX: Duration = Duration::from_hours(1);
 /// Receivers that are being served, until this is dropped.
 pub(crate) struct Receivers {
     _tasks: JoinSet<()>,
+}
+
+/// The parts of a running coordinator from which alerts are made.
+pub(crate) struct AlertSources<'a> {
+    /// Gives access to the store and the counters.
+    pub(crate) ingest: &'a Ingest,
+    pub(crate) views: &'a Arc<Views>,
+    pub(crate) policy: &'a Arc<Policy>,
+    /// When the policy was read.
+    pub(crate) started: Timestamp,
 }
 
 struct Receiver {
@@ -82,43 +91,46 @@ enum Refusal {
 
 impl Receivers {
     /// Begins to serve every receiver. New ones get the verdicts from now on, so call it before any is made.
-    pub(crate) fn start(config: &Config, site: &Site) -> anyhow::Result<Self> {
+    pub(crate) fn start(config: &Config, sources: &AlertSources<'_>) -> anyhow::Result<Self> {
         let mut tasks = JoinSet::new();
-        for receiver in open(config, site)? {
-            tasks.spawn(receiver.serve(Arc::clone(&site.views), site.started));
+        for receiver in open(config, sources)? {
+            tasks.spawn(receiver.serve(Arc::clone(sources.views), sources.started));
         }
         Ok(Self { _tasks: tasks })
     }
 }
 
-fn open(config: &Config, site: &Site) -> anyhow::Result<Vec<Receiver>> {
+fn open(config: &Config, sources: &AlertSources<'_>) -> anyhow::Result<Vec<Receiver>> {
     let section = &config.alerts;
     if section.webhook.is_empty() && section.mail.is_empty() {
         return Ok(Vec::new());
     }
-    let folder = site.store().paths().root().join("alerts");
+    let store = sources.ingest.store();
+    let folder = store.paths().root().join("alerts");
     std::fs::create_dir_all(&folder).with_context(|| format!("creating `{}`", folder.display()))?;
-    let state = site.store().state();
+    let state = store.state();
     let key = kept_key(&state, WEBHOOK_KEY).context("loading the key for webhooks")?;
-    let (key, public) = (Arc::new(key), folder.join("webhook.pub"));
+    let key = Arc::new(key);
+    let public = folder.join("webhook.pub");
     std::fs::write(&public, webhook::public_key(&key) + "\n").with_context(|| format!("writing `{}`", public.display()))?;
-    let end = site.store().log().published().head.size;
-    let (mut names, mut receivers) = (BTreeSet::new(), Vec::new());
+    let end = store.log().published().head.size;
+    let mut names = BTreeSet::new();
+    let mut receivers = Vec::new();
     let mut add = |name: &str, only: &Filter, way: anyhow::Result<Way>| {
         let valid = (1..=64).contains(&name.len()) && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte));
         anyhow::ensure!(valid, "`{name}` is not a valid name of a receiver: use 1 to 64 letters, digits, `-` and `_`");
         anyhow::ensure!(names.insert(name.to_owned()), "two receivers have the name `{name}`: give each its own");
         let way = way.with_context(|| format!("setting up the receiver `{name}`"))?;
         let place = Place::open(state.clone(), name, end).with_context(|| format!("opening the place of `{name}`"))?;
-        let metrics = site.ingest.metrics().clone();
+        let metrics = sources.ingest.metrics().clone();
         receivers.push(Receiver {
             name: name.to_owned(),
             way,
             only: only.clone(),
             place,
             metrics,
-            policy: Arc::clone(&site.policy),
-            store: Arc::clone(site.store()),
+            policy: Arc::clone(sources.policy),
+            store: Arc::clone(store),
             address: config.address.clone(),
         });
         Ok(())

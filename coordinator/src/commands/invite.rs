@@ -1,7 +1,7 @@
 //! The command `quorate-coordinator invite`: prints the one line with which a new operator joins.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
 
 use anyhow::{Context as _, bail, ensure};
@@ -9,14 +9,11 @@ use quorate_proto::Timestamp;
 use quorate_proto::invitation::{Invitation, Token, is_plain_name};
 use serde::Deserialize;
 
+use super::config_file::{CONFIG, load};
 use crate::config::{Config, MeshSection};
-use crate::daemon::log_key;
 use crate::members::invitations::{Terms, keep};
 use crate::members::joining::host_name;
 use crate::store::files::Paths;
-
-/// The configuration of the packaged service.
-pub(crate) const CONFIG: &str = "/etc/quorate-coordinator/coordinator.toml";
 
 const DAYS: u32 = 7;
 const DAY: Duration = Duration::from_hours(24);
@@ -60,17 +57,6 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Loads the configuration for a command that changes a network.
-pub(crate) fn load(path: &Path) -> anyhow::Result<Config> {
-    ensure!(is_there(path)?, "there is no `{}`: pass --config FILE, or make it with `quorate-coordinator setup`", path.display());
-    Config::load(path).with_context(|| format!("loading configuration `{}`", path.display()))
-}
-
-/// Whether a file exists. Fails if this user may not know.
-pub(crate) fn is_there(path: &Path) -> anyhow::Result<bool> {
-    path.try_exists().with_context(|| format!("this user cannot read `{}`: run this as root", path.display()))
-}
-
 fn invite(config: &Config, arguments: &Arguments) -> anyhow::Result<Invitation> {
     let name = arguments.name.clone();
     ensure!(name.as_deref().is_none_or(is_plain_name), "--name: expected 1 to 64 letters, digits, `-`, `_` and `.`");
@@ -82,7 +68,7 @@ fn invite(config: &Config, arguments: &Arguments) -> anyhow::Result<Invitation> 
     let vkey = paths.vkey();
     let log = match &config.shared {
         // The data folder of a front end may be empty.
-        Some(_) => log_key(config)?.signer.verifier().to_string(),
+        Some(_) => config.log_key()?.signer.verifier().to_string(),
         None => fs::read_to_string(&vkey).with_context(|| format!("reading the log's public key `{}`", vkey.display()))?,
     };
     let mut bytes = [0; 16];

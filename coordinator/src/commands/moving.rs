@@ -5,8 +5,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, ensure};
 
-use crate::commands::invite::{CONFIG, load};
-use crate::daemon::log_key;
+use super::config_file::{CONFIG, load};
 use crate::store::files::{Paths, Publication};
 use crate::store::shared::{Shared, moving};
 
@@ -39,10 +38,10 @@ pub fn run(Arguments { to, config: path }: &Arguments) -> anyhow::Result<()> {
     let (paths, shared) = (Paths::new(&config.data_dir).publishing(publication), Shared::open(section)?);
     let (head, next) = match to {
         Place::Shared => {
-            (moving::to_shared(&paths, log_key(&config)?, &config.policy, &shared)?, "the shared store: start the front ends".to_owned())
+            (moving::to_shared(&paths, config.log_key()?, &config.policy, &shared)?, "the shared store: start the front ends".to_owned())
         }
         Place::Folder => {
-            let head = moving::to_folder(&paths, || log_key(&config), &config.policy, &shared)?;
+            let head = moving::to_folder(&paths, || config.log_key(), &config.policy, &shared)?;
             (head, format!("`{folder}`: remove `[shared]` from the configuration, and start the coordinator"))
         }
     };

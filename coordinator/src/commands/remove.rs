@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use anyhow::{Context as _, ensure};
 use quorate_tally::Policy;
 
-use crate::commands::invite::{CONFIG, load};
-use crate::commands::policy::InForce;
+use super::config_file::{CONFIG, load};
+use crate::store::state::InForce;
 
 /// The options of `remove`.
 #[derive(Debug, clap::Args)]
@@ -21,7 +21,7 @@ pub struct Arguments {
 /// Removes an operator. The coordinator may be running.
 pub fn run(Arguments { name, config }: &Arguments) -> anyhow::Result<()> {
     let config = load(config)?;
-    let in_force = InForce::of(&config, config.state()?);
+    let in_force = InForce::new(&config.policy, config.state()?);
     let path = in_force.place();
     let reading = || format!("reading the policy `{}`", path.display());
     let old = in_force.read().with_context(reading)?;

@@ -13,7 +13,8 @@ use std::process::Command;
 use anyhow::{Context as _, ensure};
 use quorate_tlog::VerifierKey;
 
-use crate::commands::invite::{self, CONFIG};
+use super::config_file::{CONFIG, is_there};
+use super::invite;
 use crate::config::{Config, make_log};
 use crate::store::files::{Paths, write_new};
 
@@ -61,7 +62,7 @@ pub struct Arguments {
 /// Sets up a coordinator, and starts it as a service or in this process.
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let path = std::path::absolute(&arguments.config).context("reading --config")?;
-    if invite::is_there(&path)? {
+    if is_there(&path)? {
         eprintln!("`{}` is there already, and stays as it is; for another operator, run `quorate-coordinator invite`", path.display());
     } else {
         make(&path, arguments).with_context(|| format!("making `{}`", path.display()))?;

@@ -13,7 +13,7 @@ use quorate_proto::network::{WATCHED_MAX, WatchList};
 use quorate_proto::{Purl, SecretKey, Timestamp};
 use quorate_report::text::count;
 
-use crate::commands::invite::{CONFIG, load};
+use super::config_file::{CONFIG, load};
 use crate::config::{Config, load_key};
 use crate::store::state::{State, WATCH_LIST};
 

@@ -11,28 +11,18 @@ use axum::Router;
 use axum::http::StatusCode;
 use axum::middleware::from_fn_with_state;
 use axum::routing::{get, post};
-use quorate_proto::SecretKey;
 use tokio::net::TcpListener;
 
-use crate::commands::policy::InForce;
+use super::{Ended, Ready, announce, stop_signal};
 use crate::config::Config;
-use crate::daemon::{Ended, PolicyText, Ready, announce, stop_signal};
 use crate::members::joining::Joining;
 use crate::serve::site::ApiError;
 use crate::serve::{answer_join, limit};
 use crate::store::files::Paths;
-
-/// A policy with a made-up operator, if it has none and lacks nothing else.
-pub(crate) fn with_anybody(policy: &[u8]) -> Option<PolicyText> {
-    let text = str::from_utf8(policy).ok()?;
-    let has_none = text.parse::<toml::Table>().is_ok_and(|keys| !keys.contains_key("operator"));
-    let anybody = SecretKey::from_seed(&[0; 32]).operator_id();
-    let longer = format!("{text}\n[[operator]]\nname = \"anybody\"\nkey = \"{anybody}\"\n");
-    if has_none { PolicyText::parse(longer.into_bytes()).ok() } else { None }
-}
+use crate::store::state::InForce;
 
 /// Answers invitations until somebody has joined. `vkey` is the log's public key.
-pub(crate) async fn run(config: &Config, vkey: &str, in_force: InForce, policy: Vec<u8>) -> anyhow::Result<Ended> {
+pub(super) async fn run(config: &Config, vkey: &str, in_force: InForce, policy: Vec<u8>) -> anyhow::Result<Ended> {
     let told_to_stop = stop_signal()?;
     let tls = config.load_tls()?;
     let listener = TcpListener::bind(config.listen).await.with_context(|| format!("listening on {}", config.listen))?;

@@ -1,7 +1,7 @@
 //! Lets invited operators into the coordinator's policy file.
 //!
 //! The file keeps every byte that it has; a joining operator is added at its end. The coordinator then starts again, because a policy
-//! is read at the start. In scope: who may join, and the new text. Out of scope: how requests arrive ([`crate::serve`]).
+//! is read at the start. In scope: who may join, and the new text. Out of scope: how requests arrive (`serve/join.rs`).
 
 use std::collections::BTreeSet;
 use std::io;
@@ -12,11 +12,10 @@ use quorate_proto::{OperatorId, Timestamp};
 use quorate_tally::Policy;
 use tokio::sync::oneshot;
 
-use crate::commands::policy::InForce;
 use crate::config::{Config, MeshSection};
-use crate::daemon::PolicyText;
 use crate::members::invitations::{Invited, Terms};
-use crate::store::state::State;
+use crate::store::PolicyText;
+use crate::store::state::{InForce, State};
 
 /// Adds operators to the policy.
 #[derive(Debug)]
@@ -69,7 +68,7 @@ impl Joining {
     /// For a coordinator with its log in the data folder. `listening` are the addresses of the mesh. The receiver resolves when the
     /// policy has changed.
     pub fn new(config: &Config, listening: &[String]) -> (Self, oneshot::Receiver<()>) {
-        Self::with(InForce::of(config, State::Files(config.data_dir.clone())), config, listening)
+        Self::with(InForce::new(&config.policy, State::Files(config.data_dir.clone())), config, listening)
     }
 
     pub(crate) fn with(policy: InForce, config: &Config, listening: &[String]) -> (Self, oneshot::Receiver<()>) {

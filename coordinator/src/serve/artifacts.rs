@@ -10,10 +10,11 @@ use bytes::Bytes;
 use quorate_proto::{ArtifactId, ArtifactSlot, Digest, Purl};
 use serde::Deserialize;
 
-use super::json::{self, Artifacts, Package, artifact_row, readable};
+use super::json::{self, Artifacts, Package, readable};
 use crate::ingest::views::Rendered;
 use crate::serve::site::{ApiError, App, Parsed, Site, SlotQuery, digest, pick};
 use crate::store::{Budget, StoreError};
+use crate::verdicts::row::artifact_row;
 
 /// Largest number of artifacts in an answer about a package.
 const PACKAGE_ARTIFACTS_MAX: usize = 500;

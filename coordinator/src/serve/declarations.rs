@@ -6,8 +6,6 @@ use std::time::SystemTime;
 use axum::Json;
 use axum::body::Bytes;
 use axum::extract::{Query, State};
-use axum::http::StatusCode;
-use quorate_gossip::Accepted;
 use quorate_proto::declaration::{Declaration, VerifiedDeclaration};
 use quorate_proto::outside::OutsideResult;
 use quorate_proto::{Digest, Timestamp};
@@ -16,6 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use super::json::envelope_text;
 use super::lists::limited;
+use super::logged::{Logged, log, refuse};
 use super::outside;
 use crate::ingest::door::{Refused, TOO_MANY, declaration};
 use crate::serve::site::{ApiError, App, Parsed};
@@ -59,14 +58,6 @@ struct Row {
     envelope: String,
 }
 
-#[derive(Serialize)]
-#[serde(rename_all = "camelCase")]
-pub(super) struct Logged {
-    pub outcome: &'static str,
-    pub digest: Digest,
-    pub log_index: u64,
-}
-
 /// Accepts one envelope or outside result as the body. Answers once the published log has it.
 pub(super) async fn declare(State(app): State<App>, body: Bytes) -> Result<Json<Logged>, ApiError> {
     let _permit = app.limits.calls.acquire().await.map_err(|_| ApiError::unavailable())?;
@@ -82,19 +73,6 @@ pub(super) async fn declare(State(app): State<App>, body: Bytes) -> Result<Json<
         return Err(refuse(&app, &Refused { name: TOO_MANY, detail }));
     }
     log(&app, declared.digest(), declared.bytes()).await
-}
-
-/// Logs a verified declaration or outside result.
-pub(super) async fn log(app: &App, digest: Digest, bytes: &[u8]) -> Result<Json<Logged>, ApiError> {
-    let logged = app.ingest.log_declaration(bytes.to_vec()).await;
-    let (log_index, accepted) = logged.map_err(|error| ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", error.to_string()))?;
-    let outcome = if accepted == Accepted::New { "accepted" } else { "duplicate" };
-    Ok(Json(Logged { outcome, digest, log_index }))
-}
-
-pub(super) fn refuse(app: &App, refused: &Refused) -> ApiError {
-    app.ingest.metrics().reject(refused.name);
-    refused.clone().into()
 }
 
 /// Lists declarations, the newest first.

@@ -240,7 +240,7 @@ impl Coordinator for Service {
         if let Some(last) = request.metadata().get(LAST_EVENT_ID) {
             let last = last.to_str().ok().and_then(|text| text.parse().ok());
             let last = last.ok_or_else(|| Status::invalid_argument("`last-event-id` is not a log index"))?;
-            return Ok(Response::new(Box::pin(verdicts(Follower::after(Some(last), &self.app)?))));
+            return Ok(Response::new(Box::pin(verdicts(self.app.follow_after(Some(last))?))));
         }
         let events = BroadcastStream::new(self.app.views.watch()).map(|event| match event {
             Ok(VerdictEvent::Published(view)) => Ok(verdict(&view)),

@@ -13,7 +13,7 @@ pub(super) enum Problem {
     Index,
     #[error("clients get no checkpoint: too few witnesses have cosigned the first one")]
     Checkpoint,
-    #[error("{}", crate::peers::old_copy::WAITING)]
+    #[error("{}", crate::peers::others::WAITING)]
     Unconfirmed,
     #[error("the database or the bucket does not answer, or the database was restored and catches up: the process log says which")]
     Store,

@@ -9,11 +9,12 @@ use quorate_proto::{ArtifactId, Digest, NodeId, OperatorId, Purl, Timestamp};
 use quorate_tally::Policy;
 use serde::{Deserialize, Serialize};
 
-use super::json::{ArtifactRow, VerdictList};
+use super::json::VerdictList;
 use crate::serve::site::{ApiError, App, Parsed};
 use crate::store::rows::{flag_named, state_named};
 use crate::store::{Affected, AffectedQuery, AffectedResult, Budget, Reach, Span, Store, VerdictFilter};
 use crate::verdicts::advisories::behind;
+use crate::verdicts::row::ArtifactRow;
 
 const VERDICTS_DEFAULT: usize = 50;
 const VERDICTS_MAX: usize = 500;

@@ -9,8 +9,8 @@ use quorate_proto::{Digest, FileName, RebuilderKey};
 use quorate_tally::OutsideResults;
 use serde::{Deserialize, Serialize};
 
-use super::declarations::{Logged, log, refuse};
 use super::lists::limited;
+use super::logged::{Logged, log, refuse};
 use crate::ingest::door::{Refused, TOO_MANY, UNHEARD};
 use crate::serve::site::{ApiError, App, Parsed};
 

@@ -22,6 +22,7 @@ pub(crate) use error::PROBLEM;
 pub(crate) use error::Parsed;
 pub(crate) use lookup::{SlotQuery, digest, pick};
 
+use crate::alerts::follow::Follower;
 use crate::ingest::Ingest;
 use crate::ingest::views::Views;
 use crate::members::joining::Joining;
@@ -110,6 +111,16 @@ impl Site {
     pub(crate) fn summary(&self, view: &VerdictView) -> Bytes {
         let verifier = Verifier { id: self.id.clone(), time: view.time, log_size: view.log_size };
         Envelope::sign(view.verdict.to_summary(&verifier).to_payload(), &self.log_key).into_bytes().into()
+    }
+
+    /// Follows the log from after the last entry that a client has seen, or from its end.
+    pub(crate) fn follow_after(&self, last: Option<u64>) -> Result<Follower, ApiError> {
+        let end = self.store().log().published().head.size;
+        let next = last.map_or(end, |last| last.saturating_add(1));
+        if next > end {
+            return Err(ApiError::query(format!("the log has {end} entries, so nobody can have seen entry {}", next - 1)));
+        }
+        Ok(Follower::at(next, self.store(), &self.views))
     }
 
     /// Reads from the store without blocking the runtime. With too many concurrent reads it refuses at once.

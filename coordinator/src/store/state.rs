@@ -2,6 +2,8 @@
 //!
 //! Each has a name such as `orders/ID.json`. It is a file of the data folder, or a row of a shared store. Every write is durable.
 
+mod in_force;
+
 use std::fs::{self, DirBuilder};
 use std::io;
 use std::os::unix::fs::DirBuilderExt as _;
@@ -11,6 +13,7 @@ use quorate_durable::{found, parent, sync_dir};
 use quorate_postgres::{Database, ToSql};
 
 use super::files::{adopt, rewrite, turn, write_new};
+pub(crate) use in_force::InForce;
 
 /// The folders, and the names outside of them.
 pub(crate) const FOLDERS: [&str; 4] = ["alerts", "drills", "invitations", "orders"];

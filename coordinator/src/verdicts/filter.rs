@@ -8,7 +8,6 @@ use quorate_proto::{Digest, Purl};
 use quorate_tally::{Flag, Severity, State, Verdict};
 use serde::Deserialize;
 
-use crate::serve::site::ApiError;
 use crate::store::rows::{self, flag_bit, needs_attention, state_named};
 use crate::verdicts::advisories::{Bulletin, literal};
 
@@ -41,6 +40,11 @@ pub struct Filter {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct PackageSet(BTreeSet<[u8; SHORT_BYTES]>);
 
+/// A parameter of a filter has a value that is not valid.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub(crate) struct MalformedFilter(String);
+
 impl Filter {
     /// Selects alerts: the verdicts that need attention.
     pub fn of_alerts() -> Self {
@@ -48,11 +52,11 @@ impl Filter {
     }
 
     /// Takes in one parameter of a query. Returns whether it is one of a filter.
-    pub(crate) fn read(&mut self, name: &str, value: &str) -> Result<bool, ApiError> {
+    pub(crate) fn read(&mut self, name: &str, value: &str) -> Result<bool, MalformedFilter> {
         let severity = || SEVERITIES.into_iter().find(|severity| severity.name() == value);
-        let malformed = || ApiError::query(format!("{name}: there is no `{value}`"));
+        let malformed = || MalformedFilter(format!("{name}: there is no `{value}`"));
         match name {
-            "package" => self.packages.push(value.parse().map_err(|error| ApiError::query(format!("package: {error}")))?),
+            "package" => self.packages.push(value.parse().map_err(|error| MalformedFilter(format!("package: {error}")))?),
             "packages" => self.set = PackageSet::read(value).ok_or_else(malformed)?,
             "state" => self.states.push(state_named(value).ok_or_else(malformed)?),
             "severity" => self.severity = Some(severity().ok_or_else(malformed)?),

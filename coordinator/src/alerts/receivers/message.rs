@@ -5,10 +5,10 @@
 
 use quorate_proto::is_hidden;
 use quorate_tally::{Flag, State, Verdict};
-use serde::Deserialize;
 use serde_json::json;
 
 use crate::alerts::news::News;
+use crate::config::Template;
 use crate::verdicts::advisories::Bulletin;
 use crate::verdicts::filter::is_alert;
 
@@ -17,25 +17,6 @@ const THEIRS_CHARS_MAX: usize = 300;
 
 /// Longest message of Discord, in characters.
 const DISCORD_CHARS_MAX: usize = 2000;
-
-/// The form of a webhook's body.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Template {
-    /// The verdict as JSON.
-    #[default]
-    Json,
-    /// A message for an incoming webhook of Slack, or of a system that reads the same.
-    Slack,
-    /// A message for an incoming webhook of Mattermost.
-    Mattermost,
-    /// A message in a room of Matrix.
-    Matrix,
-    /// A message for a webhook of Discord.
-    Discord,
-    /// An Adaptive Card for a workflow of Microsoft Teams.
-    Teams,
-}
 
 /// A piece of a message.
 enum Part {

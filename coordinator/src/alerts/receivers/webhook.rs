@@ -15,9 +15,8 @@ use reqwest::header::{CONTENT_TYPE, RETRY_AFTER};
 use reqwest::{Client, Url};
 
 use super::Refusal;
-use super::message::Template;
 use crate::alerts::news::News;
-use crate::config::WebhookSection;
+use crate::config::{Template, WebhookSection};
 use crate::outbound::client;
 
 /// Time within which a receiver must answer.

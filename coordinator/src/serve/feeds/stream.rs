@@ -48,7 +48,7 @@ pub(super) async fn watch(State(app): State<App>, headers: HeaderMap, query: Pai
     if let Some(seen) = headers.get(LAST_EVENT_ID) {
         last = Some(index(LAST_EVENT_ID, seen.to_str().unwrap_or_default())?);
     }
-    let follower = Follower::after(last, &app)?;
+    let follower = app.follow_after(last)?;
     // Before the first verdict, so that a client that loses its connection meanwhile goes on from here.
     let first = place(&follower).retry(COME_BACK_AFTER);
     let standing = of_policy(&app.policy).filter(|bulletin| with_advisories && filter.wants(bulletin));

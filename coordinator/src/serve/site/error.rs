@@ -12,6 +12,7 @@ use serde::Serialize;
 use crate::ingest::door::{Refused, TOO_MANY, UNHEARD};
 use crate::store::StoreError;
 use crate::store::index::IndexError;
+use crate::verdicts::filter::MalformedFilter;
 
 /// An error for a client, over HTTP or gRPC.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -97,6 +98,12 @@ impl ApiError {
 impl From<QueryRejection> for ApiError {
     fn from(error: QueryRejection) -> Self {
         Self::query(error.body_text())
+    }
+}
+
+impl From<MalformedFilter> for ApiError {
+    fn from(error: MalformedFilter) -> Self {
+        Self::query(error.to_string())
     }
 }
 

@@ -1,0 +1,101 @@
+//! The policy in force. The embedded store reads it from the configured file. A shared store keeps it in a row, and reads the file
+//! only at its first start.
+
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::{Context as _, ensure};
+use quorate_durable::{Flush, found};
+
+use super::{POLICY, State};
+use crate::store::files::{Paths, successor, turn};
+use crate::store::policy_text::PolicyText;
+
+/// How often the running coordinator looks for a change.
+const LOOK_EVERY: Duration = Duration::from_millis(500);
+
+/// Where the policy in force is.
+#[derive(Clone, Debug)]
+pub(crate) struct InForce {
+    file: PathBuf,
+    pub(crate) state: State,
+}
+
+impl InForce {
+    /// `file` is the policy that the configuration names.
+    pub(crate) fn new(file: &Path, state: State) -> Self {
+        Self { file: file.to_owned(), state }
+    }
+
+    /// Where it is, for messages.
+    pub(crate) fn place(&self) -> PathBuf {
+        match &self.state {
+            State::Files(_) => self.file.clone(),
+            State::Table(_) => self.state.place(POLICY),
+        }
+    }
+
+    /// The exact bytes.
+    pub(crate) fn read(&self) -> io::Result<Vec<u8>> {
+        if let State::Files(_) = self.state {
+            return fs::read(&self.file);
+        }
+        if let Some(held) = self.state.get(POLICY)? {
+            return Ok(held);
+        }
+        let unusable = |reason: String| io::Error::other(format!("the database has none yet, and `{}`: {reason}", self.file.display()));
+        let first = fs::read(&self.file).map_err(|error| unusable(error.to_string()))?;
+        if PolicyText::with_anybody(&first).is_none() {
+            PolicyText::parse(first.clone()).map_err(|error| unusable(format!("{error:#}")))?;
+        }
+        self.state.get_or_put(POLICY, first)
+    }
+
+    /// Says so if the file is not the policy in force, because somebody may have edited it in vain.
+    pub(crate) fn note_other_file(&self, policy: &[u8]) {
+        if found(fs::read(&self.file)).ok().flatten().is_some_and(|file| file != policy) {
+            let file = self.file.display();
+            tracing::info!(
+                "the policy in the database is in force, and differs from `{file}`: `quorate-coordinator policy` shows and sets it"
+            );
+        }
+    }
+
+    /// Puts `new` in the place of `old`, if `may` agrees at the last moment. Returns false if that or anything else is in the way.
+    pub(crate) fn replace(&self, old: &[u8], new: &[u8], may: impl FnOnce() -> io::Result<bool>) -> io::Result<bool> {
+        if let State::Table(_) = self.state {
+            return Ok(may()? && self.state.swap(POLICY, Some(old), new)?);
+        }
+        let _turn = turn(&self.file)?;
+        let (draft, path) = successor(&self.file, new)?;
+        draft.file().sync_all()?;
+        if fs::read(&self.file)? == old && may()? { draft.replace(&path, Flush::ContentAndName).map(|()| true) } else { Ok(false) }
+    }
+
+    /// Replaces the policy for a command, and has the running coordinator read it.
+    pub(crate) fn put(&self, old: &[u8], new: &[u8]) -> anyhow::Result<()> {
+        let replaced = self.replace(old, new, || Ok(true)).with_context(|| format!("writing `{}`", self.place().display()))?;
+        ensure!(replaced, "the policy has changed meanwhile: run the command again");
+        let State::Files(root) = &self.state else { return Ok(()) };
+        fs::write(Paths::new(root).reload(), "").context("the policy is changed, but the coordinator cannot be told: restart it")
+    }
+
+    /// Resolves when the policy is to be read again.
+    pub(crate) async fn changed(self, running: Vec<u8>) {
+        loop {
+            let is_due = match self.state.clone() {
+                State::Files(root) => Paths::new(root).reload().exists(),
+                state @ State::Table(_) => {
+                    let held = tokio::task::spawn_blocking(move || state.get(POLICY)).await;
+                    matches!(held, Ok(Ok(held)) if held.as_ref() != Some(&running))
+                }
+            };
+            if is_due {
+                return;
+            }
+            tokio::time::sleep(LOOK_EVERY).await;
+        }
+    }
+}
