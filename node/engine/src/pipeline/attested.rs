@@ -67,9 +67,12 @@ impl Engine {
         let Some(attestation) = E::listed_attestation(&before.file.listing) else { return Ok(None) };
         let Ok(document) = self.listed_document(&attestation, &release.package).await? else { return Ok(None) };
         let subject = Subject { name: before.file.file.as_str(), digests: &[attestation.digest] };
-        let was_verified = lineage.established.iter().any(|repository| {
-            self.claim_for(&[&document], subject, Some(repository)).is_some_and(|claim| claim.attested.state == Standing::Verified)
-        });
+        let verifies_for =
+            |repository| self.claim_for(&[&document], subject, repository).is_some_and(|claim| claim.attested.state == Standing::Verified);
+        let was_verified = match &lineage.established[..] {
+            [] => verifies_for(None),
+            established => established.iter().any(|repository| verifies_for(Some(repository.as_str()))),
+        };
         Ok(was_verified.then_some(dropped))
     }
 
@@ -122,7 +125,8 @@ pub(super) fn since_origin(earlier: Option<&Origin>, own: Option<Attested>) -> O
 
 /// The record of a release whose predecessor had verified provenance. A hint counts as `dropped`, because anybody can write one.
 fn after_verified(own: Attested, dropped: &Attested) -> Attested {
-    if own.state == Standing::Verified {
+    // A contradiction is signed, and raises a flag of its own.
+    if own.state == Standing::Verified || own.contradicted {
         return own;
     }
     Attested { state: Standing::Dropped, detail: format!("{} that verifies: {}", dropped.detail, own.detail), ..own }

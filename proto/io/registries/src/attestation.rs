@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_provenance::{DOCUMENT_BYTES_MAX, unverified_source};
+use serde_json::Value;
 use url::Url;
 
 use crate::cache::Currency;
@@ -32,10 +33,13 @@ pub struct Attested {
 }
 
 impl Attestation {
-    /// Fetches them. `None` if the registry does not have them.
+    /// Fetches them. `None` if the registry does not have them. A cut answer or an error message is a temporary error.
     pub async fn document(&self, http: &Http) -> Result<Option<Bytes>, RegistryError> {
         match http.bytes(&self.url, ACCEPT, Currency::Within(AGE_MAX), DOCUMENT_BYTES_MAX).await {
-            Ok(body) => Ok(Some(body.bytes)),
+            Ok(body) => match fault(&body.bytes) {
+                Some(reason) => Err(http.unreadable(self.url.clone(), ACCEPT, reason).await),
+                None => Ok(Some(body.bytes)),
+            },
             Err(RegistryError::NotFound { .. }) => Ok(None),
             Err(error) => Err(error),
         }
@@ -45,5 +49,13 @@ impl Attestation {
     pub async fn source(&self, http: &Http) -> Result<Option<Attested>, RegistryError> {
         let named = self.document(http).await?.and_then(|document| unverified_source(&document, &self.digest));
         Ok(named.map(|(repository, commit)| Attested { repository, commit }))
+    }
+}
+
+/// Why an answer with status 200 is not the registry's document. Registries serve one JSON value.
+fn fault(answer: &[u8]) -> Option<String> {
+    match serde_json::from_slice::<Value>(answer.strip_prefix(b"\xef\xbb\xbf").unwrap_or(answer)) {
+        Ok(document) => document.get("error").map(|_| "the answer is an error message".to_owned()),
+        Err(error) => Some(format!("the answer is not complete JSON: {error}")),
     }
 }
