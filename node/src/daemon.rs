@@ -32,6 +32,7 @@ use quorate_durable as durable;
 use quorate_engine::pipeline::Job;
 use quorate_gossip::{LimitedAddresses, Mesh, MeshConfig, MeshError, Reach};
 use quorate_proto::NodeId;
+use quorate_registries::cache::memory::MemoryFolder;
 use quorate_registries::http::authorities;
 use quorate_tally::{Policy, PolicyError};
 use quorate_tlog::VerifierKey;
@@ -223,8 +224,9 @@ fn read_policy(config: &Config) -> Result<Policy, DaemonError> {
 fn look_after_disk(config: &Config, feeds: &Feeds) -> Result<[(&'static str, PathBuf); 3], DaemonError> {
     let engine = config.engine()?;
     let folders = [("data", config.data_dir.clone()), ("work", engine.work_dir.clone()), ("cache", engine.cache_dir.clone())];
+    MemoryFolder::sweep_in_data(&config.data_dir).map_err(|source| DaemonError::Io { path: config.data_dir.clone(), source })?;
     tokio::spawn(disk::limit_others(feeds.clone(), config.mesh.others_bytes_max));
-    tokio::spawn(disk::tidy(engine, config.build.cache_bytes_max));
+    tokio::spawn(disk::tidy(engine, Some(config.data_dir.clone()), config.build.cache_bytes_max));
     Ok(folders)
 }
 

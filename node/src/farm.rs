@@ -1,11 +1,13 @@
 //! Shares builds out between the node and its workers, which have no key. `docs/scale.md`.
 //!
 //! The node vouches for whatever it signs, so it trusts no single worker: `dispatch` decides who builds what and how often, and
-//! `opinions` what is signed. [`roster`] says who may join, [`service`] is the node's end of a connection, and [`link`] the worker's.
+//! `opinions` what is signed. `remembered` is the memory of earlier releases that goes with a job.
+//! [`roster`] says who may join, [`service`] is the node's end of a connection, and [`link`] the worker's.
 
 mod dispatch;
 pub mod link;
 mod opinions;
+mod remembered;
 pub mod roster;
 pub mod service;
 
@@ -13,7 +15,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use quorate_engine::account::memory::Precedent;
+use quorate_engine::account::memory::{Origin, Precedent};
 use quorate_engine::finding::Finding;
 use quorate_engine::pipeline::Job;
 use quorate_proto::Purl;
@@ -25,6 +27,7 @@ use crate::queue::{Failure, JobId, Pending};
 use dispatch::Dispatch;
 pub use dispatch::{Activity, Figures};
 pub(crate) use dispatch::{Builder, Settled};
+pub(crate) use remembered::{Places, Remembered};
 
 /// Generated gRPC code.
 #[allow(missing_docs, unreachable_pub, clippy::pedantic, reason = "generated code")]
@@ -72,6 +75,22 @@ pub struct Report {
     pub precedent: Option<Precedent>,
 }
 
+/// All that a builder gets for a job.
+#[derive(Debug)]
+pub(crate) struct Task {
+    pub(crate) assignment: Assignment,
+    /// The release that the node remembers of a release file or image.
+    pub(crate) origin: Option<Origin>,
+}
+
+/// All that a builder hands in for a job.
+#[derive(Debug)]
+pub(crate) struct Delivery {
+    pub(crate) outcome: Result<Finding, Failure>,
+    /// The release to remember from now on. Empty for the node's own builds, which write its memory themselves.
+    pub(crate) remembered: Remembered,
+}
+
 /// The jobs that are out for building. Cheap to clone.
 #[derive(Clone, Debug)]
 pub(crate) struct Farm(Arc<Shared>);
@@ -84,6 +103,24 @@ struct Shared {
     offered: watch::Sender<()>,
     /// Wakes the node: a worker waits, or a job is settled.
     wanted: Notify,
+}
+
+impl Task {
+    pub(crate) fn job(&self) -> &Job {
+        &self.assignment.job
+    }
+
+    /// What the node remembered when it offered the job.
+    pub(crate) fn remembered(&self) -> Remembered {
+        Remembered { precedent: self.assignment.precedent.clone(), origin: self.origin.clone() }
+    }
+}
+
+impl Delivery {
+    /// An outcome with nothing to remember.
+    pub(crate) fn of(outcome: Result<Finding, Failure>) -> Self {
+        Self { outcome, remembered: Remembered::default() }
+    }
 }
 
 impl Default for WorkersConfig {
@@ -120,26 +157,22 @@ impl Farm {
     }
 
     /// Puts a claimed job out for building.
-    pub(crate) fn offer(&self, pending: Pending, moves: Vec<(Purl, String)>, precedent: Option<Precedent>, signers: Signers) {
+    pub(crate) fn offer(&self, pending: Pending, moves: Vec<(Purl, String)>, remembered: Remembered, signers: Signers) {
         let is_drawn = getrandom::u32().map_or(true, |lot| lot % 100 < u32::from(self.0.check_percent));
         let is_doubted = pending.retry.is_some_and(|retry| retry.reason.starts_with(opinions::UNCONFIRMED));
-        self.dispatch().offer(
-            pending.id,
-            Assignment { job: pending.job, moves, precedent, signers },
-            is_drawn || is_doubted,
-            Instant::now(),
-        );
+        let assignment = Assignment { job: pending.job, moves, precedent: remembered.precedent, signers };
+        self.dispatch().offer(pending.id, Task { assignment, origin: remembered.origin }, is_drawn || is_doubted, Instant::now());
         self.0.offered.send_replace(());
     }
 
     /// Takes a job for the node's own build. Returns the fence of its lease too.
-    pub(crate) fn lease_own(&self) -> Option<(u64, JobId, Arc<Assignment>)> {
+    pub(crate) fn lease_own(&self) -> Option<(u64, JobId, Arc<Task>)> {
         self.dispatch().lease(&Builder::Own, Instant::now())
     }
 
-    /// Ends a lease. Without a report the job goes to another builder. Returns false if the lease had ended before.
-    pub(crate) fn hand_in(&self, builder: &Builder, fence: u64, report: Option<Report>) -> bool {
-        let fits = self.dispatch().hand_in(builder, fence, report, Instant::now());
+    /// Ends a lease. Without a delivery the job goes to another builder. Returns false if the lease had ended before.
+    pub(crate) fn hand_in(&self, builder: &Builder, fence: u64, delivery: Option<Delivery>) -> bool {
+        let fits = self.dispatch().hand_in(builder, fence, delivery, Instant::now());
         self.changed();
         fits
     }

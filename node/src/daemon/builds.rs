@@ -1,6 +1,7 @@
 //! The builds that run on this machine, each with the fence of its lease.
 
 use std::collections::HashMap;
+use std::path::PathBuf;
 
 use quorate_engine::ecosystem::ListError;
 use quorate_engine::finding::Finding;
@@ -75,8 +76,8 @@ fn about_a_file(finding: Finding) -> Result<Finding, Failure> {
     }
 }
 
-pub(super) async fn prepare(config: EngineConfig) -> Result<Engine, Failure> {
-    let engine = tokio::task::spawn_blocking(move || Engine::new(config)).await;
+pub(super) async fn prepare(config: EngineConfig, data_dir: PathBuf) -> Result<Engine, Failure> {
+    let engine = tokio::task::spawn_blocking(move || Engine::new(config)?.with_data_dir(&data_dir)).await;
     engine.map_err(|e| Failure::Temporary(e.to_string()))?.map_err(failure)
 }
 

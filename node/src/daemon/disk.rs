@@ -5,12 +5,13 @@
 //! ones end, and then files are removed.
 
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use quorate_engine::build_dir::BuildDir;
 use quorate_engine::pipeline::EngineConfig;
 use quorate_engine::sandbox::remove_tree;
+use quorate_registries::cache::memory::MemoryFolder;
 use quorate_registries::cache::parts::surplus;
 use quorate_registries::cache::{Cache, CacheLock};
 use tokio::task::spawn_blocking;
@@ -23,8 +24,8 @@ const ENTRANCE: &str = "entrance";
 /// The pause between two attempts to take a lock.
 const TRY_EVERY: Duration = Duration::from_secs(1);
 
-/// Tidies up after an earlier process. Creates no folders.
-pub(super) async fn tidy(config: EngineConfig, cache_bytes_max: u64) {
+/// Tidies up after an earlier process. Creates no cache. A worker has no `data_dir`.
+pub(super) async fn tidy(config: EngineConfig, data_dir: Option<PathBuf>, cache_bytes_max: u64) {
     let EngineConfig { work_dir, cache_dir, .. } = config;
     let swept = spawn_blocking(move || if work_dir.is_dir() { BuildDir::remove_abandoned(&work_dir) } else { Ok(()) });
     if let Err(error) = swept.await.unwrap_or_else(|error| Err(io::Error::other(error))) {
@@ -33,8 +34,20 @@ pub(super) async fn tidy(config: EngineConfig, cache_bytes_max: u64) {
     if cache_dir.is_dir()
         && let Ok(cache) = Cache::open(cache_dir)
     {
-        keep(cache, cache_bytes_max).await;
+        // Earlier programs kept the memory among the files that are trimmed, so it is carried over first.
+        match open_memory(cache.clone(), data_dir).await {
+            Ok(_) => keep(cache, cache_bytes_max).await,
+            Err(error) => tracing::warn!(%error, "cannot open the memory of earlier releases"),
+        }
     }
+}
+
+async fn open_memory(cache: Cache, data_dir: Option<PathBuf>) -> io::Result<MemoryFolder> {
+    let open = move || match data_dir {
+        Some(data_dir) => MemoryFolder::open_in_data(&data_dir, &cache),
+        None => MemoryFolder::open_in_cache(&cache),
+    };
+    spawn_blocking(open).await.map_err(io::Error::other)?
 }
 
 /// Keeps the feeds and evidence of other nodes below their limit, for as long as the node runs.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use quorate_engine::pipeline::{Engine, EngineConfig};
+use quorate_engine::pipeline::{Engine, EngineConfig, Job};
 use quorate_registries::http::client::introduce;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
@@ -16,7 +16,7 @@ use super::builds::{Builds, rebuild};
 use super::disk;
 use super::work::WARN_EVERY;
 use crate::farm::link::{JoinLine, Link, LinkError};
-use crate::farm::{Assignment, Report};
+use crate::farm::{Assignment, Places, Remembered, Report, Task};
 use crate::queue::Failure;
 
 /// Pause before the node is called again.
@@ -73,7 +73,7 @@ pub async fn run(settings: Settings) -> anyhow::Result<()> {
     let limits = &mut engine.limits;
     (limits.wall, limits.memory_bytes) = (Duration::from_secs(welcome.wall_seconds), welcome.memory_bytes);
     limits.process_count_max = welcome.process_count_max;
-    tokio::spawn(disk::tidy(engine.clone(), cache_bytes_max));
+    tokio::spawn(disk::tidy(engine.clone(), None, cache_bytes_max));
     let made = spawn_blocking(move || Engine::sharing(engine, shared_cache)).await?;
     let engine = Arc::new(made.context("this machine cannot build: `quorate-node doctor` says what it lacks")?);
     tokio::spawn(trim_shared(Arc::clone(&engine), cache_bytes_max));
@@ -96,19 +96,19 @@ impl Slot {
         loop {
             let leased = async {
                 sleep(rest).await;
-                patiently(|| async { self.link.clone().lease().await }).await
+                patiently(|| async { self.link.clone().lease_task().await }).await
             };
             let leased = tokio::select! {
                 leased = leased => leased?,
                 _ = stopping.changed() => return Ok(()),
             };
-            let Some((fence, assignment)) = leased else {
+            let Some((fence, task)) = leased else {
                 rest = Duration::ZERO;
                 continue;
             };
             let mut builds = Builds::default();
             let ended = tokio::select! {
-                ended = self.work(&mut builds, fence, assignment) => Some(ended),
+                ended = self.work(&mut builds, fence, task) => Some(ended),
                 lost = self.keep(fence) => Some(Err(lost)),
                 _ = stopping.changed() => None,
             };
@@ -123,18 +123,17 @@ impl Slot {
     }
 
     /// Builds a job and hands in the outcome. Returns whether this machine may be at fault.
-    async fn work(
-        &self,
-        builds: &mut Builds,
-        fence: u64,
-        Assignment { job, moves, precedent, signers }: Assignment,
-    ) -> Result<bool, LinkError> {
+    async fn work(&self, builds: &mut Builds, fence: u64, task: Task) -> Result<bool, LinkError> {
+        let known = task.remembered();
+        let Assignment { job, moves, signers, .. } = task.assignment;
         tracing::info!(package = %job.package, "build begins");
-        let (engine, package, cache_bytes_max) = (Arc::clone(&self.engine), job.package.clone(), self.cache_bytes_max);
+        let package = job.package.clone();
+        let memory = places(&self.engine, &job);
+        let engine = Arc::clone(&self.engine);
+        let cache_bytes_max = self.cache_bytes_max;
         builds.begin(fence, async move {
             engine.accept_moves(moves);
-            let remembered = engine.memory(&job.package).replace(precedent.as_ref());
-            remembered.map_err(|error| Failure::Temporary(format!("cannot use the cache: {error}")))?;
+            places(&engine, &job).replace(&known).map_err(|error| Failure::Temporary(format!("cannot use the cache: {error}")))?;
             rebuild(&engine, &job, &signers, cache_bytes_max).await
         });
         let (_, outcome) = builds.next().await.expect("a build has begun");
@@ -142,8 +141,9 @@ impl Slot {
             Ok(finding) => tracing::info!(artifact = %finding.file, outcome = finding.outcome.class(), "build ended"),
             Err(failure) => tracing::warn!(%package, reason = failure.reason(), "build gave no finding"),
         }
-        let report = Report { outcome, precedent: self.engine.memory(&package).recall() };
-        patiently(|| async { self.link.clone().hand_in(fence, Some(&report)).await }).await?;
+        let Remembered { precedent, origin } = memory.read().unwrap_or_default();
+        let report = Report { outcome, precedent };
+        patiently(|| async { self.link.clone().hand_in_with(fence, Some(&report), origin.as_ref()).await }).await?;
         Ok(matches!(report.outcome, Err(Failure::Temporary(_))))
     }
 
@@ -156,6 +156,12 @@ impl Slot {
             }
         }
     }
+}
+
+/// The places where a worker's engine looks for the earlier release of a job.
+fn places<'e>(engine: &'e Engine, job: &Job) -> Places<'e> {
+    let name = job.remembered_as();
+    Places { precedent: engine.memory(&name), origin: engine.origin_memory(&name) }
 }
 
 /// Calls the node until it answers.

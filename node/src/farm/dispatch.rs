@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use quorate_engine::account::memory::Precedent;
 use quorate_engine::finding::Finding;
+use quorate_engine::pipeline::Job;
 use quorate_proto::Purl;
 use serde::{Deserialize, Serialize};
 
 use super::opinions::{Record, Ruling, Stance, UNCONFIRMED, belongs, rule};
-use super::{Assignment, Report};
+use super::{Delivery, Remembered, Task};
 use crate::queue::{Failure, JobId};
 
 /// Most jobs that wait for a builder. With more, no new one is claimed.
@@ -34,8 +34,10 @@ pub(crate) enum Builder {
 #[derive(Debug)]
 pub(crate) struct Settled {
     pub(crate) id: JobId,
+    pub(crate) job: Job,
     pub(crate) builder: Option<Builder>,
-    pub(crate) report: Report,
+    /// Its `remembered` is empty unless the node may believe it.
+    pub(crate) delivery: Delivery,
 }
 
 /// What a worker does.
@@ -86,7 +88,7 @@ pub(super) struct Dispatch {
 #[derive(Debug)]
 struct Case {
     id: JobId,
-    assignment: Arc<Assignment>,
+    task: Arc<Task>,
     /// Whether it is built again even without an accusation.
     is_checked: bool,
     opinions: Vec<Opinion>,
@@ -101,7 +103,7 @@ struct Case {
 struct Opinion {
     builder: Builder,
     finding: Finding,
-    precedent: Option<Precedent>,
+    remembered: Remembered,
 }
 
 #[derive(Debug)]
@@ -120,8 +122,24 @@ struct Worker {
 
 impl Case {
     fn is_for(&self, builder: &Builder) -> bool {
-        let has_file = *builder == Builder::Own || self.assignment.job.artifact_path.is_none();
+        let has_file = *builder == Builder::Own || self.task.job().artifact_path.is_none();
         has_file && !self.failed.contains(builder) && self.opinions.iter().all(|opinion| opinion.builder != *builder)
+    }
+
+    /// The only opinion, if its finding may be signed without a second build.
+    fn sufficient_opinion(&self) -> Option<&Opinion> {
+        let [only] = &self.opinions[..] else { return None };
+        let needs_check = self.is_checked || Stance::of(&only.finding) == Stance::Accuses;
+        (only.builder == Builder::Own || !needs_check).then_some(only)
+    }
+
+    /// Whether the node may remember the release that this opinion names. Later builds trust it, so a single worker may only
+    /// update a release in a repository that the node knows. Where there are several builds, two must name the same release.
+    fn may_remember(&self, opinion: &Opinion) -> bool {
+        match &self.opinions[..] {
+            [_] => !opinion.remembered.is_news(&self.task.remembered()),
+            all => all.iter().any(|other| other.builder != opinion.builder && other.remembered.agrees_with(&opinion.remembered)),
+        }
     }
 }
 
@@ -137,13 +155,13 @@ impl Dispatch {
         self.open.len() < OPEN_MAX && self.open.iter().filter(|case| case.opinions.is_empty() && case.failed.is_empty()).count() < waiting
     }
 
-    pub(super) fn offer(&mut self, id: JobId, assignment: Assignment, is_checked: bool, now: Instant) {
-        let (assignment, opinions, failed) = (Arc::new(assignment), Vec::new(), BTreeSet::new());
-        self.open.push(Case { id, assignment, is_checked, opinions, failed, lost: 0, hopeful_at: now });
+    pub(super) fn offer(&mut self, id: JobId, task: Task, is_checked: bool, now: Instant) {
+        let task = Arc::new(task);
+        self.open.push(Case { id, task, is_checked, opinions: Vec::new(), failed: BTreeSet::new(), lost: 0, hopeful_at: now });
     }
 
     /// Gives a job to a builder. Second builds come first, because an alert may wait for them.
-    pub(super) fn lease(&mut self, builder: &Builder, now: Instant) -> Option<(u64, JobId, Arc<Assignment>)> {
+    pub(super) fn lease(&mut self, builder: &Builder, now: Instant) -> Option<(u64, JobId, Arc<Task>)> {
         if !self.hear(builder, now) {
             return None;
         }
@@ -151,7 +169,7 @@ impl Dispatch {
             self.open.iter().enumerate().filter(|(_, case)| case.is_for(builder)).min_by_key(|(_, case)| case.opinions.is_empty())?;
         let case = self.open.remove(at);
         self.last_fence += 1;
-        let leased = (self.last_fence, case.id, Arc::clone(&case.assignment));
+        let leased = (self.last_fence, case.id, Arc::clone(&case.task));
         self.leases.insert(self.last_fence, Lease { case, builder: builder.clone(), renewed_at: now });
         Some(leased)
     }
@@ -163,27 +181,27 @@ impl Dispatch {
     }
 
     /// Ends a lease. Returns whether the builder still had it.
-    pub(super) fn hand_in(&mut self, builder: &Builder, fence: u64, report: Option<Report>, now: Instant) -> bool {
+    pub(super) fn hand_in(&mut self, builder: &Builder, fence: u64, delivery: Option<Delivery>, now: Instant) -> bool {
         let Some(Lease { case, .. }) = self.renew(builder, fence, now).then(|| self.leases.remove(&fence)).flatten() else { return false };
         let mut case = Case { hopeful_at: now, ..case };
-        match report {
+        match delivery {
             None => self.open.push(case),
-            Some(Report { outcome: Ok(finding), precedent }) if *builder == Builder::Own || belongs(&finding, &case.assignment.job) => {
+            Some(Delivery { outcome: Ok(finding), remembered }) if *builder == Builder::Own || belongs(&finding, case.task.job()) => {
                 if let Some(worker) = self.worker(builder) {
                     worker.activity.findings += 1;
                 }
-                case.opinions.push(Opinion { builder: builder.clone(), finding, precedent });
-                self.judge(case);
+                case.opinions.push(Opinion { builder: builder.clone(), finding, remembered });
+                self.judge(case, now);
             }
-            Some(Report { outcome: Err(failure), .. }) if case.opinions.is_empty() => {
+            Some(Delivery { outcome: Err(failure), .. }) if case.opinions.is_empty() => {
                 let failure = match builder {
                     Builder::Own => failure,
                     Builder::Worker(name) => of_worker(name, &failure),
                 };
-                self.fail(case.id, failure);
+                self.fail(&case, failure);
             }
-            Some(Report { outcome, .. }) => {
-                let package = case.assignment.job.package.clone();
+            Some(Delivery { outcome, .. }) => {
+                let package = case.task.job().package.clone();
                 case.failed.insert(builder.clone());
                 self.lose(case);
                 if outcome.is_ok() {
@@ -194,20 +212,22 @@ impl Dispatch {
         true
     }
 
-    fn judge(&mut self, case: Case) {
+    fn judge(&mut self, case: Case, now: Instant) {
+        if let Some(only) = case.sufficient_opinion() {
+            // A new repository is worth a second build. Without another builder the finding is signed, and nothing is remembered.
+            let is_awaited = !case.may_remember(only) && self.connected(now).iter().any(|builder| case.is_for(builder));
+            return if is_awaited { self.open.push(case) } else { self.sign(case, 0) };
+        }
         let findings: Vec<_> = case.opinions.iter().map(|opinion| &opinion.finding).collect();
-        let (check, sign, alone) = match (rule(&findings), &case.opinions[..]) {
-            (_, [only]) if only.builder == Builder::Own || !(case.is_checked || Stance::of(&only.finding) == Stance::Accuses) => {
-                return self.sign(case, 0);
-            }
-            (Ruling::Again, _) => return self.open.push(case),
-            (Ruling::Agreed, _) => ("agreed", 0, None),
-            (Ruling::Outvoted { sign, alone }, _) => ("outvoted", sign, Some(alone)),
-            (Ruling::Unrepeatable { sign }, _) => ("unrepeatable", sign, None),
+        let (check, sign, alone) = match rule(&findings) {
+            Ruling::Again => return self.open.push(case),
+            Ruling::Agreed => ("agreed", 0, None),
+            Ruling::Outvoted { sign, alone } => ("outvoted", sign, Some(alone)),
+            Ruling::Unrepeatable { sign } => ("unrepeatable", sign, None),
         };
         *self.figures.checks.entry(check).or_default() += 1;
         for (at, opinion) in case.opinions.iter().enumerate().filter(|_| alone.is_some()) {
-            self.dispute(&opinion.builder, Some(&case.assignment.job.package).filter(|_| alone == Some(at)));
+            self.dispute(&opinion.builder, Some(&case.task.job().package).filter(|_| alone == Some(at)));
         }
         self.sign(case, sign);
     }
@@ -231,7 +251,7 @@ impl Dispatch {
         self.workers.remove(name);
         self.open.extend(self.leases.extract_if(.., |_, lease| lease.builder == builder).map(|(_, lease)| lease.case));
         for case in self.open.iter_mut().chain(self.leases.values_mut().map(|lease| &mut lease.case)) {
-            case.is_checked |= !case.opinions.is_empty();
+            case.is_checked |= case.opinions.iter().any(|opinion| opinion.builder == builder);
             case.opinions.retain(|opinion| opinion.builder != builder);
         }
     }
@@ -250,19 +270,23 @@ impl Dispatch {
     pub(super) fn tick(&mut self, now: Instant) {
         let is_over = |lease: &Lease| lease.builder != Builder::Own && now.duration_since(lease.renewed_at) > self.lease_for;
         for (_, Lease { case, builder, .. }) in self.leases.extract_if(.., |_, lease| is_over(lease)).collect::<Vec<_>>() {
-            tracing::warn!(%builder, package = %case.assignment.job.package, "a worker has fallen silent: its job goes to another one");
+            tracing::warn!(%builder, package = %case.task.job().package, "a worker has fallen silent: its job goes to another one");
             self.figures.leases_lost += 1;
             self.lose(Case { hopeful_at: now, ..case });
         }
-        let connected = self.workers.iter().filter(|(_, worker)| now.duration_since(worker.heard_at) <= self.lease_for);
-        let builders: Vec<_> =
-            connected.map(|(name, _)| Builder::Worker(name.clone())).chain(self.builds_itself.then_some(Builder::Own)).collect();
+        let builders = self.connected(now);
         for case in self.open.iter_mut().filter(|case| builders.iter().any(|builder| case.is_for(builder))) {
             case.hopeful_at = now;
         }
         for case in self.open.extract_if(.., |case| now.duration_since(case.hopeful_at) > self.lease_for).collect::<Vec<_>>() {
             self.give_up(case, "no other builder is connected");
         }
+    }
+
+    /// The builders that were heard within the time of a lease, and the node if it builds.
+    fn connected(&self, now: Instant) -> Vec<Builder> {
+        let workers = self.workers.iter().filter(|(_, worker)| now.duration_since(worker.heard_at) <= self.lease_for);
+        workers.map(|(name, _)| Builder::Worker(name.clone())).chain(self.builds_itself.then_some(Builder::Own)).collect()
     }
 
     fn lose(&mut self, case: Case) {
@@ -275,6 +299,9 @@ impl Dispatch {
 
     /// Settles a job that gets no further build.
     fn give_up(&mut self, case: Case, why: &str) {
+        if case.sufficient_opinion().is_some() {
+            return self.sign(case, 0);
+        }
         let own = case.opinions.iter().position(|opinion| opinion.builder == Builder::Own);
         let is_alike = matches!(&case.opinions[..], [first, second] if Stance::of(&first.finding) == Stance::of(&second.finding));
         if let Some(sign) = own.or(is_alike.then_some(0)) {
@@ -283,7 +310,7 @@ impl Dispatch {
         }
         let found = case.opinions.iter().map(|opinion| format!("{} found `{}`", opinion.builder, opinion.finding.outcome.class()));
         let reason = match found.collect::<Vec<_>>().join(", ") {
-            found if found.is_empty() && case.assignment.job.artifact_path.is_some() => {
+            found if found.is_empty() && case.task.job().artifact_path.is_some() => {
                 "its file is on the node, which builds nothing".to_owned()
             }
             found if found.is_empty() => why.to_owned(),
@@ -292,16 +319,18 @@ impl Dispatch {
                 format!("{UNCONFIRMED}: {found}, and {why}; add a worker, or let the node build")
             }
         };
-        self.fail(case.id, Failure::Temporary(reason));
+        self.fail(&case, Failure::Temporary(reason));
     }
 
     fn sign(&mut self, mut case: Case, at: usize) {
-        let Opinion { builder, finding, precedent } = case.opinions.swap_remove(at);
-        self.settled.push(Settled { id: case.id, builder: Some(builder), report: Report { outcome: Ok(finding), precedent } });
+        let may_remember = case.may_remember(&case.opinions[at]);
+        let Opinion { builder, finding, remembered } = case.opinions.swap_remove(at);
+        let delivery = Delivery { outcome: Ok(finding), remembered: if may_remember { remembered } else { Remembered::default() } };
+        self.settled.push(Settled { id: case.id, job: case.task.job().clone(), builder: Some(builder), delivery });
     }
 
-    fn fail(&mut self, id: JobId, failure: Failure) {
-        self.settled.push(Settled { id, builder: None, report: Report { outcome: Err(failure), precedent: None } });
+    fn fail(&mut self, case: &Case, failure: Failure) {
+        self.settled.push(Settled { id: case.id, job: case.task.job().clone(), builder: None, delivery: Delivery::of(Err(failure)) });
     }
 
     pub(super) fn take_settled(&mut self) -> Vec<Settled> {

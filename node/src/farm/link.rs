@@ -5,13 +5,15 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use data_encoding::{BASE64, BASE64URL_NOPAD};
+use quorate_engine::account::memory::Origin;
 use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity};
 use tonic::{Code, Status};
 
+use super::remembered::{decode_origin, encode_origin};
 pub use super::rpc::HelloResponse as Welcome;
 use super::rpc::farm_client::FarmClient;
 use super::rpc::{HandInRequest, HelloRequest, LeaseRequest, RenewRequest};
-use super::{Assignment, MESSAGE_BYTES_MAX, Report};
+use super::{Assignment, MESSAGE_BYTES_MAX, Report, Task};
 
 /// The name in the node's certificate. Only the node's own authority is trusted, so the host's name does not matter.
 pub(super) const NODE_NAME: &str = "node.quorate.invalid";
@@ -132,12 +134,19 @@ impl Link {
 
     /// Waits some seconds for a job. Returns it with the fence of its lease.
     pub async fn lease(&mut self) -> Result<Option<(u64, Assignment)>, LinkError> {
+        Ok(self.lease_task().await?.map(|(fence, task)| (fence, task.assignment)))
+    }
+
+    /// The same, with the release that the node remembers of a release file or image.
+    pub(crate) async fn lease_task(&mut self) -> Result<Option<(u64, Task)>, LinkError> {
         let leased = self.0.lease(LeaseRequest {}).await?.into_inner();
         if leased.assignment.is_empty() {
             return Ok(None);
         }
         let unreadable = |error| LinkError::Refused(format!("a job cannot be read ({error}): install the same release as the node"));
-        Ok(Some((leased.fence, serde_json::from_slice(&leased.assignment).map_err(unreadable)?)))
+        let assignment = serde_json::from_slice(&leased.assignment).map_err(unreadable)?;
+        let origin = decode_origin(&leased.origin).map_err(unreadable)?;
+        Ok(Some((leased.fence, Task { assignment, origin })))
     }
 
     /// Keeps a lease alive.
@@ -148,13 +157,19 @@ impl Link {
 
     /// Ends a lease. Without a report the job is given back.
     pub async fn hand_in(&mut self, fence: u64, report: Option<&Report>) -> Result<(), LinkError> {
+        self.hand_in_with(fence, report, None).await
+    }
+
+    /// The same, with the release to remember of a release file or image.
+    pub(crate) async fn hand_in_with(&mut self, fence: u64, report: Option<&Report>, origin: Option<&Origin>) -> Result<(), LinkError> {
+        let origin = encode_origin(origin);
         let encode = |report: &Report| serde_json::to_vec(report).expect("a report holds nothing that JSON cannot say");
         let mut report = report.map(encode).unwrap_or_default();
-        if report.len() > MESSAGE_BYTES_MAX - 64 {
+        if report.len() + origin.len() > MESSAGE_BYTES_MAX - 64 {
             let reason = format!("the finding has {} bytes, and the limit is {MESSAGE_BYTES_MAX}", report.len());
             report = encode(&Report { outcome: Err(crate::queue::Failure::Final(reason)), precedent: None });
         }
-        self.0.hand_in(HandInRequest { fence, report }).await?;
+        self.0.hand_in(HandInRequest { fence, report, origin }).await?;
         Ok(())
     }
 }

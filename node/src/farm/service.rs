@@ -13,10 +13,11 @@ use tonic::transport::{Server, ServerTlsConfig};
 use tonic::{Request, Response, Status};
 
 use super::link::Welcome;
+use super::remembered::{decode_origin, encode_origin};
 use super::roster::{Member, Roster};
 use super::rpc::farm_server::{self, FarmServer};
 use super::rpc::{HandInRequest, HandInResponse, HelloRequest, LeaseRequest, LeaseResponse, RenewRequest, RenewResponse};
-use super::{Builder, Farm, MESSAGE_BYTES_MAX};
+use super::{Builder, Delivery, Farm, MESSAGE_BYTES_MAX, Remembered, Report};
 
 /// How often leases are looked at, and the list of workers is read.
 const TICK: Duration = Duration::from_millis(500);
@@ -141,10 +142,10 @@ impl farm_server::Farm for Service {
         loop {
             let builder = Builder::Worker(self.caller(&request).await?);
             let leased = self.farm.dispatch().lease(&builder, Instant::now());
-            if let Some((fence, id, assignment)) = leased {
-                tracing::info!(package = %assignment.job.package, job = %id, %builder, "build begins");
-                let assignment = serde_json::to_vec(&*assignment).map_err(|error| Status::internal(error.to_string()))?;
-                return Ok(Response::new(LeaseResponse { fence, assignment }));
+            if let Some((fence, id, task)) = leased {
+                tracing::info!(package = %task.job().package, job = %id, %builder, "build begins");
+                let assignment = serde_json::to_vec(&task.assignment).map_err(|error| Status::internal(error.to_string()))?;
+                return Ok(Response::new(LeaseResponse { fence, assignment, origin: encode_origin(task.origin.as_ref()) }));
             }
             if tokio::time::timeout_at(until.into(), offered.changed()).await.is_err() || Instant::now() >= until {
                 return Ok(Response::new(LeaseResponse::default()));
@@ -160,13 +161,18 @@ impl farm_server::Farm for Service {
 
     async fn hand_in(&self, request: Request<HandInRequest>) -> Result<Response<HandInResponse>, Status> {
         let builder = Builder::Worker(self.caller(&request).await?);
-        let HandInRequest { fence, report } = request.into_inner();
-        let read = spawn_blocking(move || (!report.is_empty()).then(|| serde_json::from_slice(&report)).transpose()).await;
+        let HandInRequest { fence, report, origin } = request.into_inner();
+        let read = spawn_blocking(move || (!report.is_empty()).then(|| read_delivery(&report, &origin)).transpose()).await;
         let unreadable =
             |error| Status::invalid_argument(format!("a finding cannot be read ({error}): install the same release as the node"));
-        let report = read.map_err(|error| Status::internal(error.to_string()))?.map_err(unreadable)?;
-        self.farm.hand_in(&builder, fence, report).then(|| Response::new(HandInResponse {})).ok_or_else(too_late)
+        let delivery = read.map_err(|error| Status::internal(error.to_string()))?.map_err(unreadable)?;
+        self.farm.hand_in(&builder, fence, delivery).then(|| Response::new(HandInResponse {})).ok_or_else(too_late)
     }
+}
+
+fn read_delivery(report: &[u8], origin: &[u8]) -> serde_json::Result<Delivery> {
+    let Report { outcome, precedent } = serde_json::from_slice(report)?;
+    Ok(Delivery { outcome, remembered: Remembered { precedent, origin: decode_origin(origin)? } })
 }
 
 fn too_late() -> Status {

@@ -132,9 +132,11 @@ impl From<OriginV1> for Origin {
 }
 
 impl<'a> OriginMemory<'a> {
-    /// The place in this folder. `package` is the name of the release file or image in results.
+    /// The place in this folder. Of the qualifiers only `repository_url` is a part of the name: the others change with each job.
     pub fn in_folder(folder: &'a MemoryFolder, package: &Purl) -> Self {
-        Self { folder, key: Digest::of(package.without_version().to_string().as_bytes()).to_hex() }
+        let bare = Purl::of(package.package_type(), &package.path(), None).unwrap_or_else(|_| package.without_version());
+        let name = package.qualifier("repository_url").into_iter().fold(bare, Purl::in_repository);
+        Self { folder, key: Digest::of(name.to_string().as_bytes()).to_hex() }
     }
 
     /// The remembered release.

@@ -2,11 +2,24 @@
 
 use std::path::Path;
 
+use quorate_images::Location;
 use quorate_proto::Purl;
 use quorate_registries::cache::memory::MemoryFolder;
 
-use super::{Engine, RebuildError};
+use super::{Engine, Job, RebuildError};
 use crate::account::memory::{Memory, Origin, OriginMemory, Precedent};
+
+impl Job {
+    /// The name under which its package is remembered, for [`Engine::memory`] and [`Engine::origin_memory`].
+    pub fn remembered_as(&self) -> Purl {
+        let package = self.without_secret().with_chosen_file().map_or_else(|_| self.package.clone(), |job| job.package);
+        if package.package_type() != "oci" {
+            return package;
+        }
+        // Results name an image with its whole address, also where a job leaves the registry out.
+        Location::of_package(&package).and_then(|image| image.package(None)).unwrap_or(package)
+    }
+}
 
 impl Engine {
     /// Keeps what the engine must not forget in the folder `memory` of `data_dir`: the repositories of packages, release files
@@ -25,7 +38,7 @@ impl Engine {
         Memory::in_folder(&self.memory_folder, package, self.context.registries.get(package.package_type()).map(String::as_str))
     }
 
-    /// What the engine remembers of the earlier releases of a release file or image. `package` is its name in results.
+    /// What the engine remembers of the earlier releases of a release file or image.
     pub fn origin_memory(&self, package: &Purl) -> OriginMemory<'_> {
         OriginMemory::in_folder(&self.memory_folder, package)
     }

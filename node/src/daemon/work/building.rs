@@ -1,18 +1,20 @@
 //! Hands jobs out to the node's own builds and to its workers, and stores what comes back.
 
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_engine::account::memory::Memory;
-use quorate_proto::Purl;
+use quorate_engine::account::memory::{Memory, OriginMemory};
+use quorate_engine::pipeline::Job;
 use quorate_registries::cache::Cache;
+use quorate_registries::cache::memory::MemoryFolder;
 use tokio::time::Instant;
 
 use super::{Work, now};
 use crate::config::Config;
 use crate::daemon::DaemonError;
 use crate::daemon::builds::{prepare, rebuild};
-use crate::farm::{Builder, Report, Settled};
+use crate::farm::{Builder, Delivery, Places, Settled};
 use crate::queue::{Completed, Failure};
 
 /// How long one round takes jobs from the queue. Thousands in a row may be the share of others.
@@ -23,7 +25,7 @@ impl Work {
     pub(in crate::daemon) async fn progress(&mut self) {
         tokio::select! {
             Some((fence, outcome)) = self.builds.next() => {
-                self.farm.hand_in(&Builder::Own, fence, Some(Report { outcome, precedent: None }));
+                self.farm.hand_in(&Builder::Own, fence, Some(Delivery::of(outcome)));
             }
             () = self.farm.wanted() => {}
         }
@@ -41,23 +43,32 @@ impl Work {
             let Some(claim) = self.unless_shared(claim, &job).await? else { continue };
             // A restart of the database may have undone a claim whose build still runs.
             if self.claims.insert(job.id, claim).is_none() {
-                let precedent = remembered(config, &job.job.package, |memory| memory.recall()).flatten();
-                self.farm.offer(job, self.moves.known(), precedent, self.moves.signers());
+                match with_memory(config, &job.job, |places| places.read()) {
+                    Ok(remembered) => self.farm.offer(job, self.moves.known(), remembered, self.moves.signers()),
+                    // Without its memory a worker would take the package for a new one.
+                    Err(error) => {
+                        let delivery = Delivery::of(Err(Failure::Temporary(format!("cannot read the remembered release: {error}"))));
+                        self.ended.push_back(Settled { id: job.id, job: job.job, builder: None, delivery });
+                    }
+                }
             }
         }
     }
 
     fn begin_own(&mut self, config: &Config) -> Result<(), DaemonError> {
         while self.builds.count() < config.build.jobs
-            && let Some((fence, id, assignment)) = self.farm.lease_own()
+            && let Some((fence, id, task)) = self.farm.lease_own()
         {
-            let (engine, engine_config, cache_bytes_max) = (Arc::clone(&self.engine), config.engine()?, config.build.cache_bytes_max);
-            tracing::info!(package = %assignment.job.package, job = %id, "build begins");
+            let engine = Arc::clone(&self.engine);
+            let engine_config = config.engine()?;
+            let data_dir = config.data_dir.clone();
+            let cache_bytes_max = config.build.cache_bytes_max;
+            tracing::info!(package = %task.job().package, job = %id, "build begins");
             let moves = Arc::clone(&self.moves);
             self.builds.begin(fence, async move {
-                let engine = engine.get_or_try_init(|| prepare(engine_config)).await?;
+                let engine = engine.get_or_try_init(|| prepare(engine_config, data_dir)).await?;
                 engine.accept_moves(moves.current().await);
-                rebuild(engine, &assignment.job, &assignment.signers, cache_bytes_max).await
+                rebuild(engine, task.job(), &task.assignment.signers, cache_bytes_max).await
             });
         }
         Ok(())
@@ -66,16 +77,14 @@ impl Work {
     /// Stores the findings of builds, and postpones or rejects jobs without one. After an error the rest waits for the next round.
     pub(super) fn take_in(&mut self, config: &Config) -> Result<(), DaemonError> {
         self.ended.extend(self.farm.settled());
-        while let Some(Settled { id, builder, report: Report { outcome, precedent } }) = self.ended.front() {
+        while let Some(Settled { id, job, builder, delivery: Delivery { outcome, remembered } }) = self.ended.front() {
             let completed = self.claims.get(id).map(|claim| self.jobs.complete(claim, outcome.as_ref(), now())).transpose()?;
             match (outcome, completed.unwrap_or(Completed::TooLate)) {
                 (_, Completed::TooLate) => tracing::warn!(job = %id, "the queue has taken the job back, so it is built again"),
                 (Ok(finding), _) => {
                     let builder = builder.as_ref().map(tracing::field::display);
                     tracing::info!(artifact = %finding.file, outcome = finding.outcome.class(), job = %id, builder, "build ended");
-                    // A release from the future would never be replaced.
-                    let precedent = precedent.as_ref().filter(|precedent| precedent.published_at <= Some(now()));
-                    if let Some(Err(error)) = precedent.and_then(|it| remembered(config, &finding.package, |memory| memory.keep(it))) {
+                    if let Err(error) = with_memory(config, job, |places| places.keep(remembered, now())) {
                         tracing::warn!(%error, "cannot remember a release");
                     }
                 }
@@ -98,9 +107,14 @@ impl Work {
     }
 }
 
-/// Uses what the node remembers of a package on behalf of its workers. `None` if it has no workers, or no cache.
-fn remembered<T>(config: &Config, package: &Purl, work: impl FnOnce(Memory<'_>) -> T) -> Option<T> {
-    let engine = config.workers.listen.and_then(|_| config.engine().ok())?;
-    let cache = Cache::open(engine.cache_dir).inspect_err(|error| tracing::warn!(%error, "cannot open the cache")).ok()?;
-    Some(work(Memory::of(&cache, package, engine.registries.get(package.package_type()).map(String::as_str))))
+/// Uses what the node remembers of a job's package on behalf of its workers. Does nothing if it has no workers.
+fn with_memory<T: Default>(config: &Config, job: &Job, work: impl FnOnce(&Places<'_>) -> io::Result<T>) -> io::Result<T> {
+    if config.workers.listen.is_none() {
+        return Ok(T::default());
+    }
+    let engine = config.engine().map_err(io::Error::other)?;
+    let folder = MemoryFolder::open_in_data(&config.data_dir, &Cache::open(engine.cache_dir)?)?;
+    let name = job.remembered_as();
+    let registry = engine.registries.get(name.package_type()).map(String::as_str);
+    work(&Places { precedent: Memory::in_folder(&folder, &name, registry), origin: OriginMemory::in_folder(&folder, &name) })
 }

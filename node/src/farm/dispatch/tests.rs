@@ -1,13 +1,16 @@
 //! Tests of who builds what, and what is signed.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
-use quorate_engine::pipeline::Job;
+use quorate_engine::account::baseline::Baseline;
+use quorate_engine::account::conclusion::Tie;
 use quorate_proto::Digest;
 use quorate_proto::attested::Signers;
 use quorate_proto::order::way::BuildOverrides;
 use quorate_proto::result::{DifferenceList, Outcome, Phase, RebuiltFile};
+use serde_json::json;
 
 use super::*;
+use crate::farm::Assignment;
 
 const LEASE: Duration = Duration::from_secs(30);
 
@@ -15,6 +18,8 @@ const LEASE: Duration = Duration::from_secs(30);
 struct Played {
     dispatch: Dispatch,
     now: Instant,
+    /// What the node remembers of every package.
+    known: Remembered,
 }
 
 fn builder(name: &str) -> Builder {
@@ -40,16 +45,14 @@ fn job(name: &str) -> Job {
 
 impl Played {
     fn new(builds_itself: bool) -> Self {
-        Self { dispatch: Dispatch::new(LEASE, builds_itself, 0), now: Instant::now() }
+        Self { dispatch: Dispatch::new(LEASE, builds_itself, 0), now: Instant::now(), known: Remembered::default() }
     }
 
     fn offer(&mut self, job: Job, is_checked: bool) {
-        self.dispatch.offer(
-            JobId::of(&job),
-            Assignment { job, moves: Vec::new(), precedent: None, signers: Signers::default() },
-            is_checked,
-            self.now,
-        );
+        let id = JobId::of(&job);
+        let Remembered { precedent, origin } = self.known.clone();
+        let assignment = Assignment { job, moves: Vec::new(), precedent, signers: Signers::default() };
+        self.dispatch.offer(id, Task { assignment, origin }, is_checked, self.now);
     }
 
     fn lease(&mut self, name: &str) -> Option<u64> {
@@ -57,7 +60,7 @@ impl Played {
     }
 
     fn hand_in(&mut self, name: &str, fence: u64, outcome: Result<Finding, Failure>) -> bool {
-        self.dispatch.hand_in(&builder(name), fence, Some(Report { outcome, precedent: None }), self.now)
+        self.dispatch.hand_in(&builder(name), fence, Some(Delivery::of(outcome)), self.now)
     }
 
     /// Plays builds such as `a=same b=other`, and returns whose finding is signed, or the failure.
@@ -73,8 +76,8 @@ impl Played {
     }
 
     fn settled(&mut self) -> Option<String> {
-        let Settled { builder, report, .. } = self.dispatch.take_settled().pop()?;
-        Some(report.outcome.map_or_else(|failure| format!("{failure:?}"), |_| builder.unwrap().to_string()))
+        let Settled { builder, delivery, .. } = self.dispatch.take_settled().pop()?;
+        Some(delivery.outcome.map_or_else(|failure| format!("{failure:?}"), |_| builder.unwrap().to_string()))
     }
 
     fn wait(&mut self) {
@@ -212,4 +215,75 @@ fn a_job_that_kills_its_workers_is_postponed_and_no_worker_gives_one_up() {
     assert_eq!(played.settled().unwrap(), "Denied(\"worker a: no\")");
     played.offer(Job { artifact_path: Some("copy.whl".into()), ..job("p") }, false);
     assert_eq!(played.lease("a"), None, "the file is on the node");
+}
+
+/// `a:1` is version 1 of a package in the repository `a`. `a:1:hint` is that of an image, with the worth of its provenance.
+fn remembered(text: &str) -> Remembered {
+    let from = |fields| Remembered { precedent: serde_json::from_value(fields).unwrap(), origin: None };
+    match text.split(':').collect::<Vec<_>>()[..] {
+        [repository, version] => from(json!({
+            "repository": repository, "version": version, "file": "p.whl", "digest": Digest::of(b""), "commit": "",
+            "tie": Tie::Versioned, "baseline": Baseline::default(),
+        })),
+        [repository, version, provenance] => {
+            let origin = json!({ "repository": repository, "version": version, "provenance": provenance });
+            Remembered { precedent: None, origin: serde_json::from_value(origin).unwrap() }
+        }
+        _ => Remembered::default(),
+    }
+}
+
+impl Played {
+    /// Hands in a finding that reproduces the file, with a release to remember.
+    fn reproduce(&mut self, name: &str, release: &str) {
+        let fence = self.lease(name).unwrap_or_else(|| panic!("no build for {name}"));
+        let delivery = Delivery { outcome: Ok(finding(&job("p"), "same")), remembered: remembered(release) };
+        assert!(self.dispatch.hand_in(&builder(name), fence, Some(delivery), self.now));
+    }
+
+    /// Whether one finding is signed, and the node is told to remember this release.
+    fn signs_and_remembers(&mut self, release: &str) -> bool {
+        let [Settled { delivery, .. }] = self.dispatch.take_settled().try_into().unwrap();
+        delivery.outcome.is_ok() && delivery.remembered.agrees_with(&remembered(release))
+    }
+}
+
+#[test]
+fn a_new_repository_is_remembered_only_if_two_builders_name_it() {
+    for (known, is_checked, named, kept) in [
+        ("", false, &[""][..], ""),
+        ("old:1", false, &["old:2"], "old:2"),
+        ("", false, &["new:2", "new:2"], "new:2"),
+        ("", false, &["lie:2", "new:2"], ""),
+        ("old:1", false, &["new:2", "new:2"], "new:2"),
+        ("old:1", false, &["lie:2", "old:2"], ""),
+        ("old:1", true, &["old:lie", "old:2"], ""),
+        ("old:1:verified", false, &["old:2:verified"], "old:2:verified"),
+        ("old:1:verified", false, &["old:2:hint", "old:2:verified"], ""),
+        ("old:1:verified", false, &["lie:2:verified", "old:2:verified"], ""),
+        ("", false, &["new:2:hint", "new:2:hint"], "new:2:hint"),
+    ] {
+        let mut played = Played { known: remembered(known), ..Played::new(false) };
+        assert_eq!(played.lease("b"), None);
+        played.offer(job("p"), is_checked);
+        for (name, release) in ["a", "b"].into_iter().zip(named) {
+            played.reproduce(name, release);
+        }
+        assert!(played.signs_and_remembers(kept), "{known}, {named:?}");
+    }
+}
+
+#[test]
+fn without_a_second_builder_the_finding_is_signed_and_its_new_repository_is_not_remembered() {
+    let mut played = Played::new(false);
+    played.offer(job("p"), false);
+    played.reproduce("a", "new:1");
+    assert!(played.signs_and_remembers(""));
+    // The second builder is there, and then stays away.
+    assert_eq!(played.lease("b"), None);
+    played.offer(job("p"), false);
+    played.reproduce("a", "new:1");
+    assert_eq!(played.settled(), None);
+    played.wait();
+    assert!(played.signs_and_remembers(""));
 }

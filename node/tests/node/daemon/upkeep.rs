@@ -35,6 +35,27 @@ fn the_cache_is_kept_below_its_limit() {
 }
 
 #[test]
+fn what_an_earlier_program_remembered_in_the_cache_is_in_the_data_folder_before_the_cache_is_trimmed() {
+    let node = Node::new(&[]);
+    let cache = quorate_registries::cache::Cache::open(node.path("data/cache")).unwrap();
+    let user = rustix::process::geteuid().as_raw();
+    let kinds = ["precedent-1", "origin-1", "sumdb"];
+    for kind in kinds {
+        cache.put_own_derived(&format!("{kind}-{user}-abc"), &[kind.as_bytes()]).unwrap();
+    }
+    let planted = cache.put_derived(&format!("sumdb-{user}-def"), b"anybody may have written this").unwrap();
+    fs::set_permissions(planted, fs::Permissions::from_mode(0o666)).unwrap();
+    append(&node.path("node.toml"), "[build]\ncache_bytes_max = 1\n");
+    let child = node.start_ready();
+    until("the removal", || cache.parts().unwrap().is_empty());
+    assert_eq!(terminate(child), 0);
+    for kind in kinds {
+        assert_eq!(fs::read_to_string(node.path(&format!("data/memory/{kind}-abc"))).unwrap(), kind);
+    }
+    assert!(!node.path("data/memory/sumdb-def").exists());
+}
+
+#[test]
 fn a_job_is_tried_again_after_pip_has_failed() {
     let node = Node::new(&[]);
     let python = node.path("python");

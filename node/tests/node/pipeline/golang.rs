@@ -149,6 +149,8 @@ async fn the_checksum_database_must_have_the_sum_in_its_only_history() {
     let (code, answer, _) = ask(&["a", &first], &other, &other, &key).await;
     assert!(code != 0 && answer["summary"].as_str().unwrap().contains(&format!("the checksum database has {other}")), "{answer}");
     assert!(ask(&["a", &first], &other, &sum, &key).await.2.contains("the signed tree does not have the entry"));
+    // Trimming the cache does not make the node forget the first history.
+    std::fs::remove_dir_all(site.path("cache/derived")).unwrap();
     assert!(ask(&["b", "c", "d"], &sum, &sum, &key).await.2.contains("two histories"));
     let stranger = Signer::from_seed("sums.example".parse().unwrap(), &[8; 32]);
     assert!(ask(&["a"], &sum, &sum, &stranger).await.2.contains("valid signature"));

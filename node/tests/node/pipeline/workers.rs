@@ -4,18 +4,22 @@ use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::time::{Duration, Instant};
 
+use quorate_engine::account::baseline::Baseline;
+use quorate_engine::account::memory::Precedent;
 use quorate_node::attest::Finding;
-use quorate_node::farm::Report;
 use quorate_node::farm::link::{JoinLine, Link, LinkError};
+use quorate_node::farm::{Assignment, Report};
 use quorate_node::pipeline::Job;
 use quorate_node::queue::{Lane, Queue};
 use quorate_proto::Digest;
+use quorate_registries::cache::Cache;
 use quorate_tests::services::{Postgres, free_port};
 use quorate_tests::wire::Wire;
 use serde_json::{Value, json};
 use tokio::process::Child;
 
 use super::index::{Answer, Index, UPLOADED};
+use super::provenance::{REPOSITORY, remember_as_before};
 use super::release::{COPY, WHEEL, repository, wheel};
 use super::setup::{Machine, PATIENCE, terminate};
 
@@ -44,6 +48,7 @@ impl Site {
         let config = format!(
             "data_dir = \"data\"\n[node]\nkey = \"data/node.key\"\ncertificate = \"data/certificate.json\"\npolicy = \"policy.toml\"\n\
              [mesh]\nlisten = [\"/ip4/127.0.0.1/tcp/0\"]\n[monitoring]\nlisten = \"127.0.0.1:{monitoring}\"\n[build]\njobs = 0\n\
+             cache_dir = \"../node-cache\"\n\
              [workers]\nlisten = \"127.0.0.1:{port}\"\n{more}"
         );
         fs::write(machine.path("n/node.toml"), config).unwrap();
@@ -166,6 +171,11 @@ async fn a_worker_removes_the_folder_of_a_killed_worker_and_not_that_of_a_runnin
 
 /// Takes the next job, and hands in a finding about it with these published bytes.
 async fn answer(link: &mut Link, published: &str) {
+    answer_with(link, published, None).await;
+}
+
+/// The same, with a release to remember. Returns the job.
+async fn answer_with(link: &mut Link, published: &str, precedent: Option<Precedent>) -> Assignment {
     let (fence, assignment) = loop {
         if let Some(leased) = link.lease().await.unwrap() {
             break leased;
@@ -173,9 +183,57 @@ async fn answer(link: &mut Link, published: &str) {
     };
     let golden: Finding = serde_json::from_str(include_str!("../../data/golden/staged.json")).unwrap();
     let outcome = quorate_proto::result::Outcome::NotAttempted { reason: quorate_proto::result::NotAttemptedReason::TooLarge };
-    let (package, published) = (assignment.job.package, Digest::of(published.as_bytes()));
+    let package = assignment.job.package.clone();
+    let published = Digest::of(published.as_bytes());
     let finding = Finding { package, published, outcome, provenance: None, intermediates: None, source: None, ..golden };
-    link.hand_in(fence, Some(&Report { outcome: Ok(finding), precedent: None })).await.unwrap();
+    link.hand_in(fence, Some(&Report { outcome: Ok(finding), precedent })).await.unwrap();
+    assignment
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_worker_cannot_establish_a_repository() {
+    let site = Site::start(Machine::new().await, "check_percent = 0\n").await;
+    until("the node listens", async || !site.metrics().await.is_empty()).await;
+    let link = async |name| Link::to(&site.invite(name, site.port).await.parse::<JoinLine>().unwrap()).unwrap();
+    let mut first = link("a").await;
+    let mut second = link("b").await;
+    let precedent = |repository: &str| {
+        let fields = json!({
+            "repository": repository, "version": "1", "file": "p.whl", "digest": Digest::of(b""), "commit": "",
+            "tie": "versioned", "baseline": Baseline::default(),
+        });
+        serde_json::from_value::<Precedent>(fields).ok()
+    };
+    site.enqueue("pkg:pypi/p@1");
+    answer_with(&mut first, "1", precedent("https://forge.example/thief/p")).await;
+    until("it is signed", async || site.signed().await.len() == 1).await;
+
+    site.enqueue("pkg:pypi/p@2");
+    // Any call shows the node that the second worker is there.
+    assert!(matches!(second.renew(0).await, Err(LinkError::TooLate)));
+    for link in [&mut first, &mut second] {
+        let assignment = answer_with(link, "2", precedent("https://forge.example/team/p")).await;
+        assert!(assignment.precedent.is_none(), "{assignment:?}");
+    }
+    until("it is signed", async || site.signed().await.len() == 2).await;
+
+    site.enqueue("pkg:pypi/p@3");
+    assert_eq!(answer_with(&mut first, "3", None).await.precedent.unwrap().repository, "https://forge.example/team/p");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_worker_gets_the_repository_that_the_node_remembers_of_a_release_file() {
+    let downloads = super::folder::Site::serve("", String::new()).await;
+    downloads.write("registry/tool.zip", wheel(""));
+    let machine = Machine::new().await;
+    remember_as_before(&Cache::open(machine.path("node-cache")).unwrap());
+    let site = Site::start(machine, "check_percent = 0\n").await;
+    let _worker = site.worker(&site.invite("one", site.port).await, "one");
+    site.enqueue(&format!("pkg:generic/tool@v2?download_url={}tool.zip", downloads.url));
+    until("it is signed", async || !site.signed().await.is_empty()).await;
+    let feeds = fs::read_dir(site.machine.path("n/data/feeds")).unwrap().filter_map(|entry| fs::read(entry.unwrap().path()).ok());
+    let signed = String::from_utf8_lossy(&feeds.flatten().collect::<Vec<_>>()).into_owned();
+    assert!(signed.contains(&format!("\"repository\":\"{REPOSITORY}\"")), "{signed}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -5,9 +5,12 @@ use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
-use quorate_durable::{Access, Draft, Flush, found, private_dir};
+use quorate_durable::{Access, Draft, Flush, UNFINISHED, found, private_dir};
 
 use super::Cache;
+
+/// The name of the folder in a data folder.
+const IN_DATA: &str = "memory";
 
 /// The file that marks a folder whose earlier files were carried over.
 const CARRIED_OVER: &str = "carried-over";
@@ -42,10 +45,15 @@ impl MemoryFolder {
 
     /// Opens the folder in a node's data folder. The first call carries over what the cache has.
     pub fn open_in_data(data_dir: &Path, cache: &Cache) -> io::Result<Self> {
-        let folder = Self { path: std::path::absolute(data_dir.join("memory"))? };
+        let folder = Self { path: std::path::absolute(data_dir.join(IN_DATA))? };
         private_dir(&folder.path)?;
         folder.carry_over_once(cache, || Self::open_in_cache(cache)?.files())?;
         Ok(folder)
+    }
+
+    /// Removes the unfinished files of a killed node. Call it only while no other process or thread uses the data folder's memory.
+    pub fn sweep_in_data(data_dir: &Path) -> io::Result<()> {
+        found(quorate_durable::sweep(&data_dir.join(IN_DATA))).map(drop)
     }
 
     /// The content of a file. `None` if there is no such file.
@@ -96,8 +104,7 @@ impl MemoryFolder {
         for entry in fs::read_dir(&self.path)? {
             let entry = entry?;
             let name = entry.file_name().to_string_lossy().into_owned();
-            // Unfinished files begin with a dot.
-            if name != CARRIED_OVER && !name.starts_with('.') {
+            if name != CARRIED_OVER && !name.starts_with(UNFINISHED) {
                 files.push(OldFile { path: entry.path(), name });
             }
         }

@@ -1,0 +1,68 @@
+//! What the node remembers of a package, release file or image, as it travels to a worker and back.
+
+use std::io;
+
+use quorate_engine::account::memory::{Memory, Origin, OriginMemory, Precedent};
+use quorate_proto::Timestamp;
+
+/// The latest release with a commit. A package has a precedent, and a release file or image has an origin.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Remembered {
+    pub(crate) precedent: Option<Precedent>,
+    pub(crate) origin: Option<Origin>,
+}
+
+/// The places on disk for one job's [`Remembered`].
+pub(crate) struct Places<'a> {
+    pub(crate) precedent: Memory<'a>,
+    pub(crate) origin: OriginMemory<'a>,
+}
+
+impl Remembered {
+    /// Whether it changes what later releases are checked against: the repository, or the worth of the provenance.
+    pub(super) fn is_news(&self, known: &Self) -> bool {
+        let is_known_precedent = |new: &Precedent| known.precedent.as_ref().is_some_and(|old| old.repository == new.repository);
+        let is_known_origin =
+            |new: &Origin| known.origin.as_ref().is_some_and(|old| old.repository == new.repository && old.provenance == new.provenance);
+        !(self.precedent.iter().all(is_known_precedent) && self.origin.iter().all(is_known_origin))
+    }
+
+    /// Whether both are the same in every detail.
+    pub(super) fn agrees_with(&self, other: &Self) -> bool {
+        let as_json = |remembered: &Self| serde_json::to_value(&remembered.precedent).ok();
+        self.origin == other.origin && as_json(self) == as_json(other)
+    }
+}
+
+impl Places<'_> {
+    pub(crate) fn read(&self) -> io::Result<Remembered> {
+        Ok(Remembered { precedent: self.precedent.read()?, origin: self.origin.read()? })
+    }
+
+    /// Remembers exactly this, whatever was remembered before.
+    pub(crate) fn replace(&self, remembered: &Remembered) -> io::Result<()> {
+        self.precedent.replace(remembered.precedent.as_ref())?;
+        self.origin.replace(remembered.origin.as_ref())
+    }
+
+    /// Remembers a release, unless a later one is remembered. Skips a release from the future, which would never be replaced.
+    pub(crate) fn keep(&self, remembered: &Remembered, now: Timestamp) -> io::Result<()> {
+        if let Some(precedent) = remembered.precedent.as_ref().filter(|precedent| precedent.published_at <= Some(now)) {
+            self.precedent.keep(precedent)?;
+        }
+        match remembered.origin.as_ref().filter(|origin| origin.committed_at <= Some(now.unix_seconds())) {
+            Some(origin) => self.origin.keep(origin),
+            None => Ok(()),
+        }
+    }
+}
+
+/// The member `origin` of a message.
+pub(super) fn encode_origin(origin: Option<&Origin>) -> Vec<u8> {
+    origin.map(|origin| serde_json::to_vec(origin).expect("an origin holds only texts and a number")).unwrap_or_default()
+}
+
+/// Reads the member `origin` of a message.
+pub(super) fn decode_origin(bytes: &[u8]) -> serde_json::Result<Option<Origin>> {
+    (!bytes.is_empty()).then(|| serde_json::from_slice(bytes)).transpose()
+}
