@@ -1,18 +1,29 @@
-//! Accounts for every member of a published file, and holds a release against its predecessors. Serves every ecosystem, builds
-//! nothing, and asks no server. Implements `docs/spec/account.md`.
+//! Accounts for every member of a published file, compares a release with its predecessors, and concludes. Serves every ecosystem,
+//! builds nothing, and asks no server. Implements `docs/spec/account.md`.
 //!
-//! In reading order: [`history`] chooses earlier releases, [`inventory`] lists a file, [`tree`] lists a commit, [`ledger`] gives each
-//! member its origin with the help of [`baseline`] and [`kinds`], [`control`] tells what is new in a file that differs
-//! from its rebuild, [`conclusion`] decides, [`report`] writes the evidence, and [`memory`] outlasts deleted releases.
+//! Start at `judge`, which chooses every conclusion from the facts in a `case`. The other modules supply these facts:
+//!
+//! - [`history`] chooses earlier releases, [`memory`] outlasts deleted ones, and `standing` says how a release stands to them.
+//! - [`inventory`] lists a file, and [`tree`] a commit.
+//! - [`ledger`] gives each member its origin, with the help of [`baseline`], [`kinds`] and `stamp`.
+//! - [`control`] weighs the differences between a file and its rebuild.
+//!
+//! Afterwards [`report`], [`unstamped`] and `grounds` write the evidence.
 
 pub mod baseline;
+pub(crate) mod case;
+#[cfg_attr(doc, doc(hidden))]
 pub mod conclusion;
 pub mod control;
+pub(crate) mod grounds;
 pub mod history;
 pub mod inventory;
+pub(crate) mod judge;
 pub mod kinds;
 pub mod ledger;
 pub mod memory;
 pub mod report;
+mod stamp;
+pub(crate) mod standing;
 pub mod tree;
 pub mod unstamped;

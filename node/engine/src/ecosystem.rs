@@ -18,6 +18,7 @@ use quorate_registries::cache::{Cache, Currency};
 use quorate_registries::{Download, Http, RegistryError};
 use serde_json::{Map, Value};
 
+use crate::account::control::Weight;
 use crate::account::history::History;
 use crate::account::inventory::{Field, Inventory, Packer};
 use crate::archive::address::ArchiveSettings;
@@ -346,9 +347,15 @@ pub trait Accounted: Ecosystem<Listing: Clone> {
         &[]
     }
 
-    /// The conclusion about a file that differs from its rebuild only as other versions of the build tools would make it.
-    fn of_other_tools(_published: &Inventory, _rebuilt: &Inventory, _assists: &[Assist]) -> Option<Conclusion> {
+    /// The weight of the differences, if a file differs from its rebuild only as other versions of the build tools would make it.
+    fn weight_of_other_tools(_published: &Inventory, _rebuilt: &Inventory, _assists: &[Assist]) -> Option<Weight> {
         None
+    }
+
+    /// The conclusion that follows from [`Self::weight_of_other_tools`]. The engine does not call it.
+    #[doc(hidden)]
+    fn of_other_tools(published: &Inventory, rebuilt: &Inventory, assists: &[Assist]) -> Option<Conclusion> {
+        Self::weight_of_other_tools(published, rebuilt, assists).map(crate::account::conclusion::of_weight)
     }
 
     /// Describes a release to the search in repositories.

@@ -5,23 +5,18 @@
 
 mod attested;
 mod bounds;
-mod control;
 mod defined;
 mod fallback;
 mod form;
 mod intermediates;
 mod job;
-mod judge;
 mod large_files;
 mod lineage;
 mod locate;
 mod memory;
-mod module;
 mod ordered;
-mod programs;
 mod record;
-mod shortfall;
-mod standalone;
+mod route;
 mod survey;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -58,8 +53,8 @@ use crate::resolve::{GitAccess, ResolveError};
 use crate::sandbox::{self, Limits, Sandbox, SandboxError};
 pub use attested::subject_digests;
 use fallback::{Sources, Target};
-use judge::Judged;
 use record::Record;
+use route::{Routed, standalone};
 
 /// Settings of an engine.
 #[derive(Clone, Debug)]
@@ -382,23 +377,24 @@ impl Engine {
 
     /// Rebuilds one artifact.
     pub async fn rebuild(&self, job: &Job, progress: &dyn Progress) -> Result<Finding, RebuildError> {
-        self.examine(job, (None, &[]), progress).await
+        self.examine(job, None, &[], progress).await
     }
 
     /// The same for a release file or image, with documents of provenance besides those that are published with it.
     pub async fn rebuild_attested(&self, job: &Job, provenance: &[Vec<u8>], progress: &dyn Progress) -> Result<Finding, RebuildError> {
-        self.examine(job, (None, provenance), progress).await
+        self.examine(job, None, provenance, progress).await
     }
 
     /// Accounts for the members of one artifact as if it were of a kind that is not rebuilt.
     pub async fn account(&self, job: &Job) -> Result<Finding, RebuildError> {
-        self.examine(job, (Some(NotAttemptedReason::UnsupportedKind), &[]), &Silent).await
+        self.examine(job, Some(NotAttemptedReason::UnsupportedKind), &[], &Silent).await
     }
 
     async fn examine(
         &self,
         job: &Job,
-        (refusal, provenance): (Option<NotAttemptedReason>, &[Vec<u8>]),
+        refusal: Option<NotAttemptedReason>,
+        provenance: &[Vec<u8>],
         progress: &dyn Progress,
     ) -> Result<Finding, RebuildError> {
         let job = &job.without_secret().with_chosen_file()?;
@@ -410,7 +406,7 @@ impl Engine {
                 Some(PackageType::Maven) => Box::pin(self.rebuild_as(&self.maven, job, refusal, progress)).await,
                 Some(PackageType::Npm) => Box::pin(self.rebuild_as(&self.npm, job, refusal, progress)).await,
                 Some(PackageType::Pypi) => Box::pin(self.rebuild_as(&self.pypi, job, refusal, progress)).await,
-                None => Box::pin(self.standalone(job, (refusal, provenance), progress)).await,
+                None => Box::pin(self.standalone(job, refusal, provenance, progress)).await,
             }
         })
         .await;
@@ -445,7 +441,7 @@ impl Engine {
         }
     }
 
-    async fn rebuild_as<E: Judged>(
+    async fn rebuild_as<E: Routed>(
         &self,
         ecosystem: &E,
         job: &Job,
@@ -467,7 +463,7 @@ impl Engine {
                 };
                 let target = Target { ecosystem, release: &release, refusal: own.or(refusal), deferral: refusal, progress };
                 let mut finding = match (&job.way.commit, target.refusal) {
-                    (None, _) => Box::pin(E::judge(self, &target, &mut record)).await?,
+                    (None, _) => Box::pin(E::finding(self, &target, &mut record)).await?,
                     // An ordered commit is not the release's own, so there is nothing to account for.
                     (Some(_), None) => Box::pin(self.search(&target, Sources { first: None, fallbacks: &[] }, &mut record)).await?,
                     (Some(_), Some(reason)) => record.unbuilt(&release, Outcome::NotAttempted { reason }),
@@ -484,7 +480,7 @@ impl Engine {
         Ok(self.host.get_or_try_init(|| Host::detect(&self.context.python)).await?)
     }
 
-    async fn look_up<E: Judged>(&self, ecosystem: &E, job: &Job, record: &Record) -> Result<Found<E::Facts>, RebuildError> {
+    async fn look_up<E: Routed>(&self, ecosystem: &E, job: &Job, record: &Record) -> Result<Found<E::Facts>, RebuildError> {
         let failed = |source| RebuildError::List { package: Box::new(job.package.clone()), source };
         let listed = ecosystem.list(&job.package, job.file.as_ref()).await.map_err(failed)?;
         let package = ecosystem.named(&job.package, &listed);

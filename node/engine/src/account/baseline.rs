@@ -7,7 +7,7 @@ use quorate_proto::account::Effect;
 use serde::{Deserialize, Serialize};
 
 use super::inventory::{Declared, Field, Inventory, Member, Packer, Role};
-use super::kinds::{extension, file_name, is_compiled, is_inert, is_stamped};
+use super::kinds::{extension, file_name, is_compiled, is_inert};
 use super::tree::Tree;
 
 /// The members and fields of an earlier release.
@@ -37,10 +37,8 @@ impl Baseline {
     pub fn of(published: &Inventory, tree: &Tree, packer: &dyn Packer) -> Self {
         let mut baseline = Self { has_top_folder: published.has_top_folder, ..Self::default() };
         for member in &published.members {
-            let original = tree.originals.get(&member.path).and_then(Option::as_deref);
             // A compiler's output can equal its input, as `index.js` does `index.ts`.
-            let is_generated =
-                !tree.has_by_name(member) && !original.is_some_and(|text| is_stamped(text, member.content(), &published.version));
+            let is_generated = !tree.has_by_name(member) && !tree.is_stamped(member, &published.version);
             baseline.members.insert(member.key.clone(), Known { digest: member.packed.digest, unstamped: member.unstamped, is_generated });
             for field in member.fields() {
                 let declared = if is_generated { packer.declares(&tree.manifests, field) } else { Declared::Yes };

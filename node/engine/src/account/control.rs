@@ -120,15 +120,17 @@ impl<'a> Scales<'a> {
             if member.role == Role::Metadata || is_inert(&member.path, member.content()) {
                 continue;
             }
-            let (open, is_unproven) = (open.first().copied(), self.ledger.unproven.contains(&place));
+            let open = open.first().copied();
+            let is_unproven = self.ledger.unproven.contains(&place);
             let weight = match made.find(member) {
                 Some(other) if other.packed.digest == member.packed.digest => continue,
                 // A file of the commit proves nothing in the place of a generated one.
                 Some(other) if is_unproven || (other.key == member.key && self.is_misplaced(member)) => {
                     self.of_content((member, other), open, &|word| vocabulary.contains(word))
                 }
+                Some(other) if other.key == member.key => self.of_replaced(member, other),
                 _ if is_unproven => self.of_unmade(member, open, generated.contains(top(member))),
-                _ => continue,
+                _ => self.of_left_out(member),
             };
             members.insert((place, None), weight);
         }
@@ -174,6 +176,30 @@ impl<'a> Scales<'a> {
                 }
             }
         }
+    }
+
+    /// Weighs a member that has an origin, although the rebuild has other content at its path: a version stamp, an empty file, or a
+    /// file of the repository under its own name.
+    fn of_replaced(&self, member: &'a Member, other: &Member) -> Weight {
+        if member.is_stored_like(other) {
+            return Weight::Packing;
+        }
+        let tree = self.evidence.tree;
+        let is_moved = tree.has_only_elsewhere(member);
+        // Any file of the commit, any older one and an empty one are to be had without a commit.
+        let is_own_file = if tree.has_content(member) { !is_moved } else { tree.is_stamped(member, &self.release.published.version) };
+        let was_so = !self.evidence.baselines.is_empty() && self.evidence.baselines.iter().all(|baseline| baseline.has(member));
+        match self.control.map(|control| control.noise(member)) {
+            Some(Some(_)) if is_own_file || was_so => Weight::Known,
+            Some(None) if is_moved && !was_so => Weight::New,
+            _ => Weight::Unclear,
+        }
+    }
+
+    /// Weighs a member that has an origin, and that the rebuild lacks.
+    fn of_left_out(&self, member: &Member) -> Weight {
+        let is_usual = self.control.is_some_and(|control| control.lacks_alike(member));
+        if self.evidence.is_newly_moved(member) && !is_usual { Weight::Unclear } else { Weight::Packing }
     }
 
     /// Weighs a member that the rebuild lacks. `has_neighbours`: the rebuild generates others in the same first folder.

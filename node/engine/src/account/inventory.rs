@@ -179,6 +179,11 @@ impl Member {
         self.packed.content.as_deref().unwrap_or_default()
     }
 
+    /// Whether git would store both as one content: they differ at most in line ends, or one is the other's pointer of Git LFS.
+    pub(crate) fn is_stored_like(&self, other: &Self) -> bool {
+        self.packed.digest == other.packed.digest || self.blobs.iter().any(|blob| other.blobs.contains(blob))
+    }
+
     /// The fields, if it is a manifest.
     pub fn fields(&self) -> &[Field] {
         if let Role::Manifest(fields) = &self.role { fields } else { &[] }

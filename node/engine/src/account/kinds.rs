@@ -1,4 +1,6 @@
-//! Tells inert data, machine code and version stamps from other contents. Does no I/O.
+//! Tells inert data and machine code from other contents. Does no I/O.
+
+pub use super::stamp::is_stamped;
 
 /// Extensions of inert data. Everything else is code: JSON and YAML, too, steer programs.
 const INERT: [&str; 12] = ["md", "markdown", "rst", "adoc", "txt", "map", "png", "jpg", "jpeg", "gif", "ico", "webp"];
@@ -51,17 +53,6 @@ pub fn names_a_platform(name: &str) -> bool {
     systems.iter().any(|word| name.contains(word)) && processors.iter().any(|word| name.contains(word))
 }
 
-/// Whether a published text is that of the source, with the release's version in the place of another one or of a placeholder.
-pub fn is_stamped(source: &[u8], published: &[u8], version: &str) -> bool {
-    let (Ok(source), Ok(published)) = (std::str::from_utf8(source), std::str::from_utf8(published)) else { return false };
-    let is_placeholder = |text: &str| text.chars().all(|c| c.is_ascii_alphanumeric() || ".-+_@%${}".contains(c));
-    let fits = |(old, new): (&str, &str)| {
-        let replaced = new.split_once(version).and_then(|(before, after)| old.strip_prefix(before)?.strip_suffix(after));
-        old == new || replaced.is_some_and(is_placeholder)
-    };
-    source.lines().count() == published.lines().count() && source.lines().zip(published.lines()).all(fits)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -73,15 +64,6 @@ mod tests {
         }
         for path in ["a.json", "readme.js", "requirements.txt", "requirements/base.txt", "CMakeLists.txt", "run", "a.pickle"] {
             assert!(!is_inert(path, b"text"), "{path}");
-        }
-    }
-
-    #[test]
-    fn a_stamp_changes_the_version_and_nothing_else() {
-        let stamped = |published: &str| is_stamped(b"a()\nv = '0.0.0-dev'; check()\n", published.as_bytes(), "1.2.3");
-        assert!(stamped("a()\r\nv = '1.2.3'; check()\r\n"));
-        for other in ["a()\nv = '1.2.3'; b(); check()\n", "a()\nv = '1.2.3'; check()\nb()\n", "a()\nv = 1.2.3\n"] {
-            assert!(!stamped(other), "{other}");
         }
     }
 }

@@ -6,7 +6,7 @@ use quorate_proto::account::{Change, Effect, Origins};
 
 use super::baseline::Baseline;
 use super::inventory::{Declared, Field, Inventory, Member, Packer, REGISTRY_ENTRY, Role};
-use super::kinds::{extension, is_compiled, is_inert, is_stamped};
+use super::kinds::{extension, is_compiled, is_inert};
 use super::tree::Tree;
 
 /// Everything that can explain a member.
@@ -91,6 +91,15 @@ impl Ledger {
         *self = Self { origins, ..Self::default() };
     }
 
+    /// The same, but what only the registry's entry has stays unexplained.
+    pub(crate) fn settle_file(&mut self) {
+        let entry: Vec<_> = self.only_indexed().cloned().collect();
+        self.settle();
+        self.origins.unexplained = u32::from(!entry.is_empty());
+        self.origins.rebuilt -= self.origins.unexplained;
+        self.open = entry;
+    }
+
     /// Records what a control has shown: only these members and fields are new, whether or not the package generates them.
     pub fn narrow<'a>(&mut self, new: impl Iterator<Item = (&'a Member, Option<&'a Field>)>) {
         let before = self.open.clone();
@@ -135,13 +144,26 @@ impl Open {
 }
 
 impl Evidence<'_> {
+    /// Whether a file from another place of the commit stands where the rebuild has other code, or at a new path that it lacks.
+    pub(crate) fn has_swapped_member(&self) -> bool {
+        let made: HashMap<_, _> = self.rebuilt.iter().flat_map(|rebuilt| &rebuilt.members).map(|member| (&member.key, member)).collect();
+        let is_code = |member: &&Member| matches!(member.role, Role::Plain | Role::Hook(_)) && !is_inert(&member.path, member.content());
+        let mut moved = self.published.members.iter().filter(is_code).filter(|member| self.tree.has_only_elsewhere(member));
+        moved.any(|member| made.get(&member.key).map_or_else(|| self.is_newly_moved(member), |made| !member.is_stored_like(made)))
+    }
+
+    /// Whether a member is a file from another place of the commit, at a path that no predecessor has. It may hide another module.
+    pub(super) fn is_newly_moved(&self, member: &Member) -> bool {
+        let is_new_path = self.alike().next().is_some() && self.alike().all(|baseline| !baseline.has_path(member));
+        is_new_path && !member.content().is_empty() && self.tree.has_only_elsewhere(member)
+    }
+
     fn origin(&self, member: &Member, made: Option<&Member>, written: &BTreeSet<&Field>) -> Origin {
-        let original = self.tree.originals.get(&member.path);
-        let text = original.and_then(Option::as_deref);
         if self.tree.has(member) || member.blobs.iter().any(|blob| self.tree.elsewhere.contains(blob)) {
             return Origin::Source;
         }
-        let is_marker = original.is_none() && member.packed.content.as_ref().is_some_and(|content| content.is_empty());
+        let is_marker =
+            !self.tree.originals.contains_key(&member.path) && member.packed.content.as_ref().is_some_and(|content| content.is_empty());
         match &member.role {
             Role::Metadata => Origin::Packer,
             Role::Manifest(fields) => {
@@ -149,7 +171,7 @@ impl Evidence<'_> {
                 Some(open.collect::<Vec<_>>()).filter(|open| !open.is_empty()).map_or(Origin::Packer, Origin::Unexplained)
             }
             _ if made.is_some_and(|made| made.packed.digest == member.packed.digest) => Origin::Rebuilt,
-            _ if is_marker || text.is_some_and(|text| is_stamped(text, member.content(), &self.published.version)) => Origin::Packer,
+            _ if is_marker || self.tree.is_stamped(member, &self.published.version) => Origin::Packer,
             _ => self.beyond_source(member, made),
         }
     }

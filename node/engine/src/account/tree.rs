@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use super::inventory::{Inventory, Manifests, Member, Packer, Role, words};
-use super::kinds::{file_name, is_compilable};
+use super::kinds::{file_name, is_compilable, is_stamped};
 use crate::resolve::{Candidate, Material};
 use crate::source::git::{Entry, EntryKind, GitError, Repository};
 
@@ -20,6 +20,8 @@ const IGNORE_FILE: &str = ".gitignore";
 pub struct Tree {
     /// The file names under which each content is stored.
     blobs: HashMap<String, Vec<String>>,
+    /// The published paths at which the commit has the published content.
+    in_place: HashSet<String>,
     /// Contents that other commits of the repository have.
     pub elsewhere: BTreeSet<String>,
     /// The source's file for each published path whose content the commit lacks. `None` if it cannot be read.
@@ -73,6 +75,17 @@ impl Tree {
     /// Whether the commit has a member's content under the member's file name.
     pub fn has_by_name(&self, member: &Member) -> bool {
         member.blobs.iter().filter_map(|blob| self.blobs.get(blob)).flatten().any(|name| name == file_name(&member.path))
+    }
+
+    /// Whether the commit has a member's content, but only at other paths.
+    pub(crate) fn has_only_elsewhere(&self, member: &Member) -> bool {
+        self.has_content(member) && !self.in_place.contains(&member.path)
+    }
+
+    /// Whether a member is the commit's file at its path, with `version` stamped in.
+    pub(crate) fn is_stamped(&self, member: &Member, version: &str) -> bool {
+        let original = self.originals.get(&member.path).and_then(Option::as_deref);
+        original.is_some_and(|original| is_stamped(original, member.content(), version))
     }
 
     /// Whether the source names the path, or a folder of it, as something that it does not contain.
@@ -137,10 +150,10 @@ impl Tree {
     ) -> Result<(), GitError> {
         let by_path: HashMap<_, _> =
             entries.iter().filter(|entry| entry.kind != EntryKind::Link).map(|entry| (&*entry.path, &*entry.id)).collect();
-        let original = |member: &Member| {
-            let id = LAYOUTS.iter().find_map(|layout| by_path.get(&*format!("{base}{layout}{}", member.path)))?;
-            Some((member.path.clone(), *id))
-        };
+        let at_its_path = |member: &Member| LAYOUTS.map(|layout| by_path.get(&*format!("{base}{layout}{}", member.path)).copied());
+        let is_in_place = |member: &&Member| at_its_path(member).into_iter().flatten().any(|id| member.blobs.iter().any(|own| own == id));
+        self.in_place = published.members.iter().filter(is_in_place).map(|member| member.path.clone()).collect();
+        let original = |member: &Member| Some((member.path.clone(), at_its_path(member).into_iter().flatten().next()?));
         let (paths, ids): (Vec<_>, Vec<_>) =
             published.members.iter().filter(|member| !self.has_by_name(member)).filter_map(original).unzip();
         self.originals = paths.into_iter().zip(repository.objects(&ids, TEXT_BYTES_MAX).await?).collect();

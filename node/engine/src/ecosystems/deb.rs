@@ -16,7 +16,6 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::SystemTime;
 
-use quorate_proto::account::{Account, Report};
 use quorate_proto::result::{Outcome, Phase, RegistryView};
 use quorate_proto::{Digest, FileName, PackageType, Purl, Timestamp};
 use quorate_registries::address::AddressError;
@@ -24,6 +23,7 @@ use quorate_registries::cache::Currency;
 use quorate_registries::{Download, RegistryError};
 use serde_json::{Value, json};
 
+use crate::account::grounds::Grounds;
 use crate::archive::address::{self, Family};
 use crate::archive::index::{self, Binary, SourcePackage};
 use crate::archive::snapshot::{OF_THE_PAST, Wanted};
@@ -65,14 +65,10 @@ impl Deb {
         Self { context, indexes: Mutex::default() }
     }
 
-    /// Holds a source archive against upstream's repository. `None` if there is nothing to hold it against.
-    pub(crate) async fn account_of_source(
-        &self,
-        release: &Release<Facts>,
-        candidate: &Candidate,
-    ) -> Result<Option<(Account, Report)>, ResolveError> {
+    /// Compares a source archive with upstream's tag. `None` if there is no tag.
+    pub(crate) async fn compare_with_tag(&self, release: &Release<Facts>, candidate: &Candidate) -> Result<Option<Grounds>, ResolveError> {
         let Material::Files(files) = &candidate.material else { return Ok(None) };
-        Box::pin(upstream::account(&release.facts.binary, files, &self.context.git, &self.context.cache)).await
+        Box::pin(upstream::compare(&release.facts.binary, files, &self.context.git, &self.context.cache)).await
     }
 
     fn families(&self, package: &Purl) -> Result<Vec<Family>, ListError> {

@@ -2,12 +2,12 @@
 //! Implements `docs/spec/build-golang.md`.
 
 mod archive;
+mod comparison;
 mod database;
 mod files;
 mod module;
 mod place;
 mod search;
-mod verdict;
 pub mod watch;
 
 use std::convert::Infallible;
@@ -31,9 +31,9 @@ use crate::release::{ChoiceError, Release};
 use crate::resolve::{Candidate, LaidOut, ResolveError, SourceTier};
 use crate::toolchain::Kind;
 use archive::Archive;
+pub(crate) use comparison::ModuleComparison;
 pub(crate) use database::Recorded;
 use module::Module;
-pub(crate) use verdict::Held;
 
 /// Largest small answer of a proxy, in bytes.
 const PAGE_BYTES_MAX: u64 = 1 << 20;

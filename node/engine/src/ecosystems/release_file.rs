@@ -1,13 +1,14 @@
-//! Holds an archive that no package registry has against the files of its commit. SPEC provenance: Release files.
+//! Compares an archive that no package registry has with the files of its commit. SPEC provenance: Release files.
 
 use std::collections::BTreeSet;
 use std::io::{self, Read as _};
 use std::path::Path;
 
 use quorate_normalize::{ArchiveMember, published_diff};
-use quorate_proto::account::{Change, Conclusion, Effect, MemberDiff, Origins, Report};
+use quorate_proto::account::{Change, Effect, MemberDiff, Origins, Report};
 use tar::EntryType;
 
+use crate::account::case::Heaviest;
 use crate::account::inventory::{Member, Role};
 use crate::account::kinds::{file_name, is_inert, is_stamped};
 use crate::account::report::{CHANGES_MAX, DIFF_BYTES_MAX, DIFFS_MAX};
@@ -31,10 +32,11 @@ pub(crate) struct ReleaseFile {
 
 /// How the members besides the Go programs stand to the commit.
 #[derive(Debug, Default)]
-pub(crate) struct Held {
+pub(crate) struct FileComparison {
     /// The commit's contents for them.
     pub(crate) contents: Contents,
-    pub(crate) conclusion: Conclusion,
+    /// `None` if they are all as in the commit.
+    pub(crate) heaviest: Option<Heaviest>,
     pub(crate) members: Origins,
     pub(crate) report: Report,
 }
@@ -82,8 +84,9 @@ impl ReleaseFile {
     }
 
     /// Compares the members with the commit in `source`, whose files are `paths`. Blocks the thread.
-    pub(crate) fn hold(&self, source: &Path, paths: &[String], version: &str) -> Held {
-        let (mut held, programs) = (Held::default(), self.programs());
+    pub(crate) fn compare(&self, source: &Path, paths: &[String], version: &str) -> FileComparison {
+        let mut comparison = FileComparison::default();
+        let programs = self.programs();
         let own: BTreeSet<_> = self.members.iter().map(|member| &member.path).collect();
         let attributes = String::from_utf8_lossy(&original(source, ".gitattributes").unwrap_or_default()).into_owned();
         let lacking = paths.iter().filter(|path| !own.contains(path)).count();
@@ -101,30 +104,29 @@ impl ReleaseFile {
             };
             let name = member.packed.name.clone();
             if let Some(effect) = effect {
-                held.report.changes.push(Change { effect, member: name.clone(), field: None, published: member.packed.digest });
-                let diff = (held.report.diffs.len() < DIFFS_MAX)
+                comparison.report.changes.push(Change { effect, member: name.clone(), field: None, published: member.packed.digest });
+                let diff = (comparison.report.diffs.len() < DIFFS_MAX)
                     .then(|| published_diff(before.as_deref().unwrap_or_default(), content, DIFF_BYTES_MAX));
-                held.report.diffs.extend(diff.flatten().map(|diff| MemberDiff { member: name.clone(), diff }));
+                comparison.report.diffs.extend(diff.flatten().map(|diff| MemberDiff { member: name.clone(), diff }));
             }
-            held.contents.extend(before.map(|before| (name, before)));
+            comparison.contents.extend(before.map(|before| (name, before)));
         }
-        let changes = &mut held.report.changes;
+        let changes = &mut comparison.report.changes;
         changes.sort();
         let count = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
-        held.members = Origins {
+        comparison.members = Origins {
             source: count(self.members.len() - programs.len() - changes.len()),
             unexplained: count(changes.len()),
             ..Origins::default()
         };
         let is_tool = changes.iter().filter(|change| change.effect == Effect::AddedCode).count() > ADDED_MAX;
-        held.conclusion = match changes.first().map(|gravest| gravest.effect) {
-            None => Conclusion::NoObjection,
-            Some(Effect::Data) => Conclusion::InertData,
-            Some(effect) if effect.accuses() && !is_tool => Conclusion::UnexplainedCode,
-            Some(_) => Conclusion::TooDifferent,
-        };
+        comparison.heaviest = changes.first().map(|gravest| match gravest.effect {
+            Effect::Data => Heaviest::Data,
+            effect if effect.accuses() && !is_tool => Heaviest::NewCode,
+            _ => Heaviest::Unclear,
+        });
         changes.truncate(CHANGES_MAX);
-        held
+        comparison
     }
 }
 

@@ -5,7 +5,7 @@ use std::mem;
 
 use quorate_proto::result::Assist;
 
-use super::judge::Judged;
+use super::route::Routed;
 use super::record::Record;
 use super::{Engine, Found, Job, RebuildError, now};
 use crate::definition::{Definition, Drift, Field, Override, Settings};
@@ -18,7 +18,7 @@ const DEFINITION: &str = "definition";
 const DRIFT: &str = "definition-drift";
 
 impl Engine {
-    pub(super) async fn infer_as<E: Judged>(&self, ecosystem: &E, job: &Job) -> Result<Settings, RebuildError> {
+    pub(super) async fn infer_as<E: Routed>(&self, ecosystem: &E, job: &Job) -> Result<Settings, RebuildError> {
         let record = Record::begin(now(), E::BUILD_TYPE, self.host().await?);
         match self.look_up(ecosystem, job, &record).await? {
             Found::Release(release, None) => self.inferred(ecosystem, &release).await,

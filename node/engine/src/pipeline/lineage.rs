@@ -7,10 +7,10 @@ use super::locate::{Located, Rewrite};
 use super::survey::published;
 use super::{Engine, RebuildError, now};
 use crate::account::baseline::Baseline;
-use crate::account::conclusion::{Address, Tie};
 use crate::account::history::{ESTABLISHED, History, ONE_UPLOAD, Other};
 use crate::account::inventory::Inventory;
 use crate::account::memory::Precedent;
+use crate::account::standing::{Address, Tie};
 use crate::account::tree::Tree;
 use crate::definition::{Field, Settings};
 use crate::ecosystem::{Accounted, Listed};
@@ -255,10 +255,7 @@ impl<'a, E: Accounted> Lineage<'a, E> {
         for (release, candidate, tie) in if versioned.is_empty() { nearest } else { versioned } {
             let published = published::<E>(&release).await?;
             let tree = Tree::read(&candidate, &published, E::PACKER).await.map_err(ResolveError::Git)?;
-            found.push(Predecessor {
-                precedent: precedent::<E>(&release, &published, (&candidate, &tree), tie),
-                candidate: Some(candidate),
-            });
+            found.push(Predecessor { precedent: precedent::<E>(&release, &published, &candidate, &tree, tie), candidate: Some(candidate) });
         }
         Ok(found)
     }
@@ -290,7 +287,8 @@ pub(super) fn release_of(own: &Purl, version: &str) -> Option<Purl> {
 pub(super) fn precedent<E: Accounted>(
     release: &Release<E::Facts>,
     published: &Inventory,
-    (candidate, tree): (&Candidate, &Tree),
+    candidate: &Candidate,
+    tree: &Tree,
     tie: Tie,
 ) -> Precedent {
     Precedent {

@@ -4,8 +4,8 @@ use quorate_proto::result::FoundBy;
 use quorate_registries::attestation::Attestation;
 
 use super::{Engine, RebuildError};
-use crate::account::conclusion::Tie;
 use crate::account::kinds::names_a_platform;
+use crate::account::standing::Tie;
 use crate::definition::Field;
 use crate::ecosystem::Accounted;
 use crate::proxy::describe;

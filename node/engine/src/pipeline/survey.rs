@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use quorate_proto::account::{self, Account, Conclusion};
+use quorate_proto::account::{self, Conclusion};
 use quorate_proto::attested::Attested;
 use quorate_proto::result::FoundBy;
 use quorate_proto::{Digest, FileName};
@@ -10,10 +10,11 @@ use quorate_proto::{Digest, FileName};
 use super::lineage::{Lineage, answered, precedent};
 use super::locate::{Located, Rewrite};
 use super::{Engine, RebuildError};
-use crate::account::conclusion::{Address, Presence, Standing, Tie};
+use crate::account::grounds::Grounds;
 use crate::account::inventory::{Inventory, Packer};
 use crate::account::ledger::{Evidence, Ledger};
 use crate::account::memory::Precedent;
+use crate::account::standing::{Address, Presence, Standing, Tie};
 use crate::account::tree::Tree;
 use crate::ecosystem::Accounted;
 use crate::release::Release;
@@ -68,55 +69,34 @@ impl Engine {
         let published = published::<E>(release).await?;
         let mut lineage = Lineage::of(self, ecosystem, release).await?;
         let (located, address) = Box::pin(lineage.locate()).await?;
+        let tree = read_tree(&mut lineage, &located, &published, look_back).await?;
         let own = located.candidates.first();
-        let nearest = match own {
-            Some(own) => Some(own.clone()),
-            None => lineage.predecessors().await?.first().and_then(|predecessor| predecessor.candidate.clone()),
-        };
-        let mut tree = match &nearest {
-            Some(candidate) => Tree::read(candidate, &published, E::PACKER).await.map_err(ResolveError::Git)?,
-            None => Tree::default(),
-        };
-        let alone = Ledger::of(&Evidence { packer: E::PACKER, published: &published, tree: &tree, baselines: &[], rebuilt: None });
         let is_versioned = located.tie() == Some(Tie::Versioned);
-        if look_back == LookBack::Always || !alone.open.is_empty() {
-            let home = lineage.predecessors().await?.first().map(|predecessor| predecessor.precedent.repository.clone());
-            let is_named = is_versioned && own.is_some_and(|own| matches!(own.source.found_by, FoundBy::Tag | FoundBy::PublisherCommit));
-            if let Some(address) = nearest.map(|nearest| nearest.source.uri).or(home).filter(|_| !is_named) {
-                search_other_commits(&lineage, &address, &published, &mut tree).await?;
-            }
-        }
         let is_off_branch = match own.filter(|_| !lineage.is_first()) {
             Some(own) => has_left_branches(&mut lineage, own).await?,
             None => false,
         };
-        let is_uploaders_choice = |own: &Candidate| own.source.found_by == FoundBy::PublisherCommit && own.source.reference.is_none();
-        let is_rollback = match own.filter(|own| !is_versioned || is_uploaders_choice(own)) {
-            Some(own) => {
-                lineage.predecessors().await?.first().and_then(|nearest| nearest.candidate.as_ref()).is_some_and(|was| own.time < was.time)
-            }
-            None => false,
-        };
+        let is_rollback = is_rollback(&mut lineage, &located).await?;
         let own_precedent = own.filter(|_| is_versioned && !is_rollback && address == Address::Established);
-        let own_precedent = own_precedent.map(|own| precedent::<E>(release, &published, (own, &tree), Tie::Versioned));
-        let ended = own.filter(|own| self.context.git.ends_before(&own.source.uri, release.registry.published_at));
-        let obstacle =
-            located.obstacle().or(ended.map(|own| format!("mirror-ends: the mirror of {} ends before the release", own.source.uri)));
-        let (named, is_prerelease) = (lineage.named().first().cloned(), lineage.history.is_prerelease);
+        let own_precedent = own_precedent.map(|own| precedent::<E>(release, &published, own, &tree, Tie::Versioned));
+        let obstacle = self.obstacle(&located, release).filter(|_| !is_versioned);
         let dropped = Box::pin(self.dropped_unless_verified(ecosystem, release, &lineage)).await?;
+        let named = lineage.named().first().cloned();
+        let is_prerelease = lineage.history.is_prerelease;
         let predecessors = lineage.into_precedents();
+
         let predecessor = predecessors.first().map(|nearest| nearest.tie);
+        let has_manifest = located.manifest == Rewrite::Kept;
+        let is_usually_unversioned = is_prerelease || predecessor == Some(Tie::Nearest);
         let is_same_commit = own.and_then(|own| own.source.commit.as_ref()) == predecessors.first().map(|nearest| &nearest.commit);
-        let is_usual = is_prerelease || predecessor == Some(Tie::Nearest);
         let standing = Standing {
             presence: presence(&located),
             address,
             predecessor,
-            has_manifest: located.manifest == Rewrite::Kept,
-            may_be_unversioned: is_usual && !is_same_commit,
-            is_believable: !is_rollback && (is_versioned || is_usual || predecessor.is_none() || located.manifest == Rewrite::Kept),
+            has_manifest,
+            may_be_unversioned: is_usually_unversioned && !is_same_commit,
+            is_believable: !is_rollback && (is_versioned || is_usually_unversioned || predecessor.is_none() || has_manifest),
         };
-        let obstacle = obstacle.filter(|_| !is_versioned);
         Ok(Survey {
             packer: E::PACKER,
             published,
@@ -131,6 +111,13 @@ impl Engine {
             dropped,
         })
     }
+
+    /// The setting of this node that may hide a better commit than the one that was found.
+    fn obstacle<F>(&self, located: &Located, release: &Release<F>) -> Option<String> {
+        let repository = located.candidates.first().map(|own| &own.source.uri);
+        let ended = repository.filter(|repository| self.context.git.ends_before(repository, release.registry.published_at));
+        located.obstacle().or(ended.map(|repository| format!("mirror-ends: the mirror of {repository} ends before the release")))
+    }
 }
 
 impl Survey {
@@ -140,14 +127,13 @@ impl Survey {
         apply(&Evidence { packer: self.packer, published: &self.published, tree: &self.tree, baselines: &baselines, rebuilt })
     }
 
-    /// The account without its changes.
-    pub(super) fn account(&self, conclusion: Conclusion, ledger: &Ledger, control: Option<Controlled>) -> Account {
+    /// The grounds of the account, without its changes.
+    pub(super) fn grounds(&self, conclusion: Conclusion, ledger: &Ledger, control: Option<Controlled>) -> Grounds {
         let source = self.located.candidates.first().map(|candidate| &candidate.source).filter(|_| !conclusion.awaits_commit());
         let nearest = self.predecessors.get(control.map_or(0, |control| control.predecessor));
         let repository = source.map(|source| &source.uri).or(nearest.map(|nearest| &nearest.repository));
         let repository = repository.filter(|_| self.standing.address != Address::New).cloned();
-        Account {
-            conclusion,
+        Grounds {
             named_repository: self.named.clone().filter(|named| repository.as_ref().is_none_or(|own| !own.eq_ignore_ascii_case(named))),
             repository,
             commit: source.and_then(|source| source.commit.clone()),
@@ -162,7 +148,7 @@ impl Survey {
             attested: self.dropped.clone(),
             members: ledger.origins,
             compiled: ledger.compiled,
-            ..Account::default()
+            ..Grounds::default()
         }
     }
 }
@@ -174,6 +160,46 @@ fn presence(located: &Located) -> Presence {
         None if located.is_cut_short() || located.is_unread() => Presence::Unsearched,
         None => Presence::Absent,
     }
+}
+
+/// Reads the release's commit, or else the predecessor's. Looks for the predecessors if the commit does not explain every member.
+async fn read_tree<E: Accounted>(
+    lineage: &mut Lineage<'_, E>,
+    located: &Located,
+    published: &Inventory,
+    look_back: LookBack,
+) -> Result<Tree, RebuildError> {
+    let own = located.candidates.first();
+    let nearest = match own {
+        Some(own) => Some(own.clone()),
+        None => lineage.predecessors().await?.first().and_then(|predecessor| predecessor.candidate.clone()),
+    };
+    let mut tree = match &nearest {
+        Some(candidate) => Tree::read(candidate, published, E::PACKER).await.map_err(ResolveError::Git)?,
+        None => Tree::default(),
+    };
+    let alone = Ledger::of(&Evidence { packer: E::PACKER, published, tree: &tree, baselines: &[], rebuilt: None });
+    if look_back == LookBack::IfUnexplained && alone.open.is_empty() {
+        return Ok(tree);
+    }
+    let home = lineage.predecessors().await?.first().map(|predecessor| predecessor.precedent.repository.clone());
+    let is_named = located.tie() == Some(Tie::Versioned)
+        && own.is_some_and(|own| matches!(own.source.found_by, FoundBy::Tag | FoundBy::PublisherCommit));
+    if let Some(address) = nearest.map(|nearest| nearest.source.uri).or(home).filter(|_| !is_named) {
+        search_other_commits(lineage, &address, published, &mut tree).await?;
+    }
+    Ok(tree)
+}
+
+/// Whether the uploader could choose the commit, and it is older than the predecessor's.
+async fn is_rollback<E: Accounted>(lineage: &mut Lineage<'_, E>, located: &Located) -> Result<bool, RebuildError> {
+    let Some(own) = located.candidates.first() else { return Ok(false) };
+    let is_named_by_uploader = own.source.found_by == FoundBy::PublisherCommit && own.source.reference.is_none();
+    if located.tie() == Some(Tie::Versioned) && !is_named_by_uploader {
+        return Ok(false);
+    }
+    let before = lineage.predecessors().await?.first().and_then(|nearest| nearest.candidate.as_ref());
+    Ok(before.is_some_and(|before| own.time < before.time))
 }
 
 /// Notes which members any commit has. The node has chosen `tree` itself, and may have chosen a neighbour.
@@ -192,7 +218,8 @@ async fn search_other_commits<E: Accounted>(
 
 /// Whether the commit is on no default or release branch, although those of all predecessors are.
 async fn has_left_branches<E: Accounted>(lineage: &mut Lineage<'_, E>, own: &Candidate) -> Result<bool, RebuildError> {
-    let (Some(upstream), Some(commit)) = (lineage.upstream(&own.source.uri).await?, &own.source.commit) else { return Ok(false) };
+    let Some(upstream) = lineage.upstream(&own.source.uri).await? else { return Ok(false) };
+    let Some(commit) = &own.source.commit else { return Ok(false) };
     if answered(upstream.is_on_release_branch(commit).await)? != Some(false) {
         return Ok(false);
     }

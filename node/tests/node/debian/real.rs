@@ -44,6 +44,8 @@ async fn of_archive(engine: &Engine, package: &str) -> Option<Finding> {
             return None;
         }
     };
+    // An accusation has the same outcome as a source that the mirror lacks.
+    assert!(finding.account.as_ref().is_none_or(|account| !account.conclusion.accuses()), "{package} is accused: {:?}", finding.account);
     if matches!(finding.outcome, Outcome::ArtifactUnavailable { .. } | Outcome::SourceUnavailable { .. }) {
         eprintln!("SKIPPED {package}: the mirror lacks a file: {:?}", finding.outcome);
         return None;

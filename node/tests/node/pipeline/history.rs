@@ -87,7 +87,7 @@ impl Project {
         project
     }
 
-    fn tag(&self, owner: &str, version: &str, added: &[(&str, &str)], days: i64) {
+    pub(super) fn tag(&self, owner: &str, version: &str, added: &[(&str, &str)], days: i64) {
         let folder = self.bench.folder.path().join(owner);
         committed(&folder, &source(owner, version, added), days + 1);
         git(&folder, &["tag", &format!("v{version}")]);

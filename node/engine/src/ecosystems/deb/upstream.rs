@@ -1,4 +1,4 @@
-//! Holds the original archive of a source package against the tag in upstream's repository.
+//! Compares the original archive of a source package with the tag in upstream's repository.
 //!
 //! Debian's signature proves that Debian shipped the archive. Whoever made the archive may still have added to it.
 
@@ -9,10 +9,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use quorate_normalize::{ArchiveMember, Limits, published_diff};
-use quorate_proto::account::{Account, CHANGES_LISTED_MAX, Change, Conclusion, Effect, MemberDiff, Origins, Report};
+use quorate_proto::account::{Account, CHANGES_LISTED_MAX, Change, Effect, MemberDiff, Origins, Report};
 use quorate_proto::{Digest, FileName};
 use quorate_registries::cache::Cache;
 
+use crate::account::case::{Case, FileForm, Unexplained};
+use crate::account::grounds::Grounds;
+use crate::account::judge::{Judgement, judge};
+use crate::account::standing::{Presence, Standing, Tie};
 use crate::archive::index::Binary;
 use crate::archive::sources_index;
 use crate::resolve::git::{TaggedTree, blob_id};
@@ -46,20 +50,44 @@ struct Pairing<'a> {
 }
 
 /// A build script that the tag does not have in the same form.
-struct Unexplained<'a> {
+struct OtherScript<'a> {
     member: &'a Member,
     effect: Effect,
     /// The tag's text at the same path.
     committed: String,
 }
 
-/// Accounts for the original archive among the `files` of a source package. `None` if there is no tag to compare it with.
+/// The account of the original archive alone, without a build. `None` if there is no tag to compare it with.
 pub async fn account(
     binary: &Binary,
     files: &[(FileName, PathBuf)],
     git: &GitAccess,
     cache: &Cache,
 ) -> Result<Option<(Account, Report)>, ResolveError> {
+    let Some(grounds) = compare(binary, files, git, cache).await? else { return Ok(None) };
+    let conclusion = match judge(&case(Some(&grounds))) {
+        Judgement::Rules(ruling) => ruling.conclusion,
+        Judgement::Needs(_) | Judgement::Waits => Account::default().conclusion,
+    };
+    let report = grounds.report.clone();
+    let (account, _) = grounds.account(conclusion);
+    Ok(Some((Account { report: None, ..account }, report)))
+}
+
+/// The facts of a package before its rebuild, given the comparison with the tag if there was one.
+pub(crate) fn case(grounds: Option<&Grounds>) -> Case {
+    let changes = grounds.map(|grounds| &grounds.report.changes[..]).unwrap_or_default();
+    let standing = Standing::alone(Presence::Commit(Tie::Versioned));
+    Case { unexplained: Unexplained::of_changes(changes), ..Case::of(FileForm::Debian, standing) }
+}
+
+/// Compares the original archive among the `files` of a source package with its tag. `None` if there is no tag.
+pub(super) async fn compare(
+    binary: &Binary,
+    files: &[(FileName, PathBuf)],
+    git: &GitAccess,
+    cache: &Cache,
+) -> Result<Option<Grounds>, ResolveError> {
     let Some(original) = part(files, ".orig.tar") else { return Ok(None) };
     let version = sources_index::upstream(&binary.source_version).0.replace('~', "-");
     for address in addresses(files).await? {
@@ -76,17 +104,13 @@ pub async fn account(
         let accused: Vec<_> = scripts.iter().filter(|script| script.effect.accuses()).map(|script| script.member.blob.as_str()).collect();
         let committed = in_history(&accused, &address, git, cache).await?;
         scripts.retain(|script| !committed.contains(&script.member.blob));
-        let report = report(scripts);
-        let is_accused = report.changes.iter().any(|change| change.effect.accuses());
-        let account = Account {
-            conclusion: if is_accused { Conclusion::UnexplainedCode } else { Conclusion::NoObjection },
+        return Ok(Some(Grounds {
             repository: Some(address),
             commit: Some(pairing.tree.commit.clone()),
             members: pairing.origins(&members, &committed),
-            changes: report.changes.iter().take(CHANGES_LISTED_MAX).cloned().collect(),
-            ..Account::default()
-        };
-        return Ok(Some((account, report)));
+            report: report(scripts),
+            ..Grounds::default()
+        }));
     }
     Ok(None)
 }
@@ -164,7 +188,7 @@ impl<'a> Pairing<'a> {
         Origins { source, unexplained, ..Origins::default() }
     }
 
-    async fn unexplained<'m>(&self, members: &'m [Member], version: &str) -> Result<Vec<Unexplained<'m>>, ResolveError> {
+    async fn unexplained<'m>(&self, members: &'m [Member], version: &str) -> Result<Vec<OtherScript<'m>>, ResolveError> {
         let (files, blobs) = (self.files(), self.blobs());
         let is_file = |entry: &Entry| matches!(entry.kind, EntryKind::File | EntryKind::Executable);
         let own = files
@@ -187,7 +211,7 @@ impl<'a> Pairing<'a> {
                 Some(_) => Effect::ChangedCode,
                 None => Effect::AddedCode,
             };
-            Some(Unexplained { member, effect, committed: committed.unwrap_or_default().to_owned() })
+            Some(OtherScript { member, effect, committed: committed.unwrap_or_default().to_owned() })
         };
         Ok(members.iter().filter(|member| !blobs.contains(&member.blob)).filter_map(judge).collect())
     }
@@ -204,15 +228,15 @@ async fn in_history(blobs: &[&str], address: &str, git: &GitAccess, cache: &Cach
     }
 }
 
-fn report(mut scripts: Vec<Unexplained<'_>>) -> Report {
+fn report(mut scripts: Vec<OtherScript<'_>>) -> Report {
     scripts.sort_by_key(|script| (script.effect, &script.member.name));
-    let change = |Unexplained { member, effect, .. }: &Unexplained<'_>| Change {
+    let change = |OtherScript { member, effect, .. }: &OtherScript<'_>| Change {
         effect: *effect,
         member: member.name.clone(),
         field: None,
         published: member.digest,
     };
-    let diff = |Unexplained { member, committed, .. }: &Unexplained<'_>| {
+    let diff = |OtherScript { member, committed, .. }: &OtherScript<'_>| {
         let diff = published_diff(committed.as_bytes(), member.script.as_ref()?.as_bytes(), DIFF_BYTES_MAX)?;
         Some(MemberDiff { member: member.name.clone(), diff })
     };

@@ -3,12 +3,13 @@
 use std::collections::HashMap;
 
 use quorate_normalize::{ArchiveMember, jar_manifest};
-use quorate_proto::account::{Conclusion, Effect};
+use quorate_proto::account::Effect;
 use quorate_proto::result::Assist;
 
 use super::class::Class;
 use super::jdk::OTHER_JDK;
 use super::pom::{GRADLE, POM, Pom, may_be};
+use crate::account::control::Weight;
 use crate::account::inventory::{Declared, Field, Inventory, Manifests, Member, Packer, REGISTRY_ENTRY, Role};
 use crate::account::kinds::{extension, file_name, is_inert};
 
@@ -95,7 +96,7 @@ fn is_open(own: &str, name: &str) -> bool {
 }
 
 /// `None` if a difference may be new code. SPEC build-maven: Differences of the compiler.
-pub(super) fn of_other_tools(published: &Inventory, rebuilt: &Inventory, assists: &[Assist]) -> Option<Conclusion> {
+pub(super) fn weight_of_other_tools(published: &Inventory, rebuilt: &Inventory, assists: &[Assist]) -> Option<Weight> {
     let made: HashMap<_, _> = rebuilt.members.iter().map(|member| (&*member.path, member)).collect();
     let is_other_jdk = assists.iter().any(|assist| assist.name == OTHER_JDK);
     let is_of_compiler = |own: &Member| match made.get(&*own.path) {
@@ -108,24 +109,24 @@ pub(super) fn of_other_tools(published: &Inventory, rebuilt: &Inventory, assists
             None => file_name(&own.path) == "package-info.class" && Class::parse(own.content()).is_some_and(|class| class.has_no_code()),
         },
     };
-    let mut conclusion = None;
+    let mut weight = None;
     for own in published.members.iter().filter(|own| own.path != REGISTRY_ENTRY) {
         let other = made.get(&*own.path);
         match &own.role {
             _ if other.is_some_and(|other| other.packed.digest == own.packed.digest) => {}
-            Role::Plain if extension(&own.path) == "class" && is_of_compiler(own) => conclusion = Some(Conclusion::TooDifferent),
+            Role::Plain if extension(&own.path) == "class" && is_of_compiler(own) => weight = Some(Weight::Unclear),
             Role::Manifest(fields)
                 if own.path == MANIFEST && other.is_some_and(|other| fields.iter().all(|it| other.fields().contains(it))) =>
             {
-                conclusion = conclusion.or(Some(Conclusion::OtherPacking));
+                weight = weight.max(Some(Weight::Packing));
             }
-            Role::Metadata => conclusion = conclusion.or(Some(Conclusion::OtherPacking)),
+            Role::Metadata => weight = weight.max(Some(Weight::Packing)),
             _ if is_inert(&own.path, own.content()) => {}
             _ => return None,
         }
     }
     // Two members of one name hide each other.
-    conclusion.filter(|_| {
+    weight.filter(|_| {
         published.members.iter().map(|own| &own.path).collect::<std::collections::HashSet<_>>().len() == published.members.len()
     })
 }

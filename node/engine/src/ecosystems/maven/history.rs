@@ -3,13 +3,13 @@
 use std::cmp::Ordering;
 use std::sync::Arc;
 
-use quorate_proto::account::Conclusion;
 use quorate_proto::result::Assist;
 use quorate_registries::RegistryError;
 
-use super::account::{MavenPacker, of_other_tools};
+use super::account::{MavenPacker, weight_of_other_tools};
 use super::repository::{compare, is_prerelease};
 use super::{Facts, Listing, Maven};
+use crate::account::control::Weight;
 use crate::account::history::{ESTABLISHED, History, Other};
 use crate::account::inventory::{Field, Inventory, Packer};
 use crate::ecosystem::{Accounted, ListError, Listed};
@@ -66,8 +66,8 @@ impl Accounted for Maven {
         &facts.fields
     }
 
-    fn of_other_tools(published: &Inventory, rebuilt: &Inventory, assists: &[Assist]) -> Option<Conclusion> {
-        of_other_tools(published, rebuilt, assists)
+    fn weight_of_other_tools(published: &Inventory, rebuilt: &Inventory, assists: &[Assist]) -> Option<Weight> {
+        weight_of_other_tools(published, rebuilt, assists)
     }
 
     async fn wanted<'a>(&self, release: &'a Release<Facts>) -> Result<Wanted<'a>, ResolveError> {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_images::layer::{Form, Kind, Node};
 use quorate_images::{Image, Tree, installed};
-use quorate_proto::account::{Change, Conclusion, Effect, Origins};
+use quorate_proto::account::{Change, Effect, Origins};
 use quorate_proto::comparison::{Difference, DifferenceClass, Executable, Level, PassUse, Risk};
 use quorate_proto::result::{DIFFERENCES_LISTED_MAX, DifferenceList, Outcome, RebuiltFile};
 use quorate_proto::{Digest, NormalDigest, Purl};
@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 
 use super::Plan;
 use super::containerfile::Steered;
+use crate::account::case::Heaviest;
 use crate::account::kinds::is_inert;
 use crate::account::report::{CHANGES_MAX, NAME_BYTES_MAX};
 use crate::build_dir::clip;
@@ -57,11 +58,12 @@ struct Line {
     is_code: bool,
 }
 
-/// The outcome of a comparison, with its account.
+/// The outcome of a comparison, with its weight and evidence.
 #[derive(Debug)]
 pub(crate) struct Compared {
     pub(crate) outcome: Outcome,
-    pub(crate) conclusion: Conclusion,
+    /// `None` if the images are equivalent.
+    pub(crate) heaviest: Option<Heaviest>,
     pub(crate) members: Origins,
     pub(crate) changes: Vec<Change>,
 }
@@ -161,9 +163,9 @@ impl Compared {
             let pass = |name: &str, risk, members| PassUse { name: name.to_owned(), version: 1, risk, members };
             let passes = vec![pass("image-layers", Risk::Low, members.rebuilt), pass("image-leftovers", Risk::Low, published.leftovers)];
             let outcome = Outcome::Equivalent { rebuilt: file, published_normal: published.normal(), level: Level::Normal, passes };
-            return Self { outcome, conclusion: Conclusion::NoObjection, members, changes: Vec::new() };
+            return Self { outcome, heaviest: None, members, changes: Vec::new() };
         }
-        let effect = |one: &Difference| effect(one, published, (rebuilt, again), plan);
+        let effect = |one: &Difference| effect(one, published, rebuilt, again, plan);
         let mut changes: Vec<_> = open
             .iter()
             .filter_map(|one| Some(Change { effect: effect(one), member: one.member.clone(), field: None, published: one.published? }))
@@ -179,12 +181,12 @@ impl Compared {
             || (plan.has_open_arguments() && rebuilt.packages != published.packages)
             || rebuilt.has_more_code(published)
             || again.is_some_and(|again| rebuilt.has_more_code(again));
-        let conclusion = match changes.first().map(|gravest| gravest.effect) {
-            _ if plan.given.is_incomplete => Conclusion::IncompleteSource,
-            Some(effect) if effect.accuses() && !has_drifted => Conclusion::UnexplainedCode,
-            None => Conclusion::OtherPacking,
-            Some(Effect::Data) if !has_drifted => Conclusion::InertData,
-            Some(_) => Conclusion::TooDifferent,
+        let heaviest = match changes.first().map(|gravest| gravest.effect) {
+            _ if plan.given.is_incomplete => Heaviest::Unmade,
+            Some(effect) if effect.accuses() && !has_drifted => Heaviest::NewCode,
+            None => Heaviest::Packing,
+            Some(Effect::Data) if !has_drifted => Heaviest::Data,
+            Some(_) => Heaviest::Unclear,
         };
         let total = count(differences.len());
         differences.sort_by_key(|one| (effect(one), one.executable));
@@ -197,7 +199,7 @@ impl Compared {
         let differences = DifferenceList { count: total, members: differences, report: None };
         Self {
             outcome: Outcome::Different { rebuilt: file, published_normal: Some(published.normal()), differences },
-            conclusion,
+            heaviest: Some(heaviest),
             members,
             changes,
         }
@@ -228,7 +230,7 @@ fn differences(published: &Listing, rebuilt: &Listing) -> Vec<Difference> {
 }
 
 /// What a difference does. [`Effect::Generated`] if the publisher's build may honestly have made it.
-fn effect(difference: &Difference, published: &Listing, (rebuilt, again): (&Listing, Option<&Listing>), plan: &Plan) -> Effect {
+fn effect(difference: &Difference, published: &Listing, rebuilt: &Listing, again: Option<&Listing>, plan: &Plan) -> Effect {
     let (path, is_code) = (&*difference.member, difference.executable == Executable::Code);
     let is_unsteady = again.is_some_and(|again| again.lines.get(path) != rebuilt.lines.get(path));
     if let Some(name) = path.strip_prefix(SETTING) {

@@ -56,7 +56,8 @@ impl Engine {
     pub(super) async fn packed_by_node<F>(
         &self,
         release: &Release<F>,
-        (candidate, published): (&Candidate, &Inventory),
+        candidate: &Candidate,
+        published: &Inventory,
         compiled: &Compiled,
     ) -> Result<Trial, RebuildError> {
         let mut contents = Contents::new();
@@ -91,7 +92,7 @@ impl Engine {
 }
 
 /// Adds the tools, modules and settings of the programs.
-pub(in crate::pipeline) fn with_go(mut trial: Trial, Compiled { described, inputs, .. }: &Compiled) -> Trial {
+pub(in crate::pipeline::route) fn with_go(mut trial: Trial, Compiled { described, inputs, .. }: &Compiled) -> Trial {
     trial.described.tools.extend(described.tools.iter().cloned());
     trial.described.parameters.extend(described.parameters.clone());
     trial.assists.extend(described.assists.iter().cloned());

@@ -1,7 +1,7 @@
-//! Holds a module against its repository, and concludes. SPEC build-golang: Conclusions.
+//! Compares a module with its repository, and weighs the differences. SPEC build-golang: Conclusions.
 
 use quorate_normalize::published_diff;
-use quorate_proto::account::{Account, Change, Conclusion, Effect, MemberDiff, Origins, Report};
+use quorate_proto::account::{Change, Effect, MemberDiff, Origins, Report};
 use quorate_proto::result::FoundBy;
 
 use super::archive::{Archive, CONTENTS_BYTES_MAX, Content, File};
@@ -9,8 +9,11 @@ use super::module::Revision;
 use super::place::{Place, ToldBy};
 use super::search::{Compared, Search};
 use super::{Facts, Modules};
+use crate::account::case::{Case, Code, FileForm, Heaviest, Unexplained, Weighing};
+use crate::account::grounds::Grounds;
 use crate::account::kinds::is_inert;
 use crate::account::report::{DIFF_BYTES_MAX, DIFFS_MAX};
+use crate::account::standing::{Address, Presence, Standing, Tie};
 use crate::definition::Field;
 use crate::release::Release;
 use crate::resolve::git::miss::of_search;
@@ -19,10 +22,10 @@ use crate::resolve::{Candidate, ResolveError};
 use crate::source::git::GitError;
 
 /// What a repository says about a module.
-#[derive(Default)]
-pub(crate) struct Held {
-    pub(crate) account: Account,
-    pub(crate) report: Report,
+pub(crate) struct ModuleComparison {
+    /// The facts before the zips are compared.
+    pub(crate) case: Case,
+    pub(crate) grounds: Grounds,
     /// The module's commit, with the zip that it gives.
     pub(crate) rebuilt: Option<(Candidate, Vec<u8>)>,
     /// Why there is no commit, or why it is not the one that the version names.
@@ -32,11 +35,12 @@ pub(crate) struct Held {
 }
 
 impl Modules {
-    /// Holds a module against the first of its possible repositories that exists.
-    pub(crate) async fn hold(&self, release: &Release<Facts>) -> Result<Held, ResolveError> {
+    /// Compares a module with the first of its possible repositories that exists.
+    pub(crate) async fn compare_with_repository(&self, release: &Release<Facts>) -> Result<ModuleComparison, ResolveError> {
         let Facts { listing, archive } = &release.facts;
         let archive = archive.as_ref().map_err(|reason| ResolveError::None(reason.clone()))?;
-        let (info, defined) = (listing.info(&self.context).await?, |field| release.settings.get(&field).cloned());
+        let info = listing.info(&self.context).await?;
+        let defined = |field| release.settings.get(&field).cloned();
         let places = match defined(Field::Repository) {
             Some(repository) => {
                 vec![Place { repository, folder: defined(Field::Directory).unwrap_or_default(), told_by: ToldBy::Definition }]
@@ -45,25 +49,36 @@ impl Modules {
         };
         let mut misses = if places.is_empty() { vec![Miss::NoAddress] } else { Vec::new() };
         for place in &places {
-            let held = async {
+            let compared = async {
                 let revisions = self.context.git.revisions(&place.repository, &self.context.cache).await?;
                 let search = Search { module: &listing.module, archive, revisions: &revisions, folder: &place.folder };
                 let time = info.time.map(quorate_proto::Timestamp::unix_seconds);
-                self.hold_in(&search, place, defined(Field::Commit), time).await.map_err(|error| of_search(&place.repository, error))
+                self.compare_in(&search, place, defined(Field::Commit), time).await.map_err(|error| of_search(&place.repository, error))
             };
-            match Box::pin(held).await {
+            match Box::pin(compared).await {
                 Err(ResolveError::Missing(Misses(more))) => misses.extend(more),
-                held => return held,
+                compared => return compared,
             }
         }
         let obstacle = misses.iter().find(|miss| matches!(miss, Miss::NoMirror(_))).map(ToString::to_string);
-        let conclusion = if places.is_empty() { Conclusion::NoRepository } else { Conclusion::NotInRepository };
-        let account = Account { conclusion, members: origins(archive, archive.files.len()), ..Account::default() };
-        Ok(Held { account, reason: Misses(misses).to_string(), obstacle, ..Held::default() })
+        let presence = if places.is_empty() { Presence::NoRepository } else { Presence::Unsearched };
+        Ok(ModuleComparison {
+            case: Case::of(FileForm::Copy, Standing::alone(presence)),
+            grounds: Grounds { members: origins(archive, archive.files.len()), ..Grounds::default() },
+            rebuilt: None,
+            reason: Misses(misses).to_string(),
+            obstacle,
+        })
     }
 
-    async fn hold_in(&self, search: &Search<'_>, place: &Place, defined: Option<String>, time: Option<i64>) -> Result<Held, GitError> {
-        let Search { module, archive, revisions, .. } = *search;
+    async fn compare_in(
+        &self,
+        search: &Search<'_>,
+        place: &Place,
+        defined: Option<String>,
+        time: Option<i64>,
+    ) -> Result<ModuleComparison, GitError> {
+        let Search { archive, revisions, .. } = *search;
         let named = match &defined {
             Some(commit) => match revisions.own_commit(commit).await? {
                 Some(commit) => Some(search.compare(commit, FoundBy::Definition).await?),
@@ -73,53 +88,67 @@ impl Modules {
         };
         let is_settled = named.as_ref().is_some_and(Compared::is_equal);
         let nearest = if is_settled { None } else { search.by_content(named.as_ref(), time).await? };
-        let reason = match (module.revision(), &named) {
-            _ if is_settled => String::new(),
-            (Revision::Tag(tag), Some(_)) => format!("moved-tag: tag {tag} has other files than the module"),
-            (Revision::Tag(tag), None) => format!("no-commit: {} has no tag {tag} for the module", place.repository),
-            (Revision::Commit(digits), Some(_)) => format!("wrong-commit: commit {digits} has other files than the module"),
-            (Revision::Commit(digits), None) => format!("missing-commit: no branch or tag of {} has commit {digits}", place.repository),
-        };
+        let reason = if is_settled { String::new() } else { miss(search, place, named.as_ref()) };
         let own = nearest.as_ref().filter(|nearest| nearest.is_equal()).or(named.as_ref());
         let base = own.or(nearest.as_ref());
         let lacking = base.map_or_else(|| archive.files.iter().collect(), |base| base.lacking.clone());
-        let elsewhere =
-            if is_settled { [].into() } else { revisions.holding(&lacking.iter().map(|file| &*file.blob).collect::<Vec<_>>()).await? };
+        let blobs: Vec<_> = lacking.iter().map(|file| &*file.blob).collect();
+        let elsewhere = if is_settled { [].into() } else { revisions.holding(&blobs).await? };
         let unexplained: Vec<_> = lacking.iter().copied().filter(|file| !elsewhere.contains(&file.blob)).collect();
         let report = report(search, base, &unexplained).await?;
-        // A guessed repository may be another project's. Commits of pseudo-versions vanish whenever a branch is squashed.
+        // A guessed repository may be another project's. Then it says nothing about the module's code.
         let is_its_own = !matches!(place.told_by, ToldBy::Table | ToldBy::Proxy) || unexplained.len() * 2 < archive.files.len();
-        let has_new_code = is_its_own && report.changes.iter().any(|change| change.effect.accuses());
-        let conclusion = match own {
-            Some(own) if own.is_equal() && place.told_by == ToldBy::Proxy => Conclusion::NewRepository,
-            Some(own) if own.is_equal() => Conclusion::NoObjection,
-            Some(_) if has_new_code => Conclusion::UnexplainedCode,
-            Some(_) if lacking.is_empty() => Conclusion::OtherPacking,
-            Some(_) if lacking.iter().all(|file| is_inert(&file.name, &archive.content(file))) => Conclusion::InertData,
-            None if has_new_code && matches!(module.revision(), Revision::Tag(_)) => Conclusion::NoCommit,
-            _ => Conclusion::NotInRepository,
-        };
+        let code = if is_its_own { Unexplained::of_changes(&report.changes) } else { Unexplained::default() };
+        let case = case(search, place, own, code);
         let members = origins(archive, unexplained.len());
-        let mut account = Account { conclusion, repository: Some(place.repository.clone()), members, ..Account::default() };
+        let mut grounds = Grounds { repository: Some(place.repository.clone()), members, report, ..Grounds::default() };
         let Some(own) = own else {
             let has_ended = self.context.git.ends_before(&place.repository, None);
             let obstacle = has_ended.then(|| format!("mirror-ends: the mirror of {} may end before the release", place.repository));
-            return Ok(Held { account, report, rebuilt: None, reason, obstacle });
+            return Ok(ModuleComparison { case, grounds, rebuilt: None, reason, obstacle });
         };
-        account.commit = Some(own.commit.id.clone());
+        grounds.commit = Some(own.commit.id.clone());
         let candidate = revisions.candidate(&own.commit, own.found_by, own.tag, &self.context.git.keys);
         let (has_left, candidate) = tokio::join!(search.has_left_branches(&own.commit), candidate);
-        account.off_branch = match has_left {
+        grounds.off_branch = match has_left {
             Err(GitError::TooLarge { .. }) => false,
             answer => answer?,
         };
         let mut candidate = candidate?;
         candidate.directory = Some(own.base.trim_end_matches('/').into());
-        let words =
-            [Some(place.told_by.words().to_owned()), candidate.source.evidence.take(), Some(reason.clone()).filter(|_| !is_settled)];
+        let told_by = place.told_by.words().to_owned();
+        let words = [Some(told_by.clone()), candidate.source.evidence.take(), Some(reason.clone()).filter(|_| !is_settled)];
         candidate.source.evidence = Some(words.into_iter().flatten().collect::<Vec<_>>().join("; "));
-        let reason = if conclusion == Conclusion::NewRepository { place.told_by.words().to_owned() } else { reason };
-        Ok(Held { account, report, rebuilt: Some((candidate, zip_of(search, own).await?)), reason, obstacle: None })
+        let reason = if own.is_equal() && case.standing.address == Address::New { told_by } else { reason };
+        Ok(ModuleComparison { case, grounds, rebuilt: Some((candidate, zip_of(search, own).await?)), reason, obstacle: None })
+    }
+}
+
+/// The facts of a module. `own` is the commit that has its files, or else the one that its version names.
+fn case(search: &Search<'_>, place: &Place, own: Option<&Compared<'_>>, unexplained: Unexplained) -> Case {
+    let standing = Standing {
+        address: if place.told_by == ToldBy::Proxy { Address::New } else { Address::Established },
+        // The commits of pseudo-versions vanish whenever a branch is squashed.
+        may_be_unversioned: matches!(search.module.revision(), Revision::Commit(_)),
+        ..Standing::alone(if own.is_some() { Presence::Commit(Tie::Versioned) } else { Presence::Absent })
+    };
+    let heaviest = match own.filter(|own| !own.is_equal()) {
+        None => None,
+        Some(_) if unexplained.code >= Code::New => Some(Heaviest::NewCode),
+        Some(own) if own.lacking.is_empty() => Some(Heaviest::Packing),
+        Some(own) if own.lacking.iter().all(|file| is_inert(&file.name, &search.archive.content(file))) => Some(Heaviest::Data),
+        Some(_) => Some(Heaviest::Elsewhere),
+    };
+    Case { unexplained, weighing: heaviest.map(Weighing::settled), ..Case::of(FileForm::Copy, standing) }
+}
+
+/// Says why the commit that the version names is not the module's.
+fn miss(search: &Search<'_>, place: &Place, named: Option<&Compared<'_>>) -> String {
+    match (search.module.revision(), named) {
+        (Revision::Tag(tag), Some(_)) => format!("moved-tag: tag {tag} has other files than the module"),
+        (Revision::Tag(tag), None) => format!("no-commit: {} has no tag {tag} for the module", place.repository),
+        (Revision::Commit(digits), Some(_)) => format!("wrong-commit: commit {digits} has other files than the module"),
+        (Revision::Commit(digits), None) => format!("missing-commit: no branch or tag of {} has commit {digits}", place.repository),
     }
 }
 

@@ -1,0 +1,284 @@
+//! The facts of one release, as the [judge](super::judge) reads them. Does no I/O, and concludes nothing. SPEC account: The facts.
+
+use quorate_proto::account::{Change, Effect};
+use quorate_proto::comparison::{Difference, DifferenceClass, Executable};
+use quorate_proto::result::{Outcome, SourceKind};
+
+use super::control::{Weight, Weights};
+use super::kinds::is_inert;
+use super::ledger::Ledger;
+use super::standing::Standing;
+
+/// Everything that is known about a release so far.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Case {
+    pub(crate) form: FileForm,
+    pub(crate) standing: Standing,
+    /// Whether a setting of this node may hide the release's commit.
+    pub(crate) is_hidden: bool,
+    /// Whether Go's checksum database has another sum than the file.
+    pub(crate) has_other_sum: bool,
+    /// Whether the node has looked for predecessors. It does not as long as the commit explains every member.
+    pub(crate) has_looked_back: bool,
+    pub(crate) unexplained: Unexplained,
+    /// `None` until the node has tried to rebuild the file.
+    pub(crate) rebuild: Option<RebuildFacts>,
+    /// `None` until the differences are weighed. A copy has none if its files are the commit's.
+    pub(crate) weighing: Option<Weighing>,
+}
+
+/// How a published file is related to its source.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum FileForm {
+    /// An uploader has packed it for PyPI, npm, cargo or Maven.
+    Package,
+    /// Debian has built it from a signed source archive.
+    Debian,
+    /// It should have exactly the files that its commit gives: a Go module, a release file or an image.
+    Copy,
+}
+
+/// What no source explains.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Unexplained {
+    /// The gravest of all members and fields.
+    pub(crate) code: Code,
+    /// The gravest of the fields that only the registry's entry has.
+    pub(crate) entry: Code,
+    /// Whether the rebuild explains a member that the commit does not.
+    pub(crate) has_rebuilt_members: bool,
+    /// Whether all code is explained, except for fields that release tools have always added.
+    pub(crate) is_all_source: bool,
+}
+
+/// Unexplained code, the least grave first.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Code {
+    #[default]
+    None,
+    /// Of a kind that the package generates.
+    Generated,
+    /// Of no such kind.
+    New,
+    /// New, and it runs at installation or start-up.
+    Hook,
+}
+
+/// The attempt to rebuild a file.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct RebuildFacts {
+    pub(crate) end: End,
+    /// Whether the rebuilt file comes from an archive that a distribution has signed.
+    pub(crate) is_of_signed_archive: bool,
+    /// Whether one of the two archives has a structural fault.
+    pub(crate) has_anomalies: bool,
+    /// What the published file has, and the build had no means to make.
+    pub(crate) lacked: Option<Lacked>,
+    /// The heaviest difference, if other versions of the build tools explain them all.
+    pub(crate) of_other_tools: Option<Heaviest>,
+}
+
+/// How an attempt to rebuild a file has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum End {
+    /// The files are identical or equivalent.
+    Match,
+    /// The files differ.
+    Difference(Extent),
+    /// Such a file is not rebuilt.
+    Refusal,
+    /// There was no source to build.
+    NoSource,
+    /// The build gave no file.
+    Failure,
+    /// The Go programs in the file could not be compiled or packed.
+    ProgramFailure,
+    /// A Go program in the file came out with other bytes.
+    ProgramDifference,
+}
+
+/// How far two files differ. Each variant includes the differences of those before it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Extent {
+    /// In inert data.
+    Data,
+    /// In members that the rebuild did not make.
+    Unmade,
+    /// In what release tools rewrite or leave out.
+    ReleaseTools,
+    /// In anything else.
+    Wider,
+    /// A file from another place of the commit stands where the rebuild has other code, or at a new path that it lacks.
+    Swapped,
+}
+
+/// What a build lacked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Lacked {
+    /// A submodule or a large file.
+    Source,
+    /// A compiler.
+    Compiler,
+}
+
+/// The differences of a file, weighed by the rules of its ecosystem.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Weighing {
+    pub(crate) heaviest: Heaviest,
+    /// Whether a control could change the weight, and none has been tried.
+    pub(crate) lacks_control: bool,
+}
+
+/// The heaviest difference between a published file and what its source gives, the lightest first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Heaviest {
+    /// Modes, metadata, or members that the published file lacks.
+    Packing,
+    /// Inert data.
+    Data,
+    /// One that the predecessor has too.
+    Known,
+    /// Code that the node had no means to make.
+    Unmade,
+    /// Files that this commit lacks, and that are not known to be new.
+    Elsewhere,
+    /// A program that the node cannot reproduce for the predecessor either.
+    Irreproducible,
+    /// Code, by the fault of the node's recipe or not.
+    Unclear,
+    /// A new structural fault of the archive.
+    Structure,
+    /// New code.
+    NewCode,
+}
+
+impl Case {
+    /// A release of which only the standing is known.
+    pub(crate) fn of(form: FileForm, standing: Standing) -> Self {
+        Self {
+            form,
+            standing,
+            is_hidden: false,
+            has_other_sum: false,
+            has_looked_back: true,
+            unexplained: Unexplained::default(),
+            rebuild: None,
+            weighing: None,
+        }
+    }
+}
+
+impl Unexplained {
+    pub(crate) fn of(ledger: &Ledger) -> Self {
+        let code = if ledger.new_code().any(Effect::runs_unasked) {
+            Code::Hook
+        } else if ledger.has_new_code() {
+            Code::New
+        } else if ledger.has_open_code() {
+            Code::Generated
+        } else {
+            Code::None
+        };
+        let entry = ledger.only_indexed().map(|open| if open.is_generated { Code::Generated } else { Code::New }).max();
+        let has_own_code = ledger.open.iter().any(|open| open.change.effect.accuses() && !open.is_added_at_release);
+        Self {
+            code,
+            entry: entry.unwrap_or_default(),
+            has_rebuilt_members: ledger.origins.rebuilt > 0,
+            is_all_source: !has_own_code && ledger.origins.unchanged == 0,
+        }
+    }
+
+    /// For an ecosystem that lists its changes without a ledger.
+    pub(crate) fn of_changes(changes: &[Change]) -> Self {
+        let has_new_code = changes.iter().any(|change| change.effect.accuses());
+        Self { code: if has_new_code { Code::New } else { Code::None }, ..Self::default() }
+    }
+}
+
+impl RebuildFacts {
+    /// The facts that an outcome and the kind of its source tell.
+    pub(crate) fn of(outcome: &Outcome, source: Option<SourceKind>) -> Self {
+        let is_of_signed_archive = outcome.rebuilt().is_some() && source == Some(SourceKind::SourceArchive);
+        Self { is_of_signed_archive, ..Self::ended(End::of(outcome)) }
+    }
+
+    /// An attempt of which only the end is known.
+    pub(crate) fn ended(end: End) -> Self {
+        Self { end, is_of_signed_archive: false, has_anomalies: false, lacked: None, of_other_tools: None }
+    }
+
+    /// How far the files differ, if they do.
+    pub(crate) fn extent(self) -> Option<Extent> {
+        if let End::Difference(extent) = self.end { Some(extent) } else { None }
+    }
+
+    /// Whether the files differ, and no further than this.
+    pub(crate) fn differs_within(self, limit: Extent) -> bool {
+        self.extent().is_some_and(|extent| extent <= limit)
+    }
+}
+
+impl End {
+    fn of(outcome: &Outcome) -> Self {
+        match outcome {
+            Outcome::Identical { .. } | Outcome::Equivalent { .. } => Self::Match,
+            // The differences that are not listed could be anything.
+            Outcome::Different { differences, .. } if usize::try_from(differences.count) != Ok(differences.members.len()) => {
+                Self::Difference(Extent::Wider)
+            }
+            Outcome::Different { differences, .. } => {
+                let widest = differences.members.iter().filter(|one| !is_wheel_record(one)).map(Extent::of).max();
+                Self::Difference(widest.unwrap_or(Extent::Wider))
+            }
+            Outcome::NotAttempted { .. } => Self::Refusal,
+            Outcome::SourceUnavailable { .. } => Self::NoSource,
+            Outcome::BuildFailed { .. } | Outcome::SandboxViolation { .. } | Outcome::ArtifactUnavailable { .. } => Self::Failure,
+        }
+    }
+}
+
+impl Extent {
+    fn of(Difference { class, member, executable, .. }: &Difference) -> Self {
+        let is_data = *executable == Executable::Data && is_inert(member, b"");
+        match class {
+            DifferenceClass::OnlyPublished | DifferenceClass::OnlyRebuilt | DifferenceClass::Content if is_data => Self::Data,
+            DifferenceClass::OnlyPublished => Self::Unmade,
+            // Release tools leave out hidden files, and set the version that the folder of a wheel's metadata is named after.
+            DifferenceClass::OnlyRebuilt if member.contains("/.") || member.contains(".dist-info/") => Self::ReleaseTools,
+            DifferenceClass::Content if member == "package/package.json" => Self::ReleaseTools,
+            _ => Self::Wider,
+        }
+    }
+}
+
+/// A wheel's `RECORD` lists the other members, so it differs whenever one of them does.
+fn is_wheel_record(difference: &Difference) -> bool {
+    difference.class == DifferenceClass::Content && difference.member.ends_with(".dist-info/RECORD")
+}
+
+impl Weighing {
+    /// A weight that no control can change.
+    pub(crate) fn settled(heaviest: Heaviest) -> Self {
+        Self { heaviest, lacks_control: false }
+    }
+}
+
+impl Heaviest {
+    pub(crate) fn of(weights: &Weights) -> Self {
+        let is_only_structure = weights.structure >= Weight::Suspected && weights.members.values().all(|one| *one < Weight::Suspected);
+        if is_only_structure { Self::Structure } else { weights.heaviest().into() }
+    }
+}
+
+impl From<Weight> for Heaviest {
+    fn from(of_member: Weight) -> Self {
+        match of_member {
+            Weight::Packing => Self::Packing,
+            Weight::Known => Self::Known,
+            Weight::Unmade => Self::Unmade,
+            Weight::Unclear => Self::Unclear,
+            Weight::Suspected | Weight::New => Self::NewCode,
+        }
+    }
+}

@@ -1,0 +1,52 @@
+//! Makes an account of its grounds and the judge's conclusion. Does no I/O. SPEC account: Format.
+
+use std::collections::BTreeMap;
+
+use quorate_proto::account::{Account, Conclusion, Origins, Predecessor, Report};
+use quorate_proto::attested::Attested;
+use quorate_proto::module_sum::SumEntry;
+use quorate_proto::{Digest, ModuleSum};
+
+use super::report::attach;
+
+/// The evidence of an [`Account`], whose fields these are. Those who collect it cannot state a conclusion.
+#[derive(Debug, Default)]
+pub(crate) struct Grounds {
+    pub(crate) repository: Option<String>,
+    pub(crate) named_repository: Option<String>,
+    pub(crate) commit: Option<String>,
+    pub(crate) off_branch: bool,
+    pub(crate) predecessor: Option<Predecessor>,
+    pub(crate) members: Origins,
+    pub(crate) compiled: u32,
+    pub(crate) unstamped: BTreeMap<Digest, Digest>,
+    pub(crate) sum: Option<ModuleSum>,
+    pub(crate) sum_entry: Option<SumEntry>,
+    pub(crate) attested: Option<Attested>,
+    /// All changes, with their lines.
+    pub(crate) report: Report,
+}
+
+impl Grounds {
+    /// Returns the account, and its report as an evidence file unless that is empty.
+    pub(crate) fn account(self, conclusion: Conclusion) -> (Account, Option<Vec<u8>>) {
+        let mut account = Account {
+            conclusion,
+            repository: self.repository,
+            named_repository: self.named_repository,
+            commit: self.commit,
+            off_branch: self.off_branch,
+            predecessor: self.predecessor,
+            members: self.members,
+            compiled: self.compiled,
+            changes: Vec::new(),
+            unstamped: self.unstamped,
+            report: None,
+            sum: self.sum,
+            sum_entry: self.sum_entry,
+            attested: self.attested,
+        };
+        let evidence = attach(&mut account, self.report);
+        (account, evidence)
+    }
+}

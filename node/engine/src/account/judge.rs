@@ -1,0 +1,312 @@
+//! Takes the facts of a release to its conclusion, or to the next thing that the conclusion needs. Does no I/O.
+//!
+//! This is the only place that chooses a [`Conclusion`]. It implements the tables of `docs/spec/account.md`, The judge, and its test
+//! reads them from there.
+
+#[cfg(test)]
+mod tests;
+
+use quorate_proto::account::Conclusion;
+use quorate_proto::result::{Outcome, Phase};
+
+use super::case::{Case, Code, End, Extent, FileForm, Heaviest, Lacked, RebuildFacts, Weighing};
+use super::standing::{Address, Presence, Standing, Tie};
+
+/// What the judge says about the facts so far.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Judgement {
+    /// The conclusion depends on more facts.
+    Needs(Need),
+    /// A setting of this node may hide the commit, so there is no result.
+    Waits,
+    /// The facts are enough.
+    Rules(Ruling),
+}
+
+/// The next facts to collect.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Need {
+    /// A rebuild from the release's own source, and from these others unless that one matches.
+    Rebuild(Fallback),
+    /// The predecessors, because the rebuild differs.
+    Predecessors,
+    /// The weights of the differences.
+    Weights,
+    /// A second build that shows which differences the node's own recipe causes.
+    Control,
+}
+
+/// The sources that may stand in for the release's own.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Fallback {
+    None,
+    /// An archive that a distribution has signed.
+    SignedArchive,
+    /// That archive, and then the published source distribution.
+    Any,
+}
+
+/// The judge's last word.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Ruling {
+    pub(crate) conclusion: Conclusion,
+    /// Why the outcome of the rebuild must not be signed, if it must not.
+    pub(crate) withheld: Option<Withheld>,
+}
+
+/// Why the outcome of a rebuild would mislead.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Withheld {
+    /// The match proves nothing, and programs that know no accounts would take it for a pass.
+    Unproven,
+    /// The files differ because the build lacked something.
+    Lacked(Lacked),
+    /// The file is not the one that Go's checksum database has.
+    OtherSum,
+}
+
+impl Withheld {
+    /// The outcome that is signed instead.
+    pub(crate) fn outcome(self, summary: String) -> Outcome {
+        match self {
+            Self::Unproven | Self::Lacked(Lacked::Source) => Outcome::SourceUnavailable { summary },
+            Self::Lacked(Lacked::Compiler) => Outcome::BuildFailed { phase: Phase::Build, summary },
+            Self::OtherSum => Outcome::ArtifactUnavailable { summary },
+        }
+    }
+}
+
+/// Judges a release by the facts so far. It needs nothing twice.
+pub(crate) fn judge(case: &Case) -> Judgement {
+    if must_wait(case) {
+        return Judgement::Waits;
+    }
+    let concluded = match case.rebuild {
+        None => before_rebuild(case).ok_or(Need::Rebuild(fallback(case))),
+        Some(rebuild) => after_rebuild(case, rebuild),
+    };
+    match concluded {
+        Ok(conclusion) => Judgement::Rules(ruling(case, conclusion)),
+        Err(need) => Judgement::Needs(need),
+    }
+}
+
+/// A node that may not see the commit can still verify a release, or build a signed archive. It can say nothing else.
+fn must_wait(case: &Case) -> bool {
+    case.is_hidden
+        && match case.rebuild {
+            None => before_rebuild(case).is_some(),
+            Some(rebuild) => {
+                let is_verified = rebuild.end == End::Match && case.standing.is_believable;
+                !is_verified && !rebuild.is_of_signed_archive
+            }
+        }
+}
+
+/// The conclusion that no rebuild can change, if there is one.
+pub(super) fn before_rebuild(case: &Case) -> Option<Conclusion> {
+    let has_new_code = case.unexplained.code >= Code::New;
+    match case.form {
+        FileForm::Package => package_before_rebuild(case),
+        // The code is in the signed source itself, so a match would not explain it.
+        FileForm::Debian => has_new_code.then_some(Conclusion::UnexplainedCode),
+        FileForm::Copy => match case.standing.presence {
+            Presence::Commit(_) => None,
+            Presence::NoRepository => Some(Conclusion::NoRepository),
+            Presence::Absent if has_new_code && !case.standing.may_be_unversioned => Some(without_commit(case.standing)),
+            Presence::Absent | Presence::Unsearched => Some(Conclusion::NotInRepository),
+        },
+    }
+}
+
+fn package_before_rebuild(Case { standing, unexplained, .. }: &Case) -> Option<Conclusion> {
+    // A rebuild that matches the file says nothing about the registry's entry.
+    if unexplained.entry >= Code::New {
+        match standing.tie() {
+            Some(Tie::Versioned) => return Some(Conclusion::UnexplainedCode),
+            Some(Tie::Nearest) => return Some(without_commit(*standing)),
+            None => {}
+        }
+    }
+    let predecessor = standing.predecessor?;
+    let is_other_address = standing.address == Address::Other;
+    let is_accused = match standing.presence {
+        Presence::Absent => is_other_address || unexplained.code >= Code::Generated,
+        Presence::Commit(Tie::Nearest) if standing.has_manifest => unexplained.code == Code::Hook,
+        Presence::Commit(Tie::Nearest) => unexplained.code >= Code::New || (is_other_address && predecessor == Tie::Versioned),
+        Presence::Commit(Tie::Versioned) | Presence::Unsearched | Presence::NoRepository => false,
+    };
+    is_accused.then(|| without_commit(*standing))
+}
+
+/// Chooses the sources that can still tell something.
+fn fallback(case: &Case) -> Fallback {
+    match case.standing.presence {
+        _ if case.form != FileForm::Package => Fallback::None,
+        Presence::Commit(Tie::Versioned) if case.unexplained.code < Code::New => Fallback::SignedArchive,
+        Presence::Commit(_) => Fallback::None,
+        _ if case.is_hidden => Fallback::SignedArchive,
+        Presence::Absent if case.standing.predecessor.is_some() => Fallback::None,
+        Presence::Absent | Presence::Unsearched | Presence::NoRepository => Fallback::Any,
+    }
+}
+
+fn after_rebuild(case: &Case, rebuild: RebuildFacts) -> Result<Conclusion, Need> {
+    match case.form {
+        FileForm::Package => package_after_rebuild(case, rebuild),
+        FileForm::Debian => Ok(Conclusion::NoObjection),
+        FileForm::Copy if case.weighing.is_some() => weighed(case),
+        FileForm::Copy if case.standing.address == Address::New => Ok(Conclusion::NewRepository),
+        FileForm::Copy => Ok(match rebuild.end {
+            End::Refusal | End::ProgramFailure => Conclusion::NotRebuilt,
+            End::Difference(_) if !rebuild.has_anomalies => Conclusion::OtherPacking,
+            _ => Conclusion::NoObjection,
+        }),
+    }
+}
+
+fn package_after_rebuild(case: &Case, rebuild: RebuildFacts) -> Result<Conclusion, Need> {
+    match rebuild.end {
+        End::ProgramFailure => Ok(Conclusion::NotRebuilt),
+        End::ProgramDifference => weighed(case),
+        End::Difference(_) if !case.has_looked_back => Err(Need::Predecessors),
+        End::Difference(_) => {
+            let conclusion = by_outcome(case, rebuild);
+            let is_undecided = conclusion == Conclusion::NoObjection && case.unexplained.code < Code::New;
+            match rebuild.of_other_tools {
+                Some(heaviest) if is_undecided => Ok(by_weight(case.standing, heaviest)),
+                _ if must_weigh(case.standing, conclusion) => weighed(case),
+                _ => Ok(conclusion),
+            }
+        }
+        End::Match | End::Refusal | End::NoSource | End::Failure => Ok(by_outcome(case, rebuild)),
+    }
+}
+
+/// The conclusion about a package whose differences are not weighed.
+pub(super) fn by_outcome(case: &Case, rebuild: RebuildFacts) -> Conclusion {
+    let is_match = rebuild.end == End::Match;
+    let matched = if case.unexplained.entry == Code::None { Conclusion::NoObjection } else { Conclusion::IncompleteSource };
+    match case.standing.presence {
+        _ if is_match && rebuild.is_of_signed_archive => matched,
+        Presence::Commit(_) if is_match && !case.standing.is_believable => Conclusion::NotInRepository,
+        Presence::Commit(_) if is_match && case.standing.address == Address::New => Conclusion::NewRepository,
+        Presence::Commit(_) if is_match => matched,
+        Presence::Commit(tie) => accusation(case, tie, rebuild).unwrap_or_else(|| doubt(case, tie, rebuild)),
+        _ if rebuild.differs_within(Extent::Data) => Conclusion::InertData,
+        Presence::NoRepository => Conclusion::NoRepository,
+        Presence::Absent | Presence::Unsearched if rebuild.extent().is_some() => Conclusion::NoObjection,
+        Presence::Absent | Presence::Unsearched => Conclusion::NotInRepository,
+    }
+}
+
+/// The accusation of a package that has a commit and no match, if there is one.
+fn accusation(Case { standing, unexplained, .. }: &Case, tie: Tie, rebuild: RebuildFacts) -> Option<Conclusion> {
+    let has_predecessor = standing.predecessor.is_some();
+    match tie {
+        Tie::Versioned => {
+            // Without a predecessor, a build that did not finish might have made anything.
+            let is_comparable = standing.has_manifest && matches!(rebuild.end, End::Difference(_) | End::Refusal);
+            let is_accused = unexplained.code >= Code::New && (has_predecessor || is_comparable);
+            is_accused.then_some(Conclusion::UnexplainedCode)
+        }
+        Tie::Nearest => {
+            // Generated code needs a commit to generate it from.
+            let accusing = if standing.may_be_unversioned { Code::New } else { Code::Generated };
+            (has_predecessor && unexplained.code >= accusing).then(|| without_commit(*standing))
+        }
+    }
+}
+
+/// Says why a package that has a commit and no match is neither accused nor verified.
+fn doubt(Case { standing, unexplained, .. }: &Case, tie: Tie, rebuild: RebuildFacts) -> Conclusion {
+    let is_guessed_commit = tie == Tie::Nearest && !standing.has_manifest;
+    let has_open_code = unexplained.code != Code::None;
+    let has_changed_code = has_open_code && standing.predecessor.is_some();
+    let made_nothing = has_changed_code && !unexplained.has_rebuilt_members;
+    match rebuild.end {
+        End::Difference(_) if is_guessed_commit && has_changed_code => Conclusion::TooDifferent,
+        _ if is_guessed_commit => Conclusion::NotInRepository,
+        End::Refusal => Conclusion::NotRebuilt,
+        End::NoSource if !standing.has_manifest => Conclusion::NotRebuilt,
+        _ if rebuild.differs_within(Extent::Data) => Conclusion::InertData,
+        _ if rebuild.differs_within(Extent::Unmade) && made_nothing => Conclusion::IncompleteSource,
+        _ if rebuild.differs_within(Extent::ReleaseTools) && unexplained.is_all_source => Conclusion::IncompleteSource,
+        _ if rebuild.differs_within(Extent::Wider) && !standing.has_manifest && !has_open_code => Conclusion::IncompleteSource,
+        _ => Conclusion::NoObjection,
+    }
+}
+
+/// A rebuild can differ by the node's own fault. Where a predecessor can show that, only weighed differences count against a package.
+pub(super) fn must_weigh(standing: Standing, conclusion: Conclusion) -> bool {
+    let is_against = matches!(conclusion, Conclusion::UnexplainedCode | Conclusion::NoObjection);
+    is_against && standing.tie().is_some() && standing.predecessor.is_some()
+}
+
+fn weighed(case: &Case) -> Result<Conclusion, Need> {
+    match case.weighing {
+        None => Err(Need::Weights),
+        Some(Weighing { lacks_control: true, .. }) => Err(Need::Control),
+        Some(Weighing { heaviest, .. }) => Ok(by_weight(case.standing, heaviest)),
+    }
+}
+
+/// The conclusion about weighed differences. With `NoObjection`, the outcome `different` counts against the file.
+pub(super) fn by_weight(standing: Standing, heaviest: Heaviest) -> Conclusion {
+    match heaviest {
+        Heaviest::Packing => Conclusion::OtherPacking,
+        Heaviest::Data => Conclusion::InertData,
+        Heaviest::Known => Conclusion::LikePredecessor,
+        Heaviest::Unmade => Conclusion::IncompleteSource,
+        Heaviest::Elsewhere => Conclusion::NotInRepository,
+        Heaviest::Irreproducible => Conclusion::NotRebuilt,
+        Heaviest::Unclear => Conclusion::TooDifferent,
+        Heaviest::NewCode if standing.tie() == Some(Tie::Versioned) => Conclusion::UnexplainedCode,
+        Heaviest::NewCode | Heaviest::Structure => Conclusion::NoObjection,
+    }
+}
+
+fn without_commit(standing: Standing) -> Conclusion {
+    if standing.address == Address::Other { Conclusion::OtherRepository } else { Conclusion::NoCommit }
+}
+
+/// Corrects a conclusion and an outcome that would mislead.
+fn ruling(case: &Case, conclusion: Conclusion) -> Ruling {
+    if case.has_other_sum && !conclusion.accuses() {
+        return Ruling { conclusion, withheld: Some(Withheld::OtherSum) };
+    }
+    match case.rebuild {
+        Some(RebuildFacts { end: End::Match, .. }) if !conclusion.admits_a_match() => {
+            Ruling { conclusion, withheld: Some(Withheld::Unproven) }
+        }
+        Some(rebuild @ RebuildFacts { end: End::Difference(_), .. }) => {
+            let conclusion = as_far_as_believable(case.standing, conclusion);
+            let lacked = rebuild.lacked.filter(|_| may_be_of_a_lack(case, rebuild, conclusion));
+            let conclusion = match lacked {
+                Some(Lacked::Source) => Conclusion::IncompleteSource,
+                Some(Lacked::Compiler) => Conclusion::NotRebuilt,
+                None => conclusion,
+            };
+            Ruling { conclusion, withheld: lacked.map(Withheld::Lacked) }
+        }
+        _ => Ruling { conclusion, withheld: None },
+    }
+}
+
+/// Keeps an old commit under a new version from looking like a harmless difference, which a standing vouch could clear.
+pub(super) fn as_far_as_believable(standing: Standing, conclusion: Conclusion) -> Conclusion {
+    use Conclusion::{IncompleteSource, InertData, LikePredecessor, OtherPacking};
+    let is_harmless = matches!(conclusion, InertData | LikePredecessor | IncompleteSource | OtherPacking);
+    if is_harmless && !standing.is_believable { Conclusion::NotInRepository } else { conclusion }
+}
+
+/// Whether something that the build lacked can explain all differences.
+fn may_be_of_a_lack(case: &Case, rebuild: RebuildFacts, conclusion: Conclusion) -> bool {
+    match conclusion {
+        Conclusion::IncompleteSource | Conclusion::OtherPacking => true,
+        Conclusion::NoObjection => {
+            case.standing.predecessor.is_none() && case.unexplained.code < Code::New && rebuild.differs_within(Extent::ReleaseTools)
+        }
+        _ => false,
+    }
+}

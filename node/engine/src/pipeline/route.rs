@@ -1,0 +1,97 @@
+//! Takes a release to its finding: asks the [judge](crate::account::judge), and collects what it needs. SPEC account: The judge.
+//!
+//! Each kind of file has a route. A route only collects facts and evidence, and chooses no conclusion.
+
+mod debian;
+mod module;
+mod package;
+pub(super) mod standalone;
+
+use quorate_proto::Digest;
+use quorate_proto::result::Outcome;
+
+use super::fallback::Target;
+use super::record::Record;
+use super::{Engine, RebuildError};
+use crate::account::case::{Case, RebuildFacts};
+use crate::account::grounds::Grounds;
+use crate::account::judge::{Judgement, Need, Ruling, Withheld, judge};
+use crate::ecosystem::Ecosystem;
+use crate::finding::Finding;
+
+/// An ecosystem whose releases have a route.
+pub(super) trait Routed: Ecosystem + Sized {
+    /// Whether a file that is not rebuilt is still downloaded and accounted for.
+    const ACCOUNTS_UNBUILT: bool;
+
+    /// Collects the first facts of a release, and hands its route to [`conclude`].
+    fn finding(
+        engine: &Engine,
+        target: &Target<'_, Self>,
+        record: &mut Record,
+    ) -> impl Future<Output = Result<Finding, RebuildError>> + Send;
+}
+
+/// The work on one release.
+trait Route: Send {
+    /// The facts so far.
+    fn case(&self) -> Case;
+
+    /// The setting of this node that may hide the release's commit.
+    fn obstacle(&self) -> Option<&str>;
+
+    /// Collects more facts. A route is asked only for what its case lacks.
+    fn collect(&mut self, need: Need, record: &mut Record) -> impl Future<Output = Result<(), RebuildError>> + Send;
+
+    /// The finding of the rebuild, or one that says why there was none. It has no account yet.
+    fn finding(&mut self, ruling: Ruling, record: &mut Record) -> impl Future<Output = Result<Finding, RebuildError>> + Send;
+
+    /// Says why the ruling withholds the outcome.
+    fn reason(&self, ruling: Ruling) -> String;
+
+    /// The evidence for the account. `None` if the file gets no account.
+    fn grounds(self, ruling: Ruling, outcome: &Outcome) -> impl Future<Output = Result<Option<Grounds>, RebuildError>> + Send;
+}
+
+/// Collects facts until the judge rules, and makes the finding.
+async fn conclude(mut route: impl Route, record: &mut Record) -> Result<Finding, RebuildError> {
+    let mut collected = Vec::new();
+    let ruling = loop {
+        match judge(&route.case()) {
+            Judgement::Needs(need) => {
+                assert!(!collected.contains(&need), "the route has not put {need:?} into its case");
+                collected.push(need);
+                Box::pin(route.collect(need, record)).await?;
+            }
+            Judgement::Waits => return Err(RebuildError::Waiting(route.obstacle().unwrap_or_default().to_owned())),
+            Judgement::Rules(ruling) => break ruling,
+        }
+    };
+    let mut finding = Box::pin(route.finding(ruling, record)).await?;
+    if let Some(withheld) = ruling.withheld {
+        withhold(&mut finding, withheld, route.reason(ruling));
+    }
+    if let Some(grounds) = Box::pin(route.grounds(ruling, &finding.outcome)).await? {
+        let (account, evidence) = grounds.account(ruling.conclusion);
+        finding.account = Some(Box::new(account));
+        finding.blobs.extend(evidence);
+    }
+    record.lap("account");
+    Ok(finding)
+}
+
+/// Replaces the outcome of a rebuild, and removes everything that describes the rebuilt file.
+fn withhold(finding: &mut Finding, withheld: Withheld, summary: String) {
+    if let Outcome::Different { differences, .. } = &finding.outcome {
+        finding.blobs.retain(|blob| Some(Digest::of(blob)) != differences.report);
+    }
+    finding.provenance = None;
+    finding.intermediates = None;
+    finding.outcome = withheld.outcome(summary);
+}
+
+/// The facts that the finding of a rebuild tells.
+fn facts_of(finding: &Finding) -> RebuildFacts {
+    let source = finding.source.as_ref().map(|source| source.kind);
+    RebuildFacts { has_anomalies: !finding.anomalies.is_empty(), ..RebuildFacts::of(&finding.outcome, source) }
+}

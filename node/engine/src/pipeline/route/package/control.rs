@@ -1,0 +1,125 @@
+//! Weighs the differences of a package, and rebuilds its predecessor as the control. SPEC account: The control.
+
+use std::collections::BTreeSet;
+
+use quorate_proto::Digest;
+use quorate_proto::comparison::{AnomalyKind, Side};
+use quorate_proto::result::SourceKind;
+
+use super::PackageRoute;
+use super::predecessor::ControlSource;
+use crate::account::case::{Heaviest, Weighing};
+use crate::account::control::{Control, Rebuild, Scales, Weight, Weights};
+use crate::account::inventory::Inventory;
+use crate::account::memory::Precedent;
+use crate::ecosystem::Accounted;
+use crate::finding::Finding;
+use crate::pipeline::RebuildError;
+use crate::pipeline::fallback::{Sources, Target};
+use crate::pipeline::survey::{Controlled, inventory, published};
+
+/// Maximum number of predecessors that are built until one gives a file.
+const CONTROLS_MAX: usize = 2;
+
+/// The weights of the differences, with what they are based on.
+pub(super) struct Weighed {
+    pub(super) weights: Weights,
+    /// The published files of the predecessors, if they could change the weights.
+    earlier: Vec<Inventory>,
+    has_tried_control: bool,
+    pub(super) control: Option<Controlled>,
+}
+
+/// A predecessor with its rebuild.
+struct BuiltControl {
+    published: Inventory,
+    rebuilt: Inventory,
+    digest: Digest,
+    anomalies: BTreeSet<AnomalyKind>,
+}
+
+impl Weighed {
+    pub(super) fn weighing(&self) -> Weighing {
+        Weighing { heaviest: Heaviest::of(&self.weights), lacks_control: !self.has_tried_control && self.weights.want_a_control() }
+    }
+}
+
+impl<E: Accounted> PackageRoute<'_, E> {
+    /// Weighs the differences without a control.
+    pub(super) async fn weigh(&self) -> Result<Weighed, RebuildError> {
+        let mut weights = self.weights(&[], None);
+        let mut earlier = Vec::new();
+        // Earlier files only make a difference lighter, and large ones take long to read.
+        if !matches!(weights.heaviest(), Weight::Packing | Weight::Unmade) {
+            for (_, precedent) in self.alike_predecessors() {
+                earlier.extend(self.published_before(precedent).await?);
+            }
+            weights = self.weights(&earlier, None);
+        }
+        Ok(Weighed { weights, earlier, has_tried_control: false, control: None })
+    }
+
+    /// Weighs the differences again, with the nearest predecessor that can be built. Without one, the weights stay.
+    pub(super) async fn weigh_with_control(&mut self) -> Result<(), RebuildError> {
+        let mut weighed = self.weighed.take().expect("the judge needs weights before a control");
+        weighed.has_tried_control = true;
+        for (predecessor, precedent) in self.alike_predecessors().into_iter().take(CONTROLS_MAX) {
+            if let Some(built) = Box::pin(self.build_control(precedent)).await? {
+                weighed.weights = self.weights(&weighed.earlier, Some(&built));
+                weighed.control = Some(Controlled { predecessor, digest: built.digest });
+                break;
+            }
+        }
+        self.weighed = Some(weighed);
+        Ok(())
+    }
+
+    /// The predecessors whose file is of the same kind, each with its place among all.
+    fn alike_predecessors(&self) -> Vec<(usize, &Precedent)> {
+        let all = self.survey.predecessors.iter().enumerate();
+        all.filter(|(_, one)| one.baseline.has_top_folder == self.survey.published.has_top_folder).collect()
+    }
+
+    fn weights(&self, earlier: &[Inventory], control: Option<&BuiltControl>) -> Weights {
+        let (finding, rebuilt) = self.built.as_ref().zip(self.rebuilt.as_ref()).expect("the judge weighs only a rebuild that differs");
+        let published = &self.survey.published;
+        let anomalies = only_published(finding);
+        let release = Rebuild { published, rebuilt, anomalies: &anomalies };
+        let control = control.map(|control| Control::of(control.rebuild(), published, E::PACKER));
+        self.survey.with_evidence(Some(rebuilt), |evidence| {
+            Scales { release, evidence, ledger: &self.ledger, earlier, control: control.as_ref() }.weigh()
+        })
+    }
+
+    /// Builds a predecessor from its commit, with the attempts that any release gets. `None` if that gives no file.
+    async fn build_control(&self, precedent: &Precedent) -> Result<Option<BuiltControl>, RebuildError> {
+        let Some(source) = self.control_source(precedent, Some(precedent.file.clone())).await? else { return Ok(None) };
+        let ControlSource { release, refusal, mut located, mut record } = source;
+        if refusal.is_some() || release.digest != precedent.digest || !located.has_recipe::<E>() {
+            return Ok(None);
+        }
+        located.candidates.truncate(1);
+        let Target { ecosystem, progress, .. } = *self.target;
+        let target = Target { ecosystem, release: &release, refusal: None, deferral: None, progress };
+        let finding = self.engine.search(&target, Sources { first: Some(located.found()), fallbacks: &[] }, &mut record).await?;
+        let is_from_git = finding.source.as_ref().is_some_and(|source| source.kind == SourceKind::Git);
+        let Some(digest) = finding.outcome.rebuilt().filter(|_| is_from_git).map(|rebuilt| rebuilt.digest) else { return Ok(None) };
+        // A match may have needed passes. What they remove is not a difference.
+        let made = if finding.outcome.reproduces() { release.digest } else { digest };
+        let Some(path) = self.engine.cache().get(made) else { return Ok(None) };
+        let rebuilt = inventory::<E>(&path, &release.file, &precedent.version).await?;
+        Ok(Some(BuiltControl { published: published::<E>(&release).await?, rebuilt, digest, anomalies: only_published(&finding) }))
+    }
+}
+
+impl BuiltControl {
+    fn rebuild(&self) -> Rebuild<'_> {
+        Rebuild { published: &self.published, rebuilt: &self.rebuilt, anomalies: &self.anomalies }
+    }
+}
+
+/// The kinds of structural faults that the published file has and the rebuilt one lacks.
+fn only_published(finding: &Finding) -> BTreeSet<AnomalyKind> {
+    let of = |side| finding.anomalies.iter().filter(|one| one.side == side).map(|one| one.kind).collect::<BTreeSet<_>>();
+    &of(Side::Published) - &of(Side::Rebuilt)
+}

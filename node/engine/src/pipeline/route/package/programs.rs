@@ -1,0 +1,223 @@
+//! Rebuilds a package whose compiled members are all Go programs. SPEC build-go.
+//!
+//! The node infers how such a program was built. So a program that differs is new code only if the predecessor's comes out exactly.
+
+mod packing;
+
+pub(in crate::pipeline::route) use packing::with_go;
+
+use quorate_proto::PackageType;
+use quorate_proto::account::Effect;
+use quorate_proto::result::{NotAttemptedReason, Outcome, Phase};
+
+use super::PackageRoute;
+use crate::account::case::{Heaviest, Weighing};
+use crate::account::inventory::{Field, Member};
+use crate::account::judge::Ruling;
+use crate::account::kinds::{file_name, is_compiled};
+use crate::account::ledger::{Evidence, Ledger};
+use crate::account::standing::Tie;
+use crate::build_dir::{BuildError, Failure};
+use crate::ecosystem::Accounted;
+use crate::ecosystems::go::binary::BuildInfo;
+use crate::ecosystems::go::{self, Compiled, Request};
+use crate::finding::Finding;
+use crate::pipeline::fallback::{Target, Trial};
+use crate::pipeline::record::Record;
+use crate::pipeline::survey::{Controlled, Survey, published};
+use crate::pipeline::{Engine, RebuildError, Step, now};
+use crate::resolve::{Candidate, LaidOut, Material, ResolveError};
+
+/// Maximum number of programs in one file. Each takes about a minute.
+pub(in crate::pipeline::route) const PROGRAMS_MAX: usize = 16;
+
+/// What has come of compiling the programs of a file.
+pub(super) enum Programs {
+    /// All came out as published, or the attempt ended earlier.
+    Ended(Box<Finding>),
+    /// One came out with other bytes.
+    Differing(Box<OtherPrograms>),
+}
+
+/// Programs of which at least one differs from the published one.
+pub(super) struct OtherPrograms {
+    candidate: Candidate,
+    compiled: Compiled,
+    pub(super) weighing: Weighing,
+    pub(super) control: Option<Controlled>,
+}
+
+impl OtherPrograms {
+    /// Whether the member at this path is a program that differs.
+    pub(super) fn differs(&self, path: &str) -> bool {
+        self.paths().contains(&path)
+    }
+
+    /// The paths of the programs that differ.
+    fn paths(&self) -> Vec<&str> {
+        self.compiled.programs.iter().filter(|program| !program.is_identical).map(|program| program.path.as_str()).collect()
+    }
+}
+
+impl<E: Accounted> PackageRoute<'_, E> {
+    /// `None` if the file has no Go programs, or if other members keep it from being verified.
+    pub(super) async fn compile_programs(&self, record: &mut Record) -> Result<Option<Programs>, RebuildError> {
+        let Self { engine, target, survey, ledger, .. } = self;
+        if survey.standing.tie() != Some(Tie::Versioned) || !target.may_compile() {
+            return Ok(None);
+        }
+        let Some((candidate, programs)) = survey.located.candidates.first().zip(programs_of(survey, ledger)) else { return Ok(None) };
+        let is_explained = are_others_explained(survey, ledger);
+        let has_packer = target.release.package.kind() == Some(PackageType::Npm) && survey.located.has_recipe::<E>();
+        if !is_explained && (!has_packer || ledger.has_new_code()) {
+            return Ok(None);
+        }
+        if let Some(reason) = target.deferral {
+            let deferred = record.unbuilt(target.release, Outcome::NotAttempted { reason });
+            return Ok(Some(Programs::Ended(Box::new(Finding { source: Some(candidate.source.clone()), ..deferred }))));
+        }
+        target.progress.step(Step::Build, "Go programs");
+        let compiled = engine.compile(&Request { candidate, version: &survey.published.version, programs: &programs }).await?;
+        record.lap("build");
+        let trial = match compiled {
+            Err(failure) => failed(candidate, failure),
+            Ok(compiled) if compiled.is_identical() => {
+                let packed = if has_packer { engine.packed_by_ecosystem(target, candidate, &compiled, record).await? } else { None };
+                match packed.filter(|trial| trial.built.is_some() || !is_explained) {
+                    Some(trial) => trial,
+                    None if is_explained => engine.packed_by_node(target.release, candidate, &survey.published, &compiled).await?,
+                    None => return Ok(None),
+                }
+            }
+            Ok(compiled) => {
+                let weighing = Weighing { heaviest: Heaviest::Unclear, lacks_control: true };
+                let programs = OtherPrograms { candidate: candidate.clone(), compiled, weighing, control: None };
+                return Ok(Some(Programs::Differing(Box::new(programs))));
+            }
+        };
+        Ok(Some(Programs::Ended(Box::new(record.finding_of(target.release, trial, &[], now())))))
+    }
+
+    /// Weighs programs that differ, by compiling the first of them for the nearest predecessor.
+    pub(super) async fn control_programs(&mut self) -> Result<(), RebuildError> {
+        let mut programs = self.other_programs.take().expect("the caller has seen them");
+        let earlier = Box::pin(self.earlier_program(programs.paths()[0])).await?;
+        let heaviest = match earlier {
+            None => Heaviest::Unclear,
+            Some(earlier) if !earlier.is_identical() => Heaviest::Irreproducible,
+            Some(earlier) => {
+                programs.control = Some(Controlled { predecessor: 0, digest: earlier.programs[0].digest });
+                let published = programs_of(&self.survey, &self.ledger).unwrap_or_default();
+                let is_built_alike =
+                    earlier.recipe == programs.compiled.recipe && !names_another_commit(&programs.candidate, &published).await?;
+                if is_built_alike { Heaviest::NewCode } else { Heaviest::Unclear }
+            }
+        };
+        programs.weighing = Weighing::settled(heaviest);
+        self.other_programs = Some(programs);
+        Ok(())
+    }
+
+    /// Only an accused file is packed and signed as `different`. For any other, the node has failed to build it in the right way.
+    pub(super) async fn finding_of_programs(
+        &self,
+        programs: &OtherPrograms,
+        ruling: Ruling,
+        record: &Record,
+    ) -> Result<Finding, RebuildError> {
+        let OtherPrograms { candidate, compiled, .. } = programs;
+        let trial = if ruling.conclusion.accuses() {
+            self.engine.packed_by_node(self.target.release, candidate, &self.survey.published, compiled).await?
+        } else {
+            let paths = programs.paths().join(", ");
+            let summary =
+                format!("Go gives other bytes for {paths}, and no earlier release shows that the node builds it in the right way");
+            Trial { described: compiled.described.clone(), ..failed(candidate, Failure::found(Phase::Build, summary)) }
+        };
+        Ok(record.finding_of(self.target.release, trial, &[], now()))
+    }
+
+    /// Compiles the predecessor's program of this name. `None` if it has none, or if its build fails.
+    async fn earlier_program(&self, path: &str) -> Result<Option<Compiled>, RebuildError> {
+        let Some(precedent) = self.survey.predecessors.first() else { return Ok(None) };
+        // The file for the same platform.
+        let file = self.target.release.file.as_str().replacen(&self.survey.published.version, &precedent.version, 1).parse().ok();
+        let Some(source) = self.control_source(precedent, file).await? else { return Ok(None) };
+        let inventory = published::<E>(&source.release).await?;
+        let alike = inventory.members.iter().filter(|member| file_name(&member.path) == file_name(path));
+        let Some(program) = alike.filter_map(as_program).max_by_key(|(member, _)| member.path == path) else { return Ok(None) };
+        let Some(candidate) = source.located.candidates.first() else { return Ok(None) };
+        Ok(self.engine.compile(&Request { candidate, version: &precedent.version, programs: &[program] }).await?.ok())
+    }
+}
+
+impl Engine {
+    /// The inner error is about the release.
+    pub(in crate::pipeline::route) async fn compile(&self, request: &Request<'_>) -> Result<Result<Compiled, Failure>, RebuildError> {
+        let build_dir = self.build_dir()?;
+        match request.candidate.lay_out(&build_dir.source()).await {
+            Err(error) if error.is_temporary() => return Err(error.into()),
+            Err(error) => return Ok(Err(Failure::found(Phase::Plan, crate::proxy::describe(&error)))),
+            Ok(_) => {}
+        }
+        match Box::pin(go::compile(&self.context, &build_dir, request)).await {
+            Ok(compiled) => Ok(Ok(compiled)),
+            Err(BuildError::Failed(failure)) => Ok(Err(failure)),
+            Err(BuildError::Sandbox(error)) => Err(error.into()),
+            Err(error) => Err(RebuildError::Build(error)),
+        }
+    }
+}
+
+impl<E: Accounted> Target<'_, E> {
+    /// Go compiles for every platform. Any other reason against a build holds.
+    fn may_compile(&self) -> bool {
+        matches!(self.release.package.kind(), Some(PackageType::Npm | PackageType::Pypi))
+            && self.refusal.is_none_or(|reason| reason == NotAttemptedReason::ForeignPlatform)
+    }
+}
+
+/// The machine code that the commit lacks, if there is some and all of it is Go programs.
+fn programs_of<'a>(survey: &'a Survey, ledger: &Ledger) -> Option<Vec<(&'a Member, BuildInfo)>> {
+    let unproven = ledger.unproven.iter().map(|place| &survey.published.members[*place]);
+    let programs: Vec<_> = unproven.filter(|member| is_compiled(&member.path, member.content())).map(as_program).collect::<Option<_>>()?;
+    (1..=PROGRAMS_MAX).contains(&programs.len()).then_some(programs)
+}
+
+fn as_program(member: &Member) -> Option<(&Member, BuildInfo)> {
+    Some((member, BuildInfo::of(member.content())?))
+}
+
+/// Whether the commit alone explains all members but the compiled ones. Release tools may add entry points that name these members,
+/// unless the predecessors show that such an entry point is new.
+fn are_others_explained(survey: &Survey, ledger: &Ledger) -> bool {
+    let alone = survey.with_evidence(None, |evidence| Ledger::of(&Evidence { baselines: &[], ..*evidence }));
+    let members = &survey.published.members;
+    let is_harmless = |field: &Field| {
+        let module = field.value.split(':').next().unwrap_or_default().replace('.', "/");
+        let paths = [field.value.clone(), format!("{module}.py"), format!("{module}/__init__.py")];
+        field.effect == Effect::EntryPoint && members.iter().any(|member| paths.contains(&member.path))
+    };
+    let is_explained = |member: &Member| {
+        let is_open = |field: &&Field| alone.open.iter().any(|open| open.change.member == member.packed.name && open.is_about(field));
+        match member.fields() {
+            [] => is_compiled(&member.path, member.content()),
+            fields => fields.iter().filter(is_open).all(is_harmless),
+        }
+    };
+    alone.unproven.iter().all(|place| is_explained(&members[*place])) && (survey.predecessors.is_empty() || !ledger.has_new_code())
+}
+
+/// Whether a program says that it comes from another commit of the repository. Some projects compile before they commit the version.
+async fn names_another_commit(candidate: &Candidate, programs: &[(&Member, BuildInfo)]) -> Result<bool, ResolveError> {
+    let Material::Commit { repository, commit, .. } = &candidate.material else { return Ok(false) };
+    let named = programs.iter().map(|(_, info)| info.setting("vcs.revision"));
+    let others: Vec<_> =
+        named.filter(|name| name.len() == commit.len() && name != commit && name.bytes().all(|c| c.is_ascii_hexdigit())).collect();
+    Ok(!others.is_empty() && repository.sizes(&others).await?.iter().any(Option::is_some))
+}
+
+fn failed(candidate: &Candidate, failure: Failure) -> Trial {
+    let laid_out = LaidOut { folder: candidate.directory.clone().unwrap_or_default(), manifest: (), time: None };
+    Trial::of(candidate, &laid_out).failed(failure)
+}

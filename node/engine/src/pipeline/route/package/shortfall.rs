@@ -1,0 +1,47 @@
+//! Recognises a build that lacked a part of the source or a compiler. SPEC account: The control.
+
+use quorate_proto::result::Outcome;
+
+use crate::account::case::Lacked;
+use crate::account::inventory::Inventory;
+use crate::account::kinds::file_name;
+use crate::account::ledger::Ledger;
+use crate::pipeline::survey::Survey;
+use crate::resolve::Lack;
+
+/// What a build lacked.
+pub(super) enum Shortfall {
+    /// A part of the source that the published file has.
+    Source(Lack),
+    /// A compiler, for so many members.
+    Compiler(u32),
+}
+
+impl Shortfall {
+    /// `None` if the build lacked nothing that the published file has.
+    pub(super) fn of(survey: &Survey, ledger: &Ledger, outcome: &Outcome, rebuilt: &Inventory) -> Option<Self> {
+        let Outcome::Different { differences, .. } = outcome else { return None };
+        let is_published = |lack: &&Lack| {
+            let (Lack::Submodule(path) | Lack::LargeFile(path) | Lack::Content(path)) = lack;
+            differences.members.iter().any(|one| one.member.split('/').any(|part| part == file_name(path)))
+        };
+        let own = survey.located.candidates.first()?;
+        let compiler = (ledger.compiled > 0 && !rebuilt.has_compiled()).then_some(Self::Compiler(ledger.compiled));
+        own.lacks.iter().find(is_published).cloned().map(Self::Source).or(compiler)
+    }
+
+    pub(super) fn lacked(&self) -> Lacked {
+        match self {
+            Self::Source(_) => Lacked::Source,
+            Self::Compiler(_) => Lacked::Compiler,
+        }
+    }
+
+    /// Describes it for people.
+    pub(super) fn words(&self) -> String {
+        match self {
+            Self::Source(lack) => format!("git: {lack}"),
+            Self::Compiler(count) => format!("no compiler ran: the build made none of the compiled members ({count})"),
+        }
+    }
+}
