@@ -20,6 +20,7 @@ use quorate_tlog::Signer;
 use serde::Deserialize;
 
 use crate::store::files::{Paths, write_new};
+use crate::store::refuse_shared;
 pub use crate::store::shared::{BucketSection, SharedSection};
 use crate::store::state::State;
 use crate::verdicts::filter::Filter;
@@ -293,7 +294,7 @@ impl Config {
         if let Some(shared) = &self.shared {
             return Ok(shared.state()?);
         }
-        crate::store::writer::refuse_shared(&Paths::new(&self.data_dir))?;
+        refuse_shared(&Paths::new(&self.data_dir))?;
         Ok(State::Files(self.data_dir.clone()))
     }
 

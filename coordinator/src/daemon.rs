@@ -217,6 +217,14 @@ impl Core {
     }
 }
 
+impl Joining {
+    /// For a coordinator with its log in the data folder. `listening` are the addresses of the mesh. The receiver resolves when the
+    /// policy has changed.
+    pub fn new(config: &Config, listening: &[String]) -> (Self, oneshot::Receiver<()>) {
+        Self::with(InForce::new(&config.policy, State::Files(config.data_dir.clone())), config, listening)
+    }
+}
+
 /// Why a coordinator has ended in good order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Ended {

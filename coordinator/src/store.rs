@@ -4,8 +4,11 @@
 //! Out of scope: whether an item is accepted (`ingest/door.rs`), the size of batches (`ingest.rs`), verdicts.
 //! Everything here blocks: async tasks call it through `spawn_blocking`.
 //!
-//! Reading order: [`files`], `formats`, `migrate`, [`stage`], [`leaf`], `log`, [`index`], [`rows`], [`batch`], [`writer`], `recover`,
-//! `read`, `blobs`, `state`. `shared` keeps the same in PostgreSQL and a bucket.
+//! The [`writer`] and the readers work with a `register` (load, swap) and `objects` (get, put). Two stores implement both: `embedded` in
+//! the data folder, and `shared` in PostgreSQL and a bucket. `startup` chooses one.
+//!
+//! Reading order: [`files`], `formats`, `migrate`, [`stage`], [`leaf`], `log`, [`index`], [`rows`], [`batch`], `register`, `objects`,
+//! [`writer`], `read`, `blobs`, `state`.
 
 pub mod batch;
 pub mod cache;
@@ -28,12 +31,16 @@ mod history;
 mod log;
 mod marks;
 mod migrate;
+mod objects;
 mod outside;
 mod policies;
 mod policy_text;
 mod read;
+mod register;
+mod resume;
 mod search;
 pub(crate) mod shared;
+mod startup;
 pub(crate) mod state;
 mod terms;
 
@@ -69,19 +76,21 @@ pub use budget::Budget;
 use cache::Bounded;
 pub use drills::KeepError;
 pub(crate) use drills::prepare as prepare_drills;
-use embedded::index::Embedded;
 pub use embedded::inspect::Inspection;
+pub(crate) use embedded::refuse_shared;
 pub use files::DurableWrites;
-use files::{Disk, Paths, Point};
+use files::{Disk, Paths};
 use index::{CommitError, Index, IndexError};
 use leaf::LeafError;
 use leaves::{LeafReader, Shown};
 pub use log::LogKey;
 pub use marks::StoredMark;
+use objects::Objects;
 pub use policy_text::PolicyText;
 pub use read::{NodeSummary, SlotResults, VerdictFilter, VerdictPage, VerdictView};
-use shared::Shared;
+use register::Register;
 use stage::StageError;
+use startup::{Backend, StoreParts};
 use state::State;
 pub use writer::Writer;
 
@@ -171,18 +180,16 @@ impl From<quorate_postgres::DatabaseError> for StoreError {
     }
 }
 
-/// Where a store keeps its data.
-enum Backend {
-    Folder(Embedded),
-    Shared(Arc<Shared>),
-}
-
-/// A data folder, for all readers. Its one [`Writer`] writes to it.
+/// The store, for all readers. Its one [`Writer`] writes to it.
 pub struct Store {
     paths: Paths,
-    disk: Disk,
+    disk: Arc<Disk>,
+    /// Only for `startup`.
     backend: Backend,
+    register: Arc<dyn Register>,
+    objects: Arc<dyn Objects>,
     index: Index,
+    state: State,
     /// Whether this process writes the log.
     leading: tokio::sync::watch::Sender<bool>,
     reader: LeafReader,
@@ -199,6 +206,7 @@ pub struct Store {
     declarations: RwLock<Arc<Declarations>>,
     outside: RwLock<OutsideResults>,
     wanted_turn: AtomicU64,
+    /// Last, so that it is released after everything else is closed.
     _lock: File,
 }
 
@@ -214,18 +222,18 @@ impl StoreError {
 }
 
 impl Store {
-    fn new(paths: Paths, disk: Disk, backend: Backend, lock: File) -> Self {
-        let (index, bucket) = match &backend {
-            Backend::Folder(embedded) => (embedded.index(), None),
-            Backend::Shared(shared) => (shared.index(), Some(shared.bucket.clone())),
-        };
+    fn new(parts: StoreParts) -> Self {
+        let StoreParts { backend, register, objects, index, state, is_leading, paths, disk, lock } = parts;
         Self {
-            leading: tokio::sync::watch::Sender::new(bucket.is_none()),
-            reader: LeafReader::new(&paths, bucket),
+            leading: tokio::sync::watch::Sender::new(is_leading),
+            reader: LeafReader::new(&paths, Arc::clone(&objects)),
             paths,
             disk,
             backend,
+            register,
+            objects,
             index,
+            state,
             certificates: Bounded::new(CERTIFICATES_KEPT),
             signatures: Bounded::new(SIGNATURES_KEPT),
             statements: Bounded::new(STATEMENTS_KEPT),
@@ -242,17 +250,14 @@ impl Store {
         }
     }
 
-    /// The shared store, if the data is there.
-    pub(crate) fn shared(&self) -> Option<&Arc<Shared>> {
-        match &self.backend {
-            Backend::Folder(_) => None,
-            Backend::Shared(shared) => Some(shared),
-        }
-    }
-
     /// What is kept beside the log.
     pub(crate) fn state(&self) -> State {
-        self.shared().map_or_else(|| State::Files(self.paths.root().to_owned()), |shared| shared.state())
+        self.state.clone()
+    }
+
+    /// Whether this process writes the log.
+    pub(crate) fn is_leading(&self) -> bool {
+        *self.leading.borrow()
     }
 
     /// Resolves once this process writes the log. In a shared store it may never do that.
@@ -263,13 +268,18 @@ impl Store {
 
     /// Whether somebody who has seen `size` entries has seen more than the store has. `None` if the store does not answer.
     pub(crate) fn is_shorter_than(&self, size: u64) -> Option<bool> {
-        let is_shorter = size > self.reader.published().head.size;
-        self.shared().filter(|_| is_shorter).map_or(Some(is_shorter), |shared| Some(size > shared.size().ok()?))
+        let published = self.reader.published().head.size;
+        Some(size > published && size > self.register.load(published).ok()?)
     }
 
-    /// The index for a batch. In a shared store `rehearse` shows which rows the batch will read, and one request fetches them.
-    pub(crate) fn prepared(&self, rehearse: impl FnOnce(&Index)) -> Result<Index, StoreError> {
-        self.shared().map_or_else(|| Ok(self.index.clone()), |shared| Ok(shared.prepared(rehearse)?))
+    /// Whether answers could be out of date, because the store has not answered lately or is catching up.
+    pub(crate) fn is_stale(&self) -> bool {
+        self.register.is_stale()
+    }
+
+    /// The index for a batch. `rehearse` shows which rows the batch will read, so that the register can fetch them together.
+    pub(crate) fn prepared(&self, rehearse: impl Fn(&Index)) -> Result<Index, StoreError> {
+        self.register.prepared(&rehearse)
     }
 
     /// The published log.
@@ -283,10 +293,7 @@ impl Store {
         if shown.head.size < self.reader.shown().head.size {
             return Ok(());
         }
-        let written = match self.shared() {
-            Some(shared) => self.disk.at(Point::Show, || shared.show(&shown)),
-            None => self.disk.write_atomic(Point::Show, &self.paths.checkpoint(), &shown.note),
-        };
+        let written = self.objects.put_cosigned(&self.disk, shown.head.size, &shown.note);
         written.map_err(StoreError::io("writing the checkpoint"))?;
         self.reader.show(shown);
         Ok(())
@@ -302,10 +309,7 @@ impl Store {
     /// The damaged file of index rows that a reader has met, until the writer has derived its rows from the log again.
     /// Questions that need these rows cannot be answered meanwhile.
     pub fn damaged(&self) -> Option<PathBuf> {
-        match &self.backend {
-            Backend::Folder(embedded) => embedded.rows.damaged(),
-            Backend::Shared(_) => None,
-        }
+        self.register.damaged()
     }
 
     /// The names of the files.

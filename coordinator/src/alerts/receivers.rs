@@ -93,8 +93,16 @@ impl Receivers {
     /// Begins to serve every receiver. New ones get the verdicts from now on, so call it before any is made.
     pub(crate) fn start(config: &Config, sources: &AlertSources<'_>) -> anyhow::Result<Self> {
         let mut tasks = JoinSet::new();
-        for receiver in open(config, sources)? {
-            tasks.spawn(receiver.serve(Arc::clone(sources.views), sources.started));
+        let is_leading = sources.ingest.store().is_leading();
+        for mut receiver in open(config, sources)? {
+            let views = Arc::clone(sources.views);
+            let started = sources.started;
+            tasks.spawn(async move {
+                if !is_leading {
+                    receiver.take_over().await;
+                }
+                receiver.serve(views, started).await;
+            });
         }
         Ok(Self { _tasks: tasks })
     }
@@ -145,10 +153,10 @@ fn open(config: &Config, sources: &AlertSources<'_>) -> anyhow::Result<Vec<Recei
 }
 
 impl Receiver {
-    async fn serve(mut self, views: Arc<Views>, started: Timestamp) {
+    /// Waits until this process writes the log. Then reads the place again, because another process may have moved it meanwhile.
+    async fn take_over(&mut self) {
         self.store.leading().await;
-        // Another front end may have served it until now.
-        while self.store.shared().is_some() {
+        loop {
             match block_in_place(|| Place::open(self.store.state(), &self.name, self.store.log().published().head.size)) {
                 Ok(place) => {
                     self.place = place;
@@ -158,6 +166,9 @@ impl Receiver {
             }
             sleep(READ_AGAIN).await;
         }
+    }
+
+    async fn serve(mut self, views: Arc<Views>, started: Timestamp) {
         let mut follower = Follower::at(self.place.next(), &self.store, &views);
         let everything = Arc::new(Filter::default());
         self.metrics.alerts_refused.get_or_create(&self.label()).set(0);

@@ -65,12 +65,7 @@ fn invite(config: &Config, arguments: &Arguments) -> anyhow::Result<Invitation> 
         Some(address) => checked(address)?,
         None => local_address(config, &paths)?,
     };
-    let vkey = paths.vkey();
-    let log = match &config.shared {
-        // The data folder of a front end may be empty.
-        Some(_) => config.log_key()?.signer.verifier().to_string(),
-        None => fs::read_to_string(&vkey).with_context(|| format!("reading the log's public key `{}`", vkey.display()))?,
-    };
+    let log = config.verifier_key()?;
     let mut bytes = [0; 16];
     getrandom::fill(&mut bytes).context("getting random bytes")?;
     let token = Token::from_bytes(bytes);
@@ -78,7 +73,7 @@ fn invite(config: &Config, arguments: &Arguments) -> anyhow::Result<Invitation> 
     let state = config.state()?;
     let kept = keep(&state, &token, Terms { name: name.clone(), until, used_by: None });
     kept.with_context(|| format!("writing to `{}`", state.place("invitations").display()))?;
-    Ok(Invitation { token, name, address, log: log.trim_end().to_owned() })
+    Ok(Invitation { token, name, address, log })
 }
 
 /// An address that fits into an invitation, and to which paths can be added.

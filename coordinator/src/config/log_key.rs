@@ -16,6 +16,17 @@ impl Config {
         let key = load_key(&self.log.key_file).context("loading the log's key")?;
         key_of(&self.log.origin, &key, &self.data_dir)
     }
+
+    /// The log's public key.
+    pub(crate) fn verifier_key(&self) -> anyhow::Result<String> {
+        if self.shared.is_some() {
+            // The data folder of a front end may be empty.
+            return Ok(self.log_key()?.signer.verifier().to_string());
+        }
+        let path = Paths::new(&self.data_dir).vkey();
+        let text = std::fs::read_to_string(&path).with_context(|| format!("reading the log's public key `{}`", path.display()))?;
+        Ok(text.trim_end().to_owned())
+    }
 }
 
 /// The log's key and origin. Refuses those that contradict the data folder.

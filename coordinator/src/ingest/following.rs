@@ -1,4 +1,7 @@
-//! The writer's thread while another front end sequences: follows the log, passes requests on, and takes over when the lease is free.
+//! Decides when the writer's thread may write: at its start, and after a failed write.
+//!
+//! With the embedded store that is at once. With a shared store the thread follows the log while another front end sequences, passes
+//! requests on, and takes over when the lease is free.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -26,15 +29,53 @@ const RETRY: [Duration; 2] = [Duration::from_millis(250), Duration::from_secs(5)
 const WARN_EVERY: Duration = Duration::from_mins(1);
 
 impl Actor {
-    /// Returns true when this process sequences, which it does not before `start`, and false when it is told to stop.
-    pub(super) fn await_turn(
+    /// Waits for `start` and for the turn to write, and puts the policy in force. Returns false if the process stops meanwhile.
+    pub(super) fn begin(
         &mut self,
+        queue: &mut mpsc::Receiver<Request>,
+        start: oneshot::Receiver<()>,
+        policy: Option<&[u8]>,
+    ) -> Result<bool, StoreError> {
+        if let Some(shared) = self.writer.store().shared().map(Arc::clone) {
+            return self.await_turn(&shared, queue, Some(start), policy);
+        }
+        if self.runtime.block_on(start).is_err() {
+            return Ok(false);
+        }
+        policy.map_or(Ok(()), |policy| self.writer.put_in_force(policy))?;
+        Ok(true)
+    }
+
+    /// Recovers the store after a failed write, and waits for the turn to write. Returns false if the process stops meanwhile.
+    pub(super) fn begin_again(
+        &mut self,
+        cause: &str,
+        queue: &mut mpsc::Receiver<Request>,
+        policy: Option<&[u8]>,
+    ) -> Result<bool, StoreError> {
+        if let Some(shared) = self.writer.store().shared().map(Arc::clone) {
+            shared.doubt(cause);
+            return self.await_turn(&shared, queue, None, policy);
+        }
+        self.writer.recover()?;
+        self.watchers.views.forget_all();
+        // Verdicts of the failed batch may be in the log now, and no message announces them.
+        self.watchers.views.tell_of_a_gap();
+        self.watchers.untallied.release(self.writer.untallied(self.watchers.policy)?);
+        Ok(true)
+    }
+
+    /// Returns true when this process sequences, which it does not before `start`, and false when it is told to stop.
+    fn await_turn(
+        &mut self,
+        shared: &Arc<Shared>,
         queue: &mut mpsc::Receiver<Request>,
         mut start: Option<oneshot::Receiver<()>>,
         policy: Option<&[u8]>,
     ) -> Result<bool, StoreError> {
-        let Some(shared) = self.writer.store().shared().map(Arc::clone) else { return Ok(true) };
-        let (mut warned_at, mut pause, mut failed_at) = (None::<Instant>, RETRY[0], None::<Instant>);
+        let mut warned_at: Option<Instant> = None;
+        let mut failed_at: Option<Instant> = None;
+        let mut pause = RETRY[0];
         loop {
             match start.as_mut().map(oneshot::Receiver::try_recv) {
                 Some(Ok(())) => start = None,
@@ -42,7 +83,7 @@ impl Actor {
                 Some(Err(TryRecvError::Empty)) | None => {}
             }
             let may_try = start.is_none() && failed_at.is_none_or(|at| at.elapsed() >= pause);
-            match self.step(&shared, may_try, policy) {
+            match self.step(shared, may_try, policy) {
                 Ok(true) => return Ok(true),
                 Ok(false) => {}
                 Err(error @ (StoreError::Deposed | StoreError::Elsewhere(_))) => return Err(error),
@@ -50,7 +91,8 @@ impl Actor {
                     shared.doubt(&error.chain());
                     self.watchers.views.forget_all();
                     if may_try {
-                        (pause, failed_at) = ((2 * pause).min(RETRY[1]), Some(Instant::now()));
+                        pause = (2 * pause).min(RETRY[1]);
+                        failed_at = Some(Instant::now());
                     }
                     if warned_at.is_none_or(|at| at.elapsed() >= WARN_EVERY) {
                         tracing::error!(error = error.chain(), "the shared store cannot be used; trying again");
@@ -65,7 +107,7 @@ impl Actor {
                 Next::Request(first) => {
                     let requests = self.gather(first, queue);
                     if !shared.has_led()
-                        && let Err(error) = self.forward(&shared, requests)
+                        && let Err(error) = self.forward(shared, requests)
                     {
                         tracing::debug!(error = error.chain(), "requests were not passed on");
                     }
@@ -75,14 +117,14 @@ impl Actor {
     }
 
     /// Follows the log, and tries to take over if nobody else sequences. Returns whether this process does now.
-    fn step(&mut self, shared: &Shared, may_try: bool, policy: Option<&[u8]>) -> Result<bool, StoreError> {
+    fn step(&mut self, shared: &Arc<Shared>, may_try: bool, policy: Option<&[u8]>) -> Result<bool, StoreError> {
         if shared.has_led() {
             self.watchers.views.forget_all();
         } else {
             self.follow(shared)?;
         }
         let is_free = shared.has_led() || shared.seen().sequencer.is_none_or(|name| name == shared.name);
-        if !(may_try && is_free && self.writer.take_over(policy)?) {
+        if !(may_try && is_free && self.writer.take_over(shared, policy)?) {
             return Ok(false);
         }
         policy.map_or(Ok(()), |policy| self.writer.put_in_force(policy))?;

@@ -59,7 +59,7 @@ pub(super) struct Actor {
     pub(super) writer: Writer,
     pub(super) watchers: Watchers,
     metrics: Metrics,
-    runtime: Handle,
+    pub(super) runtime: Handle,
     under_way: Arc<AtomicUsize>,
     /// Time that the next batch waits for items.
     group_for: Duration,
@@ -91,13 +91,7 @@ impl Actor {
         start: oneshot::Receiver<()>,
         policy: Option<&[u8]>,
     ) -> Result<(), StoreError> {
-        if self.writer.store().shared().is_some() {
-            if !self.await_turn(&mut queue, Some(start), policy)? {
-                return Ok(());
-            }
-        } else if self.runtime.block_on(start).is_ok() {
-            policy.map_or(Ok(()), |policy| self.writer.put_in_force(policy))?;
-        } else {
+        if !self.begin(&mut queue, start, policy)? {
             return Ok(());
         }
         loop {
@@ -186,7 +180,9 @@ impl Actor {
         }
         if batch.is_empty() {
             // Without a swap, nothing else would tell a sequencer that another one has gone on with the log.
-            self.writer.store().shared().filter(|_| !items.is_empty()).map_or(Ok(()), |shared| shared.renew())?;
+            if !items.is_empty() {
+                self.writer.confirm()?;
+            }
             answer_all(items);
         } else {
             let parts = batch.into_parts();
@@ -200,9 +196,8 @@ impl Actor {
                 self.watchers.untallied.hold(durable.start());
             }
             self.unpublished.add(durable);
-            // A shared store has the files already.
-            let is_awaited = !done.is_empty() || !drills.is_empty() || !declarations.is_empty() || self.writer.store().shared().is_some();
-            if !more_to_come || is_awaited || self.unpublished.is_due() {
+            let is_awaited = !done.is_empty() || !drills.is_empty() || !declarations.is_empty();
+            if !more_to_come || is_awaited || self.writer.puts_files_at_commit() || self.unpublished.is_due() {
                 self.publish()?;
             }
         }
@@ -285,16 +280,7 @@ impl Actor {
         // These batches are on disk, and the recovery publishes them.
         self.unpublished = Unpublished::default();
         self.metrics.recoveries.inc();
-        if let Some(shared) = self.writer.store().shared() {
-            shared.doubt(cause);
-            return self.await_turn(queue, None, policy);
-        }
-        self.writer.recover()?;
-        self.watchers.views.forget_all();
-        // Verdicts of the failed batch may be in the log now, and no message announces them.
-        self.watchers.views.tell_of_a_gap();
-        self.watchers.untallied.release(self.writer.untallied(self.watchers.policy)?);
-        Ok(true)
+        self.begin_again(cause, queue, policy)
     }
 }
 

@@ -15,7 +15,7 @@ use tokio::sync::oneshot;
 use crate::config::{Config, MeshSection};
 use crate::members::invitations::{Invited, Terms};
 use crate::store::PolicyText;
-use crate::store::state::{InForce, State};
+use crate::store::state::InForce;
 
 /// Adds operators to the policy.
 #[derive(Debug)]
@@ -65,12 +65,7 @@ pub enum Refusal {
 }
 
 impl Joining {
-    /// For a coordinator with its log in the data folder. `listening` are the addresses of the mesh. The receiver resolves when the
-    /// policy has changed.
-    pub fn new(config: &Config, listening: &[String]) -> (Self, oneshot::Receiver<()>) {
-        Self::with(InForce::new(&config.policy, State::Files(config.data_dir.clone())), config, listening)
-    }
-
+    /// `listening` are the addresses of the mesh. The receiver resolves when the policy has changed.
     pub(crate) fn with(policy: InForce, config: &Config, listening: &[String]) -> (Self, oneshot::Receiver<()>) {
         let (changed, told) = oneshot::channel();
         let mut mesh = config.mesh.as_ref().map_or_else(Vec::new, |section| for_others(section, listening));

@@ -40,7 +40,7 @@ impl Problem {
         match self {
             Self::Unconfirmed => app.confirmed.get().is_none(),
             Self::Index => store.damaged().is_some(),
-            Self::Store => store.shared().is_some_and(|shared| shared.is_stale()),
+            Self::Store => store.is_stale(),
             Self::Sequencer => store.shared().is_some_and(|shared| shared.seen().sequencer.is_none()),
             Self::Checkpoint => store.log().shown().note.is_empty() && store.log().follow_witnessed().is_some(),
         }

@@ -157,7 +157,7 @@ impl Site {
         read: impl FnOnce(&Store) -> Result<T, StoreError> + Send + 'static,
     ) -> Result<T, ApiError> {
         let store = Arc::clone(self.store());
-        if store.shared().is_some_and(|shared| shared.is_stale()) {
+        if store.is_stale() {
             return Err(ApiError::away());
         }
         // The closure owns the place. A client that goes away does not end the read, so the place must stay taken.

@@ -465,13 +465,20 @@ impl<'s> Batch<'s> {
         self.leaves.is_empty() && self.rows.is_empty()
     }
 
-    /// Ends the batch. Returns its leaves, rows and effects.
-    pub(crate) fn into_parts(mut self) -> (Vec<Entry>, Rows, Effects) {
+    /// Ends the batch.
+    pub(crate) fn into_parts(mut self) -> BatchParts {
         for (node, state) in &self.effects.nodes {
             self.rows.put(rows::node(*node), state.row.write(*node));
         }
-        (self.leaves, self.rows.into_rows(), self.effects)
+        BatchParts { leaves: self.leaves, rows: self.rows.into_rows(), effects: self.effects }
     }
+}
+
+/// A finished batch.
+pub(crate) struct BatchParts {
+    pub(crate) leaves: Vec<Entry>,
+    pub(crate) rows: Rows,
+    pub(crate) effects: Effects,
 }
 
 /// Numbers of artifacts by state and flag.

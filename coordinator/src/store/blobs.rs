@@ -3,7 +3,6 @@
 //! A file is accepted only if a result in the log names it. A provenance must also be signed by the node that signed the result.
 //! A file is durable before it is indexed.
 
-use std::fs;
 use std::io;
 use std::sync::atomic::Ordering;
 
@@ -12,8 +11,9 @@ use quorate_proto::provenance::{BLOB_BYTES_MAX, Provenance};
 use quorate_proto::statement::Statement;
 use quorate_proto::{Digest, NodeId};
 
-use super::files::{Point, blob_name};
+use super::files::blob_name;
 use super::index::{Index, IndexDraft, IndexError, Order};
+use super::objects::FailedPut;
 use super::rows::{self, Role};
 use super::{Store, StoreError, Writer, terms};
 
@@ -75,18 +75,16 @@ pub(crate) enum Glance {
 impl Store {
     /// The bytes of a file, if it is stored.
     pub fn blob(&self, digest: &Digest) -> io::Result<Option<Vec<u8>>> {
-        match self.shared() {
-            Some(shared) => Ok(shared.bucket.get(&blob_name(digest))?.map(Vec::from)),
-            None => quorate_durable::found(fs::read(self.paths.blob(digest))),
-        }
+        self.objects.get(&blob_name(digest))
     }
 
     /// Whether a file is stored.
     pub fn holds_blob(&self, digest: &Digest) -> bool {
-        if self.shared().is_none() {
-            return self.paths.blob(digest).is_file();
-        }
-        // The index answers faster than the bucket.
+        self.objects.holds(&blob_name(digest), &|| self.is_blob_indexed(digest))
+    }
+
+    /// Whether a result names a file, and the file is no longer wanted.
+    fn is_blob_indexed(&self, digest: &Digest) -> bool {
         let is_named = || matches!(self.index.scan(&rows::naming_prefix(*digest), Order::Ascending).next(), Some(Ok(_)));
         matches!(self.index.contains(&rows::wanted(*digest)), Ok(false)) && is_named()
     }
@@ -171,11 +169,7 @@ impl Store {
             return Err(BlobRefused::ForeignProvenance(digest));
         }
         if !self.holds_blob(&digest) {
-            let written = match self.shared() {
-                Some(shared) => self.disk.at(Point::Blob, || shared.bucket.put(&blob_name(&digest), bytes.to_vec())),
-                None => self.disk.write_durable(Point::Blob, &self.paths.blob(&digest), bytes),
-            };
-            written.map_err(StoreError::io("keeping a file"))?;
+            self.objects.put(&self.disk, &blob_name(&digest), bytes).map_err(StoreError::io("keeping a file"))?;
         }
         rows.remove(rows::wanted(digest));
         Ok(digest)
@@ -227,8 +221,7 @@ impl Writer {
         let mut outcomes = Vec::with_capacity(blobs.len());
         for bytes in blobs {
             match self.store.keep_blob(bytes, &mut rows) {
-                // Its rows are in the draft, and must not say that the bucket has it.
-                Err(BlobRefused::Store(error)) if self.store.shared().is_some() => return Err(error),
+                Err(BlobRefused::Store(error)) if self.store.objects.rules().failed_put == FailedPut::StopsWriter => return Err(error),
                 outcome => outcomes.push(outcome),
             }
         }

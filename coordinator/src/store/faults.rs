@@ -17,12 +17,13 @@ use quorate_proto::Digest;
 use quorate_proto::verified::FeedItem;
 use quorate_tlog::Signer;
 
-use super::embedded::index::Embedded;
+use super::embedded::index::EmbeddedIndex;
 use super::files::{Fault, Paths, Point, Publication};
 use super::index::{Order, Rung};
 use super::leaves::Shown;
 use super::rows::SlotKey;
-use super::{AffectedQuery, Backend, BlobRefused, Budget, Glance, LogKey, StoreError, Writer};
+use super::startup::Backend;
+use super::{AffectedQuery, BlobRefused, Budget, Glance, LogKey, StoreError, Writer};
 use crate::commands::check::check;
 use crate::ingest::door::Door;
 
@@ -67,9 +68,9 @@ fn operators(item: &FeedItem) -> BTreeSet<quorate_proto::OperatorId> {
     BTreeSet::from([super::leaf::certificate(&item.certificate).unwrap().operator()])
 }
 
-fn embedded(writer: &Writer) -> &Embedded {
-    let Backend::Folder(embedded) = &writer.store().backend else { panic!("the store is shared") };
-    embedded
+fn embedded(writer: &Writer) -> &EmbeddedIndex {
+    let Backend::Embedded(embedded) = &writer.store().backend else { panic!("the store is shared") };
+    &embedded.index
 }
 
 /// Fills a store with results and an equivocation proof, and settles all batches.

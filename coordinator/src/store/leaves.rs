@@ -3,20 +3,16 @@
 //! A partial tile or bundle is the beginning of every wider one. Therefore it can still be read after a wider one has replaced it on
 //! disk.
 
-use std::fs::{self, File};
 use std::io;
-use std::os::unix::fs::FileExt as _;
-use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use quorate_durable::found;
 use quorate_tlog::tile::TILE_WIDTH;
 use quorate_tlog::{BundlePath, EntryBundle, TilePath, TileReader, TileWidth, TreeHead};
 use tokio::sync::watch;
 
 use super::files::{Paths, Publication};
-use super::shared::Bucket;
+use super::objects::{Objects, missing};
 use crate::store::cache::Bounded;
 
 /// Bundles whose entry offsets are cached: 1 KiB each.
@@ -45,9 +41,7 @@ pub struct Shown {
 /// Reads the published log.
 #[derive(Debug)]
 pub struct LeafReader {
-    folder: PathBuf,
-    /// Has the files in place of the folder, in a shared store.
-    bucket: Option<Bucket>,
+    objects: Arc<dyn Objects>,
     published: watch::Sender<Arc<Published>>,
     /// The last cosigned checkpoint. `None` where no witnesses are asked.
     witnessed: Option<watch::Sender<Shown>>,
@@ -56,12 +50,11 @@ pub struct LeafReader {
 }
 
 impl LeafReader {
-    pub(crate) fn new(paths: &Paths, bucket: Option<Bucket>) -> Self {
+    pub(super) fn new(paths: &Paths, objects: Arc<dyn Objects>) -> Self {
         let nothing = Published { head: TreeHead::empty(), note: Bytes::new(), edge: None };
         let unseen = || watch::Sender::new(Shown { head: TreeHead::empty(), note: Bytes::new() });
         Self {
-            folder: paths.log(),
-            bucket,
+            objects,
             published: watch::Sender::new(Arc::new(nothing)),
             witnessed: (paths.publication() == Publication::Witnessed).then(unseen),
             offsets: Bounded::new(OFFSETS_KEPT),
@@ -123,35 +116,22 @@ impl LeafReader {
         self.leaf_of_full_bundle(bundle, entry)
     }
 
-    /// Fetches the bundles of these leaves side by side, if they are in a bucket.
+    /// Lets the object store fetch the bundles of these leaves side by side.
     pub(crate) fn prefetch(&self, leaves: impl Iterator<Item = u64>) {
-        let Some(bucket) = &self.bucket else { return };
         let size = self.published().head.size;
         let paths = leaves.filter_map(|leaf| BundlePath::in_tree(leaf / u64::from(TILE_WIDTH), size)).filter(|path| path.width().is_full());
-        bucket.prefetch(paths.map(|path| format!("log/{path}")));
+        self.objects.prefetch(&mut paths.map(|path| path.path()));
     }
 
     fn leaf_of_full_bundle(&self, bundle: u64, entry: usize) -> io::Result<Vec<u8>> {
         let name = BundlePath::new(bundle, TileWidth::FULL).path();
         let ends = match self.offsets.get(&bundle) {
             Some(ends) => ends,
-            None => self.offsets_of(bundle, &self.read(&name)?)?,
+            None => self.offsets_of(bundle, &self.objects.get_log_file(&name)?)?,
         };
-        let (start, end) = (if entry == 0 { 0 } else { ends[entry - 1] } + 2, ends[entry]);
-        if self.bucket.is_some() {
-            return self.read(&name)?.get(start as usize..end as usize).map(<[u8]>::to_vec).ok_or_else(|| missing(name));
-        }
-        let mut bytes = vec![0; (end - start) as usize];
-        File::open(self.folder.join(name))?.read_exact_at(&mut bytes, u64::from(start))?;
-        Ok(bytes)
-    }
-
-    /// Reads a file of the log.
-    fn read(&self, name: &str) -> io::Result<Bytes> {
-        match &self.bucket {
-            Some(bucket) => bucket.cached(&format!("log/{name}"))?.ok_or_else(|| missing(format!("the bucket lacks `log/{name}`"))),
-            None => fs::read(self.folder.join(name)).map(Bytes::from),
-        }
+        // Each entry begins with two bytes for its length.
+        let start = if entry == 0 { 0 } else { ends[entry - 1] } + 2;
+        self.objects.get_log_range(&name, start..ends[entry])
     }
 
     fn offsets_of(&self, bundle: u64, bytes: &[u8]) -> io::Result<Arc<Vec<u32>>> {
@@ -184,47 +164,19 @@ impl LeafReader {
         let held = BundlePath::in_tree(path.index(), size).filter(|held| held.width() >= path.width());
         held.ok_or_else(|| missing(path.path()))?;
         if path.width().is_full() {
-            return self.read(&path.path()).map(Vec::from);
+            return self.objects.get_log_file(&path.path()).map(Vec::from);
         }
         self.bundle_on_disk(path).map(|bundle| bundle.encode())
     }
 
     /// Reads a bundle, which need not be published yet, and cuts it to the width in `path`.
     pub(crate) fn bundle_on_disk(&self, path: &BundlePath) -> io::Result<EntryBundle> {
-        let held = self.in_bucket(|size| BundlePath::in_tree(path.index(), size)).filter(|held| held.width() >= path.width());
-        let bytes = self.read_widest(&held.as_ref().unwrap_or(path).path())?;
+        let published = BundlePath::in_tree(path.index(), self.published().head.size);
+        let wider = published.filter(|held| held.width() >= path.width()).map(|held| held.path());
+        let bytes = self.objects.get_log_file_or_wider(&path.path(), wider.as_deref())?;
         let mut entries = EntryBundle::parse(&bytes).map_err(io::Error::other)?.entries().to_vec();
         entries.truncate(usize::from(path.width().get()));
         EntryBundle::new(entries).map_err(io::Error::other)
-    }
-
-    /// A path in the published tree, if the files are in a bucket. Other partial files there may be of a batch that a restore has undone.
-    fn in_bucket<P>(&self, path: impl FnOnce(u64) -> Option<P>) -> Option<P> {
-        self.bucket.as_ref().and_then(|_| path(self.published().head.size))
-    }
-
-    /// Reads a file of the log, or the wider one that has replaced it.
-    fn read_widest(&self, name: &str) -> io::Result<Bytes> {
-        let Some((base, _)) = name.split_once(".p/") else { return self.read(name) };
-        if let Some(bytes) = found(self.read(name))? {
-            return Ok(bytes);
-        }
-        if self.bucket.is_some() {
-            return self.read(base);
-        }
-        let partials = self.folder.join(format!("{base}.p"));
-        // The widest one may be replaced between the look and the read. Each repetition needs another batch in between.
-        for _ in 0..3 {
-            if let Some(bytes) = found(self.read(base))? {
-                return Ok(bytes);
-            }
-            if let Some(widest) = widest_in(&partials)?
-                && let Ok(bytes) = fs::read(partials.join(widest.to_string()))
-            {
-                return Ok(bytes.into());
-            }
-        }
-        Err(missing(name.to_owned()))
     }
 }
 
@@ -232,23 +184,10 @@ impl TileReader for LeafReader {
     type Error = io::Error;
 
     fn read_tile(&self, path: &TilePath) -> io::Result<Vec<u8>> {
-        let held = self.in_bucket(|size| TilePath::in_tree(path.level(), path.index(), size)).filter(|held| held.width() >= path.width());
-        let mut bytes = Vec::from(self.read_widest(&held.as_ref().unwrap_or(path).path())?);
+        let published = TilePath::in_tree(path.level(), path.index(), self.published().head.size);
+        let wider = published.filter(|held| held.width() >= path.width()).map(|held| held.path());
+        let mut bytes = Vec::from(self.objects.get_log_file_or_wider(&path.path(), wider.as_deref())?);
         bytes.truncate(usize::from(path.width().get()) * quorate_tlog::hash::HASH_BYTES);
         Ok(bytes)
     }
-}
-
-fn widest_in(folder: &Path) -> io::Result<Option<u16>> {
-    let Some(entries) = found(fs::read_dir(folder))? else { return Ok(None) };
-    let mut widest = None;
-    for entry in entries {
-        let width = entry?.file_name().to_string_lossy().parse::<u16>().ok();
-        widest = widest.max(width);
-    }
-    Ok(widest)
-}
-
-fn missing(what: String) -> io::Error {
-    io::Error::new(io::ErrorKind::NotFound, what)
 }

@@ -17,6 +17,7 @@ use quorate_tlog::{SignedNote, TlogProof, TreeView};
 
 use super::budget::Budget;
 use super::index::{IndexError, Order};
+use super::objects::LateVerdict;
 use super::rows::{self, ArtifactKey, FeedRow, NodeRow, ShareRow, SlotKey, VerdictRow};
 use super::{Store, StoreError, leaf};
 use crate::store::cache::Bounded;
@@ -26,10 +27,6 @@ const FILTERED_MAX: usize = 20_000;
 
 /// Slots that are listed for one digest. Honest publishers use one file in a few places at most.
 pub(crate) const SLOTS_OF_A_DIGEST_MAX: usize = 500;
-
-/// Milliseconds that a look-up waits until a committed verdict is published.
-const PUBLICATION_WAITS: u32 = 250;
-const SHARED_WAITS: u32 = 2_000;
 
 /// A verdict as it was logged.
 #[derive(Clone, Debug)]
@@ -186,8 +183,7 @@ impl Store {
     pub fn verdict(&self, artifact: &ArtifactId) -> Result<Option<VerdictView>, StoreError> {
         match self.verdict_row(&ArtifactKey::of(artifact))? {
             Some(row) if self.is_published(row.leaf) => self.verdict_at(row.leaf).map(Some),
-            // The bucket may be away for long.
-            Some(row) if self.shared().is_some() => Err(StoreError::Unpublished(row.leaf)),
+            Some(row) if self.objects.rules().late_verdict == LateVerdict::Unavailable => Err(StoreError::Unpublished(row.leaf)),
             _ => Ok(None),
         }
     }
@@ -195,7 +191,7 @@ impl Store {
     /// Waits until a leaf is published, which takes milliseconds after its commit. Without this a verdict that is being replaced would
     /// be missing for that time. Returns false if it takes too long.
     fn is_published(&self, leaf: u64) -> bool {
-        (0..if self.shared().is_some() { SHARED_WAITS } else { PUBLICATION_WAITS }).any(|wait| {
+        (0..self.objects.rules().publication_wait_ms).any(|wait| {
             if wait > 0 {
                 std::thread::sleep(Duration::from_millis(1));
             }

@@ -8,11 +8,13 @@ mod bucket;
 mod follow;
 mod lease;
 pub(crate) mod moving;
+mod objects;
+mod register;
 mod table;
 mod takeover;
 
 use std::io;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
@@ -20,17 +22,15 @@ use quorate_postgres::{Database, DatabaseError, Schema, Settings};
 use quorate_tlog::TreeHead;
 use serde::Deserialize;
 
-use super::files::{Disk, Point, Publication};
-use super::index::{CommitError, Rows};
-use super::leaves::Shown;
-use super::log::{Grown, unverified_head};
-use super::stage::Stage;
-use super::state::{State, away};
-use super::{Census, Store, StoreError};
-pub(crate) use bucket::Bucket;
+use super::StoreError;
+use super::files::{Disk, Paths, Point};
+use super::log::{LogKey, unverified_head};
+use super::state::State;
+use bucket::Bucket;
 pub use bucket::BucketSection;
-pub(crate) use lease::Seen;
+use lease::Seen;
 use lease::Standing;
+pub(super) use objects::SharedObjects;
 
 /// The register has one row. `stage` is the last batch, until the next one: the bucket may lack it. `note` is the newest checkpoint
 /// in the bucket, and `shown` the newest cosigned one.
@@ -98,6 +98,23 @@ impl Shared {
         State::Table(self.database.clone())
     }
 
+    /// Checks that a front end may use this store with its data folder and key, and marks the folder.
+    pub(super) fn admit(&self, paths: &Paths, disk: &Disk, key: &LogKey) -> Result<(), StoreError> {
+        let is_marked = paths.shared().exists();
+        self.look()?.refuse_moved()?;
+        if !is_marked && paths.index().exists() {
+            return Err(StoreError::Elsewhere(format!(
+                "`{}` has a log of its own: run `quorate-coordinator move --to shared`, or use an empty data folder",
+                paths.root().display()
+            )));
+        }
+        self.bind(&key.signer.verifier().to_string())?;
+        if !is_marked {
+            disk.write_durable(Point::Format, &paths.shared(), b"").map_err(StoreError::io("marking the data folder"))?;
+        }
+        Ok(())
+    }
+
     /// Makes the database that of one log, or refuses another one.
     fn bind(&self, vkey: &str) -> Result<(), StoreError> {
         let statement = "update quorate_register set vkey = coalesce(vkey, $1), root = coalesce(root, $2) returning vkey";
@@ -124,76 +141,7 @@ impl Shared {
         Ok(notes.map_err(StoreError::io("reading the checkpoint"))?.into_iter().flatten().max_by_key(size).unwrap_or_default())
     }
 
-    /// The size of the log at this moment.
-    pub(crate) fn size(&self) -> Result<u64, StoreError> {
-        Ok(self.look()?.size.max(unverified_head(&self.newest_note()?).map_or(0, |head| head.size)))
-    }
-
-    /// Swaps size and root, and writes the leaves and rows of the batch. It is one statement, so a process that is paused holds no lock.
-    pub(super) fn commit(
-        &self,
-        disk: &Disk,
-        heads: [TreeHead; 2],
-        stage: Option<&Stage>,
-        rows: &Rows,
-        census: &Census,
-    ) -> Result<(), CommitError> {
-        let write = || {
-            let mut leaves = Vec::new();
-            stage.map_or(Ok(()), |stage| stage.encode(&mut leaves))?;
-            self.swap(heads, stage.map(|_| &leaves[..]), rows, Some(&serde_json::to_vec(census)?))
-        };
-        disk.at(Point::Stage, || disk.at(Point::Commit, write)).map_err(CommitError)?;
-        self.standing().committed = heads[1].size;
-        Ok(())
-    }
-
-    /// Writes rows, if the log still ends at `head`.
-    pub(super) fn add_rows(&self, disk: &Disk, head: TreeHead, rows: &Rows) -> Result<(), CommitError> {
-        disk.at(Point::Fold, || self.swap([head, head], None, rows, None)).map_err(CommitError)
-    }
-
-    fn swap(&self, [old, new]: [TreeHead; 2], stage: Option<&[u8]>, rows: &Rows, census: Option<&[u8]>) -> io::Result<()> {
-        let statement = "with swapped as (
-                update quorate_register set size = $5, root = $6, stage = coalesce($7, stage), census = coalesce($8, census)
-                where holder = $1 and epoch = $2 and size = $3 and root = $4 returning 1
-            ), written as (
-                insert into quorate_rows select key, value from swapped, unnest($9::bytea[], $10::bytea[]) as new (key, value)
-                on conflict (key) do update set value = excluded.value
-            ), removed as (
-                delete from quorate_rows where key = any($11) and exists (select from swapped)
-            ) select from swapped";
-        let (keys, values): (Vec<&[u8]>, Vec<&[u8]>) = rows.iter().filter_map(|(key, value)| Some((&**key, value.as_deref()?))).unzip();
-        let removed: Vec<&[u8]> = rows.iter().filter(|(_, value)| value.is_none()).map(|(key, _)| &**key).collect();
-        let ([from, to], [old, new]) = ([old, new].map(|head| head.size.cast_signed()), [&old, &new].map(|head| &head.root.as_bytes()[..]));
-        let epoch = self.standing().epoch;
-        let swapped =
-            self.database.query(statement, &[&self.name, &epoch, &from, &old, &to, &new, &stage, &census, &keys, &values, &removed]);
-        if swapped.map_err(away)?.is_empty() {
-            Err(io::Error::other("the register has changed: another front end sequences, or it was restored"))
-        } else {
-            Ok(())
-        }
-    }
-
-    /// Puts the files of a committed batch into the bucket, then its checkpoint, and tells the other front ends.
-    pub(super) fn publish(&self, store: &Store, start: u64, grown: &Grown, note: &Bytes) -> Result<(), StoreError> {
-        let files: Vec<_> = grown.files.iter().map(|(name, bytes)| (format!("log/{name}"), Bytes::copy_from_slice(bytes))).collect();
-        let name = CHECKPOINTS[usize::from(store.paths.publication() == Publication::Witnessed)];
-        let write = || {
-            // Other bytes under the same name are of a batch that was never published, and that a restore has undone.
-            self.bucket.create(&files, || self.renew().map_err(away))?;
-            self.bucket.advance(name, note, |held| match unverified_head(held) {
-                Some(head) if head.size <= start => Ok(true),
-                head if head == Some(grown.log.head()) => Ok(false),
-                _ => Err(io::Error::other("another front end has published since")),
-            })
-        };
-        store.disk.at(Point::Publish, write).map_err(StoreError::io("publishing a batch"))?;
-        self.bucket.remove_partials(files.into_iter().map(|(name, _)| name).filter(|name| !name.contains(".p/")).collect());
-        self.announce(note)
-    }
-
+    /// Tells the other front ends about a checkpoint that is in the bucket.
     fn announce(&self, note: &[u8]) -> Result<(), StoreError> {
         let epoch = self.standing().epoch;
         // The next sequencer finds the checkpoint in the bucket, so this need not wait for the disk.
@@ -201,18 +149,5 @@ impl Shared {
             returning set_config('synchronous_commit', 'off', true)";
         let changed = self.database.execute(statement, &[&self.name, &epoch, &note])?;
         if changed == 1 { Ok(()) } else { Err(super::index::IndexError::CheckpointMoved.into()) }
-    }
-
-    /// Publishes a cosigned checkpoint, unless a larger one is published.
-    pub(super) fn show(&self, shown: &Shown) -> io::Result<()> {
-        self.bucket
-            .advance(CHECKPOINTS[0], &shown.note, |held| Ok(unverified_head(held).is_none_or(|head| head.size <= shown.head.size)))?;
-        let statement = "update quorate_register set shown = $2 where holder = $1";
-        self.database.execute(statement, &[&self.name, &&shown.note[..]]).map(drop).map_err(away)
-    }
-
-    /// Whether answers could be out of date: this process has not reached both services lately, or the database was restored.
-    pub(crate) fn is_stale(&self) -> bool {
-        self.is_behind.load(Ordering::Relaxed) || self.standing().is_silent()
     }
 }

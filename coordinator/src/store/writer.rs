@@ -1,52 +1,40 @@
 //! The commit rule: stage, swap, sign, acknowledge, publish, settle.
 //!
-//! Each batch has two durable writes: the stage file, and the new size and root in the register. Results are acknowledged after both,
-//! and published after that. Index rows go to a file later, before the stage file is removed. After a failure the outcome of a batch
-//! is in doubt: [`Writer::recover`] settles it from the files on disk, as a start does.
+//! A batch is committed by a swap in the register, and only then signed and acknowledged. Its files go to the object store before or
+//! after the acknowledgement, as that store requires. After a failure the outcome of a batch is in doubt: [`Writer::recover`] finds it
+//! out from what is stored, as a start does.
 //! `docs/spec/coordinator-storage.md`, section "Commit rule".
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io;
 use std::sync::{Arc, PoisonError};
-use std::thread::{self, JoinHandle};
 
 use bytes::Bytes;
 use quorate_proto::feed::EquivocationProof;
 use quorate_proto::{Digest, OperatorId};
 use quorate_tally::{Declarations, Drills};
-use quorate_tlog::{Entry, TreeHead};
+use quorate_tlog::TreeHead;
 use rustix::fs::{FlockOperation, flock};
 
-use super::batch::{Batch, Effects, Ledger};
-use super::embedded::index::{Embedded, Layers};
+use super::batch::{Batch, BatchParts, Effects, Ledger};
 use super::files::{Disk, Paths};
-use super::index::{Index, IndexError, Order, Rows, Rung};
+use super::index::{Index, IndexError, Order, Rows};
 use super::leaf::Leaf;
-use super::log::{Grown, Log, LogKey, Publisher, Unsettled, sign};
+use super::log::{Grown, Log, LogKey, sign};
+use super::objects::PutTime;
+use super::register::{Settle, Swap};
 use super::rows::{self, SlotKey};
 use super::stage::Stage;
-use super::{Backend, Store, StoreError, migrate};
+use super::{Store, StoreError, migrate};
 
-/// Number of fresh rows at which they are folded. Each takes about 200 bytes of memory, and twice as much during the fold.
-pub(super) const FRESH_ROWS: usize = 131_072;
-
-/// The amount to settle at which the writer waits, in percent of that at which settling is due.
-const BEHIND_PERCENT: u64 = 200;
-
-/// How much the thread that settles steps back behind the others: it gets about a third of what one of them gets.
-const SETTLING_NICE: i32 = 5;
-
-/// The only writer of a data folder.
+/// The only writer of a store.
 pub struct Writer {
     pub(super) store: Arc<Store>,
     pub(super) key: LogKey,
     pub(super) ledger: Ledger,
     pub(super) log: Log,
     pub(super) note: Bytes,
-    pub(super) publisher: Publisher,
-    /// The thread that settles, if one runs.
-    settling: Option<JoinHandle<Result<(), StoreError>>>,
 }
 
 /// A durable batch. It may be acknowledged.
@@ -65,33 +53,10 @@ impl Durable {
 }
 
 impl Writer {
-    /// Locks the data folder, brings it to this release's version, and recovers it from whatever state a crash left.
-    pub fn open(paths: Paths, key: LogKey) -> Result<(Self, Rung), StoreError> {
-        refuse_shared(&paths)?;
-        Self::open_folder(paths, key)
-    }
-
-    /// The same, although the folder says that its log is in a shared store.
-    pub(super) fn open_folder(paths: Paths, key: LogKey) -> Result<(Self, Rung), StoreError> {
-        let (disk, lock) = prepare(&paths)?;
-        for folder in [paths.log(), paths.stage()] {
-            fs::create_dir_all(folder).map_err(StoreError::io("preparing the data folder"))?;
-        }
-        let (embedded, rung) = Embedded::open(&paths.index())?;
-        let mut writer = Self::of(Store::new(paths, disk, Backend::Folder(embedded), lock), key)?;
-        if rung == Rung::Rebuild {
-            writer.rebuild()?;
-        }
-        writer.recover()?;
-        writer.store.resume_shown(fs::read(writer.store.paths.checkpoint()).unwrap_or_default(), writer.key.signer.verifier());
-        Ok((writer, rung))
-    }
-
     /// A writer that knows nothing of the log yet.
     pub(super) fn of(store: Store, key: LogKey) -> Result<Self, StoreError> {
         let log = Log::resume(&TreeHead::empty(), store.log())?;
-        let (ledger, publisher) = (Ledger::default(), Publisher::default());
-        Ok(Self { store: Arc::new(store), key, ledger, log, note: Bytes::new(), publisher, settling: None })
+        Ok(Self { store: Arc::new(store), key, ledger: Ledger::default(), log, note: Bytes::new() })
     }
 
     /// The store that all readers share.
@@ -110,44 +75,42 @@ impl Writer {
     }
 
     /// Makes a batch durable. After an error its outcome is in doubt, and the caller must [`recover`](Self::recover).
-    pub(crate) fn commit(&mut self, (leaves, rows, effects): (Vec<Entry>, Rows, Effects)) -> Result<Durable, StoreError> {
+    pub(crate) fn commit(&mut self, parts: BatchParts) -> Result<Durable, StoreError> {
+        let BatchParts { leaves, rows, effects } = parts;
         if leaves.is_empty() {
             self.add_rows(rows)?;
             return Ok(Durable { start: self.log.size(), grown: None, effects });
         }
         let stage = Stage::new(self.log.head(), leaves);
-        if self.store.shared().is_none() {
-            stage.write(&self.store.disk, &self.store.paths).map_err(StoreError::io("staging a batch"))?;
-        }
+        self.store.register.stage(&self.store.disk, &stage)?;
         self.finish(&stage, rows, effects)
     }
 
     /// Adds rows that come without leaves. A crash may lose them.
     pub(super) fn add_rows(&self, rows: Rows) -> Result<(), StoreError> {
-        match &self.store.backend {
-            Backend::Folder(embedded) => embedded.rows.add(rows),
-            Backend::Shared(shared) => shared.add_rows(&self.store.disk, self.log.head(), &rows)?,
-        }
-        Ok(())
+        self.store.register.add_rows(&self.store.disk, self.log.head(), rows)
+    }
+
+    /// Fails if another process has gone on with the log. Call it before an answer that needs no commit.
+    pub(crate) fn confirm(&self) -> Result<(), StoreError> {
+        self.store.register.confirm()
+    }
+
+    /// Whether a commit also puts the files of its batch into the object store. Then a delay of [`Self::publish`] saves no work.
+    pub(crate) fn puts_files_at_commit(&self) -> bool {
+        self.store.objects.rules().put_time == PutTime::BeforeAcknowledgement
     }
 
     /// The second half of a commit. Recovery runs it alone for a batch whose stage file it has found.
     pub(super) fn finish(&mut self, stage: &Stage, rows: Rows, effects: Effects) -> Result<Durable, StoreError> {
         let grown = self.log.grow(stage)?;
-        let heads = [self.log.head(), grown.log.head()];
-        match &self.store.backend {
-            Backend::Folder(embedded) => embedded.commit(&self.store.disk, heads, rows)?,
-            Backend::Shared(shared) => {
-                let mut census = self.store.census();
-                census.apply(&effects);
-                shared.commit(&self.store.disk, heads, Some(stage), &rows, &census)?;
-            }
-        }
+        let mut census = self.store.census();
+        census.apply(&effects);
+        self.store.register.swap(&self.store.disk, Swap { old: self.log.head(), new: grown.log.head(), stage, rows, census })?;
         // Only now: whoever loses the swap has signed nothing.
         let note = sign(&self.key, grown.log.head())?;
-        if let Some(shared) = self.store.shared() {
-            // Before the acknowledgement, so that a database from a backup loses nothing.
-            shared.publish(&self.store, stage.start, &grown, &note)?;
+        if self.puts_files_at_commit() {
+            self.store.objects.put_batches(&self.store.disk, &[grown.batch_files(stage.start)], &note)?;
         }
         self.note = note;
         self.log = grown.log.clone();
@@ -163,11 +126,10 @@ impl Writer {
                 effects.dirty.entry(slot).or_insert(leaf);
             }
         }
-        let grown: Vec<_> = batches.iter().filter_map(|durable| Some((durable.start, durable.grown.as_ref()?))).collect();
-        if !grown.is_empty() {
-            if self.store.shared().is_none() {
-                let published = self.publisher.publish(&self.store.disk, &self.store.paths, &grown, &self.note);
-                published.map_err(StoreError::io("publishing a batch"))?;
+        let files: Vec<_> = batches.iter().filter_map(|durable| Some(durable.grown.as_ref()?.batch_files(durable.start))).collect();
+        if !files.is_empty() {
+            if !self.puts_files_at_commit() {
+                self.store.objects.put_batches(&self.store.disk, &files, &self.note)?;
             }
             self.store.reader.publish(self.log.published(self.note.clone()));
         }
@@ -199,66 +161,19 @@ impl Writer {
     /// Settles when it cannot wait for a quiet moment. An error may be that of an earlier settling, or of a reader that has met
     /// a damaged index: either way the caller has to [`recover`](Self::recover).
     pub(crate) fn settle_if_due(&mut self) -> Result<(), StoreError> {
-        self.refuse_damage()?;
-        let Backend::Folder(embedded) = &self.store.backend else { return Ok(()) };
-        let rows = 100 * embedded.rows.fresh_rows() as u64 / FRESH_ROWS as u64;
-        let fullness = rows.max(self.publisher.fullness_percent());
-        if fullness < 100 {
-            return Ok(());
-        }
-        if fullness >= BEHIND_PERCENT {
-            self.await_settling()?;
-        }
-        self.begin_settling()
+        self.store.register.refuse_doubt()?;
+        self.store.register.settle(Settle::IfDue, self.log.size())
     }
 
-    /// Syncs published files, folds fresh rows, and removes the stage files, which are no longer needed. Waits for the end.
+    /// Makes everything durable that could so far be derived from staged leaves. Waits for the end.
     pub(crate) fn settle(&mut self) -> Result<(), StoreError> {
-        self.await_settling()?;
-        self.begin_settling()?;
-        self.await_settling()
+        self.store.register.settle(Settle::Now, self.log.size())
     }
 
-    /// Settles on a thread of its own, and returns at once. Errors are those of [`Self::settle_if_due`].
+    /// Settles in the background, and returns at once. Errors are those of [`Self::settle_if_due`].
     pub(crate) fn settle_aside(&mut self) -> Result<(), StoreError> {
-        self.refuse_damage()?;
-        self.begin_settling()
-    }
-
-    /// Readers cannot repair the index, nor can the task that renews a lease. They leave a note, which the writer finds here.
-    fn refuse_damage(&self) -> Result<(), StoreError> {
-        self.store.shared().map_or(Ok(()), |shared| shared.refuse_doubt())?;
-        let damaged = self.store.damaged();
-        damaged.map_or(Ok(()), |file| Err(IndexError::Damaged { file, what: "a reader has met a damaged block".to_owned() }.into()))
-    }
-
-    /// Begins nothing while the last settling still runs.
-    fn begin_settling(&mut self) -> Result<(), StoreError> {
-        if self.settling.as_ref().is_some_and(|settling| !settling.is_finished()) {
-            return Ok(());
-        }
-        self.await_settling()?;
-        let Backend::Folder(embedded) = &self.store.backend else { return Ok(()) };
-        if self.publisher.is_settled() && embedded.rows.is_folded() {
-            return Ok(());
-        }
-        let (store, unsettled, size) = (Arc::clone(&self.store), self.publisher.take_unsettled(), self.log.size());
-        let rows = Arc::clone(&embedded.rows);
-        rows.freeze();
-        let work = move || {
-            // Results come first. Linux changes the priority of this thread alone. If it cannot, only the pace differs.
-            let _ = rustix::process::nice(SETTLING_NICE);
-            store.settle(&rows, unsettled, size)
-        };
-        let begun = thread::Builder::new().name("settling".to_owned()).spawn(work);
-        self.settling = Some(begun.map_err(StoreError::io("beginning to settle"))?);
-        Ok(())
-    }
-
-    /// Waits for the thread that settles, if one runs.
-    pub(super) fn await_settling(&mut self) -> Result<(), StoreError> {
-        let panicked = |_| StoreError::io("settling")(io::Error::other("the thread panicked"));
-        self.settling.take().map_or(Ok(()), |settling| settling.join().map_err(panicked)?)
+        self.store.register.refuse_doubt()?;
+        self.store.register.settle(Settle::Aside, self.log.size())
     }
 
     /// Logs the policies that are not in the log yet, as one batch.
@@ -399,42 +314,19 @@ impl Store {
         }
         Ok(slots)
     }
-
-    /// Settles everything up to `size`, the log's size when the rows were frozen. The order matters: stage files are removed last, so
-    /// that after a crash in between they still have all leaves.
-    fn settle(&self, rows: &Layers, mut unsettled: Unsettled, size: u64) -> Result<(), StoreError> {
-        unsettled.sync(&self.disk, &self.paths).map_err(StoreError::io("settling published files"))?;
-        rows.fold(&self.disk, size)?;
-        unsettled.release(&self.disk, &self.paths).map_err(StoreError::io("removing settled stage files"))
-    }
 }
 
-/// The thread that settles shares the store, and with it the folder's lock. The lock must be free when the writer is gone.
 impl Drop for Writer {
     fn drop(&mut self) {
-        // After an error the next start settles again.
-        let _ = self.await_settling();
-        if let Some(shared) = self.store.shared() {
-            shared.release();
-        }
+        self.store.register.close();
     }
-}
-
-/// Refuses a folder whose log is in a shared store. Going on there would sign a second history.
-pub(crate) fn refuse_shared(paths: &Paths) -> Result<(), StoreError> {
-    if !paths.shared().exists() {
-        return Ok(());
-    }
-    Err(StoreError::Elsewhere(format!(
-        "the log of `{}` is in a shared store: keep `[shared]` in the configuration, or run `quorate-coordinator move --to folder` with it",
-        paths.root().display()
-    )))
 }
 
 /// Locks the data folder, and brings it to this release's version.
-pub(super) fn prepare(paths: &Paths) -> Result<(Disk, File), StoreError> {
+pub(super) fn prepare(paths: &Paths) -> Result<(Arc<Disk>, File), StoreError> {
     fs::create_dir_all(paths.root()).map_err(StoreError::io("preparing the data folder"))?;
-    let (lock, disk) = (lock(paths)?, Disk::default());
+    let lock = lock(paths)?;
+    let disk = Arc::new(Disk::default());
     migrate::run(&disk, paths)?;
     // A killed process left it: it sends people to a port where nobody listens. Only now is it certain that no other
     // process runs here.

@@ -15,20 +15,20 @@ use quorate_tlog::TreeHead;
 use crate::store::files::{Disk, Point};
 use crate::store::index::{CommitError, Index, IndexError, Rows, Rung};
 pub(crate) use layers::Layers;
-use register::Register;
+use register::SledRegister;
 use tables::Tables;
 
 /// An open index.
-pub(crate) struct Embedded {
+pub(crate) struct EmbeddedIndex {
     pub(crate) rows: Arc<Layers>,
-    register: Register,
+    register: SledRegister,
     path: PathBuf,
 }
 
-impl Embedded {
+impl EmbeddedIndex {
     /// Opens the index. Rows that are damaged or of an earlier release stay until new ones are durable, so a crash loses nothing.
     pub(crate) fn open(path: &Path) -> Result<(Self, Rung), IndexError> {
-        let (register, rung) = Register::open(path)?;
+        let (register, rung) = SledRegister::open(path)?;
         let mut index = Self { rows: Arc::default(), register, path: path.to_owned() };
         let (damage, rung) = match index.verified() {
             Ok(Some(rows)) => {
@@ -50,7 +50,7 @@ impl Embedded {
 
     /// Opens an index for `check`: it must be whole, and no row is changed. Rows of an earlier release are not read.
     pub(crate) fn open_as_it_is(path: &Path) -> Result<Self, IndexError> {
-        let index = Self { rows: Arc::default(), register: Register::open_as_it_is(path)?, path: path.to_owned() };
+        let index = Self { rows: Arc::default(), register: SledRegister::open_as_it_is(path)?, path: path.to_owned() };
         Ok(Self { rows: Arc::new(index.verified()?.unwrap_or_default()), ..index })
     }
 

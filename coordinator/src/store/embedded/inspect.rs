@@ -1,24 +1,28 @@
 //! Reads a data folder for `check`, without writing to it.
 
+use std::sync::Arc;
+
 use quorate_proto::entry::EntryStatement;
 use quorate_proto::{ArtifactId, Digest};
 use quorate_tally::share::Kind;
 use quorate_tlog::{Entry, Hash, TilePath, TileReader as _, TreeHead};
 
-use super::index::Embedded;
-use super::recover;
+use super::folder::Folder;
+use super::index::EmbeddedIndex;
+use super::refuse_shared;
 use crate::store::files::Paths;
 use crate::store::index::Index;
 use crate::store::leaf::{self, Leaf};
 use crate::store::leaves::{LeafReader, Published};
 use crate::store::log::unverified_head;
+use crate::store::resume::checked_bundle;
 use crate::store::rows::{self, ArtifactKey, Entering, ShareRow, SlotKey, VerdictRow};
 use crate::store::{StoreError, migrate, stage, writer};
 
 /// A locked data folder. Nobody writes to it while this value exists.
 pub struct Inspection {
     paths: Paths,
-    embedded: Embedded,
+    embedded: EmbeddedIndex,
     index: Index,
     reader: LeafReader,
     _lock: std::fs::File,
@@ -29,9 +33,10 @@ impl Inspection {
     pub fn open(paths: &Paths) -> Result<Self, StoreError> {
         migrate::version(paths)?;
         let lock = writer::lock(paths)?;
-        writer::refuse_shared(paths)?;
-        let embedded = Embedded::open_as_it_is(&paths.index())?;
-        Ok(Self { paths: paths.clone(), index: embedded.index(), embedded, reader: LeafReader::new(paths, None), _lock: lock })
+        refuse_shared(paths)?;
+        let embedded = EmbeddedIndex::open_as_it_is(&paths.index())?;
+        let reader = LeafReader::new(paths, Arc::new(Folder::new(paths)));
+        Ok(Self { paths: paths.clone(), index: embedded.index(), embedded, reader, _lock: lock })
     }
 
     /// Size and root of the committed log.
@@ -59,7 +64,7 @@ impl Inspection {
 
     /// The entries of a bundle in a log of this size. They match their tile.
     pub fn bundle(&self, index: u64, size: u64) -> Result<Vec<Entry>, StoreError> {
-        recover::checked_bundle(&self.reader, index, size)
+        checked_bundle(&self.reader, index, size)
     }
 
     /// A tile's bytes.

@@ -8,54 +8,54 @@ use std::fs;
 use std::io;
 
 use bytes::Bytes;
+use quorate_tlog::TreeHead;
 use quorate_tlog::tile::TILE_WIDTH;
-use quorate_tlog::{BundlePath, Checkpoint, TilePath, TileReader as _, TreeHead, TreeView};
 
-use super::index::{Embedded, Layers};
-use crate::store::batch::{Batch, Census, Effects, Ledger, NodeState};
+use super::index::{EmbeddedIndex, Layers};
+use super::publisher::Publisher;
+use super::{Embedded, FRESH_ROWS};
+use crate::store::StoreError;
+use crate::store::batch::{Batch, BatchParts, Census, Effects, Ledger};
+use crate::store::files::Point;
 use crate::store::index::{Index, Order, Rows};
-use crate::store::log::{Log, Publisher, sign};
-use crate::store::rows::{self, NodeRow};
+use crate::store::log::{Log, sign};
+use crate::store::resume::checked_bundle;
+use crate::store::rows;
 use crate::store::stage::{self, Stage};
-use crate::store::writer::{FRESH_ROWS, Writer};
-use crate::store::{Backend, StoreError, leaf};
-
-use std::sync::Arc;
+use crate::store::writer::Writer;
 
 /// Entry bundles that a rebuild replays as one batch.
 const REBUILD_BUNDLES: u64 = 8;
 
 impl Writer {
     /// Brings the store into line with what is on disk. Idempotent.
-    pub fn recover(&mut self) -> Result<(), StoreError> {
-        let store = Arc::clone(&self.store);
-        let Backend::Folder(embedded) = &store.backend else { return self.take_over(None)?.then_some(()).ok_or(StoreError::Deposed) };
-        let was_damaged = store.damaged().is_some();
+    pub(in crate::store) fn recover_embedded(&mut self, embedded: &Embedded) -> Result<(), StoreError> {
+        let was_damaged = self.store.damaged().is_some();
         match self.bring_into_line(embedded) {
             // A damaged row file was met on the way: now that it is known, all rows are derived again first.
-            Err(_) if !was_damaged && store.damaged().is_some() => self.bring_into_line(embedded),
+            Err(_) if !was_damaged && self.store.damaged().is_some() => self.bring_into_line(embedded),
             outcome => outcome,
         }
     }
 
     fn bring_into_line(&mut self, embedded: &Embedded) -> Result<(), StoreError> {
         // An error of the last settling needs no look: what is on disk decides.
-        let _ = self.await_settling();
+        let _ = embedded.await_settling();
         let stages = stage::read_all(&self.store.paths)?;
         self.store.disk.forget_spares();
         stage::remove_scratch(&self.store.paths).map_err(StoreError::io("removing leftovers of interrupted writes"))?;
         // Fresh rows of this process stay in memory, because readers go on meanwhile.
-        let mut held = embedded.folded()?.max(self.log.size());
-        let committed = embedded.head()?;
+        let mut held = embedded.index.folded()?.max(self.log.size());
+        let committed = embedded.index.head()?;
         let published = self.published_heads()?;
         refuse_lost_history(published.last(), committed.size.max(stages.last().map_or(0, Stage::end)))?;
 
         let base = stages.first().map_or(committed, |stage| TreeHead { size: stage.start, root: stage.root });
         self.log = Log::resume(&base, self.store.log())?;
-        self.publisher = Publisher::at(base.size, &self.store.paths);
+        *embedded.folder.publisher() = Publisher::at(base.size, &self.store.paths);
         let (done, next): (Vec<_>, Vec<_>) = stages.into_iter().partition(|stage| stage.end() <= committed.size);
         for stage in &done {
-            self.republish(stage)?;
+            self.republish(embedded, stage)?;
         }
         if self.log.head() != committed {
             return Err(StoreError::Resume(format!("stage files lead to size {}, committed is {}", self.log.size(), committed.size)));
@@ -64,7 +64,7 @@ impl Writer {
         let damaged = self.store.damaged();
         if damaged.is_some() {
             tracing::info!(leaves = committed.size, "deriving all index rows from the log again");
-            self.fill_index(embedded, committed)?;
+            self.fill_index(&embedded.index, committed)?;
             held = committed.size;
         }
         for stage in &done {
@@ -113,26 +113,8 @@ impl Writer {
         for leaf in stage.leaves() {
             batch.replay(leaf.clone())?;
         }
-        let (_, rows, effects) = batch.into_parts();
+        let BatchParts { rows, effects, .. } = batch.into_parts();
         Ok((rows, effects))
-    }
-
-    /// Refuses a log that does not begin with everything that was published before.
-    pub(in crate::store) fn refuse_second_root(&self, published: TreeHead) -> Result<(), StoreError> {
-        let view = TreeView::new(self.log.head(), self.store.log()).map_err(|error| StoreError::Resume(error.to_string()))?;
-        let root = view.root_at(published.size).map_err(|error| StoreError::Resume(error.to_string()))?;
-        if root == published.root {
-            return Ok(());
-        }
-        Err(StoreError::Resume(format!("the published checkpoint has another root at size {}", published.size)))
-    }
-
-    pub(in crate::store) fn head_of(&self, note: &[u8]) -> Result<TreeHead, StoreError> {
-        if note.is_empty() {
-            return Ok(TreeHead::empty());
-        }
-        let checkpoint = Checkpoint::open(note, self.key.signer.verifier()).map_err(StoreError::Checkpoint)?;
-        Ok(*checkpoint.head())
     }
 
     /// The published checkpoint and the one that waits for witnesses, the smaller first. One that cannot be read is passed
@@ -151,10 +133,10 @@ impl Writer {
     }
 
     /// Writes the tiles and bundles of a committed batch again, since they may not have reached the disk.
-    fn republish(&mut self, stage: &Stage) -> Result<(), StoreError> {
+    fn republish(&mut self, embedded: &Embedded, stage: &Stage) -> Result<(), StoreError> {
         self.expect_next(stage)?;
         let grown = self.log.grow(stage)?;
-        let published = self.publisher.publish_tiles(&self.store.disk, &self.store.paths, &[(stage.start, &grown)]);
+        let published = embedded.folder.publisher().publish_tiles(&self.store.disk, &self.store.paths, &[grown.batch_files(stage.start)]);
         published.map_err(StoreError::io("publishing a batch"))?;
         self.log = grown.log;
         Ok(())
@@ -188,19 +170,7 @@ impl Writer {
         if fs::read(&path).is_ok_and(|held| held == self.note) {
             return Ok(());
         }
-        self.store.disk.write_durable(crate::store::files::Point::Publish, &path, &self.note).map_err(writing)
-    }
-
-    pub(in crate::store) fn load_ledger(&self) -> Result<Ledger, StoreError> {
-        let mut ledger = Ledger::default();
-        for row in self.store.index.scan(rows::NODE_PREFIX, Order::Ascending) {
-            let (key, value) = row?;
-            let (node, row) = (rows::node_at_end(&key)?, NodeRow::read(&value)?);
-            let bytes = self.store.log().leaf(row.certificate).map_err(StoreError::io("reading a certificate"))?;
-            let certificate = Arc::new(leaf::certificate(&bytes)?);
-            ledger.nodes.insert(node, NodeState { row, certificate });
-        }
-        Ok(ledger)
+        self.store.disk.write_durable(Point::Publish, &path, &self.note).map_err(writing)
     }
 
     fn load_census(&self) -> Result<(), StoreError> {
@@ -215,7 +185,7 @@ impl Writer {
 
     /// Fills an empty index from the log, up to the first stage file. [`Self::recover`] continues from there: for an empty index
     /// no stage file is committed.
-    pub(in crate::store) fn rebuild(&mut self) -> Result<(), StoreError> {
+    pub(in crate::store) fn rebuild(&mut self, embedded: &Embedded) -> Result<(), StoreError> {
         let stages = stage::read_all(&self.store.paths)?;
         let published = self.published_heads()?.pop();
         let first = stages.first().map(|stage| TreeHead { size: stage.start, root: stage.root });
@@ -231,23 +201,23 @@ impl Writer {
         }
         self.log = Log::resume(&head, self.store.log())?;
         self.store.reader.publish(self.log.published(Bytes::new()));
-        let Backend::Folder(embedded) = &self.store.backend else { return Ok(()) };
-        self.fill_index(embedded, head)
+        self.fill_index(&embedded.index, head)
     }
 
     /// Derives all rows of the log of `head`, and puts them in the place of those that the index has. Readers go on with
     /// the old rows until the new ones are durable. Complexity: every entry of the log is verified once more.
-    fn fill_index(&self, embedded: &Embedded, head: TreeHead) -> Result<(), StoreError> {
-        let (rebuilt, size) = (embedded.beside()?, head.size);
+    fn fill_index(&self, index: &EmbeddedIndex, head: TreeHead) -> Result<(), StoreError> {
+        let rebuilt = index.beside()?;
+        let size = head.size;
         let rows = Index(rebuilt.clone());
         let bundles = size.div_ceil(u64::from(TILE_WIDTH));
         let mut ledger = Ledger::default();
         for first in (0..bundles).step_by(usize::try_from(REBUILD_BUNDLES).unwrap_or(1)) {
             let mut batch = Batch::new(&ledger, &rows, first * u64::from(TILE_WIDTH));
-            for index in first..(first + REBUILD_BUNDLES).min(bundles) {
-                checked_bundle(self.store.log(), index, size)?.into_iter().try_for_each(|entry| batch.replay(entry))?;
+            for bundle in first..(first + REBUILD_BUNDLES).min(bundles) {
+                checked_bundle(self.store.log(), bundle, size)?.into_iter().try_for_each(|entry| batch.replay(entry))?;
             }
-            let (_, rows, effects) = batch.into_parts();
+            let BatchParts { rows, effects, .. } = batch.into_parts();
             rebuilt.add(rows);
             ledger.nodes.extend(effects.nodes);
             if rebuilt.fresh_rows() >= FRESH_ROWS {
@@ -255,7 +225,7 @@ impl Writer {
             }
         }
         self.fold(&rebuilt, size)?;
-        Ok(embedded.replace_rows(&rebuilt, head)?)
+        Ok(index.replace_rows(&rebuilt, head)?)
     }
 
     fn fold(&self, rebuilt: &Layers, size: u64) -> Result<(), StoreError> {
@@ -277,21 +247,4 @@ fn refuse_lost_history(published: Option<&TreeHead>, known: u64) -> Result<(), S
         ))),
         _ => Ok(()),
     }
-}
-
-/// The entries of a bundle, which must have the hashes in the tree.
-pub(in crate::store) fn checked_bundle(
-    log: &crate::store::leaves::LeafReader,
-    index: u64,
-    size: u64,
-) -> Result<Vec<quorate_tlog::Entry>, StoreError> {
-    let reading = StoreError::io("reading the log");
-    let path = BundlePath::in_tree(index, size).ok_or(StoreError::Full)?;
-    let tile = TilePath::in_tree(0, index, size).ok_or(StoreError::Full)?;
-    let bundle = log.bundle_on_disk(&path).map_err(reading)?;
-    let hashes: Vec<u8> = bundle.leaf_hashes().iter().flat_map(|hash| *hash.as_bytes()).collect();
-    if log.read_tile(&tile).map_err(reading)? != hashes {
-        return Err(StoreError::Resume(format!("entry bundle `{path}` does not match its tile: restore both from a backup or a mirror")));
-    }
-    Ok(bundle.entries().to_vec())
 }

@@ -94,8 +94,9 @@ fn section(postgres: &Postgres, s3: &S3, name: &str) -> SharedSection {
 
 fn sequencer(section: &SharedSection, paths: Paths) -> Writer {
     let key = LogKey { origin: ORIGIN.parse().unwrap(), signer: Signer::from_seed(ORIGIN.parse().unwrap(), &[7; 32]) };
-    let mut writer = Writer::open_shared(paths, key, &Shared::open(section).unwrap()).unwrap();
-    assert!(writer.take_over(None).unwrap());
+    let shared = Shared::open(section).unwrap();
+    let mut writer = Writer::open_shared(paths, key, &shared).unwrap();
+    assert!(writer.take_over(&shared, None).unwrap());
     writer
 }
 

@@ -1,7 +1,6 @@
-//! Opens a shared store, and keeps a front end up to date with what the sequencer publishes.
+//! Keeps a front end up to date with what the sequencer publishes.
 
 use std::ops::Range;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
@@ -9,33 +8,17 @@ use quorate_tlog::Entry;
 use quorate_tlog::tile::TILE_WIDTH;
 
 use super::{Seen, Shared};
-use crate::store::embedded::recover::checked_bundle;
-use crate::store::files::{Paths, Point};
 use crate::store::leaf::Leaf;
 use crate::store::log::Log;
-use crate::store::{Backend, LogKey, Store, StoreError, Writer, writer};
+use crate::store::resume::checked_bundle;
+use crate::store::{StoreError, Writer};
 
 impl Writer {
-    /// Opens a shared store as a follower. The data folder keeps nothing of the log.
-    pub(crate) fn open_shared(paths: Paths, key: LogKey, shared: &Arc<Shared>) -> Result<Self, StoreError> {
-        let (disk, lock) = writer::prepare(&paths)?;
-        let is_marked = paths.shared().exists();
-        shared.look()?.refuse_moved()?;
-        if !is_marked && paths.index().exists() {
-            return Err(StoreError::Elsewhere(format!(
-                "`{}` has a log of its own: run `quorate-coordinator move --to shared`, or use an empty data folder",
-                paths.root().display()
-            )));
-        }
-        shared.bind(&key.signer.verifier().to_string())?;
-        if !is_marked {
-            disk.write_durable(Point::Format, &paths.shared(), b"").map_err(StoreError::io("marking the data folder"))?;
-        }
-        let mut writer = Self::of(Store::new(paths, disk, Backend::Shared(Arc::clone(shared)), lock), key)?;
+    /// Takes up the published log at a start.
+    pub(in crate::store) fn begin_following(&mut self, shared: &Shared) -> Result<(), StoreError> {
         // The bucket's checkpoint first: the database may come from a backup.
-        writer.advance(&shared.newest_note()?)?;
-        writer.follow(shared)?;
-        Ok(writer)
+        self.advance(shared, &shared.newest_note()?)?;
+        self.follow(shared).map(drop)
     }
 
     /// Takes up what was published since the last call. Returns the leaves of the new verdicts.
@@ -44,7 +27,7 @@ impl Writer {
         seen.refuse_moved()?;
         let is_behind = seen.size < self.store.log().published().head.size;
         let was_behind = shared.is_behind.fetch_or(is_behind, Ordering::Relaxed);
-        let verdicts = self.advance(&seen.note)?;
+        let verdicts = self.advance(shared, &seen.note)?;
         if was_behind && !is_behind {
             self.load_known()?;
             shared.is_behind.store(false, Ordering::Relaxed);
@@ -56,7 +39,7 @@ impl Writer {
     }
 
     /// Shows readers the log of a checkpoint, unless they see a longer one. Returns the leaves of the new verdicts.
-    pub(super) fn advance(&mut self, note: &Bytes) -> Result<Vec<u64>, StoreError> {
+    pub(super) fn advance(&mut self, shared: &Shared, note: &Bytes) -> Result<Vec<u64>, StoreError> {
         let before = self.store.log().published();
         if *note == before.note {
             return Ok(Vec::new());
@@ -68,7 +51,8 @@ impl Writer {
         let log = Log::resume(&head, self.store.log())?;
         // At a start the index says which leaves have to be known.
         let is_start = before.note.is_empty();
-        let (mut verdicts, mut told) = (Vec::new(), Vec::new());
+        let mut verdicts = Vec::new();
+        let mut told = Vec::new();
         for leaves in in_parts(if is_start { head.size } else { before.head.size }..head.size) {
             for (leaf, entry) in leaves.clone().zip(self.entries(&leaves, head.size)?) {
                 match Leaf::read(entry.as_bytes())? {
@@ -80,10 +64,11 @@ impl Writer {
         }
         self.learn(told.iter().map(|(leaf, entry)| (*leaf, entry.as_bytes())))?;
         self.store.reader.publish(log.published(note.clone()));
-        (self.log, self.note) = (log, note.clone());
+        self.log = log;
+        self.note = note.clone();
         let known = if is_start { self.load_known() } else { self.find_equivocations() };
         // The next call that succeeds loads all of them again.
-        known.inspect_err(|_| self.store.shared().iter().for_each(|shared| shared.is_behind.store(true, Ordering::Relaxed)))?;
+        known.inspect_err(|_| shared.is_behind.store(true, Ordering::Relaxed))?;
         Ok(verdicts)
     }
 

@@ -144,7 +144,7 @@ impl Shared {
     }
 
     /// Extends the lease. Fails if it is lost, or if the register lacks what this process has committed.
-    pub(crate) fn renew(&self) -> Result<(), StoreError> {
+    pub(super) fn renew(&self) -> Result<(), StoreError> {
         let (epoch, size) = {
             let standing = self.standing();
             (standing.epoch, standing.committed.cast_signed())
@@ -165,7 +165,7 @@ impl Shared {
         }
     }
 
-    pub(in crate::store) fn refuse_doubt(&self) -> Result<(), StoreError> {
+    pub(super) fn refuse_doubtful_lease(&self) -> Result<(), StoreError> {
         match &self.standing().role {
             Role::InDoubt(reason) => Err(StoreError::io("renewing the lease")(std::io::Error::other(reason.clone()))),
             Role::Following | Role::Sequencing => Ok(()),
@@ -173,7 +173,7 @@ impl Shared {
     }
 
     /// Gives the lease up, so that another front end need not wait for its end.
-    pub(in crate::store) fn release(&self) {
+    pub(super) fn release(&self) {
         if self.has_led() {
             self.doubt("it stops");
             // If this fails, the lease runs out.

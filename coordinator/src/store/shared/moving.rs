@@ -88,7 +88,7 @@ pub(crate) fn to_folder(
 ) -> anyhow::Result<TreeHead> {
     if shared.look()?.status != "to-folder" {
         let mut writer = Writer::open_shared(paths.clone(), key()?, shared)?;
-        ensure!(writer.take_over(None)?, "a front end still sequences: stop all of them, and wait five seconds");
+        ensure!(writer.take_over(shared, None)?, "a front end still sequences: stop all of them, and wait five seconds");
         let close = "update quorate_register set status = 'to-folder', epoch = epoch + 1 where holder = $1";
         ensure!(shared.database.execute(close, &[&shared.name])? == 1, "a front end has started meanwhile: stop all of them");
     }

@@ -31,7 +31,7 @@ impl Shared {
     }
 
     /// Only for the sequencer, and for one batch: nobody else changes rows.
-    pub(in crate::store) fn prepared(&self, rehearse: impl FnOnce(&Index)) -> Result<Index, IndexError> {
+    pub(super) fn fetch_rehearsed(&self, rehearse: impl FnOnce(&Index)) -> Result<Index, IndexError> {
         let rehearsal = Arc::new(Rehearsal::default());
         rehearse(&Index(rehearsal.clone()));
         let [keys, lists] = [&rehearsal.keys, &rehearsal.lists].map(|asked| {

@@ -11,7 +11,7 @@ use quorate_tlog::{TreeHead, TreeView};
 use super::follow::in_parts;
 use super::lease::Taken;
 use super::{CHECKPOINTS, Shared};
-use crate::store::batch::Batch;
+use crate::store::batch::{Batch, BatchParts};
 use crate::store::leaf::POLICY_MAGIC;
 use crate::store::log::{Log, sign};
 use crate::store::stage::Stage;
@@ -20,15 +20,14 @@ use crate::store::{StoreError, Writer};
 
 impl Writer {
     /// Returns whether this process sequences now. It does not while another one has the lease, or another `policy` is in force.
-    pub(crate) fn take_over(&mut self, policy: Option<&[u8]>) -> Result<bool, StoreError> {
-        let Some(shared) = self.store.shared().map(Arc::clone) else { return Ok(true) };
+    pub(crate) fn take_over(&mut self, shared: &Arc<Shared>, policy: Option<&[u8]>) -> Result<bool, StoreError> {
         let has_led = shared.has_led();
         let Some(taken) = shared.take(policy)? else {
             let seen = shared.look()?;
             seen.refuse_moved()?;
             return if has_led && seen.holder.as_ref() != Some(&shared.name) { Err(StoreError::Deposed) } else { Ok(false) };
         };
-        self.resume(&shared, taken, has_led).inspect_err(|error| shared.doubt(&error.chain()))?;
+        self.resume(shared, taken, has_led).inspect_err(|error| shared.doubt(&error.chain()))?;
         // Catching up may have brought a later policy.
         let in_force = shared.state().get(POLICY).map_err(StoreError::io("reading the policy"))?;
         Ok(policy.is_none_or(|policy| in_force.as_deref() == Some(policy)))
@@ -57,14 +56,15 @@ impl Writer {
             if grown.log.head() != committed {
                 return Err(StoreError::Resume("the last batch in the register does not lead to its root".to_owned()));
             }
-            shared.publish(&self.store, stage.start, &grown, &sign(&self.key, committed)?)?;
+            self.store.objects.put_batches(&self.store.disk, &[grown.batch_files(stage.start)], &sign(&self.key, committed)?)?;
             log = grown.log;
         }
-        let (before, note) = (self.store.log().published().head, sign(&self.key, log.head())?);
+        let before = self.store.log().published().head;
+        let note = sign(&self.key, log.head())?;
         self.log = log.clone();
         [before, committed].into_iter().filter(|head| head.size > 0).try_for_each(|head| self.refuse_second_root(head))?;
         let was_behind = shared.is_behind.fetch_or(committed.size < log.size(), Ordering::Relaxed);
-        self.advance(&note)?;
+        self.advance(shared, &note)?;
         self.store.lock_census().clone_from(&seen.census);
         self.ledger = self.load_ledger()?;
         if committed.size < log.size() {
@@ -80,9 +80,10 @@ impl Writer {
         Ok(())
     }
 
-    /// Derives the rows of the published leaves behind `committed`, which a restore has lost.
+    /// After a database restore, indexes the published entries that follow `committed`.
     fn catch_up(&mut self, shared: &Shared, mut committed: TreeHead) -> Result<(), StoreError> {
-        let (store, head) = (Arc::clone(&self.store), self.log.head());
+        let store = Arc::clone(&self.store);
+        let head = self.log.head();
         tracing::warn!(
             database = committed.size,
             bucket = head.size,
@@ -98,7 +99,7 @@ impl Writer {
                 }
                 batch.replay(entry)?;
             }
-            let (_, rows, effects) = batch.into_parts();
+            let BatchParts { rows, effects, .. } = batch.into_parts();
             let root = view.root_at(leaves.end).map_err(|error| StoreError::Resume(error.to_string()))?;
             store.lock_census().apply(&effects);
             let next = TreeHead { size: leaves.end, root };

@@ -36,11 +36,11 @@ const EARLIER_KEYS: [&[u8]; 3] = [b"m/checkpoint", b"m/folded", b"m/rows"];
 /// The first version whose register this release reads.
 const READ_SINCE: u32 = 7;
 
-pub(super) struct Register {
+pub(super) struct SledRegister {
     pub(super) database: sled::Db,
 }
 
-impl Register {
+impl SledRegister {
     /// Opens the register. One that cannot be opened is moved aside and replaced by an empty one; one of a newer release is
     /// left as it is, and refused.
     pub(super) fn open(path: &Path) -> Result<(Self, Rung), IndexError> {

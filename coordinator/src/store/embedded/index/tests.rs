@@ -1,6 +1,7 @@
 //! Tests of the embedded index.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
@@ -11,7 +12,7 @@ use super::register::FORMAT_KEY;
 use super::*;
 use crate::store::damage::largest_table;
 use crate::store::files::Disk;
-use crate::store::index::{Order, Row};
+use crate::store::index::{Order, Row, Source as _};
 
 fn row(key: &[u8], value: Vec<u8>) -> Rows {
     Rows::from([(key.into(), Some(value))])
@@ -27,8 +28,8 @@ fn fold(rows: &Layers, size: u64) {
 }
 
 /// A new index with so many rows, whose keys are numbers.
-fn with_rows(path: &Path, count: u32) -> Embedded {
-    let (embedded, rung) = Embedded::open(path).unwrap();
+fn with_rows(path: &Path, count: u32) -> EmbeddedIndex {
+    let (embedded, rung) = EmbeddedIndex::open(path).unwrap();
     assert_eq!(rung, Rung::Rebuild);
     let rebuilt = embedded.beside().unwrap();
     rebuilt.add((0..count).map(|n| (n.to_be_bytes().as_slice().into(), Some(vec![7; 600]))).collect());
@@ -42,7 +43,7 @@ fn filled(path: &Path) {
     with_rows(path, 2_000);
 }
 
-fn all(embedded: &Embedded) -> Vec<Row> {
+fn all(embedded: &EmbeddedIndex) -> Vec<Row> {
     embedded.index().scan(b"", Order::Ascending).map(Result::unwrap).collect()
 }
 
@@ -56,7 +57,7 @@ fn a_whole_index_opens_as_it_is() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("index");
     filled(&path);
-    let (index, rung) = Embedded::open(&path).unwrap();
+    let (index, rung) = EmbeddedIndex::open(&path).unwrap();
     assert_eq!(rung, Rung::Whole);
     assert_eq!(index.index().get(&7_u32.to_be_bytes()).unwrap().unwrap().len(), 600);
 }
@@ -70,7 +71,7 @@ fn a_damaged_snapshot_costs_nothing() {
         fs::write(snapshot, b"").unwrap();
     }
     fs::write(path.join("snap.00000000000000FF"), b"").unwrap();
-    let (index, rung) = Embedded::open(&path).unwrap();
+    let (index, rung) = EmbeddedIndex::open(&path).unwrap();
     assert_ne!(rung, Rung::Rebuild);
     assert_eq!(index.index().get(&1_999_u32.to_be_bytes()).unwrap().unwrap().len(), 600);
 }
@@ -86,7 +87,7 @@ fn a_cut_database_is_moved_aside_and_made_anew() {
     let database = fs::OpenOptions::new().write(true).open(path.join("db")).unwrap();
     database.set_len(40).unwrap();
     fs::write(path.join("conf"), b"no configuration").unwrap();
-    let (_, rung) = Embedded::open(&path).unwrap();
+    let (_, rung) = EmbeddedIndex::open(&path).unwrap();
     assert_eq!(rung, Rung::Rebuild);
     assert!(folder.path().join("index.damaged-0").exists());
 }
@@ -96,13 +97,13 @@ fn an_interrupted_first_start_is_begun_again_and_leaves_nothing_behind() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("index");
     for _ in 0..2 {
-        let (embedded, rung) = Embedded::open(&path).unwrap();
+        let (embedded, rung) = EmbeddedIndex::open(&path).unwrap();
         let rebuilt = embedded.beside().unwrap();
         assert_eq!((rung, rebuilt.get(b"k").unwrap()), (Rung::Rebuild, None));
         rebuilt.add(row(b"k", b"half".to_vec()));
         fold(&rebuilt, 1);
     }
-    assert!(matches!(Embedded::open_as_it_is(&path), Err(IndexError::Incomplete(_))));
+    assert!(matches!(EmbeddedIndex::open_as_it_is(&path), Err(IndexError::Incomplete(_))));
     assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 1, "nothing is moved aside");
 }
 
@@ -117,13 +118,13 @@ fn a_flipped_byte_in_any_block_is_found_and_named() {
         let mut damaged = bytes.clone();
         damaged[at] ^= 0x80;
         fs::write(&file, damaged).unwrap();
-        assert!(matches!(Embedded::open_as_it_is(&path), Err(IndexError::Damaged { file: named, .. }) if named == rows), "byte {at}");
+        assert!(matches!(EmbeddedIndex::open_as_it_is(&path), Err(IndexError::Damaged { file: named, .. }) if named == rows), "byte {at}");
     }
-    let (embedded, rung) = Embedded::open(&path).unwrap();
+    let (embedded, rung) = EmbeddedIndex::open(&path).unwrap();
     assert_eq!((rung, embedded.rows.damaged()), (Rung::DamagedRows, Some(rows)));
     drop(embedded);
     fs::write(&file, &bytes).unwrap();
-    assert_eq!(Embedded::open(&path).unwrap().1, Rung::Whole, "damaged files are kept until the rows stand elsewhere");
+    assert_eq!(EmbeddedIndex::open(&path).unwrap().1, Rung::Whole, "damaged files are kept until the rows stand elsewhere");
 }
 
 #[test]
@@ -134,7 +135,7 @@ fn what_a_newer_release_wrote_is_refused_and_stays() {
     embedded.register.database.insert(FORMAT_KEY, b"quorate-index/13").unwrap();
     embedded.register.database.flush().unwrap();
     drop(embedded);
-    for error in [Embedded::open(&path).err(), Embedded::open_as_it_is(&path).err()] {
+    for error in [EmbeddedIndex::open(&path).err(), EmbeddedIndex::open_as_it_is(&path).err()] {
         let Some(IndexError::Format { path: named, source }) = error else { panic!("{error:?}") };
         assert!(named == path && ["quorate-index/13", "quorate-index/12"].iter().all(|part| source.to_string().contains(part)), "{source}");
     }
@@ -162,7 +163,7 @@ fn a_large_fold_replaces_what_the_journal_has_also_after_a_restart() {
         fold(&embedded.rows, size.into());
     }
     drop(embedded);
-    let (embedded, _) = Embedded::open(&path).unwrap();
+    let (embedded, _) = EmbeddedIndex::open(&path).unwrap();
     let values = [4_u32, 9, 19_999].map(|n| embedded.index().get(&n.to_be_bytes()).unwrap().unwrap()[0]);
     assert_eq!((values, embedded.folded().unwrap()), ([3, 2, 2], 3));
 }
