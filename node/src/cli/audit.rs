@@ -14,7 +14,7 @@ use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use anyhow::Context as _;
 use quorate_engine::pipeline::EngineConfig;
@@ -23,8 +23,9 @@ use quorate_lockfile::target::{Machine, Platform, Python, Wish};
 use quorate_lockfile::{Entry, Target};
 use quorate_proto::Purl;
 use quorate_report::text::{Paint, count, plain};
-use quorate_report::{Facts, Format, Outcome as Standing, Report, Row};
+use quorate_report::{Facts, Format, Outcome as Standing, Report, Row, RowState};
 use quorate_tally::decision::Question;
+use quorate_tally::passage::{FileAge, Tolerance};
 use quorate_tally::{Disposition, State};
 
 use super::engine::EngineArgs;
@@ -110,8 +111,11 @@ pub(crate) async fn run(args: Args) -> anyhow::Result<ExitCode> {
     let is_open =
         |Item { file, entry }: &&Item| Row::of(file, entry, facts).outcome != Standing::Violated && !audit.choice(entry).is_left_out;
     let failures = work(&args, config, &audit, by_package(items.iter().filter(is_open))).await?;
-    let rows = items.iter().map(|item| row(item, facts, &audit, &failures)).collect();
-    let report = Report::new(rows, args.allow_unknown, audit.results.policy().digest()).for_target(&audit.target);
+    let rules = policy.gate();
+    let strict = Tolerance::of_check(&rules, SystemTime::now().into());
+    let tolerance = if args.allow_unknown { strict.allowing_unknown() } else { strict };
+    let rows = items.iter().map(|item| with_failure(row(item, facts, &audit, tolerance), item, &failures)).collect();
+    let report = Report::under(rows, tolerance, audit.results.policy().digest()).for_target(&audit.target);
     super::print(&report.render(args.format, if console::colors_enabled() { Paint::Colour } else { Paint::Plain }))?;
     let path = args.results.clone().unwrap_or_else(|| dir.join("audit.results"));
     let packages: BTreeSet<_> = by_package(items.iter()).into_keys().collect();
@@ -169,23 +173,33 @@ async fn work(args: &Args, config: EngineConfig, audit: &Arc<Audit>, packages: B
     Ok(failures)
 }
 
-/// The line of a package: what its results say, or why there is none.
-fn row(Item { file, entry }: &Item, facts: Facts<'_>, audit: &Audit, failures: &Failures) -> Row {
+/// The line of a package, by its results.
+fn row(Item { file, entry }: &Item, facts: Facts<'_>, audit: &Audit, tolerance: Tolerance<'_>) -> Row {
     let mut known = entry.purl.as_ref().map(|package| audit.results.conclusions(package)).unwrap_or_default();
     // This operator's own tally knows no advisories, but a compromised file holds back the rest of its release.
     for file in &mut known {
         let question = Question { package: Some(&file.artifact.slot.package), digest: Some(file.artifact.digest), file: None };
         if let Some(advisory) = facts.advisories.against(facts.policy, question).first() {
-            (file.state, file.disposition, file.reason) = (State::Compromised, Disposition::Violated, advisory.to_string());
+            file.state = State::Compromised;
+            file.disposition = Disposition::Violated;
+            file.reason = advisory.to_string();
         }
     }
-    let mut row = Row::of_choice(file, entry, Facts { known: &known, ..facts }, &audit.choice(entry));
+    let choice = audit.choice(entry);
+    let with_results = Facts { known: &known, ..facts };
+    let mut row = Row::of_choice(file, entry, with_results, &choice);
     if let Some(addressed) = entry.addressed().filter(|_| entry.sha256().is_empty()) {
         row = row.or_addressed(Row::of(file, &addressed, facts));
     }
+    let age = if Row::outside(file, entry).is_some() { FileAge::NotConsidered } else { with_results.published(entry, &choice).into() };
+    row.under(tolerance, age)
+}
+
+/// Adds why the last try gave no result, if the package still lacks evidence.
+fn with_failure(mut row: Row, Item { file, entry }: &Item, failures: &Failures) -> Row {
     let is_open = row.outcome == Standing::NotEnoughEvidence && Row::outside(file, entry).is_none();
     if let Some(failure) = entry.purl.as_ref().and_then(|package| failures.get(package)).filter(|_| is_open) {
-        let is_unknown = row.state == "unknown" && row.details.caveat.is_none();
+        let is_unknown = row.is(RowState::Unknown) && row.details.caveat.is_none();
         row.reason = if is_unknown { failure.clone() } else { format!("{}; last try: {failure}", row.reason) };
     }
     row
