@@ -1,6 +1,6 @@
 //! A seeded property: `verify`, `audit` and the gate agree about every file, and more bad news never gives a better answer.
 //!
-//! The node's tests hold `quorate-node audit` against `quorate audit`.
+//! `decision.rs` puts the table of the manual to these and to the other callers.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -24,7 +24,8 @@ pub(crate) struct Site {
     pub(crate) options: Vec<String>,
 }
 
-fn wheel(name: &str) -> Vec<(String, String)> {
+/// The members of a wheel.
+pub(crate) fn wheel(name: &str) -> Vec<(String, String)> {
     let info = |file: &str, text: &str| (format!("{name}-1.0.dist-info/{file}"), text.to_owned());
     let about = [info("METADATA", &format!("Name: {name}\nVersion: 1.0\n")), info("WHEEL", "Tag: py3-none-any\n")];
     [

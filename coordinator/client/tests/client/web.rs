@@ -7,6 +7,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
+/// The first byte of a TLS connection.
+const TLS_HANDSHAKE: u8 = 0x16;
+
 /// The answer for a path.
 #[derive(Clone)]
 pub(crate) enum Reply {
@@ -42,6 +45,10 @@ pub(crate) fn serve(replies: BTreeMap<String, Reply>) -> String {
 
 fn answer(stream: &TcpStream, replies: &BTreeMap<String, Reply>) {
     let mut reader = BufReader::new(stream);
+    // A client of container registries tries TLS first, and then plain HTTP.
+    if reader.fill_buf().is_ok_and(|bytes| bytes.first() == Some(&TLS_HANDSHAKE)) {
+        return;
+    }
     let mut lines = reader.by_ref().lines().map_while(Result::ok);
     let request = lines.next().unwrap_or_default();
     let target = request.split(' ').nth(1).unwrap_or_default().to_owned();
