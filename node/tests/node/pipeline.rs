@@ -13,14 +13,17 @@ mod images;
 mod index;
 mod left;
 mod maven;
+mod memory;
 mod network;
 mod npm;
 mod ordered;
+mod provenance;
 mod publisher;
 mod python;
 mod real;
 pub(crate) mod release;
 mod release_files;
+mod replaced;
 mod setup;
 mod workers;
 

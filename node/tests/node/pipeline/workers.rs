@@ -232,7 +232,9 @@ async fn a_new_worker_gets_the_repository_that_the_node_remembers_of_a_release_f
     site.enqueue(&format!("pkg:generic/tool@v2?download_url={}tool.zip", downloads.url));
     until("it is signed", async || !site.signed().await.is_empty()).await;
     let feeds = fs::read_dir(site.machine.path("n/data/feeds")).unwrap().filter_map(|entry| fs::read(entry.unwrap().path()).ok());
-    let signed = String::from_utf8_lossy(&feeds.flatten().collect::<Vec<_>>()).into_owned();
+    let feeds: Vec<u8> = feeds.flatten().collect();
+    let payloads = feeds.split(|byte| *byte == b'"').filter_map(|text| data_encoding::BASE64.decode(text).ok());
+    let signed: String = payloads.filter_map(|payload| String::from_utf8(payload).ok()).collect();
     assert!(signed.contains(&format!("\"repository\":\"{REPOSITORY}\"")), "{signed}");
 }
 
