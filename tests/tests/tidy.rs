@@ -1,11 +1,17 @@
 //! The project rules that a compiler does not check: edges between crates, sizes, names, reasons.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
+#[path = "tidy/imports.rs"]
+mod imports;
+#[path = "tidy/tuples.rs"]
+mod tuples;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use imports::{circles, code_of, modules, paths_used};
 use serde_json::Value;
 
 /// Longest Rust file without its unit tests, in lines.
@@ -167,6 +173,43 @@ const NODE_LAYERS: &[&[&str]] = &[
     &["cli"],
 ];
 
+/// The layers of `coordinator/src`, from the bottom up.
+const COORDINATOR_LAYERS: &[&[&str]] = &[
+    &["store"],
+    &["metrics", "outbound", "rpc"],
+    &["ingest"],
+    &["verdicts"],
+    &["config"],
+    &["alerts", "members", "peers"],
+    &["serve"],
+    &["daemon"],
+    &["commands"],
+];
+
+/// The modules of the coordinator that may know which kind of store is in use, each with its submodules. All others see a register
+/// and an object store.
+const KNOW_THE_STORE: &[&str] = &[
+    // The two stores themselves.
+    "store/embedded",
+    "store/shared",
+    "store/state",
+    // Start-up, and the command that opens both stores.
+    "config",
+    "daemon",
+    "store/startup",
+    "commands/moving",
+    // Health.
+    "serve/health",
+    "serve/metrics",
+    // The follower.
+    "ingest/following",
+    "ingest/inbox",
+];
+
+/// Code that names a kind of store, or asks which one is in use.
+const KINDS_OF_STORE: [&str; 9] =
+    ["Backend::", ".shared", "Shared", "shared::", "Bucket", "Embedded", "embedded::", "State::Files", "State::Table"];
+
 /// What the pure crates must never reach, at any depth.
 const IMPURE: [&str; 6] = ["tokio", "libp2p", "tonic", "reqwest", "axum", "sled"];
 const PURE: [&str; 6] = ["quorate-proto", "quorate-lockfile", "quorate-normalize", "quorate-report", "quorate-tally", "quorate-tlog"];
@@ -216,82 +259,49 @@ fn crates_use_only_the_crates_that_they_may() {
     }
 }
 
-/// Names of the modules that a text imports from the root of its crate: `crate::NAME`, outside of comments.
-fn modules_used(text: &str) -> BTreeSet<&str> {
-    let code = text.lines().take_while(|line| !line.starts_with("#[cfg(test)]")).filter(|line| !line.trim_start().starts_with("//"));
-    let name = |rest: &'_ str| rest.find(|c: char| !c.is_alphanumeric() && c != '_').unwrap_or(rest.len());
-    code.flat_map(|line| line.split("crate::").skip(1).map(move |rest| &rest[..name(rest)])).collect()
+/// Names of the modules that code imports from the root of its crate: `crate::NAME`.
+fn modules_used(code: &str) -> BTreeSet<&str> {
+    code.split("crate::").skip(1).filter_map(|rest| rest.split(|c: char| !c.is_alphanumeric() && c != '_').next()).collect()
 }
 
 /// Checks that each module in the folder `src` uses only modules in layers below its own.
 fn assert_layered(src: &str, layers: &[&[&str]]) {
     let layer = |module: &str| layers.iter().position(|layer| layer.contains(&module));
-    for path in sources(src) {
-        let inner = path.strip_prefix(root().join(src)).unwrap().with_extension("");
-        let module = inner.iter().next().unwrap().to_str().unwrap();
+    for (path, code) in modules(src) {
+        let module = path[0].as_str();
         if ["lib", "main"].contains(&module) {
             continue;
         }
+        let file = format!("{src}/{}.rs", path.join("/"));
         let own = layer(module).unwrap_or_else(|| panic!("add the module {module} to the layers of {src}"));
-        let text = fs::read_to_string(&path).unwrap();
-        assert!(!text.contains("use crate::{"), "{}: name each module of the crate in a line of its own", path.display());
-        for used in modules_used(&text).into_iter().filter(|used| *used != module) {
+        assert!(!code.contains("use crate::{"), "{file}: name each module of the crate in a line of its own");
+        for used in modules_used(&code).into_iter().filter(|used| *used != module) {
             let below = layer(used).is_some_and(|used| used < own);
-            assert!(below, "{} must not use crate::{used}: it is not in a lower layer", path.display());
+            assert!(below, "{file} must not use crate::{used}: it is not in a lower layer");
         }
     }
 }
 
-/// The paths from the crate's root that the code of `module` names with `crate::` or `super::`.
-fn paths_used(module: &[String], text: &str) -> Vec<Vec<String>> {
-    let code = text.split("#[cfg(test)]\nmod tests").next().unwrap().lines().filter(|line| !line.trim_start().starts_with("//"));
-    let code = code.collect::<Vec<_>>().join("\n");
-    let ends_path = |c: char| !c.is_alphanumeric() && c != '_' && c != ':';
-    let mut paths = Vec::new();
-    for (at, _) in code.match_indices("crate::").chain(code.match_indices("super::")).filter(|(at, _)| code[..*at].ends_with(ends_path)) {
-        let (head, rest) = code[at..].split_at(code[at..].find(ends_path).unwrap());
-        let group = rest.strip_prefix('{').map_or("", |rest| rest.split("};").next().unwrap());
-        assert!(!group.contains('{'), "{module:?}: write nested imports in lines of their own");
-        for tail in group.trim_end().trim_end_matches(',').split(',') {
-            let mut path = module.to_vec();
-            for name in format!("{head}{}", tail.split_whitespace().next().unwrap_or_default()).split("::") {
-                match name {
-                    "crate" => path.clear(),
-                    "super" => drop(path.pop()),
-                    name => path.push(name.to_owned()),
-                }
-            }
-            paths.push(path);
-        }
-    }
-    paths
-}
-
-/// Holds for the modules of each folder, at any depth. A module includes its submodules, which may use its items.
 #[test]
-fn modules_of_the_client_and_its_library_form_no_circle() {
-    for src in ["coordinator/client/src", "coordinator/verify/src"] {
-        let name = |path: &Path| -> Vec<String> {
-            path.strip_prefix(root().join(src)).unwrap().with_extension("").iter().map(|name| name.display().to_string()).collect()
-        };
-        let modules: BTreeMap<_, _> = sources(src).iter().map(|path| (name(path), fs::read_to_string(path).unwrap())).collect();
-        let mut edges = BTreeSet::new();
-        for (module, text) in modules.iter().filter(|(module, _)| module[0] != "main") {
-            for used in paths_used(module, text) {
-                assert!(modules.contains_key(&used[..1]) && used[0] != "cli", "{src}: {module:?} imports {used:?} from the root or cli.rs");
-                let fork = module.iter().zip(&used).position(|(own, other)| own != other);
-                edges.extend(fork.map(|fork| (module[..=fork].join("::"), used[..=fork].join("::"))));
-            }
-        }
-        assert!(!edges.is_empty(), "{src}: no imports were found");
-        // An edge of a circle has an edge before it and one after it.
-        let mut before = BTreeSet::new();
-        while before != edges {
-            before.clone_from(&edges);
-            edges.retain(|(from, to)| before.iter().any(|edge| edge.1 == *from) && before.iter().any(|edge| edge.0 == *to));
-        }
+fn modules_of_the_crates_in_coordinator_form_no_circle() {
+    for src in ["coordinator/src", "coordinator/client/src", "coordinator/verify/src", "coordinator/gate/src"] {
+        let edges = circles(&modules(src));
         assert!(edges.is_empty(), "{src}: these imports form a circle: {edges:?}");
     }
+}
+
+#[test]
+fn only_start_up_health_and_the_follower_know_the_kind_of_store() {
+    let mut knowing = BTreeSet::new();
+    for (module, code) in modules("coordinator/src") {
+        let name = module.join("/");
+        // A re-export decides nothing.
+        let lines: Vec<_> = code.lines().filter(|line| !line.starts_with("pub use ") && !line.starts_with("pub(crate) use ")).collect();
+        let Some(word) = KINDS_OF_STORE.iter().find(|word| lines.iter().any(|line| line.contains(**word))) else { continue };
+        let listed = KNOW_THE_STORE.iter().find(|listed| Path::new(&name).starts_with(listed));
+        knowing.insert(*listed.unwrap_or_else(|| panic!("coordinator/src/{name}.rs has `{word}`: use the register or the object store")));
+    }
+    assert_eq!(knowing, KNOW_THE_STORE.iter().copied().collect(), "remove modules that no longer know it from KNOW_THE_STORE");
 }
 
 /// The Rust files in a folder, which must have some.
@@ -305,6 +315,7 @@ fn sources(folder: &str) -> Vec<PathBuf> {
 fn modules_use_only_layers_below_their_own() {
     assert_layered("node/engine/src", ENGINE_LAYERS);
     assert_layered("node/src", NODE_LAYERS);
+    assert_layered("coordinator/src", COORDINATOR_LAYERS);
 }
 
 #[test]
@@ -316,7 +327,7 @@ fn no_ecosystem_knows_another() {
         let module: Vec<String> = inner.iter().map(|name| name.display().to_string()).collect();
         let own = layer(&module[0]).unwrap_or_else(|| panic!("add the module {} to the layers of {src}", module[0]));
         let from_root = [vec!["ecosystems".to_owned()], module.clone()].concat();
-        for used in paths_used(&from_root, &fs::read_to_string(&path).unwrap()) {
+        for used in paths_used(&from_root, &code_of(&fs::read_to_string(&path).unwrap())) {
             if used[0] == "ecosystems" && used[1] != module[0] {
                 assert!(layer(&used[1]).is_some_and(|used| used < own), "{} must not use {used:?}", path.display());
             }
@@ -397,6 +408,8 @@ const MOVES: &[(&str, usize)] = &[
     ("node/src/feed/holds.rs", 1),
     ("node/src/queue.rs", 1),
     ("node/src/watch/store.rs", 1),
+    // No rename: links a finished file of the cache into the data folder.
+    ("proto/io/registries/src/cache/memory.rs", 1),
 ];
 
 #[test]
