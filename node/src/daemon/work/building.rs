@@ -43,7 +43,7 @@ impl Work {
             let Some(claim) = self.unless_shared(claim, &job).await? else { continue };
             // A restart of the database may have undone a claim whose build still runs.
             if self.claims.insert(job.id, claim).is_none() {
-                match with_memory(config, &job.job, |places| places.read()) {
+                match with_memory(config, &job.job, |places: &Places<'_>| places.read()) {
                     Ok(remembered) => self.farm.offer(job, self.moves.known(), remembered, self.moves.signers()),
                     // Without its memory a worker would take the package for a new one.
                     Err(error) => {
