@@ -38,7 +38,7 @@ impl Baseline {
         let mut baseline = Self { has_top_folder: published.has_top_folder, ..Self::default() };
         for member in &published.members {
             // A compiler's output can equal its input, as `index.js` does `index.ts`.
-            let is_generated = !tree.has_by_name(member) && !tree.is_stamped(member, &published.version);
+            let is_generated = !tree.has_by_name(member) && tree.stamp(member, &published.version).is_none();
             baseline.members.insert(member.key.clone(), Known { digest: member.packed.digest, unstamped: member.unstamped, is_generated });
             for field in member.fields() {
                 let declared = if is_generated { packer.declares(&tree.manifests, field) } else { Declared::Yes };
@@ -63,6 +63,16 @@ impl Baseline {
     /// Whether it had a member at this path.
     pub fn has_path(&self, member: &Member) -> bool {
         self.members.contains_key(&member.key)
+    }
+
+    /// Whether it had exactly this content at the member's path.
+    pub(super) fn has_at_path(&self, member: &Member, content: Digest) -> bool {
+        self.members.get(&member.key).is_some_and(|known| known.digest == content)
+    }
+
+    /// The paths of its members, with a placeholder for the version.
+    pub(super) fn paths(&self) -> impl Iterator<Item = &str> {
+        self.members.keys().map(String::as_str)
     }
 
     /// SHA-256 of its content at the member's path, with a placeholder for the version.

@@ -6,7 +6,8 @@ use quorate_proto::result::{Outcome, SourceKind};
 
 use super::control::{Weight, Weights};
 use super::kinds::is_inert;
-use super::ledger::Ledger;
+use super::ledger::{Evidence, Ledger};
+use super::stamp::Stamp;
 use super::standing::Standing;
 
 /// Everything that is known about a release so far.
@@ -104,11 +105,11 @@ pub(crate) enum Extent {
     Data,
     /// In members that the rebuild did not make.
     Unmade,
-    /// In what release tools rewrite or leave out.
+    /// In what release tools rewrite, stamp or leave out.
     ReleaseTools,
     /// In anything else.
     Wider,
-    /// A file from another place of the commit stands where the rebuild has other code, or at a new path that it lacks.
+    /// A file from another place of the commit stands where the rebuild has other code, or hides a module.
     Swapped,
 }
 
@@ -200,7 +201,7 @@ impl RebuildFacts {
     /// The facts that an outcome and the kind of its source tell.
     pub(crate) fn of(outcome: &Outcome, source: Option<SourceKind>) -> Self {
         let is_of_signed_archive = outcome.rebuilt().is_some() && source == Some(SourceKind::SourceArchive);
-        Self { is_of_signed_archive, ..Self::ended(End::of(outcome)) }
+        Self { is_of_signed_archive, ..Self::ended(End::of(outcome, &[])) }
     }
 
     /// An attempt of which only the end is known.
@@ -220,7 +221,19 @@ impl RebuildFacts {
 }
 
 impl End {
-    fn of(outcome: &Outcome) -> Self {
+    /// The end of a package's rebuild that differs. `evidence` has the rebuilt file.
+    pub(crate) fn of_package(outcome: &Outcome, evidence: &Evidence<'_>) -> Self {
+        if evidence.has_swapped_member() {
+            return Self::Difference(Extent::Swapped);
+        }
+        // With a predecessor, stamps are weighed like other differences.
+        let unweighed = evidence.published.members.iter().filter(|_| evidence.baselines.is_empty());
+        let stamped = unweighed.filter(|member| evidence.tree.stamp(member, &evidence.published.version) == Some(Stamp::Certain));
+        Self::of(outcome, &stamped.map(|member| member.packed.name.as_str()).collect::<Vec<_>>())
+    }
+
+    /// `stamped` names members whose other content is known to be a version stamp.
+    fn of(outcome: &Outcome, stamped: &[&str]) -> Self {
         match outcome {
             Outcome::Identical { .. } | Outcome::Equivalent { .. } => Self::Match,
             // The differences that are not listed could be anything.
@@ -228,7 +241,7 @@ impl End {
                 Self::Difference(Extent::Wider)
             }
             Outcome::Different { differences, .. } => {
-                let widest = differences.members.iter().filter(|one| !is_wheel_record(one)).map(Extent::of).max();
+                let widest = differences.members.iter().filter(|one| !is_wheel_record(one)).map(|one| Extent::of(one, stamped)).max();
                 Self::Difference(widest.unwrap_or(Extent::Wider))
             }
             Outcome::NotAttempted { .. } => Self::Refusal,
@@ -239,14 +252,14 @@ impl End {
 }
 
 impl Extent {
-    fn of(Difference { class, member, executable, .. }: &Difference) -> Self {
+    fn of(Difference { class, member, executable, .. }: &Difference, stamped: &[&str]) -> Self {
         let is_data = *executable == Executable::Data && is_inert(member, b"");
         match class {
             DifferenceClass::OnlyPublished | DifferenceClass::OnlyRebuilt | DifferenceClass::Content if is_data => Self::Data,
             DifferenceClass::OnlyPublished => Self::Unmade,
             // Release tools leave out hidden files, and set the version that the folder of a wheel's metadata is named after.
             DifferenceClass::OnlyRebuilt if member.contains("/.") || member.contains(".dist-info/") => Self::ReleaseTools,
-            DifferenceClass::Content if member == "package/package.json" => Self::ReleaseTools,
+            DifferenceClass::Content if member == "package/package.json" || stamped.contains(&member.as_str()) => Self::ReleaseTools,
             _ => Self::Wider,
         }
     }

@@ -13,9 +13,11 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use quorate_proto::account::Effect;
 use quorate_proto::comparison::AnomalyKind;
 
+use super::baseline::Baseline;
 use super::inventory::{Field, Inventory, Member, Packer, Role};
 use super::kinds::{extension, is_inert};
 use super::ledger::{Evidence, Ledger, Open};
+use super::stamp::Stamp;
 pub use noise::Control;
 use pairing::{Counterparts, top};
 use text::{Surplus, words};
@@ -123,6 +125,8 @@ impl<'a> Scales<'a> {
             let open = open.first().copied();
             let is_unproven = self.ledger.unproven.contains(&place);
             let weight = match made.find(member) {
+                Some(other) if other.key == member.key && other.packed.digest == member.packed.digest => continue,
+                _ if self.evidence.hides_a_module(member) => Weight::Unclear,
                 Some(other) if other.packed.digest == member.packed.digest => continue,
                 // A file of the commit proves nothing in the place of a generated one.
                 Some(other) if is_unproven || (other.key == member.key && self.is_misplaced(member)) => {
@@ -130,7 +134,7 @@ impl<'a> Scales<'a> {
                 }
                 Some(other) if other.key == member.key => self.of_replaced(member, other),
                 _ if is_unproven => self.of_unmade(member, open, generated.contains(top(member))),
-                _ => self.of_left_out(member),
+                _ => continue,
             };
             members.insert((place, None), weight);
         }
@@ -158,6 +162,7 @@ impl<'a> Scales<'a> {
         match (self.control.map(|control| control.noise(member)), surplus) {
             (_, None) if is_of_source => Weight::New,
             _ if is_of_source && foreign > 0 => Weight::New,
+            (Some(Some(_)), _) if is_old && self.takes_a_change_back(member, other) => Weight::Unclear,
             (Some(Some(_)), _) if is_old => Weight::Known,
             // A publisher can forget to generate a member anew. An old file of the commit takes a fix back.
             _ if is_old && !self.evidence.tree.originals.contains_key(&member.path) => Weight::Unclear,
@@ -181,25 +186,20 @@ impl<'a> Scales<'a> {
     /// Weighs a member that has an origin, although the rebuild has other content at its path: a version stamp, an empty file, or a
     /// file of the repository under its own name.
     fn of_replaced(&self, member: &'a Member, other: &Member) -> Weight {
-        if member.is_stored_like(other) {
+        let tree = self.evidence.tree;
+        let stamp = tree.stamp(member, &self.release.published.version);
+        if member.is_stored_like(other) || stamp == Some(Stamp::Certain) {
             return Weight::Packing;
         }
-        let tree = self.evidence.tree;
-        let is_moved = tree.has_only_elsewhere(member);
-        // Any file of the commit, any older one and an empty one are to be had without a commit.
-        let is_own_file = if tree.has_content(member) { !is_moved } else { tree.is_stamped(member, &self.release.published.version) };
-        let was_so = !self.evidence.baselines.is_empty() && self.evidence.baselines.iter().all(|baseline| baseline.has(member));
+        let in_all_predecessors = |holds: fn(&Baseline, &Member) -> bool| {
+            !self.evidence.baselines.is_empty() && self.evidence.baselines.iter().all(|baseline| holds(baseline, member))
+        };
+        let is_unchanged = in_all_predecessors(Baseline::has);
         match self.control.map(|control| control.noise(member)) {
-            Some(Some(_)) if is_own_file || was_so => Weight::Known,
-            Some(None) if is_moved && !was_so => Weight::New,
+            Some(Some(_)) if is_unchanged || stamp.is_some() || tree.has_in_place(member) => Weight::Known,
+            Some(None) if !is_unchanged && tree.has_only_elsewhere(member) && in_all_predecessors(Baseline::has_path) => Weight::New,
             _ => Weight::Unclear,
         }
-    }
-
-    /// Weighs a member that has an origin, and that the rebuild lacks.
-    fn of_left_out(&self, member: &Member) -> Weight {
-        let is_usual = self.control.is_some_and(|control| control.lacks_alike(member));
-        if self.evidence.is_newly_moved(member) && !is_usual { Weight::Unclear } else { Weight::Packing }
     }
 
     /// Weighs a member that the rebuild lacks. `has_neighbours`: the rebuild generates others in the same first folder.
@@ -239,6 +239,11 @@ impl<'a> Scales<'a> {
     fn was_constant(&self, member: &Member) -> bool {
         let contents: Vec<_> = self.evidence.baselines.iter().map(|baseline| baseline.unstamped(member)).collect();
         matches!(&contents[..], [first @ Some(_), others @ ..] if !others.is_empty() && others.iter().all(|other| other == first))
+    }
+
+    /// Whether the commit's file at the path of an unchanged member has changed since the control.
+    fn takes_a_change_back(&self, member: &Member, rebuilt: &Member) -> bool {
+        self.evidence.tree.originals.contains_key(&member.path) && self.control.is_some_and(|control| control.made_otherwise(rebuilt))
     }
 
     fn is_misplaced(&self, member: &Member) -> bool {

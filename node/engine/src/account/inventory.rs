@@ -8,7 +8,7 @@ use quorate_proto::account::Effect;
 use quorate_proto::comparison::Executable;
 use serde::{Deserialize, Serialize};
 
-use super::kinds::is_compiled;
+use super::kinds::{is_compiled, is_inert};
 use crate::resolve::git::PublishedMember;
 
 /// Most bytes of contents that are held of one file.
@@ -177,6 +177,11 @@ impl Member {
     /// The content; empty if it is not held.
     pub fn content(&self) -> &[u8] {
         self.packed.content.as_deref().unwrap_or_default()
+    }
+
+    /// Whether it is code, and no manifest.
+    pub(crate) fn is_code(&self) -> bool {
+        matches!(self.role, Role::Plain | Role::Hook(_)) && !is_inert(&self.path, self.content())
     }
 
     /// Whether git would store both as one content: they differ at most in line ends, or one is the other's pointer of Git LFS.

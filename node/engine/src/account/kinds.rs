@@ -25,6 +25,12 @@ pub fn extension(path: &str) -> &str {
     file_name(path).rsplit_once('.').map_or("", |(_, extension)| extension)
 }
 
+/// The name under which Python or Node.js imports the file at this path. `a.js` and `a/index.js` have the same one.
+pub(super) fn module_name(path: &str) -> Option<&str> {
+    let stem = path.strip_suffix(".py").or(path.strip_suffix(".js"))?;
+    Some(stem.strip_suffix("/__init__").or(stem.strip_suffix("/index")).unwrap_or(stem))
+}
+
 /// Whether a member is inert data.
 pub fn is_inert(path: &str, content: &[u8]) -> bool {
     let path = path.to_ascii_lowercase();

@@ -6,7 +6,7 @@ use quorate_proto::account::{Change, Effect, Origins};
 
 use super::baseline::Baseline;
 use super::inventory::{Declared, Field, Inventory, Member, Packer, REGISTRY_ENTRY, Role};
-use super::kinds::{extension, is_compiled, is_inert};
+use super::kinds::{extension, is_compiled, is_inert, module_name};
 use super::tree::Tree;
 
 /// Everything that can explain a member.
@@ -144,34 +144,60 @@ impl Open {
 }
 
 impl Evidence<'_> {
-    /// Whether a file from another place of the commit stands where the rebuild has other code, or at a new path that it lacks.
+    /// Whether a file from another place of the commit stands where the rebuild has other code, or hides a module.
     pub(crate) fn has_swapped_member(&self) -> bool {
         let made: HashMap<_, _> = self.rebuilt.iter().flat_map(|rebuilt| &rebuilt.members).map(|member| (&member.key, member)).collect();
-        let is_code = |member: &&Member| matches!(member.role, Role::Plain | Role::Hook(_)) && !is_inert(&member.path, member.content());
-        let mut moved = self.published.members.iter().filter(is_code).filter(|member| self.tree.has_only_elsewhere(member));
-        moved.any(|member| made.get(&member.key).map_or_else(|| self.is_newly_moved(member), |made| !member.is_stored_like(made)))
+        self.published.members.iter().filter(|member| member.is_code()).any(|member| match made.get(&member.key) {
+            Some(made) => self.tree.has_only_elsewhere(member) && !member.is_stored_like(made),
+            None => self.hides_a_module(member),
+        })
     }
 
-    /// Whether a member is a file from another place of the commit, at a path that no predecessor has. It may hide another module.
-    pub(super) fn is_newly_moved(&self, member: &Member) -> bool {
-        let is_new_path = self.alike().next().is_some() && self.alike().all(|baseline| !baseline.has_path(member));
-        is_new_path && !member.content().is_empty() && self.tree.has_only_elsewhere(member)
+    /// Whether a member is empty or a file from another place of the commit, and is new at a path where it can be imported in the
+    /// place of another module: one of the package itself, or a dependency.
+    pub(super) fn hides_a_module(&self, member: &Member) -> bool {
+        let needs_no_commit = self.tree.has_only_elsewhere(member) || self.is_marker(member);
+        let Some(name) = module_name(&member.key).filter(|_| needs_no_commit) else { return false };
+        let Some(nearest) = self.alike().next().filter(|_| self.alike().all(|baseline| !baseline.has_path(member))) else { return false };
+        let is_in_wheel = !self.published.has_top_folder;
+        let is_new_top_name = is_in_wheel && !name.contains('/') && nearest.paths().all(|path| !path.starts_with(&format!("{name}/")));
+        let is_hidden = |other: &Member| other.key != member.key && module_name(&other.key) == Some(name) && nearest.has_path(other);
+        is_new_top_name || name.split('/').any(|part| part == "node_modules") || self.published.members.iter().any(is_hidden)
+    }
+
+    /// Whether a file of the same name from another folder has taken the place of the commit's own, which the predecessor published.
+    fn displaces_a_file(&self, member: &Member) -> bool {
+        let own = self.tree.displaced.get(&member.path);
+        own.zip(self.alike().next()).is_some_and(|(own, nearest)| nearest.has_at_path(member, *own))
+    }
+
+    /// Whether a member is an empty file that the commit lacks, such as `py.typed`.
+    fn is_marker(&self, member: &Member) -> bool {
+        let is_empty = member.packed.content.as_ref().is_some_and(|content| content.is_empty());
+        is_empty && !self.tree.originals.contains_key(&member.path) && !self.tree.has_in_place(member)
     }
 
     fn origin(&self, member: &Member, made: Option<&Member>, written: &BTreeSet<&Field>) -> Origin {
+        let is_made = made.is_some_and(|made| made.packed.digest == member.packed.digest);
+        if !is_made && self.displaces_a_file(member) {
+            return self.beyond_source(member, made);
+        }
+        if !is_made && self.hides_a_module(member) {
+            // The package's build may have put it there.
+            let open = Open { change: change(member, Effect::AddedCode, None), is_generated: true, is_added_at_release: false };
+            return Origin::Unexplained(vec![open]);
+        }
         if self.tree.has(member) || member.blobs.iter().any(|blob| self.tree.elsewhere.contains(blob)) {
             return Origin::Source;
         }
-        let is_marker =
-            !self.tree.originals.contains_key(&member.path) && member.packed.content.as_ref().is_some_and(|content| content.is_empty());
         match &member.role {
             Role::Metadata => Origin::Packer,
             Role::Manifest(fields) => {
                 let open = fields.iter().filter(|field| !written.contains(field)).filter_map(|field| self.field(member, field, written));
                 Some(open.collect::<Vec<_>>()).filter(|open| !open.is_empty()).map_or(Origin::Packer, Origin::Unexplained)
             }
-            _ if made.is_some_and(|made| made.packed.digest == member.packed.digest) => Origin::Rebuilt,
-            _ if is_marker || self.tree.is_stamped(member, &self.published.version) => Origin::Packer,
+            _ if is_made => Origin::Rebuilt,
+            _ if self.is_marker(member) || self.tree.stamp(member, &self.published.version).is_some() => Origin::Packer,
             _ => self.beyond_source(member, made),
         }
     }

@@ -2,8 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
+use quorate_proto::Digest;
+
 use super::inventory::{Inventory, Manifests, Member, Packer, Role, words};
-use super::kinds::{file_name, is_compilable, is_stamped};
+use super::kinds::{file_name, is_compilable};
+use super::stamp::Stamp;
 use crate::resolve::{Candidate, Material};
 use crate::source::git::{Entry, EntryKind, GitError, Repository};
 
@@ -22,6 +25,8 @@ pub struct Tree {
     blobs: HashMap<String, Vec<String>>,
     /// The published paths at which the commit has the published content.
     in_place: HashSet<String>,
+    /// For each published path that has a file of the same name from another folder: SHA-256 of the commit's own file there.
+    pub(crate) displaced: HashMap<String, Digest>,
     /// Contents that other commits of the repository have.
     pub elsewhere: BTreeSet<String>,
     /// The source's file for each published path whose content the commit lacks. `None` if it cannot be read.
@@ -77,15 +82,19 @@ impl Tree {
         member.blobs.iter().filter_map(|blob| self.blobs.get(blob)).flatten().any(|name| name == file_name(&member.path))
     }
 
-    /// Whether the commit has a member's content, but only at other paths.
-    pub(crate) fn has_only_elsewhere(&self, member: &Member) -> bool {
-        self.has_content(member) && !self.in_place.contains(&member.path)
+    /// Whether the commit has a member's content at the member's path.
+    pub(crate) fn has_in_place(&self, member: &Member) -> bool {
+        self.in_place.contains(&member.path)
     }
 
-    /// Whether a member is the commit's file at its path, with `version` stamped in.
-    pub(crate) fn is_stamped(&self, member: &Member, version: &str) -> bool {
-        let original = self.originals.get(&member.path).and_then(Option::as_deref);
-        original.is_some_and(|original| is_stamped(original, member.content(), version))
+    /// Whether the commit has a member's content, but only at other paths.
+    pub(crate) fn has_only_elsewhere(&self, member: &Member) -> bool {
+        self.has_content(member) && !self.has_in_place(member)
+    }
+
+    /// The stamp, if a member is the commit's file at its path with `version` stamped in.
+    pub(crate) fn stamp(&self, member: &Member, version: &str) -> Option<Stamp> {
+        Stamp::of(self.originals.get(&member.path)?.as_deref()?, member.content(), version)
     }
 
     /// Whether the source names the path, or a folder of it, as something that it does not contain.
@@ -141,22 +150,28 @@ impl Tree {
         Ok(())
     }
 
-    async fn read_originals(
+    async fn read_originals<'m>(
         &mut self,
         repository: &Repository,
         entries: &[Entry],
         base: &str,
-        published: &Inventory,
+        published: &'m Inventory,
     ) -> Result<(), GitError> {
         let by_path: HashMap<_, _> =
             entries.iter().filter(|entry| entry.kind != EntryKind::Link).map(|entry| (&*entry.path, &*entry.id)).collect();
         let at_its_path = |member: &Member| LAYOUTS.map(|layout| by_path.get(&*format!("{base}{layout}{}", member.path)).copied());
         let is_in_place = |member: &&Member| at_its_path(member).into_iter().flatten().any(|id| member.blobs.iter().any(|own| own == id));
         self.in_place = published.members.iter().filter(is_in_place).map(|member| member.path.clone()).collect();
-        let original = |member: &Member| Some((member.path.clone(), at_its_path(member).into_iter().flatten().next()?));
-        let (paths, ids): (Vec<_>, Vec<_>) =
-            published.members.iter().filter(|member| !self.has_by_name(member)).filter_map(original).unzip();
-        self.originals = paths.into_iter().zip(repository.objects(&ids, TEXT_BYTES_MAX).await?).collect();
+        let with_original = |member: &'m Member| Some((member, at_its_path(member).into_iter().flatten().next()?));
+        let is_other = |member: &&Member| !self.has_by_name(member) || (member.is_code() && !self.has_in_place(member));
+        let (members, ids): (Vec<_>, Vec<_>) = published.members.iter().filter(is_other).filter_map(with_original).unzip();
+        for (member, original) in members.into_iter().zip(repository.objects(&ids, TEXT_BYTES_MAX).await?) {
+            if !self.has_by_name(member) {
+                self.originals.insert(member.path.clone(), original);
+            } else if let Some(original) = original {
+                self.displaced.insert(member.path.clone(), Digest::of(&original));
+            }
+        }
         Ok(())
     }
 }

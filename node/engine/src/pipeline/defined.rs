@@ -5,8 +5,8 @@ use std::mem;
 
 use quorate_proto::result::Assist;
 
-use super::route::Routed;
 use super::record::Record;
+use super::route::Routed;
 use super::{Engine, Found, Job, RebuildError, now};
 use crate::definition::{Definition, Drift, Field, Override, Settings};
 use crate::ecosystem::Ecosystem;

@@ -179,7 +179,7 @@ async fn read_tree<E: Accounted>(
         None => Tree::default(),
     };
     let alone = Ledger::of(&Evidence { packer: E::PACKER, published, tree: &tree, baselines: &[], rebuilt: None });
-    if look_back == LookBack::IfUnexplained && alone.open.is_empty() {
+    if look_back == LookBack::IfUnexplained && alone.open.is_empty() && tree.displaced.is_empty() {
         return Ok(tree);
     }
     let home = lineage.predecessors().await?.first().map(|predecessor| predecessor.precedent.repository.clone());

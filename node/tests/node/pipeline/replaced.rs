@@ -8,12 +8,18 @@ const AUTH: &str = "demo/auth.py";
 const CHECK: &str = "if user.is_admin:\n    grant()\n";
 const MOCK: &str = "grant()\n";
 
-/// Rebuilds release 2.1 of a project whose commits have a mock of `auth.py`. The predecessor is `before` as committed and published.
-async fn after(before: [Members<'_>; 2], source: Members<'_>, published: Members<'_>) -> String {
+/// A project whose commits have mocks of `auth.py`. The lists are the members of its release 2.0, as committed and as published.
+fn released([source, published]: [Members<'_>; 2]) -> Project {
     let mut project = Project::new();
-    committed(&project.bench.folder.path().join("example"), &[("tests/mocks/auth.py", MOCK)], 99);
-    project.tag("example", "2.0", before[0], 90);
-    project.upload("2.0", PURE, wheel("example", "2.0", before[1]), 90);
+    committed(&project.bench.folder.path().join("example"), &[("tests/mocks/auth.py", MOCK), ("tests/empty/auth.py", "")], 99);
+    project.tag("example", "2.0", source, 90);
+    project.upload("2.0", PURE, wheel("example", "2.0", published), 90);
+    project
+}
+
+/// Rebuilds the tagged release 2.1 of such a project.
+async fn after(before: [Members<'_>; 2], source: Members<'_>, published: Members<'_>) -> String {
+    let mut project = released(before);
     project.tag("example", "2.1", source, 1);
     project.upload("2.1", PURE, wheel("example", "2.1", published), 1);
     answer(&project.rebuild("2.1", PURE).await.unwrap())
@@ -32,17 +38,48 @@ async fn a_mock_of_the_commit_in_the_place_of_its_module_is_changed_code() {
 }
 
 #[tokio::test]
-async fn a_mock_of_the_commit_at_a_new_path_is_more_than_packing() {
-    let module: Members<'_> = &[(AUTH, CHECK)];
-    let published: Members<'_> = &[(AUTH, CHECK), ("demo/auth/__init__.py", MOCK)];
-    assert_eq!(after([module; 2], module, published).await, "too-different");
+async fn a_mock_or_a_changed_number_accuses_a_release_without_a_commit() {
+    for published in [MOCK, "if 2.1:\n    grant()\n", ""] {
+        let mut project = released([&[(AUTH, CHECK)]; 2]);
+        project.upload("2.1", PURE, wheel("example", "2.1", &[(AUTH, published)]), 1);
+        assert_eq!(answer(&project.rebuild("2.1", PURE).await.unwrap()), "no-commit, changed code auth.py", "{published}");
+    }
 }
 
 #[tokio::test]
-async fn a_stamp_is_harmless_only_if_the_predecessor_has_one_too() {
-    let source: Members<'_> = &[("demo/version.py", "__version__ = '0.0.0'\n")];
-    let published: Members<'_> = &[("demo/version.py", "__version__ = '2.1'\n")];
-    let stamped: Members<'_> = &[("demo/version.py", "__version__ = '2.0'\n")];
-    assert_eq!(after([source, stamped], source, published).await, "like-predecessor");
+async fn a_copy_at_a_new_path_is_held_only_if_it_can_hide_a_module() {
+    let source: Members<'_> = &[(AUTH, CHECK)];
+    for (added, expected) in [
+        (("demo/auth/__init__.py", MOCK), "too-different, generated code __init__.py"),
+        (("demo/auth/__init__.py", ""), "too-different, generated code __init__.py"),
+        (("demo/sample.py", MOCK), "incomplete-source"),
+    ] {
+        assert_eq!(after([source; 2], source, &[(AUTH, CHECK), added]).await, expected);
+    }
+}
+
+#[tokio::test]
+async fn a_stamp_that_may_be_something_else_is_harmless_only_if_the_predecessor_has_one_too() {
+    let source: Members<'_> = &[(AUTH, "AGENT = 'demo/1.5.0'\n")];
+    let published: Members<'_> = &[(AUTH, "AGENT = 'demo/2.1'\n")];
+    assert_eq!(after([source, &[(AUTH, "AGENT = 'demo/2.0'\n")]], source, published).await, "like-predecessor");
     assert_eq!(after([source, source], source, published).await, "too-different");
+}
+
+#[tokio::test]
+async fn a_stamped_placeholder_is_harmless_also_in_a_first_release() {
+    let source: Members<'_> = &[(AUTH, "SDK_VERSION = 'dev'\n")];
+    let published: Members<'_> = &[(AUTH, "SDK_VERSION = '2.1'\n")];
+    assert_eq!(after([source, source], source, published).await, "other-packing");
+    let mut project = Project::new();
+    project.tag("example", "2.1", source, 1);
+    project.upload("2.1", PURE, wheel("example", "2.1", published), 1);
+    assert_eq!(answer(&project.rebuild("2.1", PURE).await.unwrap()), "incomplete-source");
+}
+
+#[tokio::test]
+async fn the_stamped_file_of_the_predecessor_does_not_take_a_fix_back_unnoticed() {
+    let before: [Members<'_>; 2] = [&[(AUTH, "version = '0.0.0'\n")], &[(AUTH, "version = '2.0'\n")]];
+    let fixed: Members<'_> = &[(AUTH, "version = '0.0.0'\ncheck()\n")];
+    assert_eq!(after(before, fixed, &[(AUTH, "version = '2.1'\n")]).await, "too-different");
 }

@@ -17,6 +17,7 @@ const SYSTEMATIC_MIN: usize = 3;
 #[derive(Debug)]
 pub struct Control<'a> {
     published: Counterparts<'a>,
+    rebuilt: &'a Inventory,
     /// The differing members by their key.
     by_member: HashMap<&'a str, Noise>,
     /// The same by their extension, each with their number.
@@ -59,7 +60,7 @@ impl<'a> Control<'a> {
             }
         }
         let terms = surplus_terms(control, packer).into_iter().map(|(_, term)| term).collect();
-        Self { published: Counterparts::of(published, release), by_member, by_extension, unmade, terms, anomalies }
+        Self { published: Counterparts::of(published, release), rebuilt, by_member, by_extension, unmade, terms, anomalies }
     }
 
     /// How the recipe affects such a member. `None` if the control shows that it makes such a member exactly.
@@ -68,6 +69,12 @@ impl<'a> Control<'a> {
         let alike = self.by_extension.get(extension(&member.key));
         let systematic = alike.filter(|(count, _)| *count >= SYSTEMATIC_MIN || earlier.is_none());
         systematic.map(|(_, noise)| noise).or_else(|| self.by_member.get(&*earlier?.key))
+    }
+
+    /// Whether the control's rebuild has other content at the path of a rebuilt member, apart from the version.
+    pub(super) fn made_otherwise(&self, member: &Member) -> bool {
+        let is_other = |made: &Member| made.packed.digest != member.packed.digest && made.unstamped != member.unstamped;
+        self.rebuilt.members.iter().any(|made| made.key == member.key && is_other(made))
     }
 
     /// Whether the control's rebuild, too, left out a member of this kind.

@@ -1,7 +1,6 @@
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 use super::*;
-use crate::account::baseline::Baseline;
 use crate::account::inventory::{Declared, Manifests};
 use crate::account::tree::Tree;
 

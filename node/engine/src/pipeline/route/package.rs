@@ -10,7 +10,7 @@ use quorate_proto::account::{CHANGES_LISTED_MAX, Conclusion};
 use quorate_proto::result::{NotAttemptedReason, Outcome, SourceKind};
 
 use super::{Route, Routed, conclude, facts_of};
-use crate::account::case::{Case, End, Extent, FileForm, Heaviest, RebuildFacts, Unexplained};
+use crate::account::case::{Case, End, FileForm, Heaviest, RebuildFacts, Unexplained};
 use crate::account::grounds::Grounds;
 use crate::account::inventory::Inventory;
 use crate::account::judge::{Fallback, Need, Ruling, Withheld};
@@ -239,9 +239,7 @@ impl<E: Accounted> PackageRoute<'_, E> {
             self.shortfall = Shortfall::of(&self.survey, &self.ledger, &finding.outcome, rebuilt);
             facts.lacked = self.shortfall.as_ref().map(Shortfall::lacked);
             facts.of_other_tools = E::weight_of_other_tools(&self.survey.published, rebuilt, &finding.assists).map(Heaviest::from);
-            if self.survey.with_evidence(Some(rebuilt), |evidence| evidence.has_swapped_member()) {
-                facts.end = End::Difference(Extent::Swapped);
-            }
+            facts.end = self.survey.with_evidence(Some(rebuilt), |evidence| End::of_package(&finding.outcome, evidence));
         }
         self.rebuild = Some(facts);
     }

@@ -154,8 +154,8 @@ impl StandaloneRoute<'_> {
         let stored = self.engine.cache().put(build.rebuilt.text().as_bytes());
         let (digest, _) = stored.map_err(RebuildError::disk("storing the listing of the image"))?;
         let size_bytes = outcome.rebuilt().map_or(0, |rebuilt| rebuilt.size_bytes);
-        let built = Built { name: self.release.file.clone(), digest, size_bytes, violations: Vec::new(), assists: Vec::new() };
-        let trial = build.trial.clone().compared(built, Comparison { outcome, anomalies: Vec::new(), report: None });
+        let listing = Built { name: self.release.file.clone(), digest, size_bytes, violations: Vec::new(), assists: Vec::new() };
+        let trial = build.trial.clone().compared(listing, Comparison { outcome, anomalies: Vec::new(), report: None });
         record.lap("build");
         let weighing = heaviest.map(|heaviest| Weighing { heaviest, lacks_control: heaviest == Heaviest::NewCode && again.is_none() });
         let report = Report { changes, diffs: Vec::new() };
