@@ -132,7 +132,12 @@ async fn a_failed_download_of_provenance_gives_no_result_until_it_succeeds() {
     let statement = publisher.upload("1.0.0", 90);
     let document = publisher.chains.sign(&statement);
     let is_retried = |answer: Result<Value, String>| answer.is_err_and(|messages| messages.contains("may succeed later"));
-    for answer in [b"<!DOCTYPE html><html>Sign in</html>", &document[..50], br#"{"error":"your quota is used up"}"#] {
+    for answer in [
+        b"<!DOCTYPE html><html>Sign in</html>",
+        &document[..50],
+        br#"{"error":"your quota is used up"}"#,
+        br#"{"message":"Too many requests"}"#,
+    ] {
         publisher.serve_provenance("1.0.0", answer);
         assert!(is_retried(publisher.of_package("1.0.0").await), "{}", String::from_utf8_lossy(answer));
     }

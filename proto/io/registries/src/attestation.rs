@@ -14,6 +14,9 @@ const ACCEPT: &str = "application/vnd.pypi.integrity.v1+json, application/json; 
 /// Attestations of a published file hardly ever change.
 const AGE_MAX: Duration = Duration::from_hours(24);
 
+/// The members by which a document is known: the lists of npm and PyPI, a Sigstore bundle, a bare envelope, and a bare statement.
+const DOCUMENT_KEYS: [&str; 5] = ["attestations", "attestation_bundles", "dsseEnvelope", "payload", "predicateType"];
+
 /// Where the attestations of a published file are.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Attestation {
@@ -52,10 +55,11 @@ impl Attestation {
     }
 }
 
-/// Why an answer with status 200 is not the registry's document. Registries serve one JSON value.
+/// Why an answer with status 200 is not the registry's document. That is one JSON object with a list of attestations, or with one.
 fn fault(answer: &[u8]) -> Option<String> {
     match serde_json::from_slice::<Value>(answer.strip_prefix(b"\xef\xbb\xbf").unwrap_or(answer)) {
-        Ok(document) => document.get("error").map(|_| "the answer is an error message".to_owned()),
+        Ok(document) if DOCUMENT_KEYS.iter().any(|key| document.get(key).is_some()) => None,
+        Ok(_) => Some("the answer has no attestations, and may be an error message".to_owned()),
         Err(error) => Some(format!("the answer is not complete JSON: {error}")),
     }
 }
