@@ -1,4 +1,4 @@
-//! Single steps of the [judge](super::judge), for callers of earlier releases. The engine calls none of them.
+//! Single steps of the [`judge`], for callers of earlier releases. The engine calls none of them.
 
 use quorate_proto::account::Conclusion;
 use quorate_proto::result::{Outcome, SourceKind};

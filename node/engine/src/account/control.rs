@@ -126,7 +126,7 @@ impl<'a> Scales<'a> {
             let is_unproven = self.ledger.unproven.contains(&place);
             let weight = match made.find(member) {
                 Some(other) if other.key == member.key && other.packed.digest == member.packed.digest => continue,
-                _ if self.evidence.hides_a_module(member) => Weight::Unclear,
+                _ if self.can_hide_a_module(member) => Weight::Unclear,
                 Some(other) if other.packed.digest == member.packed.digest => continue,
                 // A file of the commit proves nothing in the place of a generated one.
                 Some(other) if is_unproven || (other.key == member.key && self.is_misplaced(member)) => {
@@ -239,6 +239,12 @@ impl<'a> Scales<'a> {
     fn was_constant(&self, member: &Member) -> bool {
         let contents: Vec<_> = self.evidence.baselines.iter().map(|baseline| baseline.unstamped(member)).collect();
         matches!(&contents[..], [first @ Some(_), others @ ..] if !others.is_empty() && others.iter().all(|other| other == first))
+    }
+
+    /// Whether a copy or an empty file can hide a module, in a place where the control's rebuild lacks nothing.
+    fn can_hide_a_module(&self, member: &Member) -> bool {
+        let is_usual = self.control.is_some_and(|control| control.lacks_alike(member));
+        !is_usual && (self.evidence.hides_own_module(member) || self.evidence.can_hide_a_dependency(member))
     }
 
     /// Whether the commit's file at the path of an unchanged member has changed since the control.

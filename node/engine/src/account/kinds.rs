@@ -27,7 +27,13 @@ pub fn extension(path: &str) -> &str {
 
 /// The name under which Python or Node.js imports the file at this path. `a.js` and `a/index.js` have the same one.
 pub(super) fn module_name(path: &str) -> Option<&str> {
-    let stem = path.strip_suffix(".py").or(path.strip_suffix(".js"))?;
+    let stem = match extension(path) {
+        "" => path,
+        "py" | "js" | "json" | "node" => path.rsplit_once('.')?.0,
+        // Such a name may have the interpreter in it, as `a.cpython-312-darwin.so` does.
+        "so" | "pyd" => &path[..path.len() - file_name(path).len() + file_name(path).find('.')?],
+        _ => return None,
+    };
     Some(stem.strip_suffix("/__init__").or(stem.strip_suffix("/index")).unwrap_or(stem))
 }
 

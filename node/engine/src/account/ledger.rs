@@ -144,25 +144,38 @@ impl Open {
 }
 
 impl Evidence<'_> {
-    /// Whether a file from another place of the commit stands where the rebuild has other code, or hides a module.
+    /// Whether a file from another place of the commit stands where the rebuild has other code, or can hide a module.
     pub(crate) fn has_swapped_member(&self) -> bool {
         let made: HashMap<_, _> = self.rebuilt.iter().flat_map(|rebuilt| &rebuilt.members).map(|member| (&member.key, member)).collect();
         self.published.members.iter().filter(|member| member.is_code()).any(|member| match made.get(&member.key) {
             Some(made) => self.tree.has_only_elsewhere(member) && !member.is_stored_like(made),
-            None => self.hides_a_module(member),
+            None => self.hides_own_module(member) || self.can_hide_a_dependency(member),
         })
     }
 
-    /// Whether a member is empty or a file from another place of the commit, and is new at a path where it can be imported in the
-    /// place of another module: one of the package itself, or a dependency.
-    pub(super) fn hides_a_module(&self, member: &Member) -> bool {
+    /// Whether a [new copy](Self::new_copy) is imported under the name of another member of the predecessor.
+    pub(super) fn hides_own_module(&self, member: &Member) -> bool {
+        let Some((name, nearest)) = self.new_copy(member) else { return false };
+        // Node.js prefers `a.js` to `a.json`.
+        let script = format!("{name}.js");
+        let is_hidden_itself = extension(&member.key) == "json" && self.published.members.iter().any(|other| other.key == script);
+        !is_hidden_itself && nearest.paths().any(|path| module_name(path) == Some(name))
+    }
+
+    /// Whether a [new copy](Self::new_copy) is in `node_modules`, or is a new top-level name of a wheel.
+    pub(super) fn can_hide_a_dependency(&self, member: &Member) -> bool {
+        let Some((name, nearest)) = self.new_copy(member) else { return false };
+        let is_top_of_wheel = !self.published.has_top_folder && extension(&member.key) == "py" && !name.contains('/');
+        let folder = format!("{name}/");
+        name.split('/').any(|part| part == "node_modules") || (is_top_of_wheel && !nearest.paths().any(|path| path.starts_with(&folder)))
+    }
+
+    /// The import name of a member that needs no commit, at a path that no predecessor has: it is empty, or a file from another place
+    /// of the commit. Returns the nearest predecessor too.
+    fn new_copy<'m>(&self, member: &'m Member) -> Option<(&'m str, &Baseline)> {
         let needs_no_commit = self.tree.has_only_elsewhere(member) || self.is_marker(member);
-        let Some(name) = module_name(&member.key).filter(|_| needs_no_commit) else { return false };
-        let Some(nearest) = self.alike().next().filter(|_| self.alike().all(|baseline| !baseline.has_path(member))) else { return false };
-        let is_in_wheel = !self.published.has_top_folder;
-        let is_new_top_name = is_in_wheel && !name.contains('/') && nearest.paths().all(|path| !path.starts_with(&format!("{name}/")));
-        let is_hidden = |other: &Member| other.key != member.key && module_name(&other.key) == Some(name) && nearest.has_path(other);
-        is_new_top_name || name.split('/').any(|part| part == "node_modules") || self.published.members.iter().any(is_hidden)
+        let is_new = member.is_code() && needs_no_commit && self.alike().all(|baseline| !baseline.has_path(member));
+        module_name(&member.key).zip(self.alike().next()).filter(|_| is_new)
     }
 
     /// Whether a file of the same name from another folder has taken the place of the commit's own, which the predecessor published.
@@ -182,7 +195,7 @@ impl Evidence<'_> {
         if !is_made && self.displaces_a_file(member) {
             return self.beyond_source(member, made);
         }
-        if !is_made && self.hides_a_module(member) {
+        if !is_made && self.hides_own_module(member) {
             // The package's build may have put it there.
             let open = Open { change: change(member, Effect::AddedCode, None), is_generated: true, is_added_at_release: false };
             return Origin::Unexplained(vec![open]);

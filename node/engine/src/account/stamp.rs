@@ -4,36 +4,16 @@
 
 /// The quotes of string literals.
 const QUOTES: [char; 3] = ['"', '\'', '`'];
-/// The marks that templates put around a placeholder.
-const MARKS: [(&str, &str); 6] = [("@", "@"), ("%", "%"), ("%%", "%%"), ("${", "}"), ("{{", "}}"), ("$", "$")];
-
-/// Words that stand in a source until release tools write the version.
-const DUMMIES: [&str; 17] = [
-    "",
-    "0",
-    "0.0",
-    "dev",
-    "devel",
-    "develop",
-    "development",
-    "git",
-    "head",
-    "local",
-    "main",
-    "master",
-    "snapshot",
-    "unknown",
-    "unreleased",
-    "unversioned",
-    "x.y.z",
-];
+/// Parts of the words that stand in a source until release tools write the version.
+const DUMMIES: [&str; 12] =
+    ["dev", "git", "head", "local", "main", "master", "placeholder", "replace", "snapshot", "unknown", "unreleased", "version"];
 
 /// How certain it is that a change is only a stamp, the less certain first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Stamp {
-    /// It replaces some version, which could also be that of another program.
+    /// It replaces something that stands for a version, which could also be that of another program.
     Likely,
-    /// It replaces a placeholder, or the value of a variable named `version`.
+    /// It replaces a placeholder, or the package's own version.
     Certain,
 }
 
@@ -75,12 +55,15 @@ impl Replaced<'_> {
     fn stamp(&self) -> Option<Stamp> {
         let is_one_word = self.text.chars().all(|c| c.is_ascii_alphanumeric() || ".-+_@%${}".contains(c));
         if !is_one_word || !self.is_whole() {
-            None
-        } else if self.is_placeholder() || self.is_value_of_version() {
-            Some(Stamp::Certain)
-        } else {
-            self.is_version().then_some(Stamp::Likely)
+            return None;
         }
+        let as_version = self.is_version().then(|| if self.number().starts_with("0.0.0") { Stamp::Certain } else { Stamp::Likely });
+        as_version.max(self.as_placeholder()).max(self.as_value())
+    }
+
+    /// The text without the `v` that a version may begin with.
+    fn number(&self) -> &str {
+        self.text.strip_prefix('v').unwrap_or(self.text)
     }
 
     /// Whether it is more than a part of a number or name.
@@ -92,40 +75,53 @@ impl Replaced<'_> {
 
     /// Whether it can only be a version. `0.5` is also a number, and `127.0.0.1` an address.
     fn is_version(&self) -> bool {
-        let parts: Vec<_> = self.text.split('.').collect();
+        let parts: Vec<_> = self.number().split('.').collect();
         let is_number = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
         match parts[..] {
-            [major, minor] => is_number(major) && is_number(minor) && self.before.ends_with('v'),
+            [major, minor] => is_number(major) && is_number(minor) && (self.before.ends_with('v') || self.text.starts_with('v')),
             [major, minor, _] => is_number(major) && is_number(minor),
             [major, minor, ..] => is_number(major) && is_number(minor) && !parts.iter().all(|part| is_number(part)),
             _ => false,
         }
     }
 
-    /// Whether it is a placeholder wherever it stands, such as `0.0.0-dev`, `@VERSION@`, `${project.version}` or `"__VERSION__"`.
-    fn is_placeholder(&self) -> bool {
-        let is_between = |(open, close): &(&str, &str)| self.text.strip_prefix(open).is_some_and(|rest| rest.ends_with(close));
-        let is_constant = self.is_quoted() && !self.text.contains(char::is_lowercase);
-        let is_marked = MARKS.iter().any(is_between) || (is_constant && (is_between(&("__", "__")) || self.text.contains("PLACEHOLDER")));
-        let is_zero = self.text.starts_with("0.0.0") && self.is_version();
-        is_zero || (is_marked && self.text.to_ascii_lowercase().contains("version"))
+    /// The stamp if it is a placeholder that names the version, such as `@VERSION@`, `${project.version}` or `"__VERSION__"`.
+    fn as_placeholder(&self) -> Option<Stamp> {
+        let is_between = |open: &str, close: &str| self.text.strip_prefix(open).is_some_and(|rest| rest.ends_with(close));
+        let is_constant = self.is_quoted() && (is_between("__", "__") || self.text.contains("PLACEHOLDER"));
+        if !self.text.to_ascii_lowercase().contains("version") || self.text == "__version__" {
+            None
+        } else if is_between("@", "@") || is_between("%", "%") || is_constant || self.text == "${project.version}" {
+            Some(Stamp::Certain)
+        } else {
+            // Shells and templates have variables of these forms. In a template literal of JavaScript it is always one.
+            let is_variable = is_between("${", "}") || is_between("{{", "}}") || is_between("$", "$");
+            (is_variable && !self.before.contains('`')).then_some(Stamp::Likely)
+        }
     }
 
-    /// Whether it is the package's own version, as in `__version__ = "2.0"`, or a dummy, as in `SDK_VERSION = "dev"`.
-    /// A real value under another name than `version` may be anything, such as the least version of a protocol.
-    fn is_value_of_version(&self) -> bool {
-        let name = self.assigned_name().unwrap_or_default().trim_matches('_').to_ascii_lowercase();
+    /// The stamp if it is the value of a variable or key that is named for a version.
+    fn as_value(&self) -> Option<Stamp> {
+        let name = self.assigned_name()?.trim_matches('_').to_ascii_lowercase();
         let text = self.text.to_ascii_lowercase();
-        let is_dummy = DUMMIES.contains(&text.as_str()) || ["placeholder", "replace"].iter().any(|word| text.contains(word));
-        let is_numbered = text.starts_with(|c: char| c.is_ascii_digit()) && text.contains('.');
-        (name.ends_with("version") && is_dummy && self.is_quoted()) || (name == "version" && is_numbered)
+        let is_numbered = self.number().starts_with(|c: char| c.is_ascii_digit()) && text.contains('.');
+        let is_dummy = !is_numbered && (text.is_empty() || DUMMIES.iter().any(|word| text.contains(word)));
+        // An argument or a key may have the version of anything, such as a download.
+        let is_statement = !self.before.contains(['(', '{', ',']) && self.before.contains('=') && !self.after.contains(',');
+        if !name.ends_with("version") && name != "release" {
+            None
+        } else if (is_dummy && self.is_quoted()) || (name == "version" && is_numbered && is_statement) {
+            Some(Stamp::Certain)
+        } else {
+            (self.is_quoted() || (name == "version" && is_numbered)).then_some(Stamp::Likely)
+        }
     }
 
     /// The variable or key that is set to it.
     fn assigned_name(&self) -> Option<&str> {
         let operator = self.before.trim_end_matches(QUOTES).trim_end();
         let target = operator.strip_suffix(":=").or(operator.strip_suffix(['=', ':']))?;
-        let is_type = |text: &str| ["str", "string", "String", "&str", "&'static str", "Final", "Final[str]"].contains(&text.trim());
+        let is_type = |text: &str| !text.contains([',', '(', '_']) && ["str", "Str", "Final"].iter().any(|word| text.contains(word));
         let target = match target.rsplit_once(':') {
             Some((name, annotation)) if operator.ends_with('=') && is_type(annotation) => name,
             _ => target,
@@ -160,8 +156,18 @@ mod tests {
     }
 
     #[test]
-    fn any_version_is_likely_to_be_a_stamp() {
-        for line in ["const AGENT = \"demo/«2.0.9»\";", "/*! demo v«2.0» */", "Release «2.0.0.dev0».", "MIN_VERSION = '«1.5.0»'"] {
+    fn a_version_that_may_be_of_something_else_is_likely_to_be_a_stamp() {
+        for line in [
+            "const AGENT = \"demo/«2.0.9»\";",
+            "/*! demo v«2.0» */",
+            "Release «2.0.0.dev0».",
+            "MIN_VERSION = '«1.5.0»'",
+            "MIN_TLS_VERSION = \"«1.3»\"",
+            "fetch(\"openssl\", version=\"«3.0.15»\")",
+            "connect(version=\"«TLSv1.3»\")",
+            "  \"version\": \"«3.0.15»\",",
+            "curl -O \"tool-«${TOOL_VERSION}»\"",
+        ] {
             assert_eq!(stamp(line), Some(Stamp::Likely), "{line}");
         }
     }
@@ -171,6 +177,12 @@ mod tests {
         for line in [
             "export default '«0.0.0-development»';",
             "SDK_VERSION = \"«dev»\"",
+            "exports.v = '«v0.0.0»';",
+            "exports.v = '«__buildVersion__»';",
+            "__version__ = \"«0+unknown»\"",
+            "__version__ = \"«DEV_VERSION»\"",
+            "__version__: typing.Final[str] = \"«dev»\"",
+            "__release__ = \"«dev»\"",
             "const libVersion: string = '«development»';",
             "__version__ = VERSION = \"«develop»\"",
             "x = { name: 'demo', version: '«development»' }",
@@ -206,12 +218,12 @@ mod tests {
             "env[\"«VERSION»\"]",
             "if version == \"«1.0»\":",
             "if version <= «3.8»:",
-            "MIN_TLS_VERSION = \"«1.3»\"",
             "version = «negotiated»",
             "def allowed(version, min_score=«9.5»):",
             "def allowed(version: str, min_score=«9.5»):",
             "if version: min_score = «9.5»",
-            "connect(version=\"«TLSv1.3»\")",
+            "get(`https://dl.example/«${toolVersion}»/tool.tgz`)",
+            "getattr(module, \"«__version__»\")",
             "uuid(version=«4»)",
             "bind(\"«0.0.0.0»\")",
         ] {

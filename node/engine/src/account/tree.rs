@@ -1,5 +1,6 @@
 //! Reads from a commit what an account needs: the names of all contents, the manifests, and the files that were published changed.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use quorate_proto::Digest;
@@ -160,7 +161,12 @@ impl Tree {
         let by_path: HashMap<_, _> =
             entries.iter().filter(|entry| entry.kind != EntryKind::Link).map(|entry| (&*entry.path, &*entry.id)).collect();
         let at_its_path = |member: &Member| LAYOUTS.map(|layout| by_path.get(&*format!("{base}{layout}{}", member.path)).copied());
-        let is_in_place = |member: &&Member| at_its_path(member).into_iter().flatten().any(|id| member.blobs.iter().any(|own| own == id));
+        let packed = packed_folder(entries, published);
+        let in_packed_folder = |member: &Member| by_path.get(&*format!("{}{}", packed?, member.path)).copied();
+        let is_in_place = |member: &&Member| {
+            let mut ids = at_its_path(member).into_iter().chain([in_packed_folder(member)]).flatten();
+            ids.any(|id| member.blobs.iter().any(|own| own == id))
+        };
         self.in_place = published.members.iter().filter(is_in_place).map(|member| member.path.clone()).collect();
         let with_original = |member: &'m Member| Some((member, at_its_path(member).into_iter().flatten().next()?));
         let is_other = |member: &&Member| !self.has_by_name(member) || (member.is_code() && !self.has_in_place(member));
@@ -174,4 +180,22 @@ impl Tree {
         }
         Ok(())
     }
+}
+
+/// The folder of the commit that has the most code members at their paths, with a slash at its end. Projects pack any folder.
+fn packed_folder<'e>(entries: &'e [Entry], published: &Inventory) -> Option<&'e str> {
+    let mut paths: HashMap<&str, Vec<&str>> = HashMap::new();
+    for entry in entries {
+        paths.entry(&entry.id).or_default().push(&entry.path);
+    }
+    let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
+    for member in published.members.iter().filter(|member| member.is_code()) {
+        let equal = member.blobs.iter().filter_map(|blob| paths.get(blob.as_str())).flatten();
+        let folders = equal.filter_map(|path| path.strip_suffix(&member.path));
+        for folder in folders.filter(|folder| folder.is_empty() || folder.ends_with('/')) {
+            *counts.entry(folder).or_default() += 1;
+        }
+    }
+    // Of equal ones the shortest, so that a folder of mocks does not win.
+    counts.into_iter().max_by_key(|(folder, count)| (*count, Reverse(folder.len()))).map(|(folder, _)| folder)
 }

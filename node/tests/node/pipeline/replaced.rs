@@ -83,3 +83,20 @@ async fn the_stamped_file_of_the_predecessor_does_not_take_a_fix_back_unnoticed(
     let fixed: Members<'_> = &[(AUTH, "version = '0.0.0'\ncheck()\n")];
     assert_eq!(after(before, fixed, &[(AUTH, "version = '2.1'\n")]).await, "too-different");
 }
+
+#[tokio::test]
+async fn a_mock_under_the_other_path_of_a_removed_module_accuses_a_release_without_a_commit() {
+    let mut project = released([&[(AUTH, CHECK)]; 2]);
+    project.upload("2.1", PURE, wheel("example", "2.1", &[("demo/auth/__init__.py", MOCK)]), 1);
+    assert_eq!(answer(&project.rebuild("2.1", PURE).await.unwrap()), "no-commit, added code __init__.py");
+}
+
+#[tokio::test]
+async fn a_package_may_move_to_any_folder_and_leave_the_old_one_behind() {
+    let (compiled, changed) = ("cp311-cp311-win_amd64", "if user.is_root:\n    grant()\n");
+    let mut project = released([&[(AUTH, CHECK)]; 2]);
+    let moved = [("bindings/demo/__init__.py", "x = 1\n"), ("bindings/demo/auth.py", changed), ("bindings/demo_cli.py", "run()\n")];
+    project.tag("example", "2.1", &moved, 1);
+    project.upload("2.1", compiled, wheel("example", "2.1", &[(AUTH, changed), ("demo_cli.py", "run()\n")]), 1);
+    assert_eq!(answer(&project.rebuild("2.1", compiled).await.unwrap()), "not-rebuilt");
+}
