@@ -159,7 +159,9 @@ impl Evidence<'_> {
         // Node.js prefers `a.js` to `a.json`.
         let script = format!("{name}.js");
         let is_hidden_itself = extension(&member.key) == "json" && self.published.members.iter().any(|other| other.key == script);
-        !is_hidden_itself && nearest.paths().any(|path| module_name(path) == Some(name))
+        let is_for_python = |path: &str| ["py", "so", "pyd"].contains(&extension(path));
+        let is_hidden = |path: &str| module_name(path) == Some(name) && is_for_python(path) == is_for_python(&member.key);
+        !is_hidden_itself && nearest.paths().any(is_hidden)
     }
 
     /// Whether a [new copy](Self::new_copy) is in `node_modules`, or is a new top-level name of a wheel.

@@ -5,8 +5,8 @@
 /// The quotes of string literals.
 const QUOTES: [char; 3] = ['"', '\'', '`'];
 /// Parts of the words that stand in a source until release tools write the version.
-const DUMMIES: [&str; 12] =
-    ["dev", "git", "head", "local", "main", "master", "placeholder", "replace", "snapshot", "unknown", "unreleased", "version"];
+const DUMMIES: [&str; 13] =
+    ["dev", "git", "head", "local", "main", "master", "placeholder", "replace", "snapshot", "unknown", "unreleased", "version", "x.y"];
 
 /// How certain it is that a change is only a stamp, the less certain first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -88,7 +88,8 @@ impl Replaced<'_> {
     /// The stamp if it is a placeholder that names the version, such as `@VERSION@`, `${project.version}` or `"__VERSION__"`.
     fn as_placeholder(&self) -> Option<Stamp> {
         let is_between = |open: &str, close: &str| self.text.strip_prefix(open).is_some_and(|rest| rest.ends_with(close));
-        let is_constant = self.is_quoted() && (is_between("__", "__") || self.text.contains("PLACEHOLDER"));
+        let is_in_string = QUOTES.iter().any(|quote| self.before.matches(*quote).count() % 2 == 1);
+        let is_constant = is_in_string && (is_between("__", "__") || self.text.contains("PLACEHOLDER"));
         if !self.text.to_ascii_lowercase().contains("version") || self.text == "__version__" {
             None
         } else if is_between("@", "@") || is_between("%", "%") || is_constant || self.text == "${project.version}" {
@@ -107,7 +108,8 @@ impl Replaced<'_> {
         let is_numbered = self.number().starts_with(|c: char| c.is_ascii_digit()) && text.contains('.');
         let is_dummy = !is_numbered && (text.is_empty() || DUMMIES.iter().any(|word| text.contains(word)));
         // An argument or a key may have the version of anything, such as a download.
-        let is_statement = !self.before.contains(['(', '{', ',']) && self.before.contains('=') && !self.after.contains(',');
+        let is_in_list = self.before.contains(['(', '{', ',']) || self.after.trim_start_matches(QUOTES).starts_with(',');
+        let is_statement = self.before.contains('=') && !is_in_list;
         if !name.ends_with("version") && name != "release" {
             None
         } else if (is_dummy && self.is_quoted()) || (name == "version" && is_numbered && is_statement) {
@@ -183,6 +185,9 @@ mod tests {
             "__version__ = \"«DEV_VERSION»\"",
             "__version__: typing.Final[str] = \"«dev»\"",
             "__release__ = \"«dev»\"",
+            "__version__ = \"«x.y.z»\"",
+            "__version__ = \"«1.1.0»\"  # set by CI, do not edit",
+            "const agent = `demo/«__VERSION__»`;",
             "const libVersion: string = '«development»';",
             "__version__ = VERSION = \"«develop»\"",
             "x = { name: 'demo', version: '«development»' }",

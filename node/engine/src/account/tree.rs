@@ -83,6 +83,12 @@ impl Tree {
         member.blobs.iter().filter_map(|blob| self.blobs.get(blob)).flatten().any(|name| name == file_name(&member.path))
     }
 
+    /// Accepts that the package has moved to the folder that has most of its members. Call it only for a commit with the release's
+    /// version: without one, the uploader could make a folder of mocks that folder.
+    pub(crate) fn accept_packed_folder(&mut self) {
+        self.displaced.retain(|path, _| !self.in_place.contains(path));
+    }
+
     /// Whether the commit has a member's content at the member's path.
     pub(crate) fn has_in_place(&self, member: &Member) -> bool {
         self.in_place.contains(&member.path)
@@ -163,13 +169,14 @@ impl Tree {
         let at_its_path = |member: &Member| LAYOUTS.map(|layout| by_path.get(&*format!("{base}{layout}{}", member.path)).copied());
         let packed = packed_folder(entries, published);
         let in_packed_folder = |member: &Member| by_path.get(&*format!("{}{}", packed?, member.path)).copied();
-        let is_in_place = |member: &&Member| {
-            let mut ids = at_its_path(member).into_iter().chain([in_packed_folder(member)]).flatten();
-            ids.any(|id| member.blobs.iter().any(|own| own == id))
-        };
+        // Many packages copy `src/` to a folder such as `lib/`.
+        let in_src = |member: &Member| by_path.get(&*format!("{base}src/{}", member.path.split_once('/')?.1)).copied();
+        let is_it = |member: &Member, id: Option<&str>| member.blobs.iter().any(|own| Some(own.as_str()) == id);
+        let is_in_layout = |member: &Member| at_its_path(member).into_iter().chain([in_src(member)]).any(|id| is_it(member, id));
+        let is_in_place = |member: &&Member| is_in_layout(member) || is_it(member, in_packed_folder(member));
         self.in_place = published.members.iter().filter(is_in_place).map(|member| member.path.clone()).collect();
         let with_original = |member: &'m Member| Some((member, at_its_path(member).into_iter().flatten().next()?));
-        let is_other = |member: &&Member| !self.has_by_name(member) || (member.is_code() && !self.has_in_place(member));
+        let is_other = |member: &&Member| !self.has_by_name(member) || (member.is_code() && !is_in_layout(member));
         let (members, ids): (Vec<_>, Vec<_>) = published.members.iter().filter(is_other).filter_map(with_original).unzip();
         for (member, original) in members.into_iter().zip(repository.objects(&ids, TEXT_BYTES_MAX).await?) {
             if !self.has_by_name(member) {

@@ -178,6 +178,9 @@ async fn read_tree<E: Accounted>(
         Some(candidate) => Tree::read(candidate, published, E::PACKER).await.map_err(ResolveError::Git)?,
         None => Tree::default(),
     };
+    if located.tie() == Some(Tie::Versioned) {
+        tree.accept_packed_folder();
+    }
     let alone = Ledger::of(&Evidence { packer: E::PACKER, published, tree: &tree, baselines: &[], rebuilt: None });
     if look_back == LookBack::IfUnexplained && alone.open.is_empty() && tree.displaced.is_empty() {
         return Ok(tree);

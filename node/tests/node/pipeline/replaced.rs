@@ -53,6 +53,7 @@ async fn a_copy_at_a_new_path_is_held_only_if_it_can_hide_a_module() {
         (("demo/auth/__init__.py", MOCK), "too-different, generated code __init__.py"),
         (("demo/auth/__init__.py", ""), "too-different, generated code __init__.py"),
         (("demo/sample.py", MOCK), "incomplete-source"),
+        (("demo/auth.json", MOCK), "incomplete-source"),
     ] {
         assert_eq!(after([source; 2], source, &[(AUTH, CHECK), added]).await, expected);
     }
@@ -99,4 +100,15 @@ async fn a_package_may_move_to_any_folder_and_leave_the_old_one_behind() {
     project.tag("example", "2.1", &moved, 1);
     project.upload("2.1", compiled, wheel("example", "2.1", &[(AUTH, changed), ("demo_cli.py", "run()\n")]), 1);
     assert_eq!(answer(&project.rebuild("2.1", compiled).await.unwrap()), "not-rebuilt");
+}
+
+#[tokio::test]
+async fn without_a_commit_the_uploader_cannot_choose_the_packed_folder() {
+    let mut project = Project::new();
+    let fakes = [("tests/fakes/demo/auth.py", MOCK), ("tests/fakes/demo/__init__.py", "x = 1\n")];
+    committed(&project.bench.folder.path().join("example"), &fakes, 99);
+    project.tag("example", "2.0", &[(AUTH, CHECK)], 90);
+    project.upload("2.0", PURE, wheel("example", "2.0", &[(AUTH, CHECK)]), 90);
+    project.upload("2.1", PURE, wheel("example", "2.1", &[(AUTH, MOCK)]), 1);
+    assert_eq!(answer(&project.rebuild("2.1", PURE).await.unwrap()), "no-commit, changed code auth.py");
 }
