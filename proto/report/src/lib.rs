@@ -22,7 +22,7 @@ pub use baseline::accept;
 #[doc(hidden)]
 pub use image::{FileCounts, ImagePackage, ImageSummary, Workload};
 #[doc(hidden)]
-pub use report::{Checked, Format, Report};
+pub use report::{Checked, Format, Report, Since};
 #[doc(hidden)]
 pub use row::{Facts, FileVerdict, OtherFile, Outcome, Row};
 #[doc(hidden)]

@@ -81,6 +81,8 @@ pub struct Report {
     /// The machines whose files were judged. Absent if all files were.
     #[serde(skip_serializing_if = "Option::is_none")]
     target: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    since: Option<Since>,
     /// Number of packages by state.
     totals: BTreeMap<String, usize>,
     packages: Vec<Row>,
@@ -97,6 +99,16 @@ pub struct Checked {
     pub packages: usize,
     /// The number of releases, ranges and digests in the list.
     pub listed: usize,
+}
+
+/// What `--since` has left out.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Since {
+    /// The git revision, as the user named it.
+    pub revision: String,
+    /// The number of packages that are the same there.
+    pub left_out: usize,
 }
 
 impl Report {
@@ -147,6 +159,7 @@ impl Report {
             policy: None,
             checked: None,
             target: None,
+            since: None,
             totals,
             packages,
             images: Vec::new(),
@@ -157,6 +170,12 @@ impl Report {
     #[must_use]
     pub fn for_target(self, target: &Target) -> Self {
         Self { target: target.name(), ..self }
+    }
+
+    /// Says that only the changes since a revision were judged.
+    #[must_use]
+    pub fn since(self, since: Since) -> Self {
+        Self { since: Some(since), ..self }
     }
 
     /// Adds the images that the rows are about.

@@ -48,6 +48,9 @@ pub struct Row {
     /// The pinned files that the target does not install.
     #[serde(rename = "otherFiles", default, skip_serializing_if = "Vec::is_empty")]
     pub other_files: Vec<OtherFile>,
+    /// The versions that the package had at the revision of `--since`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub before: Vec<String>,
 }
 
 /// A pinned file that the target does not install.
@@ -394,6 +397,7 @@ impl Row {
             is_held: false,
             instead: None,
             other_files: Vec::new(),
+            before: Vec::new(),
         }
     }
 
