@@ -51,6 +51,7 @@ const EDGES: &[(&str, &[&str])] = &[
     ("quorate-registries", &["quorate-proto", "quorate-durable", "quorate-lockfile", "quorate-provenance"]),
     ("quorate-images", &["quorate-proto", "quorate-lockfile", "quorate-registries"]),
     ("quorate-projects", &["quorate-lockfile"]),
+    ("quorate-audit", &["quorate-proto", "quorate-durable", "quorate-lockfile", "quorate-projects", "quorate-report", "quorate-tally"]),
     ("quorate-traces", &[]),
     (
         "quorate-engine",
@@ -67,6 +68,7 @@ const EDGES: &[(&str, &[&str])] = &[
     (
         "quorate-node",
         &[
+            "quorate-audit",
             "quorate-engine",
             "quorate-images",
             "quorate-provenance",
@@ -105,7 +107,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "quorate-traces",
         ],
     ),
-    ("quorate-verify", &["quorate-proto", "quorate-report", "quorate-tally", "quorate-tlog"]),
+    ("quorate-verify", &["quorate-proto", "quorate-lockfile", "quorate-report", "quorate-tally", "quorate-tlog"]),
     (
         "quorate-gate",
         &[
@@ -123,6 +125,7 @@ const EDGES: &[(&str, &[&str])] = &[
     (
         "quorate-client",
         &[
+            "quorate-audit",
             "quorate-durable",
             "quorate-proto",
             "quorate-lockfile",

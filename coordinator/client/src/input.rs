@@ -3,9 +3,6 @@
 pub(crate) mod consent;
 pub(crate) mod criteria;
 pub(crate) mod key;
-pub(crate) mod list;
-pub(crate) mod moment;
 pub(crate) mod settings;
 pub(crate) mod target;
-pub(crate) mod text;
 pub(crate) mod value;

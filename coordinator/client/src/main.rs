@@ -88,7 +88,7 @@ async fn dispatch(setup: &Setup<'_>) -> anyhow::Result<Answer> {
         #[cfg(unix)]
         Command::Admission(args) => admission::serve(setup.trust()?, setup.server().ok(), args).await,
         Command::Audit(args) if args.entries => audit::entries(args),
-        Command::Audit(args) if !args.against.is_empty() => audit::against::run(args, cli.format, paint),
+        Command::Audit(args) if !args.options.against.is_empty() => audit::against(args, cli.format, paint),
         Command::Audit(args) => audit::run(&setup.verifier(args)?, args, cli.format, paint).await,
         Command::Bundle(args) => bundle::run(&setup.session()?, args, cli.format, paint).await,
         Command::Pack(args) => pack::run(setup.session()?, args, format?).await,
@@ -178,7 +178,7 @@ impl Setup<'_> {
     /// A list needs neither policy nor server, but with them the answer names commits.
     #[cfg(unix)]
     async fn audit_images(&self, args: &audit::Args, paint: Paint) -> anyhow::Result<Answer> {
-        if args.against.is_empty() {
+        if args.options.against.is_empty() {
             audit::images::run(&self.verifier(args)?, args, self.cli.format, paint).await
         } else {
             audit::images::against(self.verifier(args).ok().as_ref(), args, self.cli.format, paint).await

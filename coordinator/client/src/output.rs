@@ -2,7 +2,6 @@
 
 pub(crate) mod answer;
 pub(crate) mod exit;
-pub(crate) mod file;
 pub(crate) mod format;
 pub(crate) mod progress;
 pub(crate) mod render;

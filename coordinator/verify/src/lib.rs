@@ -42,8 +42,6 @@ pub mod feed_file;
 #[doc(hidden)]
 pub mod file;
 mod published;
-#[doc(hidden)]
-pub mod release;
 mod results;
 #[doc(hidden)]
 pub mod server;
@@ -56,6 +54,8 @@ pub mod trusted_log;
 mod verifier;
 
 pub use error::Error;
+#[doc(hidden)]
+pub use quorate_lockfile::release;
 pub use quorate_proto::{ArtifactId, ArtifactSlot, Digest, Purl};
 pub use quorate_tally::decision::{Decision, Ground};
 pub use quorate_tally::{Disposition, Policy, State};

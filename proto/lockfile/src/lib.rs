@@ -23,6 +23,7 @@ mod met;
 mod npm;
 pub mod project;
 mod python;
+pub mod release;
 mod spdx;
 mod syntax;
 pub mod target;

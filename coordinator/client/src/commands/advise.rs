@@ -22,13 +22,14 @@ use crate::commands::affected::list::List;
 use crate::commands::affected::query::QueryError;
 use crate::commands::affected::search;
 use crate::input::consent::agreed;
-use crate::input::{key, list};
+use crate::input::key;
 use crate::log::declarations::{self, Sent};
 use crate::output::answer::Answer;
 use crate::output::exit::Exit;
 use crate::output::format::Format;
 use crate::output::render::line;
 use crate::output::view::json_answer;
+use quorate_audit::list;
 
 /// Files that people see before they agree. The others are counted.
 const SHOWN_MAX: usize = 20;

@@ -5,6 +5,7 @@ mod sigstore;
 use std::path::PathBuf;
 
 use anyhow::{Context as _, bail};
+use quorate_audit::write_file;
 use quorate_proto::bundle::Bundle;
 use quorate_proto::{ArtifactId, Digest, Purl};
 use quorate_report::text::Paint;
@@ -17,7 +18,6 @@ use crate::input::target::{Target, find_all};
 use crate::input::value::package;
 use crate::output::answer::Answer;
 use crate::output::exit::Exit;
-use crate::output::file::write_file;
 use crate::output::format::{Format, FormatName};
 use crate::output::render;
 use crate::output::view::{ArtifactView, json_answer};

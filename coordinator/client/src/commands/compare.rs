@@ -16,6 +16,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use quorate_audit::write_file;
 use quorate_normalize::{CompareError, Comparison, Container, Input, Limits, compare, listings};
 use quorate_proto::comparison::Level;
 use quorate_report::text::Paint;
@@ -24,7 +25,6 @@ use self::contents::Contents;
 use self::survey::Survey;
 use crate::output::answer::Answer;
 use crate::output::exit::Exit;
-use crate::output::file::write_file;
 use crate::output::format::ReportFormat;
 
 /// Greatest number of members with a diff. A source archive often has hundreds of members that its release lacks.

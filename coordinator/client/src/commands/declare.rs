@@ -11,6 +11,7 @@ use std::path::Path;
 use std::time::SystemTime;
 
 use anyhow::{Context as _, bail, ensure};
+use quorate_audit::write_file;
 use quorate_proto::declaration::{Advisory, DECLARATION_BYTES_MAX, Declaration, Retraction, Revocation, VerifiedDeclaration, Vouch};
 use quorate_proto::{Digest, SecretKey, SignerId, Timestamp};
 use quorate_report::text::{count, plain};
@@ -22,7 +23,6 @@ use crate::input::{key, settings};
 use crate::log::declarations::{self, Sent};
 use crate::output::answer::Answer;
 use crate::output::exit::Exit;
-use crate::output::file::write_file;
 use crate::output::format::Format;
 use crate::output::render::line;
 use crate::output::view::json_answer;

@@ -10,6 +10,7 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
+use quorate_audit::write_file;
 use quorate_report::text::{json_line, plain};
 use quorate_tlog::{BundlePath, Checkpoint, Entry, EntryBundle, Hash, SignedNote, Tree};
 use quorate_verify::Trust;
@@ -21,7 +22,6 @@ use crate::log::files::{ENTRIES_PER_BUNDLE, LogFiles};
 use crate::log::formats::{MIRROR, MIRROR_MARKER};
 use crate::output::answer::Answer;
 use crate::output::exit::Exit;
-use crate::output::file::write_file;
 use crate::output::format::Format;
 use crate::output::view::SCHEMA_VERSION;
 

@@ -22,6 +22,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::Context as _;
+use quorate_audit::write_file;
 use quorate_proto::Timestamp;
 use quorate_report::text::json_line;
 use quorate_tally::Policy;
@@ -34,7 +35,6 @@ use crate::log::files::{ENTRIES_PER_BUNDLE, LogFiles};
 use crate::log::formats::MONITOR_STATE;
 use crate::output::answer::Answer;
 use crate::output::exit::Exit;
-use crate::output::file::write_file;
 use crate::output::format::Format;
 use audit::Audit;
 use view::{CheckpointRelation, OtherCheckpoint, PassView};

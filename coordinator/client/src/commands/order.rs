@@ -8,6 +8,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, bail};
 use clap::Subcommand;
+use quorate_audit::Moment;
 use quorate_proto::order::way::Way;
 use quorate_proto::order::{Order, PACKAGES_MAX, VerifiedOrder};
 use quorate_proto::{ArtifactId, Digest, PackageType, Purl, Timestamp};
@@ -21,7 +22,6 @@ use crate::commands::affected::search;
 use crate::input::consent::agreed;
 use crate::input::criteria::Commit;
 use crate::input::key;
-use crate::input::moment::Moment;
 use crate::output::answer::Answer;
 use crate::output::exit::Exit;
 use crate::output::format::Format;

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use anyhow::{Context as _, ensure};
+use quorate_audit::write_file;
 use quorate_proto::{ArtifactId, SignerId};
 use quorate_report::text::{count, plain};
 use quorate_tally::pack::{Conclusion, Contents, Imprint, PACK_BYTES_MAX};
@@ -20,7 +21,6 @@ use crate::log::declarations;
 use crate::log::files::LogFiles;
 use crate::output::answer::Answer;
 use crate::output::exit::Exit;
-use crate::output::file::write_file;
 use crate::output::format::Format;
 use crate::output::progress::try_map;
 use crate::output::render::line;

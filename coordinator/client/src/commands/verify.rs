@@ -2,12 +2,12 @@
 
 use std::path::PathBuf;
 
+use quorate_audit::Moment;
 use quorate_proto::Purl;
 use quorate_report::text::Paint;
 use quorate_verify::Trust;
 use quorate_verify::session::Found;
 
-use crate::input::moment::Moment;
 use crate::input::target::{TARGETS, Target};
 use crate::input::value::package;
 use crate::output::answer::Answer;

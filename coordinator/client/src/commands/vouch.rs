@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use anyhow::{Context as _, bail, ensure};
+use quorate_audit::Moment;
 use quorate_proto::declaration::{Declaration, Retraction, VerifiedDeclaration};
 use quorate_proto::{Purl, SecretKey};
 use quorate_report::text::{Paint, count, plain};
@@ -19,7 +20,6 @@ use serde::Serialize;
 
 use super::explain;
 use crate::input::consent::agreed;
-use crate::input::moment::Moment;
 use crate::input::target::{Target, find_all};
 use crate::input::{key, settings};
 use crate::log::declarations::{self, Sent};

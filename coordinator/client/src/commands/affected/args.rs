@@ -4,13 +4,13 @@ use std::borrow::Cow;
 use std::path::PathBuf;
 
 use anyhow::ensure;
+use quorate_audit::Moment;
+use quorate_audit::list::{self, List};
 use quorate_proto::{NodeId, Timestamp};
 use quorate_verify::release::Releases;
 use quorate_verify::session::Session;
 
 use crate::input::criteria::{Commit, Criteria, Registry, Span, ToolQuery};
-use crate::input::list::{self, List};
-use crate::input::moment::Moment;
 use crate::input::value::{self, Digits};
 
 /// An artifact is listed if all criteria hold, or if its build used one that is listed.

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, bail, ensure};
+use quorate_audit::list::List;
 use quorate_proto::{Digest, PackageType};
 use quorate_report::text::{count, plain};
 use quorate_tally::advisories::{Notice, Scope};
@@ -14,7 +15,6 @@ use quorate_verify::session::Session;
 use super::args::Args;
 use super::query::QueryError;
 use crate::input::criteria::Criteria;
-use crate::input::list::List;
 use crate::input::value::Digits;
 use crate::output::progress::try_map;
 

@@ -2,10 +2,10 @@
 
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args as _, Command, FromArgMatches};
+use quorate_audit::Moment;
 use quorate_proto::Timestamp;
 
 use super::args::Args;
-use crate::input::moment::Moment;
 
 /// The arguments of `affected`, and their text.
 #[derive(Debug)]

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures::StreamExt as _;
+use quorate_audit::list;
 use quorate_proto::version::Versions;
 use quorate_proto::{ArtifactId, Digest};
 use quorate_verify::server::{AffectedRow, QUESTIONS_AT_ONCE, Server, ServerError};
@@ -15,7 +16,6 @@ use super::proof::{NOT_COUNTED, Prover};
 use super::query::{self, QueryError};
 use super::{builds, parts};
 use crate::input::criteria::{Criteria, Criterion};
-use crate::input::list;
 use crate::output::progress::try_map;
 
 /// Number of rows in a page.

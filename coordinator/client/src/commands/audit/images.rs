@@ -19,7 +19,7 @@ use quorate_tally::conclusion::Conclusion;
 use quorate_verify::Verifier;
 
 use super::check::{Candidates, conclusions};
-use super::{Args, apply_baseline, conclude, tolerance};
+use super::{Args, conclude};
 use crate::input::settings::user_folder;
 use crate::output::answer::Answer;
 use crate::output::format::FormatName;
@@ -45,7 +45,7 @@ pub(crate) async fn run(verifier: &Verifier, args: &Args, format: FormatName, pa
         args.python.as_ref().map(|python| PathBuf::from(if python.starts_with('3') { format!("python{python}") } else { python.clone() }));
     let auditor = Auditor::new(upstreams::of_images(&args.registries).await?, cache.clone(), wanted, python)?;
     let gate_rules = verifier.policy().gate();
-    let tolerance = tolerance(args, &gate_rules);
+    let tolerance = args.options.tolerance(&gate_rules);
     let rules = ImageRules::of_audit(verifier.policy(), &advisories, tolerance);
     let mut rows = Vec::new();
     let mut images = Vec::new();
@@ -57,7 +57,7 @@ pub(crate) async fn run(verifier: &Verifier, args: &Args, format: FormatName, pa
         for contents in &all {
             notes.extend(contents.notes.iter().map(|note| format!("{}: {note}", subject.name)));
             let is_asked = |name: &String| contents.platform.split('/').nth(1) == Some(name);
-            if !args.platform.is_empty() && !architectures(&args.platform).iter().any(is_asked) {
+            if !args.options.platform.is_empty() && !architectures(&args.options.platform).iter().any(is_asked) {
                 notes.push(format!("{}: the image is only for {}, so that was audited", subject.name, contents.platform));
             }
             let name = subject.label(&contents.platform, all.len());
@@ -73,7 +73,7 @@ pub(crate) async fn run(verifier: &Verifier, args: &Args, format: FormatName, pa
     }
     notes.dedup();
     cache.trim(CACHE_BYTES_MAX).context("removing old downloads")?;
-    apply_baseline(args, &mut rows)?;
+    args.options.apply_baseline(&mut rows)?;
     let report = Report::under(rows, tolerance, verifier.policy().digest()).of_images(images);
     Ok(Answer { stdout: report.render(format, paint), exit: conclude(args, &report)?, notes })
 }

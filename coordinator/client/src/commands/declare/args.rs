@@ -2,9 +2,9 @@
 
 use std::path::PathBuf;
 
+use quorate_audit::Moment;
 use quorate_proto::{Digest, NodeId, PurlPattern};
 
-use crate::input::moment::Moment;
 use crate::input::value::{digest, pattern};
 
 /// `declare`: signs a statement, and submits it unless `--output` is given.

@@ -13,6 +13,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use anyhow::{Context as _, ensure};
+use quorate_audit::write_file;
 use quorate_proto::bundle::Bundle;
 use quorate_verify::session::Session;
 
@@ -20,7 +21,6 @@ use super::paths::{bundle, provenance};
 use super::record::{self, Record};
 use super::{Report, page};
 use crate::commands::affected::export::ListFormat;
-use crate::output::file::write_file;
 use crate::output::progress::try_map;
 
 /// The report page.

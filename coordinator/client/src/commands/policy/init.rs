@@ -7,6 +7,7 @@ use std::fmt::Write as _;
 use std::path::PathBuf;
 
 use anyhow::{Context as _, bail, ensure};
+use quorate_audit::write_file;
 use quorate_proto::key::KeyError;
 use quorate_proto::{Digest, OperatorId};
 use quorate_report::text::{count, visible};
@@ -19,7 +20,6 @@ use serde::Serialize;
 use crate::input::settings;
 use crate::output::answer::Answer;
 use crate::output::exit::Exit;
-use crate::output::file::write_file;
 use crate::output::format::Format;
 use crate::output::render::line;
 use crate::output::view::json_answer;

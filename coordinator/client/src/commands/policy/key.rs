@@ -2,13 +2,13 @@
 //!
 //! Tools that verify Sigstore bundles or SLSA summaries need it.
 
+use quorate_audit::write_file;
 use quorate_verify::Trust;
 use serde::Serialize;
 
 use super::Export;
 use crate::output::answer::Answer;
 use crate::output::exit::Exit;
-use crate::output::file::write_file;
 use crate::output::format::Format;
 use crate::output::view::json_answer;
 

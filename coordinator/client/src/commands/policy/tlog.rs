@@ -3,6 +3,7 @@
 //! Other tools need it to check the proof in a bundle. It contains nothing about operators and votes.
 
 use anyhow::Context as _;
+use quorate_audit::write_file;
 use quorate_tlog::TlogPolicy;
 use quorate_tlog::policy::Log;
 use quorate_verify::Trust;
@@ -11,7 +12,6 @@ use serde::Serialize;
 use super::Export;
 use crate::output::answer::Answer;
 use crate::output::exit::Exit;
-use crate::output::file::write_file;
 use crate::output::format::Format;
 use crate::output::view::json_answer;
 

@@ -4,6 +4,7 @@ use std::io::{self, IsTerminal as _};
 use std::path::PathBuf;
 
 use anyhow::{Context as _, ensure};
+use quorate_audit::write_file;
 use quorate_report::text::visible;
 use quorate_tally::{Policy, Taken};
 use quorate_tlog::{TlogPolicy, TlogProof, VerifierKey};
@@ -14,7 +15,6 @@ use super::{init, roots};
 use crate::input::settings;
 use crate::output::answer::Answer;
 use crate::output::exit::Exit;
-use crate::output::file::write_file;
 use crate::output::format::Format;
 use crate::output::view::json_answer;
 

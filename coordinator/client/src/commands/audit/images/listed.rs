@@ -1,5 +1,7 @@
 //! Holds images against a list: their packages by name, and every file by its digest. No package is downloaded.
 
+use quorate_audit::ListIndex;
+use quorate_audit::list::List;
 use quorate_images::contents::{Package, notes};
 use quorate_images::published::Lack;
 use quorate_images::{Image, ImageError, Tree, Wanted, installed};
@@ -11,16 +13,14 @@ use quorate_verify::Verifier;
 
 use super::subjects::{self, Subject};
 use super::{Audited, CACHE_BYTES_MAX, cache, entry_of, summary, with_ways};
-use crate::commands::audit::against::Index;
-use crate::commands::audit::{Args, apply_baseline, conclude};
-use crate::input::list::List;
+use crate::commands::audit::{Args, conclude};
 use crate::output::answer::Answer;
 use crate::output::format::FormatName;
 
 /// `verifier` only adds the commits of listed packages.
 pub(crate) async fn against(verifier: Option<&Verifier>, args: &Args, format: FormatName, paint: Paint) -> anyhow::Result<Answer> {
-    let (format, cache, list) = (format.of_audit()?, cache()?, List::read(&args.against, None)?);
-    let (index, mut notes, mut images) = (Index::of(&list), list.notes.clone(), Vec::new());
+    let (format, cache, list) = (format.of_audit()?, cache()?, List::read(&args.options.against, None)?);
+    let (index, mut notes, mut images) = (ListIndex::of(&list), list.notes.clone(), Vec::new());
     let (subjects, wanted) = subjects::of(args, &mut notes)?;
     let mut rows: Vec<_> = list.unread.iter().filter_map(|item| Row::outside(&item.file, &item.entry)).collect();
     for subject in &subjects {
@@ -46,7 +46,7 @@ pub(crate) async fn against(verifier: Option<&Verifier>, args: &Args, format: Fo
     }
     notes.dedup();
     cache.trim(CACHE_BYTES_MAX)?;
-    apply_baseline(args, &mut rows)?;
+    args.options.apply_baseline(&mut rows)?;
     let packages = images.iter().map(|image| image.packages.len()).sum();
     let checked = Checked { files: images.len(), packages, listed: list.named.len() + list.digests.len() };
     let report = Report::against_list(rows, checked).of_images(images);
@@ -57,7 +57,7 @@ async fn searched(
     subject: &Subject,
     wanted: &Wanted,
     cache: &Cache,
-    index: &Index<'_>,
+    index: &ListIndex<'_>,
     said: &mut Vec<String>,
 ) -> Result<Vec<Audited>, ImageError> {
     let (images, mut all) = (Image::open(subject.location()?, wanted, cache).await?, Vec::new());
@@ -69,7 +69,7 @@ async fn searched(
         let mut rows: Vec<_> = packages.iter().filter_map(|package| index.row(&name, &entry_of(package))).collect();
         let own = [Some(image.digest), image.index].into_iter().flatten().map(|digest| (None, digest));
         for (path, digest) in tree.nodes().filter_map(|(path, node)| Some((Some(path), node.content()?.digest))).chain(own) {
-            if let Some(origin) = index.digests.get(&*digest.to_string()) {
+            if let Some(origin) = index.origin_of(&digest.to_string()) {
                 let entry = Entry { name: Some(path.map_or_else(|| subject.name.clone(), |path| format!("/{path}"))), ..Entry::default() };
                 rows.push(Row::listed(&name, &entry, format!("{origin} has its digest {digest}")));
             }

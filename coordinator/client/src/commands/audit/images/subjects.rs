@@ -5,6 +5,7 @@ use std::io::Read as _;
 use std::path::Path;
 
 use anyhow::{Context as _, ensure};
+use quorate_audit::text_of;
 use quorate_images::workload::{objects, uses};
 use quorate_images::{ImageError, Location, Wanted, architecture};
 use quorate_lockfile::project::Item;
@@ -14,7 +15,6 @@ use quorate_report::{Row, Workload};
 use serde_json::Value;
 
 use crate::commands::audit::Args;
-use crate::input::text::text_of;
 
 /// Largest list of objects, in bytes: some 50,000 pods.
 const INPUT_BYTES_MAX: u64 = 512 << 20;
@@ -29,7 +29,7 @@ pub(super) struct Subject {
 
 /// Whether the command line asks about images.
 pub(crate) fn are_asked(args: &Args) -> bool {
-    !args.image.is_empty() || (args.files == [Path::new("-")] && !args.entries)
+    !args.image.is_empty() || (args.options.files == [Path::new("-")] && !args.entries)
 }
 
 /// The architectures of `--platform`. Without any, those that the machines of a cluster usually have.
@@ -39,10 +39,10 @@ pub(crate) fn architectures(platforms: &[Platform]) -> Vec<String> {
 }
 
 pub(super) fn of(args: &Args, notes: &mut Vec<String>) -> anyhow::Result<(Vec<Subject>, Wanted)> {
-    let chosen = Wanted { architectures: architectures(&args.platform), ..Wanted::default() };
+    let chosen = Wanted { architectures: architectures(&args.options.platform), ..Wanted::default() };
     if !args.image.is_empty() {
         let subject = |location: &Location| Subject { name: location.to_string(), location: Some(location.clone()), workloads: Vec::new() };
-        return Ok((args.image.iter().map(subject).collect(), if args.platform.is_empty() { Wanted::default() } else { chosen }));
+        return Ok((args.image.iter().map(subject).collect(), if args.options.platform.is_empty() { Wanted::default() } else { chosen }));
     }
     let mut bytes = Vec::new();
     std::io::stdin().take(INPUT_BYTES_MAX + 1).read_to_end(&mut bytes).context("reading standard input")?;

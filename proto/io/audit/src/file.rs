@@ -7,7 +7,7 @@ use quorate_durable::{Access, Draft, Flush, parent};
 
 /// Writes a file atomically: after a crash it has the old content or the new one. A pipe or device is written to
 /// directly, because replacing it would break its reader. A link is followed, and stays.
-pub(crate) fn write_file(path: &Path, bytes: &[u8]) -> anyhow::Result<()> {
+pub fn write_file(path: &Path, bytes: &[u8]) -> anyhow::Result<()> {
     let real = path.canonicalize().unwrap_or_else(|_| path.to_owned());
     let is_other = real.symlink_metadata().is_ok_and(|found| !found.is_file());
     let replace = || Draft::new(parent(&real), Access::Umask)?.write(bytes)?.replace(&real, Flush::Content);

@@ -11,7 +11,7 @@ const SPANS: [(char, i64); 5] = [('s', 1), ('m', 60), ('h', 60 * 60), ('d', DAY)
 
 /// A time, some of which depend on the current one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Moment {
+pub enum Moment {
     /// A point in time.
     At(Timestamp),
     /// A day, by its first second.
@@ -25,11 +25,11 @@ pub(crate) enum Moment {
 /// A text that is no time.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 #[error("not a time: write `2026-01-31`, `2026-01-31T12:00:00Z`, `12:00` or `7d`")]
-pub(crate) struct MomentError;
+pub struct MomentError;
 
 impl Moment {
     /// The beginning of a search that starts here. A span is taken back from now.
-    pub(crate) fn since(self, now: Timestamp) -> Timestamp {
+    pub fn since(self, now: Timestamp) -> Timestamp {
         match self {
             Self::At(time) | Self::Day(time) => time,
             Self::Today(seconds) => seconds_after(midnight(now), seconds),
@@ -38,7 +38,7 @@ impl Moment {
     }
 
     /// The end of a search that ends here. It includes the whole day.
-    pub(crate) fn until(self, now: Timestamp) -> Timestamp {
+    pub fn until(self, now: Timestamp) -> Timestamp {
         match self {
             Self::Day(time) => seconds_after(time, DAY - 1),
             other => other.since(now),
@@ -46,7 +46,7 @@ impl Moment {
     }
 
     /// The end of something that begins now. A span is added to now.
-    pub(crate) fn expiry(self, now: Timestamp) -> Timestamp {
+    pub fn expiry(self, now: Timestamp) -> Timestamp {
         match self {
             Self::Span(seconds) => seconds_after(now, seconds),
             other => other.until(now),

@@ -15,14 +15,14 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, bail, ensure};
 use quorate_lockfile::project::{self, Item};
+use quorate_lockfile::release::Releases;
 use quorate_lockfile::{FILE_BYTES_MAX, Format, Source, decode};
 use quorate_proto::version::Versions;
 use quorate_proto::{PackageType, Purl};
 use quorate_report::Row;
 use quorate_report::text::count;
-use quorate_verify::release::Releases;
 
-pub(crate) use line::registry;
+pub use line::registry;
 
 /// Longest file, in bytes. A zip file may be longer, and each of its members as long as a dependency file.
 const LIST_BYTES_MAX: usize = 128 << 20;
@@ -35,15 +35,17 @@ const ENTRIES_MAX: usize = 2_000_000;
 
 /// What some lists name.
 #[derive(Debug, Default)]
-pub(crate) struct List {
-    pub(crate) named: Vec<Named>,
+pub struct List {
+    /// The releases, in the order of the lists.
+    pub named: Vec<Named>,
     /// Digests such as `sha256:…`, each with its origin.
-    pub(crate) digests: Vec<(String, Arc<str>)>,
+    pub digests: Vec<(String, Arc<str>)>,
     /// What may name a release, and was not understood.
-    pub(crate) unread: Vec<Item>,
-    pub(crate) notes: Vec<String>,
+    pub unread: Vec<Item>,
+    /// Remarks for people.
+    pub notes: Vec<String>,
     /// Whether some entries are those of OSV records.
-    pub(crate) has_records: bool,
+    pub has_records: bool,
     withdrawn: usize,
     /// Files of folders and zip files that cannot be lists.
     others: usize,
@@ -51,22 +53,22 @@ pub(crate) struct List {
 
 /// Releases of one package.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Named {
+pub struct Named {
     /// The type of its package URL. `None` if the list does not say.
-    pub(crate) registry: Option<Cow<'static, str>>,
+    pub registry: Option<Cow<'static, str>>,
     /// With `/` after a scope or group, and without Debian's distribution.
-    pub(crate) name: Arc<str>,
+    pub name: Arc<str>,
     /// One version, one range, or all. `None` if the list does not say which.
-    pub(crate) versions: Option<Versions>,
+    pub versions: Option<Versions>,
     /// Whether the name is that of a file, which lacks the scope of an npm package or has it without `@` and `/`.
-    pub(crate) is_of_file: bool,
+    pub is_of_file: bool,
     /// The id of an advisory, or a file and line.
-    pub(crate) origin: Arc<str>,
+    pub origin: Arc<str>,
 }
 
 impl List {
     /// Reads files, folders and zip files. `-` is the standard input. `registry` is that of entries which name none.
-    pub(crate) fn read(paths: &[PathBuf], registry: Option<&Cow<'static, str>>) -> anyhow::Result<Self> {
+    pub fn read(paths: &[PathBuf], registry: Option<&Cow<'static, str>>) -> anyhow::Result<Self> {
         let mut list = Self::default();
         for path in paths {
             let (entries, faults) = (list.named.len() + list.digests.len(), list.unread.len());
@@ -207,7 +209,7 @@ impl Named {
     }
 
     /// The releases that it may mean: those of its registry, or of every one.
-    pub(crate) fn releases(&self) -> Vec<Releases> {
+    pub fn releases(&self) -> Vec<Releases> {
         let own = self.registry.as_deref().map(|registry| vec![PackageType::from_name(registry).map_or(registry, |kind| kind.path())]);
         let paths = own.unwrap_or_else(|| {
             PackageType::of_name(&self.name)

@@ -1,7 +1,7 @@
 //! Decodes the text files that users name.
 
 /// The text of a file that a program has written: UTF-8, or UTF-16 as PowerShell writes it. `None` for anything else.
-pub(crate) fn text_of(bytes: &[u8]) -> Option<String> {
+pub fn text_of(bytes: &[u8]) -> Option<String> {
     let utf_16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
         let (units, rest) = bytes.as_chunks::<2>();
         String::from_utf16(&units.iter().map(|pair| unit(*pair)).collect::<Vec<_>>()).ok().filter(|_| rest.is_empty())

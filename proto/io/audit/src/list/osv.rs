@@ -5,9 +5,9 @@ use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::{anyhow, ensure};
+use quorate_lockfile::release::Releases;
 use quorate_proto::Purl;
 use quorate_proto::version::{VersionOrder, Versions, list_order};
-use quorate_verify::release::Releases;
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 

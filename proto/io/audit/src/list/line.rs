@@ -3,9 +3,9 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
+use quorate_lockfile::release::Releases;
 use quorate_proto::PackageType;
 use quorate_proto::version::{Versions, without_v};
-use quorate_verify::release::Releases;
 
 use super::{List, Named};
 
@@ -31,7 +31,7 @@ const REGISTRIES: [(&str, &[&str]); 11] = [
 const FILLERS: [&str; 6] = ["version", "versions", "and", "or", "&", "v"];
 
 /// The type of the package URLs of a registry.
-pub(crate) fn registry(name: &str) -> Result<Cow<'static, str>, &'static str> {
+pub fn registry(name: &str) -> Result<Cow<'static, str>, &'static str> {
     let is_named = |known: &&str| known.eq_ignore_ascii_case(name.trim());
     let found = REGISTRIES.iter().find(|(kind, others)| is_named(kind) || others.iter().any(is_named));
     found.map(|(kind, _)| Cow::Borrowed(*kind)).ok_or("expected npm, pypi, cargo, deb, golang or maven")

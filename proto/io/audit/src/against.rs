@@ -1,4 +1,4 @@
-//! `quorate audit --against`: finds the releases of a list in dependency files. Needs neither a server nor a policy.
+//! `--against`: finds the releases of a list in dependency files. Needs neither a server nor a policy.
 
 use std::collections::{HashMap, HashSet};
 use std::num::NonZeroUsize;
@@ -9,13 +9,12 @@ use quorate_lockfile::{Entry, Source};
 use quorate_projects::File;
 use quorate_proto::version::{Version, VersionOrder, Versions};
 use quorate_proto::{PackageType, Purl};
-use quorate_report::text::{Paint, count};
+use quorate_report::text::count;
 use quorate_report::{Checked, Report, Row};
 
-use super::{Args, apply_baseline, conclude, files, installed_items};
-use crate::input::list::{List, Named, loose};
-use crate::output::answer::Answer;
-use crate::output::format::FormatName;
+use crate::list::{List, Named, loose};
+use crate::options::AuditOptions;
+use crate::selection::Installed;
 
 /// Most files that are read at the same time. Each can take some hundred megabytes.
 const THREADS_MAX: usize = 4;
@@ -24,9 +23,9 @@ const THREADS_MAX: usize = 4;
 const ORIGINS_SHOWN_MAX: usize = 3;
 
 /// A list, by the names and digests in it.
-pub(super) struct Index<'l> {
+pub struct ListIndex<'l> {
     names: HashMap<String, Vec<&'l Named>>,
-    pub(super) digests: HashMap<&'l str, &'l str>,
+    digests: HashMap<&'l str, &'l str>,
 }
 
 /// What some files have. Their other packages are only counted, so memory does not grow with the number of files.
@@ -38,44 +37,52 @@ struct Findings {
     pinned: HashSet<String>,
 }
 
-pub(crate) fn run(args: &Args, format: FormatName, paint: Paint) -> anyhow::Result<Answer> {
-    anyhow::ensure!(args.platform.is_empty(), "`--against` looks at the packages of all platforms: leave out `--platform`");
-    let (format, files) = (format.of_audit()?, files(args)?);
-    let list = List::read(&args.against, None)?;
-    let index = Index::of(&list);
-    let mut findings = index.search(&files)?;
-    index.check(&installed_items(args)?, &mut findings);
-    let Findings { mut rows, packages, pinned } = findings;
-    anyhow::ensure!(packages > 0 || !rows.is_empty(), "no file names a package");
-    // Several files can include the same one.
-    rows.sort_by(|a, b| (&a.file, a.line, &a.package).cmp(&(&b.file, b.line, &b.package)));
-    rows.dedup();
-    rows.extend(list.unread.iter().filter_map(|item| Row::outside(&item.file, &item.entry)));
-    let mut notes = list.notes.clone();
-    let are_all_pinned = list.digests.iter().all(|(digest, _)| pinned.contains(digest));
-    if let Some((_, origin)) = list.digests.first().filter(|_| !are_all_pinned) {
-        let digests = count(list.digests.len(), "digest");
-        let reason = format!("{digests} can only be compared with those that lock files pin, not with the files within packages");
-        // Beside names, digests only repeat what the names say.
-        if list.named.is_empty() {
-            rows.push(Row::unclear(origin, &Entry { name: Some(digests), ..Entry::default() }, reason));
-        } else {
-            notes.push(format!("the list's {reason}"));
+impl AuditOptions {
+    /// Makes the report of `--against`, with the baseline applied. Adds remarks for people to `notes`.
+    pub fn against_lists(&self, installed: &Installed, notes: &mut Vec<String>) -> anyhow::Result<Report> {
+        anyhow::ensure!(self.platform.is_empty(), "`--against` looks at the packages of all platforms: leave out `--platform`");
+        let files = self.dependency_files(installed.managers)?;
+        let list = List::read(&self.against, None)?;
+        let index = ListIndex::of(&list);
+        let mut findings = index.search(&files)?;
+        index.check(&installed.items, &mut findings);
+        let Findings { mut rows, packages, pinned } = findings;
+        anyhow::ensure!(packages > 0 || !rows.is_empty(), "no file names a package");
+        // Several files can include the same one.
+        rows.sort_by(|a, b| (&a.file, a.line, &a.package).cmp(&(&b.file, b.line, &b.package)));
+        rows.dedup();
+        rows.extend(list.unread.iter().filter_map(|item| Row::outside(&item.file, &item.entry)));
+        notes.extend(list.notes.iter().cloned());
+        let are_all_pinned = list.digests.iter().all(|(digest, _)| pinned.contains(digest));
+        if let Some((_, origin)) = list.digests.first().filter(|_| !are_all_pinned) {
+            let digests = count(list.digests.len(), "digest");
+            let reason = format!("{digests} can only be compared with those that lock files pin, not with the files within packages");
+            // Beside names, digests only repeat what the names say.
+            if list.named.is_empty() {
+                rows.push(Row::unclear(origin, &Entry { name: Some(digests), ..Entry::default() }, reason));
+            } else {
+                notes.push(format!("the list's {reason}"));
+            }
         }
+        self.apply_baseline(&mut rows)?;
+        let checked = Checked { files: files.len() + installed.managers, packages, listed: list.named.len() + list.digests.len() };
+        Ok(Report::against_list(rows, checked))
     }
-    apply_baseline(args, &mut rows)?;
-    let checked = Checked { files: files.len() + args.installed.len(), packages, listed: list.named.len() + list.digests.len() };
-    let report = Report::against_list(rows, checked);
-    Ok(Answer { stdout: report.render(format, paint), exit: conclude(args, &report)?, notes })
 }
 
-impl<'l> Index<'l> {
-    pub(super) fn of(list: &'l List) -> Self {
+impl<'l> ListIndex<'l> {
+    /// Indexes a list.
+    pub fn of(list: &'l List) -> Self {
         let mut names: HashMap<_, Vec<_>> = HashMap::new();
         for named in &list.named {
             names.entry(loose(&named.name)).or_insert_with(|| Vec::with_capacity(1)).push(named);
         }
         Self { names, digests: list.digests.iter().map(|(digest, origin)| (digest.as_str(), &**origin)).collect() }
+    }
+
+    /// The place in the list that has this digest, such as `sha256:…`.
+    pub fn origin_of(&self, digest: &str) -> Option<&'l str> {
+        self.digests.get(digest).copied()
     }
 
     fn search(&self, files: &[File]) -> Result<Findings, ProjectError> {
@@ -115,7 +122,7 @@ impl<'l> Index<'l> {
     }
 
     /// The finding about a package, by its name. A folder of this machine is the user's own.
-    pub(super) fn row(&self, file: &str, entry: &Entry) -> Option<Row> {
+    pub fn row(&self, file: &str, entry: &Entry) -> Option<Row> {
         let (mut certain, mut possible) = (Vec::new(), Vec::new());
         let spellings = [entry.purl.as_ref(), entry.source_package.as_ref()].into_iter().flatten();
         let spellings = spellings.map(|purl| (name_of(purl), Some(purl), purl.version()));

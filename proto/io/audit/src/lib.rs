@@ -1,0 +1,29 @@
+//! The options that `quorate audit` and `quorate-node audit` share, and their effects.
+//!
+//! An audit flattens [`AuditOptions`] into its arguments, and calls its methods in this order:
+//!
+//! 1. With `--against`, [`AuditOptions::against_lists`] makes the whole report. Only step 5 is left.
+//! 2. [`AuditOptions::read`] returns the [`Selection`] of packages to judge, with `--exclude` and `--mirror` applied.
+//! 3. [`AuditOptions::target`] and [`AuditOptions::tolerance`] say which files count, and what passes without enough evidence.
+//! 4. The audit makes a row for each package. [`AuditOptions::apply_baseline`] accepts what an earlier report had.
+//! 5. [`AuditOptions::write_reports`] writes the files of `--report`.
+//!
+//! Out of scope: the origin of verdicts, and the text of a report, which is that of [`quorate_report`].
+//!
+//! This crate is internal: see "Libraries" in `CONTRIBUTING.md`.
+#![cfg_attr(doc, doc(hidden))]
+
+mod against;
+mod file;
+pub mod list;
+mod moment;
+mod options;
+mod selection;
+mod text;
+
+pub use against::ListIndex;
+pub use file::write_file;
+pub use moment::{Moment, MomentError};
+pub use options::AuditOptions;
+pub use selection::{Installed, Selection};
+pub use text::text_of;

@@ -1,0 +1,97 @@
+//! The options of both audits.
+
+use std::path::PathBuf;
+use std::process::Command;
+use std::time::SystemTime;
+
+use anyhow::Context as _;
+use quorate_lockfile::Target;
+use quorate_lockfile::project::Item;
+use quorate_lockfile::target::{Machine, Platform, Wish};
+use quorate_report::text::Paint;
+use quorate_report::{Format, Report, Row, accept};
+use quorate_tally::passage::Tolerance;
+use quorate_tally::policy::GateRules;
+
+use crate::file::write_file;
+use crate::moment::Moment;
+use crate::text::text_of;
+
+/// The options of both audits.
+#[derive(Debug, clap::Args)]
+#[group(skip)]
+#[non_exhaustive]
+pub struct AuditOptions {
+    /// Lock files, requirements, bills of materials, or folders [default: this folder]
+    #[arg(value_name = "PATH")]
+    pub files: Vec<PathBuf>,
+    /// Leave out this pattern, as in `.gitignore`. Can be repeated
+    #[arg(long, value_name = "PATTERN")]
+    pub exclude: Vec<String>,
+    /// Only look for the releases of this list. Can be repeated
+    #[arg(long, value_name = "LIST", conflicts_with = "min_age")]
+    pub against: Vec<PathBuf>,
+    /// Take this registry for the public one. Can be repeated
+    #[arg(long, value_name = "URL")]
+    pub mirror: Vec<String>,
+    /// Judge what this platform installs (macos-arm64). Can be repeated
+    #[arg(long, value_name = "PLATFORM")]
+    pub platform: Vec<Platform>,
+    /// Judge every pinned file, not only what this machine installs
+    #[arg(long, conflicts_with = "platform")]
+    pub all_files: bool,
+    /// Do not fail because of packages that nobody has rebuilt yet
+    #[arg(long)]
+    pub allow_unknown: bool,
+    /// Accept what nobody has rebuilt if it is this old (14d), else block
+    #[arg(long, value_name = "TIME")]
+    pub min_age: Option<Moment>,
+    /// Accept what this earlier report of `--format json` already had
+    #[arg(long, value_name = "FILE")]
+    pub baseline: Option<PathBuf>,
+    /// Also write a report, such as `junit=audit.xml`. Can be repeated
+    #[arg(long, value_name = "FORMAT=FILE", value_parser = report)]
+    pub report: Vec<(Format, PathBuf)>,
+}
+
+impl AuditOptions {
+    /// The machines whose files are judged. `python` is a version or an interpreter, if the user has named one.
+    pub fn target(&self, python: Option<&str>, items: &[Item], notes: &mut Vec<String>) -> anyhow::Result<Target> {
+        if self.all_files {
+            return Ok(Target::default());
+        }
+        let machine = Machine { run: &|program, argument| Command::new(program).arg(argument).output(), open: &quorate_projects::open };
+        Ok(Target::find(Wish { platforms: &self.platform, python }, items, machine, notes)?)
+    }
+
+    /// The effect of `--min-age` and `--allow-unknown` on packages without enough evidence.
+    pub fn tolerance<'r>(&self, rules: &'r GateRules) -> Tolerance<'r> {
+        let now = SystemTime::now().into();
+        let mut tolerance = Tolerance::of_check(rules, now);
+        if let Some(min_age) = self.min_age {
+            tolerance = tolerance.with_min_age(min_age.since(now));
+        }
+        if self.allow_unknown {
+            tolerance = tolerance.allowing_unknown();
+        }
+        tolerance
+    }
+
+    /// Accepts the rows that the report of `--baseline` already had.
+    pub fn apply_baseline(&self, rows: &mut [Row]) -> anyhow::Result<()> {
+        let Some(path) = &self.baseline else { return Ok(()) };
+        let reading = || format!("reading `{}`", path.display());
+        let text = text_of(&std::fs::read(path).with_context(reading)?).context("it is not a text").with_context(reading)?;
+        accept(rows, &text).with_context(reading)
+    }
+
+    /// Writes the files of `--report`.
+    pub fn write_reports(&self, report: &Report) -> anyhow::Result<()> {
+        self.report.iter().try_for_each(|(format, path)| write_file(path, report.render(*format, Paint::Plain).as_bytes()))
+    }
+}
+
+fn report(text: &str) -> Result<(Format, PathBuf), &'static str> {
+    let (format, file) = text.split_once('=').ok_or("expected a format, `=` and a file, such as `junit=audit.xml`")?;
+    Ok((format.parse()?, file.into()))
+}
