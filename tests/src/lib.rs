@@ -3,6 +3,7 @@
 //! Certificates, envelopes and feeds come from the same code that nodes use, and pass the same checks.
 
 pub mod accounts;
+pub mod ci;
 pub mod cluster;
 pub mod example;
 pub mod images;
