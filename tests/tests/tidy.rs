@@ -50,7 +50,7 @@ const EDGES: &[(&str, &[&str])] = &[
     ("quorate-provenance", &["quorate-proto"]),
     ("quorate-registries", &["quorate-proto", "quorate-durable", "quorate-lockfile", "quorate-provenance"]),
     ("quorate-images", &["quorate-proto", "quorate-lockfile", "quorate-registries"]),
-    ("quorate-projects", &["quorate-lockfile"]),
+    ("quorate-projects", &["quorate-proto", "quorate-lockfile"]),
     ("quorate-audit", &["quorate-proto", "quorate-durable", "quorate-lockfile", "quorate-projects", "quorate-report", "quorate-tally"]),
     ("quorate-traces", &[]),
     (

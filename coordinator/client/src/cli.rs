@@ -1,7 +1,7 @@
 //! The command line: the global options, and the list of commands.
 
 use std::fmt::Write as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
@@ -60,15 +60,27 @@ impl Cli {
     /// Parses the command line. For an error it is parsed again without the environment: clap would list the options that
     /// the environment provides as if they were missing.
     pub(crate) fn read() -> Self {
-        with_groups(Self::command()).try_get_matches().and_then(|matches| Self::from_arg_matches(&matches)).unwrap_or_else(|error| {
-            // `--help` and `--version` come here as well.
-            if !error.use_stderr() {
-                error.exit();
+        with_groups(Self::command()).try_get_matches().and_then(|matches| Self::from_arg_matches(&matches)?.checked()).unwrap_or_else(
+            |error| {
+                // `--help` and `--version` come here as well.
+                if !error.use_stderr() {
+                    error.exit();
+                }
+                let without = |command: clap::Command, option| command.mut_arg(option, |argument| argument.env(None::<&'static str>));
+                let command = ["policy", "server"].into_iter().fold(Self::command(), without);
+                with_groups(command).try_get_matches().err().unwrap_or(error).exit()
+            },
+        )
+    }
+
+    /// Refuses a conflict with a value, which clap cannot declare.
+    fn checked(self) -> Result<Self, clap::Error> {
+        match &self.command {
+            Command::Audit(args) if args.options.since.is_some() && args.options.files.iter().any(|path| path == Path::new("-")) => {
+                Err(clap::Error::raw(clap::error::ErrorKind::ArgumentConflict, "the argument '--since <REF>' cannot be used with '-'\n"))
             }
-            let without = |command: clap::Command, option| command.mut_arg(option, |argument| argument.env(None::<&'static str>));
-            let command = ["policy", "server"].into_iter().fold(Self::command(), without);
-            with_groups(command).try_get_matches().err().unwrap_or(error).exit()
-        })
+            _ => Ok(self),
+        }
     }
 }
 

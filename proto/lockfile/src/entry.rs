@@ -125,6 +125,9 @@ impl Entry {
     pub(crate) fn from(mut self, source: Source, location: Option<&str>) -> Self {
         self.source = Some(source);
         self.location = location.map(without_secrets);
+        if let Some(location) = location {
+            self.installation.note(location);
+        }
         if source != Source::OtherRegistry {
             return self;
         }
@@ -202,6 +205,7 @@ impl Entry {
 
     /// Adds the host of an address at which a registry has the package.
     pub(crate) fn at(mut self, address: &str) -> Self {
+        self.installation.note(address);
         self.hosts.extend(Url::parse(address).ok().and_then(|address| address.host_str().map(str::to_owned)));
         self
     }

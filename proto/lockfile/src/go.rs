@@ -83,10 +83,11 @@ pub(crate) fn sums(text: &str) -> Parts {
     let met = |(number, line): (usize, &str)| match line.split_whitespace().take(4).collect::<Vec<_>>().as_slice() {
         [] => Met::Nothing,
         [module, version, hash] => {
-            let entry = match version.strip_suffix("/go.mod") {
+            let mut entry = match version.strip_suffix("/go.mod") {
                 Some(version) => Entry { gomod_only: true, ..Entry::new("golang", module, Some(version)) },
                 None => Entry { other_digests: [(*hash).to_owned()].into(), ..Entry::new("golang", module, Some(version)) },
             };
+            entry.installation.note(hash);
             Met::at(number, Ok(entry))
         }
         _ => Met::not_read(number, "it is not a module, a version and a hash"),

@@ -22,6 +22,9 @@ pub struct Installation {
     pub(crate) requires_python: Option<Arc<str>>,
     /// Whether the installer is told to use no wheel.
     pub(crate) is_from_source: bool,
+    /// Digests of the texts that decide what is fetched and that the entry does not keep whole, such as addresses. Only a comparison
+    /// of two entries reads them. The texts themselves may have passwords.
+    pub(crate) fingerprints: BTreeSet<Digest>,
 }
 
 /// A file of a release.
@@ -73,8 +76,9 @@ pub(crate) fn words<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result
 }
 
 impl Installation {
-    pub(crate) fn when(condition: Option<Condition>) -> Self {
-        Self { conditions: condition.into_iter().collect(), ..Self::default() }
+    /// Adds a text to the fingerprints.
+    pub(crate) fn note(&mut self, text: &str) {
+        self.fingerprints.insert(Digest::of(text.as_bytes()));
     }
 
     /// Takes over what another mention of the same package says.
@@ -85,6 +89,7 @@ impl Installation {
             self.conditions.extend(other.conditions);
         }
         self.files.extend(other.files);
+        self.fingerprints.extend(other.fingerprints);
         self.is_from_source |= other.is_from_source;
     }
 }
@@ -92,19 +97,26 @@ impl Installation {
 impl Dependants {
     /// Whether a chain of dependencies whose markers hold leads from the project to a package. One without dependants is a project.
     pub(crate) fn reach(&self, package: usize, holds: impl Fn(&str) -> bool) -> bool {
+        self.search(package, holds, STEPS_MAX).unwrap_or(true)
+    }
+
+    /// Answers as [`reach`](Self::reach) does. `None` if that takes too many steps.
+    pub(crate) fn search(&self, package: usize, holds: impl Fn(&str) -> bool, steps_max: usize) -> Option<bool> {
         let (mut seen, mut left, mut steps) = (BTreeSet::from([package]), vec![package], 0);
         while let Some(package) = left.pop() {
             let dependants = &self.0[package];
             steps += dependants.len();
-            if dependants.is_empty() || steps > STEPS_MAX {
-                return true;
+            if dependants.is_empty() {
+                return Some(true);
+            } else if steps > steps_max {
+                return None;
             }
             for dependant in dependants.iter().filter(|dependant| dependant.marker.as_deref().is_none_or(&holds)) {
-                let Some(next) = dependant.package else { return true };
+                let Some(next) = dependant.package else { return Some(true) };
                 left.extend(seen.insert(next).then_some(next));
             }
         }
-        false
+        Some(false)
     }
 }
 

@@ -8,6 +8,7 @@
 
 mod address;
 mod cargo;
+mod change;
 mod cyclonedx;
 pub mod deb822;
 mod debian;

@@ -230,6 +230,9 @@ fn constrained(item: Item, pins: &mut BTreeMap<Option<Purl>, Vec<Item>>) -> Vec<
     let stays_open = matches!(pins.as_slice(), [only] if only.entry.marker.is_some() && only.entry.marker != item.entry.marker);
     let unconditional = |mut pin: Item| {
         pin.entry.installation.conditions.clear();
+        if let Some(marker) = &item.entry.marker {
+            pin.entry.installation.note(marker);
+        }
         pin.entry.installation.is_from_source |= item.entry.installation.is_from_source;
         pin.entry.installation.files.extend(item.entry.installation.files.iter().cloned());
         pin.entry.digests.extend(item.entry.digests.iter().cloned());

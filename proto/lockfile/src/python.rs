@@ -51,6 +51,9 @@ impl Entry {
         let name = name.map(|name| percent_decode_str(name).decode_utf8_lossy().into_owned());
         let sha256 = digests.iter().find_map(|digest| digest.as_str().parse().ok());
         self.installation.files.insert(installation::File { name, sha256 });
+        if let Some(place) = place {
+            self.installation.note(place);
+        }
         self.with(digests)
     }
 

@@ -44,14 +44,14 @@ pub(crate) struct Args {
     pub(crate) options: AuditOptions,
     /// Audit an image: a reference, an OCI layout or a `docker save` file
     #[cfg(unix)]
-    #[arg(long, value_name = "REF", conflicts_with_all = ["files", "installed", "entries", "ask_index", "all_files"])]
+    #[arg(long, value_name = "REF", conflicts_with_all = ["files", "installed", "entries", "ask_index", "all_files", "since"])]
     pub(crate) image: Vec<quorate_images::Location>,
     /// A registry for the packages in images: KIND is pypi, npm or apt
     #[cfg(unix)]
     #[arg(long = "registry", value_name = "KIND=URL")]
     pub(crate) registries: Vec<quorate_gate::upstreams::Registry>,
     /// Check what this package manager has installed. Can be repeated
-    #[arg(long, value_enum, value_name = "pip|npm|dpkg", hide_possible_values = true)]
+    #[arg(long, value_enum, value_name = "pip|npm|dpkg", hide_possible_values = true, conflicts_with = "since")]
     pub(crate) installed: Vec<Installer>,
     /// Judge what this Python installs: 3.12, or an interpreter
     #[arg(long, value_name = "PYTHON", conflicts_with_all = ["against", "all_files"])]
@@ -61,7 +61,7 @@ pub(crate) struct Args {
     #[expect(clippy::option_option, reason = "clap's form of an option whose value may be left out")]
     pub(crate) ask_index: Option<Option<String>>,
     /// Print the packages that the files name, and check nothing
-    #[arg(long, conflicts_with = "against")]
+    #[arg(long, conflicts_with_all = ["against", "since"])]
     pub(crate) entries: bool,
     /// Take the verdicts from this pack, and ask no server
     #[arg(long, value_name = "FILE", conflicts_with = "against")]
@@ -69,6 +69,17 @@ pub(crate) struct Args {
     /// Ask no server: count the results in this file. Can be repeated
     #[arg(long, value_name = "FILE", conflicts_with_all = ["pack", "against"])]
     pub(crate) results: Vec<PathBuf>,
+}
+
+impl Args {
+    /// Whether the audit is about dependency files alone.
+    pub(crate) fn is_of_files(&self) -> bool {
+        #[cfg(unix)]
+        if images::are_asked(self) {
+            return false;
+        }
+        self.installed.is_empty()
+    }
 }
 
 /// A package manager that lists what is installed.
@@ -104,12 +115,16 @@ pub(crate) fn against(args: &Args, format: FormatName, paint: Paint) -> anyhow::
 /// Checks every package.
 pub(crate) async fn run(verifier: &Verifier, args: &Args, format: FormatName, paint: Paint) -> anyhow::Result<Answer> {
     let format = format.of_audit()?;
-    let Selection { mut items, mut notes, .. } = args.options.read(installed_items(args)?)?;
+    let Selection { mut items, mut notes, comparison, .. } = args.options.read(installed_items(args)?)?;
+    let rules = verifier.policy().gate();
+    let tolerance = args.options.tolerance(&rules);
+    if items.is_empty() {
+        let report = comparison.mark(Report::under(Vec::new(), tolerance, verifier.policy().digest()));
+        return Ok(Answer { stdout: report.render(format, paint), exit: conclude(args, &report)?, notes });
+    }
     #[cfg(unix)]
     take_mirrors(&mut items).await;
     notes.extend(verifier.notes());
-    let rules = verifier.policy().gate();
-    let tolerance = args.options.tolerance(&rules);
     let advisories = verifier.advisories().await?;
     let has_no_digest: Vec<_> = items.iter().map(|item| item.entry.sha256().is_empty()).collect();
     let target = args.options.target(args.python.as_deref(), &items, &mut notes)?;
@@ -121,6 +136,9 @@ pub(crate) async fn run(verifier: &Verifier, args: &Args, format: FormatName, pa
     #[cfg(unix)]
     let checked = if args.options.min_age.is_some() { times::completed(&items, checked, &mut notes).await? } else { checked };
     let mut rows: Vec<_> = items.iter().zip(checked).map(|(item, (row, published))| row.under(tolerance, age(item, published))).collect();
+    for (row, item) in rows.iter_mut().zip(&items) {
+        row.before = comparison.before(item);
+    }
     if may_ask && rows.iter().zip(lacks_names).any(|(row, lacks_names)| lacks_names && row.is(RowState::Partly)) {
         notes.push("a hash that nobody knows may be the file that is installed: pass --ask-index to learn its name".to_owned());
     }
@@ -133,7 +151,7 @@ pub(crate) async fn run(verifier: &Verifier, args: &Args, format: FormatName, pa
         ));
     }
     args.options.apply_baseline(&mut rows)?;
-    let report = Report::under(rows, tolerance, verifier.policy().digest()).for_target(&target);
+    let report = comparison.mark(Report::under(rows, tolerance, verifier.policy().digest()).for_target(&target));
     Ok(Answer { stdout: report.render(format, paint), exit: conclude(args, &report)?, notes })
 }
 

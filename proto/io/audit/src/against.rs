@@ -14,7 +14,7 @@ use quorate_report::{Checked, Report, Row};
 
 use crate::list::{List, Named, loose};
 use crate::options::AuditOptions;
-use crate::selection::Installed;
+use crate::selection::{Comparison, Installed, Selection};
 
 /// Most files that are read at the same time. Each can take some hundred megabytes.
 const THREADS_MAX: usize = 4;
@@ -41,13 +41,25 @@ impl AuditOptions {
     /// Makes the report of `--against`, with the baseline applied. Adds remarks for people to `notes`.
     pub fn against_lists(&self, installed: &Installed, notes: &mut Vec<String>) -> anyhow::Result<Report> {
         anyhow::ensure!(self.platform.is_empty(), "`--against` looks at the packages of all platforms: leave out `--platform`");
-        let files = self.dependency_files(installed.managers)?;
         let list = List::read(&self.against, None)?;
         let index = ListIndex::of(&list);
-        let mut findings = index.search(&files)?;
-        index.check(&installed.items, &mut findings);
+        let listed = list.named.len() + list.digests.len();
+        let (files, findings, comparison) = if self.since.is_some() {
+            let Selection { items, notes: more, comparison } = self.read(Installed { managers: installed.managers, items: Vec::new() })?;
+            notes.extend(more);
+            if items.is_empty() {
+                return Ok(comparison.mark(Report::against_list(Vec::new(), Checked { listed, ..Checked::default() })));
+            }
+            let files: HashSet<_> = items.iter().map(|item| &item.file).collect();
+            (files.len(), index.check_changes(&items, &comparison), comparison)
+        } else {
+            let files = self.dependency_files(installed.managers)?;
+            let mut findings = index.search(&files)?;
+            index.check(&installed.items, &mut findings);
+            anyhow::ensure!(findings.packages > 0 || !findings.rows.is_empty(), "no file names a package");
+            (files.len() + installed.managers, findings, Comparison::default())
+        };
         let Findings { mut rows, packages, pinned } = findings;
-        anyhow::ensure!(packages > 0 || !rows.is_empty(), "no file names a package");
         // Several files can include the same one.
         rows.sort_by(|a, b| (&a.file, a.line, &a.package).cmp(&(&b.file, b.line, &b.package)));
         rows.dedup();
@@ -65,8 +77,7 @@ impl AuditOptions {
             }
         }
         self.apply_baseline(&mut rows)?;
-        let checked = Checked { files: files.len() + installed.managers, packages, listed: list.named.len() + list.digests.len() };
-        Ok(Report::against_list(rows, checked))
+        Ok(comparison.mark(Report::against_list(rows, Checked { files, packages, listed })))
     }
 }
 
@@ -104,6 +115,18 @@ impl<'l> ListIndex<'l> {
                 Ok(Findings { packages: all.packages + found.packages, ..all })
             })
         })
+    }
+
+    fn check_changes(&self, items: &[Item], comparison: &Comparison) -> Findings {
+        let mut findings = Findings::default();
+        for item in items {
+            let known = findings.rows.len();
+            self.check(std::slice::from_ref(item), &mut findings);
+            for row in &mut findings.rows[known..] {
+                row.before = comparison.before(item);
+            }
+        }
+        findings
     }
 
     fn check(&self, items: &[Item], findings: &mut Findings) {

@@ -25,6 +25,9 @@ pub struct AuditOptions {
     /// Lock files, requirements, bills of materials, or folders [default: this folder]
     #[arg(value_name = "PATH")]
     pub files: Vec<PathBuf>,
+    /// Judge only what was added or changed since this git revision
+    #[arg(long, value_name = "REF")]
+    pub since: Option<String>,
     /// Leave out this pattern, as in `.gitignore`. Can be repeated
     #[arg(long, value_name = "PATTERN")]
     pub exclude: Vec<String>,

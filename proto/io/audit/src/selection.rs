@@ -1,9 +1,14 @@
 //! Selects the packages that an audit judges.
 
 use quorate_lockfile::project::{Item, Project};
-use quorate_projects::File;
+use quorate_projects::{Changes, EarlierVersions, File};
+use quorate_report::text::count;
+use quorate_report::{Report, Since};
 
 use crate::options::AuditOptions;
+
+/// Files that a note names. The rest is counted.
+const FILES_SHOWN_MAX: usize = 3;
 
 /// The packages that package managers have installed. The default is for an audit of files alone.
 #[derive(Debug, Default)]
@@ -22,23 +27,74 @@ pub struct Selection {
     pub items: Vec<Item>,
     /// Remarks for people.
     pub notes: Vec<String>,
+    /// The effect of `--since`.
+    pub comparison: Comparison,
+}
+
+/// The effect of `--since`. Without that option, its methods add nothing.
+#[derive(Debug, Default)]
+pub struct Comparison {
+    since: Option<Since>,
+    earlier: EarlierVersions,
+}
+
+impl Comparison {
+    /// The versions that a package had at the revision. Empty if it was added.
+    pub fn before(&self, item: &Item) -> Vec<String> {
+        self.earlier.of(item)
+    }
+
+    /// Adds the revision to a report, with the number of packages that were left out.
+    pub fn mark(&self, report: Report) -> Report {
+        match &self.since {
+            Some(since) => report.since(since.clone()),
+            None => report,
+        }
+    }
 }
 
 impl AuditOptions {
     /// Reads the packages to judge. It asks no package client and no registry.
     pub fn read(&self, installed: Installed) -> anyhow::Result<Selection> {
-        let found = self.dependency_files(installed.managers)?.iter().map(File::items).collect::<Result<Vec<_>, _>>()?;
-        let Project { mut items, notes } = installed.items.into_iter().chain(found.into_iter().flatten()).collect();
-        anyhow::ensure!(!items.is_empty(), "no file names a package");
-        for item in &mut items {
+        let mut selection = match &self.since {
+            Some(revision) => {
+                anyhow::ensure!(installed.managers == 0, "installed packages have no git history: leave out --since");
+                self.changed(revision)?
+            }
+            None => self.all(installed)?,
+        };
+        for item in &mut selection.items {
             item.entry.take_as_public(&self.mirror);
         }
-        Ok(Selection { items, notes })
+        Ok(selection)
     }
 
     /// The files that the arguments name, and those of their folders. If package managers are asked, there is no default folder.
     pub fn dependency_files(&self, managers: usize) -> anyhow::Result<Vec<File>> {
         let is_wanted = !self.files.is_empty() || managers == 0;
         Ok(if is_wanted { quorate_projects::find(&self.files, &self.exclude)? } else { Vec::new() })
+    }
+
+    fn all(&self, installed: Installed) -> anyhow::Result<Selection> {
+        let found = self.dependency_files(installed.managers)?.iter().map(File::items).collect::<Result<Vec<_>, _>>()?;
+        let Project { items, notes } = installed.items.into_iter().chain(found.into_iter().flatten()).collect();
+        anyhow::ensure!(!items.is_empty(), "no file names a package");
+        Ok(Selection { items, notes, comparison: Comparison::default() })
+    }
+
+    fn changed(&self, revision: &str) -> anyhow::Result<Selection> {
+        let Changes { project: Project { items, mut notes }, left_out, unread, earlier, .. } =
+            quorate_projects::changes(&self.files, &self.exclude, revision)?;
+        if !unread.is_empty() {
+            let shown: Vec<_> = unread.iter().take(FILES_SHOWN_MAX).map(String::as_str).collect();
+            let more = if unread.len() > shown.len() { ", …" } else { "" };
+            let files = count(unread.len(), "file");
+            notes.push(format!(
+                "left out {files} that cannot be read in full and did not change since {revision}: {}{more}",
+                shown.join(", ")
+            ));
+        }
+        let since = Some(Since { revision: revision.to_owned(), left_out });
+        Ok(Selection { items, notes, comparison: Comparison { since, earlier } })
     }
 }

@@ -1,11 +1,15 @@
 //! Finds and opens the dependency files that people name, and those of their folders.
 //!
-//! In scope: the search, the limit on a file's size, and that every file which is found ends as items.
+//! In scope: the search, the limit on a file's size, that every file which is found ends as items, and the
+//! [`changes`] since a git revision.
 //! Out of scope: the formats, which are those of [`quorate_lockfile`].
 //!
 //! This crate is internal: see "Libraries" in `CONTRIBUTING.md`.
 #![cfg_attr(doc, doc(hidden))]
 
+mod changes;
+mod checkout;
+mod earlier;
 mod manifest;
 mod names;
 mod search;
@@ -13,9 +17,11 @@ mod search;
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
-use quorate_lockfile::project::{self, Item, Project, ProjectError};
+use quorate_lockfile::project::{self, Item, Open, Project, ProjectError};
 use quorate_lockfile::{FILE_BYTES_MAX, Reading, Unreadable};
 
+pub use changes::{Changes, EarlierVersions, changes};
+pub use checkout::GitError;
 pub use search::{SearchError, find};
 
 /// A dependency file.
@@ -45,6 +51,9 @@ pub enum Error {
     /// A file that the user named is of no use.
     #[error(transparent)]
     Project(#[from] ProjectError),
+    /// The revision of `--since` cannot be read.
+    #[error(transparent)]
+    Git(#[from] GitError),
 }
 
 /// Reads these files and the dependency files of these folders, or of the current one. `excluded` has patterns of `.gitignore`.
@@ -78,32 +87,47 @@ fn open_regular(path: &Path) -> io::Result<Vec<u8>> {
 impl File {
     /// What the file itself says. `None` if it is known not to tell which releases are installed.
     pub fn reading(&self) -> Result<Option<Reading>, ProjectError> {
-        let bytes = match self.origin {
-            Origin::Named => open(&self.path),
-            Origin::Found => open_regular(&self.path),
-            Origin::Unreadable(_) => return Ok(None),
-        };
-        project::parse(&self.path, &bytes.map_err(|source| ProjectError::Io { path: self.path.clone(), source })?).map(Some)
+        self.reading_from(&|path| self.open(path))
     }
 
     /// The packages of the file and of those that it includes, and all that was not read.
     pub fn items(&self) -> Result<Vec<Item>, ProjectError> {
+        self.items_from(&|path| self.open(path))
+    }
+
+    /// Opens this file, or one that it needs.
+    fn open(&self, path: &Path) -> io::Result<Vec<u8>> {
+        if self.origin == Origin::Named && path == self.path { open(path) } else { open_regular(path) }
+    }
+
+    fn reading_from(&self, open: Open<'_>) -> Result<Option<Reading>, ProjectError> {
+        if let Origin::Unreadable(_) = self.origin {
+            return Ok(None);
+        }
+        project::parse(&self.path, &open(&self.path).map_err(|source| ProjectError::Io { path: self.path.clone(), source })?).map(Some)
+    }
+
+    fn items_from(&self, open: Open<'_>) -> Result<Vec<Item>, ProjectError> {
         let items =
-            self.reading().and_then(|reading| reading.map(|it| project::installation(self.path.clone(), it, &open_regular)).transpose());
+            self.reading_from(open).and_then(|reading| reading.map(|it| project::installation(self.path.clone(), it, open)).transpose());
         match (items, self.origin) {
             (_, Origin::Unreadable(reason)) => Ok(vec![Item::unread(&self.path, Some(1), reason.to_owned())]),
             (Err(error), Origin::Found) => Ok(vec![Item::unread(&self.path, None, self.reason(&error))]),
-            (Ok(Some(items)), Origin::Found) if self.path.ends_with("go.mod") => Ok(self.without_sums(items)),
+            (Ok(Some(items)), Origin::Found) if self.path.ends_with("go.mod") => Ok(self.without_sums(items, open)),
             (items, _) => items.map(Option::unwrap_or_default),
         }
     }
 
     /// Leaves out the modules of a `go.mod` that the `go.sum` beside it has: only that tells which of them are downloaded.
-    fn without_sums(&self, mut items: Vec<Item>) -> Vec<Item> {
-        let sums = Self { path: self.path.with_file_name("go.sum"), origin: Origin::Found }.items().unwrap_or_default();
+    fn without_sums(&self, mut items: Vec<Item>, open: Open<'_>) -> Vec<Item> {
+        let sums = self.beside("go.sum").items_from(open).unwrap_or_default();
         let summed: std::collections::HashSet<_> = sums.into_iter().filter_map(|item| item.entry.purl).collect();
         items.retain(|item| item.entry.purl.as_ref().is_none_or(|purl| !summed.contains(purl)));
         items
+    }
+
+    fn beside(&self, name: &str) -> Self {
+        Self { path: self.path.with_file_name(name), origin: Origin::Found }
     }
 
     fn reason(&self, error: &ProjectError) -> String {

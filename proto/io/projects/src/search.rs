@@ -5,11 +5,13 @@ use std::path::{Path, PathBuf};
 
 use ignore::WalkBuilder;
 use ignore::gitignore::{Gitignore, GitignoreBuilder};
-use quorate_lockfile::project::NAMES;
+use quorate_lockfile::project::{NAMES, Open};
 
 use crate::manifest::{comparable, mentions, required};
 use crate::names::{Family, Kind, is_no_project, kind};
 use crate::{File, Origin, open_regular};
+
+const HERE: &str = ".";
 
 const POM: &str = "a pom.xml cannot be read: audit the output of `mvn dependency:list` in its place, and pass --exclude";
 const FOREIGN: &str = "files of this format cannot be read: audit a bill of materials in its place, and pass --exclude";
@@ -28,23 +30,71 @@ pub enum SearchError {
 
 /// The files among `paths`, and the dependency files at any depth of the folders among them. Without paths, those of the current folder.
 pub fn find(paths: &[PathBuf], excluded: &[String]) -> Result<Vec<File>, SearchError> {
-    let here = [PathBuf::from(".")];
-    let (mut files, roots) = (Vec::new(), if paths.is_empty() { &here } else { paths });
-    for path in roots {
-        if !path.is_dir() {
-            files.push(File { path: path.clone(), origin: Origin::Named });
-            continue;
-        }
-        let mut patterns = GitignoreBuilder::new(path);
-        excluded.iter().try_for_each(|pattern| patterns.add_line(None, pattern).map(drop)).map_err(SearchError::Pattern)?;
-        let patterns = patterns.build().map_err(SearchError::Pattern)?;
-        let mut found = walk(path, patterns.clone());
-        // Libraries keep their own lock file out of git, and it is still the one that is meant.
-        let usual = NAMES.iter().map(|name| path.join(name)).filter(|path| path.exists() && !patterns.matched(path, false).is_ignore());
-        found.extend(usual.filter(|_| paths.is_empty()));
-        files.extend(sorted_out(&found));
+    let mut files = Vec::new();
+    for root in Root::all(paths, excluded)? {
+        files.extend(root.files());
     }
-    if files.is_empty() { Err(SearchError::NoFile(roots[0].clone())) } else { Ok(files) }
+    if files.is_empty() { Err(SearchError::no_file(paths)) } else { Ok(files) }
+}
+
+impl SearchError {
+    pub(crate) fn no_file(paths: &[PathBuf]) -> Self {
+        Self::NoFile(paths.first().map_or_else(|| HERE.into(), PathBuf::clone))
+    }
+}
+
+/// A path that the user has named, or the current folder.
+pub(crate) struct Root {
+    pub(crate) path: PathBuf,
+    /// The patterns of `--exclude`. `None` if the path is not a folder.
+    pub(crate) excluded: Option<Gitignore>,
+    is_default: bool,
+}
+
+impl Root {
+    pub(crate) fn all(paths: &[PathBuf], excluded: &[String]) -> Result<Vec<Self>, SearchError> {
+        if paths.is_empty() {
+            return Ok(vec![Self { is_default: true, ..Self::new(Path::new(HERE), excluded)? }]);
+        }
+        paths.iter().map(|path| Self::new(path, excluded)).collect()
+    }
+
+    pub(crate) fn new(path: &Path, excluded: &[String]) -> Result<Self, SearchError> {
+        let patterns = || {
+            let mut patterns = GitignoreBuilder::new(path);
+            excluded.iter().try_for_each(|pattern| patterns.add_line(None, pattern).map(drop))?;
+            patterns.build()
+        };
+        let excluded = path.is_dir().then(patterns).transpose().map_err(SearchError::Pattern)?;
+        Ok(Self { path: path.to_owned(), excluded, is_default: false })
+    }
+
+    /// Its files in the working tree.
+    pub(crate) fn files(&self) -> Vec<File> {
+        let Some(excluded) = &self.excluded else { return vec![File { path: self.path.clone(), origin: Origin::Named }] };
+        let mut found = walk(&self.path, excluded.clone());
+        found.extend(self.usual().filter(|path| path.exists()));
+        sorted_out(&found, &open_regular)
+    }
+
+    /// The files that count in spite of `.gitignore`. Libraries keep their own lock file out of git, and it is still the one that is meant.
+    pub(crate) fn usual(&self) -> impl Iterator<Item = PathBuf> {
+        let is_wanted = |path: &PathBuf| self.excluded.as_ref().is_some_and(|excluded| !is_left_out(excluded, path, EntryKind::File));
+        NAMES.iter().filter(|_| self.is_default).map(|name| self.path.join(name)).filter(is_wanted)
+    }
+}
+
+/// The kind of an entry of a folder.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum EntryKind {
+    File,
+    Folder,
+}
+
+/// Whether the search passes over a path, whatever `.gitignore` says.
+pub(crate) fn is_left_out(excluded: &Gitignore, path: &Path, kind: EntryKind) -> bool {
+    let is_folder = kind == EntryKind::Folder;
+    excluded.matched(path, is_folder).is_ignore() || (is_folder && is_no_project(path))
 }
 
 /// The dependency files below a folder, and the folders that could not be listed.
@@ -53,8 +103,7 @@ fn walk(folder: &Path, excluded: Gitignore) -> BTreeSet<PathBuf> {
     // Only the project's own rules count, so that every machine reads the same files.
     builder.standard_filters(false).git_ignore(true).require_git(false).filter_entry(move |entry| {
         let is_folder = entry.file_type().is_some_and(|kind| kind.is_dir());
-        let is_left_out = excluded.matched(entry.path(), is_folder).is_ignore() || (is_folder && is_no_project(entry.path()));
-        !is_left_out
+        !is_left_out(&excluded, entry.path(), if is_folder { EntryKind::Folder } else { EntryKind::File })
     });
     let found = builder.build().filter_map(|entry| match entry {
         Ok(entry) => (kind(entry.path()).is_some() && !entry.path().is_dir()).then(|| entry.into_path()),
@@ -73,14 +122,15 @@ fn path_of(error: &ignore::Error) -> Option<&Path> {
 
 /// The lock files of each family, by the folder of their project.
 struct Locks<'p> {
+    open: Open<'p>,
     paths: BTreeMap<(Family, &'p Path), Vec<&'p Path>>,
     /// The text of those that were needed last. A workspace's members all need the same.
     last: Option<((Family, &'p Path), String)>,
 }
 
 /// Leaves out the files that a lock file stands for.
-fn sorted_out(paths: &BTreeSet<PathBuf>) -> Vec<File> {
-    let mut locks = Locks { paths: BTreeMap::new(), last: None };
+pub(crate) fn sorted_out(paths: &BTreeSet<PathBuf>, open: Open<'_>) -> Vec<File> {
+    let mut locks = Locks { open, paths: BTreeMap::new(), last: None };
     for path in paths {
         let Some(Kind::Lock(Some(family))) = kind(path) else { continue };
         locks.paths.entry((family, project_of(path))).or_default().push(path);
@@ -107,7 +157,7 @@ fn project_of(lock: &Path) -> &Path {
 impl<'p> Locks<'p> {
     /// Whether a manifest has no dependencies, or the lock files of its folder or of a workspace above have them.
     fn cover(&mut self, family: Family, manifest: &'p Path) -> bool {
-        let Some(text) = text_of(manifest) else { return false };
+        let Some(text) = text_of(manifest, self.open) else { return false };
         let Some(names) = required(&manifest.file_name().unwrap_or_default().to_string_lossy(), &text) else { return true };
         let own = manifest.parent().unwrap_or(manifest);
         own.ancestors().any(|folder| {
@@ -126,19 +176,19 @@ impl<'p> Locks<'p> {
         let others =
             || path.ancestors().filter_map(|folder| self.paths.get(&(Family::Python, folder))).flatten().filter(|other| **other != path);
         let is_include = |line: &str| line.trim_start().starts_with('-') && line.contains(&*name);
-        name.contains("constraints") && others().filter_map(|other| text_of(other)).any(|text| text.lines().any(is_include))
+        name.contains("constraints") && others().filter_map(|other| text_of(other, self.open)).any(|text| text.lines().any(is_include))
     }
 
     fn text(&mut self, family: Family, folder: &'p Path) -> Option<&str> {
         let paths = self.paths.get(&(family, folder))?;
         if self.last.as_ref().is_none_or(|(key, _)| *key != (family, folder)) {
-            let texts: Vec<_> = paths.iter().filter_map(|path| text_of(path)).collect();
+            let texts: Vec<_> = paths.iter().filter_map(|path| text_of(path, self.open)).collect();
             self.last = Some(((family, folder), comparable(family, &texts.join("\n"))));
         }
         self.last.as_ref().map(|(_, text)| text.as_str())
     }
 }
 
-fn text_of(path: &Path) -> Option<String> {
-    quorate_lockfile::decode(&open_regular(path).ok()?)
+fn text_of(path: &Path, open: Open<'_>) -> Option<String> {
+    quorate_lockfile::decode(&open(path).ok()?)
 }

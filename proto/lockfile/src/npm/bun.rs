@@ -4,7 +4,7 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 
 use super::{entry, split};
-use crate::installation::{Installation, Machines};
+use crate::installation::Machines;
 use crate::met::{Met, Parts};
 use crate::syntax::{Members, check_version, from_yaml};
 use crate::{Digest, Entry};
@@ -46,6 +46,7 @@ fn of_package(path: &str, parts: &[Part]) -> Result<Entry, String> {
         Part::Machines(machines) => Machines { libc: Vec::new(), ..machines.clone() }.condition(),
         _ => None,
     });
-    let entry = entry(installed, name, version, registry).with(Digest::integrity(integrity));
-    Ok(Entry { installation: Installation::when(condition), ..entry })
+    let mut entry = entry(installed, name, version, registry).with(Digest::integrity(integrity));
+    entry.installation.conditions.extend(condition);
+    Ok(entry)
 }

@@ -6,7 +6,7 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 
 use super::{Pin, entry, split};
-use crate::installation::{Installation, Machines, words};
+use crate::installation::{Machines, words};
 use crate::met::{Met, Parts};
 use crate::syntax::{Lines, check_version, from_json, from_value, too_deep};
 use crate::{DEPTH_MAX, Digest, Entry, Source};
@@ -169,13 +169,13 @@ fn of_folder(folder: &str, package: Package) -> Option<Entry> {
     if link {
         return Some(Entry::new("npm", name, None).from(Source::Path, resolved.as_deref()));
     }
-    let entry = entry(installed, name, version.as_deref().unwrap_or_default(), resolved.as_deref());
+    let mut entry = entry(installed, name, version.as_deref().unwrap_or_default(), resolved.as_deref());
+    // npm leaves out optional packages only.
+    entry.installation.conditions.extend(Machines { os, cpu, libc }.condition().filter(|_| optional));
     Some(Entry {
         dev: Some(dev || dev_optional),
         optional: Some(optional || dev_optional),
         bundled: in_bundle,
-        // npm leaves out optional packages only.
-        installation: Installation::when(Machines { os, cpu, libc }.condition().filter(|_| optional)),
         ..entry.with(Digest::integrity(integrity.as_deref().unwrap_or_default()))
     })
 }

@@ -6,7 +6,7 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 
 use super::{Pin, entry, split};
-use crate::installation::{Installation, Machines, words};
+use crate::installation::{Machines, words};
 use crate::met::{Met, Parts};
 use crate::syntax::{Members, check_version, from_yaml};
 use crate::{Digest, Entry, Source};
@@ -114,15 +114,15 @@ fn of_document(lock: &Lock) -> Vec<Met> {
     }
     let listed = || lock.packages.iter().flat_map(|packages| &packages.0);
     let packages = listed().map(|(line, key, package)| {
-        let found = of_package(key, package, &lock.lockfile_version);
+        let mut found = of_package(key, package, &lock.lockfile_version);
         let (dev, is_optional) = if lock.snapshots.0.is_empty() {
             (Some(package.dev.unwrap_or(false)), package.optional.unwrap_or(false))
         } else {
             (found.dev, optional.get(key.as_str()).copied().unwrap_or(false))
         };
         let machines = Machines { os: package.os.clone(), cpu: package.cpu.clone(), libc: package.libc.clone() };
-        let installation = Installation::when(machines.condition().filter(|_| is_optional));
-        Met::at(*line, Ok(Entry { dev, optional: Some(is_optional), installation, ..found }))
+        found.installation.conditions.extend(machines.condition().filter(|_| is_optional));
+        Met::at(*line, Ok(Entry { dev, optional: Some(is_optional), ..found }))
     });
     // What only a project or a snapshot names has no resolution, but pnpm repairs such a file and installs the package.
     let resolved: BTreeSet<_> = listed().map(|(_, key, _)| split_key(key, &lock.lockfile_version)).collect();

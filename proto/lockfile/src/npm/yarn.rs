@@ -7,7 +7,7 @@ use serde::Deserialize;
 use url::form_urlencoded;
 
 use super::{Pin, entry, is_local, split};
-use crate::installation::{Installation, Machines};
+use crate::installation::Machines;
 use crate::met::{Met, Parts};
 use crate::syntax::{Members, check_version, from_yaml};
 use crate::{Digest, Entry, Source};
@@ -109,8 +109,9 @@ pub(crate) fn berry(text: &str) -> Result<Parts, String> {
         let alias = (installed != name).then(|| installed.to_owned());
         // Yarn writes no checksum for the optional packages that it may leave out.
         let conditions = locked.conditions.as_deref().filter(|_| locked.checksum.is_none());
-        let installation = Installation::when(conditions.and_then(machines).and_then(Machines::condition));
-        Ok(Entry { alias, other_digests: checksum.collect(), installation, ..of_resolution(name, place) })
+        let mut entry = of_resolution(name, place);
+        entry.installation.conditions.extend(conditions.and_then(machines).and_then(Machines::condition));
+        Ok(Entry { alias, other_digests: checksum.collect(), ..entry })
     };
     Ok(all().map(|(line, key, locked)| if key == "__metadata" { Met::Nothing } else { Met::at(*line, entry(key, locked)) }).collect())
 }

@@ -1,0 +1,225 @@
+//! Selects the packages that dependency files add or change since a git revision.
+//!
+//! A package is left out only if an entry of that revision [covers](Entry::is_covered_by) it. Only the packages of files that differ stay
+//! in memory. If no file differs, no earlier file is parsed.
+
+use std::cell::{Cell, RefCell};
+use std::collections::{BTreeSet, HashMap, HashSet};
+use std::hash::{BuildHasher as _, RandomState};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+
+use quorate_lockfile::project::{Item, Open, Project, ProjectError};
+use quorate_lockfile::release::unqualified;
+use quorate_lockfile::{Entry, Source};
+
+use crate::earlier::{Earlier, Revision};
+use crate::search::{Root, SearchError};
+use crate::{Error, File, Origin};
+
+/// The difference between the working tree and a revision.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Changes {
+    /// The packages that were added or changed, and what was not read of the files that differ.
+    pub project: Project,
+    /// The number of packages that are the same at the revision. The project's own folders do not count.
+    pub left_out: usize,
+    /// The files that are the same at the revision, and of which something cannot be read.
+    pub unread: BTreeSet<String>,
+    /// The versions that the changed packages had.
+    pub earlier: EarlierVersions,
+}
+
+/// The versions that packages had at a revision.
+#[derive(Debug, Default)]
+pub struct EarlierVersions {
+    then: Versions,
+    now: Versions,
+}
+
+/// The versions in the files that differ, by package and then by file.
+#[derive(Debug, Default)]
+struct Versions(HashMap<String, HashMap<String, BTreeSet<String>>>);
+
+/// A dependency file of the revision.
+struct EarlierFile {
+    folder: Rc<Earlier>,
+    file: File,
+    is_same_now: bool,
+}
+
+/// A comparison in progress.
+#[derive(Default)]
+struct Comparison {
+    /// The items of the files that differ.
+    candidates: Vec<Item>,
+    earlier_files: Vec<EarlierFile>,
+    /// Hashes of the packages that are left out. Several files can include the same one.
+    left_out: HashSet<u64>,
+    hasher: RandomState,
+    unread: BTreeSet<String>,
+}
+
+/// Reads the files that [`project`](crate::project) reads, and compares them with `revision` itself, as `git diff` does.
+pub fn changes(paths: &[PathBuf], excluded: &[String], revision: &str) -> Result<Changes, Error> {
+    let mut at = Revision::named(revision)?;
+    let mut comparison = Comparison::default();
+    let (mut has_files, mut searched) = (false, BTreeSet::new());
+    for root in Root::all(paths, excluded)? {
+        let folder = Rc::new(at.folder_of(&root)?);
+        let (now, then) = (root.files(), folder.files(&root));
+        has_files |= !now.is_empty();
+        // The root may have had another name.
+        if then.is_empty() && searched.insert(folder.top().path().to_owned()) {
+            comparison.add_removed(folder.top(), excluded)?;
+        }
+        comparison.add(&folder, &now, then)?;
+    }
+    if has_files { Ok(comparison.finish(revision)) } else { Err(SearchError::no_file(paths).into()) }
+}
+
+impl Comparison {
+    /// Adds the files of one root. Those that are the same at the revision are left out at once.
+    fn add(&mut self, folder: &Rc<Earlier>, now: &[File], then: Vec<File>) -> Result<(), ProjectError> {
+        let origins: HashMap<_, _> = then.iter().map(|file| (&file.path, file.origin)).collect();
+        let mut same = HashSet::new();
+        for file in now {
+            let is_same = Cell::new(origins.get(&file.path) == Some(&file.origin));
+            let open = |path: &Path| {
+                let content = file.open(path);
+                is_same.set(is_same.get() && folder.has_same(path, &content));
+                content
+            };
+            if let Origin::Unreadable(_) = file.origin {
+                // Nothing reads it, but it must be compared.
+                let _ = open(&file.path);
+            }
+            let items = items_of(file, &open)?;
+            if is_same.get() {
+                same.insert(&file.path);
+                for item in &items {
+                    self.leave_out(item);
+                }
+            } else {
+                self.candidates.extend(items);
+            }
+        }
+        let earlier = |file: File| EarlierFile { folder: Rc::clone(folder), is_same_now: same.contains(&file.path), file };
+        self.earlier_files.extend(then.into_iter().map(earlier));
+        Ok(())
+    }
+
+    /// Adds the files of a whole checkout that the working tree no longer has.
+    fn add_removed(&mut self, top: Earlier, excluded: &[String]) -> Result<(), SearchError> {
+        let removed = top.files(&Root::new(top.path(), excluded)?).into_iter().filter(|file| !file.path.exists());
+        let top = Rc::new(top);
+        self.earlier_files.extend(removed.map(|file| EarlierFile { folder: Rc::clone(&top), file, is_same_now: false }));
+        Ok(())
+    }
+
+    fn leave_out(&mut self, Item { file, entry }: &Item) {
+        if entry.unread.is_some() {
+            self.unread.insert(file.clone());
+        } else if !entry.gomod_only && entry.source != Some(Source::Path) {
+            self.left_out.insert(self.hasher.hash_one((file, entry.line, &entry.purl, &entry.name, &entry.location)));
+        }
+    }
+
+    /// Holds the candidates against each earlier file in turn.
+    fn finish(mut self, revision: &str) -> Changes {
+        let candidates = std::mem::take(&mut self.candidates);
+        let (mut versions, mut notes) = (EarlierVersions::default(), BTreeSet::new());
+        let mut open: HashMap<_, Vec<usize>> = HashMap::new();
+        for (number, item) in candidates.iter().enumerate() {
+            versions.now.add(item);
+            open.entry((package(&item.entry), item.entry.version.clone())).or_default().push(number);
+        }
+        for earlier in self.earlier_files.iter().filter(|_| !candidates.is_empty()) {
+            for item in earlier.items(revision, &mut notes) {
+                if let Some(numbers) = open.get_mut(&(package(&item.entry), item.entry.version.clone())) {
+                    numbers.retain(|number| !candidates[*number].entry.is_covered_by(&item.entry));
+                }
+                if !earlier.is_same_now {
+                    versions.then.add(&item);
+                }
+            }
+        }
+        let open: HashSet<_> = open.into_values().flatten().collect();
+        let mut changed = Vec::new();
+        for (number, item) in candidates.into_iter().enumerate() {
+            // A file that differs can include one that does not.
+            let is_unread_as_before = item.entry.unread.is_some() && self.unread.contains(&item.file);
+            if open.contains(&number) && !is_unread_as_before {
+                changed.push(item);
+            } else {
+                self.leave_out(&item);
+            }
+        }
+        let project = Project { notes: notes.into_iter().collect(), ..changed.into_iter().collect() };
+        Changes { project, left_out: self.left_out.len(), unread: self.unread, earlier: versions }
+    }
+}
+
+impl EarlierFile {
+    /// Its packages. A file that was missing or cannot be read has none.
+    fn items(&self, revision: &str, notes: &mut BTreeSet<String>) -> Vec<Item> {
+        let notes = RefCell::new(notes);
+        let open = |path: &Path| {
+            self.folder.open(path).or_else(|error| {
+                if error.kind() != io::ErrorKind::NotFound && !self.is_same_now {
+                    let note = format!("`{}` cannot be read at {revision}, so all of its packages count as new: {error}", path.display());
+                    notes.borrow_mut().insert(note);
+                }
+                Ok(Vec::new())
+            })
+        };
+        items_of(&self.file, &open).unwrap_or_default()
+    }
+}
+
+impl EarlierVersions {
+    /// The versions that a changed item replaces. Empty for a package that was added.
+    ///
+    /// These are the versions in its own file, or else in the others that differ. Of several, its own is preferred, then those that are gone.
+    pub fn of(&self, item: &Item) -> Vec<String> {
+        let package = package(&item.entry);
+        let Some(files) = self.then.0.get(&package) else { return Vec::new() };
+        let had: BTreeSet<_> = files.get(&item.file).map_or_else(|| files.values().flatten().collect(), |own| own.iter().collect());
+        if let Some(own) = item.entry.version.as_ref().filter(|own| had.contains(own)) {
+            return vec![own.clone()];
+        }
+        let kept = self.now.0.get(&package).and_then(|files| files.get(&item.file));
+        let (kept, gone): (Vec<_>, Vec<_>) = had.into_iter().cloned().partition(|version| kept.is_some_and(|kept| kept.contains(version)));
+        if gone.is_empty() { kept } else { gone }
+    }
+}
+
+impl Versions {
+    fn add(&mut self, Item { file, entry }: &Item) {
+        if let Some(version) = entry.version.as_ref().filter(|_| !entry.gomod_only) {
+            self.0.entry(package(entry)).or_default().entry(file.clone()).or_default().insert(version.clone());
+        }
+    }
+}
+
+/// The items of a file. A module of `go.sum` counts as optional unless `go.mod` requires it, so that a new requirement is a change even
+/// if its sum was there before.
+fn items_of(file: &File, open: Open<'_>) -> Result<Vec<Item>, ProjectError> {
+    let mut items = file.items_from(open)?;
+    if file.path.ends_with("go.sum")
+        && let Ok(Some(module)) = file.beside("go.mod").reading_from(open)
+    {
+        let required: HashSet<_> = module.entries.into_iter().map(|entry| entry.respelt().purl).collect();
+        for Item { entry, .. } in &mut items {
+            entry.optional = Some(!required.contains(&entry.purl));
+        }
+    }
+    Ok(items)
+}
+
+/// The name that all versions of a package share, from whichever registry.
+fn package(entry: &Entry) -> String {
+    entry.purl.as_ref().map_or_else(|| entry.name.clone().unwrap_or_default(), |purl| unqualified(&purl.without_version()))
+}

@@ -1,0 +1,137 @@
+//! Finds and opens the dependency files of an earlier revision, by the rules of the search in the working tree.
+//!
+//! A file that an audit of that revision would have passed over must not make a package look known.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+
+use ignore::gitignore::{Gitignore, GitignoreBuilder};
+use quorate_lockfile::decode;
+use quorate_lockfile::project::ProjectError;
+use quorate_proto::Digest;
+
+use crate::checkout::{Blob, Checkout, GitError, top_of};
+use crate::names::kind;
+use crate::search::{EntryKind, Root, is_left_out, sorted_out};
+use crate::{Error, File};
+
+/// One revision, in each checkout that has a path of the audit.
+pub(crate) struct Revision<'n> {
+    name: &'n str,
+    /// By the nearest folder that has a `.git`.
+    checkouts: BTreeMap<PathBuf, Rc<Checkout>>,
+}
+
+/// A folder at the revision.
+pub(crate) struct Earlier {
+    checkout: Rc<Checkout>,
+    /// The folder as the user has spelt it. The paths of files begin with it.
+    spelt: PathBuf,
+    /// The same folder, absolute and without links.
+    real: PathBuf,
+}
+
+impl<'n> Revision<'n> {
+    pub(crate) fn named(name: &'n str) -> Result<Self, GitError> {
+        // Git would take it for an option.
+        if name.is_empty() || name.starts_with('-') {
+            return Err(GitError::Malformed(name.to_owned()));
+        }
+        Ok(Self { name, checkouts: BTreeMap::new() })
+    }
+
+    /// The root itself if it is a folder, else the folder that has it.
+    pub(crate) fn folder_of(&mut self, root: &Root) -> Result<Earlier, Error> {
+        let spelt = if root.excluded.is_some() { root.path.clone() } else { root.path.with_file_name("") };
+        let real = Path::new(".").join(&spelt).canonicalize().map_err(|source| ProjectError::Io { path: root.path.clone(), source })?;
+        let nearest = real.ancestors().find(|folder| folder.join(".git").exists()).unwrap_or(&real);
+        let checkout = match self.checkouts.get(nearest) {
+            Some(checkout) => Rc::clone(checkout),
+            None => Rc::new(Checkout::open(top_of(&real)?, self.name)?),
+        };
+        self.checkouts.insert(nearest.to_owned(), Rc::clone(&checkout));
+        Ok(Earlier { checkout, spelt, real })
+    }
+}
+
+impl Earlier {
+    /// The top folder of the same checkout.
+    pub(crate) fn top(&self) -> Self {
+        Self { checkout: Rc::clone(&self.checkout), spelt: self.checkout.top.clone(), real: self.checkout.top.clone() }
+    }
+
+    pub(crate) fn path(&self) -> &Path {
+        &self.spelt
+    }
+
+    /// The files that a root in this folder had.
+    pub(crate) fn files(&self, root: &Root) -> Vec<File> {
+        let Some(excluded) = &root.excluded else {
+            let is_missing = self.blob(&root.path).is_err_and(|error| error.kind() == io::ErrorKind::NotFound);
+            return if is_missing { Vec::new() } else { root.files() };
+        };
+        let all = self.checkout.files_below(&self.real);
+        let all: BTreeSet<_> = all.iter().filter_map(|path| Some(self.spelt.join(path.strip_prefix(&self.real).ok()?))).collect();
+        let rules = all.iter().filter(|path| path.ends_with(".gitignore"));
+        let rules: BTreeMap<_, _> = rules.filter_map(|path| Some((path.parent()?, self.gitignore(path)?))).collect();
+        let is_passed_over = |path: &Path, kind: EntryKind| {
+            let mut matches =
+                path.ancestors().skip(1).filter_map(|folder| Some(rules.get(folder)?.matched(path, kind == EntryKind::Folder)));
+            is_left_out(excluded, path, kind) || matches.find(|found| !found.is_none()).is_some_and(|found| found.is_ignore())
+        };
+        let is_found = |path: &&PathBuf| {
+            let mut folders = path.ancestors().skip(1).take_while(|folder| *folder != self.spelt);
+            kind(path).is_some()
+                && !is_passed_over(path, EntryKind::File)
+                && !folders.any(|folder| is_passed_over(folder, EntryKind::Folder))
+        };
+        let found = all.iter().filter(is_found).cloned().chain(root.usual().filter(|path| all.contains(path)));
+        sorted_out(&found.collect(), &|path| self.open(path))
+    }
+
+    pub(crate) fn open(&self, path: &Path) -> io::Result<Vec<u8>> {
+        let bytes = self.blob(path)?.bytes.ok_or_else(|| io::Error::new(io::ErrorKind::FileTooLarge, "it is too long"))?;
+        if pointed_at(&bytes).is_some() { Err(io::Error::other("git has only a pointer of Git LFS")) } else { Ok(bytes) }
+    }
+
+    /// Whether a file had the content that it has `now`, or was missing as it is now. Git may have changed the line ends.
+    pub(crate) fn has_same(&self, path: &Path, now: &io::Result<Vec<u8>>) -> bool {
+        match (self.blob(path), now) {
+            (Ok(Blob { bytes: Some(then), .. }), Ok(now)) => {
+                then == *now
+                    || pointed_at(&then).is_some_and(|digest| digest == Digest::of(now))
+                    || ((then.contains(&b'\r') || now.contains(&b'\r')) && decode(&then).is_some_and(|text| Some(text) == decode(now)))
+            }
+            (Ok(Blob { id, bytes: None }), Err(now)) if now.kind() == io::ErrorKind::FileTooLarge => {
+                self.checkout.id_of(&self.absolute(path)) == Some(id)
+            }
+            (Err(then), Err(now)) => then.kind() == io::ErrorKind::NotFound && now.kind() == io::ErrorKind::NotFound,
+            _ => false,
+        }
+    }
+
+    fn blob(&self, path: &Path) -> io::Result<Blob> {
+        self.checkout.read(&self.absolute(path))
+    }
+
+    fn absolute(&self, path: &Path) -> PathBuf {
+        self.real.join(path.strip_prefix(&self.spelt).unwrap_or(path))
+    }
+
+    fn gitignore(&self, path: &Path) -> Option<Gitignore> {
+        let mut rules = GitignoreBuilder::new(path.parent()?);
+        for line in decode(&self.open(path).ok()?)?.lines() {
+            // The search in the working tree also goes on after a pattern that is not valid.
+            let _ = rules.add_line(None, line);
+        }
+        rules.build().ok()
+    }
+}
+
+/// The digest of the content that a pointer of Git LFS stands for.
+fn pointed_at(bytes: &[u8]) -> Option<Digest> {
+    let text = std::str::from_utf8(bytes.strip_prefix(b"version https://git-lfs.")?).ok()?;
+    text.lines().find_map(|line| line.strip_prefix("oid ")?.parse().ok())
+}
