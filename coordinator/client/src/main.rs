@@ -34,7 +34,7 @@ use crate::commands::{
     advise, affected, audit, bundle, compare, declare, explain, history, import, incident, mirror, monitor, order, pack, verify, vouch,
     watch,
 };
-use crate::hint::hint;
+use crate::hint::{hint, hint_for_audit};
 use crate::input::settings::{self, current_policy, usual_policy};
 use crate::input::target::{Target, find_all};
 use crate::log::files::LogFiles;
@@ -55,7 +55,11 @@ fn main() -> ExitCode {
     let exit = match run(&cli) {
         Ok(answer) => answer.print(),
         Err(error) => {
-            answer::report(&error, hint(&error).as_deref());
+            let hint = match &cli.command {
+                Command::Audit(args) if args.is_of_files() => hint_for_audit(&error),
+                _ => hint(&error),
+            };
+            answer::report(&error, hint.as_deref());
             Exit::Failed
         }
     };

@@ -23,6 +23,8 @@ fn wrong_arguments_give_exit_code_2_and_advice() {
         (vec!["verify", "x", "--format", "xml"], "xml"),
         (vec!["frobnicate"], "frobnicate"),
         (vec!["verify", "x"], "hint: a policy lists the operators that you trust"),
+        (vec!["audit"], "hint: to audit without a network of operators, run `quorate-node audit --no-build`"),
+        (vec!["audit"], "hint: a policy lists the operators that you trust"),
         (vec!["verify", "x", "--policy", "/nonexistent"], "cannot be read"),
         (vec!["verify", "x", "--policy", &policy], "hint: pass --server URL"),
         (vec!["verify", "x", "--policy", &policy, "--server", "ftp://x"], "not a valid http or https URL"),
