@@ -2,9 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use quorate_lockfile::release::Releases;
 use quorate_proto::{ArtifactId, PackageType, Purl};
-
-use crate::release::Releases;
 
 /// The releases that a file with this name may belong to. Empty if the name is not one of a package's file.
 ///

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use quorate_lockfile::release::Releases;
 use quorate_proto::bundle::Bundle;
 use quorate_proto::verified::FeedItem;
 use quorate_proto::{ArtifactId, Digest, ModuleSum, PackageType, Purl};
@@ -14,7 +15,6 @@ use crate::advisories::LoggedAdvisories;
 use crate::assess::{Assessment, Gathered, Subject, Times, assess, assess_bundle};
 use crate::claim::Claim;
 use crate::published::{named_releases, releases_of, spellings};
-use crate::release::Releases;
 use crate::server::{ArtifactList, KnownKind, Server, ServerError};
 use crate::trust::Trust;
 

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::SystemTime;
 
+use quorate_lockfile::release::Releases;
 use quorate_proto::bundle::Bundle;
 use quorate_proto::result::RebuildResult;
 use quorate_proto::verified::VerifiedStatement;
@@ -19,7 +20,6 @@ use crate::assess::{Times, assess_bundle};
 use crate::error::Error;
 use crate::file::{read_bundle, read_file};
 use crate::published::spellings;
-use crate::release::Releases;
 use crate::results::Results;
 use crate::server::Server;
 use crate::session::Session;
