@@ -208,10 +208,9 @@ impl Versions {
 /// if its sum was there before.
 fn items_of(file: &File, open: Open<'_>) -> Result<Vec<Item>, ProjectError> {
     let mut items = file.items_from(open)?;
-    if file.path.ends_with("go.sum")
-        && let Ok(Some(module)) = file.beside("go.mod").reading_from(open)
-    {
-        let required: HashSet<_> = module.entries.into_iter().map(|entry| entry.respelt().purl).collect();
+    if file.path.ends_with("go.sum") {
+        let module = file.beside("go.mod").reading_from(open).ok().flatten();
+        let required: HashSet<_> = module.into_iter().flat_map(|module| module.entries).map(|entry| entry.respelt().purl).collect();
         for Item { entry, .. } in &mut items {
             entry.optional = Some(!required.contains(&entry.purl));
         }
