@@ -40,6 +40,7 @@ mod questions;
 mod ranges;
 mod results;
 mod revocation;
+mod since;
 mod terminal;
 mod track_record;
 mod verify;
