@@ -72,7 +72,7 @@ pub fn examine(config: &DoctorConfig) -> Vec<Finding> {
     let python = config.python.as_path();
     let mut findings = vec![
         bubblewrap(&config.sandbox),
-        tool("git", Path::new("git"), &["--version"], "git", "fetches sources by tag and commit"),
+        git(),
         tool("python3", python, &["--version"], "python3", "builds wheels and source distributions"),
         // Debian puts `ensurepip` into a package of its own. Without it, `venv` makes environments that do not work.
         tool(
@@ -166,7 +166,13 @@ fn ecosystem(client: &'static str, why: &'static str) -> Finding {
     Finding { weight: Weight::Optional, ..tool(client, Path::new(client), &["--version"], client, why) }
 }
 
-fn bubblewrap(config: &sandbox::Config) -> Finding {
+/// Runs git, which even an account needs.
+pub fn git() -> Finding {
+    tool("git", Path::new("git"), &["--version"], "git", "fetches sources by tag and commit")
+}
+
+/// Runs a trivial command in the sandbox.
+pub fn bubblewrap(config: &sandbox::Config) -> Finding {
     let (found, install) = match try_sandbox(config) {
         Ok(run) if run.is_clean_success() => (Ok(format!("runs; in force: {}", run.limits_in_force.join(" "))), None),
         Ok(run) => (Err(format!("a trivial command ended with {:?}, violations {:?}", run.exit, run.violations)), None),

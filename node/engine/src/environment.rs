@@ -56,6 +56,14 @@ pub struct Surroundings {
     pub inventory: Vec<u8>,
 }
 
+impl Surroundings {
+    /// This machine, for work that uses none of its tools.
+    pub(crate) fn without_tools() -> Self {
+        let inventory = Inventory::new(EnvironmentClass::Host, inventory::system(Path::new("/")), Vec::new(), Vec::new());
+        Self { environment: inventory.environment(), inventory: inventory.to_bytes() }
+    }
+}
+
 impl From<&Host> for Surroundings {
     fn from(host: &Host) -> Self {
         Self { environment: host.environment.clone(), inventory: host.inventory.clone() }

@@ -18,9 +18,12 @@ mod locate;
 mod memory;
 mod ordered;
 mod record;
+mod rehearsal;
 mod route;
 mod source_changes;
 mod survey;
+mod unequipped;
+mod upgrade;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -50,7 +53,7 @@ use crate::ecosystems::golang::Modules;
 use crate::ecosystems::maven::Maven;
 use crate::ecosystems::npm::Npm;
 use crate::ecosystems::pypi::Pypi;
-use crate::environment::{EnvironmentError, Host, ImageRule};
+use crate::environment::{EnvironmentError, Host, ImageRule, Surroundings};
 use crate::finding::Finding;
 use crate::release::{ARTIFACT_BYTES_MAX, Release};
 pub use crate::resolve::git::Forges;
@@ -59,7 +62,9 @@ use crate::sandbox::{self, Limits, Sandbox, SandboxError};
 pub use attested::subject_digests;
 use fallback::{Sources, Target};
 use record::Record;
+pub use rehearsal::{Place, Rehearsal};
 use route::{Routed, standalone};
+pub use upgrade::Upgrade;
 
 /// Settings of an engine.
 #[derive(Clone, Debug)]
@@ -289,9 +294,11 @@ pub const KINDS: &[&str] = &{
 pub struct Engine {
     context: Context,
     forges: Arc<Forges>,
-    host: OnceCell<Host>,
+    host: OnceCell<Surroundings>,
     signers: attested::Accepted,
     memory_folder: MemoryFolder,
+    /// Whether a trusted release becomes the precedent of its package.
+    remembers: bool,
     deb: Deb,
     npm: Npm,
     pypi: Pypi,
@@ -357,6 +364,7 @@ impl Engine {
             host: OnceCell::new(),
             signers: attested::Accepted::default(),
             memory_folder,
+            remembers: true,
             deb: Deb::new(context.clone()),
             npm: Npm::new(context.clone()),
             pypi: Pypi::new(context.clone()),
@@ -493,8 +501,8 @@ impl Engine {
         Ok(record.close(ordered::marked(&job.way, finding), now()))
     }
 
-    async fn host(&self) -> Result<&Host, RebuildError> {
-        Ok(self.host.get_or_try_init(|| Host::detect(&self.context.python)).await?)
+    async fn host(&self) -> Result<&Surroundings, RebuildError> {
+        Ok(self.host.get_or_try_init(async || Host::detect(&self.context.python).await.map(|host| (&host).into())).await?)
     }
 
     async fn look_up<E: Routed>(&self, ecosystem: &E, job: &Job, record: &Record) -> Result<Found<E::Facts>, RebuildError> {

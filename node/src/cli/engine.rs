@@ -110,6 +110,11 @@ impl EngineArgs {
         (self.git_direct || !self.no_git_direct) && Direct::Clone.unless_forbidden() == Direct::Clone
     }
 
+    /// The addresses of `--registry`. Packages are fetched from there, so they count as the public ones.
+    pub(crate) fn registries(&self) -> Vec<String> {
+        self.registry.iter().map(|(_, address)| address.clone()).collect()
+    }
+
     /// The settings for forges, with the tokens in the environment.
     pub(crate) fn forges(&self) -> anyhow::Result<Forges> {
         let forges = Forges::of_environment().with_all_public(&self.git_all_public).with_public(&self.git_public_repository);

@@ -9,6 +9,9 @@ const LINES_MAX: usize = 2000;
 /// Lines of context around a change.
 const CONTEXT_LINES: usize = 2;
 
+/// Longest line in the diff of a published file.
+const LINE_CHARS_MAX: usize = 400;
+
 /// Returns a unified diff from `published` to `rebuilt`, or `None` if either is binary or too much changed.
 pub(crate) fn unified(published: &[u8], rebuilt: &[u8], bytes_max: usize) -> Option<String> {
     let (published, rebuilt) = (as_text(published)?, as_text(rebuilt)?);
@@ -24,18 +27,41 @@ pub(crate) fn unified(published: &[u8], rebuilt: &[u8], bytes_max: usize) -> Opt
 /// Returns a unified diff in which the lines that only `published` has begin with `+`. `None` if either is binary, or if too much
 /// of an existing text changed. Long lines are cut, so that a minified one does not take the place of all others.
 pub fn published_diff(before: &[u8], published: &[u8], bytes_max: usize) -> Option<String> {
-    const LINE_CHARS_MAX: usize = 400;
+    /// Most long lines that an added one is compared with.
+    const REPLACED_MAX: usize = 16;
     let (before, published) = (as_text(before)?, as_text(published)?);
     if !before.is_empty() && changed_lines(before, published) > LINES_MAX {
         return None;
     }
     let diff = TextDiff::from_lines(before, published);
     let text = diff.unified_diff().context_radius(CONTEXT_LINES).header("before", "published").to_string();
-    let short = |line: &str| match line.char_indices().nth(LINE_CHARS_MAX).and_then(|(end, _)| line.get(..end)) {
-        Some(start) => format!("{start}…\n"),
-        None => format!("{line}\n"),
+    let mut removed = Vec::new();
+    let short = |line| {
+        let line: &str = line;
+        match line.split_at_checked(1) {
+            Some(("+", added)) => return format!("+{}\n", excerpt(added, &removed)),
+            Some(("-", rest)) if rest.len() > LINE_CHARS_MAX && removed.len() < REPLACED_MAX => removed.push(rest),
+            Some(("-", _)) => {}
+            _ => removed.clear(),
+        }
+        excerpt(line, &[]) + "\n"
     };
     Some(cut(text.lines().map(short).collect(), bytes_max))
+}
+
+/// Shortens a line. A long one is shown from where it leaves the lines that it replaces, and a long gap cannot push its end out of sight.
+fn excerpt(line: &str, replaced: &[&str]) -> String {
+    const LEAD_CHARS: usize = 40;
+    const BLANKS_MAX: usize = 64;
+    let shared = |other: &&str| line.chars().zip(other.chars()).take_while(|(own, other)| own == other).count();
+    let skipped = replaced.iter().map(shared).max().unwrap_or_default().saturating_sub(LEAD_CHARS);
+    let mut blanks = 0;
+    let mut rest = line.chars().skip(skipped).filter_map(|c| {
+        blanks = if c.is_whitespace() { blanks + 1 } else { 0 };
+        (blanks <= BLANKS_MAX).then_some(if blanks == BLANKS_MAX { '…' } else { c })
+    });
+    let shown: String = rest.by_ref().take(LINE_CHARS_MAX).collect();
+    format!("{}{shown}{}", if skipped > 0 { "…" } else { "" }, if rest.next().is_some() { "…" } else { "" })
 }
 
 /// Turns the diff of a comparison round, so that the lines which only the published file has begin with `+`.
@@ -123,6 +149,15 @@ mod tests {
         assert!(text.ends_with("+evil\n"), "{text}");
         let other: String = (0..30_000).map(|n| format!("x{n}") + "\n").collect();
         assert_eq!(unified(long.as_bytes(), other.as_bytes(), 1000), None);
+    }
+
+    #[test]
+    fn a_payload_is_shown_behind_a_gap_and_in_a_minified_line() {
+        let minified = "a();".repeat(1000);
+        for (before, published) in [("x = 1\n", format!("x = 1{}evil()\n", " ".repeat(900))), (&minified, format!("{minified}evil()"))] {
+            let text = published_diff(before.as_bytes(), published.as_bytes(), 2000).unwrap();
+            assert!(text.lines().any(|line| line.starts_with('+') && line.ends_with("evil()") && line.len() < 100), "{text}");
+        }
     }
 
     #[test]

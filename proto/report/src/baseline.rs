@@ -22,7 +22,7 @@ struct Versioned {
 }
 
 /// Accepts what an earlier report already had: the same package in the same state, and from the same address if it has one. What was
-/// good then is not accepted when it is no longer, and what was not read never is.
+/// good then is not accepted when it is no longer, and what was not read or looked at never is.
 pub fn accept(rows: &mut [Row], earlier: &str) -> Result<(), serde_json::Error> {
     if let Some(version) = serde_json::from_str::<Versioned>(earlier)?.schema_version.filter(|version| *version > SCHEMA_VERSION) {
         let advice = "use a newer release of Quorate, or write the baseline again";
@@ -30,7 +30,8 @@ pub fn accept(rows: &mut [Row], earlier: &str) -> Result<(), serde_json::Error> 
     }
     let earlier: Baseline = serde_json::from_str(earlier)?;
     let known: BTreeSet<_> = earlier.packages.iter().filter(|known| known.outcome != Outcome::Met).map(Row::identity).collect();
-    for row in rows.iter_mut().filter(|row| row.outcome > Outcome::Ignored && !row.is(RowState::NotRead)) {
+    for row in rows.iter_mut().filter(|row| row.outcome > Outcome::Ignored && !row.is(RowState::NotRead) && !row.is(RowState::NotLookedAt))
+    {
         if known.contains(&row.identity()) {
             row.outcome = Outcome::Ignored;
         }

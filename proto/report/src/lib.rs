@@ -10,6 +10,7 @@ mod image;
 #[doc(hidden)]
 pub mod page;
 mod report;
+mod review;
 mod row;
 mod state;
 mod status;
@@ -23,6 +24,8 @@ pub use baseline::accept;
 pub use image::{FileCounts, ImagePackage, ImageSummary, Workload};
 #[doc(hidden)]
 pub use report::{Checked, Format, Report, Since};
+#[doc(hidden)]
+pub use review::{Commits, Look, Review};
 #[doc(hidden)]
 pub use row::{Facts, FileVerdict, OtherFile, Outcome, Row};
 #[doc(hidden)]

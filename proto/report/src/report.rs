@@ -1,7 +1,9 @@
 //! The report of an audit, for people and for other programs.
 
+mod markdown;
 mod sarif;
 mod tables;
+mod unbuilt;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -83,6 +85,9 @@ pub struct Report {
     target: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     since: Option<Since>,
+    /// Whether the audit has built nothing.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    no_build: bool,
     /// Number of packages by state.
     totals: BTreeMap<String, usize>,
     packages: Vec<Row>,
@@ -130,6 +135,11 @@ impl Report {
         Self::under(packages, if allow_unknown { strict.allowing_unknown() } else { strict }, policy)
     }
 
+    /// Makes the report of an audit that had no package to judge.
+    pub fn of_nothing() -> Self {
+        Self::of(Vec::new(), |_| false)
+    }
+
     /// Makes the report of a comparison with a list.
     pub fn against_list(findings: Vec<Row>, checked: Checked) -> Self {
         Self { checked: Some(checked), ..Self::of(findings, |_| false) }
@@ -160,6 +170,7 @@ impl Report {
             checked: None,
             target: None,
             since: None,
+            no_build: false,
             totals,
             packages,
             images: Vec::new(),
@@ -176,6 +187,12 @@ impl Report {
     #[must_use]
     pub fn since(self, since: Since) -> Self {
         Self { since: Some(since), ..self }
+    }
+
+    /// Says that the packages were only looked at.
+    #[must_use]
+    pub fn without_builds(self) -> Self {
+        Self { no_build: true, ..self }
     }
 
     /// Adds the images that the rows are about.
@@ -211,15 +228,32 @@ impl Report {
         self.packages.iter().filter(move |row| row.outcome > Outcome::Ignored || (row.outcome == Outcome::Met && has_remark(row)))
     }
 
-    /// `212 of 240 packages verified; 26 not verified, 1 waiting, 1 suspect`. Counts only the packages that were judged.
+    /// The last line of a report.
     fn summary(&self) -> String {
-        let judged: Vec<_> = self.packages.iter().filter_map(Row::status).collect();
+        match &self.since {
+            None => self.counts(),
+            Some(Since { revision, left_out }) if self.packages.is_empty() && self.checked.is_none_or(|checked| checked.packages == 0) => {
+                format!("no package was added or changed since {}; {left_out} left out", plain(revision))
+            }
+            Some(Since { revision, left_out }) => format!("{}; left out: {left_out} unchanged since {}", self.counts(), plain(revision)),
+        }
+    }
+
+    /// `212 of 240 packages verified; 26 not verified, 1 waiting, 1 suspect`. Counts only the packages that were judged.
+    fn counts(&self) -> String {
+        let as_usual = self.packages.iter().filter(|row| row.is_as_usual()).count();
+        let judged: Vec<_> = self.packages.iter().filter(|row| !row.is_as_usual()).filter_map(Row::status).collect();
         let number_of = |status: Status| judged.iter().filter(|one| **one == status).count();
         let others = Status::ALL.into_iter().filter(|status| *status != Status::Verified && number_of(*status) > 0);
         let others: Vec<_> = others.map(|status| format!("{} {status}", number_of(status))).chain(self.other_findings()).collect();
         let rest = if others.is_empty() { String::new() } else { format!("; {}", others.join(", ")) };
         let Some(Checked { files, packages, listed }) = self.checked else {
-            return format!("{} of {} verified{rest}", number_of(Status::Verified), count(judged.len(), "package"));
+            let (verified, all) = (number_of(Status::Verified), count(judged.len() + as_usual, "package"));
+            return if self.no_build {
+                format!("{} of {all} as usual, without a build{rest}", verified + as_usual)
+            } else {
+                format!("{verified} of {all} verified{rest}")
+            };
         };
         let rest = if self.totals.contains_key(RowState::Listed.name()) {
             rest
@@ -257,6 +291,9 @@ impl Report {
 
     /// The line `passed   rebuilt from git (210), signed source archive (2)`, about the verified packages. Empty without any.
     fn sources(&self) -> String {
+        if self.no_build {
+            return self.looks().into_iter().map(|(word, words)| format!("{word:<9}{words}\n")).collect::<Vec<_>>().concat();
+        }
         let mut kinds: BTreeMap<String, usize> = BTreeMap::new();
         for row in self.packages.iter().filter(|row| row.status() == Some(Status::Verified) && !row.details.sources.is_empty()) {
             let vouched = if row.is(RowState::Verdict(State::Explained)) { " with a vouched difference" } else { "" };
@@ -295,7 +332,8 @@ impl Report {
             .min(48);
         let mut shown: BTreeMap<&str, usize> = BTreeMap::new();
         for row in self.troubles() {
-            let is_warning = row.outcome < Outcome::Violated && row.details.may_pass_as_unknown() && !row.is_held;
+            let is_held = row.is_held || row.is(RowState::NotLookedAt);
+            let is_warning = row.outcome < Outcome::Violated && row.details.may_pass_as_unknown() && !is_held;
             if is_warning {
                 let shown = shown.entry(&row.state).or_default();
                 *shown += 1;
@@ -318,6 +356,7 @@ impl Report {
             if let Some(instead) = &row.instead {
                 let _ = writeln!(text, "         {}", sentence(&instead.advice()));
             }
+            text.extend(row.review.iter().filter(|_| !is_warning).map(|review| review.human(paint)));
         }
         for (state, number) in shown.iter().filter(|(_, number)| **number > SHOWN_MAX) {
             let _ = writeln!(text, "{}  and {} more: {state}", paint.tone(Tone::Unsure, "warning"), number - SHOWN_MAX);
@@ -327,9 +366,12 @@ impl Report {
         if self.outcome == Outcome::Ignored && self.packages.iter().any(|row| row.outcome == Outcome::NotEnoughEvidence) {
             text += "allowed  by --allow-unknown: the packages without enough evidence\n";
         }
-        let is_tolerated = |row: &&Row| row.outcome == Outcome::Met && row.status() != Some(Status::Verified);
+        let is_tolerated = |row: &&Row| row.outcome == Outcome::Met && row.status() != Some(Status::Verified) && row.look.is_none();
         if let tolerated @ 1.. = self.packages.iter().filter(is_tolerated).count() {
-            let _ = writeln!(text, "allowed  by the policy: {} without a verification", count(tolerated, "package"));
+            let _ = writeln!(text, "allowed  by the policy or an option: {} without a verification", count(tolerated, "package"));
+        }
+        for row in self.packages.iter().filter(|row| row.is_accepted) {
+            let _ = writeln!(text, "accepted {}, after a review: {}", plain(&row.package), row.standing());
         }
         text + &self.files() + &self.sources() + &apart + &paint.tone(tone, &self.summary()) + "\n"
     }

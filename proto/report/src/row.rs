@@ -17,6 +17,7 @@ use quorate_tally::policy::GateRules;
 use quorate_tally::{Disposition, Policy, State};
 use serde::{Deserialize, Serialize};
 
+use crate::review::{Look, Review};
 use crate::state::RowState;
 use crate::substitute::Substitute;
 
@@ -51,6 +52,15 @@ pub struct Row {
     /// The versions that the package had at the revision of `--since`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub before: Vec<String>,
+    /// What its account shows, if the package was only looked at.
+    #[serde(default, skip_serializing_if = "Option::is_none", skip_deserializing)]
+    pub look: Option<Look>,
+    /// Whether the project's list of reviewed files accepts it.
+    #[serde(rename = "accepted", default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_accepted: bool,
+    /// The evidence, if the audit has any.
+    #[serde(default, skip_serializing_if = "Option::is_none", skip_deserializing)]
+    pub review: Option<Box<Review>>,
 }
 
 /// A pinned file that the target does not install.
@@ -398,6 +408,9 @@ impl Row {
             instead: None,
             other_files: Vec::new(),
             before: Vec::new(),
+            look: None,
+            is_accepted: false,
+            review: None,
         }
     }
 

@@ -12,6 +12,8 @@ pub enum RowState {
     Verdict(State),
     /// Nobody has rebuilt the package.
     Unknown,
+    /// A registry, a forge or this machine failed, so the audit knows nothing about the package.
+    NotLookedAt,
     /// Some of the files that may be installed are not known.
     Partly,
     /// A quorum has seen another file under this name.
@@ -48,8 +50,9 @@ pub enum RowState {
 
 impl RowState {
     /// All states but the verdicts.
-    const OWN: [Self; 17] = [
+    const OWN: [Self; 18] = [
         Self::Unknown,
+        Self::NotLookedAt,
         Self::Partly,
         Self::OtherBytes,
         Self::Unpinned,
@@ -73,6 +76,7 @@ impl RowState {
         match self {
             Self::Verdict(state) => state.name(),
             Self::Unknown => "unknown",
+            Self::NotLookedAt => "not-looked-at",
             Self::Partly => "partly",
             Self::OtherBytes => "other-bytes",
             Self::Unpinned => "unpinned",
@@ -109,7 +113,7 @@ impl RowState {
     pub(crate) const fn gap(self) -> Option<Gap> {
         match self {
             Self::OtherHost => Some(Gap::OtherHost),
-            Self::NotRead => Some(Gap::NotRead),
+            Self::NotRead | Self::NotLookedAt => Some(Gap::NotRead),
             Self::NotCompared => Some(Gap::NotCompared),
             Self::NotChecked | Self::Unowned => Some(Gap::Unexplained),
             _ => None,

@@ -12,7 +12,6 @@ use serde_json::{Map, Value, json};
 
 use super::bounds::bounded;
 use super::fallback::Trial;
-use crate::environment::Host;
 use crate::environment::Surroundings;
 use crate::finding::{Finding, FoundProvenance, builder};
 use crate::rebuild::Built;
@@ -33,9 +32,9 @@ pub(super) struct Record {
 }
 
 impl Record {
-    pub(super) fn begin(now: Timestamp, build_type: &'static str, host: &Host) -> Self {
+    pub(super) fn begin(now: Timestamp, build_type: &'static str, host: &Surroundings) -> Self {
         let begin = Instant::now();
-        Self { build_type, host: host.into(), started_at: now, begin, lap_begin: begin, seconds: BTreeMap::new() }
+        Self { build_type, host: host.clone(), started_at: now, begin, lap_begin: begin, seconds: BTreeMap::new() }
     }
 
     /// Adds the time since the last call to a phase. A phase may occur several times.

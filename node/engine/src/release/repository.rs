@@ -69,6 +69,15 @@ impl Forge {
     }
 }
 
+/// The page on which the forge of a [`repository`] compares two commits.
+pub(crate) fn comparison(repository: &str, from: &str, to: &str) -> String {
+    match Url::parse(repository).ok().as_ref().and_then(Url::host_str) {
+        Some("bitbucket.org") => format!("{repository}/branches/compare/{to}%0D{from}"),
+        Some(host) if GITLABS.contains(&host) => format!("{repository}/-/compare/{from}...{to}"),
+        _ => format!("{repository}/compare/{from}...{to}"),
+    }
+}
+
 /// Reduces an address to `https://forge/owner/name`, where the owner may have subgroups. Returns `None` for an unknown host.
 pub fn repository(url: &str) -> Option<String> {
     let url = Url::parse(url.trim_start_matches("git+")).ok()?;

@@ -53,6 +53,7 @@ use crate::release::repository::Forge;
 pub use crate::source::git::ancestry::ChangedFile;
 use crate::source::git::history::OWN;
 use crate::source::git::{GitError, Tag};
+pub(crate) use descent::SINCE_MAX;
 pub use descent::{Descent, Released};
 pub use forges::{ForgeHost, Forges, ForgesError, PublicRepository, TokenFile};
 use inspect::{Inspection, Inspector};

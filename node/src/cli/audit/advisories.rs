@@ -1,4 +1,4 @@
-//! The advisories and vouches that an audit obeys: those of the user's policy, and those of a log as a pack has them.
+//! The user's policy and pack, whose advisories, vouches and verdicts an audit obeys.
 
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
@@ -16,7 +16,7 @@ pub(super) struct AdvisoryArgs {
     /// Policy whose advisories and vouches count [default: that of `quorate`, if there is one]
     #[arg(long, value_name = "FILE")]
     policy: Option<PathBuf>,
-    /// Pack with the advisories and vouches of a log, made by `quorate pack` under that policy
+    /// Pack of `quorate pack` under that policy. Only packages without a verdict in it are examined here
     #[arg(long, value_name = "FILE")]
     pack: Option<PathBuf>,
 }
@@ -26,6 +26,7 @@ pub(super) struct Advice {
     pub(super) policy: Policy,
     pub(super) advisories: Arc<Advisories>,
     pub(super) vouches: Vec<Arc<VerifiedDeclaration>>,
+    pub(super) pack: Option<Pack>,
 }
 
 impl AdvisoryArgs {
@@ -41,11 +42,11 @@ impl AdvisoryArgs {
         let policy = read(&path, POLICY_BYTES_MAX, |bytes| Ok(Policy::parse(&String::from_utf8(bytes)?)?))?;
         let pack = self.pack.as_ref().map(|path| read(path, PACK_BYTES_MAX, |bytes| Ok(Pack::open(bytes, &policy)?))).transpose()?;
         let vouches = pack.as_ref().map(Pack::vouches).transpose().context("reading the vouches of the pack")?.unwrap_or_default();
-        let signed = pack.and_then(|pack| pack.advisories());
+        let signed = pack.as_ref().and_then(Pack::advisories);
         if signed.is_none() && Advisories::can_be_signed(&policy) {
             eprintln!("note: advisories in a log are not checked: make a pack with `quorate pack`, and pass it with --pack");
         }
-        Ok(Some(Advice { policy, advisories: signed.unwrap_or_default(), vouches }))
+        Ok(Some(Advice { policy, advisories: signed.unwrap_or_default(), vouches, pack }))
     }
 }
 

@@ -7,6 +7,7 @@ use quorate_node::attest::Finding;
 use quorate_proto::Purl;
 use quorate_proto::account::Account;
 use quorate_proto::track_record::Weight;
+use quorate_report::Look;
 use quorate_report::text::{count, sentence};
 
 use crate::cli::rebuild::headline;
@@ -42,11 +43,11 @@ impl Sighting {
 
     /// Of an account that a build will follow.
     pub(super) fn before_build(finding: &Finding) -> Self {
-        match (accusation(finding), finding.account.as_ref().filter(|account| account.commit.is_some())) {
+        match (accusation(finding), finding.account.as_deref().map(Look::of)) {
             (Some(headline), _) => Self::Doubted(headline),
-            (None, None) => Self::NoCommit,
-            (None, Some(account)) if account.members.unexplained + account.members.unchanged == 0 => Self::AllSource,
-            (None, Some(_)) => Self::Generated,
+            (None, Some(Look::Source)) => Self::AllSource,
+            (None, Some(Look::Generated)) => Self::Generated,
+            (None, _) => Self::NoCommit,
         }
     }
 

@@ -36,6 +36,16 @@ struct Wait {
     tries: u32,
     until: Timestamp,
     failure: Option<String>,
+    #[serde(default)]
+    is_outage: bool,
+}
+
+/// Why a try gave no result.
+#[derive(Clone)]
+pub(super) struct Failure {
+    pub(super) text: String,
+    /// Whether a registry, a forge or this machine failed. That says nothing about the package, so no option lets it pass.
+    pub(super) is_outage: bool,
 }
 
 /// A try that left a package without a lasting result.
@@ -46,7 +56,7 @@ pub(super) struct Try {
     /// When the release was published, if that is known.
     pub(super) published: Option<Timestamp>,
     /// Why there is no result. `None` if there is one, and the release's commit is awaited.
-    pub(super) failure: Option<String>,
+    pub(super) failure: Option<Failure>,
 }
 
 impl Memo {
@@ -83,8 +93,10 @@ impl Memo {
     }
 
     /// Why the last try gave no result.
-    pub(super) fn failure(&self, package: &Purl) -> Option<String> {
-        self.packages().get(package)?.wait.as_ref()?.failure.clone()
+    pub(super) fn failure(&self, package: &Purl) -> Option<Failure> {
+        let packages = self.packages();
+        let wait = packages.get(package)?.wait.as_ref()?;
+        Some(Failure { text: wait.failure.clone()?, is_outage: wait.is_outage })
     }
 
     /// Lets a package wait. A release waits no longer than it is old, because a late tag usually comes within minutes.
@@ -94,7 +106,8 @@ impl Memo {
         let tries = kept.wait.as_ref().filter(|wait| wait.settings == settings).map_or(0, |wait| wait.tries);
         let age = published.map(|published| Duration::from_secs((at.unix_seconds() - published.unix_seconds()).try_into().unwrap_or(0)));
         let wait = FIRST_WAIT.saturating_mul(2_u32.saturating_pow(tries)).min(DAY).min(age.unwrap_or(DAY));
-        kept.wait = Some(Wait { settings, tries: tries.saturating_add(1), until: at.plus(wait), failure });
+        let (is_outage, failure) = (failure.as_ref().is_some_and(|failure| failure.is_outage), failure.map(|failure| failure.text));
+        kept.wait = Some(Wait { settings, tries: tries.saturating_add(1), until: at.plus(wait), failure, is_outage });
     }
 
     /// Ends the wait of a package.

@@ -6,14 +6,14 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use anyhow::Context as _;
-use quorate_engine::build_dir::BuildDir;
-use quorate_engine::pipeline::{Engine, EngineConfig, Forges};
+use quorate_engine::pipeline::Engine;
 use quorate_proto::Purl;
-use quorate_proto::attested::Signers;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::task::JoinSet;
 
 use super::first::{self, Sighting};
+use super::known::Depth;
+use super::memo::Failure;
 use super::progress::Progress;
 use super::task::Task;
 
@@ -21,36 +21,28 @@ use super::task::Task;
 const ACCOUNTS_PER_JOB: usize = 2;
 
 /// Packages without a result, and why.
-pub(super) type Failures = BTreeMap<Purl, String>;
+pub(super) type Failures = BTreeMap<Purl, Failure>;
 
-/// Works on the tasks, with `jobs` builds at a time. `moves` are the accepted repositories.
-pub(super) async fn run(
-    tasks: Vec<Task>,
-    config: EngineConfig,
-    forges: Forges,
-    (moves, signers): (Vec<(Purl, String)>, Signers),
-    jobs: usize,
-) -> anyhow::Result<Failures> {
-    let (began, all, work_dir) = (Instant::now(), tasks.len(), config.work_dir.clone());
-    let engine = Arc::new(Engine::new(config)?.with_forges(forges));
-    engine.accept_moves(moves);
-    engine.accept_signers(&signers)?;
-    BuildDir::remove_abandoned(&work_dir).context("removing what a killed run has left")?;
-    let _in_use = engine.cache().lock_for_use().context("locking the cache")?;
+/// Works on the tasks, with `jobs` builds at a time.
+pub(super) async fn run(tasks: Vec<Task>, engine: &Arc<Engine>, depth: Depth, jobs: usize) -> anyhow::Result<Failures> {
+    let (began, all) = (Instant::now(), tasks.len());
     // One listener for the whole run: a new one for each package would miss a signal that comes in between.
     let mut interrupt = signal(SignalKind::interrupt()).context("waiting for signals")?;
 
     let (progress, mut accounted) = (Progress::begin(all, 0), Vec::new());
     let accounts = tasks.into_iter().map(|task| {
         let line = progress.line(&task.package);
-        task.account(Arc::clone(&engine), line)
+        task.account(Arc::clone(engine), line)
     });
     each(accounts, jobs * ACCOUNTS_PER_JOB, &mut interrupt, |task| {
-        progress.accounted(task.sighting.alarm(&task.package));
+        progress.accounted(task.sighting.alarm(&task.package).filter(|_| depth == Depth::Build));
         accounted.push(task);
     })
     .await?;
     drop(progress);
+    if depth == Depth::Account {
+        return Ok(accounted.iter().filter_map(|task| Some((task.package.clone(), task.close().1?))).collect());
+    }
     eprint!("{}", first::answer(accounted.iter().map(|task| (&task.sighting, &task.package)).collect(), began.elapsed()));
 
     accounted.sort_by(|one, other| one.package.cmp(&other.package));
@@ -66,7 +58,7 @@ pub(super) async fn run(
     ended.into_iter().for_each(&mut close);
     let builds = left.into_iter().map(|task| {
         let line = progress.line(&task.package);
-        task.build(Arc::clone(&engine), line)
+        task.build(Arc::clone(engine), line)
     });
     each(builds, jobs, &mut interrupt, close).await?;
     Ok(failures)

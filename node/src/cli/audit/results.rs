@@ -22,6 +22,7 @@ use quorate_tally::conclusion::Conclusion;
 use quorate_tally::{Circumstances, Policy, State, tally_as_of};
 
 use super::advisories::Advice;
+use super::review::Evidence;
 use crate::cli::operator::{CERTIFICATE_DAYS_MAX, certificate};
 
 /// Most members that the reason of a difference names.
@@ -64,6 +65,11 @@ impl Results {
         let items = feeds.own_items(0, usize::MAX)?;
         let signed = items.into_iter().filter_map(|item| Signed::verify(item, operator)).collect();
         Ok(Self { feeds, key, operator, certificate: certificate.bytes().to_vec(), policy, vouches, signed: Mutex::new(signed) })
+    }
+
+    /// Opens the folder if an audit has stored results there.
+    pub(super) fn open_existing(dir: &Path, advice: Option<&Advice>) -> anyhow::Result<Option<Self>> {
+        dir.join("node.key").exists().then(|| Self::open(dir, advice)).transpose()
     }
 
     /// The new repositories that the user's reviewers have accepted.
@@ -129,10 +135,11 @@ impl Results {
         }
     }
 
-    /// Whether there is a lasting result about each pinned file, or about the release if none is pinned.
-    pub(super) fn has(&self, package: &Purl, pinned: &BTreeSet<Digest>) -> bool {
-        let settled: BTreeSet<Digest> = self.settled(package).map(|artifact| artifact.digest).collect();
-        if pinned.is_empty() { !settled.is_empty() && settled.len() == self.artifacts(package).len() } else { pinned.is_subset(&settled) }
+    /// The files of the release with a lasting result, and those whose result is due to be repeated.
+    pub(super) fn digests(&self, package: &Purl) -> [BTreeSet<Digest>; 2] {
+        let settled: BTreeSet<_> = self.settled(package).map(|artifact| artifact.digest).collect();
+        let due = self.artifacts(package).into_iter().map(|artifact| artifact.digest).filter(|digest| !settled.contains(digest)).collect();
+        [settled, due]
     }
 
     /// The files of the release whose last result is not due to be repeated.
@@ -150,6 +157,25 @@ impl Results {
     /// The conclusion about each file of the release that has a result, at this moment.
     pub(super) fn conclusions(&self, package: &Purl) -> Vec<Conclusion> {
         self.artifacts(package).into_iter().map(|artifact| self.conclusion(&artifact)).collect()
+    }
+
+    /// The same for the files whose result is not due to be repeated.
+    pub(super) fn lasting_conclusions(&self, package: &Purl) -> Vec<Conclusion> {
+        self.settled(package).map(|artifact| self.conclusion(&artifact)).collect()
+    }
+
+    /// The last result about a file of the release.
+    pub(super) fn last(&self, package: &Purl, digest: Digest) -> Option<RebuildResult> {
+        let is_it = |one: &&Signed| one.statement.artifact().digest == digest && one.statement.artifact().slot.is_of(package);
+        self.signed().iter().rfind(is_it).map(|one| one.statement.result().clone())
+    }
+
+    /// The same with its evidence files. One that cannot be read is left out.
+    pub(super) fn evidence(&self, package: &Purl, digest: Digest) -> Option<Evidence> {
+        let result = self.last(package, digest)?;
+        let blob = |digest: Option<Digest>| self.feeds.blobs().get(digest?).ok().flatten();
+        let differences = if let Outcome::Different { differences, .. } = &result.outcome { blob(differences.report) } else { None };
+        Some(Evidence { account: blob(result.account.as_ref().and_then(|account| account.report)), differences, result })
     }
 
     fn conclusion(&self, artifact: &ArtifactId) -> Conclusion {

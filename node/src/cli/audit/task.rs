@@ -5,8 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
 use quorate_engine::pipeline::{Disposition, Engine, Job, RebuildError};
-use quorate_lockfile::target::Choice;
-use quorate_lockfile::{Entry, Target};
+use quorate_lockfile::Entry;
 use quorate_node::attest::Finding;
 use quorate_proto::account::{Account, Conclusion};
 use quorate_proto::result::Outcome;
@@ -16,20 +15,9 @@ use quorate_report::{Facts, Row, Substitute};
 use quorate_tally::advisories::Advisories;
 
 use super::first::Sighting;
-use super::memo::{Memo, Try};
+use super::known::{Audit, Depth};
+use super::memo::{Failure, Try};
 use super::progress::Line;
-use super::results::Results;
-
-/// What all tasks of an audit share.
-pub(super) struct Audit {
-    pub(super) results: Results,
-    pub(super) memo: Memo,
-    pub(super) target: Target,
-    /// The options that can change an answer, in any form.
-    pub(super) settings: String,
-    /// The time for both passes over one package.
-    pub(super) time_limit: Duration,
-}
 
 /// One package, however many files name it.
 pub(super) struct Task {
@@ -49,14 +37,6 @@ pub(super) struct Task {
     failure: Option<anyhow::Error>,
 }
 
-impl Audit {
-    /// Divides the files of a package.
-    pub(super) fn choice(&self, entry: &Entry) -> Choice {
-        let (known, names) = entry.purl.as_ref().map(|purl| (self.results.conclusions(purl), self.memo.names(purl))).unwrap_or_default();
-        Facts { policy: self.results.policy(), advisories: &Advisories::default(), known: &known }.choice(entry, &self.target, &names)
-    }
-}
-
 impl Task {
     pub(super) fn new(audit: Arc<Audit>, package: Purl, entries: Vec<Entry>) -> Self {
         let (builds, words, sighting) = (Vec::new(), BTreeSet::new(), Sighting::Stored);
@@ -66,7 +46,8 @@ impl Task {
     /// Whether each installed file has a lasting result.
     pub(super) fn is_settled(&self) -> bool {
         let may_have_more = self.entries.iter().any(|entry| entry.has_several_files() && entry.sha256().is_empty());
-        self.audit.results.has(&self.package, &self.installed()) && (!may_have_more || self.audit.memo.is_listed(&self.package, now()))
+        let is_known = self.audit.has(&self.package, &self.installed()) && !self.audit.lacks_bytes(&self.package);
+        is_known && (!may_have_more || self.audit.memo.is_listed(&self.package, now()))
     }
 
     /// Whether the same try was made a short while ago.
@@ -79,7 +60,7 @@ impl Task {
         self.builds.is_empty() && self.substitute().is_none()
     }
 
-    /// The first pass. Signs the accounts that no build can change.
+    /// The first pass. Signs the accounts that no build can change. Without builds it signs all, with a key that is thrown away.
     pub(super) async fn account(mut self, engine: Arc<Engine>, _line: Line) -> Self {
         let began = Instant::now();
         let ended = tokio::time::timeout(self.audit.time_limit, self.account_files(&engine)).await;
@@ -116,26 +97,26 @@ impl Task {
 
     /// The job for a pinned source distribution without a result, if the installed wheel is unverified as usual.
     fn substitute(&self) -> Option<Job> {
-        let results = &self.audit.results;
-        let known = results.conclusions(&self.package);
-        let facts = Facts { policy: results.policy(), advisories: &Advisories::default(), known: &known };
+        let audit = Some(&self.audit).filter(|audit| !audit.allows_unverified && audit.depth == Depth::Build)?;
+        let known = audit.conclusions(&self.package);
+        let facts = Facts { policy: audit.results.policy(), advisories: &Advisories::default(), known: &known };
         let name = self.entries.iter().filter(|entry| self.failure.is_none() && entry.has_several_files()).find_map(|entry| {
             let row = Row::of_choice("", entry, facts, &self.audit.choice(entry));
             let is_wanted = row.is_unverified_as_usual();
-            let open = row.other_files.into_iter().filter(|file| is_wanted && !results.has(&self.package, &[file.digest].into()));
+            let open = row.other_files.into_iter().filter(|file| is_wanted && !audit.has(&self.package, &[file.digest].into()));
             open.filter_map(|file| file.name).find(|name| Substitute::can_be(name))
         })?;
         Some(Job { file: Some(name.parse().ok()?), ..Job::of(self.package.clone()) })
     }
 
     /// Notes when the package is to be tried again. Returns its outcomes in a few words, and why it has no result.
-    pub(super) fn close(&self) -> (String, Option<String>) {
-        let failure = self.failure.as_ref().map(|error| format!("{error:#}"));
+    pub(super) fn close(&self) -> (String, Option<Failure>) {
+        let cause = self.failure.as_ref().and_then(anyhow::Error::downcast_ref::<RebuildError>);
+        // Switching cloning off is the user's own choice.
+        let is_outage = cause.is_some_and(|cause| cause.disposition() == Disposition::Retry && !matches!(cause, RebuildError::Waiting(_)));
+        let failure = self.failure.as_ref().map(|error| Failure { text: format!("{error:#}"), is_outage });
         // The user mends this machine, and runs the command again at once.
-        let is_own_fault = matches!(
-            self.failure.as_ref().and_then(anyhow::Error::downcast_ref::<RebuildError>),
-            Some(RebuildError::Sandbox(_) | RebuildError::Environment(_) | RebuildError::Disk { .. })
-        );
+        let is_own_fault = matches!(cause, Some(RebuildError::Sandbox(_) | RebuildError::Environment(_) | RebuildError::Disk { .. }));
         if is_own_fault || self.is_settled() {
             self.audit.memo.release(&self.package);
         } else {
@@ -143,14 +124,14 @@ impl Task {
             self.audit.memo.postpone(&self.package, tried);
         }
         let words = if self.words.is_empty() { "as before".to_owned() } else { self.words.iter().copied().collect::<Vec<_>>().join(", ") };
-        (failure.clone().unwrap_or(words), failure)
+        (failure.as_ref().map_or(words, |failure| failure.text.clone()), failure)
     }
 
     async fn account_files(&mut self, engine: &Engine) -> anyhow::Result<()> {
         for job in self.jobs(engine).await? {
             let finding = match engine.account(&job).await {
                 Ok(finding) => finding,
-                Err(error) if error.disposition() == Disposition::Reject => return Err(error.into()),
+                Err(error) if error.disposition() == Disposition::Reject || self.audit.depth == Depth::Account => return Err(error.into()),
                 // The second pass asks again, and also takes a source from Debian.
                 Err(_) => {
                     self.sighting = self.sighting.clone().max(Sighting::Failed);
@@ -162,7 +143,7 @@ impl Task {
             let sighting = if is_final { Sighting::of_result(&finding) } else { Sighting::before_build(&finding) };
             self.weight = (self.weight.0 || sighting != Sighting::AllSource, self.weight.1 + finding.registry.size_bytes);
             self.sighting = self.sighting.clone().max(sighting);
-            if is_final {
+            if is_final || self.audit.depth == Depth::Account {
                 self.sign(finding)?;
             } else {
                 self.builds.push(job);
@@ -173,7 +154,7 @@ impl Task {
 
     /// One job for each installed file without a lasting result.
     async fn jobs(&self, engine: &Engine) -> anyhow::Result<Vec<Job>> {
-        let (Audit { results, memo, .. }, usual) = (&*self.audit, Job::of(self.package.clone()));
+        let (audit @ Audit { memo, .. }, usual) = (&*self.audit, Job::of(self.package.clone()));
         let named: BTreeSet<_> = self.entries.iter().flat_map(Entry::maven_files).collect();
         if !named.is_empty() {
             return named.iter().map(|name| Ok(Job { file: Some(name.parse()?), ..usual.clone() })).collect();
@@ -186,12 +167,12 @@ impl Task {
         let installed = self.installed();
         if files.is_empty() && self.entries.iter().all(|entry| entry.sha256().is_empty()) {
             // The index names no digests, or lacks the version. The engine finds out which.
-            return Ok(if results.has(&self.package, &installed) { Vec::new() } else { vec![usual] });
+            return Ok(if audit.has(&self.package, &installed) { Vec::new() } else { vec![usual] });
         }
         anyhow::ensure!(!installed.is_empty(), "none of its files can be installed on the target");
         let files: Vec<_> = files.into_iter().filter(|(_, digest)| installed.contains(digest)).collect();
         anyhow::ensure!(!files.is_empty(), "its registry has none of the pinned files that would be installed");
-        let open = files.into_iter().filter(|(_, digest)| !results.has(&self.package, &[*digest].into()));
+        let open = files.into_iter().filter(|(_, digest)| !audit.has(&self.package, &[*digest].into()));
         Ok(open.map(|(name, _)| Job { file: Some(name), ..usual.clone() }).collect())
     }
 
@@ -199,6 +180,8 @@ impl Task {
         if let Outcome::ArtifactUnavailable { summary } = &finding.outcome {
             anyhow::bail!("its registry does not serve the file: {summary}");
         }
+        let is_looked_at = self.audit.depth == Depth::Build || finding.account.is_some();
+        anyhow::ensure!(is_looked_at, "it has no account, so only a build can tell anything: leave out --no-build");
         let accusation = finding.account.as_ref().map(|account| account.conclusion).filter(|conclusion| conclusion.accuses());
         self.words.insert(accusation.map_or(finding.outcome.class(), Conclusion::name));
         self.words.extend(finding.account.as_deref().and_then(Account::departure).map(Weight::name));

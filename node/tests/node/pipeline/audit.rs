@@ -1,5 +1,6 @@
 //! `quorate-node audit` as a person types it, and what others can do with its results.
 
+mod pull_request;
 mod stored;
 mod target;
 
@@ -94,8 +95,9 @@ async fn a_person_without_any_setup_audits_a_file_and_hands_the_results_on() {
     let digest = Digest::of(&wheel_of("good", "1.0", "x = 1\n")).to_hex();
     home.write("requirements.txt", &format!("good==1.0 --hash=sha256:{digest}\nevil==1.0\n-e .\n"));
     let (code, table, notes) = said(&home.audit(&index, &["requirements.txt"]).output().await.unwrap());
+    assert!(table.contains("| +steal()\n") && table.contains("after a review: quorate-node audit --accept"), "{table}");
     assert_eq!(
-        table,
+        table.split_inclusive('\n').filter(|line| !line.starts_with(' ')).collect::<String>(),
         "BLOCKED  pkg:pypi/evil@1.0  suspect (high): its rebuild differs in evil/__init__.py, evil-1.0.dist-info/RECORD [source: git] (requirements.txt:2)\npassed   rebuilt from git (1)\n1 of 2 packages verified; 1 suspect\n",
         "{notes}"
     );

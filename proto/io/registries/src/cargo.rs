@@ -23,8 +23,8 @@ use url::Url;
 
 use crate::address::{AddressError, parse};
 use crate::former::behind_gate;
-use crate::home;
 use crate::secret::{Place, Secret, redacted};
+use crate::{home, packaged};
 
 /// Most replaced sources to follow in a row.
 const REPLACEMENTS_MAX: usize = 5;
@@ -77,7 +77,7 @@ pub async fn default_index(configured: Option<&str>) -> Result<Url, AddressError
     }
     match built_in().await {
         Some(text) => sparse(&text, "cargo"),
-        None => Err(AddressError::Unknown { client: "cargo".to_owned() }),
+        None => packaged::address("cargo", "cargo"),
     }
 }
 

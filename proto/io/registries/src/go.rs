@@ -4,7 +4,7 @@ use url::Url;
 
 use crate::address::{AddressError, parse};
 use crate::former::behind_gate;
-use crate::{answer, home, text_of};
+use crate::{answer, home, packaged, text_of};
 
 /// Which modules may be asked for where.
 #[derive(Clone, Debug, Default)]
@@ -85,6 +85,7 @@ pub async fn default_proxy(configured: Option<&str>) -> Result<Url, AddressError
     let [list] = variables(["GOPROXY"]).await;
     match first(&list) {
         Some(text) => behind_gate(parse(text, "Go's configuration")?, "go"),
+        None if list.is_empty() => packaged::address("go", "go env GOPROXY"),
         None => Err(AddressError::Unknown { client: "go env GOPROXY".to_owned() }),
     }
 }

@@ -14,7 +14,8 @@
 //! | [`go`] | the first proxy in `GOPROXY` | the address, and [`netrc`] |
 //! | [`maven`] | the mirror in `settings.xml`, else Maven's own | `settings.xml` |
 //!
-//! A client that was led to a gate does not know its registry any more, but [`former`] does.
+//! A client that was led to a gate does not know its registry any more, but [`former`] does. On a machine without the client, the
+//! address in Quorate's package counts.
 //!
 //! Passwords are parted from addresses at once. [`secret::header`] gives them back, each for its own host only. Secrets that
 //! only another program knows are not read.
@@ -36,6 +37,7 @@ pub mod maven;
 pub mod mirrors;
 pub mod netrc;
 pub mod npm;
+mod packaged;
 pub mod pypi;
 pub mod secret;
 pub mod traffic;

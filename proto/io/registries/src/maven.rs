@@ -34,7 +34,7 @@ pub async fn default_repository(configured: Option<&str>) -> Result<Url, Address
     }
     match installation.as_deref().and_then(built_in) {
         Some(text) => parse(&text, "Maven"),
-        None => Err(AddressError::Unknown { client: "mvn".to_owned() }),
+        None => crate::packaged::address("maven", "mvn"),
     }
 }
 

@@ -18,7 +18,7 @@ use url::Url;
 use crate::address::{AddressError, parse, with_slash};
 use crate::former::{self, behind_gate};
 use crate::secret::{Place, Secret};
-use crate::{answer, home, text_of};
+use crate::{answer, home, packaged, text_of};
 
 /// The registries of this machine's scopes, each with a slash at its end.
 pub static SCOPES: LazyLock<BTreeMap<String, Url>> = LazyLock::new(|| scopes_in(&npmrc(), &former::read()));
@@ -44,10 +44,16 @@ pub async fn default_registry(configured: Option<&str>) -> Result<Url, AddressEr
     if let Some(text) = configured {
         return parse(text, "the configuration");
     }
-    match answer("npm", &["config", "get", "registry"]).await.as_deref().and_then(answer_in) {
+    match answer("npm", &["config", "get", "registry"]).await.as_deref().and_then(answer_in).or_else(configured_without_npm) {
         Some(text) => behind_gate(parse(&text, "npm's configuration")?, "npm"),
-        None => Err(AddressError::Unknown { client: "npm config get registry".to_owned() }),
+        None => packaged::address("npm", "npm config get registry"),
     }
+}
+
+/// The registry in npm's variable or files, which pnpm, Yarn and Bun read too.
+fn configured_without_npm() -> Option<String> {
+    let named = ["npm_config_registry", "NPM_CONFIG_REGISTRY"].into_iter().find_map(|name| std::env::var(name).ok());
+    named.filter(|text| !text.is_empty()).or_else(|| npmrc().into_iter().rfind(|(name, _)| name == "registry").map(|(_, text)| text))
 }
 
 /// Reads the address from npm's output. Old versions print warnings before it.

@@ -89,7 +89,7 @@ pub async fn default_index(configured: Option<&str>, python: &Path) -> Result<In
     }
     match built_in(python).await {
         Some(text) => Ok(Indexes { extra, main: parse(&text, "pip's or uv's help")? }),
-        None => Err(AddressError::Unknown { client: format!("{} -m pip", python.display()) }),
+        None => Ok(Indexes { extra, main: crate::packaged::address("pypi", &format!("{} -m pip", python.display()))? }),
     }
 }
 
@@ -105,7 +105,14 @@ pub fn extra_in_uv(text: &str) -> Vec<String> {
 
 /// The configurations of pip and uv. That of pip counts more.
 async fn clients(python: &Path) -> [Configured; 2] {
-    [in_pip(&pip(python, &["config", "list"]).await.unwrap_or_default()), uv()]
+    [pip(python, &["config", "list"]).await.as_deref().map_or_else(in_variables_of_pip, in_pip), uv()]
+}
+
+/// Reads pip's variables, for a machine without pip.
+fn in_variables_of_pip() -> Configured {
+    let variable = |name| std::env::var(name).ok().filter(|text| !text.is_empty());
+    let extra = variable("PIP_EXTRA_INDEX_URL").unwrap_or_default();
+    Configured { main: variable("PIP_INDEX_URL"), extra: extra.split_whitespace().map(str::to_owned).collect() }
 }
 
 async fn extra(clients: &[Configured]) -> Result<Vec<Url>, AddressError> {

@@ -1,4 +1,4 @@
-//! A report as `JUnit`, Markdown and CSV.
+//! A report as `JUnit` and CSV.
 
 use std::fmt::Write as _;
 
@@ -7,7 +7,7 @@ use quorate_tally::Severity;
 use super::Report;
 use crate::row::{Outcome, Row};
 use crate::state::RowState;
-use crate::text::{code_span, count, csv_cell, plain, sentence};
+use crate::text::{csv_cell, sentence};
 
 impl Report {
     pub(super) fn junit(&self) -> String {
@@ -35,32 +35,6 @@ impl Report {
             text.push_str("</testcase>\n");
         }
         text + "</testsuite>\n"
-    }
-
-    pub(super) fn markdown(&self) -> String {
-        let mut text = format!("{}\n", self.summary());
-        if self.troubles().next().is_some() {
-            text += "\n| package | state | reason | file | severity | source |\n|---|---|---|---|---|---|\n";
-        }
-        for row @ Row { package, details, .. } in self.troubles() {
-            let cell = |text: &str| code_span(&sentence(text));
-            let (state, reason) = (row.standing(), row.reason_with_advice());
-            let (severity, source) = (details.severity.map_or("", Severity::name), details.source());
-            let _ = writeln!(text, "| {} | {state} | {} | {} | {severity} | {source} |", cell(package), cell(&reason), cell(&row.place()));
-        }
-        for (image, files) in self.images.iter().filter_map(|image| Some((image, image.files_line()?))) {
-            let _ = writeln!(text, "\n{}: {files}", code_span(&plain(&image.name)));
-        }
-        if let Some(apart) = self.apart() {
-            let _ = writeln!(text, "\n<details><summary>{apart}</summary>\n");
-            for row in self.left_out() {
-                let what =
-                    if row.is(RowState::NotInstalled) { "not installed".to_owned() } else { count(row.other_files.len(), "other file") };
-                let _ = writeln!(text, "- {}: {what}", code_span(&row.package));
-            }
-            text += "\n</details>\n";
-        }
-        text
     }
 
     pub(super) fn csv(&self) -> String {

@@ -24,9 +24,17 @@ impl Row {
         })
     }
 
+    /// Whether the package was only looked at, and nothing holds it.
+    pub(crate) fn is_as_usual(&self) -> bool {
+        self.look.is_some() && matches!(self.outcome, Outcome::Met | Outcome::Warning)
+    }
+
     /// The status with its most telling detail: `suspect (critical)`, `waiting (notable)`, `not verified (unknown)`.
     pub(crate) fn standing(&self) -> String {
         let Some(status) = self.status() else { return self.state.clone() };
+        if self.is_as_usual() {
+            return "as usual".to_owned();
+        }
         let detail = match (self.kind(), self.details.departure) {
             (Some(RowState::Verdict(State::Suspect)), _) => self.details.severity.map(quorate_tally::Severity::name),
             (_, Some(weight)) if self.is_held => Some(weight.name()),

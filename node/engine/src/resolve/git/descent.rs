@@ -22,7 +22,7 @@ use crate::source::git::{GitError, Tag};
 use facts::{Facts, Signing};
 
 /// Most commits since the predecessor whose people are read.
-const SINCE_MAX: usize = 2_000;
+pub(crate) const SINCE_MAX: usize = 2_000;
 /// Commits up to the predecessor that are searched for known people: at first, and if somebody is not among them.
 const KNOWN_STEPS: [usize; 2] = [200, 200_000];
 /// Most changes of a file that are searched for a text.
@@ -48,6 +48,8 @@ pub struct Descent {
     pub departures: Vec<Departure>,
     /// Who has committed or tagged since the predecessor, the new people first.
     pub people: Vec<Person>,
+    /// The number of commits since the predecessor that change the package.
+    pub(crate) commits: usize,
     /// Whether the commit is off the branch of the predecessors.
     pub is_off_branch: bool,
     commit: String,
@@ -76,6 +78,7 @@ impl Upstream {
         Ok(Descent {
             departures: facts.departures(),
             people: facts.people(),
+            commits: facts.relevant().count(),
             is_off_branch: facts.off_branch.is_some(),
             commit: own.commit.to_owned(),
             earlier: earlier.iter().map(|one| one.commit.to_owned()).collect(),

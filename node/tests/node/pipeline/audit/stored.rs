@@ -20,7 +20,7 @@ use quorate_proto::verified::FeedItem;
 use quorate_proto::{ArtifactId, Digest, SecretKey, Timestamp};
 use quorate_tally::advisories::{Advisories, Notice, Scope};
 use quorate_tally::pack::Imprint;
-use quorate_tally::{Pack, Policy};
+use quorate_tally::{Disposition, Pack, Policy, State};
 use quorate_tests::accounts::{account, no_source, policy_v5};
 use quorate_tests::{Member, SIGNED_AT, artifact, different, failed, identical};
 use serde_json::Value;
@@ -146,6 +146,38 @@ async fn an_advisory_in_a_pack_blocks_a_package_without_a_build() {
     assert!(code == Some(0) && notes.contains("advisories in a log are not checked"), "{notes}");
     let (code, table, notes) = said(&audit().arg("--pack=all.pack").output().await.unwrap());
     assert!(code == Some(1) && table.contains("suspect (compromised): advisory TEAM-9: malware") && notes.is_empty(), "{table}{notes}");
+}
+
+#[tokio::test]
+async fn only_what_a_pack_lacks_is_built() {
+    let (home, key) = (Home::new(), SecretKey::from_seed(&[60; 32]));
+    let signer = key.signer_id();
+    let text = format!("{}[[person]]\nname = \"team\"\nkey = \"{signer}\"\nmay = [\"pack\"]\n", policy_v5(1, [&Member::new(1)]));
+    let (policy, signed_at) = (Policy::parse(&text).unwrap().digest(), Timestamp::from_unix_seconds(SIGNED_AT));
+    let imprint = Imprint { signer, signed_at, policy, log: "quorate.example/log".to_owned(), log_size: 1 };
+    let verdict = |name, bytes: &[u8], state, disposition| quorate_tally::pack::Conclusion {
+        artifact: artifact(name, "1.0", bytes),
+        state,
+        disposition,
+        published: None,
+        reason: "by the network".to_owned(),
+        details: quorate_tally::conclusion::Details::default(),
+    };
+    let verdicts = [
+        verdict("known", b"known", State::Reproduced, Disposition::Met),
+        verdict("evil", b"evil", State::Suspect, Disposition::Violated),
+        verdict("young", &wheel_of("young", "1.0", "x = 1\n"), State::Pending, Disposition::NotEnoughEvidence),
+    ];
+    home.write("all.pack", &String::from_utf8(Pack::sign(imprint, &verdicts, &key)).unwrap());
+    home.write("policy.toml", &text);
+    let pin = |name: &str| format!("{name}==1.0 --hash={}\n", Digest::of(name.as_bytes()));
+    home.write("requirements.txt", &format!("{}{}young==1.0\n", pin("known"), pin("evil")));
+    // The registry has neither of the first two.
+    let index = serve(&[release(&home, "young", "", "x = 1\n", "x = 1\n")]).await;
+    let (code, table, notes) = said(&home.audit(&index, &["--policy=policy.toml", "--pack=all.pack"]).output().await.unwrap());
+    assert!(code == Some(1) && table.contains("evil@1.0  suspect: by the network"), "{table}{notes}");
+    assert!(table.ends_with("2 of 3 packages verified; 1 suspect\n"), "{table}{notes}");
+    assert!(notes.contains("the pack has verdicts on 2 of 3") && notes.contains("[1 of 1, done] pkg:pypi/young"), "{notes}");
 }
 
 #[tokio::test]

@@ -105,7 +105,7 @@ impl Facts {
     }
 
     /// The release commit, and the commits that change the package.
-    fn relevant(&self) -> impl Iterator<Item = &Authored> {
+    pub(super) fn relevant(&self) -> impl Iterator<Item = &Authored> {
         self.since.iter().filter(|commit| commit.id == self.commit || self.in_folder.as_ref().is_none_or(|ids| ids.contains(&commit.id)))
     }
 

@@ -1,0 +1,94 @@
+//! Collects what a reviewer wants beside the answer about a package: its departures, its unexplained lines, and its commits.
+
+use futures::StreamExt as _;
+use quorate_engine::pipeline::{Engine, Upgrade};
+use quorate_proto::Purl;
+use quorate_proto::account::{Change, Effect, MemberDiff, Report};
+use quorate_proto::result::{Outcome as Built, RebuildResult, SourceKind};
+use quorate_proto::track_record::TrackRecord;
+use quorate_report::text::{plain, with_causes};
+use quorate_report::{Commits, Outcome, Review, Row};
+use serde_json::Value;
+
+use super::known::Audit;
+
+/// Repositories that are asked at the same time.
+const AT_ONCE: usize = 4;
+
+/// A result with its evidence files.
+pub(super) struct Evidence {
+    pub(super) result: RebuildResult,
+    /// The report of its account.
+    pub(super) account: Option<Vec<u8>>,
+    /// The report of its differences.
+    pub(super) differences: Option<Vec<u8>>,
+}
+
+/// The review of a package with these results. Only one that does not pass shows lines.
+pub(super) fn of(results: &[Evidence], outcome: Outcome) -> Review {
+    let records = results.iter().filter_map(|one| one.result.account.as_ref()?.track_record.as_ref());
+    let mut departures: Vec<_> = records.flat_map(TrackRecord::clauses).collect();
+    departures.dedup();
+    let unexplained = results.iter().filter(|_| outcome >= Outcome::NotEnoughEvidence).flat_map(Evidence::lines).collect();
+    Review { departures, unexplained, ..Review::default() }
+}
+
+impl Evidence {
+    /// Whether a build was put off, and all that accuses the file is that it lacks lines of its commit. Release tools strip comments.
+    pub(super) fn only_lacks_lines(&self) -> bool {
+        let Report { changes, diffs } = self.report();
+        let is_removal =
+            |diff: &str| diff.lines().skip_while(|line| !line.starts_with("@@")).all(|line| line.starts_with(['@', ' ', '-', '\\']));
+        let lacks_lines = |change: &Change| diffs.iter().any(|one| one.member == change.member && is_removal(&one.diff));
+        let mut accusing = changes.iter().filter(|change| change.effect.accuses()).peekable();
+        let is_put_off = matches!(self.result.outcome, Built::NotAttempted { .. });
+        is_put_off && accusing.peek().is_some() && accusing.all(|change| change.effect == Effect::ChangedCode && lacks_lines(change))
+    }
+
+    fn report(&self) -> Report {
+        self.account.as_deref().and_then(|bytes| serde_json::from_slice(bytes).ok()).unwrap_or_default()
+    }
+
+    /// The lines of the members that speak against the file, or else of those in which its rebuild differs.
+    fn lines(&self) -> Vec<MemberDiff> {
+        let Report { changes, mut diffs } = self.report();
+        let record = self.result.account.as_ref().and_then(|account| account.track_record.as_ref());
+        let named: Vec<_> = record.iter().flat_map(|record| &record.departures).filter_map(|one| one.subject.as_deref()).collect();
+        diffs.retain(|MemberDiff { member, .. }| {
+            named.iter().any(|path| member.ends_with(path)) || changes.iter().any(|one| one.member == *member && one.effect.accuses())
+        });
+        if !diffs.is_empty() || !matches!(self.result.outcome, Built::Different { .. }) {
+            return diffs;
+        }
+        let report: Value = self.differences.as_deref().and_then(|bytes| serde_json::from_slice(bytes).ok()).unwrap_or_default();
+        let diff = |one: &Value| {
+            let (member, diff) = (one["difference"]["member"].as_str()?, one["detail"]["diff"].as_str()?);
+            Some(MemberDiff { member: member.to_owned(), diff: quorate_normalize::reversed_diff(diff) })
+        };
+        report["differences"].as_array().into_iter().flatten().filter_map(diff).collect()
+    }
+}
+
+/// Adds the commits since the version that the project had. A failure is only noted, because no answer depends on them.
+pub(super) async fn add_commits(rows: &mut [Row], audit: &Audit, engine: &Engine) {
+    let asked = futures::stream::iter(rows).for_each_concurrent(AT_ONCE, async |row| {
+        let Some((package, since)) = row.package.parse::<Purl>().ok().zip(upgraded_from(row)) else { return };
+        let Some(source) = audit.source(&package).filter(|source| source.kind == SourceKind::Git) else { return };
+        match engine.upgrade(&package, &source, &since).await {
+            Ok(Some(Upgrade { commits: count, has_more, people, comparison, .. })) => {
+                row.review.get_or_insert_default().commits = Some(Commits { since, count, has_more, people, comparison });
+            }
+            Ok(None) => {}
+            Err(error) => eprintln!("note: the commits of {package} are not shown: {}", plain(&with_causes(&error))),
+        }
+    });
+    asked.await;
+}
+
+/// The highest earlier version below the row's own.
+pub(super) fn upgraded_from(row: &Row) -> Option<String> {
+    let package = row.package.parse::<Purl>().ok()?;
+    let (order, own) = package.version_order().zip(package.version())?;
+    let lower = row.before.iter().filter(|before| order.compare(before, own).is_some_and(std::cmp::Ordering::is_lt));
+    lower.max_by(|one, other| order.compare(one, other).unwrap_or(std::cmp::Ordering::Equal)).cloned()
+}

@@ -1,0 +1,102 @@
+//! Makes the line of a package out of all that an audit knows about it.
+
+use std::collections::BTreeSet;
+
+use quorate_lockfile::project::Item;
+use quorate_proto::Digest;
+use quorate_report::{Facts, Outcome, Row, RowState};
+use quorate_tally::decision::Question;
+use quorate_tally::passage::{FileAge, Tolerance};
+use quorate_tally::{Disposition, State};
+
+use super::accepted::{Acceptance, Accepted};
+use super::known::{Audit, Depth};
+use super::passes::Failures;
+use super::{pins, review};
+
+/// What all lines are made with.
+pub(super) struct Rows<'a> {
+    pub(super) audit: &'a Audit,
+    /// The user's policy and its advisories.
+    pub(super) facts: Facts<'a>,
+    pub(super) tolerance: Tolerance<'a>,
+    pub(super) failures: &'a Failures,
+    pub(super) accepted: &'a Accepted,
+}
+
+impl Rows<'_> {
+    /// The line of a package, with its evidence.
+    pub(super) fn of(&self, item: &Item) -> Row {
+        let (mut row, files) = self.decided(item);
+        let results: Vec<_> = item.entry.purl.iter().flat_map(|package| self.audit.evidence(package, &files)).collect();
+        let mut review = review::of(&results, row.outcome);
+        if self.audit.depth == Depth::Account && matches!(row.kind(), Some(RowState::Verdict(state)) if state.is_undecided()) {
+            row.look = item.entry.purl.as_ref().and_then(|package| self.audit.look(package, &files));
+        }
+        match Acceptance::of(&row, &item.entry, &files) {
+            Some(line) if self.accepted.has(&line) => (row.outcome, row.is_accepted) = (Outcome::Ignored, true),
+            line => review.accept = line.as_ref().map(Acceptance::command),
+        }
+        Row { review: Some(Box::new(review)), ..row }
+    }
+
+    /// The line by the package's results, and the published files that it judges.
+    fn decided(&self, item @ Item { file, entry }: &Item) -> (Row, BTreeSet<Digest>) {
+        let Self { audit, facts, .. } = *self;
+        let mut known = entry.purl.as_ref().map(|package| audit.conclusions(package)).unwrap_or_default();
+        // This operator's own tally knows no advisories, but a compromised file holds back the rest of its release.
+        for file in &mut known {
+            let question = Question { package: Some(&file.artifact.slot.package), digest: Some(file.artifact.digest), file: None };
+            if let Some(advisory) = facts.advisories.against(facts.policy, question).first() {
+                file.state = State::Compromised;
+                file.disposition = Disposition::Violated;
+                file.reason = advisory.to_string();
+            }
+        }
+        let choice = audit.choice(entry);
+        let with_results = Facts { known: &known, ..facts };
+        let mut row = Row::of_choice(file, entry, with_results, &choice);
+        if let Some(addressed) = entry.addressed().filter(|_| entry.sha256().is_empty()) {
+            row = row.or_addressed(Row::of(file, &addressed, facts));
+        }
+        if Row::outside(file, entry).is_some() {
+            return (row.under(self.tolerance, FileAge::NotConsidered), BTreeSet::new());
+        }
+        // A file for another machine counts if it blocks the release.
+        let is_judged = |digest: &Digest, disposition| !choice.apart.contains_key(digest) || disposition == Disposition::Violated;
+        let pinned = entry.sha256();
+        let files = known.iter().filter(|file| is_judged(&file.artifact.digest, file.disposition)).map(|file| file.artifact.digest);
+        let files = files.filter(|digest| pinned.is_empty() || pinned.contains(digest)).collect();
+        let row = self.with_failure(self.with_pins(row, item, &files), item);
+        // The time in a lock file is no reason to pass a package that was not looked at.
+        let age = if files.is_empty() { FileAge::NotConsidered } else { with_results.published(entry, &choice).into() };
+        (row.under(self.tolerance, age), files)
+    }
+
+    /// Blocks a package whose lock file pins other bytes than the registry has.
+    fn with_pins(&self, row: Row, Item { entry, .. }: &Item, files: &BTreeSet<Digest>) -> Row {
+        let is_compared =
+            pins::has_only_others(entry) && row.outcome != Outcome::Violated && matches!(row.kind(), Some(RowState::Verdict(_)));
+        let Some(published) = files.first().filter(|_| is_compared) else { return row };
+        match pins::are_kept(entry, *published, &self.audit.cache) {
+            Some(false) => row.restated(RowState::OtherBytes, Outcome::Violated, format!("not the published file: that is {published}")),
+            None if entry.purl.as_ref().is_some_and(|package| self.audit.repinned.contains(package)) => {
+                let reason = "its checksum has changed, and the published file could not be compared with it".to_owned();
+                row.restated(RowState::NotLookedAt, Outcome::NotEnoughEvidence, reason)
+            }
+            Some(true) | None => row,
+        }
+    }
+
+    /// Adds why the last try gave no result, if the package still lacks evidence.
+    fn with_failure(&self, mut row: Row, Item { entry, .. }: &Item) -> Row {
+        let failure = entry.purl.as_ref().and_then(|package| self.failures.get(package));
+        let Some(failure) = failure.filter(|_| row.outcome == Outcome::NotEnoughEvidence) else { return row };
+        let is_unknown = row.is(RowState::Unknown) && row.details.caveat.is_none();
+        row.reason = if is_unknown { failure.text.clone() } else { format!("{}; last try: {}", row.reason, failure.text) };
+        if failure.is_outage && (is_unknown || row.is(RowState::Partly)) {
+            row.state = RowState::NotLookedAt.name().to_owned();
+        }
+        row
+    }
+}

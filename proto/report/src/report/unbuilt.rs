@@ -1,0 +1,32 @@
+//! What a report says of the packages that pass without a build.
+
+use super::Report;
+use crate::review::Look;
+use crate::status::Status;
+use crate::text::{count, plain};
+
+/// Packages of one kind that are named. The others are counted.
+const NAMED_MAX: usize = 8;
+
+impl Report {
+    /// Counts them by what is known, with a word for each line. Names those of which a part is not checked.
+    pub(super) fn looks(&self) -> Vec<(&'static str, String)> {
+        let verified = self.packages.iter().filter(|row| row.status() == Some(Status::Verified)).count();
+        let known = (verified > 0).then(|| ("passed", format!("{} by a pack or by earlier results", count(verified, "package"))));
+        let line = |look: Look| {
+            let rows = self.packages.iter().filter(|row| row.is_as_usual() && row.look == Some(look));
+            let names: Vec<_> = rows.map(|row| plain(&row.package)).collect();
+            let words =
+                format!("{}{} with {}", count(names.len(), "package"), if names.len() == 1 { "" } else { ", each" }, look.meaning());
+            let more = if names.len() > NAMED_MAX { ", …" } else { "" };
+            match look {
+                _ if names.is_empty() => None,
+                Look::Source => Some(("passed", words)),
+                Look::Generated | Look::NoCommit => {
+                    Some(("apart", format!("{words}: {}{more}", names[..names.len().min(NAMED_MAX)].join(", "))))
+                }
+            }
+        };
+        known.into_iter().chain(Look::ALL.into_iter().filter_map(line)).collect()
+    }
+}
