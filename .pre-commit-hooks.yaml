@@ -1,13 +1,15 @@
-# For https://pre-commit.com. docs/check-packages.md has an example.
+# For https://pre-commit.com. docs/ci.md has an example.
 - id: quorate-audit
   name: quorate audit
-  description: Checks whether the packages of changed lock files were rebuilt from their source
-  entry: quorate audit
-  # pre-commit's own installation of Rust programs does not find one in a workspace.
-  language: system
+  description: Checks whether the packages of changed lock files match their source
+  entry: deploy/pre-commit/audit
+  # The script runs the installed programs: pre-commit's own installation of Rust programs does not find one in a workspace.
+  language: script
   require_serial: true
   files: >-
-    (?x)(^|/)(
-      Cargo\.lock|requirements.*\.txt|uv\.lock|poetry\.lock|pdm\.lock|Pipfile\.lock|pylock.*\.toml|package-lock\.json|
-      npm-shrinkwrap\.json|yarn\.lock|pnpm-lock\.yaml|bun\.lock|go\.sum|(buildscript-)?gradle\.lockfile
+    (?xi)(^|/)(
+      Cargo\.lock|uv\.lock|poetry\.lock|pdm\.lock|Pipfile\.lock|pylock.*\.toml|[^/]*\.py\.lock|
+      requirements.*\.txt|[^/]*(requirements|constraints)[^/]*\.(txt|lock)|
+      package-lock\.json|npm-shrinkwrap\.json|yarn\.lock|pnpm-lock\.yaml|bun\.lock|go\.mod|go\.sum|
+      [^/]*\.lockfile|verification-metadata\.xml|s?bom\.json|bom\.xml|[^/]*\.(cdx\.json|cdx\.xml|spdx\.json|spdx)
     )$

@@ -1,65 +1,145 @@
-# A composite action: `uses: OWNER/REPOSITORY/deploy/github@REF`. docs/check-packages.md has an example.
+# A composite action: `uses: OWNER/REPOSITORY/deploy/github@REF`. docs/ci.md has examples.
 name: Quorate audit
-description: Checks whether the packages of your lock files were rebuilt from their source
+description: Checks whether the packages of your lock files match their source
 
 inputs:
   policy:
-    description: Your policy, a file of your repository
-    required: true
+    description: Your policy, a file of your repository. With it, the verdicts of its operators count. Without it, the runner checks what has changed
+    default: ""
   server:
-    description: Address of the coordinator. Not needed with a pack
+    description: Address of the coordinator, for a policy. Not needed with a pack
     default: ""
   baseline:
     description: An earlier report in JSON. What it lists is accepted
     default: ""
   format:
-    description: Format of the report, which is written to `quorate-audit.FORMAT`. `sarif` is also uploaded to code scanning
-    default: sarif
+    description: Format of the report, which is written to `quorate-audit.FORMAT`. `sarif` is also uploaded to code scanning. Without this input, SARIF is only written
+    default: ""
   arguments:
-    description: Lock files and other options of `quorate audit`, such as `--pack all.pack` or `--min-age 14d`. No spaces within one
+    description: Lock files and other options of the audit, such as `--no-build` or `--min-age 14d`. No spaces within one
+    default: ""
+  token:
+    description: Token with which git reads the repositories of packages, and the base of the change
+    default: ${{ github.token }}
+  wheel:
+    description: Address of Quorate's wheel. Without it, the program comes from the machine, from this revision's release, or is compiled
     default: ""
   binary:
-    description: Address of the released `quorate` for the runner. Without it, the action builds the program unless the machine has it
+    description: Address of the released `quorate`, in place of the wheel. It is enough with a policy
     default: ""
   sha256:
-    description: SHA-256 of that file
+    description: SHA-256 of the wheel, or of the binary
     default: ""
 
 runs:
   using: composite
   steps:
-    - name: Get quorate
+    - name: Choose the audit
+      id: plan
       shell: bash
       env:
+        POLICY: ${{ inputs.policy }}
+        SERVER: ${{ inputs.server }}
+        ARGUMENTS: ${{ inputs.arguments }}
+      run: '"$GITHUB_ACTION_PATH/audit" plan'
+
+    # An action cannot use another one of its own revision, so the steps of setup/action.yml stand here too.
+    - name: Find Quorate
+      id: find
+      shell: bash
+      env:
+        WHEEL: ${{ inputs.wheel }}
         BINARY: ${{ inputs.binary }}
         SHA256: ${{ inputs.sha256 }}
-      run: |
-        if [ -n "$BINARY" ]; then
-          mkdir -p "$RUNNER_TEMP/quorate" && cd "$RUNNER_TEMP/quorate"
-          curl --fail --silent --show-error --location --output download "$BINARY"
-          echo "${SHA256:?set the input sha256}  download" | shasum --algorithm 256 --check --strict
-          install download quorate
-          echo "$PWD" >>"$GITHUB_PATH"
-        elif ! command -v quorate; then
-          cd "$GITHUB_ACTION_PATH/../.." && cargo install --locked --path coordinator/client
-        fi
+        ACTION_REPOSITORY: ${{ github.action_repository }}
+        ACTION_REF: ${{ github.action_ref }}
+        PROGRAM: ${{ steps.plan.outputs.program }}
+      run: '"$GITHUB_ACTION_PATH/setup/programs" find "$PROGRAM"'
 
-    - name: Audit
+    - name: Restore the compiled programs
+      id: compiled
+      if: steps.find.outputs.key
+      uses: actions/cache/restore@v5
+      with:
+        path: ${{ runner.temp }}/quorate/bin
+        key: ${{ steps.find.outputs.key }}
+
+    - name: Compile Quorate
+      if: steps.find.outputs.key && steps.compiled.outputs.cache-hit != 'true'
       shell: bash
       env:
-        QUORATE_POLICY: ${{ inputs.policy }}
-        QUORATE_SERVER: ${{ inputs.server }}
+        PROGRAM: ${{ steps.plan.outputs.program }}
+      run: '"$GITHUB_ACTION_PATH/setup/programs" compile "$PROGRAM"'
+
+    - name: Keep the compiled programs
+      if: steps.find.outputs.key && steps.compiled.outputs.cache-hit != 'true'
+      uses: actions/cache/save@v5
+      with:
+        path: ${{ runner.temp }}/quorate/bin
+        key: ${{ steps.find.outputs.key }}
+
+    - name: Prepare the sandbox
+      id: sandbox
+      if: steps.plan.outputs.builds
+      shell: bash
+      run: '"$GITHUB_ACTION_PATH/setup/sandbox"'
+
+    - name: Find the base of the change
+      id: base
+      if: steps.plan.outputs.compares
+      shell: bash
+      env:
+        PULL_BASE: ${{ github.event.pull_request.base.sha }}
+        PULL_HEAD: ${{ github.event.pull_request.head.sha }}
+        QUEUE_BASE: ${{ github.event.merge_group.base_sha }}
+        BEFORE: ${{ github.event.before }}
+        DEFAULT_BRANCH: ${{ github.event.repository.default_branch }}
+        GITHUB_TOKEN: ${{ inputs.token }}
+      run: '"$GITHUB_ACTION_PATH/base"'
+
+    - name: Restore downloads and repositories
+      id: restored
+      if: steps.plan.outputs.program == 'quorate-node'
+      uses: actions/cache/restore@v5
+      with:
+        path: ${{ runner.temp }}/quorate/cache
+        # No cache has exactly this key, so the newest one that begins with it is taken.
+        key: quorate-cache-${{ runner.arch }}-
+        restore-keys: quorate-cache-${{ runner.arch }}-
+
+    - name: Audit
+      id: audit
+      shell: bash
+      env:
+        PROGRAM: ${{ steps.plan.outputs.program }}
+        POLICY: ${{ inputs.policy }}
+        SERVER: ${{ inputs.server }}
         BASELINE: ${{ inputs.baseline }}
         FORMAT: ${{ inputs.format }}
         ARGUMENTS: ${{ inputs.arguments }}
-      # $ARGUMENTS are several, so they stand without quotes.
-      run: >-
-        quorate audit $ARGUMENTS ${BASELINE:+--baseline "$BASELINE"}
-        --report "$FORMAT=quorate-audit.$FORMAT" --report "markdown=$GITHUB_STEP_SUMMARY"
+        BASE: ${{ steps.base.outputs.commit }}
+        SANDBOX: ${{ steps.sandbox.outputs.sandbox }}
+        GITHUB_TOKEN: ${{ inputs.token }}
+      run: '"$GITHUB_ACTION_PATH/audit" run'
+
+    - name: Measure the cache
+      id: measured
+      if: ${{ !cancelled() && steps.plan.outputs.program == 'quorate-node' }}
+      shell: bash
+      env:
+        PREFIX: quorate-cache-${{ runner.arch }}-
+      run: '"$GITHUB_ACTION_PATH/audit" measure'
+
+    - name: Keep downloads and repositories
+      if: ${{ !cancelled() && steps.measured.outputs.key && steps.measured.outputs.key != steps.restored.outputs.cache-matched-key }}
+      uses: actions/cache/save@v5
+      with:
+        path: ${{ runner.temp }}/quorate/cache
+        key: ${{ steps.measured.outputs.key }}
 
     - name: Show the findings in code scanning
-      if: ${{ !cancelled() && hashFiles('quorate-audit.sarif') != '' }}
+      if: ${{ !cancelled() && inputs.format == 'sarif' && steps.audit.outputs.report }}
       uses: github/codeql-action/upload-sarif@v4
       with:
-        sarif_file: quorate-audit.sarif
+        sarif_file: ${{ steps.audit.outputs.report }}
         category: quorate

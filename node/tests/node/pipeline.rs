@@ -12,7 +12,7 @@ mod forges;
 mod golang;
 mod history;
 mod images;
-mod index;
+pub(crate) mod index;
 mod left;
 mod maven;
 mod memory;
@@ -27,6 +27,7 @@ pub(crate) mod release;
 mod release_files;
 mod replaced;
 mod setup;
+mod templates;
 mod workers;
 
 use std::path::PathBuf;

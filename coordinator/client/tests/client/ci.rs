@@ -1,131 +1,219 @@
-//! The files for CI services in `deploy/`: their lines of shell, run as the services run them.
+//! The files for CI services in `deploy/`: their audits under a policy, and how they get the programs.
 
-use std::collections::BTreeMap;
+use std::fs;
+use std::io::{Cursor, Write as _};
+use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::Path;
 use std::process::Command;
 
-use serde::Deserialize;
+use quorate_proto::Digest;
+use quorate_tests::ci::{Job, Runner, Used, Values};
 
 use crate::pack::with_pack;
-use crate::world::{Ran, World};
+use crate::web::{Reply, serve};
+use crate::world::World;
 
-const GITHUB: &str = include_str!("../../../../deploy/github/action.yml");
-const GITLAB: &str = include_str!("../../../../deploy/gitlab/audit.yml");
+const UPLOAD: &str = "github/codeql-action/upload-sarif";
+const SETUP: &str = "deploy/github/setup";
 
-#[derive(Deserialize)]
-struct Inputs {
-    inputs: BTreeMap<String, Input>,
+/// Stands for a released program.
+const RELEASED: &[u8] = b"#!/bin/sh\necho \"released ${0##*/} $1\"\n";
+
+type Service = fn(&Runner<'_>, &[(&str, &str)]) -> Job;
+
+fn github(runner: &Runner<'_>, inputs: &[(&str, &str)]) -> Job {
+    runner.action("deploy/github", inputs)
 }
 
-#[derive(Deserialize)]
-struct Input {
-    default: Option<String>,
+fn gitlab(runner: &Runner<'_>, inputs: &[(&str, &str)]) -> Job {
+    runner.gitlab("deploy/gitlab/audit.yml", "quorate-audit", inputs)
 }
 
-#[derive(Deserialize)]
-struct Action {
-    runs: Steps,
+fn programs() -> &'static Path {
+    Path::new(env!("CARGO_BIN_EXE_quorate")).parent().expect("a folder")
 }
 
-#[derive(Deserialize)]
-struct Steps {
-    steps: Vec<Step>,
+/// A machine without Quorate.
+fn bare(world: &World) -> Runner<'static> {
+    Runner::new(world.home.path(), &world.home.path().join("nothing"))
 }
 
-#[derive(Deserialize)]
-struct Step {
-    run: Option<String>,
-    #[serde(default)]
-    env: BTreeMap<String, String>,
+fn wheel() -> Vec<u8> {
+    let mut zip = zip::ZipWriter::new(Cursor::new(Vec::new()));
+    for name in ["quorate", "quorate-node"] {
+        let options = zip::write::SimpleFileOptions::default().unix_permissions(0o755);
+        zip.start_file(format!("quorate-7.0.0.data/scripts/{name}"), options).expect("a member");
+        zip.write_all(RELEASED).expect("written");
+    }
+    zip.finish().expect("written").into_inner()
 }
 
-#[derive(Deserialize)]
-struct Template {
-    spec: Inputs,
+fn write(path: &Path, content: impl AsRef<[u8]>) {
+    fs::create_dir_all(path.parent().expect("a folder")).expect("made");
+    fs::write(path, content).expect("written");
 }
 
-#[derive(Deserialize)]
-struct Job {
-    variables: BTreeMap<String, String>,
-    script: Vec<String>,
+fn printed(folder: &Path, program: &str, arguments: &[&str]) -> String {
+    let output = Command::new(program).args(arguments).current_dir(folder).output().expect("it runs");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8(output.stdout).expect("UTF-8").trim().to_owned()
 }
 
-/// Lines of shell that run in one process, with their environment.
-type Script = (String, BTreeMap<String, String>);
-
-/// Puts values in the places of inputs. Each input needs a value or a default.
-fn fill(text: &str, [open, close]: [&str; 2], Inputs { inputs }: &Inputs, values: &[(&str, &str)]) -> String {
-    inputs.iter().fold(text.to_owned(), |text, (name, input)| {
-        let given = values.iter().find(|(given, _)| given == name).map(|(_, value)| *value);
-        let value = given.or(input.default.as_deref()).unwrap_or_else(|| panic!("input `{name}` is required"));
-        text.replace(&format!("{open} inputs.{name} {close}"), &format!("'{value}'"))
-    })
+/// Makes a repository of version 7.0.0 with the real actions, whose two programs compile in a moment. Returns its commit.
+fn small_quorate(folder: &Path) -> String {
+    let workspace =
+        "[workspace]\nresolver = \"3\"\nmembers = [\"node\", \"coordinator/client\"]\n[workspace.package]\nversion = \"7.0.0\"\n";
+    write(&folder.join("Cargo.toml"), workspace);
+    for (member, name) in [("node", "quorate-node"), ("coordinator/client", "quorate")] {
+        write(&folder.join(member).join("Cargo.toml"), format!("[package]\nname = \"{name}\"\nedition = \"2024\"\n"));
+        write(&folder.join(member).join("src/main.rs"), "fn main() {}\n");
+    }
+    symlink(Path::new(env!("CARGO_MANIFEST_DIR")).join("../../deploy"), folder.join("deploy")).expect("a link");
+    printed(folder, env!("CARGO"), &["generate-lockfile", "--offline"]);
+    let identity = ["-c", "user.name=t", "-c", "user.email=t@example.org"];
+    for words in ["init --quiet", "commit --quiet --allow-empty --message one", "tag --message one v7.0.0"] {
+        printed(folder, "git", &[&identity[..], &words.split(' ').collect::<Vec<_>>()].concat());
+    }
+    printed(folder, "git", &["rev-parse", "HEAD"])
 }
 
-fn github(values: &[(&str, &str)]) -> Vec<Script> {
-    let inputs = serde_saphyr::from_str(GITHUB).expect("inputs");
-    let action: Action = serde_saphyr::from_str(&fill(GITHUB, ["${{", "}}"], &inputs, values)).expect("an action");
-    action.runs.steps.into_iter().filter_map(|step| Some((step.run?, step.env))).collect()
-}
-
-fn gitlab(values: &[(&str, &str)]) -> Vec<Script> {
-    let (header, jobs) = GITLAB.split_once("---\n").expect("a header");
-    let template: Template = serde_saphyr::from_str(header).expect("inputs");
-    let jobs: BTreeMap<String, Job> = serde_saphyr::from_str(&fill(jobs, ["$[[", "]]"], &template.spec, values)).expect("jobs");
-    jobs.into_values().map(|job| (job.script.join("\n"), job.variables)).collect()
-}
-
-/// Runs scripts in the user's folder until one fails.
-fn run(world: &World, scripts: &[Script]) -> Ran {
-    let programs = Path::new(env!("CARGO_BIN_EXE_quorate")).parent().expect("a folder").display();
-    let run = |(lines, environment): &Script| -> Ran {
-        let mut shell = Command::new("bash");
-        shell.args(["--noprofile", "--norc", "-eo", "pipefail", "-c", lines]).current_dir(&world.home).env_clear();
-        shell.envs(environment).env("PATH", format!("{programs}:/usr/bin:/bin")).env("GITHUB_STEP_SUMMARY", world.path("summary.md"));
-        shell.env("RUNNER_TEMP", world.home.path()).env("TMPDIR", world.home.path()).env("GITHUB_PATH", world.path("path"));
-        shell.output().expect("bash runs").into()
-    };
-    let (last, first) = scripts.split_last().expect("a script");
-    first.iter().map(run).find(|ran| ran.code != 0).unwrap_or_else(|| run(last))
+/// Runs the release workflow for a tag of version 7.0.0. Its packaging script, which has a test of its own, only names a small wheel.
+fn release(workspace: &Path, wheel_name: &str, tag: &str) -> Job {
+    let script = workspace.join("deploy/packages/build");
+    write(&workspace.join("Cargo.toml"), "version = \"7.0.0\"\n");
+    write(&workspace.join(wheel_name), wheel());
+    write(&workspace.join(format!("{wheel_name}.sha256")), "");
+    write(&script, "#!/bin/sh\nls quorate-*\n");
+    fs::set_permissions(script, fs::Permissions::from_mode(0o755)).expect("executable");
+    Runner::new(workspace, programs()).context("github.ref_name", tag).workflow(".github/workflows/release.yml", "packages")
 }
 
 #[test]
-fn a_job_fails_for_what_is_new() {
+fn a_job_with_a_policy_fails_for_what_is_new() {
     let network = with_pack();
-    let world = &network.world;
-    let read = |name: &str| std::fs::read_to_string(world.path(name)).expect("written");
+    let runner = Runner::new(network.world.home.path(), programs());
+    let read = |name: &str| fs::read_to_string(network.world.path(name)).expect("written");
     for (service, format, report) in
-        [(github as fn(&[(&str, &str)]) -> Vec<Script>, "sarif", "\"ruleId\":\"suspect\""), (gitlab, "junit", "<failure type=\"suspect\">")]
+        [(github as Service, "sarif", "\"ruleId\":\"suspect\""), (gitlab, "junit", "<failure type=\"suspect\">")]
     {
-        let job = |values: &[_]| run(world, &service(&[&[("policy", "policy.toml")], values].concat()));
-        let ran = job(&[("server", &network.server)]);
-        assert!(ran.code == 1 && ran.stdout.contains("BLOCKED  pkg:pypi/evil@1.0"), "{}{}", ran.stdout, ran.stderr);
+        let run = |inputs: &[_]| service(&runner, &[&[("policy", "policy.toml")], inputs].concat());
+        let job = run(&[("server", &network.server)]);
+        assert!(job.code == 1 && job.log.contains("BLOCKED  pkg:pypi/evil@1.0"), "{}", job.log);
         assert!(read(&format!("quorate-audit.{format}")).contains(report));
+        assert!(job.used.is_empty(), "{:?}", job.used);
         // The report of a job without a server is the baseline of the next.
         let offline = ("arguments", "--pack team.pack requirements.txt");
-        assert_eq!(job(&[offline, ("format", "json")]).code, 1);
-        let ran = job(&[offline, ("baseline", "quorate-audit.json")]);
-        assert_eq!(ran.code, 0, "{}{}", ran.stdout, ran.stderr);
+        assert_eq!(run(&[offline, ("format", "json")]).code, 1);
+        let job = run(&[offline, ("baseline", "quorate-audit.json")]);
+        assert_eq!(job.code, 0, "{}", job.log);
+        let job = run(&[]);
+        assert!(job.code == 2 && job.log.contains("no coordinator is configured"), "{}", job.log);
     }
-    assert!(read("summary.md").starts_with("2 of 5 packages verified"));
 }
 
 #[test]
-fn a_job_takes_a_released_program_only_with_its_digest() {
-    let (world, program) = (World::new(), b"#!/bin/sh\necho released\n");
-    let address = crate::web::serve([("/quorate".to_owned(), crate::web::Reply::Bytes(program.to_vec()))].into()) + "/quorate";
-    let job = |service: fn(&[(&str, &str)]) -> Vec<Script>, digest: &str| {
-        let scripts = service(&[("policy", "policy.toml"), ("binary", &address), ("sha256", digest)]);
-        run(&world, &scripts[..1])
-    };
-    let (right, wrong) = (quorate_proto::Digest::of(program).to_hex(), quorate_proto::Digest::of(b"other").to_hex());
-    for digest in [wrong.as_str(), ""] {
-        for ran in [job(github, digest), job(gitlab, digest)] {
-            assert!(ran.code != 0 && !ran.stdout.contains("released") && !Path::new(&world.path("path")).exists(), "{}", ran.stdout);
+fn the_action_uploads_sarif_on_request_and_only_if_the_audit_wrote_it() {
+    let network = with_pack();
+    let runner = Runner::new(network.world.home.path(), programs());
+    let job = github(&runner, &[("policy", "policy.toml"), ("server", &network.server), ("format", "sarif")]);
+    assert_eq!((job.code, job.uses_of(UPLOAD)[0]["sarif_file"].as_str()), (1, "quorate-audit.sarif"));
+    assert!(job.summary.contains("pkg:pypi/evil@1.0"), "{}", job.summary);
+    let job = github(&runner, &[("policy", "absent.toml"), ("server", &network.server), ("format", "sarif")]);
+    assert!(job.code == 2 && job.uses_of(UPLOAD).is_empty() && job.summary.contains("without a report"), "{job:?}");
+}
+
+#[test]
+fn a_job_takes_a_released_file_only_with_its_digest() {
+    let world = World::new();
+    let runner = bare(&world);
+    for (input, file, policy, program) in [("binary", RELEASED.to_vec(), "policy.toml", "quorate"), ("wheel", wheel(), "", "quorate-node")]
+    {
+        let (right, wrong) = (Digest::of(&file).to_hex(), Digest::of(b"other").to_hex());
+        let address = serve([("/file".to_owned(), Reply::Bytes(file))].into()) + "/file";
+        for service in [github as Service, gitlab] {
+            let run = |digest: &str| service(&runner, &[("policy", policy), (input, &address), ("sha256", digest)]);
+            for job in [run(&wrong), run("")] {
+                assert!(job.code != 0 && !job.log.contains("released") && job.path.is_empty(), "{}", job.log);
+            }
+            let job = run(&right);
+            assert!(job.code == 0 && job.log.contains(&format!("released {program} audit")), "{}", job.log);
         }
     }
-    assert!(job(gitlab, &right).stdout.ends_with("released\n"));
-    assert_eq!(job(github, &right).code, 0);
-    let folder = std::fs::read_to_string(world.path("path")).expect("written");
-    assert_eq!(std::fs::read(Path::new(folder.trim()).join("quorate")).expect("installed"), program);
+    let job = gitlab(&runner, &[]);
+    assert!(job.code != 0 && job.log.contains("include the template of a release"), "{}", job.log);
+}
+
+#[test]
+fn an_action_at_a_release_takes_its_wheel() {
+    let world = World::new();
+    let repository = world.home.path().join("owner/quorate");
+    let commit = small_quorate(&repository);
+    let (workspace, name) = (world.home.path().join("tagged"), format!("quorate-7.0.0-py3-none-any_{}.whl", std::env::consts::ARCH));
+    let job = release(&workspace, &name, "v7.0.1");
+    assert!(job.code == 1 && job.log.contains("tag it as v7.0.0") && job.uses_of("actions/upload-artifact").is_empty(), "{job:?}");
+    let job = release(&workspace, &name, "v7.0.0");
+    assert_eq!(job.code, 0, "{}", job.log);
+    let release = repository.join("releases/download/v7.0.0");
+    fs::create_dir_all(&release).expect("made");
+    fs::rename(workspace.join(&job.uses_of("actions/upload-artifact")[0]["path"]), &release).expect("published");
+    let at = |revision: &str| {
+        let runner = bare(&world).project(&repository).context("github.server_url", &format!("file://{}", world.home.path().display()));
+        runner.context("github.action_repository", "owner/quorate").context("github.action_ref", revision).action(SETUP, &[])
+    };
+    for job in [at("v7.0.0"), at(&commit)] {
+        assert!(job.code == 0 && job.log.contains("released quorate-node") && job.used.is_empty(), "{job:?}");
+        assert_eq!(job.outputs["sandbox"], "true");
+    }
+    for job in [at("main"), at(&"1".repeat(40))] {
+        assert!(job.log.contains("Quorate is compiled") && !job.log.contains("released quorate"), "{}", job.log);
+    }
+    write(&release.join(&name), "another file");
+    let job = at("v7.0.0");
+    assert!(job.code == 2 && job.log.contains("has the SHA-256"), "{}", job.log);
+}
+
+#[test]
+fn an_action_at_another_revision_compiles_once() {
+    let world = World::new();
+    let (repository, kept) = (world.home.path().join("quorate"), world.home.path().join("kept"));
+    small_quorate(&repository);
+    fs::create_dir(&kept).expect("made");
+    let cache = |Used { action, with }: &Used| -> Values {
+        let copy = |from: &str, to: &str| printed(&kept, "cp", &["-aT", from, to]);
+        let is_known = kept.join(&with["key"]).exists();
+        if action == "actions/cache/save" {
+            copy(&with["path"], &with["key"]);
+        } else if is_known {
+            copy(&with["key"], &with["path"]);
+        }
+        [("cache-hit".to_owned(), is_known.to_string())].into()
+    };
+    let toolchain = Path::new(env!("CARGO")).parent().expect("a folder");
+    let runner = Runner::new(world.home.path(), toolchain).project(&repository).stand_in(cache);
+    let compiles = || {
+        let job = runner.action(SETUP, &[]);
+        assert!(job.code == 0 && ["quorate", "quorate-node"].iter().all(|name| Path::new(&job.path[0]).join(name).exists()), "{job:?}");
+        job.log.contains("Compiling quorate-node")
+    };
+    assert_eq!([compiles(), compiles()], [true, false]);
+    write(&repository.join("node/src/main.rs"), "fn main() { println!(); }\n");
+    assert!(compiles());
+}
+
+#[test]
+fn the_hook_asks_the_network_for_people_with_a_policy() {
+    let network = with_pack();
+    let (home, hook) = (network.world.home.path(), Path::new(env!("CARGO_MANIFEST_DIR")).join("../../deploy/pre-commit/audit"));
+    let check = |arguments: &[&str], variables: &[(&str, &str)]| {
+        let mut command = Command::new(&hook);
+        command.args(arguments).args(["--pack", "team.pack", "requirements.txt"]).current_dir(home).env_clear().env("HOME", home);
+        let output = command.env("PATH", format!("{}:/usr/bin:/bin", programs().display())).envs(variables.iter().copied()).output();
+        let direct = network.world.run(&["audit", "--policy", "policy.toml", "--pack", "team.pack", "requirements.txt"]);
+        let ran = crate::world::Ran::from(output.expect("it runs"));
+        assert_eq!((ran.code, ran.stdout, ran.stderr), (1, direct.stdout, direct.stderr));
+    };
+    check(&["--policy", "policy.toml"], &[]);
+    check(&[], &[("QUORATE_POLICY", "policy.toml")]);
+    write(&home.join(".config/quorate/policy.toml"), fs::read(home.join("policy.toml")).expect("written"));
+    check(&[], &[]);
 }

@@ -1,0 +1,82 @@
+//! The hook, run by the real pre-commit and by git.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use super::super::history::committed;
+use super::super::release::{git, head};
+use super::{ABSENT, HIJACKED, HONEST, Team};
+
+/// A file of each name that the audit reads.
+const LOCK_FILES: &str = "Cargo.lock uv.lock poetry.lock pdm.lock Pipfile.lock pylock.dev.toml tool.py.lock requirements.txt \
+    dev-requirements.txt requirements/test.txt requirements.lock constraints.txt web/package-lock.json npm-shrinkwrap.json yarn.lock \
+    pnpm-lock.yaml bun.lock go.mod go.sum gradle.lockfile gradle/verification-metadata.xml bom.json bom.xml sbom.json app.cdx.json \
+    app.cdx.xml app.spdx.json app.spdx";
+
+/// Makes the repository `project`, which has no commit yet, and installs the hook in it.
+fn install(team: &Team) {
+    let (root, hooks, project) = (Path::new(env!("CARGO_MANIFEST_DIR")).join(".."), team.path("hooks"), team.path("project"));
+    // pre-commit clones a revision, and the files under test need not be committed.
+    let script = "deploy/pre-commit/audit";
+    fs::create_dir_all(hooks.join(script).parent().unwrap()).unwrap();
+    fs::copy(root.join(script), hooks.join(script)).unwrap();
+    committed(&hooks, &[(".pre-commit-hooks.yaml", fs::read(root.join(".pre-commit-hooks.yaml")).unwrap())], 1);
+    fs::create_dir(&project).unwrap();
+    git(&project, &["init", "--quiet"]);
+    let settings = format!("repos: [{{repo: {}, rev: '{}', hooks: [{{id: quorate-audit}}]}}]\n", hooks.display(), head(&hooks));
+    fs::write(project.join(".pre-commit-config.yaml"), settings).unwrap();
+    assert!(shell(team, "pre-commit install").0);
+}
+
+/// Runs a line in the project. Returns whether it passed, and its output.
+fn shell(team: &Team, line: &str) -> (bool, String) {
+    let tools = Path::new(env!("CARGO_BIN_EXE_quorate-node")).parent().unwrap().join("../tools/python/bin");
+    let mut command = Command::new("sh");
+    command.args(["-c", &format!("exec 2>&1; {line}")]).current_dir(team.path("project")).env_clear().env("HOME", team.folder.path());
+    command.env("PATH", format!("{}:/usr/bin:/bin:{}", team.path("bin").display(), tools.display())).env("QUORATE_GIT_DIRECT", "never");
+    let output = command.env("EMAIL", "t@example.org").env("GIT_AUTHOR_NAME", "t").env("GIT_COMMITTER_NAME", "t").output().unwrap();
+    (output.status.success(), String::from_utf8(output.stdout).unwrap())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "foreign: pre-commit"]
+async fn a_commit_with_a_hijacked_release_is_refused() {
+    let team = Team::new().await;
+    install(&team);
+    let commit = |pins: &str, options: &str| {
+        fs::write(team.path("project/requirements.txt"), pins).unwrap();
+        shell(&team, &format!("git add . && git commit --message pins {options}"))
+    };
+    let assert_passes = |(passed, said): (bool, String)| assert!(passed && said.contains("Passed"), "{said}");
+    let assert_refuses = |(passed, said): (bool, String), package: &str| assert!(!passed && said.contains(package), "{said}");
+
+    assert_refuses(commit(HIJACKED, ""), "BLOCKED  pkg:pypi/demo@1.3");
+    assert_passes(commit("demo==1.1\n", ""));
+    assert!(commit(&format!("{ABSENT}demo==1.1\n"), "--no-verify").0);
+    assert_refuses(commit(&format!("{ABSENT}{HIJACKED}"), ""), "BLOCKED  pkg:pypi/demo@1.3");
+    assert_passes(commit(&format!("{ABSENT}{HONEST}"), ""));
+
+    assert_refuses(shell(&team, "pre-commit run --all-files"), "pkg:pypi/absent@1.0");
+    assert_passes(shell(&team, "pre-commit run --from-ref HEAD~1 --to-ref HEAD"));
+    assert_refuses(shell(&team, "pre-commit run --from-ref HEAD~2 --to-ref HEAD"), "pkg:pypi/absent@1.0");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "foreign: pre-commit"]
+async fn the_hook_gets_each_kind_of_lock_file_and_no_other_file() {
+    let team = Team::new().await;
+    install(&team);
+    team.program("quorate-node", &format!("printf '%s\\n' \"$@\" >{}", team.path("arguments").display()));
+    let mut expected: Vec<_> = LOCK_FILES.split(' ').collect();
+    assert!(expected.iter().all(|name| quorate_projects::is_dependency_file(Path::new(name))));
+    let files: Vec<_> = expected.iter().chain(&["README.txt", "package.json", "pom.xml"]).map(|name| (name, "")).collect();
+    assert!(shell(&team, "pre-commit uninstall").0);
+    committed(&team.path("project"), &files, 1);
+    assert!(shell(&team, "pre-commit run --all-files").0);
+    let arguments = fs::read_to_string(team.path("arguments")).unwrap();
+    let mut passed: Vec<_> = arguments.strip_prefix("audit\n--no-build\n").unwrap().lines().collect();
+    passed.sort_unstable();
+    expected.sort_unstable();
+    assert_eq!(passed, expected);
+}
