@@ -14,6 +14,7 @@ use clap::{CommandFactory as _, Parser, Subcommand, ValueEnum};
 use tracing_subscriber::EnvFilter;
 
 mod audit;
+mod check;
 mod data_dir;
 mod definition;
 mod doctor;
@@ -53,6 +54,10 @@ enum Command {
     Setup(setup::Args),
     /// Rebuild the packages of lock files on this machine, and print which are what their sources say
     Audit(audit::Args),
+    /// Check before publishing whether nodes will verify a wheel, source distribution, npm tarball or crate
+    ///
+    /// Prints what to change if they will not. Signs nothing, uploads nothing and needs no token.
+    Check(check::Args),
     /// Rebuild one published file and print the result, without signing or publishing it
     Rebuild(rebuild::Args),
     /// Run the node: rebuild queued releases, sign the results and share them with peers
@@ -134,6 +139,7 @@ async fn dispatch(command: Command) -> anyhow::Result<ExitCode> {
     match command {
         Command::Setup(args) => setup::run(args).await,
         Command::Audit(args) => audit::run(args).await,
+        Command::Check(args) => Box::pin(check::run(args)).await,
         Command::Rebuild(args) => rebuild::run(args).await,
         Command::Run(args) => run::run(args).await,
         Command::Worker(args) => worker::run(args).await,

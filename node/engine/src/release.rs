@@ -3,6 +3,7 @@
 //! The published bytes only help to choose the toolchain. They may lie, because the rebuilt file is compared in the end.
 
 pub mod repository;
+pub mod unpublished;
 pub mod without;
 
 use std::path::PathBuf;

@@ -1,7 +1,7 @@
 //! `quorate-node rebuild`: rebuilds one artifact or a list of them, without peers.
 
 mod batch;
-mod report;
+pub(super) mod report;
 mod standalone;
 mod table;
 
@@ -19,15 +19,16 @@ use quorate_proto::build_witness::Salt;
 use quorate_proto::order::way::BuildOverrides;
 use quorate_proto::result::Outcome;
 use quorate_proto::{Digest, FileName, Purl};
+use quorate_registries::cache::Cache;
 use serde_json::{Value, json};
 
 use super::engine::EngineArgs;
 use super::{Format, print};
 
 /// Exit code if the rebuilt file differs, or the account accuses the release.
-const DIFFERENT: u8 = 1;
+pub(super) const DIFFERENT: u8 = 1;
 /// Exit code if the file is not verified.
-const NOT_ENOUGH_EVIDENCE: u8 = 3;
+pub(super) const NOT_ENOUGH_EVIDENCE: u8 = 3;
 /// Version of the JSON output.
 const SCHEMA_VERSION: u32 = 1;
 
@@ -97,7 +98,7 @@ pub(crate) async fn run(args: Args) -> anyhow::Result<ExitCode> {
         Err(error) => return Err(with_hint(error)),
     };
     if let Some(out) = &args.out {
-        keep(&engine, &finding, out).with_context(|| format!("writing to {}", out.display()))?;
+        keep(engine.cache(), &finding, out).with_context(|| format!("writing to {}", out.display()))?;
     }
     match args.format {
         Format::Json => print(&(serde_json::to_string_pretty(&view(&finding))? + "\n"))?,
@@ -107,7 +108,7 @@ pub(crate) async fn run(args: Args) -> anyhow::Result<ExitCode> {
 }
 
 /// Prints each step on stderr.
-struct StderrProgress;
+pub(super) struct StderrProgress;
 
 impl Progress for StderrProgress {
     fn step(&self, step: Step, detail: &str) {
@@ -144,7 +145,7 @@ async fn job(args: &Args, engine: &Engine, provenance: &[Vec<u8>]) -> anyhow::Re
     Ok(job)
 }
 
-fn with_hint(error: RebuildError) -> anyhow::Error {
+pub(super) fn with_hint(error: RebuildError) -> anyhow::Error {
     let hint = match (&error, error.disposition()) {
         (RebuildError::Sandbox(_) | RebuildError::Environment(_), _) => "run `quorate-node doctor` to see what this machine lacks",
         (RebuildError::Lacking(_) | RebuildError::Image(_), Disposition::Reject) => return error.into(),
@@ -156,7 +157,7 @@ fn with_hint(error: RebuildError) -> anyhow::Error {
     error.into()
 }
 
-fn exit_code(finding: &Finding) -> u8 {
+pub(super) fn exit_code(finding: &Finding) -> u8 {
     let conclusion = finding.account.as_ref().map(|account| account.conclusion).unwrap_or_default();
     if conclusion.accuses() || (conclusion.admits_a_match() && matches!(finding.outcome, Outcome::Different { .. })) {
         DIFFERENT
@@ -175,7 +176,7 @@ pub(super) fn headline(finding: &Finding) -> Option<String> {
 }
 
 /// The result as `--format json` prints it.
-fn view(finding: &Finding) -> Value {
+pub(super) fn view(finding: &Finding) -> Value {
     let mut outcome = serde_json::to_value(&finding.outcome).unwrap_or_default();
     let taken = |outcome: &mut Value, key: &str| outcome.get_mut(key).map(Value::take).unwrap_or_default();
     let (passes, differences) = (taken(&mut outcome, "passes"), taken(&mut outcome, "differences"));
@@ -211,9 +212,9 @@ fn view(finding: &Finding) -> Value {
     })
 }
 
-fn keep(engine: &Engine, finding: &Finding, out: &Path) -> std::io::Result<()> {
+pub(super) fn keep(cache: &Cache, finding: &Finding, out: &Path) -> std::io::Result<()> {
     std::fs::create_dir_all(out)?;
-    if let Some(path) = finding.outcome.rebuilt().and_then(|rebuilt| engine.cache().get(rebuilt.digest)) {
+    if let Some(path) = finding.outcome.rebuilt().and_then(|rebuilt| cache.get(rebuilt.digest)) {
         std::fs::copy(path, out.join(finding.file.as_str()))?;
     }
     let json = |value: Value| serde_json::to_vec_pretty(&value).map_err(std::io::Error::other);

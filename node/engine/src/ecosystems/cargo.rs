@@ -9,6 +9,7 @@ pub mod rebuild;
 pub mod release;
 pub mod resolve;
 pub mod toolchain;
+mod unpublished;
 pub mod watch;
 
 use std::path::{Path, PathBuf};
@@ -31,6 +32,7 @@ use crate::definition::Field;
 use crate::ecosystem::{Context, Described, Ecosystem, Given, ListError, Listed, Tried, refuse_environment};
 use crate::fetch::Inputs;
 use crate::rebuild::Built;
+use crate::release::unpublished::Unpublished;
 use crate::release::{ChoiceError, Release};
 use crate::resolve::{Candidate, LaidOut, Material, ResolveError, SourceTier};
 use crate::source::git::GitError;
@@ -48,6 +50,8 @@ pub struct Crates {
     index: OnceCell<Url>,
     /// Index lines of the crate `cargo`. They give the release date of each cargo version.
     releases: OnceCell<Vec<Line>>,
+    /// Files that count as uploaded.
+    pub(crate) unpublished: Vec<Unpublished>,
 }
 
 /// The index entry of one crate version.
@@ -65,7 +69,7 @@ impl Crates {
     /// Creates the ecosystem. Asks the registry and cargo nothing yet.
     pub fn new(context: Context) -> Self {
         let cargos = Cargos::new(context.clone());
-        Self { context, cargos, index: OnceCell::new(), releases: OnceCell::new() }
+        Self { context, cargos, index: OnceCell::new(), releases: OnceCell::new(), unpublished: Vec::new() }
     }
 
     /// The versions of cargo that this machine has or can get.
@@ -135,7 +139,7 @@ impl Ecosystem for Crates {
     async fn list(&self, package: &Purl, wanted: Option<&FileName>) -> Result<Listed<Listing>, ListError> {
         let registry = self.registry(package).await?;
         let observed_at = Timestamp::from(SystemTime::now());
-        let lines = registry.lines(&release::name_of(package)?, Currency::Now).await?;
+        let lines = self.lines(&registry, package, Currency::Now).await?;
         let line = release::choose(&lines, package, registry.index().as_str())?.clone();
         let no_name = || ChoiceError::NoVersion(Box::new(package.clone()));
         let file = line.file_name().ok_or_else(no_name)?;
@@ -152,6 +156,9 @@ impl Ecosystem for Crates {
 
     async fn download(&self, listed: &Listed<Listing>, limit: u64) -> Result<Download, RegistryError> {
         let Listing { line, registry, .. } = &listed.listing;
+        if let Some(own) = self.unpublished.iter().find(|own| own.digest == line.checksum) {
+            return Ok(own.download());
+        }
         registry.download(line, limit, &self.context.cache).await
     }
 

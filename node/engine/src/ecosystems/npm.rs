@@ -15,6 +15,7 @@ pub mod release;
 pub mod resolve;
 pub mod source;
 pub mod toolchain;
+mod unpublished;
 pub mod watch;
 
 use std::collections::BTreeMap;
@@ -42,6 +43,7 @@ use crate::ecosystem::{Context, Described, Ecosystem, Given, ListError, Listed, 
 use crate::fetch::Inputs;
 use crate::rebuild::Built;
 use crate::release::Release;
+use crate::release::unpublished::Unpublished;
 use crate::resolve::{Candidate, LaidOut, ResolveError, SourceTier};
 use crate::source::tree;
 use crate::workflow::Tool;
@@ -67,6 +69,8 @@ pub struct Npm {
     registry: OnceCell<Url>,
     /// The zlib line of each artifact that was already tested, by the artifact's digest.
     replayed: Mutex<BTreeMap<Digest, Option<Zlib>>>,
+    /// Files that count as uploaded.
+    pub(crate) unpublished: Vec<Unpublished>,
 }
 
 /// An attempt, and what its source offers for later ones. Only planning reads the source, so the first plan fills that in.
@@ -106,7 +110,7 @@ pub struct PackagePlan {
 impl Npm {
     /// Creates the ecosystem. Asks the registry nothing yet.
     pub fn new(context: Context) -> Self {
-        Self { context, registry: OnceCell::new(), replayed: Mutex::default() }
+        Self { context, registry: OnceCell::new(), replayed: Mutex::default(), unpublished: Vec::new() }
     }
 
     /// The registry that the package URL names, else the default one.
@@ -192,7 +196,7 @@ impl Ecosystem for Npm {
     async fn list(&self, package: &Purl, wanted: Option<&FileName>) -> Result<Listed<Published>, ListError> {
         let registry = self.registry(package).await?;
         let observed_at = Timestamp::from(SystemTime::now());
-        let packument = registry.packument(&release::name_of(package)?, Currency::Now).await?;
+        let packument = self.packument(package, Currency::Now).await?;
         let published = release::choose(&packument, wanted, package, registry.base().as_str())?;
         let view = release::registry_view(&published, observed_at);
         let refusal = published.entry.integrity().is_empty().then_some(NotAttemptedReason::UnsupportedKind);
@@ -201,6 +205,9 @@ impl Ecosystem for Npm {
 
     async fn download(&self, listed: &Listed<Published>, limit: u64) -> Result<Download, RegistryError> {
         let published = &listed.listing;
+        if let Some(own) = self.unpublished.iter().find(|own| own.file == listed.file && own.package.path() == published.name.as_str()) {
+            return Ok(own.download());
+        }
         let registry = Registry::new(self.context.http.clone(), published.tarball.clone());
         registry.download(&published.tarball, &published.entry.integrity(), limit, &self.context.cache).await
     }

@@ -14,6 +14,7 @@ pub mod rebuild;
 pub mod registry;
 pub mod release;
 pub mod resolve;
+mod unpublished;
 pub mod watch;
 
 use std::collections::BTreeSet;
@@ -38,6 +39,7 @@ use crate::ecosystem::{Context, Described, Ecosystem, Given, ListError, Listed, 
 use crate::environment::{EnvironmentError, Python};
 use crate::fetch::Inputs;
 use crate::rebuild::Built;
+use crate::release::unpublished::Unpublished;
 use crate::release::{ARTIFACT_BYTES_MAX, Release, without};
 use crate::resolve::{Candidate, LaidOut, Material, ResolveError, SourceTier};
 use crate::source::git::adopt::Head;
@@ -58,6 +60,8 @@ pub struct Pypi {
     python: OnceCell<Python>,
     indexes: OnceCell<Indexes>,
     images: image::Images,
+    /// Files that count as uploaded.
+    pub(crate) unpublished: Vec<Unpublished>,
 }
 
 /// Files of one release from a project's index page.
@@ -85,7 +89,7 @@ const ASIDE_BYTES_MAX: u64 = 16 << 20;
 impl Pypi {
     /// Creates the ecosystem. Asks the registry and Python nothing yet.
     pub fn new(context: Context) -> Self {
-        Self { context, python: OnceCell::new(), indexes: OnceCell::new(), images: image::Images::default() }
+        Self { context, python: OnceCell::new(), indexes: OnceCell::new(), images: image::Images::default(), unpublished: Vec::new() }
     }
 
     async fn python(&self) -> Result<&Python, EnvironmentError> {
@@ -149,17 +153,15 @@ impl Pypi {
     /// The generator of the wheel that was published with a source distribution, which does not name one itself. `None` if
     /// the registry fails.
     async fn generator_beside(&self, wheel: Option<&PublishedFile>) -> Option<String> {
-        let wheel = wheel?;
-        let download = self.context.http.download(&wheel.url, wheel.sha256, ARTIFACT_BYTES_MAX, &self.context.cache).await.ok()?;
+        let download = self.get(wheel?, ARTIFACT_BYTES_MAX).await.ok()?;
         metadata(download.path, Target::Wheel).await.generator
     }
 
     /// Repository addresses in the newest release. Empty if the registry fails.
     async fn later_repositories(&self, release: &Release<Facts>) -> Vec<String> {
-        let Context { http, cache, .. } = &self.context;
         let Some(file) = &release.facts.newest else { return Vec::new() };
         let Ok(target) = release::target_of(&file.name) else { return Vec::new() };
-        match http.download(&file.url, file.sha256, ASIDE_BYTES_MAX, cache).await {
+        match self.get(file, ASIDE_BYTES_MAX).await {
             Ok(download) => metadata(download.path, target).await.repositories,
             Err(_) => Vec::new(),
         }
@@ -167,10 +169,9 @@ impl Pypi {
 
     /// The files of the release that tell its commit: the published one, and the source distribution beside it.
     async fn telling(&self, release: &Release<Facts>) -> Result<Vec<(PathBuf, FileName)>, RegistryError> {
-        let Context { http, cache, .. } = &self.context;
         let mut files = vec![(release.path.clone(), release.file.clone())];
         if let Some(file) = &release.facts.source_distribution {
-            match http.download(&file.url, file.sha256, ASIDE_BYTES_MAX, cache).await {
+            match self.get(file, ASIDE_BYTES_MAX).await {
                 Ok(download) => files.push((download.path, file.name.clone())),
                 // Without this file, the search could prefer another commit.
                 Err(error) if error.is_temporary() => return Err(error),
@@ -225,7 +226,7 @@ impl Ecosystem for Pypi {
     async fn list(&self, package: &Purl, wanted: Option<&FileName>) -> Result<Listed<Listing>, ListError> {
         let registry = self.registry(package).await?;
         let observed_at = Timestamp::from(SystemTime::now());
-        let project = registry.project(&release::project_of(package)?, Currency::Now).await?;
+        let project = self.project(package, Currency::Now).await?;
         let files = release::files_of(&project, package)?;
         let file = release::choose(&files, wanted, package, registry.index().as_str())?;
         let is_large = file.size_bytes.is_some_and(|size| size > ARTIFACT_BYTES_MAX);
@@ -245,8 +246,7 @@ impl Ecosystem for Pypi {
     }
 
     async fn download(&self, listed: &Listed<Listing>, limit: u64) -> Result<Download, RegistryError> {
-        let file = &listed.listing.file;
-        self.context.http.download(&file.url, file.sha256, limit, &self.context.cache).await
+        self.get(&listed.listing.file, limit).await
     }
 
     async fn facts(&self, listed: Listed<Listing>, download: &Download) -> Facts {
@@ -271,6 +271,9 @@ impl Ecosystem for Pypi {
                 Some(debian) => resolve::archived(debian, release, http, cache).await,
                 None => Err(ResolveError::None("Debian source archives are turned off".to_owned())),
             },
+            SourceTier::Index if release.facts.source_distribution.iter().any(|file| self.unpublished(file).is_some()) => {
+                Err(ResolveError::None("the source distribution is not published yet".to_owned()))
+            }
             SourceTier::Index => resolve::published(release, http, cache).await,
         }
     }

@@ -63,14 +63,19 @@ pub(super) fn report(finding: &Finding) -> String {
     if let Some(left) = &finding.intermediates {
         line("left", format!("{} intermediate files, which only a real build has", left.as_slice().len()));
     }
-    detail_lines(&finding.outcome, &mut line);
-    let shown = account_lines(finding, &mut line);
-    diff_lines(finding, &shown, &mut line);
+    evidence_lines(finding, &mut line);
     let seconds: Vec<_> = finding.seconds.iter().map(|(phase, seconds)| format!("{phase} {seconds:.2}")).collect();
     line("seconds", seconds.join(", "));
     line("fetched", fetched_line(&finding.fetched));
     // Strangers wrote some of this text. Control characters in it could send commands to the terminal.
     text.chars().map(|c| if c.is_control() && c != '\n' && c != '\t' { '\u{fffd}' } else { c }).collect()
+}
+
+/// Prints the details of the outcome, the account, and the lines that differ.
+pub(in crate::cli) fn evidence_lines(finding: &Finding, line: &mut impl FnMut(&str, String)) {
+    detail_lines(&finding.outcome, line);
+    let shown = account_lines(finding, line);
+    diff_lines(finding, &shown, line);
 }
 
 /// Prints the account with its changed lines. Returns the members whose lines it has printed.
@@ -186,7 +191,7 @@ fn fetched_line(fetched: &Fetched) -> String {
     words.join(", ")
 }
 
-fn result_line(outcome: &Outcome) -> String {
+pub(in crate::cli) fn result_line(outcome: &Outcome) -> String {
     match outcome.level() {
         Some(Level::Different) | None => outcome.class().to_owned(),
         Some(level) => format!("{}: {}", outcome.class(), level.meaning()),

@@ -22,7 +22,7 @@ impl Accounted for Crates {
 
     async fn history(&self, release: &Release<Facts>) -> Result<History<Listed<Listing>>, ListError> {
         let (registry, own) = (Arc::new(self.registry(&release.package).await?), &release.facts.version);
-        let mut lines = registry.lines(&release::name_of(&release.package)?, JUST_LISTED).await?;
+        let mut lines = self.lines(&registry, &release.package, JUST_LISTED).await?;
         lines.retain(|line| line.version != *own);
         lines.sort_by(|a, b| a.version.cmp(&b.version));
         let mut others = Vec::new();

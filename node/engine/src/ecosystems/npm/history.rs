@@ -36,7 +36,7 @@ impl Accounted for Npm {
 
     async fn history(&self, release: &Release<Facts>) -> Result<History<Listed<Published>>, ListError> {
         let Facts { name, version: own, .. } = &release.facts;
-        let packument = self.registry(&release.package).await?.packument(name, JUST_LISTED).await?;
+        let packument = self.packument(&release.package, JUST_LISTED).await?;
         let published = |text: &String| release::choose(&packument, None, &Purl::of("npm", name.as_str(), Some(text)).ok()?, "").ok();
         let mut all: Vec<_> = packument.versions.keys().filter_map(published).filter(|other| other.version != *own).collect();
         all.sort_by(|a, b| a.version.cmp(&b.version));

@@ -34,7 +34,7 @@ impl Accounted for Pypi {
 
     async fn history(&self, release: &Release<Facts>) -> Result<History<Listed<Listing>>, ListError> {
         let name = release::project_of(&release.package)?;
-        let project = self.registry(&release.package).await?.project(&name, JUST_LISTED).await?;
+        let project = self.project(&release.package, JUST_LISTED).await?;
         let mut versions: BTreeMap<_, Vec<&PublishedFile>> = BTreeMap::new();
         for file in project.files.iter().filter(|file| file.name != release.file) {
             if let Some(parts) =

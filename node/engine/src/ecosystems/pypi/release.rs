@@ -9,8 +9,8 @@ use quorate_proto::result::{NotAttemptedReason, RegistryView};
 use quorate_proto::{FileName, Purl, Timestamp};
 
 use crate::release::ChoiceError;
-pub(crate) use facts::wheel_needs;
 pub use facts::{FactsError, Metadata, members_of, read_facts, sdist_facts, wheel_facts, wheel_members};
+pub(crate) use facts::{fields, wheel_metadata, wheel_needs};
 pub use names::Names;
 use quorate_registries::attestation::Attestation;
 use quorate_registries::pypi::file_name::{Distribution, Kind, ProjectName};

@@ -162,7 +162,7 @@ impl<E: Accounted> Route for PackageRoute<'_, E> {
         // The build that was put off may still accuse the generated code, which later releases would then inherit.
         let is_open = ledger.has_open_code() && target.deferral.is_some_and(|reason| *outcome == Outcome::NotAttempted { reason });
         let is_trusted = !ruling.conclusion.accuses() && !ruling.is_downgraded && !is_open;
-        if let Some(precedent) = survey.own_precedent.as_ref().filter(|_| is_trusted) {
+        if let Some(precedent) = survey.own_precedent.as_ref().filter(|_| is_trusted && engine.remembers) {
             engine.memory(&target.release.package).keep(precedent).map_err(RebuildError::disk("remembering the release"))?;
         }
         let earlier = match survey.predecessors.first() {

@@ -130,13 +130,18 @@ pub fn wheel_facts(bytes: &[u8]) -> Option<Metadata> {
 
 /// Reads the requirements of a wheel. `None` unless it has exactly one `METADATA`.
 pub(crate) fn wheel_needs(path: &Path) -> Option<WheelNeeds> {
+    let metadata = wheel_metadata(path)?;
+    Some(WheelNeeds { python: requires_python(&metadata), projects: fields(&metadata, "requires-dist").collect() })
+}
+
+/// Reads the `METADATA` of a wheel. `None` unless it has exactly one.
+pub(crate) fn wheel_metadata(path: &Path) -> Option<String> {
     let bytes = fs::read(path).ok()?;
     let (mut zip, names) = open_wheel(&bytes)?;
     let is_metadata = |name: &str| name.split_once('/').is_some_and(|(dir, file)| dir.ends_with(".dist-info") && file == "METADATA");
     let found: Vec<_> = (0..names.len()).filter(|index| is_metadata(&names[*index])).collect();
     let [index] = found[..] else { return None };
-    let metadata = String::from_utf8(content(&mut zip, index)?).ok()?;
-    Some(WheelNeeds { python: requires_python(&metadata), projects: fields(&metadata, "requires-dist").collect() })
+    String::from_utf8(content(&mut zip, index)?).ok()
 }
 
 fn requires_python(metadata: &str) -> Option<String> {
@@ -198,7 +203,7 @@ pub fn sdist_facts(tar: impl Read) -> Option<Metadata> {
 }
 
 /// The values of a field in an RFC 822 header.
-fn fields<'a>(text: &'a str, name: &'a str) -> impl Iterator<Item = String> + 'a {
+pub(crate) fn fields<'a>(text: &'a str, name: &'a str) -> impl Iterator<Item = String> + 'a {
     let header = text.lines().take_while(|line| !line.is_empty());
     header.filter_map(move |line| {
         let (key, value) = line.split_once(':')?;

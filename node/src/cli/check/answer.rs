@@ -1,0 +1,80 @@
+//! Decides whether a file may be published, from a node's finding and the maintainer's checkout. Does no I/O.
+
+use quorate_engine::finding::Finding;
+use quorate_engine::pipeline::Place;
+use quorate_engine::release::unpublished::Unpublished;
+use quorate_proto::attested::Standing;
+use quorate_proto::result::Outcome;
+use quorate_proto::track_record::Weight;
+
+use super::checkout::Checkout;
+use super::remedy::{self, Release, Remedy};
+use crate::cli::rebuild::{self, DIFFERENT, NOT_ENOUGH_EVIDENCE};
+
+/// The answer about one file.
+pub(super) struct Answer {
+    pub(super) file: Unpublished,
+    /// What a node will find. `None` if the file could not be examined.
+    pub(super) finding: Option<Finding>,
+    /// The changes that the file needs before it is published.
+    pub(super) remedies: Vec<Remedy>,
+    /// Further hints, which do not stop it.
+    pub(super) advice: Vec<Remedy>,
+}
+
+impl Answer {
+    pub(super) fn unexamined(file: Unpublished, remedy: Remedy) -> Self {
+        Self { file, finding: None, remedies: vec![remedy], advice: Vec::new() }
+    }
+
+    pub(super) fn of(file: Unpublished, place: &Place, mut finding: Finding, checkout: &Checkout) -> Self {
+        let mut advice = Vec::from_iter(remedy::of_place(place));
+        // Provenance comes with the upload, so no unpublished file has any.
+        if let Some(account) = finding.account.as_mut().filter(|_| !matches!(place, Place::Taken(_))) {
+            advice.extend(account.attested.take_if(|attested| attested.state == Standing::Dropped).map(|_| remedy::provenance()));
+        }
+        let account = finding.account.as_deref().cloned().unwrap_or_default();
+        let release = Release { finding: &finding, account: &account, head: &checkout.commit, tag: file.tag_among(&checkout.tags) };
+        let mut remedies = Vec::new();
+        let is_verified = rebuild::exit_code(&finding) == 0;
+        let source = finding.source.as_ref().filter(|_| !account.plain_conclusion().awaits_commit());
+        let is_untagged = source.is_some_and(|source| source.reference.is_none());
+        match source.and_then(|source| source.commit.as_deref()).or(account.commit.as_deref()) {
+            Some(found) if found != checkout.commit => remedies.push(remedy::other_commit(&release, found)),
+            Some(_) if is_untagged && release.tag.is_some() => remedies.push(remedy::unpushed_tag(&release)),
+            Some(_) if is_untagged => advice.push(remedy::untagged(&release)),
+            None if is_verified => remedies.push(remedy::without_commit(&release)),
+            _ => {}
+        }
+        // The match of a downgraded release is withheld, and its departures say why.
+        let is_withheld = account.departure() == Some(Weight::Downgraded) && matches!(finding.outcome, Outcome::SourceUnavailable { .. });
+        if is_verified {
+            advice.extend(account.named_repository.as_deref().map(|named| remedy::other_address(&release, named)));
+        } else if !(is_withheld && account.plain_conclusion().admits_a_match()) {
+            remedies.push(remedy::of_conclusion(&release));
+        }
+        for departure in account.track_record.iter().flat_map(|record| &record.departures) {
+            let list = if departure.weight == Weight::Downgraded { &mut remedies } else { &mut advice };
+            list.push(remedy::of_departure(&release, departure));
+        }
+        advice.extend(finding.assists.iter().map(remedy::of_assist));
+        remedies.dedup();
+        advice.dedup();
+        Self { file, finding: Some(finding), remedies, advice }
+    }
+
+    /// The code of `rebuild`, but never 0 for a file that needs a change.
+    pub(super) fn exit_code(&self) -> u8 {
+        match self.finding.as_ref().map(rebuild::exit_code) {
+            Some(0) if self.remedies.is_empty() => 0,
+            Some(DIFFERENT) => DIFFERENT,
+            _ => NOT_ENOUGH_EVIDENCE,
+        }
+    }
+}
+
+/// The code of the worst answer: a suspect file counts more than an unverified one.
+pub(super) fn exit_code(answers: &[Answer]) -> u8 {
+    let has = |code: &u8| answers.iter().any(|answer| answer.exit_code() == *code);
+    [DIFFERENT, NOT_ENOUGH_EVIDENCE].into_iter().find(has).unwrap_or(0)
+}

@@ -1,0 +1,36 @@
+//! Reads the commit that the maintainer means to release. Needs no history, so a shallow checkout will do.
+
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+use anyhow::Context as _;
+
+/// The maintainer's git checkout.
+pub(super) struct Checkout {
+    /// The commit of `HEAD`.
+    pub(super) commit: String,
+    /// The names of its tags.
+    pub(super) tags: Vec<String>,
+}
+
+impl Checkout {
+    pub(super) fn read(folder: &Path) -> anyhow::Result<Self> {
+        let read = || {
+            let commit = git(folder, &["rev-parse", "--verify", "HEAD^{commit}"])?;
+            let tags = git(folder, &["for-each-ref", "--format=%(refname:strip=2)", "--points-at", &commit, "refs/tags"])?;
+            anyhow::Ok(Self { commit, tags: tags.lines().map(str::to_owned).collect() })
+        };
+        read().with_context(|| {
+            format!(
+                "`{}` is not a git checkout with a commit; run the check in the release's checkout, or pass --checkout DIR",
+                folder.display()
+            )
+        })
+    }
+}
+
+fn git(folder: &Path, args: &[&str]) -> anyhow::Result<String> {
+    let output = Command::new("git").arg("-C").arg(folder).args(args).stdin(Stdio::null()).output().context("running git")?;
+    anyhow::ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr).trim());
+    Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
+}

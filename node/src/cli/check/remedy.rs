@@ -1,0 +1,256 @@
+//! The table of remedies: what a maintainer changes for each conclusion, departure and assist.
+
+use quorate_engine::finding::Finding;
+use quorate_engine::pipeline::{Place, RebuildError};
+use quorate_proto::account::{Account, Conclusion};
+use quorate_proto::result::{Assist, NotAttemptedReason, Outcome};
+use quorate_proto::track_record::{Departure, DepartureKind};
+use quorate_report::text::{with_causes, word};
+use serde::Serialize;
+
+/// How many members a remedy names.
+const MEMBERS_NAMED_MAX: usize = 6;
+
+const BUILD_CLEAN: &str = "build again in a fresh checkout";
+const NAME_REPOSITORY: &str =
+    "name the public repository in the manifest: `Source` in `[project.urls]`, or `repository` in package.json or Cargo.toml";
+const PROVENANCE: &str = "the previous release has provenance, which no check can see before the upload: publish this one with it too";
+
+/// The assists, each with the change that makes it needless.
+const ASSISTS: &[(&[&str], &str)] = &[
+    (&["published-lock", "exclude-lockfile"], "commit Cargo.lock, and pack with `cargo package --locked`"),
+    (&["exclude-commit", "published-commit"], "pack the pushed commit, without `--allow-dirty`"),
+    (&["no-dev-dependencies", "resolver", "manifest-fields", "manifest-times", "git-head"], "pack the manifest as it is committed"),
+    (&["version", "scm-version"], "commit the version, or tag the commit before you build"),
+    (&["workspace-ranges"], "commit the versions of the other packages of the workspace in the manifest"),
+    (&["line-endings", "links-as-text", "plain-modes", "file-modes"], "build on Linux, in a checkout without `core.autocrlf`"),
+    (&["incomplete-source"], "make every submodule public, and keep the sources out of Git LFS"),
+    (&["weaker-source", "attestation-contradicted"], "build the tagged commit, in a fresh checkout"),
+    (&["source-date-epoch"], "no change is needed: the times in the file are harmless"),
+    (&["unfiltered-registry"], "this registry has no upload times, so pin the build's requirements to keep later rebuilds equal"),
+    (
+        &["nearest-toolchain"],
+        "nodes may use other tools than this check: build with released versions, and do not pass --machine-toolchains",
+    ),
+    (
+        &["build-backend", "newest-build-tools", "lowest-build-tools"],
+        "pin the build's requirements in the manifest or a committed lock file",
+    ),
+    (&["removed-python-names", "python-in-name", "top-folder", "generator-name"], "build with a current version of the build backend"),
+    (&["build-option", "compressed-data", "dist-folder"], "put this setting into the manifest, so that a plain build gives the file"),
+    (&["foreign-lock", "unused-lock", "called-packages"], "commit a lock file from which the package manager can install unchanged"),
+    (&["left-out-requirements"], "take all requirements from the registry, and not from other addresses"),
+    (&["manager-version", "packer"], "name the package manager with its version in `packageManager`, or pack with `npm pack`"),
+    (&["workflow-python", "workflow-node"], "keep this version in the release workflow, where nodes read it"),
+    (
+        &["workflow-commands", "workflow-action", "workflow-variables", "left-out-action"],
+        "move this part of the release workflow into the package's own build",
+    ),
+    (
+        &["build-script", "workspace-script", "sibling-scripts", "packed-folder"],
+        "let the package's script `prepack` make all that is packed",
+    ),
+    (&["failed-step", "skipped-script"], "keep steps that need the network or a developer's machine out of the packing scripts"),
+    (&["workspace-licence"], "commit a copy of the licence in the package's folder"),
+    (&["build-image", "auditwheel"], "only nodes that have this build image will verify the file"),
+    (&["go-program", "go-linker", "packed-by-node"], "keep building the programs with `go build -trimpath`, from the tagged commit"),
+    (&["tools-until"], "update the build tools, or pin them in a committed lock file"),
+    (&["definition", "definition-drift"], "only nodes that have this definition use it: check again without --definitions"),
+];
+
+/// One thing to change or to know.
+#[derive(Debug, PartialEq, Eq, Serialize)]
+pub(super) struct Remedy {
+    /// The name of the conclusion, outcome, departure or assist, or one of the check's own.
+    pub(super) cause: String,
+    pub(super) text: String,
+}
+
+/// The facts that remedies name.
+pub(super) struct Release<'a> {
+    pub(super) finding: &'a Finding,
+    pub(super) account: &'a Account,
+    /// The checkout's commit.
+    pub(super) head: &'a str,
+    /// The release's tag in the checkout.
+    pub(super) tag: Option<&'a str>,
+}
+
+pub(super) fn of_conclusion(release: &Release<'_>) -> Remedy {
+    let (repository, push, members) = (release.repository(), release.push(), release.members());
+    let conclusion = release.account.plain_conclusion();
+    let text = match conclusion {
+        Conclusion::NoObjection | Conclusion::NotRebuilt => return of_outcome(release),
+        Conclusion::OtherRepository => format!("name the established repository {repository} in the manifest, and release from it: {push}"),
+        Conclusion::NoCommit | Conclusion::NotInRepository => format!("{repository} must be public and have this release: {push}"),
+        Conclusion::UnexplainedCode | Conclusion::InertData => format!("remove or commit {members}, and {BUILD_CLEAN}"),
+        Conclusion::NewRepository => {
+            "name the repository of the earlier releases, and push the release there. If the project has moved, transfer the old \
+             repository, so that it redirects to the new one"
+                .to_owned()
+        }
+        Conclusion::NoRepository => format!("{NAME_REPOSITORY}. A forge of your own needs --git-forge, here and on the nodes"),
+        Conclusion::LikePredecessor | Conclusion::TooDifferent => {
+            format!("make the build give the same {members} each time: commit a lock file, and keep times and paths out of the output")
+        }
+        Conclusion::IncompleteSource => "commit all that the build reads, make every submodule public, and do not use Git LFS".to_owned(),
+        Conclusion::OtherPacking => format!("{BUILD_CLEAN} on Linux, and pack with the usual tool; it packs {members} in another way"),
+    };
+    Remedy::new(conclusion.name(), text)
+}
+
+/// The remedy where the account leaves the answer to the build.
+fn of_outcome(release: &Release<'_>) -> Remedy {
+    let outcome = &release.finding.outcome;
+    let text = match outcome {
+        Outcome::Different { .. } => format!("remove or commit {}, and {BUILD_CLEAN}", release.members()),
+        Outcome::BuildFailed { .. } => {
+            "make the commit build with no network but the registry: declare all build requirements, and download nothing else".to_owned()
+        }
+        Outcome::SandboxViolation { .. } => "remove the step of the build that reaches for the network or for other files".to_owned(),
+        Outcome::NotAttempted { reason: NotAttemptedReason::ForeignPlatform } => {
+            "nodes rebuild a compiled wheel only in its build image: pass --build-image, or check only the source distribution and any \
+             pure wheel, and publish this file unverified"
+                .to_owned()
+        }
+        Outcome::NotAttempted { reason: NotAttemptedReason::TooLarge } => "nodes rebuild no file this large: split the package".to_owned(),
+        Outcome::NotAttempted { .. } => "build with the ecosystem's usual tools, from a manifest that the commit has".to_owned(),
+        _ => format!("commit the package's manifest with this name and version, and {}", release.push()),
+    };
+    Remedy::new(outcome.class(), text)
+}
+
+pub(super) fn of_departure(release: &Release<'_>, departure: &Departure) -> Remedy {
+    use DepartureKind as Kind;
+    let subject = departure.subject.as_deref().unwrap_or("it");
+    let text = match departure.kind {
+        Kind::InstallScript | Kind::StartupFile => format!("remove {subject} if the package can do without it, since it runs unasked"),
+        Kind::RegistryEntry => "upload the checked file itself, so that the registry's entry is its manifest".to_owned(),
+        Kind::MachineCode | Kind::PlatformFile => "publish compiled code in a package of its own, or ask a reviewer to vouch".to_owned(),
+        Kind::UnexplainedMember | Kind::StrayMember => format!("remove or commit {subject}, and {BUILD_CLEAN}"),
+        Kind::ConstantMember | Kind::NewWords => format!("commit the change of sources or tools that alters {subject}"),
+        Kind::RemovedMember => format!("pack {subject} again, or remove it from the repository too"),
+        Kind::OldCode => "release a commit that follows the previous release".to_owned(),
+        Kind::NoCommit | Kind::NoTag => release.push(),
+        Kind::UnnamedTool | Kind::NotRebuilt => "build with the tools and steps of the previous release, or commit their change".to_owned(),
+        Kind::NoProvenance => PROVENANCE.to_owned(),
+        Kind::MovedTag => "release a new version, and leave the tag where it was".to_owned(),
+        Kind::RewrittenHistory => "restore the commits and tags of earlier releases, and release a commit that follows them".to_owned(),
+        Kind::OffBranch => "merge the commit into the branch of earlier releases, and push that branch".to_owned(),
+        Kind::YoungDependency => format!("check that {subject} is the package that you mean, or wait until it is 30 days old"),
+        Kind::Capability | Kind::NewlyGenerated => format!("check that this is meant, and explain it in the release notes: {subject}"),
+        Kind::NewCommitter => "let somebody who has committed before merge the release commit".to_owned(),
+        Kind::Unsigned => "sign the tag or the commit, as for earlier releases".to_owned(),
+        Kind::NewRepository => "transfer the old repository, so that it redirects to the new one".to_owned(),
+        Kind::FirstRelease => {
+            format!("this is a first release, so {} is taken on trust; later releases must come from there", release.repository())
+        }
+        _ => format!("{}: release as before, or ask a reviewer to vouch", departure.kind.meaning()),
+    };
+    Remedy::new(&word(&departure.kind), text)
+}
+
+pub(super) fn of_assist(assist: &Assist) -> Remedy {
+    let known = ASSISTS.iter().find(|(names, _)| names.contains(&assist.name.as_str()));
+    let change = known.map_or("state this in the source, since policies can refuse it", |(_, change)| change);
+    Remedy::new(&assist.name, format!("{change} ({}: {})", assist.value, assist.reason))
+}
+
+pub(super) fn of_place(place: &Place) -> Option<Remedy> {
+    match place {
+        Place::NoPackage { page } => {
+            Some(Remedy::new("unknown-package", format!("{page} does not exist. If the package has releases elsewhere, pass --registry")))
+        }
+        Place::Taken(_) => Some(Remedy::new("already-published", "the registry already has exactly this file, so it needs no upload")),
+        _ => None,
+    }
+}
+
+pub(super) fn version_taken() -> Remedy {
+    Remedy::new("version-taken", "the registry already has another file for this version: raise the version, commit, tag and build again")
+}
+
+pub(super) fn unread(error: &RebuildError) -> Remedy {
+    Remedy::new("repository-unread", format!("check again when the repository can be read: {}", with_causes(error)))
+}
+
+pub(super) fn other_commit(release: &Release<'_>, found: &str) -> Remedy {
+    let (head, push) = (release.head, release.push());
+    let text = format!("nodes take {found} for this release, and the checkout is at {head}: build and check that commit, or {push}");
+    Remedy::new("other-commit", text)
+}
+
+pub(super) fn without_commit(release: &Release<'_>) -> Remedy {
+    Remedy::new("other-commit", format!("the file matches a source that is not a commit: {NAME_REPOSITORY}, and {}", release.push()))
+}
+
+pub(super) fn unpushed_tag(release: &Release<'_>) -> Remedy {
+    Remedy::new("unpushed-tag", format!("{} has the commit, but not its tag: {}", release.repository(), release.push()))
+}
+
+pub(super) fn untagged(release: &Release<'_>) -> Remedy {
+    Remedy::new("untagged", format!("without a tag, nodes search the history for the commit: {}", release.push()))
+}
+
+pub(super) fn other_address(release: &Release<'_>, named: &str) -> Remedy {
+    let repository = release.repository();
+    Remedy::new("other-address", format!("the file names {named}, and nodes build from {repository}: name that, unless it has moved"))
+}
+
+pub(super) fn provenance() -> Remedy {
+    Remedy::new("no-provenance", PROVENANCE)
+}
+
+impl Remedy {
+    fn new(cause: &str, text: impl Into<String>) -> Self {
+        Self { cause: cause.to_owned(), text: text.into() }
+    }
+}
+
+impl Release<'_> {
+    fn repository(&self) -> &str {
+        let known = self.account.repository.as_ref().or(self.account.named_repository.as_ref());
+        known.map_or("the repository", String::as_str)
+    }
+
+    fn push(&self) -> String {
+        let remote = self.account.repository.as_deref().unwrap_or("origin");
+        if let Some(tag) = self.tag {
+            return format!("push the tag with `git push {remote} {tag}`");
+        }
+        let tag = format!("v{}", self.finding.package.version().unwrap_or_default());
+        format!("tag the commit and push the tag with `git tag {tag} && git push {remote} {tag}`")
+    }
+
+    /// The members that nothing explains, or else those that differ.
+    fn members(&self) -> String {
+        let mut names: Vec<_> = self.account.changes.iter().map(|change| change.member.as_str()).collect();
+        if let (Outcome::Different { differences, .. }, []) = (&self.finding.outcome, names.as_slice()) {
+            names = differences.members.iter().map(|difference| difference.member.as_str()).collect();
+        }
+        names.dedup();
+        match names.split_at_checked(MEMBERS_NAMED_MAX) {
+            _ if names.is_empty() => "the members that differ".to_owned(),
+            Some((first, [_, ..])) => format!("{} and more", first.join(", ")),
+            _ => names.join(", "),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::ASSISTS;
+
+    #[test]
+    fn every_assist_that_the_specification_lists_for_a_usual_build_has_one_remedy() {
+        let specification = include_str!("../../../../docs/spec/statements.md");
+        let tables = specification.split("| assist | meaning |").skip(1);
+        let rows = tables.flat_map(|table| table.lines().skip(2).take_while(|line| line.starts_with('|')));
+        let names = rows.filter_map(|row| row.split('|').nth(1)).flat_map(|cell| cell.split(',')).map(|name| name.trim_matches([' ', '`']));
+        let names: Vec<_> = names.filter(|name| !name.starts_with("ordered-")).collect();
+        assert!(names.contains(&"published-lock"), "{names:?}");
+        for name in names {
+            assert_eq!(ASSISTS.iter().filter(|(known, _)| known.contains(&name)).count(), 1, "{name}");
+        }
+    }
+}
