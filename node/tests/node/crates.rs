@@ -1,7 +1,7 @@
 //! Rebuilds crates from a local index and a local repository, in the real sandbox, with this machine's own cargo and without
 //! other hosts.
 
-mod index;
+pub(crate) mod index;
 mod old;
 mod trees;
 

@@ -9,6 +9,7 @@ mod environment;
 mod git_ladder;
 mod peer;
 mod pipeline;
+mod publish;
 mod queue;
 mod registries;
 mod sandbox;

@@ -1,16 +1,16 @@
 //! A release on a real registry server reaches the queue of a running node exactly once, even if the node is killed at any
 //! moment.
 
-mod cache;
-mod cargo;
+pub(crate) mod cache;
+pub(crate) mod cargo;
 mod debian;
 mod faulty;
 pub(crate) mod feeds;
 mod following;
 pub(crate) mod node;
-mod npm;
+pub(crate) mod npm;
 mod origin;
-mod pypi;
+pub(crate) mod pypi;
 mod registry;
 mod server;
 mod whole;

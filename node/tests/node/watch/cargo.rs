@@ -15,7 +15,7 @@ use crate::watch::server::Server;
 pub(crate) struct Cargo {
     origin: Origin,
     dir: TempDir,
-    server: Server,
+    pub(crate) server: Server,
 }
 
 impl Cargo {

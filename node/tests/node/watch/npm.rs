@@ -14,7 +14,7 @@ use crate::watch::server::Server;
 /// verdaccio, with `npm publish`.
 pub(crate) struct Npm {
     origin: Origin,
-    server: Server,
+    pub(crate) server: Server,
     _dir: TempDir,
 }
 

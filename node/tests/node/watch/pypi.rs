@@ -18,8 +18,8 @@ const SETUPTOOLS: &str = "setuptools==80.9.0";
 pub(crate) struct Pypi {
     origin: Origin,
     dir: TempDir,
-    server: Server,
-    tools: PathBuf,
+    pub(crate) server: Server,
+    pub(crate) tools: PathBuf,
     setuptools: PathBuf,
 }
 
