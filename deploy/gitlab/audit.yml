@@ -69,6 +69,9 @@ quorate-audit:
       elif [ -n "$QUORATE_AUDIT_WHEEL" ] && [ -z "$QUORATE_AUDIT_SOURCE" ]; then
         download "$QUORATE_AUDIT_WHEEL"
         unzip -q -j "$scratch/download" '*.data/scripts/*' -d "$scratch/bin"
+        mkdir "$scratch/share"
+        # Status 11 says that the wheel has no such file.
+        unzip -q -j "$scratch/download" '*/registries.toml' -d "$scratch/share/quorate" 2>/dev/null || [ $? -eq 11 ]
       fi
       if ! command -v $program; then
         # shellcheck disable=SC2086 # The source is several words.

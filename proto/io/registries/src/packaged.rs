@@ -1,4 +1,4 @@
-//! The addresses that a package of Quorate brings for a machine without package clients.
+//! The addresses that Quorate's wheel brings for a machine without package clients.
 //!
 //! `deploy/packages/build` asks the clients of the packing machine for their built-in registries, and writes them into
 //! `share/quorate/registries.toml`, beside the programs' folder `bin`. The keys are those of [`former`](crate::former).
