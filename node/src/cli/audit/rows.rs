@@ -89,14 +89,15 @@ impl Rows<'_> {
     }
 
     /// Adds why the last try gave no result, if the package still lacks evidence.
-    fn with_failure(&self, mut row: Row, Item { entry, .. }: &Item) -> Row {
+    fn with_failure(&self, row: Row, Item { entry, .. }: &Item) -> Row {
         let failure = entry.purl.as_ref().and_then(|package| self.failures.get(package));
         let Some(failure) = failure.filter(|_| row.outcome == Outcome::NotEnoughEvidence) else { return row };
         let is_unknown = row.is(RowState::Unknown) && row.details.caveat.is_none();
-        row.reason = if is_unknown { failure.text.clone() } else { format!("{}; last try: {}", row.reason, failure.text) };
+        let reason = if is_unknown { failure.text.clone() } else { format!("{}; last try: {}", row.reason, failure.text) };
         if failure.is_outage && (is_unknown || row.is(RowState::Partly)) {
-            row.state = RowState::NotLookedAt.name().to_owned();
+            row.restated(RowState::NotLookedAt, Outcome::NotEnoughEvidence, reason)
+        } else {
+            Row { reason, ..row }
         }
-        row
     }
 }
