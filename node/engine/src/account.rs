@@ -26,6 +26,7 @@ pub mod kinds;
 pub mod ledger;
 pub mod memory;
 pub mod report;
+mod rewrite;
 mod stamp;
 pub(crate) mod standing;
 mod stray;

@@ -13,6 +13,9 @@ use quorate_proto::{ArtifactId, ArtifactSlot, Digest, FileName, Purl, Timestamp}
 use quorate_registries::traffic::Fetched;
 use serde::{Deserialize, Serialize};
 
+/// Part of a source's evidence if the track record lacks the departures that only the repository's history shows.
+pub const UNREAD_HISTORY: &str = "the history could not be read, so the commit's branch and people are not checked";
+
 /// The content of a result, without the parts that its signer adds.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]

@@ -123,6 +123,12 @@ async fn examine(args: &Args, mut items: Vec<Item>, comparison: &Comparison) -> 
     };
     let (audit, config) = open(args, &dir, &items, &before, advice.as_ref())?;
     let audit = Arc::new(audit);
+    // A pull request can add a package for the machines of colleagues, and a look needs no such machine.
+    if args.no_build && args.options.since.is_some() && args.options.platform.is_empty() {
+        for Item { entry, .. } in items.iter_mut().filter(|item| audit.choice(&item.entry).is_left_out) {
+            entry.install_everywhere();
+        }
+    }
     let (policy, advisories) = advice.map_or_else(|| (audit.results.policy().clone(), Arc::default()), |it| (it.policy, it.advisories));
     let facts = Facts { policy: &policy, advisories: &advisories, known: &[] };
     // No rebuild changes the answer about a package that an advisory names.
@@ -132,7 +138,8 @@ async fn examine(args: &Args, mut items: Vec<Item>, comparison: &Comparison) -> 
 
     let rules = policy.gate();
     let tolerance = args.options.tolerance(&rules);
-    let lines = Rows { audit: &audit, facts, tolerance, failures: &failures, accepted: &accepted };
+    let holds_archives = args.no_build || args.allow_unverified || args.options.since.is_some();
+    let lines = Rows { audit: &audit, facts, tolerance, failures: &failures, accepted: &accepted, holds_archives };
     let mut rows: Vec<_> = items.iter().zip(before).map(|(item, before)| Row { before, ..lines.of(item) }).collect();
     args.options.apply_baseline(&mut rows)?;
     if args.shows_commits() && rows.iter().any(|row| !row.before.is_empty()) {
@@ -198,7 +205,7 @@ fn open(args: &Args, dir: &Path, items: &[Item], before: &[Vec<String>], advice:
     let cache = cache.with_context(|| opening(&config.cache_dir))?;
     let results = Results::open(dir, advice).with_context(|| opening(dir))?;
     let earlier = match args.dir().filter(|_| args.no_build && !args.again) {
-        Some(dir) => Results::open_existing(&dir, advice).with_context(|| opening(&dir))?,
+        Some(dir) => Results::read(&dir, advice).with_context(|| opening(&dir))?,
         None => None,
     };
     if args.again {

@@ -122,6 +122,11 @@ impl Target {
 }
 
 impl Entry {
+    /// Drops the conditions under which the package is installed, so that no target leaves it out.
+    pub fn install_everywhere(&mut self) {
+        self.installation.conditions.clear();
+    }
+
     /// The names of the files of a Maven release that a build uses: its jar, unless the entry names others. None for other packages.
     pub fn maven_files(&self) -> BTreeSet<String> {
         let Some(release) = self.purl.as_ref().filter(|purl| purl.kind() == Some(PackageType::Maven)) else { return BTreeSet::new() };

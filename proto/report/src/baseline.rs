@@ -1,7 +1,8 @@
 //! Accepts what an earlier report already had.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_proto::Digest;
 use serde::Deserialize;
 use serde::de::Error as _;
 
@@ -21,7 +22,7 @@ struct Versioned {
     schema_version: Option<u32>,
 }
 
-/// Accepts what an earlier report already had: the same package in the same state, and from the same address if it has one. What was
+/// Accepts what an earlier report already had: the same package in the same state, with the same doubted files, and from the same address if it has one. What was
 /// good then is not accepted when it is no longer, and what was not read or looked at never is.
 pub fn accept(rows: &mut [Row], earlier: &str) -> Result<(), serde_json::Error> {
     if let Some(version) = serde_json::from_str::<Versioned>(earlier)?.schema_version.filter(|version| *version > SCHEMA_VERSION) {
@@ -29,10 +30,15 @@ pub fn accept(rows: &mut [Row], earlier: &str) -> Result<(), serde_json::Error> 
         return Err(serde_json::Error::custom(format!("its `schemaVersion` is {version}, and only {SCHEMA_VERSION} is known: {advice}")));
     }
     let earlier: Baseline = serde_json::from_str(earlier)?;
-    let known: BTreeSet<_> = earlier.packages.iter().filter(|known| known.outcome != Outcome::Met).map(Row::identity).collect();
+    let mut known: BTreeMap<_, BTreeSet<Digest>> = BTreeMap::new();
+    for row in earlier.packages.iter().filter(|row| row.outcome != Outcome::Met) {
+        known.entry(row.identity()).or_default().extend(&row.digests);
+    }
     for row in rows.iter_mut().filter(|row| row.outcome > Outcome::Ignored && !row.is(RowState::NotRead) && !row.is(RowState::NotLookedAt))
     {
-        if known.contains(&row.identity()) {
+        // Reports of earlier releases name no digests.
+        if known.get(&row.identity()).is_some_and(|digests| digests.is_empty() || row.digests.is_subset(digests)) {
+            row.is_accepted = row.outcome == Outcome::Violated || row.is_held || !row.details.may_pass_as_unknown();
             row.outcome = Outcome::Ignored;
         }
     }
@@ -43,7 +49,6 @@ pub fn accept(rows: &mut [Row], earlier: &str) -> Result<(), serde_json::Error> 
 mod tests {
     #![expect(clippy::unwrap_used, reason = "tests")]
     use quorate_lockfile::Entry;
-    use quorate_proto::Digest;
     use quorate_proto::track_record::Weight;
 
     use super::*;
@@ -79,6 +84,18 @@ mod tests {
             [row("a", "reproduced", bad, "the log"), row("b", "suspect", bad, "2 of 3"), row("c", "git", bad, "from two.example")];
         accept(&mut rows, &earlier).unwrap();
         assert_eq!(rows.map(|row| row.outcome), [bad, Outcome::Ignored, bad]);
+    }
+
+    #[test]
+    fn a_baseline_accepts_an_accused_file_only_with_its_bytes_and_the_report_names_it() {
+        let row = |bytes: &[u8]| Row { digests: [Digest::of(bytes)].into(), ..row("a", "suspect", Outcome::Violated, "") };
+        let report = |rows: &[Row], format| Report::new(rows.to_vec(), false, Digest::of(b"")).render(format, Paint::Plain);
+        let mut rows = [row(b"reviewed"), row(b"other")];
+        accept(&mut rows, &report(&[row(b"reviewed")], Format::Json)).unwrap();
+        assert_eq!([rows[0].outcome, rows[1].outcome], [Outcome::Ignored, Outcome::Violated]);
+        for format in [Format::Human, Format::Json, Format::Sarif, Format::Junit, Format::Markdown, Format::Csv] {
+            assert!(report(&rows[..1], format).contains("accepted"), "{format:?}");
+        }
     }
 
     #[test]

@@ -225,7 +225,14 @@ impl Report {
 
     fn troubles(&self) -> impl Iterator<Item = &Row> {
         let has_remark = |row: &Row| row.details.caveat.is_some() || row.instead.is_some();
-        self.packages.iter().filter(move |row| row.outcome > Outcome::Ignored || (row.outcome == Outcome::Met && has_remark(row)))
+        self.packages
+            .iter()
+            .filter(move |row| (row.outcome > Outcome::Ignored && !row.is_as_usual()) || (row.outcome == Outcome::Met && has_remark(row)))
+    }
+
+    /// The troubles, and then the findings that were accepted.
+    fn findings(&self) -> impl Iterator<Item = &Row> {
+        self.troubles().chain(self.packages.iter().filter(|row| row.is_accepted))
     }
 
     /// The last line of a report.
@@ -371,7 +378,10 @@ impl Report {
             let _ = writeln!(text, "allowed  by the policy or an option: {} without a verification", count(tolerated, "package"));
         }
         for row in self.packages.iter().filter(|row| row.is_accepted) {
-            let _ = writeln!(text, "accepted {}, after a review: {}", plain(&row.package), row.standing());
+            let _ = writeln!(text, "accepted {}: {}", plain(&row.package), row.standing());
+        }
+        for (row, unchecked) in self.packages.iter().filter_map(|row| Some((row, row.review.as_ref()?.unchecked.as_ref()?))) {
+            let _ = writeln!(text, "apart    {}: {unchecked}", plain(&row.package));
         }
         text + &self.files() + &self.sources() + &apart + &paint.tone(tone, &self.summary()) + "\n"
     }

@@ -39,6 +39,9 @@ pub struct Review {
     /// The lines that nothing explains.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unexplained: Vec<MemberDiff>,
+    /// A check that could not be made, although the package may pass.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unchecked: Option<String>,
     /// The command that accepts the package as it is.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub accept: Option<String>,

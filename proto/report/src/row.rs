@@ -55,7 +55,10 @@ pub struct Row {
     /// What its account shows, if the package was only looked at.
     #[serde(default, skip_serializing_if = "Option::is_none", skip_deserializing)]
     pub look: Option<Look>,
-    /// Whether the project's list of reviewed files accepts it.
+    /// The files that are accused or depart from earlier ones. A baseline accepts only these bytes.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub digests: BTreeSet<Digest>,
+    /// Whether a review accepts it, or a baseline although something speaks against it.
     #[serde(rename = "accepted", default, skip_serializing_if = "std::ops::Not::not")]
     pub is_accepted: bool,
     /// The evidence, if the audit has any.
@@ -143,6 +146,11 @@ impl FileVerdict {
     fn is_flawless(&self) -> bool {
         let is_verified = self.outcome == Outcome::Met && self.kind().is_some_and(RowState::is_verified);
         is_verified && self.details.caveat.is_none() && self.details.departure.is_none()
+    }
+
+    /// Whether the file is accused, or departs from earlier ones.
+    fn is_doubted(&self) -> bool {
+        self.is_bad() || !self.details.may_pass_as_unknown() || self.details.departure.is_some()
     }
 
     /// Whether it speaks against the file, and not only of a lack of evidence that the policy forbids.
@@ -253,7 +261,9 @@ impl Row {
         let instead = flawless
             .map(|one| other(&one.digest))
             .find_map(|found| Substitute::of(found.name.as_deref()?, found.digest, Path::new(file), entry.purl.as_ref()?.name()));
-        Self { instead, other_files: choice.apart.keys().filter(|digest| pinned.contains(digest)).map(other).collect(), ..row }
+        let doubted = installed.iter().filter(|one| one.is_doubted()).chain(apart.iter().filter(|one| one.is_bad()));
+        let digests = doubted.map(|one| one.digest).collect();
+        Self { instead, digests, other_files: choice.apart.keys().filter(|digest| pinned.contains(digest)).map(other).collect(), ..row }
     }
 
     /// Whether operators could not verify the package, and nothing else is wrong with it.
@@ -409,6 +419,7 @@ impl Row {
             other_files: Vec::new(),
             before: Vec::new(),
             look: None,
+            digests: BTreeSet::new(),
             is_accepted: false,
             review: None,
         }

@@ -12,7 +12,7 @@ use quorate_proto::{Digest, Purl};
 use quorate_registries::cache::Cache;
 use quorate_report::{Facts, Look};
 use quorate_tally::advisories::Advisories;
-use quorate_tally::conclusion::{Caveat, Conclusion, Details};
+use quorate_tally::conclusion::Conclusion;
 use quorate_tally::{Disposition, State};
 
 use super::given::Given;
@@ -93,12 +93,6 @@ impl Audit {
     fn as_looked_at(&self, package: &Purl, mut file: Conclusion) -> Conclusion {
         file.details.sources.clear();
         let (version, digest) = (package.version().unwrap_or_default(), file.artifact.digest);
-        if file.state == State::Suspect && self.results.evidence(package, digest).is_some_and(|evidence| evidence.only_lacks_lines()) {
-            let reason =
-                format!("{version} lacks lines of its commit, and adds none. Only a build can tell whether release tools remove them");
-            let details = Details { caveat: Some(Caveat::Accused), ..Details::default() };
-            return Conclusion { state: State::Unverified, disposition: Disposition::NotEnoughEvidence, reason, details, ..file };
-        }
         let Some(account) = self.account(package, digest).filter(|account| !account.conclusion.accuses()) else { return file };
         if file.state == State::Explained || file.disposition == Disposition::Violated {
             return file;

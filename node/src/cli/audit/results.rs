@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use anyhow::Context as _;
 use quorate_node::attest::{Finding, Place};
@@ -28,8 +28,14 @@ use crate::cli::operator::{CERTIFICATE_DAYS_MAX, certificate};
 /// Most members that the reason of a difference names.
 const MEMBERS_NAMED_MAX: usize = 3;
 
+/// A reader waits this long for another one to leave the folder.
+const LOCK_TRIES: u32 = 30;
+const LOCK_PAUSE: Duration = Duration::from_millis(100);
+
 pub(super) struct Results {
-    feeds: Feeds,
+    /// `None` if the results are only read. It holds the folder's lock.
+    feeds: Option<Feeds>,
+    blobs: BlobStore,
     key: SecretKey,
     operator: OperatorId,
     certificate: Vec<u8>,
@@ -54,7 +60,11 @@ impl Results {
         let key = own_key(&dir.join("node.key"), |key| feed::begin(dir, &key.node_id()))?;
         let operator = root.operator_id();
         let own = Own { node: key.node_id(), operator };
-        let feeds = Feeds::open(dir, own, BTreeSet::from([operator]), BlobStore::open(&dir.join("blobs"))?)?;
+        let blobs = BlobStore::open(&dir.join("blobs"))?;
+        let feeds = Feeds::open(dir, own, BTreeSet::from([operator]), blobs.clone()).map_err(|error| match error {
+            FeedError::Locked { .. } => anyhow::Error::from(error).context("another audit runs: wait for it, or pass another --dir"),
+            other => other.into(),
+        })?;
         let (certificate, _) = certificate(&root, own.node, CERTIFICATE_DAYS_MAX)?;
         let text = format!("version = 5\nthreshold = 1\n\n[[operator]]\nname = {:?}\nkey = \"{operator}\"\n", name());
         let policy = Policy::parse(&text).context("making the policy of this operator")?;
@@ -64,12 +74,31 @@ impl Results {
         };
         let items = feeds.own_items(0, usize::MAX)?;
         let signed = items.into_iter().filter_map(|item| Signed::verify(item, operator)).collect();
-        Ok(Self { feeds, key, operator, certificate: certificate.bytes().to_vec(), policy, vouches, signed: Mutex::new(signed) })
+        Ok(Self {
+            feeds: Some(feeds),
+            blobs,
+            key,
+            operator,
+            certificate: certificate.bytes().to_vec(),
+            policy,
+            vouches,
+            signed: Mutex::new(signed),
+        })
     }
 
-    /// Opens the folder if an audit has stored results there.
-    pub(super) fn open_existing(dir: &Path, advice: Option<&Advice>) -> anyhow::Result<Option<Self>> {
-        dir.join("node.key").exists().then(|| Self::open(dir, advice)).transpose()
+    /// Reads the results that audits have stored in a folder, and leaves it unlocked. `None` if it has none, or stays locked.
+    pub(super) fn read(dir: &Path, advice: Option<&Advice>) -> anyhow::Result<Option<Self>> {
+        if !dir.join("node.key").exists() {
+            return Ok(None);
+        }
+        for _ in 0..LOCK_TRIES {
+            match Self::open(dir, advice) {
+                Err(error) if matches!(error.downcast_ref(), Some(FeedError::Locked { .. })) => std::thread::sleep(LOCK_PAUSE),
+                opened => return Ok(Some(Self { feeds: None, ..opened? })),
+            }
+        }
+        eprintln!("note: the results of earlier builds are not used, because another audit runs");
+        Ok(None)
     }
 
     /// The new repositories that the user's reviewers have accepted.
@@ -106,11 +135,12 @@ impl Results {
         let sign = |feed| {
             let signed = finding.sign(&self.key, Place { operator: self.operator, feed, reveals: None, now });
             for evidence in signed.evidence() {
-                self.feeds.blobs().put(evidence)?;
+                self.blobs.put(evidence)?;
             }
             Ok::<_, FeedError>(FeedItem { certificate: self.certificate.clone(), envelope: signed.envelope.bytes().to_vec() })
         };
-        let item = tokio::task::block_in_place(|| self.feeds.sign(sign)).context("signing the result")?;
+        let feeds = self.feeds.as_ref().context("these results are only read")?;
+        let item = tokio::task::block_in_place(|| feeds.sign(sign)).context("signing the result")?;
         self.signed().extend(Signed::verify(item, self.operator));
         Ok(())
     }
@@ -173,7 +203,7 @@ impl Results {
     /// The same with its evidence files. One that cannot be read is left out.
     pub(super) fn evidence(&self, package: &Purl, digest: Digest) -> Option<Evidence> {
         let result = self.last(package, digest)?;
-        let blob = |digest: Option<Digest>| self.feeds.blobs().get(digest?).ok().flatten();
+        let blob = |digest: Option<Digest>| self.blobs.get(digest?).ok().flatten();
         let differences = if let Outcome::Different { differences, .. } = &result.outcome { blob(differences.report) } else { None };
         Some(Evidence { account: blob(result.account.as_ref().and_then(|account| account.report)), differences, result })
     }

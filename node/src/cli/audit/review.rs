@@ -1,9 +1,10 @@
 //! Collects what a reviewer wants beside the answer about a package: its departures, its unexplained lines, and its commits.
 
 use futures::StreamExt as _;
+use quorate_engine::finding::UNREAD_HISTORY;
 use quorate_engine::pipeline::{Engine, Upgrade};
 use quorate_proto::Purl;
-use quorate_proto::account::{Change, Effect, MemberDiff, Report};
+use quorate_proto::account::{MemberDiff, Report};
 use quorate_proto::result::{Outcome as Built, RebuildResult, SourceKind};
 use quorate_proto::track_record::TrackRecord;
 use quorate_report::text::{plain, with_causes};
@@ -30,28 +31,16 @@ pub(super) fn of(results: &[Evidence], outcome: Outcome) -> Review {
     let mut departures: Vec<_> = records.flat_map(TrackRecord::clauses).collect();
     departures.dedup();
     let unexplained = results.iter().filter(|_| outcome >= Outcome::NotEnoughEvidence).flat_map(Evidence::lines).collect();
-    Review { departures, unexplained, ..Review::default() }
+    let mut sources = results.iter().filter_map(|one| one.result.source.as_ref()?.evidence.as_deref());
+    let unchecked = sources.any(|evidence| evidence.contains(UNREAD_HISTORY)).then(|| UNREAD_HISTORY.to_owned());
+    Review { departures, unexplained, unchecked, ..Review::default() }
 }
 
 impl Evidence {
-    /// Whether a build was put off, and all that accuses the file is that it lacks lines of its commit. Release tools strip comments.
-    pub(super) fn only_lacks_lines(&self) -> bool {
-        let Report { changes, diffs } = self.report();
-        let is_removal =
-            |diff: &str| diff.lines().skip_while(|line| !line.starts_with("@@")).all(|line| line.starts_with(['@', ' ', '-', '\\']));
-        let lacks_lines = |change: &Change| diffs.iter().any(|one| one.member == change.member && is_removal(&one.diff));
-        let mut accusing = changes.iter().filter(|change| change.effect.accuses()).peekable();
-        let is_put_off = matches!(self.result.outcome, Built::NotAttempted { .. });
-        is_put_off && accusing.peek().is_some() && accusing.all(|change| change.effect == Effect::ChangedCode && lacks_lines(change))
-    }
-
-    fn report(&self) -> Report {
-        self.account.as_deref().and_then(|bytes| serde_json::from_slice(bytes).ok()).unwrap_or_default()
-    }
-
     /// The lines of the members that speak against the file, or else of those in which its rebuild differs.
     fn lines(&self) -> Vec<MemberDiff> {
-        let Report { changes, mut diffs } = self.report();
+        let report = self.account.as_deref().and_then(|bytes| serde_json::from_slice(bytes).ok());
+        let Report { changes, mut diffs } = report.unwrap_or_default();
         let record = self.result.account.as_ref().and_then(|account| account.track_record.as_ref());
         let named: Vec<_> = record.iter().flat_map(|record| &record.departures).filter_map(|one| one.subject.as_deref()).collect();
         diffs.retain(|MemberDiff { member, .. }| {

@@ -22,6 +22,8 @@ pub(super) struct Rows<'a> {
     pub(super) tolerance: Tolerance<'a>,
     pub(super) failures: &'a Failures,
     pub(super) accepted: &'a Accepted,
+    /// Whether a package from an archive on this machine fails. Unlike a folder, it cannot be read in a diff.
+    pub(super) holds_archives: bool,
 }
 
 impl Rows<'_> {
@@ -58,6 +60,9 @@ impl Rows<'_> {
         let mut row = Row::of_choice(file, entry, with_results, &choice);
         if let Some(addressed) = entry.addressed().filter(|_| entry.sha256().is_empty()) {
             row = row.or_addressed(Row::of(file, &addressed, facts));
+        }
+        if let Some(path) = entry.location.as_deref().filter(|path| self.holds_archives && row.is(RowState::Path) && is_archive(path)) {
+            row = row.restated(RowState::Url, Outcome::NotEnoughEvidence, format!("comes from the archive {path}, which was not examined"));
         }
         if Row::outside(file, entry).is_some() {
             return (row.under(self.tolerance, FileAge::NotConsidered), BTreeSet::new());
@@ -100,4 +105,9 @@ impl Rows<'_> {
             Row { reason, ..row }
         }
     }
+}
+
+fn is_archive(path: &str) -> bool {
+    let name = path.split(['#', '(']).next().unwrap_or_default().to_ascii_lowercase();
+    [".tgz", ".tar", ".tar.gz", ".tar.bz2", ".tar.xz", ".whl", ".zip", ".egg"].iter().any(|ending| name.ends_with(ending))
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
+use quorate_engine::ecosystem::ListError;
 use quorate_engine::pipeline::{Disposition, Engine, Job, RebuildError};
 use quorate_lockfile::Entry;
 use quorate_node::attest::Finding;
@@ -11,6 +12,7 @@ use quorate_proto::account::{Account, Conclusion};
 use quorate_proto::result::Outcome;
 use quorate_proto::track_record::Weight;
 use quorate_proto::{Digest, Purl, Timestamp};
+use quorate_registries::RegistryError;
 use quorate_report::{Facts, Row, Substitute};
 use quorate_tally::advisories::Advisories;
 
@@ -112,8 +114,7 @@ impl Task {
     /// Notes when the package is to be tried again. Returns its outcomes in a few words, and why it has no result.
     pub(super) fn close(&self) -> (String, Option<Failure>) {
         let cause = self.failure.as_ref().and_then(anyhow::Error::downcast_ref::<RebuildError>);
-        // Switching cloning off is the user's own choice.
-        let is_outage = cause.is_some_and(|cause| cause.disposition() == Disposition::Retry && !matches!(cause, RebuildError::Waiting(_)));
+        let is_outage = cause.is_some_and(|cause| !is_about_the_package(cause));
         let failure = self.failure.as_ref().map(|error| Failure { text: format!("{error:#}"), is_outage });
         // The user mends this machine, and runs the command again at once.
         let is_own_fault = matches!(cause, Some(RebuildError::Sandbox(_) | RebuildError::Environment(_) | RebuildError::Disk { .. }));
@@ -202,6 +203,16 @@ impl Task {
 
     fn stopped(&self) -> anyhow::Error {
         anyhow::anyhow!("stopped after {} seconds: pass a longer --time-limit", self.audit.time_limit.as_secs())
+    }
+}
+
+/// Whether the registry lacks the package, or the user's own settings keep it from being examined.
+fn is_about_the_package(error: &RebuildError) -> bool {
+    match error {
+        RebuildError::List { source: ListError::Registry(error), .. } => matches!(error, RegistryError::NotFound { .. }),
+        RebuildError::List { source, .. } => !matches!(source, ListError::Address(_)),
+        RebuildError::Waiting(_) | RebuildError::Ecosystem(_) | RebuildError::Lacking(_) => true,
+        _ => false,
     }
 }
 

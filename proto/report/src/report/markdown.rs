@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 
 use quorate_proto::Purl;
+use quorate_proto::track_record::Person;
 use quorate_tally::Severity;
 
 use super::Report;
@@ -28,7 +29,7 @@ impl Report {
         if self.since.is_some() || self.packages.iter().any(|row| row.review.is_some()) {
             text += &self.for_reviewers();
         } else {
-            text += &table(self.troubles());
+            text += &table(self.findings());
         }
         for (image, files) in self.images.iter().filter_map(|image| Some((image, image.files_line()?))) {
             let _ = writeln!(text, "\n{}: {files}", code_span(&plain(&image.name)));
@@ -86,12 +87,12 @@ fn table<'r>(rows: impl Iterator<Item = &'r Row>) -> String {
 
 fn section(row: &Row) -> String {
     let (name, versions) = name_and_versions(row);
-    let accepted = if row.is_accepted { ", accepted after a review" } else { "" };
+    let accepted = if row.is_accepted { ", accepted" } else { "" };
     let heading = format!("{name} {versions}");
     let mut text = format!("\n### {}: {}{accepted}\n\n", heading.trim_end(), row.standing());
     let _ = writeln!(text, "- {}\n- In {}", cell(&row.reason_with_advice()), cell(&row.place()));
     let Some(review) = &row.review else { return text };
-    for departure in review.departures.iter().filter(|departure| !row.reason.contains(*departure)) {
+    for departure in review.departures.iter().chain(&review.unchecked).filter(|departure| !row.reason.contains(*departure)) {
         let _ = writeln!(text, "- {}", cell(departure));
     }
     text.extend(review.commits.iter().map(|between| format!("- {}\n", commits(between))));
@@ -112,7 +113,8 @@ fn folded(row: &Row) -> String {
         _ if row.outcome == Outcome::Met && row.kind().is_some_and(RowState::is_verified) => row.standing(),
         _ => format!("{}: {}", row.standing(), cell(&row.reason_with_advice())),
     };
-    let departures: Vec<_> = row.review.iter().flat_map(|review| &review.departures).map(|departure| cell(departure)).collect();
+    let remarks = row.review.iter().flat_map(|review| review.departures.iter().chain(&review.unchecked));
+    let departures: Vec<_> = remarks.map(|remark| cell(remark)).collect();
     let between = row.review.as_ref().and_then(|review| review.commits.as_ref()).map(commits).unwrap_or_default();
     format!("| {name} | {versions} | {answer} | {} | {between} |\n", departures.join(", "))
 }
@@ -130,7 +132,14 @@ fn name_and_versions(row: &Row) -> (String, String) {
 
 /// `[3 commits](…) since 1.0 by Ada (2), Bo (1, new)`.
 fn commits(Commits { since, count: number, has_more, people, comparison }: &Commits) -> String {
-    let committers: Vec<_> = people.iter().filter(|person| person.commits > 0).collect();
+    // One person can have several mail addresses.
+    let mut committers: Vec<Person> = Vec::new();
+    for person in people.iter().filter(|person| person.commits > 0) {
+        match committers.iter_mut().find(|other| other.name == person.name && other.is_new == person.is_new) {
+            Some(other) => other.commits += person.commits,
+            None => committers.push(person.clone()),
+        }
+    }
     let named = committers.iter().take(PEOPLE_NAMED_MAX);
     let named: Vec<_> =
         named.map(|one| format!("{} ({}{})", cell(&one.name), one.commits, if one.is_new { ", new" } else { "" })).collect();

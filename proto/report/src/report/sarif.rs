@@ -19,11 +19,11 @@ const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'/').remove(b'.').remove(b'
 impl Report {
     pub(super) fn sarif(&self) -> Value {
         let mut mentions: BTreeMap<(&str, &str), usize> = BTreeMap::new();
-        let results = self.troubles().map(|row| {
+        let results = self.findings().map(|row| {
             let earlier = mentions.entry((&row.file, &row.package)).and_modify(|earlier| *earlier += 1).or_default();
             result(row, *earlier)
         });
-        let weights: BTreeSet<_> = self.troubles().filter_map(holding_weight).collect();
+        let weights: BTreeSet<_> = self.findings().filter_map(holding_weight).collect();
         let rules: Vec<_> = self.totals.keys().map(|state| rule(state)).chain(weights.into_iter().map(departure_rule)).collect();
         let left_out = |row: &Row| json!({ "package": row.package, "state": row.state, "otherFiles": row.other_files });
         json!({
@@ -45,9 +45,15 @@ fn result(row: &Row, earlier: usize) -> Value {
     let scheme = if Path::new(&row.file).has_root() { "file://" } else { "" };
     let uri = format!("{scheme}{}", utf8_percent_encode(&row.file, ESCAPED));
     let name = if earlier == 0 { row.package.clone() } else { format!("{} {earlier}", row.package) };
+    let level = match row.outcome {
+        _ if row.is_accepted => "note",
+        Outcome::Violated => "error",
+        _ if row.is(RowState::NotRead) => "error",
+        _ => "warning",
+    };
     json!({
         "ruleId": holding_weight(row).map_or(row.state.as_str(), |weight| weight.name()),
-        "level": if row.outcome == Outcome::Violated || row.is(RowState::NotRead) { "error" } else { "warning" },
+        "level": level,
         "message": { "text": text + &row.source_suffix() },
         "properties": row.details,
         "locations": [{ "physicalLocation": { "artifactLocation": { "uri": uri }, "region": { "startLine": row.line.unwrap_or(1) } } }],

@@ -46,7 +46,11 @@ impl Row {
 
     /// The reason, and the file to install instead. Publishers wrote parts of the text.
     pub(crate) fn reason_with_advice(&self) -> String {
-        self.instead.as_ref().map_or_else(|| self.reason.clone(), |instead| format!("{}; {}", self.reason, instead.advice()))
+        let reason = if self.is_accepted { format!("accepted: {}", self.reason) } else { self.reason.clone() };
+        match &self.instead {
+            Some(instead) => format!("{reason}; {}", instead.advice()),
+            None => reason,
+        }
     }
 
     /// ` [source: git]`, if a source was found.

@@ -58,7 +58,8 @@ impl<'a> Comparison<'a> {
             Counterpart::Kin { has_namesakes } => {
                 !has_namesakes || self.evidence.tree.has_namesake(&member.path) || changes.has_word(stem(&member.path))
             }
-            Counterpart::Source | Counterpart::None => false,
+            Counterpart::Source => self.evidence.may_be_rewritten(member),
+            Counterpart::None => false,
         }
     }
 

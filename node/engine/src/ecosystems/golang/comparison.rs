@@ -18,13 +18,12 @@ use crate::account::kinds::is_inert;
 use crate::account::report::{DIFF_BYTES_MAX, DIFFS_MAX};
 use crate::account::standing::{Address, Presence, Standing, Tie};
 use crate::definition::Field;
+use crate::finding::UNREAD_HISTORY;
 use crate::release::Release;
 use crate::resolve::git::miss::of_search;
 use crate::resolve::git::{Miss, Misses};
 use crate::resolve::{Candidate, ResolveError};
 use crate::source::git::GitError;
-
-const UNREAD_HISTORY: &str = "the history could not be read, so the commit's branch and people are not checked";
 
 /// What a repository says about a module.
 pub(crate) struct ModuleComparison {

@@ -61,7 +61,7 @@ async fn the_report_has_what_a_reviewer_needs_and_its_command_accepts_only_the_r
     let accept: Vec<_> = words.split(' ').chain(finding.strip_suffix('\'')).collect();
     assert_eq!(world.node(&accept).await.0, Some(0));
     let (code, table, notes) = world.audit(&["--no-build"]).await;
-    assert!(code == Some(0) && table.contains("accepted pkg:npm/bravo@1.2.1, after a review: suspect"), "{table}{notes}");
+    assert!(code == Some(0) && table.contains("accepted pkg:npm/bravo@1.2.1: suspect"), "{table}{notes}");
 
     let list = world.path("project/.quorate-accepted");
     let line = std::fs::read_to_string(&list).unwrap();
@@ -87,13 +87,29 @@ async fn another_checksum_under_the_same_version_is_compared_with_the_published_
 }
 
 #[tokio::test]
-async fn a_release_that_only_lacks_lines_is_held_and_not_accused() {
+async fn stripped_comments_are_left_to_a_build_and_a_stripped_check_accuses() {
     let (mut world, mut pins) = raised(Lock::Npm).await;
-    world.tag("bravo", "1.2.1", "// A comment.\nfixed();\n", 30);
-    pins[1] = world.upload("bravo", "1.2.1", "fixed();\n", 30);
-    world.pin(&pins);
-    let (code, table, notes) = world.audit(&["--no-build", "--allow-unknown"]).await;
-    assert!(code == Some(3) && table.starts_with("HELD") && table.contains("Only a build can tell"), "{table}{notes}");
+    for (version, published, expected) in [("1.2.1", "check();\nfixed();\n", 0), ("1.2.2", "fixed();\n", 1)] {
+        world.tag("bravo", version, "// A comment.\ncheck();\nfixed();\n", 30);
+        pins[1] = world.upload("bravo", version, published, 30);
+        world.pin(&pins);
+        let (code, table, notes) = world.audit(&["--no-build", "--refresh"]).await;
+        assert!(code == Some(expected) && table.contains("apart    1 package with generated code") == (expected == 0), "{table}{notes}");
+    }
+}
+
+#[tokio::test]
+async fn neither_an_archive_in_the_project_nor_a_package_for_other_machines_passes_unseen() {
+    let (mut world, mut pins) = raised(Lock::Npm).await;
+    hijack(&mut world, &mut pins);
+    let path = world.path("project/package-lock.json");
+    let mut lock: serde_json::Value = serde_json::from_slice(&std::fs::read(&path).unwrap()).unwrap();
+    lock["packages"]["node_modules/alpha"]["resolved"] = "file:vendor/alpha.tgz".into();
+    lock["packages"]["node_modules/bravo"]["os"] = ["win32"].into();
+    lock["packages"]["node_modules/bravo"]["optional"] = true.into();
+    std::fs::write(path, lock.to_string()).unwrap();
+    let (code, table, notes) = world.audit(&["--no-build"]).await;
+    assert!(code == Some(1) && table.contains(INJECTED) && table.contains("comes from the archive"), "{table}{notes}");
 }
 
 #[tokio::test]
@@ -104,6 +120,10 @@ async fn no_option_passes_a_package_that_could_not_be_looked_at() {
         code == Some(2) && table.is_empty() && notes.contains("bwrap is not in PATH") && notes.contains("--no-build"),
         "{table}{notes}"
     );
+
+    std::fs::write(world.path("plain.txt"), "alpha==1.0\n").unwrap();
+    let (code, table, notes) = world.node(&["audit", "--no-build", "--allow-unknown", "../plain.txt"]).await;
+    assert!(code == Some(3) && table.contains("(not-looked-at)") && table.contains("no registry address"), "{table}{notes}");
 
     world.put("cargo/br/av/bravo", "");
     let (code, table, notes) = world.audit(&["--no-build", "--allow-unknown", "--report=json=../known.json"]).await;

@@ -223,6 +223,9 @@ impl World {
     /// Runs `quorate-node` in the project.
     pub(super) async fn node(&self, arguments: &[&str]) -> (Option<i32>, String, String) {
         let mut command = self.home.command(env!("CARGO_BIN_EXE_quorate-node").into(), arguments);
+        for variable in ["PIP_INDEX_URL", "UV_DEFAULT_INDEX", "UV_INDEX_URL"] {
+            command.env_remove(variable);
+        }
         said(&command.current_dir(self.path("project")).env("PATH", self.path("bin")).env("GOSUMDB", "off").output().await.unwrap())
     }
 
