@@ -249,12 +249,15 @@ impl End {
         if evidence.has_swapped_member() {
             return Self::Difference(Extent::Swapped);
         }
-        // With a predecessor, stamps are weighed like other differences.
+        // With a predecessor, stamps and the packer's notes are weighed like other differences.
         let unweighed = evidence.published.members.iter().filter(|_| evidence.baselines.is_empty());
         let stamped = unweighed.filter(|member| evidence.tree.stamp(member, &evidence.published.version) == Some(Stamp::Certain));
         let stamped = stamped.map(|member| member.packed.name.as_str()).collect();
         let stray = ledger.stray.iter().map(|place| evidence.published.members[*place].packed.name.as_str()).collect();
-        Self::of(outcome, &Harmless { stamped, stray })
+        let rebuilt = evidence.rebuilt.filter(|_| evidence.baselines.is_empty());
+        let notes = rebuilt.into_iter().flat_map(|rebuilt| evidence.packer.other_notes(evidence.published, rebuilt));
+        let notes = notes.map(|member| member.packed.name.as_str()).collect();
+        Self::of(outcome, &Harmless { stamped, stray, notes })
     }
 
     fn of(outcome: &Outcome, harmless: &Harmless<'_>) -> Self {
@@ -281,13 +284,16 @@ struct Harmless<'a> {
     /// Their other content is a version stamp.
     stamped: Vec<&'a str>,
     stray: Vec<&'a str>,
+    /// Their other content is a note of the packer.
+    notes: Vec<&'a str>,
 }
 
 impl Extent {
-    fn of(Difference { class, member, executable, .. }: &Difference, Harmless { stamped, stray }: &Harmless<'_>) -> Self {
+    fn of(Difference { class, member, executable, .. }: &Difference, Harmless { stamped, stray, notes }: &Harmless<'_>) -> Self {
         let is_data = (*executable == Executable::Data && is_inert(member, b"")) || stray.contains(&member.as_str());
         match class {
             DifferenceClass::OnlyPublished | DifferenceClass::OnlyRebuilt | DifferenceClass::Content if is_data => Self::Data,
+            DifferenceClass::Content if notes.contains(&member.as_str()) => Self::Data,
             DifferenceClass::OnlyPublished => Self::Unmade,
             // Release tools leave out hidden files, and set the version that the folder of a wheel's metadata is named after.
             DifferenceClass::OnlyRebuilt if member.contains("/.") || member.contains(".dist-info/") => Self::ReleaseTools,

@@ -50,6 +50,11 @@ pub trait Packer: Sync {
         None
     }
 
+    /// The members that differ from the rebuilt ones only in what the packer notes about itself and the checkout, without effect.
+    fn other_notes<'a>(&self, _published: &'a Inventory, _rebuilt: &Inventory) -> Vec<&'a Member> {
+        Vec::new()
+    }
+
     /// How the ecosystem's tools come to load a member.
     fn loading(&self, _file: &Inventory, _member: &Member) -> Loading {
         Loading::Unknown

@@ -1,5 +1,7 @@
 //! What Python's packers write into wheels and source distributions, and which of it makes something run. Does no I/O.
 
+mod notes;
+
 use quorate_normalize::ArchiveMember;
 use quorate_proto::account::Effect;
 use quorate_proto::comparison::Executable;
@@ -50,6 +52,10 @@ impl Packer for PythonPacker {
 
     fn leaves(&self, path: &str) -> bool {
         path == "uv.lock"
+    }
+
+    fn other_notes<'a>(&self, published: &'a Inventory, rebuilt: &Inventory) -> Vec<&'a Member> {
+        notes::differing(published, rebuilt)
     }
 
     fn loading(&self, file: &Inventory, member: &Member) -> Loading {
@@ -125,12 +131,17 @@ fn stated_requirements(source: &Manifests) -> Option<String> {
 
 /// The requirements in core metadata. `value_of` takes a field's value from its requirement.
 fn requirements(metadata: &str, value_of: fn(&str) -> String) -> Vec<Field> {
-    let unfolded = metadata.replace("\r\n", "\n").replace('\r', "\n").replace("\n ", " ").replace("\n\t", " ");
+    let unfolded = unfolded(metadata);
     let requirement = |line: &str| {
         let (_, value) = line.split_once(':').filter(|(key, _)| key.trim().eq_ignore_ascii_case("requires-dist"))?;
         Some(Field::new(Effect::Dependency, &normal_name(words(value).next()?), &value_of(value)))
     };
     unfolded.lines().take_while(|line| !line.is_empty()).filter_map(requirement).collect()
+}
+
+/// Core metadata with each header on one line.
+fn unfolded(metadata: &str) -> String {
+    metadata.replace("\r\n", "\n").replace('\r', "\n").replace("\n ", " ").replace("\n\t", " ")
 }
 
 /// The address that replaces the index; empty if there is none.
