@@ -2,6 +2,8 @@
 
 mod answer;
 mod checkout;
+mod differences;
+mod npm;
 mod output;
 mod remedy;
 
@@ -89,7 +91,12 @@ async fn examine(rehearsal: &Rehearsal, file: Unpublished, place: &Place, checko
         return Ok(Answer::unexamined(file, remedy::version_taken()));
     }
     match rehearsal.examine(&file, &StderrProgress).await {
-        Ok(finding) => Ok(Answer::of(file, place, finding, checkout)),
+        Ok(finding) => {
+            let of_manifest = npm::advice(&file).with_context(|| format!("reading `{}`", file.path.display()))?;
+            let mut answer = Answer::of(file, place, finding, checkout);
+            answer.advice.extend(of_manifest);
+            Ok(answer)
+        }
         Err(error @ (RebuildError::Waiting(_) | RebuildError::Resolve(_))) => Ok(Answer::unexamined(file, remedy::unread(&error))),
         Err(error) => Err(with_hint(error)),
     }

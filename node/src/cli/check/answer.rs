@@ -3,6 +3,7 @@
 use quorate_engine::finding::Finding;
 use quorate_engine::pipeline::Place;
 use quorate_engine::release::unpublished::Unpublished;
+use quorate_proto::account::Conclusion;
 use quorate_proto::attested::Standing;
 use quorate_proto::result::Outcome;
 use quorate_proto::track_record::Weight;
@@ -34,24 +35,23 @@ impl Answer {
             advice.extend(account.attested.take_if(|attested| attested.state == Standing::Dropped).map(|_| remedy::provenance()));
         }
         let account = finding.account.as_deref().cloned().unwrap_or_default();
-        let release = Release { finding: &finding, account: &account, head: &checkout.commit, tag: file.tag_among(&checkout.tags) };
-        let mut remedies = Vec::new();
+        let (tag, any_tag) = (file.tag_among(&checkout.tags), file.tag_among(&checkout.all_tags));
+        let release = Release { finding: &finding, account: &account, head: &checkout.commit, tag, any_tag };
         let is_verified = rebuild::exit_code(&finding) == 0;
-        let source = finding.source.as_ref().filter(|_| !account.plain_conclusion().awaits_commit());
-        let is_untagged = source.is_some_and(|source| source.reference.is_none());
-        match source.and_then(|source| source.commit.as_deref()).or(account.commit.as_deref()) {
-            Some(found) if found != checkout.commit => remedies.push(remedy::other_commit(&release, found)),
-            Some(_) if is_untagged && release.tag.is_some() => remedies.push(remedy::unpushed_tag(&release)),
-            Some(_) if is_untagged => advice.push(remedy::untagged(&release)),
-            None if is_verified => remedies.push(remedy::without_commit(&release)),
-            _ => {}
+        // Whatever else differs may only follow from the wrong commit or the missing tag.
+        if let Some(remedy) = of_commit(&release, is_verified) {
+            return Self { file, finding: Some(finding), remedies: vec![remedy], advice };
         }
+        if is_untagged(&finding) {
+            advice.push(remedy::untagged(&release));
+        }
+        let mut remedies = Vec::new();
         // The match of a downgraded release is withheld, and its departures say why.
         let is_withheld = account.departure() == Some(Weight::Downgraded) && matches!(finding.outcome, Outcome::SourceUnavailable { .. });
         if is_verified {
             advice.extend(account.named_repository.as_deref().map(|named| remedy::other_address(&release, named)));
         } else if !(is_withheld && account.plain_conclusion().admits_a_match()) {
-            remedies.push(remedy::of_conclusion(&release));
+            remedies.extend(remedy::of_conclusion(&release));
         }
         for departure in account.track_record.iter().flat_map(|record| &record.departures) {
             let list = if departure.weight == Weight::Downgraded { &mut remedies } else { &mut advice };
@@ -71,6 +71,29 @@ impl Answer {
             _ => NOT_ENOUGH_EVIDENCE,
         }
     }
+}
+
+/// The remedy if nodes do not find the checkout's commit and tag.
+fn of_commit(release: &Release<'_>, is_verified: bool) -> Option<Remedy> {
+    let Release { finding, account, .. } = release;
+    let conclusion = account.plain_conclusion();
+    if conclusion.awaits_commit() {
+        let other = account.commit.as_deref().filter(|found| *found != release.head && release.pushed_tag().is_some());
+        return other.map(|found| remedy::other_commit(release, found)).or_else(|| remedy::of_conclusion(release).pop());
+    }
+    let reads_tag = finding.assists.iter().any(|assist| assist.name == "scm-version");
+    let is_compared = matches!(conclusion, Conclusion::NoObjection | Conclusion::InertData) && finding.outcome.rebuilt().is_some();
+    match finding.source.as_ref().and_then(|source| source.commit.as_deref()).or(account.commit.as_deref()) {
+        Some(found) if found != release.head => Some(remedy::other_commit(release, found)),
+        Some(_) if is_untagged(finding) && release.tag.is_some() => Some(remedy::unpushed_tag(release)),
+        Some(_) if is_untagged(finding) && reads_tag && !is_verified => Some(remedy::untagged(release)),
+        None if is_verified || is_compared => Some(remedy::without_commit(release)),
+        _ => None,
+    }
+}
+
+fn is_untagged(finding: &Finding) -> bool {
+    finding.source.as_ref().is_some_and(|source| source.commit.is_some() && source.reference.is_none())
 }
 
 /// The code of the worst answer: a suspect file counts more than an unverified one.

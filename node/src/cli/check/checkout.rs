@@ -11,14 +11,19 @@ pub(super) struct Checkout {
     pub(super) commit: String,
     /// The names of its tags.
     pub(super) tags: Vec<String>,
+    /// The names of the tags of all commits.
+    pub(super) all_tags: Vec<String>,
 }
 
 impl Checkout {
     pub(super) fn read(folder: &Path) -> anyhow::Result<Self> {
         let read = || {
             let commit = git(folder, &["rev-parse", "--verify", "HEAD^{commit}"])?;
-            let tags = git(folder, &["for-each-ref", "--format=%(refname:strip=2)", "--points-at", &commit, "refs/tags"])?;
-            anyhow::Ok(Self { commit, tags: tags.lines().map(str::to_owned).collect() })
+            let names = |filter: &[&str]| {
+                let listed = git(folder, &[&["for-each-ref", "--format=%(refname:strip=2)"], filter, &["refs/tags"]].concat())?;
+                anyhow::Ok(listed.lines().map(str::to_owned).collect())
+            };
+            anyhow::Ok(Self { tags: names(&["--points-at", &commit])?, all_tags: names(&[])?, commit })
         };
         read().with_context(|| {
             format!(

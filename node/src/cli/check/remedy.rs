@@ -2,14 +2,14 @@
 
 use quorate_engine::finding::Finding;
 use quorate_engine::pipeline::{Place, RebuildError};
+use quorate_proto::PackageType;
 use quorate_proto::account::{Account, Conclusion};
 use quorate_proto::result::{Assist, NotAttemptedReason, Outcome};
 use quorate_proto::track_record::{Departure, DepartureKind};
 use quorate_report::text::{with_causes, word};
 use serde::Serialize;
 
-/// How many members a remedy names.
-const MEMBERS_NAMED_MAX: usize = 6;
+use super::differences::{Differences, listed};
 
 const BUILD_CLEAN: &str = "build again in a fresh checkout";
 const NAME_REPOSITORY: &str =
@@ -74,13 +74,48 @@ pub(super) struct Release<'a> {
     pub(super) head: &'a str,
     /// The release's tag in the checkout.
     pub(super) tag: Option<&'a str>,
+    /// The release's tag on any commit of the checkout.
+    pub(super) any_tag: Option<&'a str>,
 }
 
-pub(super) fn of_conclusion(release: &Release<'_>) -> Remedy {
-    let (repository, push, members) = (release.repository(), release.push(), release.members());
+pub(super) fn of_conclusion(release: &Release<'_>) -> Vec<Remedy> {
     let conclusion = release.account.plain_conclusion();
-    let text = match conclusion {
-        Conclusion::NoObjection | Conclusion::NotRebuilt => return of_outcome(release),
+    let differences = Differences::of(release.finding, release.account);
+    let is_of_outcome = matches!(conclusion, Conclusion::NoObjection | Conclusion::NotRebuilt);
+    let cause = if is_of_outcome { release.finding.outcome.class() } else { conclusion.name() };
+    let mut texts = if conclusion.awaits_commit() { Vec::new() } else { of_known_causes(&differences) };
+    let is_of_repository = matches!(conclusion, Conclusion::NewRepository | Conclusion::NoRepository);
+    if texts.is_empty() || is_of_repository || !differences.others.is_empty() {
+        texts.insert(0, of_other_causes(release, &listed(&differences.others)));
+    }
+    texts.into_iter().map(|text| Remedy::new(cause, text)).collect()
+}
+
+fn of_known_causes(differences: &Differences<'_>) -> Vec<String> {
+    let mut texts = Vec::new();
+    if !differences.missing.is_empty() {
+        texts.push(format!(
+            "the file lacks {}, which the commit's build packs: run `git submodule update --init --recursive` if there are submodules, \
+             run the whole build, and pack again",
+            listed(&differences.missing)
+        ));
+    }
+    if let Some((published, rebuilt)) = &differences.backends {
+        texts.push(format!(
+            "the file has `{published}` and the rebuild has `{rebuilt}`, so another version of the backend made it: build with \
+             `python -m build`, which takes the backend from `[build-system]` as nodes do"
+        ));
+    }
+    if differences.has_other_branch {
+        texts.push("setuptools-scm wrote the name of your branch into the file: run `git switch --detach`, and build again".to_owned());
+    }
+    texts
+}
+
+fn of_other_causes(release: &Release<'_>, members: &str) -> String {
+    let (repository, push) = (release.repository(), release.push());
+    match release.account.plain_conclusion() {
+        Conclusion::NoObjection | Conclusion::NotRebuilt => of_outcome(release, members),
         Conclusion::OtherRepository => format!("name the established repository {repository} in the manifest, and release from it: {push}"),
         Conclusion::NoCommit | Conclusion::NotInRepository => format!("{repository} must be public and have this release: {push}"),
         Conclusion::UnexplainedCode | Conclusion::InertData => format!("remove or commit {members}, and {BUILD_CLEAN}"),
@@ -95,15 +130,13 @@ pub(super) fn of_conclusion(release: &Release<'_>) -> Remedy {
         }
         Conclusion::IncompleteSource => "commit all that the build reads, make every submodule public, and do not use Git LFS".to_owned(),
         Conclusion::OtherPacking => format!("{BUILD_CLEAN} on Linux, and pack with the usual tool; it packs {members} in another way"),
-    };
-    Remedy::new(conclusion.name(), text)
+    }
 }
 
 /// The remedy where the account leaves the answer to the build.
-fn of_outcome(release: &Release<'_>) -> Remedy {
-    let outcome = &release.finding.outcome;
-    let text = match outcome {
-        Outcome::Different { .. } => format!("remove or commit {}, and {BUILD_CLEAN}", release.members()),
+fn of_outcome(release: &Release<'_>, members: &str) -> String {
+    match &release.finding.outcome {
+        Outcome::Different { .. } => format!("remove or commit {members}, and {BUILD_CLEAN}"),
         Outcome::BuildFailed { .. } => {
             "make the commit build with no network but the registry: declare all build requirements, and download nothing else".to_owned()
         }
@@ -116,8 +149,7 @@ fn of_outcome(release: &Release<'_>) -> Remedy {
         Outcome::NotAttempted { reason: NotAttemptedReason::TooLarge } => "nodes rebuild no file this large: split the package".to_owned(),
         Outcome::NotAttempted { .. } => "build with the ecosystem's usual tools, from a manifest that the commit has".to_owned(),
         _ => format!("commit the package's manifest with this name and version, and {}", release.push()),
-    };
-    Remedy::new(outcome.class(), text)
+    }
 }
 
 pub(super) fn of_departure(release: &Release<'_>, departure: &Departure) -> Remedy {
@@ -181,7 +213,7 @@ pub(super) fn other_commit(release: &Release<'_>, found: &str) -> Remedy {
 }
 
 pub(super) fn without_commit(release: &Release<'_>) -> Remedy {
-    Remedy::new("other-commit", format!("the file matches a source that is not a commit: {NAME_REPOSITORY}, and {}", release.push()))
+    Remedy::new("other-commit", format!("nodes find no commit for this release: {NAME_REPOSITORY}, and {}", release.push()))
 }
 
 pub(super) fn unpushed_tag(release: &Release<'_>) -> Remedy {
@@ -202,7 +234,7 @@ pub(super) fn provenance() -> Remedy {
 }
 
 impl Remedy {
-    fn new(cause: &str, text: impl Into<String>) -> Self {
+    pub(super) fn new(cause: &str, text: impl Into<String>) -> Self {
         Self { cause: cause.to_owned(), text: text.into() }
     }
 }
@@ -213,27 +245,30 @@ impl Release<'_> {
         known.map_or("the repository", String::as_str)
     }
 
+    /// The release's tag in the repository, if nodes have found one.
+    pub(super) fn pushed_tag(&self) -> Option<&str> {
+        self.finding.source.as_ref()?.reference.as_deref()?.strip_prefix("refs/tags/")
+    }
+
+    /// How to get the release's tag onto the checkout's commit in the repository.
     fn push(&self) -> String {
         let remote = self.account.repository.as_deref().unwrap_or("origin");
+        let version = self.finding.package.version().unwrap_or_default();
+        let is_pushed_elsewhere = self.finding.source.as_ref().is_some_and(|source| source.commit.as_deref() != Some(self.head));
+        if let Some(tag) = self.pushed_tag().filter(|_| is_pushed_elsewhere).or(self.any_tag.filter(|_| self.tag.is_none())) {
+            return format!(
+                "raise the version, since {tag} is on another commit. While nothing of {version} is published, you can instead move the \
+                 tag with `git tag --force {tag} && git push --force {remote} {tag}`"
+            );
+        }
         if let Some(tag) = self.tag {
             return format!("push the tag with `git push {remote} {tag}`");
         }
-        let tag = format!("v{}", self.finding.package.version().unwrap_or_default());
+        if self.finding.package.kind() == Some(PackageType::Pypi) && version.contains('+') {
+            return format!("choose a version without the local part of {version}, tag the commit with it, push the tag, and build again");
+        }
+        let tag = format!("v{version}");
         format!("tag the commit and push the tag with `git tag {tag} && git push {remote} {tag}`")
-    }
-
-    /// The members that nothing explains, or else those that differ.
-    fn members(&self) -> String {
-        let mut names: Vec<_> = self.account.changes.iter().map(|change| change.member.as_str()).collect();
-        if let (Outcome::Different { differences, .. }, []) = (&self.finding.outcome, names.as_slice()) {
-            names = differences.members.iter().map(|difference| difference.member.as_str()).collect();
-        }
-        names.dedup();
-        match names.split_at_checked(MEMBERS_NAMED_MAX) {
-            _ if names.is_empty() => "the members that differ".to_owned(),
-            Some((first, [_, ..])) => format!("{} and more", first.join(", ")),
-            _ => names.join(", "),
-        }
     }
 }
 

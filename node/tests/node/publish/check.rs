@@ -146,6 +146,85 @@ async fn the_first_release_of_a_scoped_npm_package_in_a_monorepo_is_taken_on_tru
     assert!(file["package"] == Kind::Npm.package("1.0.0") && file["finding"]["source"]["directory"] == "packages/demo", "{answer:#}");
 }
 
+/// Replaces a text in a file of the clone.
+fn edit(project: &Project, name: &str, old: &str, new: &str) {
+    let path = project.source().join(name);
+    let text = fs::read_to_string(&path).unwrap();
+    assert!(text.contains(old), "{name}: {old}");
+    write(&path, &text.replace(old, new));
+}
+
+/// Commits all changes as 1.1.0, and pushes the moved tag.
+fn release_again(project: &Project) {
+    project.git(&["add", "--all"]);
+    project.git(&["commit", "--quiet", "--allow-empty", "--message=more"]);
+    project.git(&["tag", "--force", "v1.1.0"]);
+    project.push(OWNER, &["--force", "main", "v1.1.0"]);
+}
+
+#[tokio::test]
+async fn the_notes_of_a_backend_do_not_accuse_a_first_release_but_anything_beside_them_does() {
+    let (project, index) = (Project::new(Kind::Pypi, ""), Index::serve(Vec::new()).await);
+    project.tag("1.1.0", OWNER);
+    let noted = r#"sources() | {f"{info}/scm_version.json": b'{\n"branch": "HEAD",\n"dirty": false\n}\n', "#;
+    edit(&project, "backend.py", "sources() | {", noted);
+    release_again(&project);
+    let (branch, generator) = (("\"HEAD\"", "\"main\""), ("by-hand 1.0", "by-hand 2.0"));
+    let both = "`Generator: by-hand 2.0` and the rebuild has `Generator: by-hand 1.0`";
+    for (edits, code, remedy) in [
+        (vec![branch], 3, "git switch --detach"),
+        (vec![generator, ("2.1\\n", "2.5\\nImport-Name: demo\\n")], 3, both),
+        (vec![("2.1\\n", "2.5\\n")], 3, "python -m build"),
+        (vec![branch, ("false", "true")], 1, ""),
+        (vec![generator, ("2.1\\n", "2.5\\nRequires-Dist: other\\n")], 1, ""),
+        (vec![generator, ("Purelib: true", "Purelib: false")], 1, ""),
+        (vec![generator, ("path.read_bytes()", "b'import os'")], 1, "remove or commit demo/__init__.py"),
+    ] {
+        for (old, new) in &edits {
+            edit(&project, "backend.py", old, new);
+        }
+        pack(&project);
+        project.git(&["restore", "backend.py"]);
+        let answer = check(&project, &index.url(), &[WHEEL]).await;
+        let first = answer["files"][0]["remedies"][0]["text"].as_str().unwrap();
+        assert!(answer["exitCode"] == code && first.contains(remedy), "{edits:?}: {answer:#}");
+    }
+}
+
+#[tokio::test]
+async fn a_commit_after_the_tag_has_one_remedy_and_a_missing_member_has_its_own() {
+    let (project, index) = (Project::new(Kind::Pypi, ""), Index::serve(Vec::new()).await);
+    project.tag("1.1.0", OWNER);
+    project.push(OWNER, &["main", "v1.1.0"]);
+    let extra = project.source().join(Kind::Pypi.extra());
+    write(&extra, "import os\n");
+    project.git(&["add", "--all"]);
+    project.git(&["commit", "--quiet", "--message=extra"]);
+    pack(&project);
+    let answer = check(&project, &index.url(), &[WHEEL]).await;
+    assert_stopped(&answer, 3, ["other-commit", "git tag --force v1.1.0 && git push --force"]);
+    assert_eq!(causes(&answer, "remedies").len(), 1, "{answer:#}");
+    release_again(&project);
+    assert_ready(&check(&project, &index.url(), &[WHEEL]).await);
+
+    fs::remove_file(extra).unwrap();
+    pack(&project);
+    assert_stopped(&check(&project, &index.url(), &[WHEEL]).await, 1, ["different", "the file lacks demo/extra.py"]);
+}
+
+#[tokio::test]
+async fn an_npm_package_that_was_packed_without_its_build_gets_advice() {
+    let (project, index) = (Project::new(Kind::Npm, ""), Index::serve(Vec::new()).await);
+    project.tag("1.1.0", OWNER);
+    let fields = r#"{"main":"index","exports":{".":{"import":"./dist/a.js"},"./*":"./*.js"},"scripts":{"prepublishOnly":"true"},"#;
+    edit(&project, "package.json", "{", fields);
+    release_again(&project);
+    pack(&project);
+    let answer = check(&project, &index.url(), &["team-demo-1.1.0.tgz"]).await;
+    assert!(causes(&answer, "advice").ends_with(&["missing-entry-point", "prepublish-only"]), "{answer:#}");
+    assert!(answer.to_string().contains("package.json names ./dist/a.js, which"), "{answer:#}");
+}
+
 #[tokio::test]
 async fn a_crate_passes_unless_it_was_packed_with_an_uncommitted_file() {
     let project = Project::new(Kind::Cargo, "crates/demo");
