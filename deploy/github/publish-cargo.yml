@@ -20,6 +20,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+          submodules: recursive
       - name: Build
         working-directory: ${{ env.FOLDER }}
         run: |
@@ -68,6 +69,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+          submodules: recursive
       # `cargo publish` takes no file and packs again. The same cargo packs the same checkout to the same bytes.
       - name: Compare with the checked file
         working-directory: ${{ env.FOLDER }}

@@ -20,6 +20,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+          submodules: recursive
       - uses: actions/setup-node@v6
         with:
           node-version: "24"
@@ -27,7 +28,9 @@ jobs:
       - name: Build
         working-directory: ${{ env.FOLDER }}
         run: |
-          if [ -f package-lock.json ] || [ -f "$GITHUB_WORKSPACE/package-lock.json" ]; then
+          # This is the root of the workspace if the package is in one, and else the package's folder.
+          root=$(npm prefix)
+          if [ -f "$root/package-lock.json" ] || [ -f "$root/npm-shrinkwrap.json" ]; then
             npm ci --no-audit
           else
             npm install --no-audit --no-package-lock
@@ -84,6 +87,13 @@ jobs:
           package-manager-cache: false
       - name: Publish
         run: |
-          # A pre-release, such as v2.0.0-rc.1, must not become `latest`.
-          if [[ $GITHUB_REF_NAME =~ [0-9]\.[0-9]+- ]]; then options=(--tag next); fi
+          field() { tar -xOf "$RUNNER_TEMP"/release/*.tgz package/package.json | node -p "JSON.parse(fs.readFileSync(0)).$1"; }
+          name=$(field name)
+          version=$(field version)
+          # Neither a pre-release, such as 2.0.0-rc.1, nor a backport, such as 1.0.1 after 2.0.0, may become `latest`.
+          if [[ ${version%%+*} == *-* ]]; then
+            options=(--tag next)
+          elif [ -n "$(npm view "$name@>$version" version 2>/dev/null)" ]; then
+            options=(--tag backport)
+          fi
           npm publish "${options[@]}" "$RUNNER_TEMP"/release/*.tgz

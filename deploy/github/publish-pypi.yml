@@ -20,6 +20,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+          submodules: recursive
       - uses: actions/setup-python@v6
         with:
           python-version: "3.13"

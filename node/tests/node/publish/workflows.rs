@@ -192,6 +192,19 @@ fn the_workflow_for_npm_publishes_only_what_nodes_verify() {
         registry,
     };
     service.publishes_only_what_nodes_verify();
+
+    // A backport does not become `latest`.
+    service.project.git(&["switch", "--quiet", "--create", "0.x", "v1.0.0"]);
+    service.project.tag("0.9.1", OWNER);
+    service.project.push(OWNER, &["0.x", "v0.9.1"]);
+    let (push, artifact) = (Push { version: "0.9.1", ..CLEAN }, tempfile::tempdir().unwrap());
+    for name in ["build", "publish"] {
+        let job = service.job(name, push, artifact.path());
+        assert_eq!(job.code, 0, "{}", job.log);
+    }
+    let page = run(Command::new("curl").args(["--fail", "--noproxy", "*", &format!("{}{}", service.registry, service.page)])).unwrap();
+    let page: serde_json::Value = serde_json::from_str(&page).unwrap();
+    assert_eq!(page["dist-tags"], serde_json::json!({ "latest": "1.0.0", "backport": "0.9.1" }));
 }
 
 #[test]
