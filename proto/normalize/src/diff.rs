@@ -46,22 +46,31 @@ pub fn published_diff(before: &[u8], published: &[u8], bytes_max: usize) -> Opti
         }
         excerpt(line, &[]) + "\n"
     };
-    Some(cut(text.lines().map(short).collect(), bytes_max))
+    let mut lines: Vec<_> = text.lines().map(short).collect();
+    // Added lines matter most, so a diff that is too long loses the removed ones first.
+    if lines.iter().map(String::len).sum::<usize>() > bytes_max && lines.iter().skip(2).any(|line| line.starts_with('+')) {
+        let hunks = lines.split_off(2);
+        lines.extend(hunks.into_iter().filter(|line| !line.starts_with('-')));
+    }
+    Some(cut(lines.concat(), bytes_max))
 }
 
-/// Shortens a line. A long one is shown from where it leaves the lines that it replaces, and a long gap cannot push its end out of sight.
+/// Shortens a line. A long one is shown from where it leaves the lines that it replaces, and loses its middle, so that its end stays in sight.
 fn excerpt(line: &str, replaced: &[&str]) -> String {
     const LEAD_CHARS: usize = 40;
     const BLANKS_MAX: usize = 64;
     let shared = |other: &&str| line.chars().zip(other.chars()).take_while(|(own, other)| own == other).count();
     let skipped = replaced.iter().map(shared).max().unwrap_or_default().saturating_sub(LEAD_CHARS);
     let mut blanks = 0;
-    let mut rest = line.chars().skip(skipped).filter_map(|c| {
+    let rest = line.chars().skip(skipped).filter_map(|c| {
         blanks = if c.is_whitespace() { blanks + 1 } else { 0 };
         (blanks <= BLANKS_MAX).then_some(if blanks == BLANKS_MAX { '…' } else { c })
     });
-    let shown: String = rest.by_ref().take(LINE_CHARS_MAX).collect();
-    format!("{}{shown}{}", if skipped > 0 { "…" } else { "" }, if rest.next().is_some() { "…" } else { "" })
+    let mut shown: Vec<_> = (skipped > 0).then_some('…').into_iter().chain(rest).collect();
+    if shown.len() > LINE_CHARS_MAX {
+        shown.splice(LINE_CHARS_MAX / 2..shown.len() - LINE_CHARS_MAX / 2 + 2, ['…']);
+    }
+    shown.into_iter().collect()
 }
 
 /// Turns the diff of a comparison round, so that the lines which only the published file has begin with `+`.
@@ -158,6 +167,13 @@ mod tests {
             let text = published_diff(before.as_bytes(), published.as_bytes(), 2000).unwrap();
             assert!(text.lines().any(|line| line.starts_with('+') && line.ends_with("evil()") && line.len() < 100), "{text}");
         }
+    }
+
+    #[test]
+    fn neither_many_removed_lines_nor_a_long_new_one_hide_a_payload() {
+        let published = format!("{}evil()", "b();".repeat(1000));
+        let text = published_diff("honest();\n".repeat(500).as_bytes(), published.as_bytes(), 2000).unwrap();
+        assert!(text.lines().any(|line| line.starts_with("+b();") && line.ends_with("evil()")), "{text}");
     }
 
     #[test]

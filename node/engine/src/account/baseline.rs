@@ -10,6 +10,7 @@ use super::control::text::words;
 use super::habits::Habits;
 use super::inventory::{Declared, Field, Inventory, Member, Packer, Role};
 use super::kinds::{extension, file_name, is_compiled, is_machine_code};
+use super::rewrite::only_lacks_comments;
 use super::tree::Tree;
 
 /// Largest text whose words are kept, in bytes.
@@ -44,6 +45,9 @@ pub(super) struct Known {
     /// Whether the commit has a source file of its name, with any extension.
     #[serde(default)]
     pub(super) has_namesake: bool,
+    /// Whether it is the commit's file without comments.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_stripped: bool,
     /// SHA-256 of the words of a generated text. Versions, times and hashes have no effect on it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) words: Option<Digest>,
@@ -57,7 +61,9 @@ impl Baseline {
         for member in &published.members {
             // A compiler's output can equal its input, as `index.js` does `index.ts`.
             let is_generated = !tree.has_by_name(member) && tree.stamp(member, &published.version).is_none();
+            let committed = tree.originals.get(&member.path).and_then(Option::as_deref);
             let known = Known {
+                is_stripped: committed.is_some_and(|committed| only_lacks_comments(&member.path, committed, member.content())),
                 digest: member.packed.digest,
                 unstamped: member.unstamped,
                 is_generated,

@@ -21,7 +21,7 @@ impl<'a> CachedBaseline<'a> {
         let key =
             format!("{:?}", (env!("CARGO_PKG_VERSION"), &release.package, &release.file, release.digest, &source.commit, directory, lacks));
         let user = rustix::process::geteuid().as_raw();
-        Self { cache, name: format!("baseline-1-{user}-{}", Digest::of(key.as_bytes()).to_hex()) }
+        Self { cache, name: format!("baseline-2-{user}-{}", Digest::of(key.as_bytes()).to_hex()) }
     }
 
     pub(super) fn read(&self) -> Option<Baseline> {

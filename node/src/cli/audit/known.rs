@@ -8,7 +8,7 @@ use quorate_lockfile::{Entry, Target};
 use quorate_proto::account::Account;
 use quorate_proto::result::Source;
 use quorate_proto::track_record::TrackRecord;
-use quorate_proto::{Digest, Purl};
+use quorate_proto::{Digest, Purl, Timestamp};
 use quorate_registries::cache::Cache;
 use quorate_report::{Facts, Look};
 use quorate_tally::advisories::Advisories;
@@ -93,7 +93,18 @@ impl Audit {
     fn as_looked_at(&self, package: &Purl, mut file: Conclusion) -> Conclusion {
         file.details.sources.clear();
         let (version, digest) = (package.version().unwrap_or_default(), file.artifact.digest);
-        let Some(account) = self.account(package, digest).filter(|account| !account.conclusion.accuses()) else { return file };
+        let Some(account) = self.account(package, digest) else { return file };
+        // A network waits some minutes for a late commit before it raises an alarm. This answer alarms nobody else.
+        if account.conclusion.accuses() && file.state == State::Pending {
+            let reason = format!("{}. It is only minutes old, so its commit may still be pushed", account.headline(version));
+            return Conclusion { state: State::Suspect, disposition: Disposition::Violated, reason, ..file };
+        }
+        if account.conclusion.accuses() {
+            return file;
+        }
+        if let Some(now) = file.details.public_since.filter(|_| file.published.is_none()) {
+            file.details.public_since = Some(self.first_seen(digest, now));
+        }
         if file.state == State::Explained || file.disposition == Disposition::Violated {
             return file;
         }
@@ -101,6 +112,16 @@ impl Audit {
         let departures = if clauses.is_empty() { String::new() } else { format!("; {}", clauses.join("; ")) };
         let reason = format!("{version} has {}{departures}", Look::of(&account).meaning());
         Conclusion { state: State::Unverified, reason, ..file }
+    }
+
+    /// When this machine first looked at a file whose registry states no time. The wait of a notable file counts from then.
+    fn first_seen(&self, digest: Digest, now: Timestamp) -> Timestamp {
+        let name = format!("seen-{}", digest.to_hex());
+        self.cache.own_derived(&name).and_then(|text| text.parse().ok()).unwrap_or_else(|| {
+            // If this fails, the wait only begins again.
+            let _ = self.cache.put_own_derived(&name, &[now.to_string().as_bytes()]);
+            now
+        })
     }
 
     /// The least that the accounts of these files show. `None` if this audit has made none.

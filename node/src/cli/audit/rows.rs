@@ -32,6 +32,9 @@ impl Rows<'_> {
         let (mut row, files) = self.decided(item);
         let results: Vec<_> = item.entry.purl.iter().flat_map(|package| self.audit.evidence(package, &files)).collect();
         let mut review = review::of(&results, row.outcome);
+        if item.entry.patched {
+            review.unchecked = Some("the project patches it, and the patch was not examined".to_owned());
+        }
         if self.audit.depth == Depth::Account && matches!(row.kind(), Some(RowState::Verdict(state)) if state.is_undecided()) {
             row.look = item.entry.purl.as_ref().and_then(|package| self.audit.look(package, &files));
         }

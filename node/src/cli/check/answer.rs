@@ -39,13 +39,16 @@ impl Answer {
         let release = Release { finding: &finding, account: &account, head: &checkout.commit, tag, any_tag };
         let is_verified = rebuild::exit_code(&finding) == 0;
         // Whatever else differs may only follow from the wrong commit or the missing tag.
+        let uncommitted = remedy::uncommitted(&checkout.changed).filter(|_| !is_verified);
         if let Some(remedy) = of_commit(&release, is_verified) {
+            // A tag must neither go onto a commit that lacks the release, nor be moved once the release is published.
+            let remedy = if matches!(place, Place::Taken(_)) { remedy::of_earlier_release() } else { uncommitted.unwrap_or(remedy) };
             return Self { file, finding: Some(finding), remedies: vec![remedy], advice };
         }
         if is_untagged(&finding) {
             advice.push(remedy::untagged(&release));
         }
-        let mut remedies = Vec::new();
+        let mut remedies = Vec::from_iter(uncommitted);
         // The match of a downgraded release is withheld, and its departures say why.
         let is_withheld = account.departure() == Some(Weight::Downgraded) && matches!(finding.outcome, Outcome::SourceUnavailable { .. });
         if is_verified {

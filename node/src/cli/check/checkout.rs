@@ -13,6 +13,8 @@ pub(super) struct Checkout {
     pub(super) tags: Vec<String>,
     /// The names of the tags of all commits.
     pub(super) all_tags: Vec<String>,
+    /// The tracked files that differ from the commit.
+    pub(super) changed: Vec<String>,
 }
 
 impl Checkout {
@@ -23,7 +25,9 @@ impl Checkout {
                 let listed = git(folder, &[&["for-each-ref", "--format=%(refname:strip=2)"], filter, &["refs/tags"]].concat())?;
                 anyhow::Ok(listed.lines().map(str::to_owned).collect())
             };
-            anyhow::Ok(Self { tags: names(&["--points-at", &commit])?, all_tags: names(&[])?, commit })
+            let changed = git(folder, &["diff", "--name-only", "--no-ext-diff", "HEAD", "--"]).unwrap_or_default();
+            let changed = changed.lines().map(str::to_owned).collect();
+            anyhow::Ok(Self { changed, tags: names(&["--points-at", &commit])?, all_tags: names(&[])?, commit })
         };
         read().with_context(|| {
             format!(

@@ -31,6 +31,11 @@ pub(super) fn advice(file: &Unpublished) -> anyhow::Result<Vec<Remedy>> {
         let text = format!("package.json names {}, which the file lacks: build before you pack, and check `files`", listed(&missing));
         advice.push(Remedy::new("missing-entry-point", text));
     }
+    let mut ranges = ["dependencies", "optionalDependencies", "peerDependencies"].into_iter().flat_map(|table| texts(&manifest[table]));
+    if let Some(range) = ranges.find(|range| range.starts_with("workspace:") || range.starts_with("catalog:")) {
+        let text = format!("package.json has the range `{range}`, which nobody can install: pack with the workspace's own package manager");
+        advice.push(Remedy::new("workspace-range", text));
+    }
     if manifest["scripts"]["prepublishOnly"].is_string() {
         advice.push(Remedy::new("prepublish-only", PREPUBLISH_ONLY));
     }

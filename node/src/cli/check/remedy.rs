@@ -40,7 +40,7 @@ const ASSISTS: &[(&[&str], &str)] = &[
     (&["build-option", "compressed-data", "dist-folder"], "put this setting into the manifest, so that a plain build gives the file"),
     (&["foreign-lock", "unused-lock", "called-packages"], "commit a lock file from which the package manager can install unchanged"),
     (&["left-out-requirements"], "take all requirements from the registry, and not from other addresses"),
-    (&["manager-version", "packer"], "name the package manager with its version in `packageManager`, or pack with `npm pack`"),
+    (&["manager-version", "packer"], "no change is needed if `packageManager` names the package manager with its version"),
     (&["workflow-python", "workflow-node"], "keep this version in the release workflow, where nodes read it"),
     (
         &["workflow-commands", "workflow-action", "workflow-variables", "left-out-action"],
@@ -116,7 +116,9 @@ fn of_other_causes(release: &Release<'_>, members: &str) -> String {
     let (repository, push) = (release.repository(), release.push());
     match release.account.plain_conclusion() {
         Conclusion::NoObjection | Conclusion::NotRebuilt => of_outcome(release, members),
-        Conclusion::OtherRepository => format!("name the established repository {repository} in the manifest, and release from it: {push}"),
+        Conclusion::OtherRepository => {
+            format!("name the established repository {repository} in the manifest, commit that, and release from it: {push}")
+        }
         Conclusion::NoCommit | Conclusion::NotInRepository => format!("{repository} must be public and have this release: {push}"),
         Conclusion::UnexplainedCode | Conclusion::InertData => format!("remove or commit {members}, and {BUILD_CLEAN}"),
         Conclusion::NewRepository => {
@@ -128,7 +130,9 @@ fn of_other_causes(release: &Release<'_>, members: &str) -> String {
         Conclusion::LikePredecessor | Conclusion::TooDifferent => {
             format!("make the build give the same {members} each time: commit a lock file, and keep times and paths out of the output")
         }
-        Conclusion::IncompleteSource => "commit all that the build reads, make every submodule public, and do not use Git LFS".to_owned(),
+        Conclusion::IncompleteSource => {
+            "pack the committed manifest, commit all that the build reads, make every submodule public, and do not use Git LFS".to_owned()
+        }
         Conclusion::OtherPacking => format!("{BUILD_CLEAN} on Linux, and pack with the usual tool; it packs {members} in another way"),
     }
 }
@@ -208,8 +212,22 @@ pub(super) fn unread(error: &RebuildError) -> Remedy {
 
 pub(super) fn other_commit(release: &Release<'_>, found: &str) -> Remedy {
     let (head, push) = (release.head, release.push());
-    let text = format!("nodes take {found} for this release, and the checkout is at {head}: build and check that commit, or {push}");
+    let text = format!(
+        "nodes take {found} for this release, and the checkout is at {head}: remove the file if an earlier build has left it. Otherwise \
+         build and check that commit, or {push}"
+    );
     Remedy::new("other-commit", text)
+}
+
+pub(super) fn of_earlier_release() -> Remedy {
+    Remedy::new("other-commit", "this file is already published, and is not of the checkout's commit: remove it from the files to upload")
+}
+
+/// `None` if no tracked file differs from the checkout's commit.
+pub(super) fn uncommitted(changed: &[String]) -> Option<Remedy> {
+    let names: Vec<_> = changed.iter().map(String::as_str).collect();
+    let text = format!("the checkout has uncommitted changes in {}: undo them, or commit and tag them, and build again", listed(&names));
+    (!names.is_empty()).then(|| Remedy::new("uncommitted", text))
 }
 
 pub(super) fn without_commit(release: &Release<'_>) -> Remedy {

@@ -123,6 +123,10 @@ async fn a_published_version_passes_only_with_the_same_bytes_and_a_compiled_whee
     assert_ready(&answer);
     assert!(causes(&answer, "advice").contains(&"already-published"), "{answer:#}");
 
+    project.git(&["commit", "--quiet", "--allow-empty", "--message=later"]);
+    assert_stopped(&check(&project, &index.url(), &[name]).await, 3, ["other-commit", "is already published"]);
+    project.git(&["reset", "--quiet", "--hard", "HEAD~"]);
+
     let compiled = "demo-1.0.0-cp311-abi3-manylinux_2_28_x86_64.whl";
     fs::write(project.path("release").join(compiled), packed(wheel_files("demo", "1.0.0", "print('1.0.0')\n"))).unwrap();
     assert_stopped(&check(&project, &index.url(), &[compiled]).await, 3, ["not-attempted", "--build-image"]);
@@ -209,7 +213,9 @@ async fn a_commit_after_the_tag_has_one_remedy_and_a_missing_member_has_its_own(
 
     fs::remove_file(extra).unwrap();
     pack(&project);
-    assert_stopped(&check(&project, &index.url(), &[WHEEL]).await, 1, ["different", "the file lacks demo/extra.py"]);
+    let answer = check(&project, &index.url(), &[WHEEL]).await;
+    assert_stopped(&answer, 1, ["uncommitted", "uncommitted changes in demo/extra.py"]);
+    assert!(answer["files"][0]["remedies"][1]["text"].as_str().unwrap().contains("the file lacks demo/extra.py"), "{answer:#}");
 }
 
 #[tokio::test]

@@ -113,8 +113,14 @@ fn of_document(lock: &Lock) -> Vec<Met> {
         *optional.entry(without_peers(key)).or_insert(true) &= snapshot.optional;
     }
     let listed = || lock.packages.iter().flat_map(|packages| &packages.0);
+    let keys = listed().map(|(_, key, _)| key).chain(lock.snapshots.0.iter().map(|(_, key, _)| key));
+    let patches: BTreeMap<_, _> = keys.filter_map(|key| Some((without_peers(key), patch_of(key)?))).collect();
     let packages = listed().map(|(line, key, package)| {
         let mut found = of_package(key, package, &lock.lockfile_version);
+        if let Some(hash) = patches.get(without_peers(key)) {
+            found.patched = true;
+            found.installation.note(hash);
+        }
         let (dev, is_optional) = if lock.snapshots.0.is_empty() {
             (Some(package.dev.unwrap_or(false)), package.optional.unwrap_or(false))
         } else {
@@ -152,6 +158,11 @@ fn of_document(lock: &Lock) -> Vec<Met> {
 /// Cuts the peers from a key: `name@1.0.0(peer@2.0.0)`.
 fn without_peers(key: &str) -> &str {
     key.split('(').next().unwrap_or(key)
+}
+
+/// The hash in a key such as `name@1.0.0(patch_hash=…)`. It stands before the peers, which may have patches of their own.
+fn patch_of(key: &str) -> Option<&str> {
+    key[without_peers(key).len()..].strip_prefix("(patch_hash=")?.split(')').next()
 }
 
 /// Reads keys such as `/@scope/name/1.0.0_peer@2.0.0` of version 5, `/name@1.0.0(peer@2.0.0)` of version 6, and `name@1.0.0`.

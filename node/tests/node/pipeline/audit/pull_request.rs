@@ -99,6 +99,48 @@ async fn stripped_comments_are_left_to_a_build_and_a_stripped_check_accuses() {
 }
 
 #[tokio::test]
+async fn a_habit_of_stripping_comments_hides_no_added_line() {
+    let mut world = World::new(Lock::Npm).await;
+    let mut pins = Vec::new();
+    for (version, added, days) in [("1.0.0", "", 300), ("1.1.0", "", 200), ("1.2.0", INJECTED, 30)] {
+        world.tag("alpha", version, &format!("// A comment.\nrun({days});\n"), days);
+        pins = vec![world.upload("alpha", version, &format!("run({days});\n{added}"), days)];
+        world.pin(&pins);
+    }
+    let (code, table, notes) = world.audit(&["--no-build"]).await;
+    assert!(code == Some(1) && table.contains(INJECTED) && table.contains(pins[0].version), "{table}{notes}");
+}
+
+#[tokio::test]
+async fn a_hijack_of_this_minute_is_blocked_and_a_patch_is_named() {
+    let (mut world, mut pins) = raised(Lock::Pnpm).await;
+    pins[1] = world.upload("bravo", "1.2.1", INJECTED, 0);
+    world.pin(&pins);
+    let lock = std::fs::read_to_string(world.path("project/pnpm-lock.yaml")).unwrap();
+    world.home.write("project/pnpm-lock.yaml", &format!("{lock}snapshots:\n  charlie@1.0.0(patch_hash=d12e): {{}}\n"));
+    let (code, table, notes) = world.audit(&["--no-build"]).await;
+    assert!(
+        code == Some(1) && table.contains("only minutes old") && table.contains("charlie@1.0.0: the project patches it"),
+        "{table}{notes}"
+    );
+}
+
+#[tokio::test]
+async fn the_wait_of_a_notable_go_module_counts_from_the_first_look() {
+    let (mut world, mut pins) = raised(Lock::Go).await;
+    pins.push(world.release("delta", "1.0.0", 300));
+    world.pin(&pins);
+    assert_eq!(world.audit(&["--no-build"]).await.0, Some(3));
+    let cache = quorate_registries::cache::Cache::open(&world.path(".cache/quorate")).unwrap();
+    let notes = std::fs::read_dir(cache.derived("")).unwrap().map(|entry| entry.unwrap());
+    for seen in notes.filter(|entry| entry.file_name().to_string_lossy().starts_with("seen-")) {
+        std::fs::write(seen.path(), crate::pipeline::history::ago(15)).unwrap();
+    }
+    let (code, table, notes) = world.audit(&["--no-build"]).await;
+    assert_eq!(code, Some(0), "{table}{notes}");
+}
+
+#[tokio::test]
 async fn neither_an_archive_in_the_project_nor_a_package_for_other_machines_passes_unseen() {
     let (mut world, mut pins) = raised(Lock::Npm).await;
     hijack(&mut world, &mut pins);
