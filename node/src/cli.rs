@@ -52,7 +52,7 @@ enum Command {
     ///
     /// Nothing that exists is changed. If the command stopped, run it again: it goes on from there.
     Setup(setup::Args),
-    /// Rebuild the packages of lock files on this machine, and print which are what their sources say
+    /// Check the packages of lock files against their sources, on this machine
     Audit(audit::Args),
     /// Check before publishing whether nodes will verify a wheel, source distribution, npm tarball or crate
     ///

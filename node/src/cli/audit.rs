@@ -51,6 +51,7 @@ const PYTHON: &str = "python3";
 
 #[derive(clap::Args)]
 #[command(mut_arg("python", |arg| arg.help("Python to judge for: a version such as 3.12, or an interpreter, which also builds")))]
+#[command(mut_arg("platform", |arg| arg.help("Platform to judge for, such as macos-arm64; can be repeated [default: this machine]")))]
 pub(crate) struct Args {
     #[command(flatten)]
     options: AuditOptions,
@@ -277,6 +278,11 @@ async fn work(args: &Args, config: &EngineConfig, audit: &Arc<Audit>, packages: 
         waiting.into_iter().filter_map(|task| Some((task.package.clone(), audit.memo.failure(&task.package)?))).collect();
     if !due.is_empty() {
         let jobs = args.jobs.or_else(|| std::thread::available_parallelism().ok()).map_or(1, NonZeroUsize::get);
+        // Stored results stand if they cannot be tried again, so they alone need no sandbox.
+        if !args.no_build && (args.again || due.iter().any(|task| audit.conclusions(&task.package).is_empty())) {
+            let without = |error| anyhow::anyhow!("{error}\n`--no-build` compares packages with their repositories, and needs no sandbox");
+            doctor::require_sandbox(&config.sandbox).map_err(without)?;
+        }
         let engine = Arc::new(engine(args, config.clone(), audit)?);
         let _in_use = engine.cache().lock_for_use().context("locking the cache")?;
         let ended = passes::run(due, &engine, audit.depth, jobs).await;
@@ -286,7 +292,6 @@ async fn work(args: &Args, config: &EngineConfig, audit: &Arc<Audit>, packages: 
     Ok(failures)
 }
 
-/// Makes the engine. Fails if this machine lacks what every package needs.
 fn engine(args: &Args, config: EngineConfig, audit: &Audit) -> anyhow::Result<Engine> {
     let work_dir = config.work_dir.clone();
     let engine = match audit.depth {
@@ -294,11 +299,7 @@ fn engine(args: &Args, config: EngineConfig, audit: &Audit) -> anyhow::Result<En
             doctor::require_git()?;
             Engine::for_accounts(config)?
         }
-        Depth::Build => {
-            let without = |error| anyhow::anyhow!("{error}\n`--no-build` compares packages with their repositories, and needs no sandbox");
-            doctor::require_sandbox(&config.sandbox).map_err(without)?;
-            Engine::new(config)?
-        }
+        Depth::Build => Engine::new(config)?,
     };
     let engine = engine.with_forges(args.engine.forges()?);
     engine.accept_moves(audit.results.accepted_moves());
