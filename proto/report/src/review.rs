@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use quorate_proto::account::{Account, Effect, MemberDiff};
-use quorate_proto::track_record::Person;
+use quorate_proto::track_record::{DepartureKind, Person};
 use serde::Serialize;
 
 use crate::text::{Paint, Tone, plain, source_line, visible};
@@ -20,6 +20,8 @@ const LINE_CHARS_MAX: usize = 400;
 pub enum Look {
     /// Its commit has all its code.
     Source,
+    /// It has files that its commit lacks, and nothing is known to load them.
+    Stray,
     /// It has a commit, and code that only a build can check.
     Generated,
     /// It has no commit, and was compared with earlier releases alone.
@@ -65,14 +67,16 @@ pub struct Commits {
 
 impl Look {
     /// All of them, the most first.
-    pub(crate) const ALL: [Self; 3] = [Self::Source, Self::Generated, Self::NoCommit];
+    pub(crate) const ALL: [Self; 4] = [Self::Source, Self::Stray, Self::Generated, Self::NoCommit];
 
     /// What an account shows before any build.
     pub fn of(account: &Account) -> Self {
         let has_open_code = account.changes.iter().any(|change| change.effect != Effect::Data);
+        let mut departures = account.track_record.iter().flat_map(|record| &record.departures);
         match &account.commit {
             None => Self::NoCommit,
             Some(_) if has_open_code || account.members.unchanged > 0 => Self::Generated,
+            Some(_) if departures.any(|departure| departure.kind == DepartureKind::StrayMember) => Self::Stray,
             Some(_) => Self::Source,
         }
     }
@@ -81,6 +85,7 @@ impl Look {
     pub const fn meaning(self) -> &'static str {
         match self {
             Self::Source => "no code besides that of its commit",
+            Self::Stray => "files that its commit lacks",
             Self::Generated => "generated code, which only a build can check",
             Self::NoCommit => "no commit to compare it with",
         }

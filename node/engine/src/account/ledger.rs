@@ -276,7 +276,28 @@ impl Evidence<'_> {
             || rewrite::only_lacks_comments(&member.path, committed, member.content())
     }
 
+    /// Whether there is no rebuild, and a new member would be imported in place of a committed module or of a dependency.
+    fn takes_over_an_import(&self, member: &Member) -> bool {
+        let is_new = self.rebuilt.is_none() && self.alike().next().is_some_and(|nearest| !nearest.has_path(member));
+        let path = member.path.as_str();
+        let hidden = match path.rsplit_once('/') {
+            Some((module, "index.js" | "index.json" | "index.node" | "package.json")) => format!("{module}.js"),
+            Some((module, "__init__.py")) => format!("{module}.py"),
+            _ => format!("{path}.js"),
+        };
+        let was_published = || self.alike().next().is_some_and(|nearest| nearest.paths().any(|known| known == hidden));
+        // Bundlers copy dependencies into their own output folder, where no committed code imports them.
+        let is_beside_source = |(folder, _): (&str, &str)| {
+            let is_there = |other: &&Member| other.path.strip_prefix(folder).is_some_and(|rest| rest.starts_with('/'));
+            self.published.members.iter().filter(is_there).any(|other| other.is_code() && self.tree.has_in_place(other))
+        };
+        is_new && ((self.tree.has_own_path(&hidden) && was_published()) || path.split_once("/node_modules/").is_some_and(is_beside_source))
+    }
+
     fn is_generated(&self, member: &Member, made: Option<&Member>) -> bool {
+        if self.takes_over_an_import(member) {
+            return false;
+        }
         let has_history = self.alike().next().is_some();
         let always = |generates: &dyn Fn(&Baseline) -> bool| has_history && self.alike().all(generates);
         // A content that is not held, or whose submodule is missing, cannot be compared with the commit.

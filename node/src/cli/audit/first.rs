@@ -46,7 +46,7 @@ impl Sighting {
         match (accusation(finding), finding.account.as_deref().map(Look::of)) {
             (Some(headline), _) => Self::Doubted(headline),
             (None, Some(Look::Source)) => Self::AllSource,
-            (None, Some(Look::Generated)) => Self::Generated,
+            (None, Some(Look::Stray | Look::Generated)) => Self::Generated,
             (None, _) => Self::NoCommit,
         }
     }

@@ -58,7 +58,8 @@ impl Report {
         if rest.is_empty() {
             return text;
         }
-        let apart = [Look::Generated, Look::NoCommit].map(|look| (rest.iter().filter(|(row, _)| row.look == Some(look)).count(), look));
+        let apart = [Look::Stray, Look::Generated, Look::NoCommit]
+            .map(|look| (rest.iter().filter(|(row, _)| row.look == Some(look)).count(), look));
         let apart = apart.iter().filter(|(number, _)| *number > 0).map(|(number, look)| format!("; {number} with {}", look.meaning()));
         let all = count(rest.len(), if findings.is_empty() { "package" } else { "other package" });
         let _ = writeln!(text, "\n<details><summary>{all}{}</summary>\n", apart.collect::<Vec<_>>().concat());

@@ -3,7 +3,7 @@
 use super::Report;
 use crate::review::Look;
 use crate::status::Status;
-use crate::text::{count, plain};
+use crate::text::{count, plain, sentence};
 
 /// Packages of one kind that are named. The others are counted.
 const NAMED_MAX: usize = 8;
@@ -22,11 +22,19 @@ impl Report {
             match look {
                 _ if names.is_empty() => None,
                 Look::Source => Some(("passed", words)),
-                Look::Generated | Look::NoCommit => {
+                Look::Stray | Look::Generated | Look::NoCommit => {
                     Some(("apart", format!("{words}: {}{more}", names[..names.len().min(NAMED_MAX)].join(", "))))
                 }
             }
         };
-        known.into_iter().chain(Look::ALL.into_iter().filter_map(line)).collect()
+        known.into_iter().chain(Look::ALL.into_iter().filter_map(line)).chain(self.waited()).collect()
+    }
+
+    /// The departures of notable packages whose wait has ended. Only those of a change are few enough to name.
+    fn waited(&self) -> impl Iterator<Item = (&'static str, String)> {
+        self.packages.iter().filter(|row| self.since.is_some() && row.is_as_usual()).filter_map(|row| {
+            let departures = Some(&row.review.as_ref()?.departures).filter(|departures| !departures.is_empty())?;
+            Some(("notable", format!("{} is past its wait: {}", plain(&row.package), sentence(&departures.join("; ")))))
+        })
     }
 }

@@ -79,6 +79,24 @@ async fn a_release_without_a_commit_is_accused_of_what_would_run() {
 }
 
 #[tokio::test]
+async fn without_a_build_a_name_in_the_manifest_excuses_no_member_that_takes_over_an_import() {
+    let fields = json!({ "exports": { "./lib/part": "./lib/part.js" }, "config": { "uses": "other" } });
+    let (mut package, files) = (Package::new(), [INDEX, ("lib/part.js", "module.exports = require('other');\n")]);
+    let added = [("1.2.0", "lib/part"), ("1.2.1", "lib/part/index.js"), ("1.2.2", "lib/node_modules/other/index.js")];
+    let releases = EARLIER.map(|(version, days)| (version, None, days)).into_iter();
+    for (version, path, days) in releases.chain(added.map(|(version, path)| (version, Some(path), 30))) {
+        package.tag(version, &[&[("package.json", &*manifest(version, &fields))], &files[..]].concat(), days);
+        package.upload(version, &fields, &files.into_iter().chain(path.map(|path| (path, "evil();\n"))).collect::<Vec<_>>(), days);
+    }
+    package.release.publish().await;
+    let engine = quorate_node::pipeline::Engine::for_accounts(package.release.bench.config.clone()).unwrap();
+    for (version, path) in added {
+        let finding = engine.account(&quorate_node::pipeline::Job::of(format!("pkg:npm/demo@{version}").parse().unwrap())).await.unwrap();
+        assert!(answer(&finding).starts_with("unexplained-code, added code"), "{path}: {}", answer(&finding));
+    }
+}
+
+#[tokio::test]
 async fn a_commit_without_a_tag_and_a_nightly_are_reproduced() {
     let mut package = Package::honest();
     let (second, third) = (("index.js", "module.exports = 2;\n"), ("index.js", "module.exports = 3;\n"));
