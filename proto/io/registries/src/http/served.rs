@@ -84,7 +84,9 @@ fn has_xz_end(file: &mut BufReader<File>) -> io::Result<bool> {
 fn has_ar_end(file: &mut BufReader<File>) -> io::Result<bool> {
     let length = file.get_ref().metadata()?.len();
     let mut at = AR.len() as u64;
-    while at < length {
+    // A member of odd length has one more byte after it, which may be missing at the end.
+    while at.next_multiple_of(2) < length {
+        at = at.next_multiple_of(2);
         let mut header = [0; AR_HEADER_BYTES];
         file.seek(SeekFrom::Start(at))?;
         if file.read_exact(&mut header).is_err() {
@@ -92,9 +94,8 @@ fn has_ar_end(file: &mut BufReader<File>) -> io::Result<bool> {
         }
         let size = std::str::from_utf8(&header[AR_SIZE]).ok().and_then(|text| text.trim().parse::<u64>().ok());
         let Some(size) = size else { return Ok(true) };
-        at = at.saturating_add(AR_HEADER_BYTES as u64).saturating_add(size);
+        at += AR_HEADER_BYTES as u64 + size;
     }
-    // A member of odd length has one more byte after it, which may be missing at the end.
     Ok(at <= length)
 }
 
@@ -159,6 +160,14 @@ mod tests {
             assert_eq!(fault_of(&whole), None);
             assert!(fault_of(&whole[..whole.len() / 2]).unwrap().contains("first part"), "{:?}", &whole[..8]);
         }
+    }
+
+    #[test]
+    fn a_member_of_odd_length_is_followed_by_padding() {
+        let member = format!("{:<48}{:<10}`\nodd\n", "control.tar.zst", 3);
+        let whole = [AR, member.as_bytes(), member.as_bytes()].concat();
+        let is_cut = |missing: usize| fault_of(&whole[..whole.len() - missing]).is_some();
+        assert_eq!([0, 1, 2, 30].map(is_cut), [false, false, true, true]);
     }
 
     #[test]
