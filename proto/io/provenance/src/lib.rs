@@ -50,7 +50,7 @@ pub fn examine(documents: &[impl AsRef<[u8]>], subject: Subject<'_>, trust: &Tru
 /// The same for a package whose repository may be known. Provenance from another repository is then only a hint.
 pub fn examine_for(documents: &[impl AsRef<[u8]>], subject: Subject<'_>, trust: &Trust, repository: Option<&str>) -> Option<Claim> {
     let envelopes = documents.iter().flat_map(|document| envelope::all_in(document.as_ref()));
-    let claims = envelopes.map(|envelope| claim(&envelope, subject, trust));
+    let claims = envelopes.map(|envelope| claim(&envelope, subject, trust, repository));
     let claims = claims.map(|claim| repository.into_iter().fold(claim, Claim::of_repository));
     // Anybody can write a hint with a commit, so a contradiction, which is signed, comes first.
     let best = claims.min_by_key(|Claim { attested, .. }| (attested.state, !attested.contradicted, attested.commit.is_none()));
@@ -62,25 +62,25 @@ pub fn unverified_source(document: &[u8], digest: &str) -> Option<(String, Strin
     envelope::all_in(document).iter().find_map(|envelope| {
         let statement = Statement::of(envelope);
         let is_about = statement.is_provenance() && statement.has(digest);
-        let Origin { repository, commit, .. } = envelope.certified().unwrap_or_else(|| statement.origin());
+        let Origin { repository, commit, .. } = envelope.certified().unwrap_or_else(|| statement.origin(None));
         repository.zip(commit).filter(|_| is_about)
     })
 }
 
-fn claim(envelope: &Envelope, subject: Subject<'_>, trust: &Trust) -> Claim {
+fn claim(envelope: &Envelope, subject: Subject<'_>, trust: &Trust, repository: Option<&str>) -> Claim {
     let statement = Statement::of(envelope);
     if !statement.is_provenance() {
         return hint(format!("its predicate type `{}` is no provenance", statement.predicate_type()), Origin::default());
     }
     let Some(digest) = subject.digests.iter().find(|digest| statement.has(digest)) else {
         let mut other = hint("it is about another file".to_owned(), Origin::default());
-        other.attested.contradicted =
-            statement.digest_of(subject.name).is_some_and(|digest| trust.verify(envelope, &statement, digest).is_ok());
+        other.attested.contradicted = statement.digest_of(subject.name).is_some_and(|digest| trust.verify(envelope, digest).is_ok());
         return other;
     };
-    match trust.verify(envelope, &statement, digest) {
-        Ok((signer, origin)) => of(Standing::Verified, signer, origin),
-        Err(reason) => hint(reason, envelope.certified().unwrap_or_else(|| statement.origin())),
+    let stated = || statement.origin(repository);
+    match trust.verify(envelope, digest) {
+        Ok((signer, certified)) => of(Standing::Verified, signer, certified.unwrap_or_else(stated)),
+        Err(reason) => hint(reason, envelope.certified().unwrap_or_else(stated)),
     }
 }
 

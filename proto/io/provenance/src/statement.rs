@@ -14,6 +14,10 @@ const PUBLISH: &str = "/attestations/publish/v1";
 /// The issuer of certificates that name their repository without its forge.
 const GITHUB: &str = "https://token.actions.githubusercontent.com";
 
+/// Tekton's name for a source, and its names for the parts of a build's definition.
+const TEKTON_SOURCE: &str = "inputs/result";
+const TEKTON_DEFINITIONS: [&str; 4] = ["task", "pipeline", "pipelineTask", "stepAction"];
+
 pub(crate) struct Statement(Value);
 
 /// Where a file is said to come from.
@@ -54,17 +58,33 @@ impl Statement {
         })
     }
 
-    /// The first input with a commit. Tekton lists the repositories of its tasks too, and names that of the source.
-    pub(crate) fn origin(&self) -> Origin {
+    /// The input that is the source, for a package whose `own` repository may be known.
+    ///
+    /// Tekton lists the repositories of its pipeline and tasks first. In SLSA v1 it names each input, and in v0.2 none.
+    pub(crate) fn origin(&self, own: Option<&str>) -> Origin {
         let predicate = &self.0["predicate"];
-        let lists = [&predicate["buildDefinition"]["resolvedDependencies"], &predicate["materials"]];
-        let inputs = lists.into_iter().filter_map(Value::as_array).flatten();
-        let mut inputs = inputs.filter(|input| !["task", "pipeline", "pipelineTask"].iter().any(|name| input["name"] == *name));
-        inputs.find_map(Origin::of_input).unwrap_or_default()
+        let dependencies = || predicate["buildDefinition"]["resolvedDependencies"].as_array().into_iter().flatten();
+        let sources = dependencies().filter(|input| input["name"] == TEKTON_SOURCE);
+        let materials = predicate["materials"].as_array().into_iter().flatten().rev();
+        Origin::own_or_first(sources, own)
+            .or_else(|| dependencies().filter(|input| !is_definition(input)).find_map(Origin::of_input))
+            .or_else(|| Origin::own_or_first(materials.filter(|input| !is_definition(input)), own))
+            .unwrap_or_default()
     }
 }
 
+/// Whether an input is named as a part of Tekton's own definition of the build.
+fn is_definition(input: &Value) -> bool {
+    input["name"].as_str().and_then(|name| name.split('/').next()).is_some_and(|kind| TEKTON_DEFINITIONS.contains(&kind))
+}
+
 impl Origin {
+    /// Of the inputs with a commit, the first from the package's own repository, else the first.
+    fn own_or_first<'v>(inputs: impl Iterator<Item = &'v Value>, own: Option<&str>) -> Option<Self> {
+        let is_own = |origin: &Self| origin.repository.as_deref().zip(own).is_some_and(|(named, own)| named.eq_ignore_ascii_case(own));
+        inputs.filter_map(Self::of_input).min_by_key(|origin| !is_own(origin))
+    }
+
     /// Reads `git+https://forge.example/team/tool.git@refs/tags/v1` with its commit.
     fn of_input(input: &Value) -> Option<Self> {
         let commit = ["gitCommit", "sha1"].into_iter().find_map(|key| input["digest"][key].as_str()).filter(|commit| is_commit(commit))?;

@@ -8,7 +8,7 @@ use sigstore_verify::types::{ArtifactDigest, Bundle, DerPublicKey, HashAlgorithm
 use sigstore_verify::{CertificateError, Error, TimestampError, TransparencyLogError, VerificationPolicy, Verifier};
 
 use crate::envelope::{Envelope, IN_TOTO};
-use crate::statement::{Origin, Statement};
+use crate::statement::Origin;
 
 /// The instances that count unless a policy names others, with the roots that the library ships.
 pub(crate) const PINNED: [(SigstoreInstance, &str); 2] =
@@ -51,13 +51,14 @@ impl Trust {
         Ok(Self { roots, keys: keys.collect::<Result<_, _>>()? })
     }
 
-    /// Returns the signer and the source for which it vouches, or why the envelope does not verify for the file with this digest.
-    pub(crate) fn verify(&self, envelope: &Envelope, statement: &Statement, digest: &str) -> Result<(String, Origin), String> {
+    /// Returns the signer and the source in its certificate, or why the envelope does not verify for the file with this digest.
+    /// A key has no certificate, and vouches for the source in the statement.
+    pub(crate) fn verify(&self, envelope: &Envelope, digest: &str) -> Result<(String, Option<Origin>), String> {
         let signed = pae(IN_TOTO, &envelope.payload().unwrap_or_default());
         let has_signed =
             |key: &VerificationKey| envelope.signatures().any(|bytes| key.verify(&signed, &SignatureBytes::new(bytes)).is_ok());
         if let Some((name, _)) = self.keys.iter().find(|(_, key)| has_signed(key)) {
-            return Ok((format!("the key `{name}`"), statement.origin()));
+            return Ok((format!("the key `{name}`"), None));
         }
         if envelope.certificate().is_none() {
             return Err("no key in the policy's `[provenance]` has signed it".to_owned());
@@ -72,7 +73,7 @@ impl Trust {
                 Ok(verified) => {
                     let origin =
                         verified.certificate().and_then(Origin::of_certificate).ok_or("its signer is no workflow of a repository")?;
-                    return Ok((verified.identity().map_or("a workflow", |signer| signer.as_str()).to_owned(), origin));
+                    return Ok((verified.identity().map_or("a workflow", |signer| signer.as_str()).to_owned(), Some(origin)));
                 }
                 Err(error) if is_of_other_root(&error, &bundle) => {}
                 Err(error) => drop(first_fault.get_or_insert(error)),

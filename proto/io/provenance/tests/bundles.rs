@@ -8,7 +8,7 @@ use data_encoding::BASE64;
 use proptest::prelude::*;
 use quorate_proto::Digest;
 use quorate_proto::attested::{Attested, BuilderKey, Signers, Standing};
-use quorate_provenance::{Claim, Roots, Subject, Trust, examine};
+use quorate_provenance::{Claim, Roots, Subject, Trust, examine, examine_for};
 use quorate_tests::images::Chains;
 use quorate_tests::sigstore::{NPM, digest, sample, statement};
 use serde_json::{Value, json};
@@ -91,6 +91,33 @@ fn a_builder_verifies_only_with_its_key_in_the_policy() {
     assert_eq!((of(&chains, &said, file).state, of(&chains, &said, file).repository), (Standing::Verified, Some(REPOSITORY.to_owned())));
     said["predicateType"] = json!("https://spdx.dev/Document");
     assert_hint(&of(&chains, &said, file), "is no provenance");
+}
+
+#[test]
+fn tektons_pipeline_is_not_taken_for_the_source() {
+    const PIPELINES: &str = "https://forge.example/team/pipelines";
+    const OTHER: &str = "https://forge.example/team/other";
+    let (chains, file, commit) = (Chains::default(), Digest::of(b"tool"), "a".repeat(40));
+    let key = BuilderKey { name: "chains".to_owned(), pem: chains.pem() };
+    let trust = Trust::of(&Signers { key: vec![key], ..Signers::default() }).unwrap();
+    let source = |version: &str, inputs: &[(Option<&str>, &str)], own: Option<&str>| {
+        let input =
+            |(name, address): &(_, &str)| json!({ "name": name, "uri": format!("git+{address}.git"), "digest": { "sha1": commit } });
+        let inputs: Vec<_> = inputs.iter().map(input).collect();
+        let mut said = Chains::statement(("tool", file), REPOSITORY, &commit);
+        said["predicateType"] = json!(format!("https://slsa.dev/provenance/{version}"));
+        said["predicate"] =
+            if version == "v1" { json!({ "buildDefinition": { "resolvedDependencies": inputs } }) } else { json!({ "materials": inputs }) };
+        let claim = examine_for(&[chains.sign(&said)], Subject { name: "tool", digests: &[file.to_hex()] }, &trust, own).unwrap();
+        assert_eq!(claim.attested.state, Standing::Verified);
+        claim.attested.repository
+    };
+    let expected = Some(REPOSITORY.to_owned());
+    assert_eq!(source("v0.2", &[(None, PIPELINES), (None, REPOSITORY)], None), expected);
+    assert_eq!(source("v0.2", &[(None, PIPELINES), (None, REPOSITORY), (None, OTHER)], Some(REPOSITORY)), expected);
+    assert_eq!(source("v1", &[(None, OTHER), (Some("inputs/result"), REPOSITORY)], None), expected);
+    assert_eq!(source("v1", &[(Some("stepAction/clone"), PIPELINES), (None, REPOSITORY), (None, OTHER)], None), expected);
+    assert_eq!(source("v1", &[(Some("pipeline"), PIPELINES)], None), None);
 }
 
 #[test]
