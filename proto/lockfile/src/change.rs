@@ -44,7 +44,7 @@ impl Entry {
             gomod_only,
             indexes,
             source_package,
-            installation: Installation { files, is_from_source, fingerprints, conditions: _, requires_python: _ },
+            installation: Installation { files, is_from_source, is_toolchain, fingerprints, conditions: _, requires_python: _ },
             purl: _,
             name: _,
             version: _,
@@ -69,6 +69,7 @@ impl Entry {
             && *source_package == earlier.source_package
             && *files == earlier.installation.files
             && *is_from_source == earlier.installation.is_from_source
+            && *is_toolchain == earlier.installation.is_toolchain
             && *fingerprints == earlier.installation.fingerprints
     }
 

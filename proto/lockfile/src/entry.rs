@@ -225,6 +225,11 @@ impl Entry {
         self.other_digests.iter().filter_map(|text| text.parse().ok())
     }
 
+    /// Whether it is a [part of Go itself](crate::Reading::toolchain). Only advisories and lists judge it.
+    pub fn is_toolchain(&self) -> bool {
+        self.installation.is_toolchain
+    }
+
     /// Whether it is a Go module of a bill of materials, whose path may have lost its capitals.
     pub fn may_lack_case(&self) -> bool {
         self.source.is_none() && self.purl.as_ref().is_some_and(|purl| purl.kind() == Some(PackageType::Golang) && purl.folded() == *purl)

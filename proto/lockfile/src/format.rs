@@ -37,6 +37,7 @@ pub enum Format {
     DpkgQuery,
     GradleVerification,
     MavenOutput,
+    GoWork,
 }
 
 impl fmt::Display for Format {
@@ -56,6 +57,7 @@ impl fmt::Display for Format {
             Self::PnpmLock => "pnpm-lock.yaml",
             Self::BunLock => "bun.lock",
             Self::GoMod => "go.mod",
+            Self::GoWork => "go.work",
             Self::GoSum => "go.sum",
             Self::GradleLock => "gradle.lockfile",
             Self::CycloneDxJson => "CycloneDX in JSON",
@@ -92,6 +94,7 @@ impl Format {
             _ if has_line("SPDXVersion:") => Self::SpdxTags,
             _ if has_line("Package: ") && has_line("Status: ") => Self::DpkgStatus,
             _ if text.lines().any(is_module_line) => Self::GoMod,
+            _ if by_name(&file_name) == Self::Requirements && has_line("go 1.") && has_line("use ") => Self::GoWork,
             _ if has_line("# This is a Gradle generated file") => Self::GradleLock,
             _ => by_first_entry(text).unwrap_or_else(|| by_name(&file_name)),
         }
@@ -196,7 +199,8 @@ fn by_name(file_name: &str) -> Format {
         "pnpm-lock.yaml" => Format::PnpmLock,
         "bun.lock" => Format::BunLock,
         "go.mod" => Format::GoMod,
-        "go.sum" => Format::GoSum,
+        "go.work" => Format::GoWork,
+        "go.sum" | "go.work.sum" => Format::GoSum,
         "status" => Format::DpkgStatus,
         "verification-metadata.xml" => Format::GradleVerification,
         name if name.starts_with("pylock.") => Format::Pylock,

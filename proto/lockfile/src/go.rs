@@ -1,9 +1,11 @@
-//! `go.mod` and `go.sum`.
+//! `go.mod`, `go.work` and their sums.
 
 use std::collections::BTreeMap;
 
 use crate::met::{Met, Parts};
-use crate::{Entry, Source};
+use crate::{Entry, Include, Source};
+
+mod toolchain;
 
 /// Directives of `go.mod` that add no module.
 const VERBS: [&str; 8] = ["module", "go", "toolchain", "godebug", "exclude", "retract", "tool", "ignore"];
@@ -39,7 +41,29 @@ pub(crate) fn module(text: &str) -> Parts {
         [verb, ..] if VERBS.contains(verb) => Met::Nothing,
         _ => Met::not_read(number, "it is not a known directive of go.mod"),
     };
-    directives(text).map(met).collect()
+    directives(text).map(met).chain(toolchain::asked(directives(text))).collect()
+}
+
+/// Reads the replacements of `go.work`, and includes the `go.mod` of each member.
+///
+/// Every replacement counts, because it also holds for modules that only a dependency requires.
+pub(crate) fn workspace(text: &str) -> Parts {
+    let met = |(number, words): (usize, Vec<&str>)| match words.as_slice() {
+        ["use", folder] => Met::Include(Include { path: format!("{}/go.mod", folder.replace('\\', "/")), only_constrains: false }),
+        ["replace", .., "=>", module, version] if module.contains('\\') || version.contains('\\') => {
+            Met::not_read(number, "names with escapes are not read: run `go work edit -fmt`")
+        }
+        ["replace", _, "=>", module, version] | ["replace", _, _, "=>", module, version] => {
+            Met::at(number, Ok(Entry::new("golang", module, Some(version))))
+        }
+        ["replace", module, "=>", folder] | ["replace", module, _, "=>", folder] => {
+            Met::at(number, Ok(Entry::new("golang", module, None).from(Source::Path, Some(folder))))
+        }
+        ["replace", ..] => Met::not_read(number, "it names no module and version"),
+        ["go" | "toolchain" | "godebug", ..] => Met::Nothing,
+        _ => Met::not_read(number, "it is not a known directive of go.work"),
+    };
+    directives(text).map(met).chain(toolchain::asked(directives(text))).collect()
 }
 
 /// The words of each directive. A line of a block begins with the block's verb.

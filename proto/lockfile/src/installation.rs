@@ -22,6 +22,8 @@ pub struct Installation {
     pub(crate) requires_python: Option<Arc<str>>,
     /// Whether the installer is told to use no wheel.
     pub(crate) is_from_source: bool,
+    /// Whether it is a part of Go itself.
+    pub(crate) is_toolchain: bool,
     /// Digests of the texts that decide what is fetched and that the entry does not keep whole, such as addresses. Only a comparison
     /// of two entries reads them. The texts themselves may have passwords.
     pub(crate) fingerprints: BTreeSet<Digest>,

@@ -64,9 +64,11 @@ pub struct Reading {
     pub includes: Vec<Include>,
     /// The indexes and folders that a requirements file lets pip search.
     pub indexes: Vec<String>,
+    /// The release of Go that the file asks for, under each name that advisories have for it. These are not packages to fetch.
+    pub toolchain: Vec<Entry>,
 }
 
-/// A file that a requirements file includes.
+/// A file that a requirements file includes, or the `go.mod` of a member of `go.work`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Include {
     /// Its path, from the including file's folder, or its address.
@@ -121,8 +123,9 @@ pub fn read(file_name: &str, bytes: &[u8]) -> Result<Reading, Unreadable> {
         return Err(Unreadable::TooMany);
     }
     let Parts { mut entries, faults, includes, indexes } = parts;
+    let toolchain = entries.extract_if(.., |entry| entry.is_toolchain()).collect();
     hosts::keep_unusual(&mut entries);
-    Ok(Reading { format, entries, faults, includes, indexes })
+    Ok(Reading { format, entries, faults, includes, indexes, toolchain })
 }
 
 fn parse(format: Format, text: &str) -> Result<Parts, String> {
@@ -141,6 +144,7 @@ fn parse(format: Format, text: &str) -> Result<Parts, String> {
         Format::PnpmLock => npm::pnpm::lock(text),
         Format::BunLock => npm::bun::lock(text),
         Format::GoMod => Ok(go::module(text)),
+        Format::GoWork => Ok(go::workspace(text)),
         Format::GoSum => Ok(go::sums(text)),
         Format::GradleLock => Ok(gradle::lock(text)),
         Format::GradleVerification => gradle::verification(text),

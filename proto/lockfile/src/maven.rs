@@ -11,6 +11,7 @@ use crate::{Entry, Source};
 const SCOPES: [&str; 6] = ["compile", "provided", "runtime", "test", "system", "import"];
 /// Types of dependencies whose files are jars.
 const JARS: [&str; 7] = ["bundle", "maven-plugin", "ejb", "ejb-client", "test-jar", "java-source", "javadoc"];
+const RUN_BEGINS: &str = "Scanning for projects...";
 const LIST_BEGINS: &str = "The following files have been resolved:";
 /// What the branches of a tree are drawn with.
 const BRANCHES: &str = "+-|\\│├└─ ";
@@ -21,8 +22,7 @@ const FIRST_LINES: usize = 50;
 pub(crate) fn is_output(text: &str) -> bool {
     text.lines().take(FIRST_LINES).filter(|line| line.len() < 1000).any(|line| {
         let (_, line) = message(line);
-        [LIST_BEGINS, "Scanning for projects..."].contains(&line.trim())
-            || coordinates(&line).iter().skip(4).any(|part| SCOPES.contains(part))
+        [LIST_BEGINS, RUN_BEGINS].contains(&line.trim()) || coordinates(&line).iter().skip(4).any(|part| SCOPES.contains(part))
     })
 }
 
@@ -48,8 +48,26 @@ pub(crate) fn output(text: &str) -> Result<Parts, String> {
             _ => Met::Nothing,
         }
     };
-    let parts = lines().map(met).collect();
+    let parts = lines().map(met).chain(cuts(text)).collect();
     if has_list { Ok(parts) } else { Err("it lists no dependencies: run `mvn dependency:list`".to_owned()) }
+}
+
+/// A fault at the last line of each run of Maven that begins in the log and does not end there.
+fn cuts(text: &str) -> Vec<Met> {
+    let cut = |number| Met::not_read(number, "Maven's log ends before `BUILD SUCCESS`, so its list may be incomplete: save the whole log");
+    let (mut cuts, mut is_running, mut last) = (Vec::new(), false, 0);
+    for (number, (level, line)) in (1..).zip(text.lines().map(message)) {
+        match line.trim() {
+            RUN_BEGINS if is_running => cuts.push(cut(last)),
+            RUN_BEGINS | "Reactor Build Order:" => is_running = true,
+            "BUILD SUCCESS" | "BUILD FAILURE" => is_running = false,
+            // The heading of a plugin's goal.
+            line => is_running |= level == "INFO" && line.starts_with("--- "),
+        }
+        last = number;
+    }
+    cuts.extend(is_running.then(|| cut(last)));
+    cuts
 }
 
 /// The file of a release with this classifier and type.

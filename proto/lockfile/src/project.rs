@@ -133,6 +133,11 @@ impl Item {
         Self { file: shown(path), entry: Entry { line, unread: Some(reason), ..Entry::default() } }
     }
 
+    /// An entry of the file at this path.
+    pub fn of(path: &Path, entry: Entry) -> Self {
+        Self { file: shown(path), entry }
+    }
+
     /// `FILE:LINE`.
     pub fn place(&self) -> String {
         self.entry.line.map_or_else(|| self.file.clone(), |line| format!("{}:{line}", self.file))

@@ -55,7 +55,7 @@ pub struct Row {
     /// What its account shows, if the package was only looked at.
     #[serde(default, skip_serializing_if = "Option::is_none", skip_deserializing)]
     pub look: Option<Look>,
-    /// The files that are accused or depart from earlier ones. A baseline accepts only these bytes.
+    /// The files that are accused, depart from earlier ones, or are in an image and in no package. A baseline accepts only these bytes.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub digests: BTreeSet<Digest>,
     /// Whether a review accepts it, or a baseline although something speaks against it.
@@ -234,7 +234,9 @@ impl Row {
         let release = facts.decide(entry, pinned.first().copied());
         let outside = Self::outside(file, entry);
         // A folder of this machine is the user's own, whatever its name is, and Go does not download what it only looks at.
-        if release.ground == Ground::Advisory && outside.as_ref().is_none_or(|row| row.outcome != Outcome::Ignored) {
+        if release.ground == Ground::Advisory
+            && (entry.is_toolchain() || outside.as_ref().is_none_or(|row| row.outcome != Outcome::Ignored))
+        {
             return Self::of_decision(file, entry, &release);
         }
         let known = facts.known.iter().map(|known| known.artifact.digest).filter(|_| pinned.is_empty());
@@ -446,6 +448,7 @@ impl Row {
         }
         let from = entry.location.as_deref().map_or_else(String::new, |location| format!(" {location}"));
         let (state, outcome, reason) = match entry.source {
+            _ if entry.is_toolchain() => (RowState::NotInstalled, Outcome::Ignored, "is a part of Go itself".to_owned()),
             _ if entry.gomod_only => (RowState::NotInstalled, Outcome::Ignored, "Go reads only its go.mod".to_owned()),
             Some(Source::Path) => (RowState::Path, Outcome::Ignored, format!("a folder or file of this machine{from}")),
             Some(Source::Git) => (RowState::Git, Outcome::NotEnoughEvidence, format!("comes from the repository{from}")),

@@ -332,3 +332,59 @@ fn verify_of_a_lock_file_points_to_audit() {
     let ran = network.ask(&["verify", "uv.lock"]);
     assert!(ran.code == 3 && ran.stderr.contains("run `quorate audit uv.lock`"), "{}", ran.stderr);
 }
+
+#[test]
+fn a_go_workspace_counts_with_its_replacements_sums_and_members() {
+    let module = ("web/go.mod", "module a\ngo 1.22\nrequire go.example/good v1.0.0\n");
+    let with = |lines: &str| findings(&[module, ("go.work", &format!("go 1.22\nuse (\n\t./web\n)\n{lines}"))]);
+    assert_eq!(with("replace go.example/other => ./other\n"), (0, Vec::new()));
+    assert_eq!(with("replace go.example/good => go.example/bad v1.0.0\n"), (1, vec!["suspect go.work:5".to_owned()]));
+    assert_eq!(with("replace go.example/good\nreplace go.example/other => ./other\n"), (3, vec!["not-read go.work:5".to_owned()]));
+    let sums = "go.example/bad v1.0.0 h1:AA=\n";
+    assert_eq!(findings(&[module, ("go.work.sum", sums)]), (1, vec!["suspect go.work.sum:1".to_owned()]));
+
+    let world = world();
+    write(&world, &[module, ("web/go.sum", sums), ("work/go.work", "go 1.22\nuse ../web\n")]);
+    for path in ["work", "work/go.work"] {
+        let ran = audit(&world, &[path]);
+        assert!(ran.code == 1 && ran.stdout.contains("web/go.sum"), "{path}: {}{}", ran.stdout, ran.stderr);
+    }
+}
+
+#[test]
+fn only_lists_and_advisories_judge_the_release_of_go() {
+    let world = world();
+    let affected = json!({"package": {"ecosystem": "Go", "name": "stdlib"}, "versions": ["1.23.6", "1.24.0-rc.1", "1.20.0"]});
+    write(&world, &[("osv.json", &json!({"id": "GO-2099-1", "affected": [affected]}).to_string())]);
+    let ask_for = |lines: &str| write(&world, &[("go.mod", &format!("module a\n{lines}\nrequire go.example/good v1.0.0\n"))]);
+    for (lines, listed, audited) in [
+        ("go 1.22\ntoolchain go1.23.6", 1, 0),
+        ("go 1.23.6\ntoolchain default", 1, 0),
+        ("go 1.22\ntoolchain go1.24rc1-custom", 1, 0),
+        ("go 1.23.6\ntoolchain go1.23.7", 0, 0),
+        ("go 1.20", 0, 0),
+        ("toolchain newest", 3, 3),
+    ] {
+        ask_for(lines);
+        assert_eq!((world.run(&["audit", "--against", "osv.json"]).code, audit(&world, &[]).code), (listed, audited), "{lines}");
+    }
+
+    ask_for("go 1.23.6");
+    assert_eq!(world.run(&["audit", "--entries"]).json().as_array().expect("entries").len(), 1);
+    let network = crate::network::Network::new(Vec::new(), &world.policy());
+    crate::consumers::advise_in_policy(&network, "pkg:golang/toolchain@v1.23.6");
+    let ran = network.ask(&["audit", &world.path("go.mod")]);
+    assert!(ran.code == 1 && ran.stdout.contains("TEAM-9"), "{}{}", ran.stdout, ran.stderr);
+}
+
+#[test]
+fn a_log_of_maven_without_its_end_is_not_read() {
+    let begin = "[INFO] Scanning for projects...\n";
+    let list = "[INFO] The following files have been resolved:\n[INFO]    org.example:good:jar:1.0.0:compile\n";
+    let end = "[INFO] BUILD SUCCESS\n";
+    let world = world();
+    for (parts, code) in [(&[begin, list, end][..], 0), (&[list], 0), (&[begin, list], 3), (&[begin, list, begin, list, end], 3)] {
+        write(&world, &[("list.txt", &parts.concat())]);
+        assert_eq!(audit(&world, &["list.txt"]).code, code, "{parts:?}");
+    }
+}

@@ -98,3 +98,18 @@ fn a_revision_that_cannot_be_read_is_an_error_with_advice() {
         assert!(ran.stderr.contains(said), "{said}: {}", ran.stderr);
     }
 }
+
+#[test]
+fn a_newer_go_passes_and_a_replacement_in_a_workspace_is_a_change() {
+    let world = checkout();
+    write(&world, &[("shop/web/go.mod", "module a\ngo 1.22\nrequire go.example/good v1.0.0\n"), ("shop/go.work", "go 1.22\nuse ./web\n")]);
+    git(&world, &["-C", "shop", "add", "."]);
+    git(&world, &["-C", "shop", "commit", "-m", "Go"]);
+    for (line, code) in [("toolchain go1.23.6", 0), ("replace go.example/good => go.example/bad v1.0.0", 1)] {
+        write(&world, &[("shop/go.work", &format!("go 1.22\nuse ./web\n{line}\n"))]);
+        for path in [".", "go.work"] {
+            let ran = ran(&mut audit(&world, "shop", &["--pack", &world.path("all.pack"), "--since", "HEAD", path]));
+            assert_eq!(ran.code, code, "{line} in {path}: {}{}", ran.stdout, ran.stderr);
+        }
+    }
+}

@@ -122,7 +122,7 @@ impl Comparison {
     fn leave_out(&mut self, Item { file, entry }: &Item) {
         if entry.unread.is_some() {
             self.unread.insert(file.clone());
-        } else if !entry.gomod_only && entry.source != Some(Source::Path) {
+        } else if !entry.gomod_only && !entry.is_toolchain() && entry.source != Some(Source::Path) {
             self.left_out.insert(self.hasher.hash_one((file, entry.line, &entry.purl, &entry.name, &entry.location)));
         }
     }

@@ -13,12 +13,13 @@ mod earlier;
 mod manifest;
 mod names;
 mod search;
+mod workspace;
 
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
 use quorate_lockfile::project::{self, Item, Open, Project, ProjectError};
-use quorate_lockfile::{FILE_BYTES_MAX, Reading, Unreadable};
+use quorate_lockfile::{FILE_BYTES_MAX, Format, Reading, Unreadable};
 
 pub use changes::{Changes, EarlierVersions, changes};
 pub use checkout::GitError;
@@ -57,9 +58,11 @@ pub enum Error {
 }
 
 /// Reads these files and the dependency files of these folders, or of the current one. `excluded` has patterns of `.gitignore`.
+///
+/// Go's own release is left out: nobody fetches or rebuilds it as a package.
 pub fn project(paths: &[PathBuf], excluded: &[String]) -> Result<Project, Error> {
     let items = find(paths, excluded)?.iter().map(File::items).collect::<Result<Vec<_>, _>>()?;
-    Ok(items.into_iter().flatten().collect())
+    Ok(items.into_iter().flatten().filter(|item| !item.entry.is_toolchain()).collect())
 }
 
 /// Whether a path has the name of a dependency file.
@@ -90,7 +93,7 @@ impl File {
         self.reading_from(&|path| self.open(path))
     }
 
-    /// The packages of the file and of those that it includes, and all that was not read.
+    /// The packages of the file and of those that it includes, the release of Go that it asks for, and all that was not read.
     pub fn items(&self) -> Result<Vec<Item>, ProjectError> {
         self.items_from(&|path| self.open(path))
     }
@@ -108,14 +111,24 @@ impl File {
     }
 
     fn items_from(&self, open: Open<'_>) -> Result<Vec<Item>, ProjectError> {
-        let items =
-            self.reading_from(open).and_then(|reading| reading.map(|it| project::installation(self.path.clone(), it, open)).transpose());
+        let items = self.reading_from(open).and_then(|reading| reading.map(|it| self.items_in(it, open)).transpose());
         match (items, self.origin) {
             (_, Origin::Unreadable(reason)) => Ok(vec![Item::unread(&self.path, Some(1), reason.to_owned())]),
             (Err(error), Origin::Found) => Ok(vec![Item::unread(&self.path, None, self.reason(&error))]),
             (Ok(Some(items)), Origin::Found) if self.path.ends_with("go.mod") => Ok(self.without_sums(items, open)),
             (items, _) => items.map(Option::unwrap_or_default),
         }
+    }
+
+    fn items_in(&self, mut reading: Reading, open: Open<'_>) -> Result<Vec<Item>, ProjectError> {
+        // The search has found the members, each with its sums.
+        if reading.format == Format::GoWork && self.path.ends_with(workspace::NAME) {
+            reading.includes.clear();
+        }
+        let toolchain = std::mem::take(&mut reading.toolchain);
+        let mut items = project::installation(self.path.clone(), reading, open)?;
+        items.extend(toolchain.into_iter().map(|entry| Item::of(&self.path, entry)));
+        Ok(items)
     }
 
     /// Leaves out the modules of a `go.mod` that the `go.sum` beside it has: only that tells which of them are downloaded.

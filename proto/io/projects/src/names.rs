@@ -56,7 +56,7 @@ pub(crate) fn kind(path: &Path) -> Option<Kind> {
         }
         "package-lock.json" | "npm-shrinkwrap.json" | "yarn.lock" | "pnpm-lock.yaml" | "bun.lock" => Kind::Lock(Some(Family::Npm)),
         _ if ends(&[".lockfile"]) || name == "verification-metadata.xml" => Kind::Lock(Some(Family::Gradle)),
-        "go.mod" | "go.sum" | "bom.json" | "bom.xml" | "sbom.json" => Kind::Lock(None),
+        "go.mod" | "go.sum" | "go.work" | "go.work.sum" | "bom.json" | "bom.xml" | "sbom.json" => Kind::Lock(None),
         _ if ends(&[".cdx.json", ".cdx.xml", ".spdx.json", ".spdx"]) => Kind::Lock(None),
         "package.json" => Kind::Manifest(Family::Npm),
         "cargo.toml" => Kind::Manifest(Family::Cargo),

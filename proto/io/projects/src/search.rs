@@ -9,7 +9,7 @@ use quorate_lockfile::project::{NAMES, Open};
 
 use crate::manifest::{comparable, mentions, required};
 use crate::names::{Family, Kind, is_no_project, kind};
-use crate::{File, Origin, open_regular};
+use crate::{File, Origin, open_regular, workspace};
 
 const HERE: &str = ".";
 
@@ -71,7 +71,10 @@ impl Root {
 
     /// Its files in the working tree.
     pub(crate) fn files(&self) -> Vec<File> {
-        let Some(excluded) = &self.excluded else { return vec![File { path: self.path.clone(), origin: Origin::Named }] };
+        let Some(excluded) = &self.excluded else {
+            let members = workspace::files(&self.path, &open_regular).into_iter().map(|path| File { path, origin: Origin::Found });
+            return [File { path: self.path.clone(), origin: Origin::Named }].into_iter().chain(members).collect();
+        };
         let mut found = walk(&self.path, excluded.clone());
         found.extend(self.usual().filter(|path| path.exists()));
         sorted_out(&found, &open_regular)
@@ -80,7 +83,8 @@ impl Root {
     /// The files that count in spite of `.gitignore`. Libraries keep their own lock file out of git, and it is still the one that is meant.
     pub(crate) fn usual(&self) -> impl Iterator<Item = PathBuf> {
         let is_wanted = |path: &PathBuf| self.excluded.as_ref().is_some_and(|excluded| !is_left_out(excluded, path, EntryKind::File));
-        NAMES.iter().filter(|_| self.is_default).map(|name| self.path.join(name)).filter(is_wanted)
+        let names = NAMES.iter().chain(&[workspace::NAME, workspace::SUMS]);
+        names.filter(|_| self.is_default).map(|name| self.path.join(name)).filter(is_wanted)
     }
 }
 
@@ -128,7 +132,7 @@ struct Locks<'p> {
     last: Option<((Family, &'p Path), String)>,
 }
 
-/// Leaves out the files that a lock file stands for.
+/// Leaves out the files that a lock file stands for, and adds the members of Go workspaces in other folders.
 pub(crate) fn sorted_out(paths: &BTreeSet<PathBuf>, open: Open<'_>) -> Vec<File> {
     let mut locks = Locks { open, paths: BTreeMap::new(), last: None };
     for path in paths {
@@ -145,7 +149,9 @@ pub(crate) fn sorted_out(paths: &BTreeSet<PathBuf>, open: Open<'_>) -> Vec<File>
         None => Some(Origin::Unreadable("the folder cannot be listed")),
     };
     let origins = paths.iter().map(PathBuf::as_path).map(origin);
-    paths.iter().zip(origins).filter_map(|(path, origin)| Some(File { origin: origin?, path: path.clone() })).collect()
+    let files = paths.iter().zip(origins).filter_map(|(path, origin)| Some(File { origin: origin?, path: path.clone() }));
+    let members = paths.iter().flat_map(|path| workspace::files_outside(path, open));
+    files.chain(members.map(|path| File { path, origin: Origin::Found })).collect()
 }
 
 /// `requirements/base.txt` and `gradle/dependency-locks/compile.lockfile` belong to a folder above their own.

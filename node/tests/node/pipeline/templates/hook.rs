@@ -11,8 +11,8 @@ use super::{ABSENT, HIJACKED, HONEST, Team};
 /// A file of each name that the audit reads.
 const LOCK_FILES: &str = "Cargo.lock uv.lock poetry.lock pdm.lock Pipfile.lock pylock.dev.toml tool.py.lock requirements.txt \
     dev-requirements.txt requirements/test.txt requirements.lock constraints.txt web/package-lock.json npm-shrinkwrap.json yarn.lock \
-    pnpm-lock.yaml bun.lock go.mod go.sum gradle.lockfile gradle/verification-metadata.xml bom.json bom.xml sbom.json app.cdx.json \
-    app.cdx.xml app.spdx.json app.spdx";
+    pnpm-lock.yaml bun.lock go.mod go.sum go.work go.work.sum gradle.lockfile gradle/verification-metadata.xml bom.json bom.xml \
+    sbom.json app.cdx.json app.cdx.xml app.spdx.json app.spdx";
 
 /// Makes the repository `project`, which has no commit yet, and installs the hook in it.
 fn install(team: &Team) {
