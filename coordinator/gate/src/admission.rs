@@ -1,10 +1,11 @@
 //! A Kubernetes webhook with the gate's rules: it pins the tags of pods to digests, and refuses images. SPEC images: Admission.
 //!
-//! `audits` keeps what images contain, `rules` decides about that, and `review` speaks with the API server.
+//! `tags` finds digests, `audits` keeps what images contain, `rules` decides about that, and `review` speaks with the API server.
 
 mod audits;
 mod review;
 mod rules;
+mod tags;
 
 use std::path::Path;
 use std::sync::Arc;
@@ -20,7 +21,7 @@ use quorate_images::published::Sources;
 use quorate_listen::{Limits, Tls};
 use quorate_registries::cache::Cache;
 use quorate_tally::Policy;
-use quorate_tally::policy::GateRules;
+use quorate_tally::policy::{GateMode, GateRules};
 use tokio::net::TcpListener;
 
 use crate::gate::Rebuild;
@@ -61,10 +62,23 @@ pub struct Admission {
 impl Admission {
     /// A webhook that keeps its audits and decisions in `folder`.
     pub fn open(folder: &Path, settings: Settings, policy: &Policy, judge: Box<dyn Judge>, rebuild: Rebuild) -> anyhow::Result<Arc<Self>> {
+        Self::open_in_mode(folder, settings, policy, judge, rebuild, policy.gate().mode)
+    }
+
+    /// Like [`Self::open`], with `mode` in place of the policy's.
+    pub fn open_in_mode(
+        folder: &Path,
+        settings: Settings,
+        policy: &Policy,
+        judge: Box<dyn Judge>,
+        rebuild: Rebuild,
+        mode: GateMode,
+    ) -> anyhow::Result<Arc<Self>> {
+        let rules = GateRules { mode, ..policy.gate() };
         let (Settings { sources, wanted, bytes_max, is_strict }, cache) = (settings, Cache::open(folder.join("cache"))?);
         let audits = Audits::new(Auditor::new(sources, cache.clone(), wanted, None)?, cache);
         let journal = Journal::open(&folder.join("decisions.jsonl"))?;
-        Ok(Arc::new(Self { policy: policy.clone(), rules: policy.gate(), judge, rebuild, journal, audits, bytes_max, is_strict }))
+        Ok(Arc::new(Self { policy: policy.clone(), rules, judge, rebuild, journal, audits, bytes_max, is_strict }))
     }
 
     /// Answers the API server until `end`.

@@ -79,13 +79,15 @@ admission:
   enabled: false
   # The coordinator, such as https://quorate.example.
   server: ""
+  # Admits everything, and warns of what would be refused. With `false`, the policy's mode holds. It has no effect with `url`.
+  observe: true
   # Each keeps its own audits.
   count: 2
   # More options, such as ["--strict", "--registry", "apt=https://registry.example/debian"].
   options: []
   # A secret of the type kubernetes.io/dockerconfigjson, with the logins for your images.
   pullSecret: ""
-  # What happens while the webhook is away: Fail refuses, Ignore admits without a word.
+  # What happens while the webhook is away: Fail refuses, Ignore admits without a word. `observe` implies Ignore.
   failurePolicy: Fail
   # For a webhook that runs outside of the cluster: its address, and its certificate authority in PEM.
   url: ""

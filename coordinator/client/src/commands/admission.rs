@@ -10,6 +10,7 @@ use quorate_images::Wanted;
 use quorate_listen::Tls;
 use quorate_lockfile::target::Platform;
 use quorate_report::text::word;
+use quorate_tally::policy::GateMode;
 use quorate_verify::{Server, Trust};
 use tokio::net::TcpListener;
 
@@ -48,6 +49,9 @@ pub(crate) struct Args {
     /// Refuse code of no package, unless its image was reproduced
     #[arg(long)]
     strict: bool,
+    /// Admit everything and only warn, whatever the policy's mode is
+    #[arg(long)]
+    observe: bool,
     /// Data folder of your node, for the rule `unknown = "rebuild"`
     #[arg(long, value_name = "FOLDER")]
     node: Option<PathBuf>,
@@ -63,10 +67,11 @@ pub(crate) async fn serve(trust: Trust, server: Option<Server>, args: &Args) -> 
         bytes_max: args.cache_gib.saturating_mul(1 << 30),
         is_strict: args.strict,
     };
-    let admission = Admission::open(&folder, settings, &policy, Box::new(judge), rebuild(args.node.clone()));
+    let mode = if args.observe { GateMode::Observe } else { policy.gate().mode };
+    let admission = Admission::open_in_mode(&folder, settings, &policy, Box::new(judge), rebuild(args.node.clone()), mode);
     let admission = admission.with_context(|| format!("opening the folder `{}`", folder.display()))?;
     let listener = TcpListener::bind(args.listen).await.with_context(|| format!("listening on {}", args.listen))?;
-    eprintln!("The webhook is open at https://{}/, in the mode `{}`.", listener.local_addr()?, word(&policy.gate().mode));
+    eprintln!("The webhook is open at https://{}/, in the mode `{}`.", listener.local_addr()?, word(&mode));
     admission.serve(listener, tls, end()?).await;
     Ok(Answer { stdout: String::new(), notes: Vec::new(), exit: Exit::Met })
 }

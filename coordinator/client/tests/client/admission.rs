@@ -132,6 +132,16 @@ fn responder_finds_the_pod(scene: &Scene) {
 }
 
 #[test]
+#[ignore = "foreign: helm"]
+fn the_chart_refuses_nothing_until_it_is_told_to() {
+    let server = "--set=admission.server=https://quorate.example".to_owned();
+    let first = chart(std::slice::from_ref(&server));
+    assert!(first.contains("- --observe") && !first.contains("failurePolicy: Fail"), "{first}");
+    let later = chart(&[server, "--set=admission.observe=false".to_owned()]);
+    assert!(!later.contains("--observe") && !later.contains("failurePolicy: Ignore"), "{later}");
+}
+
+#[test]
 #[ignore = "foreign: kube-apiserver, a registry"]
 fn the_modes_and_exceptions_of_the_gate_hold() {
     let scene = Scene::new(

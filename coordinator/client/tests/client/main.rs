@@ -23,6 +23,7 @@ mod gate_left_on;
 mod gate_setup;
 mod history;
 mod image_decisions;
+mod image_names;
 mod images;
 mod import;
 mod incidents;

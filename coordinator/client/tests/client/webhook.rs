@@ -88,17 +88,22 @@ impl<'w> Webhook<'w> {
         Self { world, registry: shelf.trim_start_matches("http://").to_owned(), url: url.to_owned(), _process: process }
     }
 
-    /// Asks about a pod with these images. Returns the line of the decision log for each, after comparing it with the response.
-    pub(crate) fn validate(&self, images: &[Digest]) -> Vec<Value> {
-        let container = |image: &Digest| json!({ "name": image.to_hex(), "image": format!("{}/shop@{image}", self.registry) });
-        let pod = json!({ "kind": "Pod", "spec": { "containers": images.iter().map(container).collect::<Vec<_>>() } });
+    /// Sends a pod with these containers to a route, and returns the answer.
+    pub(crate) fn ask(&self, route: &str, containers: &[Value]) -> Value {
+        let pod = json!({ "kind": "Pod", "spec": { "containers": containers } });
         let review = json!({ "request": { "uid": "1", "object": pod } }).to_string();
         let mut curl = Command::new("curl");
         curl.args(["-sSf", "--noproxy", "*", "--cacert", &self.world.path("webhook.crt"), "--data-binary", "@-"]);
-        curl.args(["-H", "Content-Type: application/json", &format!("{}validate?timeout=30s", self.url)]);
+        curl.args(["-H", "Content-Type: application/json", &format!("{}{route}?timeout=30s", self.url)]);
         // On a busy machine, the first audits may outlast a request.
         let is_final = |answer: &Value| !answer.to_string().contains("under way");
-        let answer = (0..4).map(|_| piped(&mut curl, &review).json()).find(is_final).expect("the audits end");
+        (0..4).map(|_| piped(&mut curl, &review).json()).find(is_final).expect("the audits end")
+    }
+
+    /// Asks about a pod with these images. Returns the line of the decision log for each, after comparing it with the response.
+    pub(crate) fn validate(&self, images: &[Digest]) -> Vec<Value> {
+        let container = |image: &Digest| json!({ "name": image.to_hex(), "image": format!("{}/shop@{image}", self.registry) });
+        let answer = self.ask("validate", &images.iter().map(container).collect::<Vec<_>>());
         let log = std::fs::read_to_string(self.world.path("admission/decisions.jsonl")).expect("a log");
         let lines: Vec<Value> = log.lines().map(|line| serde_json::from_str(line).expect("JSON")).collect();
         let line_of = |image: &Digest| {

@@ -59,12 +59,18 @@ impl Audits {
         let stored = self.cache.own_derived_bytes(&name).and_then(|bytes| serde_json::from_slice::<Stored>(&bytes).ok());
         let is_usable =
             |stored: &Stored| stored.platforms.iter().all(Contents::is_final) || now() < stored.audited_at.plus(UNFINISHED_KEPT);
-        if let Some(stored) = stored.filter(is_usable) {
-            return Ok(stored.platforms);
-        }
+        let outdated = match stored {
+            Some(stored) if is_usable(&stored) => return Ok(stored.platforms),
+            other => other,
+        };
         let _turn = self.turns.acquire().await.map_err(std::io::Error::other)?;
         tracing::info!(image = image.whole(), "audit begins");
-        let stored = Stored { platforms: self.auditor.audit(&Location::Registry(image.clone())).await?, audited_at: now() };
+        let platforms = match (self.auditor.audit(&Location::Registry(image.clone())).await, outdated) {
+            // The bytes of a digest never change, so the earlier audit still holds.
+            (Err(error), Some(outdated)) if error.is_temporary() => outdated.platforms,
+            (audited, _) => audited?,
+        };
+        let stored = Stored { platforms, audited_at: now() };
         self.cache.put_own_derived(&name, &[&serde_json::to_vec(&stored).map_err(std::io::Error::other)?])?;
         Ok(stored.platforms)
     }

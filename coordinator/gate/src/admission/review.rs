@@ -7,14 +7,15 @@ use std::time::Duration;
 use axum::Json;
 use axum::extract::{RawQuery, State};
 use futures::future::join_all;
+use quorate_images::Location;
 use quorate_images::workload::{Use, uses};
-use quorate_images::{Location, Reference, Registry};
 use quorate_proto::Digest;
 use quorate_report::text::plain;
 use serde_json::{Value, json};
 use tokio::time::{Instant, timeout_at};
 
 use super::Admission;
+use super::tags::{Pinned, pin};
 use crate::clock::now;
 use crate::decide::{Action, Decision};
 use crate::journal::Line;
@@ -40,7 +41,7 @@ pub(super) async fn mutate(State(admission): State<Arc<Admission>>, RawQuery(que
     let (mut patch, mut decisions) = (Vec::new(), Vec::new());
     for (used, pinned) in tagged.iter().zip(join_all(tagged.iter().map(|used| review.pinned(&used.image))).await) {
         match pinned {
-            Ok(image) => patch.push(
+            Ok(Pinned { image, .. }) => patch.push(
                 json!({ "op": "replace", "path": used.pointer, "value": format!("{}@{}", used.image, image.digest().unwrap_or_default()) }),
             ),
             // What passes is written down when it is validated.
@@ -83,16 +84,9 @@ impl Review {
     }
 
     /// The reference with a digest, or the decision if there is none to be had.
-    async fn pinned(&self, image: &str) -> Result<Reference, Decision> {
+    async fn pinned(&self, image: &str) -> Result<Pinned, Decision> {
         let reference = Location::reference(image).map_err(|_| Decision::new(Action::Block, "it is no valid reference".to_owned()))?;
-        if reference.digest().is_some() {
-            return Ok(reference);
-        }
-        match timeout_at(self.deadline, async { Registry::of(&reference).await?.top().await }).await {
-            Ok(Ok(manifest)) => Ok(reference.clone_with_digest(Digest::of(&manifest).to_string())),
-            Ok(Err(error)) => Err(self.admission.unread(&error)),
-            Err(_) => Err(self.admission.undecided("its registry did not answer in time".to_owned())),
-        }
+        pin(reference, &self.admission.audits.cache, self.deadline).await.map_err(|error| self.admission.unread(&error))
     }
 
     async fn decided(&self, image: &str) -> Decision {
@@ -100,10 +94,15 @@ impl Review {
             return self.logged(image, None, excepted);
         }
         match self.pinned(image).await {
-            Ok(pinned) => {
+            Ok(Pinned { image: pinned, failure }) => {
                 let decided = timeout_at(self.deadline, self.admission.decision(&pinned)).await;
                 let late = |_| self.admission.undecided("its first audit is under way: try again in a minute".to_owned());
-                self.logged(image, pinned.digest().and_then(|digest| digest.parse().ok()), decided.unwrap_or_else(late))
+                let mut decision = decided.unwrap_or_else(late);
+                if let Some(failure) = failure {
+                    decision.action = decision.action.max(Action::Warn);
+                    decision.reason = format!("{}; this is about the tag's last known digest, because {failure}", decision.reason);
+                }
+                self.logged(image, pinned.digest().and_then(|digest| digest.parse().ok()), decision)
             }
             Err(decision) => self.logged(image, None, decision),
         }

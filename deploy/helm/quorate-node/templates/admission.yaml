@@ -53,6 +53,9 @@ spec:
             - --tls-key=/mnt/tls/tls.key
             - --policy=/mnt/policy/policy.toml
             - {{ printf "--server=%s" (required "admission.server: the address of the coordinator" $given.server) | quote }}
+            {{- if $given.observe }}
+            - --observe
+            {{- end }}
             {{- range $given.options }}
             - {{ quote . }}
             {{- end }}
@@ -91,7 +94,7 @@ webhooks:
     # It writes down its decisions, and changes nothing else.
     sideEffects: None
     timeoutSeconds: 25
-    failurePolicy: {{ $given.failurePolicy }}
+    failurePolicy: {{ if and $given.observe (not $given.url) }}Ignore{{ else }}{{ $given.failurePolicy }}{{ end }}
     clientConfig:
       caBundle: {{ required "admission.authority: the certificate authority of `admission.url`" $authority }}
       {{- if $given.url }}

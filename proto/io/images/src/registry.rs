@@ -80,6 +80,16 @@ impl Registry {
         self.manifest_of(&self.image).await
     }
 
+    /// The digest of that manifest or index. It asks by HEAD, which Docker Hub does not count as a pull.
+    pub async fn top_digest(&self) -> Result<Digest, ImageError> {
+        let stated = self.client.fetch_manifest_digest(&self.image, &self.login).await.map_err(|error| failure(&self.image, error))?;
+        match stated.parse() {
+            Ok(digest) => Ok(digest),
+            // The registry prefers another algorithm than SHA-256.
+            Err(_) => Ok(Digest::of(&self.top().await?)),
+        }
+    }
+
     pub(crate) async fn manifest(&self, digest: Digest) -> Result<Vec<u8>, ImageError> {
         self.manifest_of(&self.image.clone_with_digest(digest.to_string())).await
     }

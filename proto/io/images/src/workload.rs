@@ -33,8 +33,7 @@ pub fn uses(object: &Value) -> Vec<Use> {
         let items = object.pointer(&format!("{specification}/{list}")).and_then(Value::as_array);
         for (number, item) in items.into_iter().flatten().enumerate() {
             let Some(image) = item.pointer(place).and_then(Value::as_str) else { continue };
-            let state = object["status"][states].as_array().into_iter().flatten().find(|state| state["name"] == item["name"]);
-            let pulled = state.and_then(|state| state["imageID"].as_str()).filter(|id| id.contains('@'));
+            let pulled = id_in(&object["status"][states], &item["name"]).filter(|id| id.contains('@'));
             all.push(Use {
                 name: item["name"].as_str().unwrap_or_default().to_owned(),
                 image: image.to_owned(),
@@ -46,7 +45,20 @@ pub fn uses(object: &Value) -> Vec<Use> {
     all
 }
 
-/// The objects in what `kubectl get -o json` prints. `None` for any other document.
+/// The id of the image that a container runs, if its node names no repository. It is usually the digest of the configuration.
+pub fn local_id(object: &Value, used: &Use) -> Option<String> {
+    let (_, _, states) = LISTS.into_iter().find(|(list, ..)| used.pointer.split('/').any(|part| part == *list))?;
+    let id = id_in(&object["status"][states], &used.name.as_str().into()).filter(|id| !id.contains('@'))?;
+    let id = id.trim_start_matches("docker://");
+    Some(if id.contains(':') { id.to_owned() } else { format!("sha256:{id}") })
+}
+
+/// The image id among the states of containers. A container that has not started has none.
+fn id_in<'a>(states: &'a Value, name: &Value) -> Option<&'a str> {
+    states.as_array()?.iter().find(|state| state["name"] == *name)?["imageID"].as_str().filter(|id| !id.is_empty())
+}
+
+/// The objects in one document of `kubectl get` or `helm template`. `None` for any other document.
 pub fn objects(document: &Value) -> Option<Vec<&Value>> {
     document["apiVersion"].as_str().and(document["kind"].as_str())?;
     Some(document["items"].as_array().map_or_else(|| vec![document], |items| items.iter().collect()))

@@ -50,16 +50,13 @@ pub(crate) async fn run(verifier: &Verifier, args: &Args, format: FormatName, pa
     let mut rows = Vec::new();
     let mut images = Vec::new();
     for subject in &subjects {
-        let all = match async { auditor.audit(subject.location()?).await }.await {
+        let all = match async { auditor.audit(&subject.confirmed(auditor.wanted(), &cache).await?).await }.await {
             Ok(all) => all,
             Err(error) => subject.unread(error, subjects.len(), &mut rows)?,
         };
+        subject.check_platforms(&all.iter().map(|contents| &*contents.platform).collect::<Vec<_>>(), subjects.len(), &mut rows)?;
         for contents in &all {
             notes.extend(contents.notes.iter().map(|note| format!("{}: {note}", subject.name)));
-            let is_asked = |name: &String| contents.platform.split('/').nth(1) == Some(name);
-            if !args.options.platform.is_empty() && !architectures(&args.options.platform).iter().any(is_asked) {
-                notes.push(format!("{}: the image is only for {}, so that was audited", subject.name, contents.platform));
-            }
             let name = subject.label(&contents.platform, all.len());
             let evidence = look_up(verifier, subject, contents).await?;
             let decided = rows_of(&name, &decide_image(contents, &evidence, rules));

@@ -28,6 +28,7 @@ pub(crate) async fn against(verifier: Option<&Verifier>, args: &Args, format: Fo
             Ok(all) => all,
             Err(error) => subject.unread(error, subjects.len(), &mut rows)?,
         };
+        subject.check_platforms(&all.iter().map(|(_, image)| &*image.platform).collect::<Vec<_>>(), subjects.len(), &mut rows)?;
         for (listed, image) in all {
             let (more, image) = match with_ways(verifier, listed.clone(), image.clone()).await {
                 Ok(audited) => audited,
@@ -60,7 +61,7 @@ async fn searched(
     index: &ListIndex<'_>,
     said: &mut Vec<String>,
 ) -> Result<Vec<Audited>, ImageError> {
-    let (images, mut all) = (Image::open(subject.location()?, wanted, cache).await?, Vec::new());
+    let (images, mut all) = (Image::open(&subject.confirmed(wanted, cache).await?, wanted, cache).await?, Vec::new());
     for image in &images {
         let (tree, name) = (Tree::of(image, wanted.limits).await?, subject.label(&image.platform(), images.len()));
         said.extend(notes(image, &tree).into_iter().map(|note| format!("{}: {note}", subject.name)));

@@ -4,13 +4,15 @@ use std::collections::BTreeMap;
 use std::io::Read as _;
 use std::path::Path;
 
-use anyhow::{Context as _, ensure};
+use anyhow::{Context as _, anyhow, ensure};
 use quorate_audit::text_of;
-use quorate_images::workload::{objects, uses};
-use quorate_images::{ImageError, Location, Wanted, architecture};
+use quorate_images::workload::{local_id, objects, uses};
+use quorate_images::{Image, ImageError, Location, Wanted, architecture};
 use quorate_lockfile::project::Item;
 use quorate_lockfile::target::Platform;
-use quorate_report::text::count;
+use quorate_proto::Digest;
+use quorate_registries::cache::Cache;
+use quorate_report::text::{count, plain};
 use quorate_report::{Row, Workload};
 use serde_json::Value;
 
@@ -18,12 +20,17 @@ use crate::commands::audit::Args;
 
 /// Largest list of objects, in bytes: some 50,000 pods.
 const INPUT_BYTES_MAX: u64 = 512 << 20;
+const OTHER_INPUT: &str = "standard input is not what `kubectl get pods -A -o json` or `helm template` prints";
 
 /// One image.
 pub(super) struct Subject {
     pub(super) name: String,
     /// `None` if the name is no reference.
     location: Option<Location>,
+    /// The id of the image that runs, if its node reports no digest of a registry.
+    local_id: Option<String>,
+    /// The architectures of `--platform`, if it was given.
+    asked: Vec<String>,
     pub(super) workloads: Vec<Workload>,
 }
 
@@ -40,25 +47,47 @@ pub(crate) fn architectures(platforms: &[Platform]) -> Vec<String> {
 
 pub(super) fn of(args: &Args, notes: &mut Vec<String>) -> anyhow::Result<(Vec<Subject>, Wanted)> {
     let chosen = Wanted { architectures: architectures(&args.options.platform), ..Wanted::default() };
+    for platform in &args.options.platform {
+        ensure!(
+            platform.to_string().contains("linux"),
+            "only images for Linux can be audited, not for {platform}: pass linux/amd64 or linux/arm64"
+        );
+    }
+    let asked = if args.options.platform.is_empty() { Vec::new() } else { chosen.architectures.clone() };
     if !args.image.is_empty() {
-        let subject = |location: &Location| Subject { name: location.to_string(), location: Some(location.clone()), workloads: Vec::new() };
+        let subject = |location: &Location| Subject {
+            name: location.to_string(),
+            location: Some(location.clone()),
+            local_id: None,
+            asked: asked.clone(),
+            workloads: Vec::new(),
+        };
         return Ok((args.image.iter().map(subject).collect(), if args.options.platform.is_empty() { Wanted::default() } else { chosen }));
     }
     let mut bytes = Vec::new();
     std::io::stdin().take(INPUT_BYTES_MAX + 1).read_to_end(&mut bytes).context("reading standard input")?;
     ensure!(bytes.len() as u64 <= INPUT_BYTES_MAX, "standard input has more than 512 MiB: audit one namespace at a time");
-    let document: Option<Value> = text_of(&bytes).and_then(|text| serde_json::from_str(&text).ok());
-    let listed = document.as_ref().and_then(objects).context("standard input is not what `kubectl get pods -A -o json` prints")?;
+    let documents = documents(&bytes).context(OTHER_INPUT)?;
+    let mut listed = Vec::new();
+    for (number, document) in (1..).zip(&documents).filter(|(_, document)| !document.is_null()) {
+        listed.extend(objects(document).with_context(|| format!("{OTHER_INPUT}: document {number} lacks `apiVersion` or `kind`"))?);
+    }
     let (mut images, mut by_tag) = (BTreeMap::<_, Vec<_>>::new(), 0);
     for object in listed.into_iter().filter(|object| !matches!(object["status"]["phase"].as_str(), Some("Succeeded" | "Failed"))) {
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
         let named = |kind: &Value, name: &Value| format!("{}/{}", kind.as_str().unwrap_or("Pod"), text(name));
         let (about, owner) = (&object["metadata"], object["metadata"]["ownerReferences"].get(0));
         for used in uses(object) {
+            let id = local_id(object, &used);
             let image = used.pulled.unwrap_or(used.image);
-            by_tag += usize::from(!image.contains('@'));
+            by_tag += usize::from(!image.contains('@') && id.is_none());
             let (object, owner) = (named(&object["kind"], &about["name"]), owner.map(|owner| named(&owner["kind"], &owner["name"])));
-            images.entry(image).or_default().push(Workload { namespace: text(&about["namespace"]), object, owner, container: used.name });
+            images.entry((image, id)).or_default().push(Workload {
+                namespace: text(&about["namespace"]),
+                object,
+                owner,
+                container: used.name,
+            });
         }
     }
     ensure!(!images.is_empty(), "no object on standard input runs an image");
@@ -66,14 +95,61 @@ pub(super) fn of(args: &Args, notes: &mut Vec<String>) -> anyhow::Result<(Vec<Su
         (by_tag > 0)
             .then(|| format!("no digest is known for {}: the image that the tag names now was audited", count(by_tag, "container"))),
     );
-    let subject =
-        |(name, workloads): (String, _)| Subject { location: Location::reference(&name).ok().map(Location::Registry), name, workloads };
-    Ok((images.into_iter().map(subject).collect(), chosen))
+    let subjects = images.into_iter().map(|((name, local_id), workloads)| {
+        let location = Location::reference(&name).ok().map(Location::Registry);
+        Subject { name, location, local_id, asked: asked.clone(), workloads }
+    });
+    Ok((subjects.collect(), chosen))
+}
+
+/// Reads one document of JSON, or any number of YAML. As in Kubernetes, the last of two equal keys counts.
+fn documents(bytes: &[u8]) -> anyhow::Result<Vec<Value>> {
+    let text = text_of(bytes).context("it is not text")?;
+    if let Ok(document) = serde_json::from_str(&text) {
+        return Ok(vec![document]);
+    }
+    // The limits grow with the input, and leave room for what aliases repeat.
+    let most = text.len() + (1 << 20);
+    let budget = serde_saphyr::budget! { max_events: most, max_nodes: most, max_documents: most, max_total_scalar_bytes: 4 * most };
+    let options =
+        serde_saphyr::options! { budget: budget, strict_booleans: true, duplicate_keys: serde_saphyr::DuplicateKeyPolicy::LastWins };
+    // A snippet could show a part of a Secret.
+    serde_saphyr::from_str_multiple_with_options(&text, options).map_err(|error| anyhow!("{}", error.without_snippet()))
 }
 
 impl Subject {
     pub(super) fn location(&self) -> Result<&Location, ImageError> {
         self.location.as_ref().ok_or_else(|| ImageError::Name(self.name.clone()))
+    }
+
+    /// The location to audit. If a node has reported an id, this is the digest of the image with that id, because a tag can move.
+    pub(super) async fn confirmed(&self, wanted: &Wanted, cache: &Cache) -> Result<Location, ImageError> {
+        let location = self.location()?;
+        let (Some(id), Location::Registry(reference)) = (&self.local_id, location) else { return Ok(location.clone()) };
+        // Docker with containerd's store reports the digest of the manifest or index.
+        let ids = |image: &Image| [Some(Digest::of(&image.config_bytes)), Some(image.digest), image.index].into_iter().flatten();
+        let images = Image::open(location, wanted, cache).await?;
+        let running = images.iter().find(|image| ids(image).any(|digest| digest.to_string() == *id)).ok_or_else(|| {
+            let remedy = "export it on its node, and audit the file with `--image`";
+            ImageError::Malformed(format!("the image that runs is {}, and the registry has another by this name: {remedy}", plain(id)))
+        })?;
+        Ok(Location::Registry(reference.clone_with_digest(running.index.unwrap_or(running.digest).to_string())))
+    }
+
+    /// Adds a row if the platforms that were found lack one of `--platform`. A pod needs only one of them.
+    ///
+    /// Fails if the only `--image` has none of them.
+    pub(super) fn check_platforms(&self, found: &[&str], subjects: usize, rows: &mut Vec<Row>) -> anyhow::Result<()> {
+        let is_found = |name: &&str| found.iter().any(|platform| platform.split('/').take(2).map(architecture).eq(["linux", *name]));
+        let (present, missing): (Vec<_>, Vec<_>) = self.asked.iter().map(String::as_str).partition(is_found);
+        let is_in_pod = !self.workloads.is_empty();
+        if found.is_empty() || missing.is_empty() || (is_in_pod && !present.is_empty()) {
+            return Ok(());
+        }
+        let reason = format!("the image is not for linux/{}, but for {}", missing.join(" or "), found.join(", "));
+        ensure!(subjects > 1 || is_in_pod || !present.is_empty(), "reading the image {}: {reason}", self.name);
+        rows.extend(self.not_read(&reason));
+        Ok(())
     }
 
     /// The name in rows, with the platform if several were audited.
@@ -83,12 +159,16 @@ impl Subject {
 
     /// Takes an image that cannot be read. Among several it becomes a row, so that the others are still audited.
     pub(super) fn unread<T>(&self, error: ImageError, subjects: usize, rows: &mut Vec<Row>) -> anyhow::Result<Vec<T>> {
-        if subjects == 1 {
+        if subjects == 1 && self.local_id.is_none() {
             return Err(error).with_context(|| format!("reading the image {}", self.name));
         }
-        let place = self.workloads.first().map(|first| format!("; it runs in {}/{}", first.namespace, first.object)).unwrap_or_default();
-        let Item { file, entry } = Item::unread(Path::new(&self.name), None, format!("{error}{place}"));
-        rows.extend(Row::outside(&file, &entry));
+        rows.extend(self.not_read(&error.to_string()));
         Ok(Vec::new())
+    }
+
+    fn not_read(&self, reason: &str) -> Option<Row> {
+        let place = self.workloads.first().map(|first| format!("; it runs in {}/{}", first.namespace, first.object)).unwrap_or_default();
+        let Item { file, entry } = Item::unread(Path::new(&self.name), None, format!("{reason}{place}"));
+        Row::outside(&file, &entry)
     }
 }
