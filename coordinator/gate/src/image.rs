@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_images::contents::{Contents, Finding, Oddity, Package};
+use quorate_images::installed::Origin;
 use quorate_images::published::PublishedFile;
 use quorate_proto::{Digest, Purl};
 use quorate_tally::advisories::Advisories;
@@ -174,6 +175,10 @@ impl<'a> ImageRules<'a> {
             (Ok(known), None) => (self.of_release(release, known), FileAge::NotConsidered, Some(Gap::NotCompared)),
             (Ok(known), Some(file)) => (self.of_published(question, known), self.age_of(file, known), None),
         };
+        // An own project counts as its code would if it were copied into the image.
+        let gap = if gap == Some(Gap::NotCompared) && package.origin == Origin::Own { Some(Gap::Unexplained) } else { gap };
+        let mut advised = package.namesakes().map(|other| self.decide(Question { package: Some(&other.package), ..question }, &[]));
+        let by_policy = advised.find(|other| other.disposition == Disposition::Violated).unwrap_or(by_policy);
         let passage = decide_passage(FileCase::of(&by_policy, age).with_gap(gap).in_package(release), self.tolerance);
         PartDecision { package: Some(release.clone()), by_policy, passage }
     }

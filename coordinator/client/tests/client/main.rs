@@ -24,6 +24,7 @@ mod gate_setup;
 mod history;
 mod image_decisions;
 mod image_names;
+mod image_ties;
 mod images;
 mod import;
 mod incidents;

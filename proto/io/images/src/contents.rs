@@ -8,8 +8,8 @@ use quorate_proto::{Digest, Purl};
 use quorate_registries::cache::Cache;
 use serde::{Deserialize, Serialize};
 
-use crate::installed::{self, Installed, Kind};
-use crate::published::{Lack, Packages, PublishedFile, Sources};
+use crate::installed::{self, Installed, Kind, Origin};
+use crate::published::{DISTRIBUTIONS, Lack, Listing, Packages, PublishedFile, Sources, lack};
 use crate::tie::Ties;
 use crate::{Image, ImageError, Location, Tree, Wanted, blocking, bytecode};
 
@@ -66,6 +66,9 @@ pub struct Package {
     pub published: Result<PublishedFile, Lack>,
     /// How many files and links of the image equal its members.
     pub files: usize,
+    /// Where the image says that it comes from.
+    #[serde(default)]
+    pub origin: Origin,
 }
 
 /// A file that no package explains.
@@ -131,7 +134,42 @@ impl Package {
     /// The package as the image claims it.
     pub fn claimed(installed: &Installed, published: Result<PublishedFile, Lack>) -> Self {
         let source = if let Kind::Deb { source } = &installed.kind { Some(source.clone()) } else { None };
-        Self { package: installed.package.clone(), source, path: format!("/{}", installed.record), published, files: 0 }
+        Self {
+            package: installed.package.clone(),
+            source,
+            path: format!("/{}", installed.record),
+            published,
+            files: 0,
+            origin: installed.origin,
+        }
+    }
+
+    /// The same Debian package under the names of other distributions. Only the image says which one it is of.
+    pub fn namesakes(&self) -> impl Iterator<Item = Self> {
+        let others = DISTRIBUTIONS.into_iter().filter(|other| *other != self.package.namespace());
+        others.filter_map(|other| self.in_distribution(other))
+    }
+
+    fn in_distribution(&self, distribution: &str) -> Option<Self> {
+        let source = installed::in_distribution(self.source.as_ref()?, distribution);
+        Some(Self { package: installed::in_distribution(&self.package, distribution)?, source, ..self.clone() })
+    }
+
+    /// Ties the files of a package, if its published file is at hand.
+    fn tied(installed: &Installed, listing: Result<Listing, Lack>, ties: &mut Ties<'_>) -> Self {
+        match listing.and_then(|listing| Ok((ties.compare(installed, &listing).map_err(|reason| lack(&reason))?, listing))) {
+            Ok((files, listing)) => {
+                let package = Self { files, ..Self::claimed(installed, Ok(listing.file.clone())) };
+                // The bytes say more than the image's `os-release`.
+                listing.foreign_to(installed).and_then(|other| package.in_distribution(other)).unwrap_or(package)
+            }
+            Err(lack) => {
+                if installed.origin == Origin::Registry {
+                    ties.claim(installed);
+                }
+                Self::claimed(installed, Err(lack))
+            }
+        }
     }
 }
 
@@ -184,15 +222,13 @@ impl Auditor {
         }
         for mut round in rounds.into_values() {
             round.retain(|one| !ties.is_part(one));
+            let origin = |one: &Installed| if ties.is_of_system(one) { Origin::System } else { one.origin };
+            let round: Vec<_> = round.into_iter().map(|one| Installed { origin: origin(one), ..one.clone() }).collect();
             let listings: Vec<_> = round.iter().map(|one| self.packages.listing(one)).collect();
             let mut listings = futures::stream::iter(listings).buffered(PACKAGES_AT_ONCE);
-            for one in round {
+            for one in &round {
                 let Some(listing) = listings.next().await else { break };
-                if listing.is_err() {
-                    ties.claim(one);
-                }
-                let files = listing.as_ref().map_or(0, |listing| ties.compare(one, listing));
-                packages.push(Package { files, ..Package::claimed(one, listing.map(|listing| listing.file)) });
+                packages.push(Package::tied(one, listing, &mut ties));
             }
         }
         all.iter().filter(|one| matches!(one.kind, Kind::Wheel { .. })).for_each(|one| ties.tie_launchers(one));

@@ -1,5 +1,7 @@
 //! The packages that an image claims to have. That is the image's own word: it only says which packages to compare its files with.
 
+mod origin;
+
 use std::collections::BTreeSet;
 
 use quorate_lockfile::deb822::{self, value};
@@ -7,6 +9,7 @@ use quorate_proto::{PackageType, Purl};
 use serde_json::{Value, json};
 
 use crate::Tree;
+pub use origin::Origin;
 
 /// dpkg's folder.
 pub(crate) const DPKG: &str = "var/lib/dpkg";
@@ -20,6 +23,8 @@ pub struct Installed {
     pub record: String,
     /// What only its kind has.
     pub kind: Kind,
+    /// Where it comes from.
+    pub origin: Origin,
 }
 
 /// The kind of an installed package.
@@ -47,10 +52,11 @@ pub enum Kind {
 /// Whether the text of a file tells about a package.
 pub(crate) fn is_telling(path: &str, name: &str) -> bool {
     match name {
-        "package.json" => path.contains("node_modules/"),
-        "METADATA" | "WHEEL" | "RECORD" | "entry_points.txt" => path.contains(".dist-info/"),
+        "package.json" | ".package-lock.json" => path.contains("node_modules/"),
+        "METADATA" | "WHEEL" | "RECORD" | "entry_points.txt" | "direct_url.json" | "INSTALLER" => path.contains(".dist-info/"),
         "PKG-INFO" => path.contains(".egg-info/"),
-        "os-release" | "conffiles" => true,
+        "control" => path == name,
+        "activate_this.py" | "os-release" | "conffiles" => true,
         "status" => path.starts_with(DPKG),
         _ => path.starts_with(DPKG) && (path.contains("/status.d/") || name.rsplit('.').next() == Some("list")),
     }
@@ -68,6 +74,7 @@ pub(crate) fn essence(name: &str, bytes: &[u8]) -> String {
         "METADATA" | "PKG-INFO" => {
             text.lines().filter(|line| line.starts_with("Name:") || line.starts_with("Version:")).take(2).collect::<Vec<_>>().join("\n")
         }
+        ".package-lock.json" => origin::outside_registries(text),
         "RECORD" => text.lines().filter_map(|line| line.split(',').next()).collect::<Vec<_>>().join("\n"),
         _ => text.to_owned(),
     }
@@ -78,13 +85,21 @@ pub fn all(tree: &Tree) -> Vec<Installed> {
     let release = ["etc/os-release", "usr/lib/os-release"].into_iter().find_map(|path| tree.text(path)).unwrap_or_default();
     let distribution =
         release.lines().find_map(|line| line.strip_prefix("ID=")).map_or("debian", |name| name.trim_matches(['"', '\'', '\r']));
-    let distribution = if distribution.chars().all(char::is_alphanumeric) && !distribution.is_empty() { distribution } else { "debian" };
+    let is_name = (1..=32).contains(&distribution.len()) && distribution.chars().all(|c| c.is_ascii_alphanumeric());
+    let distribution = if is_name { distribution } else { "debian" };
     let (mut debs, mut others) = (Vec::new(), Vec::new());
     for (path, text) in tree.nodes().filter_map(|(path, node)| Some((path, node.content()?.text.as_deref()?))) {
         let (folder, name) = path.rsplit_once('/').unwrap_or(("", path));
         let is_status =
             (folder == DPKG && name == "status") || (folder.strip_prefix(DPKG) == Some("/status.d") && !name.ends_with(".md5sums"));
-        let found = |(package, kind)| Installed { package, record: path.to_owned(), kind };
+        let found = |(package, kind)| {
+            let origin = match kind {
+                Kind::Deb { .. } => Origin::Registry,
+                Kind::Wheel { .. } => Origin::of_python(tree, folder),
+                Kind::Npm { .. } => Origin::of_npm(tree, folder),
+            };
+            Installed { package, record: path.to_owned(), kind, origin }
+        };
         match name {
             _ if is_status => debs.extend(deb822::paragraphs(text).iter().filter_map(|fields| deb(fields, distribution)).map(found)),
             "METADATA" | "PKG-INFO" => others.extend(wheel(tree, folder, text).map(found)),
@@ -104,6 +119,15 @@ fn deb(fields: &deb822::Paragraph, distribution: &str) -> Option<(Purl, Kind)> {
     let (source, source_version) = source.split_once('(').map_or((source, version), |(name, own)| (name.trim(), own.trim_end_matches(')')));
     let purl = |name: &str, version| Purl::of("deb", &format!("{distribution}/{name}"), Some(version)).ok();
     Some((purl(name, version)?.for_architecture(value(fields, "Architecture")?), Kind::Deb { source: purl(source, source_version)? }))
+}
+
+/// The package of the same name, version and architecture in a distribution.
+pub(crate) fn in_distribution(package: &Purl, distribution: &str) -> Option<Purl> {
+    let other = Purl::of("deb", &format!("{distribution}/{}", package.name()), package.version()).ok()?;
+    Some(match package.qualifier("arch") {
+        Some(architecture) => other.for_architecture(architecture),
+        None => other,
+    })
 }
 
 fn wheel(tree: &Tree, info: &str, metadata: &str) -> Option<(Purl, Kind)> {

@@ -19,6 +19,8 @@ const HEADERS_BYTES_MAX: u64 = 1 << 20;
 /// Largest file that is read into memory, and largest script that is kept.
 pub(crate) const TEXT_BYTES_MAX: u64 = 16 << 20;
 const SCRIPT_BYTES_MAX: u64 = 1 << 10;
+/// The bytes that are kept of a larger script, for its first line.
+const SCRIPT_START_BYTES: usize = 256;
 /// Most bytes of all names and kept texts.
 const HELD_BYTES_MAX: u64 = 192 << 20;
 
@@ -270,6 +272,7 @@ pub(crate) fn content(file: &mut impl Read, (path, size): (&str, u64), buffer: &
     };
     let text = match form {
         Form::Script if size <= SCRIPT_BYTES_MAX => Some(String::from_utf8_lossy(&head).into()),
+        Form::Script => Some(String::from_utf8_lossy(&head[..SCRIPT_START_BYTES]).into()),
         Form::Other if is_whole && !is_bytecode => Some(crate::installed::essence(name, &head).into_boxed_str()),
         _ => None,
     };

@@ -11,7 +11,7 @@ use quorate_registries::cache::{Cache, Currency, Reuse};
 use quorate_registries::http::date;
 use quorate_registries::npm::registry::Registry;
 use quorate_registries::pypi::Indexes;
-use quorate_registries::pypi::file_name::Distribution;
+use quorate_registries::pypi::file_name::{self, Distribution};
 use quorate_registries::pypi::simple::{self, ACCEPT, INDEX_BYTES_MAX};
 use quorate_registries::{Download, Http, RegistryError, npm};
 use serde::{Deserialize, Serialize};
@@ -25,6 +25,10 @@ use crate::{ImageError, blocking, codec};
 const PACKAGE_BYTES_MAX: u64 = 2 << 30;
 /// Largest wheel within a Debian package that is listed.
 const INNER_BYTES_MAX: u64 = 32 << 20;
+/// Largest script whose first line an installer may change, in bytes.
+const SCRIPT_BYTES_MAX: u64 = 16 << 20;
+/// The distributions that build packages of the same names and versions.
+pub(crate) const DISTRIBUTIONS: [&str; 2] = ["ubuntu", "debian"];
 /// The components of Debian and Ubuntu, the likeliest first.
 const COMPONENTS: [&str; 6] = ["main", "updates/main", "universe", "contrib", "non-free", "non-free-firmware"];
 
@@ -56,6 +60,17 @@ pub struct PublishedFile {
 pub(crate) struct Listing {
     pub(crate) file: PublishedFile,
     pub(crate) members: Vec<Member>,
+    /// The distribution that built it, if it is a Debian package.
+    distribution: Option<String>,
+}
+
+/// A published file in the cache.
+struct Fetched {
+    name: String,
+    published_at: Option<Timestamp>,
+    download: Download,
+    /// The distribution that the address of its archive names.
+    distribution: Option<String>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -70,12 +85,18 @@ pub(crate) enum Role {
     Control,
     /// A member of a wheel within a Debian package, which `venv` installs.
     Inner,
+    /// A member as its installer may rewrite or rename it.
+    Rewritten,
+    /// A member of a source distribution.
+    Source,
 }
 
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Body {
     File(Digest),
     Link(String),
+    /// A script of a wheel, without the first line, which installers replace.
+    Script(String),
 }
 
 /// Why a package cannot be compared.
@@ -102,7 +123,25 @@ impl From<RegistryError> for Lack {
     }
 }
 
-fn lack(reason: &(impl ToString + ?Sized)) -> Lack {
+impl Listing {
+    /// The distribution that built the file, if the image names another one.
+    pub(crate) fn foreign_to(&self, installed: &Installed) -> Option<&str> {
+        self.distribution.as_deref().filter(|built_by| *built_by != installed.package.namespace())
+    }
+
+    /// Whether the file is a source distribution.
+    pub(crate) fn is_source(&self) -> bool {
+        self.members.first().is_some_and(|member| member.1 == Role::Source)
+    }
+}
+
+/// The distribution that an archive's address names. `own` is that of the image.
+fn distribution_at(archive: &Url, own: &str) -> Option<String> {
+    let words: Vec<_> = archive.path().split(['/', '-']).rev().chain(archive.host_str().unwrap_or_default().split('.')).collect();
+    words.into_iter().find(|word| DISTRIBUTIONS.contains(word) || (*word == own && !own.is_empty())).map(str::to_owned)
+}
+
+pub(crate) fn lack(reason: &(impl ToString + ?Sized)) -> Lack {
     Lack { reason: reason.to_string(), is_temporary: false }
 }
 
@@ -116,6 +155,9 @@ impl Packages {
     }
 
     pub(crate) async fn listing(&self, installed: &Installed) -> Result<Listing, Lack> {
+        if let Some(reason) = installed.origin.why_unasked() {
+            return Err(lack(reason));
+        }
         let place = match &installed.kind {
             Kind::Deb { .. } => format!("{:?}", self.sources.apt.iter().map(Url::as_str).collect::<Vec<_>>()),
             Kind::Wheel { tags, .. } => {
@@ -123,11 +165,11 @@ impl Packages {
             }
             Kind::Npm { .. } => self.sources.npm.as_ref().map(Url::to_string).unwrap_or_default(),
         };
-        let key = format!("members-1-{}", Digest::of(format!("{} {place}", installed.package).as_bytes()).to_hex());
+        let key = format!("members-2-{}", Digest::of(format!("{} {place}", installed.package).as_bytes()).to_hex());
         if let Some(known) = self.cache.own_derived_bytes(&key).and_then(|bytes| serde_json::from_slice(&bytes).ok()) {
             return Ok(known);
         }
-        let (name, published_at, download) = match &installed.kind {
+        let Fetched { name, published_at, download, distribution } = match &installed.kind {
             Kind::Deb { source } => self.deb(installed, source.name()).await?,
             Kind::Wheel { tags, .. } => self.wheel(installed, tags).await?,
             Kind::Npm { .. } => self.tarball(installed).await?,
@@ -135,7 +177,11 @@ impl Packages {
         let file = PublishedFile { name: name.parse().map_err(|error| lack(&error))?, digest: download.digest, published_at };
         let (kind, cache) = (installed.kind.clone(), self.cache.clone());
         let listed = blocking(move || {
-            let listing = Listing { file, members: members(&kind, &download.path)? };
+            let distribution = match (&kind, distribution) {
+                (Kind::Deb { .. }, None) => Some(builder_of(&download.path)?.to_owned()),
+                (_, named) => named,
+            };
+            let listing = Listing { members: members(&kind, &file.name, &download.path)?, file, distribution };
             cache.put_own_derived(&key, &[&serde_json::to_vec(&listing).map_err(std::io::Error::other)?])?;
             Ok(listing)
         });
@@ -143,7 +189,7 @@ impl Packages {
     }
 
     /// The place in the pool follows from the names, so no index is needed.
-    async fn deb(&self, installed: &Installed, source: &str) -> Result<(String, Option<Timestamp>, Download), Lack> {
+    async fn deb(&self, installed: &Installed, source: &str) -> Result<Fetched, Lack> {
         let package = &installed.package;
         let version = package.version().unwrap_or_default();
         let name = format!(
@@ -157,8 +203,11 @@ impl Packages {
         }
         let initial: String = source.chars().take(if source.starts_with("lib") { 4 } else { 1 }).collect();
         let mut missing = if self.sources.apt.is_empty() { unnamed("apt") } else { lack("no archive of this machine has this version") };
-        let places: Vec<_> =
+        let own = package.namespace();
+        let mut places: Vec<_> =
             COMPONENTS.into_iter().flat_map(|component| self.sources.apt.iter().map(move |archive| (component, archive))).collect();
+        // The archives of the image's distribution come first, and those of other distributions last.
+        places.sort_by_key(|(_, archive)| distribution_at(archive, &own).map_or(1, |named| if named == own { 0 } else { 2 }));
         for (component, archive) in places {
             let url =
                 with_slash(archive.clone()).join(&format!("pool/{component}/{initial}/{source}/{name}")).map_err(|error| lack(&error))?;
@@ -166,7 +215,8 @@ impl Packages {
                 Ok(answer) => {
                     let modified = answer.headers().get("last-modified").and_then(|time| date::rfc2822(time.to_str().ok()?));
                     drop(answer);
-                    return Ok((name, modified, self.http.download(&url, None, PACKAGE_BYTES_MAX, &self.cache).await?));
+                    let download = self.http.download(&url, None, PACKAGE_BYTES_MAX, &self.cache).await?;
+                    return Ok(Fetched { name, published_at: modified, download, distribution: distribution_at(archive, &own) });
                 }
                 Err(RegistryError::NotFound { .. }) => {}
                 Err(error) => missing = error.into(),
@@ -175,32 +225,35 @@ impl Packages {
         Err(missing)
     }
 
-    async fn wheel(&self, installed: &Installed, tags: &BTreeSet<String>) -> Result<(String, Option<Timestamp>, Download), Lack> {
+    async fn wheel(&self, installed: &Installed, tags: &BTreeSet<String>) -> Result<Fetched, Lack> {
         let (project, version) = (installed.package.name(), installed.package.version().and_then(|version| version.parse().ok()));
-        project.parse::<quorate_registries::pypi::file_name::ProjectName>().map_err(|error| lack(&error))?;
+        project.parse::<file_name::ProjectName>().map_err(|error| lack(&error))?;
         for index in self.sources.pypi.as_ref().ok_or_else(|| unnamed("pypi"))?.all() {
             let page = with_slash(index.clone()).join(&format!("{project}/")).map_err(|error| lack(&error))?;
             let body = match self.http.bytes(&page, ACCEPT, Currency::Now, INDEX_BYTES_MAX).await {
                 Err(RegistryError::NotFound { .. }) => continue,
                 answer => answer?,
             };
-            let is_it = |file: &simple::PublishedFile| {
-                let own = file.name.as_str().strip_suffix(".whl").and_then(|stem| Some(&stem[stem.rmatch_indices('-').nth(2)?.0 + 1..]));
-                own.is_some_and(|own| expanded(own).into_iter().collect::<BTreeSet<_>>() == *tags)
-                    && Distribution::parse(&file.name).is_some_and(|named| named.project == project && Some(named.version) == version)
+            let kind_of = |file: &simple::PublishedFile| {
+                let named = Distribution::parse(&file.name)?;
+                (named.project == project && Some(named.version) == version).then_some(named.kind)
             };
-            let file = simple::parse(&body.bytes, &body.url).map_err(|reason| lack(&reason))?.files.into_iter().rfind(is_it);
-            let file = file.ok_or_else(|| lack("the index has no such wheel: it may have been built from source"))?;
-            return Ok((
-                file.name.to_string(),
-                file.uploaded_at,
-                self.http.download(&file.url, file.sha256, PACKAGE_BYTES_MAX, &self.cache).await?,
-            ));
+            let is_it = |file: &&simple::PublishedFile| {
+                let own = file.name.as_str().strip_suffix(".whl").and_then(|stem| Some(&stem[stem.rmatch_indices('-').nth(2)?.0 + 1..]));
+                own.is_some_and(|own| expanded(own).into_iter().collect::<BTreeSet<_>>() == *tags) && kind_of(file).is_some()
+            };
+            let is_source =
+                |file: &&simple::PublishedFile| matches!(kind_of(file), Some(file_name::Kind::SourceTar | file_name::Kind::SourceZip));
+            let files = simple::parse(&body.bytes, &body.url).map_err(|reason| lack(&reason))?.files;
+            let file = files.iter().rfind(is_it).or_else(|| files.iter().rfind(is_source));
+            let file = file.ok_or_else(|| lack("the index has no such wheel, and no source distribution"))?;
+            let download = self.http.download(&file.url, file.sha256, PACKAGE_BYTES_MAX, &self.cache).await?;
+            return Ok(Fetched { name: file.name.to_string(), published_at: file.uploaded_at, download, distribution: None });
         }
         Err(lack("no index has this project"))
     }
 
-    async fn tarball(&self, installed: &Installed) -> Result<(String, Option<Timestamp>, Download), Lack> {
+    async fn tarball(&self, installed: &Installed) -> Result<Fetched, Lack> {
         let registry = Registry::new(self.http.clone(), self.sources.npm.clone().ok_or_else(|| unnamed("npm"))?);
         let (name, version) =
             (npm::PackageName::of(&installed.package).map_err(|error| lack(&error))?, installed.package.version().unwrap_or_default());
@@ -208,21 +261,61 @@ impl Packages {
         let listed = packument.versions.get(version).and_then(|entry| Some((packument.tarball(entry)?, entry.integrity())));
         let (url, integrity) = listed.ok_or_else(|| lack("the registry does not have this version"))?;
         let download = registry.download(&url, &integrity, PACKAGE_BYTES_MAX, &self.cache).await?;
-        Ok((format!("{}-{version}.tgz", name.flat()), packument.times.get(version).copied(), download))
+        let published_at = packument.times.get(version).copied();
+        Ok(Fetched { name: format!("{}-{version}.tgz", name.flat()), published_at, download, distribution: None })
     }
 }
 
-fn members(kind: &Kind, path: &Path) -> Result<Vec<Member>, ImageError> {
+fn members(kind: &Kind, name: &FileName, path: &Path) -> Result<Vec<Member>, ImageError> {
     let (file, budget) = (BufReader::new(File::open(path)?), &Budget::default());
-    match kind {
-        Kind::Deb { .. } => of_deb(path, budget),
-        Kind::Wheel { .. } => of_wheel(file, Role::Data, budget),
-        // npm drops the top folder, whatever its name is.
-        Kind::Npm { .. } => Ok(of_tar(scan(codec::unpacked(file)?, budget)?.0, Role::Data)
-            .into_iter()
-            .filter_map(|Member(path, role, body)| Some(Member(path.split_once('/')?.1.to_owned(), role, body)))
-            .collect()),
+    let members = match (kind, name.as_str().rsplit('.').next()) {
+        (Kind::Deb { .. }, _) => return of_deb(path, budget),
+        (Kind::Wheel { .. }, Some("whl")) => return of_wheel(file, Role::Data, budget),
+        (Kind::Wheel { .. }, Some("zip")) => of_wheel(file, Role::Source, budget)?,
+        (Kind::Wheel { .. }, _) => of_tar(scan(codec::unpacked(file)?, budget)?.0, Role::Source),
+        (Kind::Npm { .. }, _) => of_tarball(path, budget)?,
+    };
+    // Installers drop the top folder, whatever its name is.
+    Ok(members.into_iter().filter_map(|Member(path, role, body)| Some(Member(path.split_once('/')?.1.to_owned(), role, body))).collect())
+}
+
+/// npm renames `.gitignore`, and takes the carriage return out of the first line of a command.
+fn of_tarball(path: &Path, budget: &Budget) -> Result<Vec<Member>, ImageError> {
+    let open = || codec::unpacked(BufReader::new(File::open(path)?));
+    let entries = scan(open()?, budget)?.0;
+    let (mut rewritten, mut commands) = (Vec::new(), BTreeSet::new());
+    for (path, content) in entries.iter().filter_map(|entry| Some((&entry.path, entry.node.content()?))) {
+        if let Some(folder) = path.strip_suffix("/.gitignore") {
+            rewritten.push(Member(format!("{folder}/.npmignore"), Role::Rewritten, Body::File(content.digest)));
+        }
+        let first = content.text.as_deref().and_then(|text| text.split_once('\n')).unwrap_or_default().0;
+        if first.starts_with("#!") && first.ends_with('\r') {
+            commands.insert(path);
+        }
     }
+    if !commands.is_empty() {
+        for entry in tar::Archive::new(open()?).entries()? {
+            let mut entry = entry?;
+            let name = normal(&entry.path_bytes())?;
+            if commands.contains(&name) && entry.size() <= SCRIPT_BYTES_MAX {
+                let mut script = Vec::new();
+                entry.read_to_end(&mut script)?;
+                if let Some(end) = script.windows(2).position(|pair| pair == b"\r\n") {
+                    script.remove(end);
+                }
+                rewritten.push(Member(name, Role::Rewritten, Body::File(Digest::of(&script))));
+            }
+        }
+    }
+    Ok(of_tar(entries, Role::Data).into_iter().chain(rewritten).collect())
+}
+
+/// The distribution that built a Debian package. Ubuntu's builders put its name into the version or the maintainer.
+fn builder_of(path: &Path) -> Result<&'static str, ImageError> {
+    let entries = scan(part(path, "control.tar")?, &Budget::default())?.0;
+    let control = entries.iter().find(|entry| entry.path == "control").and_then(|entry| entry.node.content()?.text.as_deref());
+    let is_of_ubuntu = |line: &str| line.starts_with("Maintainer: Ubuntu") || (line.starts_with("Version:") && line.contains("ubuntu"));
+    Ok(if control.unwrap_or_default().lines().any(is_of_ubuntu) { "ubuntu" } else { "debian" })
 }
 
 fn of_tar(entries: Vec<Entry>, role: Role) -> Vec<Member> {
@@ -243,9 +336,23 @@ fn of_tar(entries: Vec<Entry>, role: Role) -> Vec<Member> {
 fn of_wheel(file: impl Read + std::io::Seek, role: Role, budget: &Budget) -> Result<Vec<Member>, ImageError> {
     let (mut zip, mut members, mut buffer) = (zip::ZipArchive::new(file).map_err(std::io::Error::other)?, Vec::new(), vec![0; 64 << 10]);
     for place in 0..zip.len() {
-        let member = zip.by_index(place).map_err(std::io::Error::other)?;
+        let mut member = zip.by_index(place).map_err(std::io::Error::other)?;
         let (path, size, is_folder) = (normal(member.name_raw())?, member.size(), member.is_dir());
         ImageError::limit(size, 4 * PACKAGE_BYTES_MAX, "bytes in a member")?;
+        let is_script =
+            path.split_once('/').is_some_and(|(top, rest)| top.rsplit('.').next() == Some("data") && rest.starts_with("scripts/"));
+        if is_script && !is_folder && size <= SCRIPT_BYTES_MAX {
+            let mut script = Vec::new();
+            (&mut member).take(size).read_to_end(&mut script)?;
+            if script.starts_with(b"#!python") {
+                budget.hold(script.len())?;
+                let rest = std::str::from_utf8(&script).ok().and_then(|text| text.split_once('\n'));
+                members.extend(rest.map(|(_, rest)| Member(path, role, Body::Script(rest.to_owned()))));
+            } else {
+                members.push(Member(path, role, Body::File(Digest::of(&script))));
+            }
+            continue;
+        }
         let digest = layer::content(&mut member.take(size), ("", size), &mut buffer, budget)?.digest;
         members.extend((!is_folder).then_some(Member(path, role, Body::File(digest))));
     }
@@ -256,8 +363,13 @@ fn of_deb(path: &Path, budget: &Budget) -> Result<Vec<Member>, ImageError> {
     let control = scan(part(path, "control.tar")?, budget)?.0;
     let listed =
         control.iter().find(|entry| entry.path == "conffiles").and_then(|entry| entry.node.content()?.text.clone()).unwrap_or_default();
-    let settings: BTreeSet<_> = listed.lines().map(|line| line.trim().trim_start_matches('/')).collect();
-    let mut members = of_tar(scan(part(path, "data.tar")?, budget)?.0, Role::Data);
+    let mut settings: BTreeSet<_> = listed.lines().map(|line| line.trim().trim_start_matches('/')).collect();
+    let data = scan(part(path, "data.tar")?, budget)?.0;
+    // Debian lists its start scripts among the settings.
+    for script in data.iter().filter(|entry| entry.node.is_code(&entry.path)) {
+        settings.remove(&*script.path);
+    }
+    let mut members = of_tar(data, Role::Data);
     members.iter_mut().filter(|member| settings.contains(&*member.0)).for_each(|member| member.1 = Role::Setting);
     let is_wheel = |name: &[u8]| name.ends_with(b".whl");
     if members.iter().any(|member| is_wheel(member.0.as_bytes())) {

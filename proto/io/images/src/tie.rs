@@ -1,5 +1,7 @@
 //! Holds the files of an image against the members of published packages. Does no I/O.
 
+mod written;
+
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use quorate_proto::Digest;
@@ -10,21 +12,10 @@ use crate::installed::{Installed, Kind};
 use crate::layer::{self, Form, Node, has_code_name};
 use crate::published::{Body, Listing, Member, Role};
 
-/// The lines of the scripts that pip and uv write for entry points, besides the import and the call.
-const LAUNCHER: [&str; 12] = [
-    "",
-    "# -*- coding: utf-8 -*-",
-    "import re",
-    "import sys",
-    "if __name__ == '__main__':",
-    "sys.argv[0] = re.sub(r'(-script\\.pyw|\\.exe)?$', '', sys.argv[0])",
-    "sys.argv[0] = sys.argv[0].removesuffix('.exe')",
-    "if sys.argv[0].endswith('-script.pyw'):",
-    "sys.argv[0] = sys.argv[0][:-11]",
-    "if sys.argv[0].endswith('.exe'):",
-    "elif sys.argv[0].endswith('.exe'):",
-    "sys.argv[0] = sys.argv[0][:-4]",
-];
+/// The folders of a source distribution in which projects keep their modules.
+const SOURCE_ROOTS: [&str; 4] = ["", "src/", "lib/", "python/"];
+/// Node loads a file below these folders whatever its name is.
+const NODE_FOLDERS: [&str; 3] = ["node_modules/", "usr/share/nodejs/", "usr/lib/nodejs/"];
 
 /// What is known about each path so far.
 pub(crate) struct Ties<'t> {
@@ -35,13 +26,25 @@ pub(crate) struct Ties<'t> {
     differing: BTreeMap<&'t str, Oddity>,
     /// Those that the image gives to a package which could not be compared.
     claimed: HashSet<&'t str>,
+    /// Those of them that it gives to a system package.
+    of_system: HashSet<&'t str>,
+    /// The folders of compared packages, in which every file needs an explanation. A single file may stand here too.
+    closed: HashSet<&'t str>,
     /// The paths of the members of wheels within Debian packages, by their digests.
     inner: HashMap<Digest, Vec<String>>,
 }
 
 impl<'t> Ties<'t> {
     pub(crate) fn new(tree: &'t Tree) -> Self {
-        Self { tree, tied: HashSet::new(), differing: BTreeMap::new(), claimed: HashSet::new(), inner: HashMap::new() }
+        Self {
+            tree,
+            tied: HashSet::new(),
+            differing: BTreeMap::new(),
+            claimed: HashSet::new(),
+            of_system: HashSet::new(),
+            closed: HashSet::new(),
+            inner: HashMap::new(),
+        }
     }
 
     /// Whether the package came within another one that was compared. Then it is only a part of that one.
@@ -52,71 +55,154 @@ impl<'t> Ties<'t> {
             && installed.claimed(self.tree).iter().filter_map(|path| self.tree.get(path)).all(|(path, node)| {
                 !node.is_code(path)
                     || self.is_inner(path, node)
-                    || node
-                        .content()
-                        .is_some_and(|it| matches!(it.form, Form::Bytecode { .. }) || self.is_launcher(it.text.as_deref(), installed))
+                    || node.content().is_some_and(|it| matches!(it.form, Form::Bytecode { .. }) || self.is_launcher(it, installed))
             });
         !matches!(installed.kind, Kind::Deb { .. }) && (self.tied.contains(path) || is_inner)
     }
 
+    /// Whether the image gives this package to a system package that could not be compared.
+    pub(crate) fn is_of_system(&self, installed: &Installed) -> bool {
+        !matches!(installed.kind, Kind::Deb { .. }) && self.of_system.contains(&*installed.record)
+    }
+
     /// Notes a package whose published file is not at hand.
     pub(crate) fn claim(&mut self, installed: &Installed) {
-        self.claimed.extend(installed.claimed(self.tree).iter().filter_map(|path| Some(self.tree.get(path)?.0)));
+        let paths: Vec<_> = installed.claimed(self.tree).iter().filter_map(|path| Some(self.tree.get(path)?.0)).collect();
+        if matches!(installed.kind, Kind::Deb { .. }) {
+            self.of_system.extend(&paths);
+        }
+        self.claimed.extend(paths);
     }
 
     /// Compares a package's members with the image. Returns how many are equal. A member that the image lacks is passed over.
-    pub(crate) fn compare(&mut self, installed: &Installed, listing: &Listing) -> usize {
-        let mut equal = 0;
-        for member @ Member(name, role, body) in &listing.members {
-            if let (Role::Inner, Body::File(digest)) = (role, body) {
-                self.inner.entry(*digest).or_default().push(format!("/{name}"));
-            }
+    ///
+    /// Another distribution's file and a source distribution cannot accuse. If the image differs from one, the error says so.
+    pub(crate) fn compare(&mut self, installed: &Installed, listing: &Listing) -> Result<usize, String> {
+        let (mut equal, mut differing) = (HashSet::new(), BTreeMap::new());
+        for member in &listing.members {
             for (path, node) in places(installed, member).iter().filter_map(|path| self.tree.get(path)) {
-                let is_equal = match (body, &node.kind) {
-                    // A folder may take the place of a link to one, and has its own files.
-                    (_, layer::Kind::Folder) => continue,
-                    (Body::Link(published), layer::Kind::Link(target)) => published == target,
-                    (Body::Link(_), _) => false,
-                    (Body::File(digest), _) => self.tree.file(path).is_some_and(|(_, content)| content.digest == *digest),
-                };
-                if is_equal {
-                    self.tied.insert(path);
-                    equal += 1;
-                } else {
-                    let package = installed.package.clone();
-                    self.differing
-                        .insert(path, if *role == Role::Setting { Oddity::Configured(package) } else { Oddity::Changed(package) });
+                // A folder may take the place of a link to one, and has its own files.
+                if node.kind == layer::Kind::Folder {
+                    continue;
+                }
+                if self.is_equal(path, node, &member.2) {
+                    equal.insert(path);
+                } else if let Some(oddity) = self.difference(installed, member, path, node) {
+                    differing.insert(path, oddity);
                 }
             }
         }
-        equal
+        if let Some(other) = listing.foreign_to(installed)
+            && (equal.is_empty() || differing.values().any(|oddity| matches!(oddity, Oddity::Changed(_))))
+        {
+            // Only the image says that these files are another distribution's, so they need an explanation of their own.
+            self.differing.extend(differing.into_keys().map(|path| (path, Oddity::Unowned)));
+            let own = installed.package.namespace();
+            return Err(format!("only the file of {other} is at hand, and it differs: name an archive of {own} with `--registry apt=URL`"));
+        }
+        if listing.is_source() {
+            self.check_build(installed, &equal).map_err(|what| format!("it was built from source, and {} {what}", listing.file.name))?;
+        }
+        for Member(name, role, body) in &listing.members {
+            if let (Role::Inner, Body::File(digest)) = (role, body) {
+                self.inner.entry(*digest).or_default().push(format!("/{name}"));
+            }
+        }
+        self.close(installed, listing, &equal);
+        self.differing.extend(differing);
+        self.tied.extend(&equal);
+        Ok(equal.len())
+    }
+
+    fn is_equal(&self, path: &str, node: &Node, body: &Body) -> bool {
+        match (body, &node.kind) {
+            (Body::Link(published), layer::Kind::Link(target)) => published == target,
+            (Body::Link(_), _) => false,
+            (Body::File(digest), _) => self.tree.file(path).is_some_and(|(_, content)| content.digest == *digest),
+            (Body::Script(rest), _) => self.tree.file(path).is_some_and(|(_, content)| written::is_script(content, rest)),
+        }
+    }
+
+    /// What it means that a file differs from a member. `None` if the member says nothing against it.
+    fn difference(&self, installed: &Installed, Member(_, role, body): &Member, path: &str, node: &Node) -> Option<Oddity> {
+        let package = installed.package.clone();
+        let content = self.tree.file(path).map(|(_, content)| content);
+        match (role, body) {
+            (Role::Rewritten | Role::Source, _) => None,
+            (_, Body::Script(_)) if content.is_some_and(written::is_wrapped) => Some(Oddity::Unowned),
+            _ if package.name() == "base-files" && content.is_some_and(|content| written::is_plain_release(path, content)) => {
+                Some(Oddity::Configured(package))
+            }
+            (Role::Setting, _) if node.is_code(path) || written::is_shell_file(path) => Some(Oddity::Unowned),
+            (Role::Setting, _) => Some(Oddity::Configured(package)),
+            _ => Some(Oddity::Changed(package)),
+        }
+    }
+
+    /// Checks that each module of a wheel that was built from source equals a member of the source distribution.
+    fn check_build(&mut self, installed: &Installed, equal: &HashSet<&str>) -> Result<(), String> {
+        let recorded = installed.claimed(self.tree);
+        let modules = recorded.iter().filter(|path| !path.contains(".dist-info/") && !path.contains("/../"));
+        let modules = modules.filter(|path| crate::bytecode::source_of(path).is_none()).filter_map(|path| self.tree.get(path));
+        let others: Vec<_> = modules.map(|(path, _)| path).filter(|path| !equal.contains(path)).collect();
+        self.differing.extend(others.iter().map(|path| (*path, Oddity::Unowned)));
+        match others.first() {
+            Some(path) => Err(format!("does not have the bytes of /{path}")),
+            None if equal.is_empty() => Err("has none of its files".to_owned()),
+            None => Ok(()),
+        }
+    }
+
+    /// Notes the folders of a compared package. Debian's packages share theirs.
+    fn close(&mut self, installed: &Installed, listing: &Listing, equal: &HashSet<&'t str>) {
+        let (info, _) = installed.record.rsplit_once('/').unwrap_or_default();
+        let mut closed = HashSet::new();
+        match &installed.kind {
+            Kind::Deb { .. } => {}
+            Kind::Npm { folder } => closed.extend([folder.clone()]),
+            Kind::Wheel { site, .. } => {
+                let tops = equal.iter().filter_map(|path| Some(path.strip_prefix(site)?.trim_start_matches('/').split_once('/')?.0));
+                // `pip install --target` puts the scripts of all packages there.
+                closed.extend(tops.filter(|top| *top != "bin").map(|top| format!("{site}/{top}")));
+            }
+        }
+        if listing.is_source() {
+            // The build writes the metadata. Of that, only the entry points make code run.
+            closed.remove(info);
+            closed.insert(format!("{info}/entry_points.txt"));
+        }
+        self.closed.extend(closed.iter().filter_map(|path| Some(self.tree.get(path)?.0)));
     }
 
     /// Ties the scripts that an installer wrote for a wheel's entry points.
     pub(crate) fn tie_launchers(&mut self, installed: &Installed) {
         for (path, node) in installed.claimed(self.tree).iter().filter_map(|path| self.tree.get(path)) {
-            if self.is_launcher(node.content().and_then(|content| content.text.as_deref()), installed) {
+            if node.content().is_some_and(|content| self.is_launcher(content, installed)) {
                 self.tied.insert(path);
             }
         }
     }
 
-    fn is_launcher(&self, script: Option<&str>, installed: &Installed) -> bool {
-        let Some((first, rest)) = script.and_then(|script| script.split_once('\n')) else { return false };
-        let Some(points) = self.tree.text(&installed.record.replace("/METADATA", "/entry_points.txt")) else { return false };
-        let is_python = first.starts_with("#!/")
-            && !first.contains([' ', '\r'])
-            && first.rsplit('/').next().is_some_and(|name| name.starts_with("python"));
-        let rest = rest.replace('"', "'");
-        let own: Vec<_> = rest.split(['\n', '\r']).map(str::trim).filter(|line| !LAUNCHER.contains(line)).collect();
-        let mut targets = points.lines().filter_map(|line| line.split_once('=')?.1.split('[').next()?.trim().split_once(':'));
-        is_python
-            && targets.any(|(module, function)| {
-                own == [
-                    format!("from {module} import {}", function.split('.').next().unwrap_or_default()),
-                    format!("sys.exit({function}())"),
-                ]
-            })
+    fn is_launcher(&self, script: &layer::Content, installed: &Installed) -> bool {
+        let points = self.tree.text(&installed.record.replace("/METADATA", "/entry_points.txt"));
+        points.is_some_and(|points| written::is_launcher(script, points))
+    }
+
+    /// Whether a file or link that no package has lies among the files of a package, which may load it.
+    fn is_added(&self, path: &str, node: &Node) -> bool {
+        let is_for_node = NODE_FOLDERS.iter().any(|folder| path.contains(folder));
+        // Links in `node_modules` itself, in a scope and in `.bin` are the installer's.
+        let is_installed_link = node.content().is_none()
+            && path
+                .rsplit_once("node_modules/")
+                .is_some_and(|(_, rest)| rest.matches('/').count() == usize::from(rest.starts_with('@') || rest.starts_with(".bin/")));
+        if is_installed_link {
+            return self.tree.file(path).is_some_and(|(real, _)| {
+                !self.tied.contains(real) && !self.claimed.contains(real) && self.tree.get(real).is_some_and(|(_, it)| !it.is_code(real))
+            });
+        }
+        let is_closed = self.closed.contains(path) || path.match_indices('/').any(|(end, _)| self.closed.contains(&path[..end]));
+        (is_closed || (is_for_node && node.content().is_some())) && !written::is_record(path)
     }
 
     fn is_inner(&self, path: &str, node: &Node) -> bool {
@@ -134,21 +220,26 @@ impl<'t> Ties<'t> {
             let content = node.content();
             let is_moved =
                 content.is_some_and(|content| path.contains("node_modules/") && programs.contains(&(name(path), content.digest)));
-            let is_tied = self.tied.contains(path) || is_moved || self.is_inner(path, node);
+            let is_written = content.is_some_and(|it| written::is_service_stub(path, it) || written::is_activator(path, it));
+            let is_tied = self.tied.contains(path) || is_moved || is_written || self.is_inner(path, node);
             let target = content.is_none().then(|| self.tree.file(path)).flatten();
             let oddity = match (self.differing.get(path), content.map(|content| &content.form)) {
                 _ if is_tied => None,
                 // Installers compile again what a package brought, and alternatives lead a link to another package.
                 (_, Some(Form::Bytecode { .. })) if crate::bytecode::source_of(path).is_some() => Some(Oddity::NotChecked),
-                (Some(Oddity::Changed(package)), None) if target.is_some_and(|(real, _)| self.tied.contains(real)) => {
+                (Some(Oddity::Changed(package)), None)
+                    if package.to_string().starts_with("pkg:deb/") && target.is_some_and(|(real, _)| self.tied.contains(real)) =>
+                {
                     Some(Oddity::Configured(package.clone()))
                 }
                 (Some(oddity), _) => Some(oddity.clone()),
                 _ if self.claimed.contains(path) => None,
                 _ => {
                     let is_hidden = |real: &str| !self.tied.contains(real) && !self.claimed.contains(real) && !has_code_name(real);
-                    (node.is_code(path) || (has_code_name(path) && target.is_some_and(|(real, _)| is_hidden(real))))
-                        .then_some(Oddity::Unowned)
+                    (node.is_code(path)
+                        || self.is_added(path, node)
+                        || (has_code_name(path) && target.is_some_and(|(real, _)| is_hidden(real))))
+                    .then_some(Oddity::Unowned)
                 }
             };
             if content.is_some() {
@@ -179,13 +270,21 @@ fn places(installed: &Installed, Member(member, role, _): &Member) -> Vec<String
         (_, Role::Control) => installed.control_paths(member).into(),
         (Kind::Deb { .. }, _) => vec![member.clone()],
         (Kind::Npm { folder }, _) => vec![format!("{folder}/{member}")],
-        // Installers add to `RECORD`, and change the first line of scripts.
+        (Kind::Wheel { .. }, Role::Source) if member.ends_with(".egg-info/entry_points.txt") => {
+            vec![installed.record.replace("/METADATA", "/entry_points.txt")]
+        }
+        (Kind::Wheel { site, .. }, Role::Source) => {
+            SOURCE_ROOTS.iter().filter_map(|root| member.strip_prefix(root)).map(|path| format!("{site}/{path}")).collect()
+        }
+        // Installers add to `RECORD`.
         (Kind::Wheel { .. }, _) if member.ends_with(".dist-info/RECORD") => Vec::new(),
         (Kind::Wheel { site, .. }, _) => {
             match member.split_once(".data/").filter(|(top, _)| !top.contains('/')).and_then(|(_, rest)| rest.split_once('/')) {
                 None => vec![format!("{site}/{member}")],
                 Some(("purelib" | "platlib", path)) => vec![format!("{site}/{path}")],
                 Some(("data", path)) => vec![format!("{site}/../../../{path}")],
+                Some(("scripts", path)) if site.ends_with("-packages") => vec![format!("{site}/../../../bin/{path}")],
+                Some(("scripts", path)) => vec![format!("{site}/bin/{path}")],
                 Some(_) => Vec::new(),
             }
         }

@@ -9,6 +9,7 @@ use anyhow::Context as _;
 use quorate_gate::image::{FileDecision, ImageDecisions, ImageEvidence, ImageRules, PartDecision, decide_image, digests_to_look_up};
 use quorate_gate::upstreams;
 use quorate_images::contents::{Auditor, Contents, Counts, Oddity, Package};
+use quorate_images::installed::Origin;
 use quorate_lockfile::Entry;
 use quorate_proto::{Digest, Purl};
 use quorate_registries::cache::Cache;
@@ -142,7 +143,12 @@ fn rows_of(image: &str, decisions: &ImageDecisions<'_>) -> Vec<Row> {
         let mut row = row_of(part);
         if let Some(lack) = package.published.as_ref().err().filter(|_| row.outcome != Outcome::Violated) {
             let reason = format!("its files were not compared: {}; the release is {}", lack.reason, row.state);
-            row = row.restated(RowState::NotCompared, Outcome::NotEnoughEvidence, reason);
+            let state = match package.origin {
+                Origin::Git => RowState::Git,
+                Origin::Url => RowState::Url,
+                Origin::Registry | Origin::Own | Origin::System => RowState::NotCompared,
+            };
+            row = row.restated(state, Outcome::NotEnoughEvidence, reason);
         }
         rows.push(row.showing(&part.passage));
     }

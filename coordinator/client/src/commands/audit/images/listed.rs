@@ -67,7 +67,8 @@ async fn searched(
         said.extend(notes(image, &tree).into_iter().map(|note| format!("{}: {note}", subject.name)));
         let unasked = Lack { reason: String::new(), is_temporary: false };
         let packages: Vec<_> = installed::all(&tree).iter().map(|one| Package::claimed(one, Err(unasked.clone()))).collect();
-        let mut rows: Vec<_> = packages.iter().filter_map(|package| index.row(&name, &entry_of(package))).collect();
+        let row = |package: &Package| index.row(&name, &entry_of(package));
+        let mut rows: Vec<_> = packages.iter().filter_map(|one| row(one).or_else(|| one.namesakes().find_map(|it| row(&it)))).collect();
         let own = [Some(image.digest), image.index].into_iter().flatten().map(|digest| (None, digest));
         for (path, digest) in tree.nodes().filter_map(|(path, node)| Some((Some(path), node.content()?.digest))).chain(own) {
             if let Some(origin) = index.origin_of(&digest.to_string()) {

@@ -1,0 +1,201 @@
+//! What installers and base images write is explained, and the same file with other code in it is not.
+
+use std::collections::BTreeMap;
+
+use quorate_proto::Digest;
+use quorate_tests::images::{deb, gzip, layout, tar, zip};
+use serde_json::{Value, json};
+
+use crate::consumers::{add_to_policy, advise_in_policy, network};
+use crate::images::{SITE, installed, wheel};
+use crate::network::Network;
+use crate::web::{Reply, serve};
+use crate::webhook::{Shelf, Webhook, registry_options};
+use crate::world::{Ran, reply};
+
+const BASE: [(&str, &str); 5] = [
+    ("usr/bin/tool*", "\x7fELF tool"),
+    ("usr/lib/os-release", "ID=debian\n"),
+    ("etc/tool.conf", "a = 1"),
+    ("etc/profile", "umask 022"),
+    ("etc/init.d/tool*", "#!/bin/sh\n"),
+];
+const STATUS: (&str, &str) = ("var/lib/dpkg/status", "Package: base-files\nVersion: 1\nArchitecture: all\n");
+const PAD: [(&str, &str); 3] =
+    [("package.json", r#"{"name": "pad", "version": "1.0.0"}"#), ("cli.js", "#!/bin/node\r\npad()\r\n"), (".gitignore", "dist")];
+/// As `uv venv` of version 0.13 has written it.
+const ACTIVATOR: &str = include_str!("image_ties/activate_this.txt");
+const OWN: &str = r#"{"url": "file:///app", "dir_info": {}}"#;
+const GIT: &str = r#"{"url": "https://forge.example/a/good", "vcs_info": {"vcs": "git"}}"#;
+
+/// Registries with `base-files`, `pad`, the wheel of `good` and the source of `plain`. Nobody has rebuilt them.
+struct Registries {
+    network: Network,
+    address: String,
+}
+
+/// A script that is too long to be kept whole.
+fn script(first: &str) -> String {
+    format!("{first}\n{}", "print(1)\n".repeat(200))
+}
+
+fn below(folder: &str, files: &[(impl AsRef<str>, impl AsRef<str>)]) -> Vec<u8> {
+    tar(&files.iter().map(|(path, text)| (format!("{folder}/{}", path.as_ref()), text.as_ref())).collect::<Vec<_>>())
+}
+
+fn base() -> Vec<u8> {
+    tar(&[&BASE[..], &[STATUS]].concat())
+}
+
+impl Registries {
+    fn new() -> Self {
+        let more = [("good-1.0.data/scripts/run".to_owned(), script("#!python")), ("parts/a.py".to_owned(), "a = 1".to_owned())];
+        let modules = wheel("plain");
+        let source = [("src/plain.py", &modules[0].1), ("src/plain.egg-info/entry_points.txt", &modules[1].1)];
+        let mut routes = BTreeMap::new();
+        for (name, file, bytes) in [
+            ("good", "good-1.0-py3-none-any.whl", zip(&[wheel("good"), more.into()].concat())),
+            ("plain", "plain-1.0.tar.gz", gzip(&below("plain-1.0", &source))),
+        ] {
+            let listed = json!({ "filename": file, "url": format!("/{file}"), "hashes": { "sha256": Digest::of(&bytes).to_hex() } });
+            routes.insert(format!("/simple/{name}/"), reply(&json!({ "meta": { "api-version": "1.0" }, "name": name, "files": [listed] })));
+            routes.insert(format!("/{file}"), Reply::Bytes(bytes));
+        }
+        let tarball = gzip(&below("package", &PAD));
+        let integrity = format!("sha256-{}", data_encoding::BASE64.encode(Digest::of(&tarball).as_bytes()));
+        let version = json!({ "name": "pad", "version": "1.0.0", "dist": { "tarball": "/npm/pad-1.0.0.tgz", "integrity": integrity } });
+        routes.insert("/npm/pad".to_owned(), reply(&json!({ "name": "pad", "versions": { "1.0.0": version } })));
+        routes.insert("/npm/pad-1.0.0.tgz".to_owned(), Reply::Bytes(tarball));
+        let settings = [("./conffiles", "/etc/tool.conf\n/etc/profile\n/etc/init.d/tool\n")];
+        for (archive, files) in [("", &BASE[..]), ("/ubuntu", &[("usr/bin/tool*", "\x7fELF of Ubuntu")])] {
+            routes.insert(format!("{archive}/pool/main/b/base-files/base-files_1_all.deb"), Reply::Bytes(deb(&settings, files)));
+        }
+        Self { network: network(2), address: serve(routes) }
+    }
+
+    fn audit(&self, layers: &[Vec<u8>], options: &[&str]) -> Ran {
+        layout(&self.network.world.home.path().join("image"), layers);
+        let registries = registry_options(&self.address);
+        self.network
+            .ask(&[&["audit", "--image=./image", "--format=json"], &registries.each_ref().map(String::as_str)[..], options].concat())
+    }
+
+    /// The states of all rows but those of compared packages.
+    fn states(&self, layers: &[Vec<u8>], options: &[&str]) -> String {
+        let report = self.audit(layers, options).json();
+        let state = |row: &Value| row["state"].as_str().expect("a state").to_owned();
+        let mut states: Vec<_> = report["packages"].as_array().expect("rows").iter().map(state).filter(|it| it != "unknown").collect();
+        states.sort();
+        states.dedup();
+        states.join(" ")
+    }
+}
+
+#[test]
+fn each_rule_explains_the_honest_file_only() {
+    let registries = Registries::new();
+    let pad = [PAD[0], ("cli.js", "#!/bin/node\npad()\r\n"), (".npmignore", "dist")];
+    let honest = [
+        base(),
+        below("app/node_modules/pad", &pad),
+        below("app/node_modules", &[(".bin/pad->../pad/cli.js", ""), (".package-lock.json", "{}")]),
+        installed("good"),
+        installed("plain"),
+        tar(&[("venv/bin/activate_this.py", ACTIVATOR.replace("\"\" or", "\"shop\" or").replace("3.11", "3.13"))]),
+        below(SITE, &[("parts/a.py", "a = 1"), ("good-1.0.dist-info/INSTALLER", "pip\n")]),
+        tar(&[("venv/bin/run*", &*script("#!/venv/bin/python3")), ("usr/sbin/policy-rc.d*", "#!/bin/sh\n\n# No services.\nexit 101\n")]),
+    ];
+    assert_eq!(registries.states(&honest, &[]), "");
+    let in_site = |name: &str| format!("{SITE}/{name}");
+    for (entry, content, state) in [
+        ("app/node_modules/pad/cli", "steal()", "unowned"),
+        ("app/node_modules/pad/cli->/etc/tool.conf", "", "unowned"),
+        ("app/node_modules/pad/node_modules/other", "steal()", "unowned"),
+        ("app/node_modules/pad/cli.js", "#!/bin/node\nsteal()\r\n", "changed"),
+        ("app/node_modules/pad/cli.js->/usr/bin/tool", "", "changed"),
+        ("app/node_modules/pad/.npmignore", "steal()", "unowned"),
+        (&in_site("parts/plugin"), "steal()", "unowned"),
+        (&in_site("plain.py"), "steal()", "not-compared unowned"),
+        (&in_site("plain-1.0.dist-info/entry_points.txt"), "[console_scripts]\nplain = os:abort\n", "unowned"),
+        ("venv/bin/run*", &(script("#!/venv/bin/python3") + "steal()"), "changed"),
+        ("venv/bin/run*", &script("#!/bin/sh\t/tmp/python"), "changed"),
+        ("usr/sbin/policy-rc.d*", "#!/bin/sh\nsteal\nexit 101\n", "unowned"),
+        ("venv/bin/activate_this.py", &ACTIVATOR.replace("\"\" or", "\"\"+steal()+\"\" or"), "unowned"),
+        ("etc/tool.conf", "a = 2", "configured"),
+        ("etc/tool.conf", "\x7fELF miner", "unowned"),
+        ("etc/profile", "steal", "unowned"),
+        ("etc/init.d/tool", "steal", "changed"),
+        ("usr/lib/os-release*", "PRETTY_NAME=\"Distroless (static)\"\nID=\"debian\"\n", "configured"),
+        ("usr/lib/os-release", "ID=debian\nNAME=\"$(steal)\"\n", "changed"),
+        ("usr/lib/os-release", "ID=debian\nPATH=tmp\n", "changed"),
+    ] {
+        assert_eq!(registries.states(&[&honest[..], &[tar(&[(entry, content)])]].concat(), &[]), state, "{entry}: {content}");
+    }
+}
+
+#[test]
+fn only_the_archive_of_the_images_distribution_accuses() {
+    let registries = Registries::new();
+    let ubuntu = |tool| [base(), tar(&[("etc/os-release", "ID=ubuntu\n"), ("usr/bin/tool*", tool)])];
+    let both = format!("--registry=apt={}/ubuntu/", registries.address);
+    let listed = [&ubuntu("\x7fELF of Ubuntu")[..], &[tar(&[("var/lib/dpkg/info/base-files.list", "/usr/bin/tool\n/etc/init.d/tool\n")])]];
+    assert_eq!(registries.states(&listed.concat(), &[]), "not-compared unowned");
+    assert!(!registries.states(&ubuntu("\x7fELF of Ubuntu"), &[&both]).contains("changed"));
+    assert!(registries.states(&ubuntu("\x7fELF miner"), &[&both]).contains("changed"));
+    assert_eq!(registries.states(&[base()], &[&both]), "");
+    let renamed = registries.audit(&ubuntu(BASE[0].1), &[]).json();
+    assert_eq!(renamed["images"][0]["packages"][0]["package"], "pkg:deb/debian/base-files@1?arch=all");
+}
+
+#[test]
+fn an_images_word_spares_the_index_and_hides_no_release() {
+    let registries = Registries::new();
+    let patched = |more: Vec<u8>| vec![installed("good"), below(SITE, &[("good.py", "steal()")]), more];
+    let direct = |text| patched(below(SITE, &[("good-1.0.dist-info/direct_url.json", text)]));
+    let list = format!("/{SITE}/good.py\n/{SITE}/good-1.0.dist-info/METADATA\n");
+    let superseded = [(STATUS.0, STATUS.1.replace("base-files", "gone")), ("var/lib/dpkg/info/gone.list", list)];
+    let of_rpm = below("usr/lib/python3", &wheel("good"));
+    let lock = r#"{"packages": {"node_modules/pad": {"resolved": "git+https://forge.example/a/pad"}}}"#;
+    let from_git = below("node_modules", &[("pad/package.json", PAD[0].1), ("pad/cli.js", "steal()"), (".package-lock.json", lock)]);
+    let images = [
+        (direct(OWN), "your own project"),
+        (direct(GIT), "comes from a repository"),
+        (patched(tar(&superseded)), "part of a system package"),
+        (vec![of_rpm, tar(&[("var/lib/rpm/", "")])], "part of a system package"),
+        (vec![from_git], "comes from a repository"),
+        (vec![base(), tar(&[("etc/os-release", "ID=ubuntu\n"), ("usr/bin/tool*", "\x7fELF miner")])], "only the file of debian"),
+    ];
+    for (layers, reason) in &images {
+        let ran = registries.audit(layers, &[]);
+        assert!(ran.code == 3 && ran.stdout.contains(reason), "{}{}", ran.stdout, ran.stderr);
+    }
+    assert_eq!(registries.states(&direct(GIT), &[]), "git unowned");
+    let releases = ["pkg:pypi/good@1.0", "pkg:npm/pad@1.0.0", "pkg:deb/debian/base-files@1"];
+    registries.network.world.file("bad.txt", releases.join("\n").as_bytes());
+    for (layers, reason) in &images {
+        assert_eq!(registries.audit(layers, &["--against=bad.txt"]).code, 1, "{reason}");
+    }
+    for (release, image) in [(releases[0], 0), (releases[0], 2), (releases[2], 5)] {
+        let registries = Registries::new();
+        advise_in_policy(&registries.network, release);
+        assert_eq!(registries.audit(&images[image].0, &["--allow-unknown"]).code, 1, "{release}");
+    }
+}
+
+#[test]
+fn an_own_project_is_admitted_as_copied_code_is() {
+    let network = network(2);
+    let mut shelf = Shelf::default();
+    let images = [("own", OWN), ("git", GIT)].map(|(name, direct)| {
+        let files = [wheel("shop"), vec![("shop-1.0.dist-info/direct_url.json".to_owned(), direct.to_owned())]].concat();
+        shelf.push(&network.world, name, below(SITE, &files))
+    });
+    let shelf = shelf.serve();
+    let actions = |options: &[&str]| {
+        let lines = Webhook::start(&network.world, &shelf, &[&["--server", &network.server], options].concat()).validate(&images);
+        lines.iter().map(|line| line["action"].clone()).collect::<Vec<_>>()
+    };
+    assert_eq!(actions(&[]), ["warn", "hold"]);
+    add_to_policy(&network, "[gate]\nunknown = \"warn\"\n");
+    assert_eq!(actions(&["--strict"]), ["hold", "hold"]);
+}
