@@ -6,6 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_images::contents::{Contents, Finding, Oddity, Package};
+use quorate_images::declared::Whose;
+use quorate_images::held::{Held, Holding};
 use quorate_images::installed::Origin;
 use quorate_images::published::PublishedFile;
 use quorate_proto::{Digest, Purl};
@@ -18,8 +20,10 @@ use quorate_tally::{Disposition, Policy, State};
 use crate::decide::{without_evidence, without_verdicts};
 use crate::judge::{Away, Known};
 
-/// Maximum number of different programs in an image whose verdicts are looked up.
-const PROGRAMS_MAX: usize = 256;
+/// Most different programs and inner archives of an image whose verdicts are looked up.
+const PROGRAMS_MAX: usize = 1024;
+/// The same for the releases that its archives and programs name.
+const RELEASES_MAX: usize = 4096;
 
 /// The policy and the caller's settings.
 #[derive(Clone, Copy, Debug)]
@@ -47,6 +51,8 @@ pub struct ImageEvidence {
     pub packages: Vec<Result<Vec<Known>, Away>>,
     /// For each of [`digests_to_look_up`]: the conclusions about the files with these bytes.
     pub digests: BTreeMap<Digest, Result<Vec<Known>, Away>>,
+    /// For each of [`releases_to_look_up`]: the conclusions about it.
+    pub releases: BTreeMap<Purl, Result<Vec<Known>, Away>>,
     /// The packages that the source lists for these digests, whether or not any result counts under the policy.
     pub listed_as: BTreeMap<Digest, Purl>,
 }
@@ -61,10 +67,26 @@ pub struct ImageDecisions<'c> {
     pub is_rebuilt: bool,
     /// The decision about each package.
     pub packages: Vec<(&'c Package, PartDecision)>,
+    /// The packages that were not compared, that a declaration accounts for, and that nothing speaks against.
+    pub declared: Vec<(&'c Package, Whose)>,
     /// The programs of no package that a verdict or an advisory decides about.
     pub programs: Vec<(&'c Finding, PartDecision)>,
     /// The other files that no package explains.
     pub files: Vec<FileDecision<'c>>,
+    /// What archives and programs hold, as far as something speaks against it, or its look-up has failed.
+    pub held: Vec<(&'c Held, PartDecision)>,
+    /// What was not read.
+    pub unread: Vec<Unread>,
+}
+
+/// A part of an image that was not read or looked up.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Unread {
+    /// The file and the cause.
+    pub reason: String,
+    /// Its effect.
+    pub passage: Passage,
 }
 
 /// The decision about a package, a program, or the image itself.
@@ -85,22 +107,51 @@ pub struct PartDecision {
 pub struct FileDecision<'c> {
     /// The file.
     pub finding: &'c Finding,
-    /// Whether it passes, waits or is blocked. `None` for an edited setting, and for a file that the image's source explains.
+    /// Whether it passes, waits or is blocked. `None` for an edited setting, and for a file that the image's source or a
+    /// declaration explains.
     pub passage: Option<Passage>,
+    /// The declaration that accounts for it.
+    pub whose: Option<Whose>,
     /// Why the verdicts on this program were not looked up.
     pub not_looked_up: Option<String>,
+}
+
+impl PartDecision {
+    /// Whether there is evidence against the part, and not just a lack of evidence for it.
+    const fn speaks_against(&self) -> bool {
+        matches!(self.passage.clause, Clause::Violation | Clause::Held | Clause::Departure)
+    }
 }
 
 /// The digests whose conclusions [`decide_image`] needs: that of the image, and those of its first programs.
 pub fn digests_to_look_up(contents: &Contents) -> BTreeSet<Digest> {
     let mut digests = BTreeSet::new();
-    for digest in contents.findings.iter().filter_map(program_digest) {
+    for digest in programs(contents) {
         if digests.len() < PROGRAMS_MAX {
             digests.insert(digest);
         }
     }
     digests.insert(contents.digest);
     digests
+}
+
+/// The releases whose conclusions [`decide_image`] needs besides those of the packages: the first ones that files of no package hold.
+pub fn releases_to_look_up(contents: &Contents) -> BTreeSet<&Purl> {
+    releases(contents).into_iter().take(RELEASES_MAX).collect()
+}
+
+fn programs(contents: &Contents) -> impl Iterator<Item = Digest> {
+    let archives = contents.held.iter().filter_map(|held| match held.holding {
+        Holding::Archive(digest) if !held.is_owned => Some(digest),
+        _ => None,
+    });
+    contents.findings.iter().filter_map(program_digest).chain(archives)
+}
+
+fn releases(contents: &Contents) -> BTreeSet<&Purl> {
+    let unowned = contents.held.iter().filter(|held| !held.is_owned);
+    let named = unowned.filter_map(|held| if let Holding::Release(release) = &held.holding { Some(release) } else { None });
+    named.filter(|release| release.kind().is_some()).collect()
 }
 
 /// Decides about each part of an image. A part whose conclusions are missing from `evidence` counts as not looked up.
@@ -115,20 +166,43 @@ pub fn decide_image<'c>(contents: &'c Contents, evidence: &ImageEvidence, rules:
         DigestAnswer::Nothing => None,
     };
     let is_rebuilt = image.as_ref().is_some_and(|image| image.passage.clause == Clause::Verified);
-    let mut decisions = ImageDecisions { image, is_rebuilt, packages: Vec::new(), programs: Vec::new(), files: Vec::new() };
+    let held = contents.held.iter().filter_map(|held| Some((held, rules.of_held(held, evidence)?))).collect();
+    let unread = rules.unread(contents);
+    let mut decisions = ImageDecisions {
+        image,
+        is_rebuilt,
+        packages: Vec::new(),
+        declared: Vec::new(),
+        programs: Vec::new(),
+        files: Vec::new(),
+        held,
+        unread,
+    };
     for (number, package) in contents.packages.iter().enumerate() {
         let known = answer(evidence.packages.get(number), &unasked);
-        decisions.packages.push((package, rules.of_package(package, known)));
+        let part = rules.of_package(package, known);
+        match contents.declared.packages.get(&number).filter(|_| known.is_ok() && !part.speaks_against()) {
+            Some(whose) => decisions.declared.push((package, *whose)),
+            None => decisions.packages.push((package, part)),
+        }
     }
     for finding in &contents.findings {
-        let passage = if is_rebuilt { None } else { rules.of_oddity(&finding.oddity) };
+        let whose = contents.declared.files.get(&finding.path).copied();
+        let passage = if is_rebuilt || whose.is_some() { None } else { rules.of_oddity(&finding.oddity) };
         match program_digest(finding).map_or(DigestAnswer::Nothing, |digest| by_digest(digest, None)) {
-            DigestAnswer::Decided(part) => decisions.programs.push((finding, part)),
-            DigestAnswer::Nothing => decisions.files.push(FileDecision { finding, passage, not_looked_up: None }),
+            DigestAnswer::Decided(part) if whose.is_none() || part.speaks_against() => decisions.programs.push((finding, part)),
+            DigestAnswer::Decided(_) | DigestAnswer::Nothing => {
+                decisions.files.push(FileDecision { finding, passage, whose, not_looked_up: None });
+            }
             // The program may be suspect, which the image's source would not excuse. It is also unexplained, so the worse answer counts.
             DigestAnswer::NotLookedUp(part) => {
                 let worse = passage.filter(|unexplained| unexplained.permission > part.passage.permission).unwrap_or(part.passage);
-                decisions.files.push(FileDecision { finding, passage: Some(worse), not_looked_up: Some(part.by_policy.reason) });
+                decisions.files.push(FileDecision {
+                    finding,
+                    passage: Some(worse),
+                    whose: None,
+                    not_looked_up: Some(part.by_policy.reason),
+                });
             }
         }
     }
@@ -163,6 +237,57 @@ impl<'a> ImageRules<'a> {
     /// The rules of admission.
     pub(crate) const fn of_admission(policy: &'a Policy, advisories: &'a Advisories, tolerance: Tolerance<'a>) -> Self {
         Self { policy, advisories, tolerance, purpose: Purpose::Admission }
+    }
+
+    /// The decision about something within a file. `None` if nothing speaks against it: the file itself has its own decision.
+    fn of_held(self, held: &Held, evidence: &ImageEvidence) -> Option<PartDecision> {
+        // What was not asked for has only its advisories. `unread` tells of a limit.
+        let asked =
+            |looked_up: Option<&'_ Result<Vec<Known>, Away>>| looked_up.filter(|_| !held.is_owned).cloned().unwrap_or(Ok(Vec::new()));
+        let part = match &held.holding {
+            Holding::Archive(digest) => {
+                match self.of_digest(*digest, evidence.listed_as.get(digest), asked(evidence.digests.get(digest)).as_deref()) {
+                    DigestAnswer::Decided(part) => part,
+                    DigestAnswer::NotLookedUp(part) => return Some(part),
+                    DigestAnswer::Nothing => return None,
+                }
+            }
+            Holding::Release(release) => {
+                let known = asked(evidence.releases.get(release));
+                let (by_policy, gap) = match &known {
+                    Ok(known) => (self.of_release(release, known), Gap::NotCompared),
+                    Err(away) => {
+                        (self.without_verdicts(Question { package: Some(release), file: None, digest: None }, away), Gap::NotLookedUp)
+                    }
+                };
+                let case = FileCase::of(&by_policy, FileAge::NotConsidered).with_gap(Some(gap)).in_package(release);
+                let part = PartDecision { package: Some(release.clone()), passage: decide_passage(case, self.tolerance), by_policy };
+                if known.is_err() {
+                    return Some(part);
+                }
+                part
+            }
+            Holding::NamelessJar | Holding::ForeignDatabase | Holding::NotRead(_) => return None,
+        };
+        part.speaks_against().then_some(part)
+    }
+
+    fn unread(self, contents: &Contents) -> Vec<Unread> {
+        let with = |gap, reason| Unread { reason, passage: without_evidence(gap, self.tolerance) };
+        let mut all = Vec::new();
+        for held in contents.held.iter().filter(|held| !held.is_owned) {
+            // The files of such packages are unexplained in any case, and admission has a setting for those.
+            let is_soft = held.holding == Holding::ForeignDatabase && self.purpose == Purpose::Admission;
+            all.extend(held.unread().map(|reason| with(if is_soft { Gap::Unexplained } else { Gap::NotRead }, reason)));
+        }
+        let counted = [
+            (programs(contents).collect::<BTreeSet<_>>().len(), PROGRAMS_MAX, "programs"),
+            (releases(contents).len(), RELEASES_MAX, "releases"),
+        ];
+        for (count, limit, what) in counted.into_iter().filter(|(count, limit, _)| count > limit) {
+            all.push(with(Gap::NotRead, format!("its files of no package hold {count} {what}, and only {limit} are looked up")));
+        }
+        all
     }
 
     fn of_package(self, package: &Package, known: Result<&[Known], &Away>) -> PartDecision {

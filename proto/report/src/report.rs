@@ -158,7 +158,8 @@ impl Report {
         let is_allowed = worst == Outcome::NotEnoughEvidence && !failing.contains(&true);
         let outcome = if is_allowed { Outcome::Ignored } else { worst };
         // A finding matters more than a file that could not be read.
-        let has_failed = outcome != Outcome::Violated && packages.iter().any(|row| row.is(RowState::NotRead) && row.line.is_none());
+        let has_failed = outcome != Outcome::Violated
+            && packages.iter().any(|row| row.is(RowState::NotRead) && row.line.is_none() && row.package == row.file);
         let exit = if has_failed { 2 } else { outcome.code() };
         Self {
             schema_version: SCHEMA_VERSION,

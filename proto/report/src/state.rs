@@ -46,11 +46,15 @@ pub enum RowState {
     NotChecked,
     /// A file in an image can run, and belongs to no package.
     Unowned,
+    /// A file or project in an image is the team's own, by its word.
+    Own,
+    /// A file or package in an image equals that of the base image which the team has named.
+    Base,
 }
 
 impl RowState {
     /// All states but the verdicts.
-    const OWN: [Self; 18] = [
+    const OWN: [Self; 20] = [
         Self::Unknown,
         Self::NotLookedAt,
         Self::Partly,
@@ -69,6 +73,8 @@ impl RowState {
         Self::Configured,
         Self::NotChecked,
         Self::Unowned,
+        Self::Own,
+        Self::Base,
     ];
 
     /// The state's text in reports.
@@ -93,6 +99,8 @@ impl RowState {
             Self::Configured => "configured",
             Self::NotChecked => "not-checked",
             Self::Unowned => "unowned",
+            Self::Own => "own",
+            Self::Base => "base",
         }
     }
 

@@ -50,6 +50,18 @@ pub(crate) struct Args {
     #[cfg(unix)]
     #[arg(long = "registry", value_name = "KIND=URL")]
     pub(crate) registries: Vec<quorate_gate::upstreams::Registry>,
+    /// The checkout from which the image was built: its files are your own. Can be repeated
+    #[cfg(unix)]
+    #[arg(long, value_name = "DIR", conflicts_with = "against")]
+    pub(crate) source: Vec<PathBuf>,
+    /// The SHA-256 of a file in the image that you built yourself. Can be repeated
+    #[cfg(unix)]
+    #[arg(long, value_name = "DIGEST", conflicts_with = "against")]
+    pub(crate) own: Vec<quorate_proto::Digest>,
+    /// The base image, by its digest: accept what cannot be compared if it equals the base. Can be repeated
+    #[cfg(unix)]
+    #[arg(long, value_name = "REF", conflicts_with = "against")]
+    pub(crate) base: Vec<quorate_images::Location>,
     /// Check what this package manager has installed. Can be repeated
     #[arg(long, value_enum, value_name = "pip|npm|dpkg", hide_possible_values = true, conflicts_with = "since")]
     pub(crate) installed: Vec<Installer>,
@@ -115,6 +127,11 @@ pub(crate) fn against(args: &Args, format: FormatName, paint: Paint) -> anyhow::
 /// Checks every package.
 pub(crate) async fn run(verifier: &Verifier, args: &Args, format: FormatName, paint: Paint) -> anyhow::Result<Answer> {
     let format = format.of_audit()?;
+    #[cfg(unix)]
+    anyhow::ensure!(
+        args.source.is_empty() && args.own.is_empty() && args.base.is_empty(),
+        "`--source`, `--own` and `--base` are about images: pass `--image REF`, or `-` for Kubernetes objects"
+    );
     let Selection { mut items, mut notes, comparison, .. } = args.options.read(installed_items(args)?)?;
     let rules = verifier.policy().gate();
     let tolerance = args.options.tolerance(&rules);

@@ -20,24 +20,24 @@ fn program(name: &str) -> String {
 
 /// A layer with as many programs as are looked up, and then this one.
 fn after_the_limit(last: &str) -> Vec<u8> {
-    let mut programs: Vec<_> = (0..256).map(|number| (format!("opt/a{number}"), program(&number.to_string()))).collect();
+    let mut programs: Vec<_> = (0..1024).map(|number| (format!("opt/a{number}"), program(&number.to_string()))).collect();
     programs.push((format!("opt/z-{last}"), program(last)));
     tar(&programs)
 }
 
 /// Lets the first operators vote against a file.
-fn accuse(network: &mut Network, file: &ArtifactId, operators: usize) {
+pub(crate) fn accuse(network: &mut Network, file: &ArtifactId, operators: usize) {
     let items: Vec<_> = network.world.members[..operators].iter_mut().map(|one| one.says(file, different("other", "a.py"))).collect();
     network.submit(&items);
 }
 
-fn audit(network: &Network, shelf: &str, options: &[&str]) -> Ran {
+pub(crate) fn audit(network: &Network, shelf: &str, options: &[&str]) -> Ran {
     let registries = registry_options(shelf);
     network.ask(&[&["audit"], &registries.each_ref().map(String::as_str)[..], options].concat())
 }
 
 #[track_caller]
-fn assert_decided(line: &Value, action: &str, reason: &str) {
+pub(crate) fn assert_decided(line: &Value, action: &str, reason: &str) {
     assert!(line["action"] == action && line["reason"].as_str().expect("a reason").contains(reason), "{line}");
 }
 
@@ -79,11 +79,11 @@ fn a_program_after_the_limit_is_undecided() {
     let mut shelf = Shelf::default();
     let late = shelf.push(&network.world, "late", after_the_limit("suspect"));
     // Copies of one program need one look-up.
-    let mut copies: Vec<_> = (0..256).map(|number| (format!("opt/a{number}"), program("own"))).collect();
+    let mut copies: Vec<_> = (0..1024).map(|number| (format!("opt/a{number}"), program("own"))).collect();
     copies.push(("opt/z".to_owned(), program("suspect")));
     let copies = shelf.push(&network.world, "copies", tar(&copies));
     let lines = Webhook::start(&network.world, &shelf.serve(), &["--server", &network.server]).validate(&[late, copies]);
-    assert_decided(&lines[0], "hold", "such as /opt/z-suspect: only the first 256 programs");
+    assert_decided(&lines[0], "hold", "such as /opt/z-suspect: only the first 1024 programs");
     assert_decided(&lines[1], "block", "/opt/z: tool is suspect");
 }
 

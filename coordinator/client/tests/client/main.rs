@@ -23,6 +23,8 @@ mod gate_left_on;
 mod gate_setup;
 mod history;
 mod image_decisions;
+mod image_declarations;
+mod image_holdings;
 mod image_names;
 mod image_ties;
 mod images;

@@ -55,7 +55,7 @@ impl Audits {
 
     async fn contents(&self, image: &Reference) -> Result<Vec<Contents>, ImageError> {
         let key = format!("{} {:?}", image.digest().unwrap_or_default(), self.auditor.wanted().architectures);
-        let name = format!("audit-1-{}", Digest::of(key.as_bytes()).to_hex());
+        let name = format!("audit-2-{}", Digest::of(key.as_bytes()).to_hex());
         let stored = self.cache.own_derived_bytes(&name).and_then(|bytes| serde_json::from_slice::<Stored>(&bytes).ok());
         let is_usable =
             |stored: &Stored| stored.platforms.iter().all(Contents::is_final) || now() < stored.audited_at.plus(UNFINISHED_KEPT);

@@ -14,7 +14,7 @@ use quorate_tally::passage::{Clause, Gap, Tolerance};
 use super::Admission;
 use crate::clock::now;
 use crate::decide::{Action, Decision, without_evidence};
-use crate::image::{FileDecision, ImageEvidence, ImageRules, PartDecision, decide_image, digests_to_look_up};
+use crate::image::{FileDecision, ImageEvidence, ImageRules, PartDecision, decide_image, digests_to_look_up, releases_to_look_up};
 
 /// Questions that are asked at the same time.
 const AT_ONCE: usize = 16;
@@ -56,6 +56,12 @@ impl Admission {
                 let decision = of_bytes(program.digest.unwrap_or(contents.digest), part);
                 all.push(Decision { reason: format!("{}: {}", program.path, decision.reason), ..decision });
             }
+            for (held, part) in &decisions.held {
+                let decision = Decision::of(&part.by_policy, &part.passage, &self.rules);
+                let name = part.package.as_ref().map_or_else(|| "an archive".to_owned(), ToString::to_string);
+                all.push(Decision { reason: format!("{name} in {}: {}", held.path, decision.reason), ..decision });
+            }
+            all.extend(decisions.unread.iter().map(|unread| Decision::new(Action::of(&unread.passage), unread.reason.clone())));
             all.extend(of_files(&decisions.files));
             all.extend(decisions.image.map(|part| of_bytes(contents.digest, &part)));
         }
@@ -72,8 +78,11 @@ impl Admission {
         let packages = stream::iter(releases).buffered(AT_ONCE).collect().await;
         let digests = stream::iter(digests_to_look_up(contents)).map(|digest| async move { (digest, self.judge.bytes(digest).await) });
         let digests = digests.buffered(AT_ONCE).collect().await;
+        let releases = releases_to_look_up(contents).into_iter().cloned().collect::<Vec<_>>();
+        let releases = stream::iter(releases).map(|release| async move { (release.clone(), self.judge.release(&release).await) });
+        let releases = releases.buffered(AT_ONCE).collect().await;
         let image = Location::Registry(image.clone()).package(Some(&contents.digest.to_string())).ok();
-        ImageEvidence { image, packages, digests, ..ImageEvidence::default() }
+        ImageEvidence { image, packages, digests, releases, ..ImageEvidence::default() }
     }
 
     fn of_package(&self, package: &Package, part: &PartDecision) -> Decision {
@@ -118,9 +127,10 @@ fn of_files(files: &[FileDecision<'_>]) -> Vec<Decision> {
         let programs = count(not_looked_up.len(), "program");
         all.push(Decision::new(*action, format!("no verdict was looked up for {programs}, such as {first}: {why}")));
     }
-    if let Some((action, first)) = unexplained.first() {
+    if let Some((action, _)) = unexplained.first() {
+        let named: Vec<_> = unexplained.iter().take(REASONS_MAX).map(|(_, path)| path.as_str()).collect();
         let files = count(unexplained.len(), "file");
-        all.push(Decision::new(*action, format!("no package explains {files} that can run, such as {first}")));
+        all.push(Decision::new(*action, format!("no package explains {files} that can run, such as {}", named.join(", "))));
     }
     all
 }

@@ -8,6 +8,7 @@ use quorate_proto::{Digest, Purl};
 use quorate_registries::cache::Cache;
 use serde::{Deserialize, Serialize};
 
+use crate::declared::{Declarations, Declared};
 use crate::installed::{self, Installed, Kind, Origin};
 use crate::published::{DISTRIBUTIONS, Lack, Listing, Packages, PublishedFile, Sources, lack};
 use crate::tie::Ties;
@@ -15,7 +16,7 @@ use crate::{Image, ImageError, Location, Tree, Wanted, blocking, bytecode};
 
 const PACKAGES_AT_ONCE: usize = 8;
 
-/// The package databases that are not read, with their managers.
+/// The package databases whose packages are not compared, with their managers.
 const UNREAD: [(&str, &str); 3] = [("lib/apk/db/installed", "apk"), ("var/lib/rpm", "rpm"), ("usr/lib/sysimage/rpm", "rpm")];
 
 /// The contents of the image of one platform.
@@ -34,6 +35,10 @@ pub struct Contents {
     pub packages: Vec<Package>,
     /// The files that they do not explain.
     pub findings: Vec<Finding>,
+    /// What its archives and programs hold.
+    pub held: Vec<crate::held::Held>,
+    /// The findings and packages that the team's declarations account for.
+    pub declared: Declared,
     /// What was not looked at.
     pub notes: Vec<String>,
 }
@@ -106,6 +111,7 @@ pub struct Auditor {
     cache: Cache,
     wanted: Wanted,
     python: Option<PathBuf>,
+    declarations: Declarations,
 }
 
 impl Oddity {
@@ -183,7 +189,7 @@ impl Contents {
 /// Says what an audit of this image does not look at.
 pub fn notes(image: &Image, tree: &Tree) -> Vec<String> {
     let unread = UNREAD.iter().find(|(path, _)| tree.get(path).is_some());
-    let unread = unread.map(|(_, manager)| format!("the packages of {manager} are not read, so their files belong to no package"));
+    let unread = unread.map(|(_, manager)| format!("the packages of {manager} are not compared, so their files belong to no package"));
     let others = (!image.others.is_empty()).then(|| format!("not audited: {}; `--platform` chooses others", image.others.join(", ")));
     unread.into_iter().chain(others).collect()
 }
@@ -191,7 +197,13 @@ pub fn notes(image: &Image, tree: &Tree) -> Vec<String> {
 impl Auditor {
     /// `python` recomputes bytecode, besides the interpreters in `PATH`.
     pub fn new(sources: Sources, cache: Cache, wanted: Wanted, python: Option<PathBuf>) -> Result<Self, ImageError> {
-        Ok(Self { packages: Packages::new(sources, cache.clone())?, cache, wanted, python })
+        Ok(Self { packages: Packages::new(sources, cache.clone())?, cache, wanted, python, declarations: Declarations::default() })
+    }
+
+    /// The same auditor with what a team has declared.
+    #[must_use]
+    pub fn declaring(self, declarations: Declarations) -> Self {
+        Self { declarations, ..self }
     }
 
     /// The platforms and limits.
@@ -233,13 +245,15 @@ impl Auditor {
         }
         all.iter().filter(|one| matches!(one.kind, Kind::Wheel { .. })).for_each(|one| ties.tie_launchers(one));
         let ((mut counts, mut findings), notes) = (ties.conclude(), notes(&image, &tree));
+        let held = crate::held::beside(&tree, &all, &packages, &findings);
+        let declared = self.declarations.cover(&tree, &all, &packages, &findings);
         let (digest, index, platform, python) = (image.digest, image.index, image.platform(), self.python.clone());
         blocking(move || {
             let unchecked: Vec<_> = findings.iter().filter(|one| one.oddity == Oddity::NotChecked).map(|one| &one.path[1..]).collect();
             let same = bytecode::recomputed(&unchecked, &tree, &image.layers, python.as_deref())?;
             findings.retain(|finding| !same.contains(&finding.path[1..]));
             counts.recomputed = same.len() as u64;
-            Ok(Contents { digest, index, platform, counts, packages, findings, notes })
+            Ok(Contents { digest, index, platform, counts, packages, findings, held, declared, notes })
         })
         .await
     }

@@ -9,6 +9,7 @@ use sha2::{Digest as _, Sha256};
 use tar::EntryType;
 
 use crate::ImageError;
+use crate::held::{self, Inside, Spool};
 
 /// The header of a `.pyc` file: the version of Python, and which source it fits.
 const BYTECODE_HEADER: usize = 16;
@@ -50,6 +51,8 @@ pub(crate) struct Budget {
     entries: AtomicU64,
     bytes: AtomicU64,
     held: AtomicU64,
+    /// Whether archives and programs are searched for packages. Those of a published package are not.
+    looks_inside: bool,
 }
 
 /// A file, folder or link.
@@ -89,6 +92,8 @@ pub struct Content {
     pub form: Form,
     /// Their text or its beginning, if it tells about a package.
     pub(crate) text: Option<Box<str>>,
+    /// The packages that they hold, if they are an archive or a program.
+    pub(crate) inside: Option<Box<Inside>>,
 }
 
 /// What a file begins with.
@@ -120,7 +125,7 @@ pub(crate) struct Entry {
 
 impl Budget {
     pub(crate) fn new(limits: Limits) -> Self {
-        Self { limits, ..Self::default() }
+        Self { limits, looks_inside: true, ..Self::default() }
     }
 
     pub(crate) fn hold(&self, bytes: usize) -> Result<(), ImageError> {
@@ -141,10 +146,11 @@ impl Node {
         if let Kind::File(content) = &self.kind { Some(content) } else { None }
     }
 
-    /// Whether it is a file that can run under this path: by its mode, its first bytes or its ending.
+    /// Whether it is a file that can run under this path: by its mode, its first bytes, its ending or its members.
     pub fn is_code(&self, path: &str) -> bool {
-        self.content()
-            .is_some_and(|content| content.size_bytes > 0 && (self.mode & 0o111 != 0 || content.form != Form::Other || has_code_name(path)))
+        let Some(content) = self.content().filter(|content| content.size_bytes > 0) else { return false };
+        let is_archive_of_code = content.inside.as_ref().is_some_and(|inside| inside.has_code);
+        self.mode & 0o111 != 0 || content.form != Form::Other || has_code_name(path) || is_archive_of_code
     }
 }
 
@@ -250,12 +256,22 @@ fn read(entry: &mut tar::Entry<'_, impl Read>, buffer: &mut [u8], budget: &Budge
 pub(crate) fn content(file: &mut impl Read, (path, size): (&str, u64), buffer: &mut [u8], budget: &Budget) -> Result<Content, ImageError> {
     let (name, mut hash, mut head) = (path.rsplit('/').next().unwrap_or_default(), Sha256::new(), Vec::new());
     let is_bytecode = name.rsplit('.').next() == Some("pyc");
-    let is_whole = size <= TEXT_BYTES_MAX && (is_bytecode || crate::installed::is_telling(path, name));
+    let is_telling = crate::installed::is_telling(path, name) || path.ends_with(held::APK);
+    let is_whole = size <= TEXT_BYTES_MAX && (is_bytecode || is_telling);
     file.take(if is_whole { size } else { SCRIPT_BYTES_MAX }).read_to_end(&mut head)?;
-    hash.update(&head);
+    let mut spool = Spool::begin(name, &head, size).filter(|_| budget.looks_inside);
+    let mut search = (budget.looks_inside && head.starts_with(b"\x7fELF")).then(held::go::Search::default);
+    let mut take = |bytes: &[u8]| {
+        hash.update(bytes);
+        if let Some(search) = &mut search {
+            search.feed(bytes);
+        }
+        spool.as_mut().map_or(Ok(()), |spool| spool.feed(bytes))
+    };
+    take(&head)?;
     let mut size_bytes = head.len() as u64;
     while let count @ 1.. = file.read(buffer)? {
-        hash.update(&buffer[..count]);
+        take(&buffer[..count])?;
         size_bytes += count as u64;
     }
     if size_bytes != size {
@@ -277,5 +293,12 @@ pub(crate) fn content(file: &mut impl Read, (path, size): (&str, u64), buffer: &
         _ => None,
     };
     budget.hold(text.as_deref().map_or(0, str::len))?;
-    Ok(Content { digest: Digest::from_bytes(hash.finalize().into()), size_bytes, form, text })
+    let inside = if is_telling && !is_whole {
+        Some(Inside::of_large_record(TEXT_BYTES_MAX))
+    } else {
+        spool.map(Spool::finish).or_else(|| search?.finish())
+    };
+    let holdings = inside.iter().flat_map(|inside| &inside.holdings);
+    budget.hold(holdings.map(|(place, holding)| place.len() + size_of_val(holding)).sum())?;
+    Ok(Content { digest: Digest::from_bytes(hash.finalize().into()), size_bytes, form, text, inside: inside.map(Box::new) })
 }

@@ -1,4 +1,4 @@
-//! Reads container images, and ties their files to published packages. Nothing of an image runs, and nothing is unpacked to disk.
+//! Reads container images, and ties their files to published packages. Nothing of an image runs, and only its zip files are copied to disk.
 //!
 //! | question | module |
 //! |---|---|
@@ -6,8 +6,10 @@
 //! | Which manifest, configuration and layers has it? | [`Image`] |
 //! | Which files has it? | `codec`, [`layer`], [`Tree`] |
 //! | Which packages does it claim to have? | [`installed`] |
+//! | Which others do its archives and programs hold? | [`held`] |
 //! | What do these packages really contain? | [`published`] |
 //! | Which file belongs to which package? | `tie`, `bytecode`, `marshal`, [`contents`] |
+//! | Which of the rest are the team's own, or of its base image? | [`declared`] |
 //! | Which images does a Kubernetes object run? | [`workload`] |
 //!
 //! Out of scope: verdicts, and how an image is built. Implements `docs/spec/images.md`.
@@ -18,7 +20,9 @@
 mod bytecode;
 mod codec;
 pub mod contents;
+pub mod declared;
 mod error;
+pub mod held;
 mod image;
 pub mod installed;
 pub mod layer;

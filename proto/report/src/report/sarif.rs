@@ -91,10 +91,11 @@ fn rule(state: &str) -> Value {
             ("The file differs from that of its package", "Find out which step changed it, or accept it with a baseline.", "8.5")
         }
         RowState::Unowned => {
-            ("The file can run, and belongs to no package", "Have the image rebuilt, or accept the file with a baseline.", "4.0")
+            ("The file can run, and belongs to no package", "If it is yours, declare it with --source, --own or --base.", "4.0")
         }
         RowState::NotChecked => ("The bytecode was not recomputed", "Pass the image's version of Python with --python.", "3.0"),
         RowState::NotCompared => ("The package's published file was not at hand", "Pass --registry, or update the package.", "3.0"),
+        RowState::Own | RowState::Base => ("It is declared as yours or as your base, and not verified", "Nothing has to be done.", "0.1"),
         RowState::Configured => ("A setting or link of a package was edited", "Nothing has to be done.", "0.1"),
         RowState::Verdict(State::Contested) => ("Operators disagree about the package", explain, "7.0"),
         RowState::NotRead => ("A line or file was not read, so what it installs was not checked", "Correct it, or pass --exclude.", "6.0"),

@@ -11,9 +11,9 @@ use crate::text::plain;
 impl Row {
     /// How the package stands. `None` if the row judges no package.
     pub(crate) fn status(&self) -> Option<Status> {
-        use RowState::{Listed, NotInstalled, NotRead, OtherBytes, Path, Unclear, Verdict};
+        use RowState::{Base, Listed, NotInstalled, NotRead, OtherBytes, Own, Path, Unclear, Verdict};
         Some(match self.kind().unwrap_or(RowState::Unknown) {
-            NotInstalled | Path | NotRead | Listed | Unclear => return None,
+            NotInstalled | Path | NotRead | Listed | Unclear | Own | Base => return None,
             state if state.is_of_file() => return None,
             Verdict(State::Compromised | State::Suspect | State::Contested) | OtherBytes => Status::Suspect,
             _ if self.details.departure == Some(Weight::Downgraded) => Status::NotVerified,

@@ -6,9 +6,13 @@ mod subjects;
 use std::path::PathBuf;
 
 use anyhow::Context as _;
-use quorate_gate::image::{FileDecision, ImageDecisions, ImageEvidence, ImageRules, PartDecision, decide_image, digests_to_look_up};
+use quorate_gate::image::{
+    FileDecision, ImageDecisions, ImageEvidence, ImageRules, PartDecision, decide_image, digests_to_look_up, releases_to_look_up,
+};
 use quorate_gate::upstreams;
+use quorate_images::Wanted;
 use quorate_images::contents::{Auditor, Contents, Counts, Oddity, Package};
+use quorate_images::declared::{Declarations, Whose};
 use quorate_images::installed::Origin;
 use quorate_lockfile::Entry;
 use quorate_proto::{Digest, Purl};
@@ -44,7 +48,8 @@ pub(crate) async fn run(verifier: &Verifier, args: &Args, format: FormatName, pa
     let advisories = verifier.advisories().await?;
     let python =
         args.python.as_ref().map(|python| PathBuf::from(if python.starts_with('3') { format!("python{python}") } else { python.clone() }));
-    let auditor = Auditor::new(upstreams::of_images(&args.registries).await?, cache.clone(), wanted, python)?;
+    let declarations = declarations(args, &wanted, &cache).await?;
+    let auditor = Auditor::new(upstreams::of_images(&args.registries).await?, cache.clone(), wanted, python)?.declaring(declarations);
     let gate_rules = verifier.policy().gate();
     let tolerance = args.options.tolerance(&gate_rules);
     let rules = ImageRules::of_audit(verifier.policy(), &advisories, tolerance);
@@ -81,6 +86,20 @@ fn cache() -> anyhow::Result<Cache> {
     Cache::open(&folder).with_context(|| format!("opening `{}`", folder.display()))
 }
 
+async fn declarations(args: &Args, wanted: &Wanted, cache: &Cache) -> anyhow::Result<Declarations> {
+    let mut declarations = Declarations::default();
+    for folder in &args.source {
+        declarations.add_source(folder).with_context(|| format!("reading the checkout `{}`", folder.display()))?;
+    }
+    for digest in &args.own {
+        declarations.add_digest(*digest);
+    }
+    for base in &args.base {
+        declarations.add_base(base, wanted, cache).await.with_context(|| format!("reading the base image {base}"))?;
+    }
+    Ok(declarations)
+}
+
 fn entry(package: Option<&Purl>, digest: Option<Digest>) -> Entry {
     let name = package.map(|package| package.name().to_owned());
     let version = package.and_then(Purl::version).map(str::to_owned);
@@ -112,6 +131,10 @@ async fn look_up(verifier: &Verifier, subject: &Subject, contents: &Contents) ->
     let mut evidence = ImageEvidence::default();
     evidence.image = subject.location().ok().and_then(|location| location.package(Some(&contents.digest.to_string())).ok());
     evidence.packages = try_map(&contents.packages, async |package| Ok(Ok(known_of(verifier, &entry_of(package)).await?))).await?;
+    let of_releases = try_map(releases_to_look_up(contents), async |release| {
+        Ok((release.clone(), Ok(known_of(verifier, &entry(Some(release), None)).await?)))
+    });
+    evidence.releases = of_releases.await?.into_iter().collect();
     let of_digests = try_map(digests_to_look_up(contents), async |digest| {
         let listed_as = verifier.file_with(digest).await?.map(|file| file.slot.package);
         let package = listed_as.as_ref().or(evidence.image.as_ref().filter(|_| digest == contents.digest));
@@ -152,17 +175,43 @@ fn rows_of(image: &str, decisions: &ImageDecisions<'_>) -> Vec<Row> {
         }
         rows.push(row.showing(&part.passage));
     }
+    rows.extend(decisions.declared.iter().map(|(package, whose)| of_declared(image, &entry(Some(&package.package), None), *whose)));
     for (program, part) in &decisions.programs {
         let row = row_of(part).showing(&part.passage);
         rows.push(Row { reason: format!("{} is its file; {}", program.path, row.reason), ..row });
     }
+    for (held, part) in &decisions.held {
+        let row = row_of(part).showing(&part.passage);
+        let package = if part.package.is_some() { row.package } else { held.path.clone() };
+        rows.push(Row { package, reason: format!("{} holds it; {}", held.path, row.reason), ..row });
+    }
+    rows.extend(decisions.unread.iter().map(|unread| not_read(image, unread.reason.clone())));
     rows.extend(decisions.files.iter().map(|file| of_file(image, file, decisions)));
     rows.extend(decisions.image.iter().map(|part| row_of(part).showing(&part.passage)));
     rows
 }
 
+/// The row of a part of an image that was not read.
+fn not_read(image: &str, reason: String) -> Row {
+    let part = Entry { name: Some(format!("a part of {image}")), ..Entry::default() };
+    Row::in_state(image, &part, RowState::NotRead, Outcome::NotEnoughEvidence, reason)
+}
+
+fn of_declared(image: &str, part: &Entry, whose: Whose) -> Row {
+    let (state, reason) = match whose {
+        Whose::Source => (RowState::Own, "it is of your checkout"),
+        Whose::Stated => (RowState::Own, "you stated its digest"),
+        Whose::Base => (RowState::Base, "it is as in the base image"),
+    };
+    Row::in_state(image, part, state, Outcome::Ignored, format!("not verified: {reason}"))
+}
+
 fn of_file(image: &str, file: &FileDecision<'_>, decisions: &ImageDecisions<'_>) -> Row {
     let finding = file.finding;
+    let (part, digests) = (Entry { name: Some(finding.path.clone()), ..Entry::default() }, finding.digest.into_iter().collect());
+    if let Some(whose) = file.whose {
+        return Row { digests, ..of_declared(image, &part, whose) };
+    }
     let state = match finding.oddity {
         Oddity::Changed(_) => RowState::Changed,
         Oddity::Configured(_) => RowState::Configured,
@@ -181,7 +230,7 @@ fn of_file(image: &str, file: &FileDecision<'_>, decisions: &ImageDecisions<'_>)
     }
     // These outcomes are for a file that needs no decision. Neither fails the audit.
     let outcome = if decisions.is_rebuilt && state != RowState::Changed { Outcome::Ignored } else { Outcome::Warning };
-    let row = Row::in_state(image, &Entry { name: Some(finding.path.clone()), ..Entry::default() }, state, outcome, reason);
+    let row = Row { digests, ..Row::in_state(image, &part, state, outcome, reason) };
     match &file.passage {
         Some(passage) => row.showing(passage),
         None => row,

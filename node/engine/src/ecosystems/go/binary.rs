@@ -3,12 +3,9 @@
 use std::collections::BTreeMap;
 
 use memchr::memmem;
+use quorate_images::held::go::{END, LINES_BYTES_MAX, START};
 use quorate_proto::Timestamp;
 
-/// The bytes before and after the lines that `go version -m` prints.
-const START: &[u8] = b"\x30\x77\xaf\x0c\x92\x74\x08\x02\x41\xe1\xc1\x07\xe6\xd6\x18\xe6path\t";
-const END: &[u8] = b"\xf9\x32\x43\x31\x86\x18\x20\x72\x00\x82\x42\x10\x41\x16\xd8\xf2";
-const LINES_BYTES_MAX: usize = 1 << 20;
 /// The header that `go version` looks for. After 32 bytes come the length of the version and the version.
 const HEADER: &[u8] = b"\xff Go buildinf:";
 const HEADER_BYTES: usize = 32;

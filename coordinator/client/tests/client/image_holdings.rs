@@ -1,0 +1,106 @@
+//! What archives, programs and package databases in an image hold: lists, advisories and verdicts find it, and a limit is never silent.
+
+use quorate_images::held::go::{END, START};
+use quorate_proto::{ArtifactId, ArtifactSlot, Digest};
+use quorate_tests::images::{layout, tar, zip};
+
+use crate::consumers::{advise_in_policy, network};
+use crate::image_decisions::{accuse, assert_decided, audit};
+use crate::webhook::{Shelf, Webhook};
+use crate::world::{Ran, World};
+
+fn jar(name: &str) -> Vec<u8> {
+    let properties = format!("groupId=org.example\r\nartifactId={name}\r\nversion=1.0.0\r\n");
+    zip(&[(format!("META-INF/maven/org.example/{name}/pom.properties"), properties), ("A.class".to_owned(), name.to_owned())])
+}
+
+fn service(library: &str, bytes: Vec<u8>) -> Vec<u8> {
+    zip(&[(format!("BOOT-INF/lib/{library}-1.0.0.jar"), bytes)])
+}
+
+fn go_program() -> Vec<u8> {
+    [b"\x7fELF", START, b"app\ndep\tgo.example/bad\tv1.0.0\th1:\n", END].concat()
+}
+
+fn against(list: &str, path: &str, bytes: &[u8]) -> Ran {
+    let world = World::new();
+    layout(&world.home.path().join("image"), &[tar(&[(path, bytes)])]);
+    world.file("list.txt", list.as_bytes());
+    world.command(&["audit", "--against=list.txt", "--image=./image"]).output().expect("runs").into()
+}
+
+#[test]
+fn a_list_finds_a_release_wherever_the_image_holds_it() {
+    let (maven, nameless) = ("pkg:maven/org.example/bad@1.0.0", zip(&[("A.class", "")]));
+    let digest = Digest::of(&nameless).to_string();
+    let yarn = zip(&[("node_modules/bad/package.json", r#"{"name":"bad","version":"1.0.0"}"#)]);
+    let wheel = zip(&[("bad-1.0.dist-info/METADATA", "Name: Bad\nVersion: 1.0\n")]);
+    for (list, path, bytes, code) in [
+        (maven, "app.jar", jar("bad"), 1),
+        (maven, "app.jar", jar("good"), 0),
+        (maven, "app.war", service("shaded", service("bad", jar("bad"))), 1),
+        (maven, "app.jar", [b"#!/bin/sh\n".to_vec(), service("bad", jar("bad"))].concat(), 1),
+        (maven, "app.jar", service("bad", nameless.clone()), 3),
+        (maven, "app.jar", service("good", nameless.clone()), 0),
+        (&digest, "app.jar", service("good", nameless.clone()), 1),
+        ("pkg:npm/bad@1.0.0", "cache/bad.zip", yarn, 1),
+        ("pkg:pypi/bad@1.0", "wheels/renamed", wheel, 1),
+        ("pkg:golang/go.example/bad@v1.0.0", "web", go_program(), 1),
+        ("package,version\nbad,1.0.0-r0\n", "lib/apk/db/installed", b"P:libbad\nV:1.0.0-r0\no:bad\n\n".to_vec(), 1),
+    ] {
+        let ran = against(list, path, &bytes);
+        assert_eq!(ran.code, code, "{list} {path}: {}{}", ran.stdout, ran.stderr);
+    }
+}
+
+#[test]
+fn what_cannot_be_searched_is_a_row() {
+    let deep = (0..4).fold(jar("bad"), |inner, _| service("inner", inner));
+    for (path, bytes, cause) in [
+        ("app.jar", deep, "within 4 archives"),
+        ("app.jar", jar("bad")[..40].to_vec(), "cannot be searched"),
+        ("app/node_modules/bad/package.json", vec![b' '; (16 << 20) + 1], "more than 16 MiB"),
+        ("var/lib/rpm/rpmdb.sqlite", b"SQLite".to_vec(), "rpm are not read"),
+    ] {
+        let ran = against("pkg:npm/bad@1.0.0", path, &bytes);
+        assert!(ran.code == 3 && ran.stdout.contains("NOT READ") && ran.stdout.contains(cause), "{path}: {}{}", ran.stdout, ran.stderr);
+    }
+}
+
+#[test]
+fn a_suspect_jar_in_a_jar_and_an_advised_module_are_refused() {
+    let mut network = network(2);
+    let slot = ArtifactSlot {
+        package: "pkg:maven/org.example/bad@1.0.0".parse().expect("a name"),
+        file: "bad-1.0.0.jar".parse().expect("a name"),
+    };
+    let nameless = zip(&[("Bad.class", "")]);
+    accuse(&mut network, &ArtifactId { slot, digest: Digest::of(&nameless) }, 2);
+    advise_in_policy(&network, "pkg:golang/go.example/bad@v1.0.0");
+    let mut shelf = Shelf::default();
+    let files =
+        [("honest", service("good", jar("good"))), ("bytes", service("bad", nameless)), ("name", jar("bad")), ("module", go_program())];
+    let images = files.each_ref().map(|(name, bytes)| shelf.push(&network.world, name, tar(&[("app.jar", bytes)])));
+    let shelf = shelf.serve();
+    let lines = Webhook::start(&network.world, &shelf, &["--server", &network.server]).validate(&images);
+    assert_decided(&lines[0], "warn", "such as /app.jar");
+    assert_decided(&lines[1], "block", "in /app.jar!/BOOT-INF/lib/bad-1.0.0.jar");
+    assert_decided(&lines[2], "block", "pkg:maven/org.example/bad@1.0.0 in /app.jar");
+    assert_decided(&lines[3], "block", "advisory TEAM-9");
+    let codes = files.map(|(name, _)| audit(&network, &shelf, &[&format!("--image=./{name}"), "--allow-unknown"]).code);
+    assert_eq!(codes, [0, 1, 1, 1]);
+}
+
+#[test]
+fn a_baseline_accepts_a_file_of_no_package_only_with_its_bytes() {
+    let (network, mut shelf) = (network(2), Shelf::default());
+    for name in ["before", "after"] {
+        shelf.push(&network.world, name, tar(&[("usr/local/bin/node", format!("\x7fELF {name}"))]));
+    }
+    let shelf = shelf.serve();
+    assert_eq!(audit(&network, &shelf, &["--image=./before", "--report=json=known.json"]).code, 3);
+    assert_eq!(
+        ["--image=./before", "--image=./after"].map(|image| audit(&network, &shelf, &[image, "--baseline=known.json"]).code),
+        [0, 3]
+    );
+}

@@ -1,0 +1,142 @@
+//! What a team declares as its own or as its base, and which unexplained parts of an image that accounts for.
+//!
+//! A declaration verifies nothing. It never covers a changed file, and lists, advisories and verdicts still count.
+
+use std::collections::{BTreeMap, HashSet};
+use std::ffi::{OsStr, OsString};
+use std::fs::File;
+use std::io::{self, Read as _};
+use std::path::Path;
+
+use quorate_proto::Digest;
+use quorate_registries::cache::Cache;
+use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
+
+use crate::contents::{Finding, Oddity, Package};
+use crate::installed::{self, Installed, Origin};
+use crate::layer::Kind;
+use crate::{Image, ImageError, Location, Tree, Wanted};
+
+/// The folders of a checkout that hold nothing of the team's.
+const FOREIGN_FOLDERS: [&str; 3] = [".git", "node_modules", "site-packages"];
+
+/// The declaration that accounts for a file or package.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Whose {
+    /// A checkout has a file with this name and these bytes.
+    Source,
+    /// The team has stated the digest.
+    Stated,
+    /// A base image has the same bytes at the same path.
+    Base,
+}
+
+/// The parts of one image that declarations account for.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Declared {
+    /// Findings, by their paths.
+    pub files: BTreeMap<String, Whose>,
+    /// Packages that were not compared, by their places in the image's list.
+    pub packages: BTreeMap<usize, Whose>,
+}
+
+/// All that a team has declared.
+#[derive(Debug, Default)]
+pub struct Declarations {
+    sources: HashSet<(OsString, Digest)>,
+    digests: HashSet<Digest>,
+    bases: Vec<Base>,
+}
+
+#[derive(Debug)]
+struct Base {
+    tree: Tree,
+    installed: Vec<Installed>,
+}
+
+impl Declarations {
+    /// Declares the files of a checkout, apart from ignored ones and installed packages.
+    pub fn add_source(&mut self, folder: &Path) -> io::Result<()> {
+        let mut walk = ignore::WalkBuilder::new(folder);
+        walk.standard_filters(false).git_ignore(true).parents(true).require_git(false);
+        walk.filter_entry(|entry| !FOREIGN_FOLDERS.iter().any(|name| entry.file_name() == *name));
+        for entry in walk.build() {
+            let entry = entry.map_err(io::Error::other)?;
+            if entry.file_type().is_some_and(|kind| kind.is_file()) {
+                self.sources.insert((entry.file_name().to_owned(), digest_of(entry.path())?));
+            }
+        }
+        Ok(())
+    }
+
+    /// Declares the file with these bytes.
+    pub fn add_digest(&mut self, digest: Digest) {
+        self.digests.insert(digest);
+    }
+
+    /// Declares the files of the wanted platforms of a base image.
+    pub async fn add_base(&mut self, location: &Location, wanted: &Wanted, cache: &Cache) -> Result<(), ImageError> {
+        if matches!(location, Location::Registry(reference) if reference.digest().is_none()) {
+            return Err(ImageError::Malformed("a tag can move: name the base image by its digest, as NAME@sha256:…".to_owned()));
+        }
+        for image in Image::open(location, wanted, cache).await? {
+            let tree = Tree::of(&image, wanted.limits).await?;
+            self.bases.push(Base { installed: installed::all(&tree), tree });
+        }
+        Ok(())
+    }
+
+    /// Finds the findings and packages of an image that the declarations account for.
+    pub(crate) fn cover(&self, tree: &Tree, installed: &[Installed], packages: &[Package], findings: &[Finding]) -> Declared {
+        let open = findings.iter().filter(|finding| matches!(finding.oddity, Oddity::Unowned | Oddity::NotChecked));
+        let files = open.filter_map(|finding| Some((finding.path.clone(), self.of_file(tree, &finding.path[1..])?)));
+        let not_compared = packages.iter().enumerate().filter(|(_, package)| package.published.is_err());
+        let packages = not_compared.filter_map(|(place, package)| {
+            let claim = installed.iter().find(|one| one.package == package.package && one.record == package.path[1..])?;
+            Some((place, self.of_package(tree, claim)?))
+        });
+        Declared { files: files.collect(), packages: packages.collect() }
+    }
+
+    fn of_file(&self, tree: &Tree, path: &str) -> Option<Whose> {
+        let name = Path::new(path).file_name().map(OsStr::to_owned)?;
+        match tree.file(path).map(|(_, content)| content.digest) {
+            _ if self.bases.iter().any(|base| base.has(tree, path)) => Some(Whose::Base),
+            Some(digest) if self.sources.contains(&(name, digest)) => Some(Whose::Source),
+            Some(digest) if self.digests.contains(&digest) => Some(Whose::Stated),
+            _ => None,
+        }
+    }
+
+    fn of_package(&self, tree: &Tree, claim: &Installed) -> Option<Whose> {
+        // Each file of an own project that can run is a finding, and needs a declaration by itself.
+        if claim.origin == Origin::Own && !self.sources.is_empty() {
+            return Some(Whose::Source);
+        }
+        let paths = claim.claimed(tree);
+        let mut bases = self.bases.iter().filter(|base| base.installed.iter().any(|one| one.package == claim.package));
+        bases.any(|base| paths.iter().all(|path| tree.get(path).is_none() || base.has(tree, path))).then_some(Whose::Base)
+    }
+}
+
+impl Base {
+    /// Whether the path is the same here as in the image. A link must also lead to the same bytes.
+    fn has(&self, image: &Tree, path: &str) -> bool {
+        let digest = |tree: &Tree| tree.file(path).map(|(_, content)| content.digest);
+        match (self.tree.get(path).map(|(_, node)| &node.kind), image.get(path).map(|(_, node)| &node.kind)) {
+            (Some(Kind::File(_)), Some(Kind::File(_))) => digest(&self.tree) == digest(image),
+            (Some(ours), Some(theirs)) => ours == theirs && digest(&self.tree) == digest(image),
+            _ => false,
+        }
+    }
+}
+
+fn digest_of(path: &Path) -> io::Result<Digest> {
+    let (mut file, mut hash, mut buffer) = (File::open(path)?, Sha256::new(), vec![0; 1 << 16]);
+    while let count @ 1.. = file.read(&mut buffer)? {
+        hash.update(&buffer[..count]);
+    }
+    Ok(Digest::from_bytes(hash.finalize().into()))
+}

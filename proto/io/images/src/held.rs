@@ -1,0 +1,123 @@
+//! What an image holds besides its installed packages: the contents of archives, the modules of programs, and the packages of apk.
+//!
+//! These are only named, and never compared. Whatever a limit keeps from being read is named too.
+
+mod archive;
+pub mod go;
+
+use std::collections::HashSet;
+
+use quorate_proto::{Digest, Purl};
+use serde::{Deserialize, Serialize};
+
+use crate::Tree;
+use crate::contents::{Finding, Package};
+use crate::installed::Installed;
+pub(crate) use archive::Spool;
+
+/// The database of apk.
+pub(crate) const APK: &str = "lib/apk/db/installed";
+const RPM_FOLDERS: [&str; 2] = ["var/lib/rpm", "usr/lib/sysimage/rpm"];
+const RPM_FILES: [&str; 3] = ["rpmdb.sqlite", "Packages", "Packages.db"];
+
+/// One thing that a file of an image holds.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Held {
+    /// The file. `!/` joins the names within archives.
+    pub path: String,
+    /// What it holds.
+    pub holding: Holding,
+    /// Whether a package of the image accounts for the file. Then only advisories and lists can speak against what it holds.
+    pub is_owned: bool,
+}
+
+/// What a file holds.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Holding {
+    /// A release, by its own word.
+    Release(Purl),
+    /// An archive within an archive, by its SHA-256.
+    Archive(Digest),
+    /// A jar that does not name its group. Its file name may tell the rest.
+    NamelessJar,
+    /// A database of packages in a format that is not read.
+    ForeignDatabase,
+    /// Something that may name packages, and why it was not read.
+    NotRead(String),
+}
+
+/// What the bytes of one file hold.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Inside {
+    /// Each with its place within the file, which is empty or begins with `!/`.
+    pub(crate) holdings: Vec<(String, Holding)>,
+    /// Whether it is an archive from which code can be loaded.
+    pub(crate) has_code: bool,
+    /// Whether it is a package's record that is too large.
+    pub(crate) is_record: bool,
+}
+
+impl Held {
+    /// The file and the cause, if this stands for something that was not read.
+    pub fn unread(&self) -> Option<String> {
+        match &self.holding {
+            Holding::NotRead(reason) => Some(format!("{}: {reason}", self.path)),
+            Holding::ForeignDatabase => Some(format!("{}: the packages of rpm are not read", self.path)),
+            Holding::Release(_) | Holding::Archive(_) | Holding::NamelessJar => None,
+        }
+    }
+}
+
+impl Inside {
+    pub(crate) fn of_large_record(bytes_max: u64) -> Self {
+        let reason = format!("it tells about packages, and has more than {} MiB", bytes_max >> 20);
+        Self { holdings: vec![(String::new(), Holding::NotRead(reason))], has_code: false, is_record: true }
+    }
+}
+
+/// All that an image holds, as if no package accounted for any file.
+pub fn all(tree: &Tree) -> Vec<Held> {
+    of_files(tree, |_| false)
+}
+
+/// The same once the packages are compared. Adds those that are only parts of others, such as bundled ones.
+pub(crate) fn beside(tree: &Tree, installed: &[Installed], packages: &[Package], findings: &[Finding]) -> Vec<Held> {
+    let odd: HashSet<_> = findings.iter().map(|finding| &finding.path[1..]).collect();
+    let listed: HashSet<_> = packages.iter().map(|package| (&package.package, &package.path[1..])).collect();
+    let parts = installed.iter().filter(|one| !listed.contains(&(&one.package, one.record.as_str())));
+    let parts = parts.map(|one| Held { path: format!("/{}", one.record), holding: Holding::Release(one.package.clone()), is_owned: true });
+    of_files(tree, |path| !odd.contains(path)).into_iter().chain(parts).collect()
+}
+
+fn of_files(tree: &Tree, is_owned: impl Fn(&str) -> bool) -> Vec<Held> {
+    let mut all = Vec::new();
+    for (path, inside) in tree.nodes().filter_map(|(path, node)| Some((path, node.content()?.inside.as_deref()?))) {
+        let is_owned = !inside.is_record && is_owned(path);
+        all.extend(inside.holdings.iter().map(|(place, holding)| Held {
+            path: format!("/{path}{place}"),
+            holding: holding.clone(),
+            is_owned,
+        }));
+    }
+    let of_apk = apk(tree).into_iter().map(|holding| (APK.to_owned(), holding));
+    let of_rpm =
+        RPM_FOLDERS.iter().flat_map(|folder| RPM_FILES.map(|name| format!("{folder}/{name}"))).find(|path| tree.file(path).is_some());
+    let databases = of_apk.chain(of_rpm.map(|path| (path, Holding::ForeignDatabase)));
+    all.extend(databases.map(|(path, holding)| Held { path: format!("/{path}"), holding, is_owned: false }));
+    all
+}
+
+/// The packages of apk. Each is named under its origin too, as advisories name it.
+fn apk(tree: &Tree) -> Vec<Holding> {
+    let Some(text) = [APK.to_owned(), format!("usr/{APK}")].iter().find_map(|path| tree.text(path)) else { return Vec::new() };
+    let mut all = Vec::new();
+    for entry in text.replace('\r', "").split("\n\n").filter(|entry| !entry.trim().is_empty()) {
+        let field = |key: &str| entry.lines().find_map(|line| line.strip_prefix(key));
+        let release = |name: &str| Purl::of("apk", name, Some(field("V:")?)).ok().map(Holding::Release);
+        all.push(field("P:").and_then(release).unwrap_or_else(|| Holding::NotRead("an entry has no name or version".to_owned())));
+        all.extend(field("o:").filter(|origin| Some(*origin) != field("P:")).and_then(release));
+    }
+    all
+}

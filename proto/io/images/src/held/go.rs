@@ -1,0 +1,79 @@
+//! Finds the list of modules in a Go program while its bytes pass by.
+
+use memchr::memmem;
+use quorate_proto::Purl;
+
+use super::{Holding, Inside};
+
+/// The bytes before the lines that `go version -m` prints.
+pub const START: &[u8] = b"\x30\x77\xaf\x0c\x92\x74\x08\x02\x41\xe1\xc1\x07\xe6\xd6\x18\xe6path\t";
+/// The bytes after them.
+pub const END: &[u8] = b"\xf9\x32\x43\x31\x86\x18\x20\x72\x00\x82\x42\x10\x41\x16\xd8\xf2";
+/// Most bytes between the two.
+pub const LINES_BYTES_MAX: usize = 1 << 20;
+
+/// The search in one program. A program that embeds others has several lists.
+#[derive(Default)]
+pub(crate) struct Search {
+    /// The bytes since the start of a list, or else the last ones, in which a start may begin.
+    kept: Vec<u8>,
+    found: Vec<Holding>,
+}
+
+impl Search {
+    pub(crate) fn feed(&mut self, bytes: &[u8]) {
+        self.kept.extend_from_slice(bytes);
+        let mut done = 0;
+        while let Some(start) = memmem::find(&self.kept[done..], START).map(|at| done + at) {
+            let rest = &self.kept[start + START.len()..];
+            // A tool that reads Go programs has these bytes too, and no text after them.
+            match (memmem::find(rest, END), memchr::memchr(0, rest)) {
+                (Some(end), zero) if zero.is_none_or(|zero| zero > end) => {
+                    self.found.extend(modules(&String::from_utf8_lossy(&rest[..end])));
+                }
+                (_, Some(_)) => {}
+                _ if rest.len() > LINES_BYTES_MAX => {
+                    self.found.push(Holding::NotRead("its list of modules has more than 1 MiB".to_owned()))
+                }
+                _ => return drop(self.kept.drain(..start)),
+            }
+            done = start + START.len();
+        }
+        self.kept.drain(..done.max(self.kept.len().saturating_sub(START.len() - 1)));
+    }
+
+    pub(crate) fn finish(self) -> Option<Inside> {
+        let holdings: Vec<_> = self.found.into_iter().map(|holding| (String::new(), holding)).collect();
+        (!holdings.is_empty()).then(|| Inside { holdings, ..Inside::default() })
+    }
+}
+
+/// The modules with a version. A line `=>` replaces the module before it.
+fn modules(text: &str) -> Vec<Holding> {
+    let mut all = Vec::new();
+    for line in text.lines() {
+        let [kind @ ("mod" | "dep" | "=>"), path, version, ..] = line.split('\t').collect::<Vec<_>>()[..] else { continue };
+        if kind == "=>" {
+            all.pop();
+        }
+        all.push(Purl::of("golang", path, Some(version)).ok().filter(|_| version.starts_with('v')));
+    }
+    all.into_iter().flatten().map(Holding::Release).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_list_is_found_however_the_program_is_cut_into_pieces() {
+        let lines = "app\nmod\tapp\t(devel)\t\ndep\ta.example/a\tv1.0.0\th1:\ndep\tb.example/b\tv1.0.0\n=>\tc.example/c\tv2.0.0\th1:\n";
+        let program = [b"\x7fELF", START, b"\0code", START, lines.as_bytes(), END, b"\0more"].concat();
+        for size in 1..=program.len() {
+            let mut search = Search::default();
+            program.chunks(size).for_each(|piece| search.feed(piece));
+            let expected = ["pkg:golang/a.example/a@v1.0.0", "pkg:golang/c.example/c@v2.0.0"];
+            assert_eq!(search.found, expected.map(|text| Holding::Release(text.parse().expect("valid"))), "{size}");
+        }
+    }
+}
