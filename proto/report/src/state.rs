@@ -44,7 +44,7 @@ pub enum RowState {
     Configured,
     /// Bytecode in an image was not recomputed.
     NotChecked,
-    /// A file in an image can run, and belongs to no package.
+    /// A file in an image belongs to no package, and is not known to be inert.
     Unowned,
     /// A file or project in an image is the team's own, by its word.
     Own,

@@ -117,8 +117,8 @@ fn a_declaration_that_cannot_hold_is_an_error() {
 #[test]
 fn an_image_with_one_added_changed_or_hidden_file_that_can_run_never_passes() {
     let team = Team::new();
-    let folder = prop::sample::select(vec!["", "app/", "bin/", "etc/", "tmp/.cache/", "usr/share/doc/", "venv/lib/python3/site-packages/"]);
-    let by_name = ("[a-z]{1,8}\\.(py|js|mjs|sh|pth|so|jar|rb|php)", "[a-z]{1,8}\\(\\)").boxed();
+    let folder = prop::sample::select(vec!["", "app/", "bin/", "etc/", "tmp/.cache/", "usr/share/", "venv/lib/python3/site-packages/"]);
+    let by_name = ("[a-z]{1,8}\\.(py|js|ts|sh|pth|so|jar|rb|dll|conf|x[a-z]{2})", "[a-z]{1,8}\\(\\)").boxed();
     let by_bytes = ("[a-z]{1,8}(\\.txt|\\.png)?\\*?", "(\x7fELF|#!/bin/sh\n)[a-z]{1,8}").boxed();
     let added = (folder, prop_oneof![by_name, by_bytes]).prop_map(|(folder, (name, text))| vec![(format!("{folder}{name}"), text)]);
     let known = prop::sample::select(vec![BASE[0], OWN[0], OWN[1], OWN[2]]);

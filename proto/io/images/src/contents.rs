@@ -98,7 +98,7 @@ pub enum Oddity {
     Changed(Purl),
     /// It differs from a setting of this package, or is a link that leads to another package's file.
     Configured(Purl),
-    /// It can run, and belongs to no package.
+    /// It belongs to no package, and is not known to be inert.
     Unowned,
     /// It is bytecode that no Python of this machine gives for its source.
     NotChecked,
@@ -130,7 +130,7 @@ impl Oddity {
         match self {
             Self::Changed(package) => format!("differs from the file in {package}"),
             Self::Configured(package) => format!("a setting or link of {package} that was edited"),
-            Self::Unowned => "can run, and belongs to no package".to_owned(),
+            Self::Unowned => "belongs to no package, and may run or steer a program".to_owned(),
             Self::NotChecked => "bytecode that no Python of this machine gives for its source".to_owned(),
         }
     }

@@ -1,5 +1,6 @@
 //! Holds the files of an image against the members of published packages. Does no I/O.
 
+mod inert;
 mod written;
 
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -210,11 +211,27 @@ impl<'t> Ties<'t> {
         names.is_some_and(|names| names.iter().any(|name| path.ends_with(name)))
     }
 
+    /// Whether a file or link that no package has needs an explanation. `skeleton` has the files that a new user gets.
+    fn is_unowned(&self, path: &str, node: &Node, skeleton: &HashSet<(&str, Digest)>) -> bool {
+        if node.is_code(path) || self.is_added(path, node) {
+            return true;
+        }
+        let Some((real, content)) = self.tree.file(path).filter(|(_, content)| content.size_bytes > 0) else { return false };
+        if node.content().is_some() {
+            let is_copy = path.starts_with("home/") && skeleton.contains(&(name(path), content.digest));
+            return !is_copy && !inert::is_inert(path);
+        }
+        // A link gives another name to a file, which may have needed no explanation under its own.
+        let is_hidden = !self.tied.contains(real) && !self.claimed.contains(real) && !has_code_name(real);
+        is_hidden && (has_code_name(path) || (inert::is_inert(real) && !inert::is_inert(path)))
+    }
+
     /// Sorts all files. Bytecode with a source is left as not checked.
     pub(crate) fn conclude(self) -> (Counts, Vec<Finding>) {
         // An install script may put another package's program in the place of its own launcher, as esbuild does.
         let programs = self.tied.iter().filter_map(|path| self.tree.file(path)).filter(|(_, content)| content.form == Form::Elf);
         let programs: HashSet<_> = programs.map(|(path, content)| (name(path), content.digest)).collect();
+        let skeleton = self.tree.below("etc/skel").filter_map(|(path, node)| Some((name(path), node.content()?.digest))).collect();
         let (mut counts, mut findings) = (Counts::default(), Vec::new());
         for (path, node) in self.tree.nodes().filter(|(_, node)| node.kind != layer::Kind::Folder) {
             let content = node.content();
@@ -234,13 +251,7 @@ impl<'t> Ties<'t> {
                 }
                 (Some(oddity), _) => Some(oddity.clone()),
                 _ if self.claimed.contains(path) => None,
-                _ => {
-                    let is_hidden = |real: &str| !self.tied.contains(real) && !self.claimed.contains(real) && !has_code_name(real);
-                    (node.is_code(path)
-                        || self.is_added(path, node)
-                        || (has_code_name(path) && target.is_some_and(|(real, _)| is_hidden(real))))
-                    .then_some(Oddity::Unowned)
-                }
+                _ => self.is_unowned(path, node, &skeleton).then_some(Oddity::Unowned),
             };
             if content.is_some() {
                 counts.files += 1;

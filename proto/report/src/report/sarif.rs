@@ -91,7 +91,7 @@ fn rule(state: &str) -> Value {
             ("The file differs from that of its package", "Find out which step changed it, or accept it with a baseline.", "8.5")
         }
         RowState::Unowned => {
-            ("The file can run, and belongs to no package", "If it is yours, declare it with --source, --own or --base.", "4.0")
+            ("The file belongs to no package, and may run", "If it is yours, declare it with --source, --own or --base.", "4.0")
         }
         RowState::NotChecked => ("The bytecode was not recomputed", "Pass the image's version of Python with --python.", "3.0"),
         RowState::NotCompared => ("The package's published file was not at hand", "Pass --registry, or update the package.", "3.0"),
