@@ -36,6 +36,7 @@ pub struct Baseline {
 /// A member of an earlier release.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts about one member")]
 pub(super) struct Known {
     digest: Digest,
     unstamped: Digest,

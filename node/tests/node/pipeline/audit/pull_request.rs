@@ -131,7 +131,7 @@ async fn the_wait_of_a_notable_go_module_counts_from_the_first_look() {
     pins.push(world.release("delta", "1.0.0", 300));
     world.pin(&pins);
     assert_eq!(world.audit(&["--no-build"]).await.0, Some(3));
-    let cache = quorate_registries::cache::Cache::open(&world.path(".cache/quorate")).unwrap();
+    let cache = quorate_registries::cache::Cache::open(world.path(".cache/quorate")).unwrap();
     let notes = std::fs::read_dir(cache.derived("")).unwrap().map(|entry| entry.unwrap());
     for seen in notes.filter(|entry| entry.file_name().to_string_lossy().starts_with("seen-")) {
         std::fs::write(seen.path(), crate::pipeline::history::ago(15)).unwrap();
