@@ -11,7 +11,7 @@ use quorate_images::held::{Held, Holding};
 use quorate_images::installed::Origin;
 use quorate_images::published::PublishedFile;
 use quorate_proto::{Digest, Purl};
-use quorate_tally::advisories::Advisories;
+use quorate_tally::advisories::{Advisories, Notice, Scope};
 use quorate_tally::conclusion::Details;
 use quorate_tally::decision::{Decision, Ground, Question, decide};
 use quorate_tally::passage::{Clause, FileAge, FileCase, Gap, Passage, Tolerance, decide_passage};
@@ -280,6 +280,16 @@ impl<'a> ImageRules<'a> {
             let is_soft = held.holding == Holding::ForeignDatabase && self.purpose == Purpose::Admission;
             all.extend(held.unread().map(|reason| with(if is_soft { Gap::Unexplained } else { Gap::NotRead }, reason)));
         }
+        let advised = self.advised_artifacts();
+        for jar in contents.held.iter().filter(|held| held.holding == Holding::NamelessJar && !advised.is_empty()) {
+            let suspicion = jar.artifacts().into_iter().find_map(|(artifact, version)| {
+                advised
+                    .get(artifact)?
+                    .iter()
+                    .find_map(|(name, id)| self.may_be_advised(name, version).then(|| format!("{name} of advisory {id}")))
+            });
+            all.extend(suspicion.map(|what| with(Gap::NotRead, format!("{}: the jar names no group, and may be {what}", jar.path))));
+        }
         let counted = [
             (programs(contents).collect::<BTreeSet<_>>().len(), PROGRAMS_MAX, "programs"),
             (releases(contents).len(), RELEASES_MAX, "releases"),
@@ -288,6 +298,28 @@ impl<'a> ImageRules<'a> {
             all.push(with(Gap::NotRead, format!("its files of no package hold {count} {what}, and only {limit} are looked up")));
         }
         all
+    }
+
+    /// The Maven packages that advisories name, each as `GROUP/ARTIFACT` with the advisory's id, by their artifacts.
+    fn advised_artifacts(self) -> BTreeMap<String, Vec<(String, String)>> {
+        let of_policy: Vec<_> = self.policy.all_advisories().iter().filter_map(Notice::of_policy).collect();
+        let mut all: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for notice in of_policy.iter().chain(self.advisories.signed()) {
+            let Scope::Package(pattern) = &notice.scope else { continue };
+            let name = pattern.as_str().strip_prefix("pkg:maven/").and_then(|rest| rest.split(['@', '?']).next()).unwrap_or_default();
+            if let Some((_, artifact)) = name.split_once('/') {
+                all.entry(artifact.to_owned()).or_default().push((name.to_owned(), notice.id.clone()));
+            }
+        }
+        all
+    }
+
+    /// Whether an advisory holds for this version of a Maven package that one names. Without a version, it may.
+    fn may_be_advised(self, name: &str, version: Option<&str>) -> bool {
+        let is_advised = |release: Purl| {
+            !self.advisories.against(self.policy, Question { package: Some(&release), file: None, digest: None }).is_empty()
+        };
+        version.is_none() || Purl::of("maven", name, version).is_ok_and(is_advised)
     }
 
     fn of_package(self, package: &Package, known: Result<&[Known], &Away>) -> PartDecision {

@@ -7,6 +7,8 @@ use crate::{Entry, Include, Source};
 
 mod toolchain;
 
+pub use toolchain::standard_library;
+
 /// Directives of `go.mod` that add no module.
 const VERBS: [&str; 8] = ["module", "go", "toolchain", "godebug", "exclude", "retract", "tool", "ignore"];
 

@@ -34,6 +34,7 @@ pub use address::without_secrets;
 pub use digest::Digest;
 pub use entry::{Entry, Source};
 pub use format::Format;
+pub use go::standard_library as go_standard_library;
 pub use installation::Installation;
 pub use npm::{Pin, lock::pins as npm_pins, pnpm::pins as pnpm_pins, yarn::pins as yarn_pins};
 pub use target::Target;

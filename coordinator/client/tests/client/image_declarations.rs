@@ -61,6 +61,7 @@ fn a_declaration_accepts_nothing_else() {
     for file in [
         ("app/built.js", "built()"),
         ("app/pad.js", "pad()"),
+        ("app/main.py", ""),
         ("app/renamed.py", OWN[0].1),
         ("app/busybox*", BASE[0].1),
         (&module, "def main():\n    return 1\n"),
@@ -86,8 +87,33 @@ fn an_own_project_passes_with_the_files_of_the_checkout() {
 }
 
 #[test]
+fn an_editable_install_may_name_folders_and_run_nothing() {
+    let team = Team::new();
+    let [about, direct, record, search] =
+        ["shop-1.0.dist-info/METADATA", "shop-1.0.dist-info/direct_url.json", "shop-1.0.dist-info/RECORD", "_shop.pth"]
+            .map(|name| format!("{SITE}/{name}"));
+    for (text, code) in [("/app/src\n", 0), ("/app/src\nimport other\n", 3), ("/app/src\rimport other", 3)] {
+        let files =
+            [(&*about, "Name: shop\nVersion: 1.0\n"), (&direct, r#"{"url":"file:///app"}"#), (&record, "_shop.pth,,\n"), (&search, text)];
+        assert_eq!(team.audit(&files).code, code, "{text}");
+    }
+}
+
+#[test]
+fn only_the_activate_script_that_python_wrote_passes() {
+    let team = Team::new();
+    let folder = team.network.world.home.path().join("venv");
+    assert!(std::process::Command::new("python3").args(["-m", "venv", "--without-pip"]).arg(&folder).status().expect("runs").success());
+    let script = std::fs::read_to_string(folder.join("bin/activate")).expect("written");
+    let with_command = script.replace(folder.to_str().expect("a text"), "$(other)");
+    for (text, code) in [(script.clone(), 0), (script + "other\n", 3), (with_command, 3)] {
+        assert_eq!(team.audit(&[("venv/bin/activate", &text)]).code, code, "{text}");
+    }
+}
+
+#[test]
 fn advisories_and_verdicts_win_over_declarations() {
-    for package in ["pkg:pypi/old@1.0", "pkg:apk/busybox@1.36.1-r0"] {
+    for package in ["pkg:pypi/old@1.0", "pkg:apk/alpine/busybox@1.36.1-r0"] {
         let team = Team::new();
         advise_in_policy(&team.network, package);
         assert_eq!(team.audit(&[]).code, 1, "{package}");

@@ -9,6 +9,10 @@ use crate::image_decisions::{accuse, assert_decided, audit};
 use crate::webhook::{Shelf, Webhook};
 use crate::world::{Ran, World};
 
+const APK: &str = "lib/apk/db/installed";
+const ALPINE_RECORD: &str = r#"{"id": "A", "affected": [{"package": {"ecosystem": "Alpine:v3.20", "name": "bad"},
+    "ranges": [{"type": "ECOSYSTEM", "events": [{"introduced": "0"}, {"fixed": "1.0.0-r10"}]}]}]}"#;
+
 fn jar(name: &str) -> Vec<u8> {
     let properties = format!("groupId=org.example\r\nartifactId={name}\r\nversion=1.0.0\r\n");
     zip(&[(format!("META-INF/maven/org.example/{name}/pom.properties"), properties), ("A.class".to_owned(), name.to_owned())])
@@ -35,6 +39,7 @@ fn a_list_finds_a_release_wherever_the_image_holds_it() {
     let digest = Digest::of(&nameless).to_string();
     let yarn = zip(&[("node_modules/bad/package.json", r#"{"name":"bad","version":"1.0.0"}"#)]);
     let wheel = zip(&[("bad-1.0.dist-info/METADATA", "Name: Bad\nVersion: 1.0\n")]);
+    let database = b"P:libbad\nV:1.0.0-r0\no:bad\n\n".to_vec();
     for (list, path, bytes, code) in [
         (maven, "app.jar", jar("bad"), 1),
         (maven, "app.jar", jar("good"), 0),
@@ -42,11 +47,18 @@ fn a_list_finds_a_release_wherever_the_image_holds_it() {
         (maven, "app.jar", [b"#!/bin/sh\n".to_vec(), service("bad", jar("bad"))].concat(), 1),
         (maven, "app.jar", service("bad", nameless.clone()), 3),
         (maven, "app.jar", service("good", nameless.clone()), 0),
+        (maven, "org.example.bad-1.0.0-linux.jar", nameless.clone(), 3),
+        (maven, "bad.jar", nameless.clone(), 3),
+        (maven, "bad-2.0.0.jar", nameless.clone(), 0),
+        (maven, "usr/bin/shop", [b"#!/bin/sh\n".to_vec(), service("bad", jar("bad"))].concat(), 1),
+        ("pkg:apk/alpine/bad@1.0.0-r0?arch=x86_64", APK, database.clone(), 1),
+        ("bad@1.0.0", APK, database.clone(), 3),
+        (ALPINE_RECORD, APK, database.clone(), 1),
         (&digest, "app.jar", service("good", nameless.clone()), 1),
         ("pkg:npm/bad@1.0.0", "cache/bad.zip", yarn, 1),
         ("pkg:pypi/bad@1.0", "wheels/renamed", wheel, 1),
         ("pkg:golang/go.example/bad@v1.0.0", "web", go_program(), 1),
-        ("package,version\nbad,1.0.0-r0\n", "lib/apk/db/installed", b"P:libbad\nV:1.0.0-r0\no:bad\n\n".to_vec(), 1),
+        ("package,version\nbad,1.0.0-r0\n", APK, database, 1),
     ] {
         let ran = against(list, path, &bytes);
         assert_eq!(ran.code, code, "{list} {path}: {}{}", ran.stdout, ran.stderr);
@@ -103,4 +115,19 @@ fn a_baseline_accepts_a_file_of_no_package_only_with_its_bytes() {
         ["--image=./before", "--image=./after"].map(|image| audit(&network, &shelf, &[image, "--baseline=known.json"]).code),
         [0, 3]
     );
+}
+
+#[test]
+fn a_jar_without_a_group_does_not_pass_if_an_advisory_may_mean_it() {
+    let (network, mut shelf) = (network(2), Shelf::default());
+    advise_in_policy(&network, "pkg:maven/org.example/bad@1.0.0");
+    let files = ["bad", "good"].map(|name| (name, service(name, zip(&[("A.class", "")]))));
+    for (name, bytes) in &files {
+        shelf.push(&network.world, name, tar(&[("app.jar", bytes)]));
+    }
+    let shelf = shelf.serve();
+    let [bad, good] =
+        files.map(|(name, bytes)| audit(&network, &shelf, &[&format!("--image=./{name}"), &format!("--own={}", Digest::of(&bytes))]));
+    assert!(bad.code == 3 && bad.stdout.contains("may be org.example/bad of advisory TEAM-9"), "{}{}", bad.stdout, bad.stderr);
+    assert_eq!(good.code, 0, "{}", good.stdout);
 }

@@ -12,7 +12,7 @@ use quorate_proto::{PackageType, Purl};
 use quorate_report::text::count;
 use quorate_report::{Checked, Report, Row};
 
-use crate::list::{List, Named, loose};
+use crate::list::{List, Named, loose, name_of};
 use crate::options::AuditOptions;
 use crate::selection::{Comparison, Installed, Selection};
 
@@ -179,16 +179,6 @@ impl<'l> ListIndex<'l> {
     }
 }
 
-/// The name as lists write it. dpkg does not say which distribution a package is from.
-fn name_of(purl: &Purl) -> String {
-    let namespace = purl.namespace();
-    if namespace.is_empty() || purl.kind() == Some(PackageType::Deb) {
-        purl.name().to_owned()
-    } else {
-        format!("{namespace}/{}", purl.name())
-    }
-}
-
 /// Whether an entry with a similar name is about this package. Only PyPI and crates.io take `-` and `_` for the same.
 fn is_of(named: &Named, purl: &Purl, name: &str) -> bool {
     let is_same = match purl.kind() {
@@ -216,7 +206,10 @@ fn has(named: &Named, purl: Option<&Purl>, version: Option<&str>, constraint: Op
                 purl.is_some_and(is_build) && listed.matches('.').count() < 2 && Version::of(version).begins_with(&Version::of(listed));
             let is_local = version.split_once('+').is_some_and(|(public, _)| order == Some(VersionOrder::Pep440) && public == listed);
             let is_invalid = purl.and_then(Purl::kind).is_some_and(|kind| kind.version_order().compare(listed, listed).is_none());
-            (is_same || !(is_series || is_local || is_invalid)).then_some(is_same)
+            // Warnings often name the project's own version, without the distribution's revision.
+            let is_upstream = purl.is_some_and(|purl| matches!(purl.package_type(), "deb" | "apk"))
+                && version.rsplit_once('-').is_some_and(|(upstream, _)| upstream.rsplit(':').next() == Some(listed));
+            (is_same || !(is_series || is_local || is_invalid || is_upstream)).then_some(is_same)
         }
         (range, Some(version)) => range.check(order, version).ok(),
         (Versions::One(listed), None) => constraint?.parse::<Versions>().ok()?.check(order, listed).ok().filter(|is_allowed| !is_allowed),

@@ -200,10 +200,19 @@ impl List {
     }
 }
 
+/// The name as lists write it. The databases of dpkg and apk do not say which distribution a package is from.
+pub(crate) fn name_of(purl: &Purl) -> String {
+    let namespace = purl.namespace();
+    if namespace.is_empty() || matches!(purl.package_type(), "deb" | "apk") {
+        purl.name().to_owned()
+    } else {
+        format!("{namespace}/{}", purl.name())
+    }
+}
+
 impl Named {
     fn of(Releases { package, versions }: &Releases, origin: Arc<str>) -> Self {
-        let namespace = Some(package.namespace()).filter(|namespace| !namespace.is_empty() && package.kind() != Some(PackageType::Deb));
-        let name = namespace.map_or_else(|| package.name().into(), |namespace| format!("{namespace}/{}", package.name()).into());
+        let name = name_of(package).into();
         let registry = registry(package.package_type()).ok().unwrap_or_else(|| package.package_type().to_owned().into());
         Self { registry: Some(registry), name, versions: Some(versions.clone()), is_of_file: false, origin }
     }

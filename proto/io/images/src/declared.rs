@@ -60,7 +60,7 @@ impl Declarations {
     /// Declares the files of a checkout, apart from ignored ones and installed packages.
     pub fn add_source(&mut self, folder: &Path) -> io::Result<()> {
         let mut walk = ignore::WalkBuilder::new(folder);
-        walk.standard_filters(false).git_ignore(true).parents(true).require_git(false);
+        walk.standard_filters(false).git_ignore(true).require_git(false);
         walk.filter_entry(|entry| !FOREIGN_FOLDERS.iter().any(|name| entry.file_name() == *name));
         for entry in walk.build() {
             let entry = entry.map_err(io::Error::other)?;

@@ -20,6 +20,9 @@ pub(crate) const APK: &str = "lib/apk/db/installed";
 const RPM_FOLDERS: [&str; 2] = ["var/lib/rpm", "usr/lib/sysimage/rpm"];
 const RPM_FILES: [&str; 3] = ["rpmdb.sqlite", "Packages", "Packages.db"];
 
+/// Most ways to read the name of a jar. Ordinary names have fewer than 30.
+const READINGS_MAX: usize = 256;
+
 /// One thing that a file of an image holds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -60,6 +63,22 @@ pub(crate) struct Inside {
 }
 
 impl Held {
+    /// The artifacts and versions that the file name of a jar may stand for: `[GROUP.]ARTIFACT[-VERSION[-CLASSIFIER]].jar`.
+    pub fn artifacts(&self) -> Vec<(&str, Option<&str>)> {
+        let name = self.path.rsplit('/').next().unwrap_or_default();
+        let stem = name.rsplit_once('.').map_or(name, |(stem, _)| stem);
+        let splits = stem.match_indices('-').flat_map(|(at, _)| {
+            let (artifact, rest) = (&stem[..at], &stem[at + 1..]);
+            let ends = rest.match_indices('-').map(|(end, _)| end).chain([rest.len()]);
+            ends.filter(move |_| rest.starts_with(|c: char| c.is_ascii_digit())).map(move |end| (artifact, Some(&rest[..end])))
+        });
+        let without_groups = splits.chain([(stem, None)]).flat_map(|(named, version)| {
+            let starts = named.match_indices('.').map(|(at, _)| at + 1);
+            [0].into_iter().chain(starts).map(move |start| (&named[start..], version))
+        });
+        without_groups.take(READINGS_MAX).collect()
+    }
+
     /// The file and the cause, if this stands for something that was not read.
     pub fn unread(&self) -> Option<String> {
         match &self.holding {
@@ -112,10 +131,10 @@ fn of_files(tree: &Tree, is_owned: impl Fn(&str) -> bool) -> Vec<Held> {
 /// The packages of apk. Each is named under its origin too, as advisories name it.
 fn apk(tree: &Tree) -> Vec<Holding> {
     let Some(text) = [APK.to_owned(), format!("usr/{APK}")].iter().find_map(|path| tree.text(path)) else { return Vec::new() };
-    let mut all = Vec::new();
+    let (distribution, mut all) = (crate::installed::distribution(tree).unwrap_or("alpine"), Vec::new());
     for entry in text.replace('\r', "").split("\n\n").filter(|entry| !entry.trim().is_empty()) {
         let field = |key: &str| entry.lines().find_map(|line| line.strip_prefix(key));
-        let release = |name: &str| Purl::of("apk", name, Some(field("V:")?)).ok().map(Holding::Release);
+        let release = |name: &str| Purl::of("apk", &format!("{distribution}/{name}"), Some(field("V:")?)).ok().map(Holding::Release);
         all.push(field("P:").and_then(release).unwrap_or_else(|| Holding::NotRead("an entry has no name or version".to_owned())));
         all.extend(field("o:").filter(|origin| Some(*origin) != field("P:")).and_then(release));
     }

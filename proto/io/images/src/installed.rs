@@ -57,7 +57,9 @@ pub(crate) fn is_telling(path: &str, name: &str) -> bool {
         "PKG-INFO" => path.contains(".egg-info/"),
         "control" => path == name,
         "activate_this.py" | "os-release" | "conffiles" => true,
+        "activate" => path.ends_with("/bin/activate"),
         "status" => path.starts_with(DPKG),
+        _ if name.rsplit('.').next() == Some("pth") => path.strip_suffix(name).is_some_and(|folder| folder.ends_with("-packages/")),
         _ => path.starts_with(DPKG) && (path.contains("/status.d/") || name.rsplit('.').next() == Some("list")),
     }
 }
@@ -80,13 +82,16 @@ pub(crate) fn essence(name: &str, bytes: &[u8]) -> String {
     }
 }
 
+/// The distribution that the image's `os-release` names.
+pub(crate) fn distribution(tree: &Tree) -> Option<&str> {
+    let release = ["etc/os-release", "usr/lib/os-release"].into_iter().find_map(|path| tree.text(path))?;
+    let name = release.lines().find_map(|line| line.strip_prefix("ID="))?.trim_matches(['"', '\'', '\r']);
+    ((1..=32).contains(&name.len()) && name.chars().all(|c| c.is_ascii_alphanumeric())).then_some(name)
+}
+
 /// All packages: those of dpkg first, and each before those within it.
 pub fn all(tree: &Tree) -> Vec<Installed> {
-    let release = ["etc/os-release", "usr/lib/os-release"].into_iter().find_map(|path| tree.text(path)).unwrap_or_default();
-    let distribution =
-        release.lines().find_map(|line| line.strip_prefix("ID=")).map_or("debian", |name| name.trim_matches(['"', '\'', '\r']));
-    let is_name = (1..=32).contains(&distribution.len()) && distribution.chars().all(|c| c.is_ascii_alphanumeric());
-    let distribution = if is_name { distribution } else { "debian" };
+    let distribution = distribution(tree).unwrap_or("debian");
     let (mut debs, mut others) = (Vec::new(), Vec::new());
     for (path, text) in tree.nodes().filter_map(|(path, node)| Some((path, node.content()?.text.as_deref()?))) {
         let (folder, name) = path.rsplit_once('/').unwrap_or(("", path));

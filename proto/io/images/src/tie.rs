@@ -1,5 +1,6 @@
 //! Holds the files of an image against the members of published packages. Does no I/O.
 
+mod activate;
 mod inert;
 mod written;
 
@@ -9,7 +10,7 @@ use quorate_proto::Digest;
 
 use crate::Tree;
 use crate::contents::{Counts, Finding, Oddity};
-use crate::installed::{Installed, Kind};
+use crate::installed::{Installed, Kind, Origin};
 use crate::layer::{self, Form, Node, has_code_name};
 use crate::published::{Body, Listing, Member, Role};
 
@@ -175,10 +176,11 @@ impl<'t> Ties<'t> {
         self.closed.extend(closed.iter().filter_map(|path| Some(self.tree.get(path)?.0)));
     }
 
-    /// Ties the scripts that an installer wrote for a wheel's entry points.
+    /// Ties the scripts that an installer wrote for a wheel's entry points, and the search path of an own project.
     pub(crate) fn tie_launchers(&mut self, installed: &Installed) {
         for (path, node) in installed.claimed(self.tree).iter().filter_map(|path| self.tree.get(path)) {
-            if node.content().is_some_and(|content| self.is_launcher(content, installed)) {
+            let is_editable = |content| installed.origin == Origin::Own && written::is_search_path(path, content);
+            if node.content().is_some_and(|content| self.is_launcher(content, installed) || is_editable(content)) {
                 self.tied.insert(path);
             }
         }
@@ -213,7 +215,8 @@ impl<'t> Ties<'t> {
 
     /// Whether a file or link that no package has needs an explanation. `skeleton` has the files that a new user gets.
     fn is_unowned(&self, path: &str, node: &Node, skeleton: &HashSet<(&str, Digest)>) -> bool {
-        if node.is_code(path) || self.is_added(path, node) {
+        let is_emptied_code = node.content().is_some() && has_code_name(path);
+        if node.is_code(path) || is_emptied_code || self.is_added(path, node) {
             return true;
         }
         let Some((real, content)) = self.tree.file(path).filter(|(_, content)| content.size_bytes > 0) else { return false };

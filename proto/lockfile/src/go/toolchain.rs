@@ -1,5 +1,7 @@
 //! The release of Go that the lines `go` and `toolchain` ask for.
 
+use quorate_proto::Purl;
+
 use crate::Entry;
 use crate::met::Met;
 
@@ -30,8 +32,7 @@ pub(super) fn asked<'t>(directives: impl Iterator<Item = (usize, Vec<&'t str>)>)
         let release = match words.as_slice() {
             ["toolchain", "default"] => continue,
             ["go", version] => Release::parse(version),
-            // A vendor's build has a suffix, as in `go1.23.6-custom`.
-            ["toolchain", name] => name.strip_prefix("go").and_then(|rest| Release::parse(rest.split(['-', '+']).next()?)),
+            ["toolchain", name] => Release::named(name),
             ["go" | "toolchain", ..] => None,
             _ => continue,
         };
@@ -47,7 +48,17 @@ pub(super) fn asked<'t>(directives: impl Iterator<Item = (usize, Vec<&'t str>)>)
     all
 }
 
+/// The standard library of a release of Go such as `go1.23.6`, as advisories name it.
+pub fn standard_library(name: &str) -> Option<Purl> {
+    Release::named(name)?.entry(NAMES[0]).purl
+}
+
 impl Release {
+    /// Reads `go1.23.6`. A vendor's build has a suffix, as in `go1.23.6-custom`.
+    fn named(name: &str) -> Option<Self> {
+        Self::parse(name.strip_prefix("go")?.split(['-', '+', ' ']).next()?)
+    }
+
     /// Reads `1.23.6` or `1.24rc1`. For `1.23`, Go fetches the first release of that series.
     fn parse(text: &str) -> Option<Self> {
         let (major, rest) = text.split_once('.')?;

@@ -13,13 +13,14 @@ use super::{List, Named};
 const LINE_BYTES_MAX: usize = 64 << 10;
 
 /// Types of package URLs, each with what else people call its registry.
-const REGISTRIES: [(&str, &[&str]); 11] = [
+const REGISTRIES: [(&str, &[&str]); 12] = [
     ("npm", &["npmjs", "node", "nodejs", "javascript", "yarn", "pnpm"]),
     ("pypi", &["pip", "python"]),
     ("cargo", &["crates.io", "crates", "crate", "rust"]),
     ("deb", &["debian", "ubuntu", "apt", "dpkg"]),
     ("golang", &["go"]),
     ("maven", &["java", "gradle"]),
+    ("apk", &["alpine", "wolfi", "chainguard"]),
     ("gem", &["rubygems", "ruby"]),
     ("nuget", &[]),
     ("composer", &["packagist"]),

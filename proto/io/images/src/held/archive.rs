@@ -36,9 +36,9 @@ struct Walk {
 }
 
 impl Spool {
-    /// `None` if the file is no zip file. A jar may have a script before its members.
+    /// `None` if the file is no zip file. Any script may have the members of one after it.
     pub(crate) fn begin(name: &str, head: &[u8], size: u64) -> Option<Self> {
-        let is_zip = head.starts_with(b"PK\x03\x04") || (head.starts_with(b"#!") && holds_packages(name));
+        let is_zip = head.starts_with(b"PK\x03\x04") || head.starts_with(b"#!");
         is_zip.then(|| Self { name: name.to_owned(), copy: (size <= BYTES_MAX).then(|| SpooledTempFile::new(MEMORY_BYTES_MAX)) })
     }
 
@@ -61,7 +61,7 @@ impl Walk {
         match self.members(file, place, depth) {
             Ok(false) if JARS.contains(&&*ending(name)) => self.inside.holdings.push((place.to_owned(), Holding::NamelessJar)),
             Ok(_) => {}
-            // Test data has damaged zip files on purpose. Nothing loads packages from those.
+            // It is a plain script, or a damaged zip file, as test data has them. Nothing loads packages from those.
             Err(zip::result::ZipError::InvalidArchive(_)) if !holds_packages(name) => self.inside.has_code = true,
             Err(error) => self.not_read(place, &error.to_string()),
         }

@@ -12,18 +12,31 @@ pub const END: &[u8] = b"\xf9\x32\x43\x31\x86\x18\x20\x72\x00\x82\x42\x10\x41\x1
 /// Most bytes between the two.
 pub const LINES_BYTES_MAX: usize = 1 << 20;
 
+/// Begins the header after which a program of Go 1.18 or later names its release of Go, in a text with one byte of length.
+const HEADER: &[u8] = b"\xff Go buildinf:";
+const HEADER_BYTES: usize = 32;
+/// The bytes that are kept between two pieces. They have room for the header and that text.
+const OVERLAP_BYTES: usize = HEADER_BYTES + 128;
+
 /// The search in one program. A program that embeds others has several lists.
 #[derive(Default)]
 pub(crate) struct Search {
-    /// The bytes since the start of a list, or else the last ones, in which a start may begin.
+    /// The bytes since the start of a list, or else the last ones, in which a start or a header may begin.
     kept: Vec<u8>,
+    /// How many of them were searched for lists.
+    done: usize,
     found: Vec<Holding>,
 }
 
 impl Search {
     pub(crate) fn feed(&mut self, bytes: &[u8]) {
         self.kept.extend_from_slice(bytes);
-        let mut done = 0;
+        for release in memmem::find_iter(&self.kept, HEADER).filter_map(|at| standard_library(self.kept.get(at + HEADER_BYTES..)?)) {
+            if !self.found.contains(&release) {
+                self.found.push(release);
+            }
+        }
+        let mut done = self.done;
         while let Some(start) = memmem::find(&self.kept[done..], START).map(|at| done + at) {
             let rest = &self.kept[start + START.len()..];
             // A tool that reads Go programs has these bytes too, and no text after them.
@@ -33,19 +46,32 @@ impl Search {
                 }
                 (_, Some(_)) => {}
                 _ if rest.len() > LINES_BYTES_MAX => {
-                    self.found.push(Holding::NotRead("its list of modules has more than 1 MiB".to_owned()))
+                    self.found.push(Holding::NotRead("its list of modules has more than 1 MiB".to_owned()));
                 }
-                _ => return drop(self.kept.drain(..start)),
+                _ => return self.keep_from(start),
             }
             done = start + START.len();
         }
-        self.kept.drain(..done.max(self.kept.len().saturating_sub(START.len() - 1)));
+        self.keep_from(done.max(self.kept.len().saturating_sub(START.len() - 1)));
+    }
+
+    /// Forgets the bytes before the place where the search for lists goes on, apart from the overlap.
+    fn keep_from(&mut self, place: usize) {
+        self.done = place.min(OVERLAP_BYTES);
+        self.kept.drain(..place - self.done);
     }
 
     pub(crate) fn finish(self) -> Option<Inside> {
         let holdings: Vec<_> = self.found.into_iter().map(|holding| (String::new(), holding)).collect();
         (!holdings.is_empty()).then(|| Inside { holdings, ..Inside::default() })
     }
+}
+
+/// The standard library of the release that the bytes after a header name.
+fn standard_library(bytes: &[u8]) -> Option<Holding> {
+    let (length, rest) = bytes.split_first()?;
+    let name = std::str::from_utf8(rest.get(..usize::from(*length))?).ok()?;
+    quorate_lockfile::go_standard_library(name).map(Holding::Release)
 }
 
 /// The modules with a version. A line `=>` replaces the module before it.
@@ -68,11 +94,12 @@ mod tests {
     #[test]
     fn the_list_is_found_however_the_program_is_cut_into_pieces() {
         let lines = "app\nmod\tapp\t(devel)\t\ndep\ta.example/a\tv1.0.0\th1:\ndep\tb.example/b\tv1.0.0\n=>\tc.example/c\tv2.0.0\th1:\n";
-        let program = [b"\x7fELF", START, b"\0code", START, lines.as_bytes(), END, b"\0more"].concat();
+        let header = [HEADER, &[0; 18], b"\x08go1.22.3"].concat();
+        let program = [b"\x7fELF", START, b"\0code", &header, START, lines.as_bytes(), END, b"\0more"].concat();
         for size in 1..=program.len() {
             let mut search = Search::default();
             program.chunks(size).for_each(|piece| search.feed(piece));
-            let expected = ["pkg:golang/a.example/a@v1.0.0", "pkg:golang/c.example/c@v2.0.0"];
+            let expected = ["pkg:golang/stdlib@v1.22.3", "pkg:golang/a.example/a@v1.0.0", "pkg:golang/c.example/c@v2.0.0"];
             assert_eq!(search.found, expected.map(|text| Holding::Release(text.parse().expect("valid"))), "{size}");
         }
     }

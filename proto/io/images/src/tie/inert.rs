@@ -55,9 +55,9 @@ const TABLES: [&str; 19] = [
 /// What tools leave in a project or a virtual environment.
 const NAMES: [&str; 4] = [".gitignore", "CACHEDIR.TAG", "LICENSE", "pyvenv.cfg"];
 
-/// The scripts with which a person enters a virtual environment.
-const ACTIVATORS: [&str; 8] =
-    ["Activate.ps1", "activate", "activate.bat", "activate.csh", "activate.fish", "activate.nu", "activate.ps1", "activate.xsh"];
+/// The scripts with which a person enters a virtual environment in another shell than `sh`.
+const ACTIVATORS: [&str; 7] =
+    ["Activate.ps1", "activate.bat", "activate.csh", "activate.fish", "activate.nu", "activate.ps1", "activate.xsh"];
 
 /// Whether a file at this path needs no explanation, unless its mode or its bytes say that it can run.
 pub(super) fn is_inert(path: &str) -> bool {

@@ -81,7 +81,14 @@ pub(super) fn is_activator(path: &str, content: &Content) -> bool {
         let (middle, end) = rest.trim_start_matches(is_plain).split_once("\"../lib/python")?;
         Some(format!("{start}_PROMPT\"] = \"{middle}\"../lib/python{}", end.trim_start_matches(is_plain)))
     };
-    path.ends_with("/bin/activate_this.py") && template().is_some_and(|text| Digest::of(text.as_bytes()).to_hex() == ACTIVATOR)
+    (path.ends_with("/bin/activate_this.py") && template().is_some_and(|text| Digest::of(text.as_bytes()).to_hex() == ACTIVATOR))
+        || (path.ends_with("/bin/activate") && whole(content).is_some_and(super::activate::is_known))
+}
+
+/// Whether this is a `.pth` file that only names folders, as an editable install writes it. Python runs a line that begins with `import`.
+pub(super) fn is_search_path(path: &str, content: &Content) -> bool {
+    let is_folder = |line: &str| line.is_empty() || (line.starts_with('/') && line.chars().all(|c| c.is_ascii_graphic() || c == ' '));
+    path.rsplit('.').next() == Some("pth") && whole(content).is_some_and(|text| text.split('\n').all(is_folder))
 }
 
 /// Whether this is the script that pip or uv writes for one of these entry points.

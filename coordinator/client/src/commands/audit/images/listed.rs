@@ -134,19 +134,17 @@ impl<'l> Search<'l> {
                     format!("{origin} has its digest {digest}"),
                 )
             }
-            Holding::NamelessJar => self.by_file_name(image, &held.path)?,
+            Holding::NamelessJar => self.by_file_name(image, held)?,
             Holding::ForeignDatabase | Holding::NotRead(_) => return Some(not_read(image, held.unread()?)),
         };
         Some(Row { reason: format!("{}; in {}", row.reason, held.path), ..row })
     }
 
-    /// Takes a jar for any listed package whose artifact and version are in its file name.
-    fn by_file_name(&self, image: &str, path: &str) -> Option<Row> {
-        let stem = path.rsplit('/').next()?.rsplit_once('.')?.0;
-        let splits = stem.match_indices('-').map(|(at, _)| (&stem[..at], &stem[at + 1..]));
-        let mut releases = splits.flat_map(|(artifact, version)| {
+    /// Takes a jar for any listed release that its file name may stand for.
+    fn by_file_name(&self, image: &str, jar: &Held) -> Option<Row> {
+        let mut releases = jar.artifacts().into_iter().flat_map(|(artifact, version)| {
             let names = self.artifacts.get(artifact).into_iter().flatten();
-            names.filter_map(move |name| Purl::of("maven", name, Some(version)).ok())
+            names.filter_map(move |name| Purl::of("maven", name, version).ok())
         });
         let (release, row) = releases.find_map(|release| Some((release.clone(), self.index.row(image, &entry(Some(&release), None))?)))?;
         Some(Row::unclear(image, &entry(Some(&release), None), format!("{}, and a jar that names no group has its file name", row.reason)))
