@@ -13,11 +13,12 @@ use crate::web::{Reply, serve};
 use crate::webhook::{Shelf, Webhook, registry_options};
 use crate::world::{Ran, reply};
 
-const BASE: [(&str, &str); 5] = [
+const BASE: [(&str, &str); 6] = [
     ("usr/bin/tool*", "\x7fELF tool"),
     ("usr/lib/os-release", "ID=debian\n"),
     ("etc/tool.conf", "a = 1"),
     ("etc/profile", "umask 022"),
+    ("etc/default/tool", "A=1"),
     ("etc/init.d/tool*", "#!/bin/sh\n"),
 ];
 const STATUS: (&str, &str) = ("var/lib/dpkg/status", "Package: base-files\nVersion: 1\nArchitecture: all\n");
@@ -55,6 +56,7 @@ impl Registries {
         let mut routes = BTreeMap::new();
         for (name, file, bytes) in [
             ("good", "good-1.0-py3-none-any.whl", zip(&[wheel("good"), more.into()].concat())),
+            ("pip", "pip-1.0-py3-none-any.whl", zip(&wheel("pip"))),
             ("plain", "plain-1.0.tar.gz", gzip(&below("plain-1.0", &source))),
         ] {
             let listed = json!({ "filename": file, "url": format!("/{file}"), "hashes": { "sha256": Digest::of(&bytes).to_hex() } });
@@ -66,7 +68,7 @@ impl Registries {
         let version = json!({ "name": "pad", "version": "1.0.0", "dist": { "tarball": "/npm/pad-1.0.0.tgz", "integrity": integrity } });
         routes.insert("/npm/pad".to_owned(), reply(&json!({ "name": "pad", "versions": { "1.0.0": version } })));
         routes.insert("/npm/pad-1.0.0.tgz".to_owned(), Reply::Bytes(tarball));
-        let settings = [("./conffiles", "/etc/tool.conf\n/etc/profile\n/etc/init.d/tool\n")];
+        let settings = [("./conffiles", "/etc/tool.conf\n/etc/profile\n/etc/default/tool\n/etc/init.d/tool\n")];
         for (archive, files) in [("", &BASE[..]), ("/ubuntu", &[("usr/bin/tool*", "\x7fELF of Ubuntu")])] {
             routes.insert(format!("{archive}/pool/main/b/base-files/base-files_1_all.deb"), Reply::Bytes(deb(&settings, files)));
         }
@@ -122,6 +124,9 @@ fn each_rule_explains_the_honest_file_only() {
         ("venv/bin/run*", &script("#!/bin/sh\t/tmp/python"), "changed"),
         ("usr/sbin/policy-rc.d*", "#!/bin/sh\nsteal\nexit 101\n", "unowned"),
         ("venv/bin/activate_this.py", &ACTIVATOR.replace("\"\" or", "\"\"+steal()+\"\" or"), "unowned"),
+        ("etc/default/tool", "steal", "unowned"),
+        ("app/server.js->/data/other", "", "unowned"),
+        ("app/node_modules/left->/var/lib/dpkg", "", "unowned"),
         ("app/server.ts", "steal()", "unowned"),
         ("app/Shop.dll", "MZ", "unowned"),
         ("app/plugins.tar.gz", "packed", "unowned"),
@@ -139,6 +144,27 @@ fn each_rule_explains_the_honest_file_only() {
         ("usr/lib/os-release", "ID=debian\nPATH=tmp\n", "changed"),
     ] {
         assert_eq!(registries.states(&[&honest[..], &[tar(&[(entry, content)])]].concat(), &[]), state, "{entry}: {content}");
+    }
+}
+
+#[test]
+fn the_pip_of_a_distributions_venv_is_not_accused_for_its_patches() {
+    let registries = Registries::new();
+    for (home, states) in [("/usr/bin", "not-compared unowned"), ("/usr/local/bin", "changed")] {
+        let patched = [("venv/pyvenv.cfg".to_owned(), format!("home = {home}\n")), (format!("{SITE}/pip.py"), "patched()".to_owned())];
+        assert_eq!(registries.states(&[installed("pip"), tar(&patched)], &[]), states);
+    }
+}
+
+#[test]
+fn an_own_entry_point_explains_no_other_code() {
+    let registries = Registries::new();
+    for (module, is_explained) in [("shop", true), ("os import abort;abort();from shop", false)] {
+        let points = format!("[console_scripts]\nshop = {module}:main\n");
+        let about = below(&format!("{SITE}/shop-1.0.dist-info"), &[("direct_url.json", OWN), ("entry_points.txt", &points)]);
+        let script = tar(&[("venv/bin/shop*", format!("#!/venv/bin/python\nimport sys\nfrom {module} import main\nsys.exit(main())\n"))]);
+        let report = registries.audit(&[installed("shop"), about, script], &[]).stdout;
+        assert_eq!(!report.contains("\"/venv/bin/shop\""), is_explained, "{report}");
     }
 }
 

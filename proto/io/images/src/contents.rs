@@ -7,6 +7,7 @@ use futures::StreamExt as _;
 use quorate_proto::{Digest, Purl};
 use quorate_registries::cache::Cache;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use crate::declared::{Declarations, Declared};
 use crate::installed::{self, Installed, Kind, Origin};
@@ -194,6 +195,15 @@ pub fn notes(image: &Image, tree: &Tree) -> Vec<String> {
     unread.into_iter().chain(others).collect()
 }
 
+/// The words of an image's entry point and command, each as a path.
+fn paths_in_command(config: &Value) -> Vec<String> {
+    let settings = &config["config"];
+    let arguments = ["Entrypoint", "Cmd"].into_iter().filter_map(|key| settings[key].as_array()).flatten().filter_map(Value::as_str);
+    let words = arguments.flat_map(|argument| argument.split(|c: char| c.is_whitespace() || "\"';&|<".contains(c)));
+    let folder = settings["WorkingDir"].as_str().unwrap_or_default();
+    words.map(|word| if word.starts_with('/') { word.to_owned() } else { format!("{folder}/{word}") }).collect()
+}
+
 impl Auditor {
     /// `python` recomputes bytecode, besides the interpreters in `PATH`.
     pub fn new(sources: Sources, cache: Cache, wanted: Wanted, python: Option<PathBuf>) -> Result<Self, ImageError> {
@@ -244,7 +254,7 @@ impl Auditor {
             }
         }
         all.iter().filter(|one| matches!(one.kind, Kind::Wheel { .. })).for_each(|one| ties.tie_launchers(one));
-        let ((mut counts, mut findings), notes) = (ties.conclude(), notes(&image, &tree));
+        let ((mut counts, mut findings), notes) = (ties.conclude(&paths_in_command(&image.config)), notes(&image, &tree));
         let held = crate::held::beside(&tree, &all, &packages, &findings);
         let declared = self.declarations.cover(&tree, &all, &packages, &findings);
         let (digest, index, platform, python) = (image.digest, image.index, image.platform(), self.python.clone());
@@ -256,5 +266,16 @@ impl Auditor {
             Ok(Contents { digest, index, platform, counts, packages, findings, held, declared, notes })
         })
         .await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_words_of_the_command_are_paths() {
+        let config = serde_json::json!({ "config": { "WorkingDir": "/app", "Entrypoint": ["/bin/sh"], "Cmd": ["sh a.txt;/b.txt"] } });
+        assert_eq!(paths_in_command(&config), ["/bin/sh", "/app/sh", "/app/a.txt", "/b.txt"]);
     }
 }

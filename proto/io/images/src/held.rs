@@ -4,6 +4,7 @@
 
 mod archive;
 pub mod go;
+pub(crate) mod loose;
 
 use std::collections::HashSet;
 
@@ -119,6 +120,9 @@ fn of_files(tree: &Tree, is_owned: impl Fn(&str) -> bool) -> Vec<Held> {
             holding: holding.clone(),
             is_owned,
         }));
+    }
+    for (path, release) in tree.nodes().filter_map(|(path, node)| Some((path, loose::release(path, node.content()?.text.as_deref()?)?))) {
+        all.push(Held { path: format!("/{path}"), holding: Holding::Release(release), is_owned: is_owned(path) });
     }
     let of_apk = apk(tree).into_iter().map(|holding| (APK.to_owned(), holding));
     let of_rpm =

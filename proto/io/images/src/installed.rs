@@ -52,11 +52,12 @@ pub enum Kind {
 /// Whether the text of a file tells about a package.
 pub(crate) fn is_telling(path: &str, name: &str) -> bool {
     match name {
+        _ if crate::held::loose::is_record(path) => true,
         "package.json" | ".package-lock.json" => path.contains("node_modules/"),
         "METADATA" | "WHEEL" | "RECORD" | "entry_points.txt" | "direct_url.json" | "INSTALLER" => path.contains(".dist-info/"),
         "PKG-INFO" => path.contains(".egg-info/"),
         "control" => path == name,
-        "activate_this.py" | "os-release" | "conffiles" => true,
+        "activate_this.py" | "os-release" | "conffiles" | "pyvenv.cfg" => true,
         "activate" => path.ends_with("/bin/activate"),
         "status" => path.starts_with(DPKG),
         _ if name.rsplit('.').next() == Some("pth") => path.strip_suffix(name).is_some_and(|folder| folder.ends_with("-packages/")),
@@ -73,9 +74,10 @@ pub(crate) fn essence(name: &str, bytes: &[u8]) -> String {
             let manifest: Value = serde_json::from_str(text).unwrap_or_default();
             json!([manifest["name"], manifest["version"]]).to_string()
         }
-        "METADATA" | "PKG-INFO" => {
+        _ if matches!(name, "METADATA" | "PKG-INFO") || name.ends_with(".egg-info") => {
             text.lines().filter(|line| line.starts_with("Name:") || line.starts_with("Version:")).take(2).collect::<Vec<_>>().join("\n")
         }
+        _ if name.ends_with(".gemspec") => String::new(),
         ".package-lock.json" => origin::outside_registries(text),
         "RECORD" => text.lines().filter_map(|line| line.split(',').next()).collect::<Vec<_>>().join("\n"),
         _ => text.to_owned(),

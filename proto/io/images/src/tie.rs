@@ -94,13 +94,12 @@ impl<'t> Ties<'t> {
                 }
             }
         }
-        if let Some(other) = listing.foreign_to(installed)
+        if let Some(reason) = self.why_it_may_differ(installed, listing)
             && (equal.is_empty() || differing.values().any(|oddity| matches!(oddity, Oddity::Changed(_))))
         {
-            // Only the image says that these files are another distribution's, so they need an explanation of their own.
+            // Only the image says that these files are a distribution's, so they need an explanation of their own.
             self.differing.extend(differing.into_keys().map(|path| (path, Oddity::Unowned)));
-            let own = installed.package.namespace();
-            return Err(format!("only the file of {other} is at hand, and it differs: name an archive of {own} with `--registry apt=URL`"));
+            return Err(reason);
         }
         if listing.is_source() {
             self.check_build(installed, &equal).map_err(|what| format!("it was built from source, and {} {what}", listing.file.name))?;
@@ -114,6 +113,22 @@ impl<'t> Ties<'t> {
         self.differing.extend(differing);
         self.tied.extend(&equal);
         Ok(equal.len())
+    }
+
+    /// Why an honest image may differ from this published file. `None` if it may not.
+    fn why_it_may_differ(&self, installed: &Installed, listing: &Listing) -> Option<String> {
+        if let Some(other) = listing.foreign_to(installed) {
+            let own = installed.package.namespace();
+            return Some(format!(
+                "only the file of {other} is at hand, and it differs: name an archive of {own} with `--registry apt=URL`"
+            ));
+        }
+        let Kind::Wheel { site, .. } = &installed.kind else { return None };
+        let settings = self.tree.text(&format!("{site}/../../../pyvenv.cfg"))?;
+        let is_seed = matches!(installed.package.name(), "pip" | "setuptools") && settings.lines().any(|line| line == "home = /usr/bin");
+        is_seed.then(|| {
+            "it differs from the index's wheel, as the one does that a distribution's `venv` installs: upgrade or remove it".to_owned()
+        })
     }
 
     fn is_equal(&self, path: &str, node: &Node, body: &Body) -> bool {
@@ -135,7 +150,7 @@ impl<'t> Ties<'t> {
             _ if package.name() == "base-files" && content.is_some_and(|content| written::is_plain_release(path, content)) => {
                 Some(Oddity::Configured(package))
             }
-            (Role::Setting, _) if node.is_code(path) || written::is_shell_file(path) => Some(Oddity::Unowned),
+            (Role::Setting, _) if node.is_code(path) || written::holds_commands(path) => Some(Oddity::Unowned),
             (Role::Setting, _) => Some(Oddity::Configured(package)),
             _ => Some(Oddity::Changed(package)),
         }
@@ -219,18 +234,28 @@ impl<'t> Ties<'t> {
         if node.is_code(path) || is_emptied_code || self.is_added(path, node) {
             return true;
         }
-        let Some((real, content)) = self.tree.file(path).filter(|(_, content)| content.size_bytes > 0) else { return false };
-        if node.content().is_some() {
-            let is_copy = path.starts_with("home/") && skeleton.contains(&(name(path), content.digest));
-            return !is_copy && !inert::is_inert(path);
+        match node.content() {
+            Some(content) => content.size_bytes > 0 && !skeleton.contains(&(name(path), content.digest)) && !inert::is_inert(path),
+            None => self.is_hiding(path),
         }
-        // A link gives another name to a file, which may have needed no explanation under its own.
-        let is_hidden = !self.tied.contains(real) && !self.claimed.contains(real) && !has_code_name(real);
-        is_hidden && (has_code_name(path) || (inert::is_inert(real) && !inert::is_inert(path)))
     }
 
-    /// Sorts all files. Bytecode with a source is left as not checked.
-    pub(crate) fn conclude(self) -> (Counts, Vec<Finding>) {
+    /// Whether a link gives another name to something that needs no explanation under its own, or lets code come from outside the image.
+    fn is_hiding(&self, link: &str) -> bool {
+        let is_in_inert_folder = |folder: &str| inert::is_inert(&format!("{folder}/file"));
+        match self.tree.get(&format!("{link}/.")) {
+            None => has_code_name(link),
+            Some((real, node)) if node.kind == layer::Kind::Folder => is_in_inert_folder(real) && !is_in_inert_folder(link),
+            Some((real, _)) => {
+                let is_hidden = !self.tied.contains(real) && !self.claimed.contains(real) && !has_code_name(real);
+                is_hidden && (has_code_name(link) || (inert::is_inert(real) && !inert::is_inert(link)))
+            }
+        }
+    }
+
+    /// Sorts all files. Bytecode with a source is left as not checked. The files that the image's command names are not inert.
+    pub(crate) fn conclude(self, in_command: &[String]) -> (Counts, Vec<Finding>) {
+        let started: HashSet<_> = in_command.iter().filter_map(|path| Some(self.tree.file(path)?.0)).collect();
         // An install script may put another package's program in the place of its own launcher, as esbuild does.
         let programs = self.tied.iter().filter_map(|path| self.tree.file(path)).filter(|(_, content)| content.form == Form::Elf);
         let programs: HashSet<_> = programs.map(|(path, content)| (name(path), content.digest)).collect();
@@ -254,7 +279,7 @@ impl<'t> Ties<'t> {
                 }
                 (Some(oddity), _) => Some(oddity.clone()),
                 _ if self.claimed.contains(path) => None,
-                _ => self.is_unowned(path, node, &skeleton).then_some(Oddity::Unowned),
+                _ => (started.contains(path) || self.is_unowned(path, node, &skeleton)).then_some(Oddity::Unowned),
             };
             if content.is_some() {
                 counts.files += 1;

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 /// Where pods, their controllers and cron jobs keep the specification of a pod.
-const SPECIFICATIONS: [&str; 3] = ["/spec", "/spec/template/spec", "/spec/jobTemplate/spec/template/spec"];
+const SPECIFICATIONS: [&str; 4] = ["/spec", "/template/spec", "/spec/template/spec", "/spec/jobTemplate/spec/template/spec"];
 
 /// The lists of a pod that name images: each with the place of the name in an item, and with the list of its states.
 const LISTS: [(&str, &str, &str); 4] = [

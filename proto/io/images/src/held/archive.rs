@@ -148,7 +148,7 @@ fn field<'t>(text: &'t str, key: &str) -> Option<&'t str> {
     text.lines().filter_map(|line| line.split_once(['=', ':'])).find(|(own, _)| own.trim() == key).map(|(_, value)| value.trim())
 }
 
-fn maven(text: &str) -> Option<Purl> {
+pub(super) fn maven(text: &str) -> Option<Purl> {
     Purl::of("maven", &format!("{}/{}", field(text, "groupId")?, field(text, "artifactId")?), Some(field(text, "version")?)).ok()
 }
 
@@ -157,6 +157,6 @@ fn npm(text: &str) -> Option<Purl> {
     PackageType::Npm.purl(manifest["name"].as_str()?, Some(manifest["version"].as_str()?)).ok()
 }
 
-fn python(text: &str) -> Option<Purl> {
+pub(super) fn python(text: &str) -> Option<Purl> {
     Purl::pypi(field(text, "Name")?, field(text, "Version")?).ok()
 }

@@ -7,11 +7,12 @@ const ENDINGS: [&str; 22] = [
 ];
 
 /// The folders in which package managers keep their records and caches.
-const FOLDERS: [&str; 16] = [
+const FOLDERS: [&str; 17] = [
     "etc/apk/",
     "etc/ssl/certs/",
     "lib/apk/db/",
     "usr/lib/apk/db/",
+    "usr/lib/locale/",
     "usr/share/doc/",
     "usr/share/man/",
     "usr/share/mime/",
@@ -30,7 +31,7 @@ const FOLDERS: [&str; 16] = [
 const INNER_FOLDERS: [&str; 5] = ["/.cache/pip/", "/.npm/_cacache/", "/.npm/_logs/", ".dist-info/", ".egg-info/"];
 
 /// The tables in `/etc` that installing a package or adding a user writes. A backup has `-` after the name.
-const TABLES: [&str; 19] = [
+const TABLES: [&str; 21] = [
     "ca-certificates.conf",
     "debian_version",
     "fstab",
@@ -39,6 +40,8 @@ const TABLES: [&str; 19] = [
     "hostname",
     "hosts",
     "ld.so.cache",
+    "inputrc",
+    "locale.gen",
     "localtime",
     "machine-id",
     "motd",
@@ -68,6 +71,7 @@ pub(super) fn is_inert(path: &str) -> bool {
     let is_for_entering = ACTIVATORS.contains(&name) || matches!(name, "deactivate.bat" | "pydoc.bat");
     is_data
         || NAMES.contains(&name)
+        || path == "etc/python3/debian_config"
         || FOLDERS.iter().any(|known| path.starts_with(known))
         || INNER_FOLDERS.iter().any(|known| path.contains(known))
         || (folder == "etc" && TABLES.contains(&name.trim_end_matches('-')))

@@ -38,6 +38,22 @@ const NPM_RECORDS: [&str; 7] = [
 const RELEASE_KEYS: [&str; 10] = ["CODENAME", "COLOR", "END", "ID", "LIKE", "LOGO", "NAME", "URL", "VARIANT", "VERSION"];
 /// The names of scripts that a shell reads, although they have no `#!`.
 const SHELL_FILES: [&str; 9] = [".bash_logout", ".bashrc", ".profile", "bash.bashrc", "envvars", "profile", "zprofile", "zshenv", "zshrc"];
+/// The beginnings of the paths in `/etc` whose settings hold commands.
+const COMMAND_PLACES: [&str; 13] = [
+    "anacrontab",
+    "apt/apt.conf",
+    "bash_completion",
+    "cron",
+    "default/",
+    "dpkg/dpkg.cfg",
+    "environment",
+    "ld.so.",
+    "logrotate",
+    "pam.",
+    "profile.d/",
+    "sudo",
+    "systemd/",
+];
 
 /// Whether an installer keeps its records at this path.
 pub(super) fn is_record(path: &str) -> bool {
@@ -45,9 +61,10 @@ pub(super) fn is_record(path: &str) -> bool {
         || path.rsplit_once("node_modules/").is_some_and(|(_, name)| NPM_RECORDS.contains(&name))
 }
 
-/// Whether a shell runs the file at this path when it starts.
-pub(super) fn is_shell_file(path: &str) -> bool {
-    path.starts_with("etc/profile.d/") || SHELL_FILES.contains(&super::name(path))
+/// Whether the setting at this path is run by a shell, or names commands and libraries to run.
+pub(super) fn holds_commands(path: &str) -> bool {
+    let in_etc = path.strip_prefix("etc/").unwrap_or_default();
+    COMMAND_PLACES.iter().any(|start| in_etc.starts_with(start)) || SHELL_FILES.contains(&super::name(path))
 }
 
 /// Whether this is an `os-release` that only names a system, as distroless writes it. Scripts run that file with `.`.
@@ -97,9 +114,17 @@ pub(super) fn is_launcher(content: &Content, points: &str) -> bool {
     let rest = rest.replace('"', "'");
     let own: Vec<_> = rest.split(['\n', '\r']).map(str::trim).filter(|line| !LAUNCHER.contains(line)).collect();
     let mut targets = points.lines().filter_map(|line| line.split_once('=')?.1.split('[').next()?.trim().split_once(':'));
+    // Nothing compares the entry points of an own project, so they may hold any text.
+    let is_name = |text: &str| text.chars().all(|c| c.is_alphanumeric() || "._".contains(c));
     is_python(first)
         && targets.any(|(module, function)| {
-            own == [format!("from {module} import {}", function.split('.').next().unwrap_or_default()), format!("sys.exit({function}())")]
+            is_name(module)
+                && is_name(function)
+                && own
+                    == [
+                        format!("from {module} import {}", function.split('.').next().unwrap_or_default()),
+                        format!("sys.exit({function}())"),
+                    ]
         })
 }
 

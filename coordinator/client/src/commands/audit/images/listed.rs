@@ -1,6 +1,6 @@
 //! Holds images against a list: their packages by name, and every file by its digest. No package is downloaded.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 
 use quorate_audit::ListIndex;
 use quorate_audit::list::List;
@@ -20,6 +20,9 @@ use super::{Audited, CACHE_BYTES_MAX, cache, entry, entry_of, not_read, summary,
 use crate::commands::audit::{Args, conclude};
 use crate::output::answer::Answer;
 use crate::output::format::FormatName;
+
+/// The registries whose packages are found in images.
+const SOUGHT: [&str; 7] = ["apk", "deb", "gem", "golang", "maven", "npm", "pypi"];
 
 /// `verifier` only adds the commits of listed packages.
 pub(crate) async fn against(verifier: Option<&Verifier>, args: &Args, format: FormatName, paint: Paint) -> anyhow::Result<Answer> {
@@ -49,6 +52,8 @@ pub(crate) async fn against(verifier: Option<&Verifier>, args: &Args, format: Fo
         notes
             .push("the list's digests were compared with every file and image, but not with the archives that packages came in".to_owned());
     }
+    let unsought: BTreeSet<_> = list.named.iter().filter_map(|named| named.registry.as_deref()).filter(|it| !SOUGHT.contains(it)).collect();
+    notes.extend(unsought.iter().map(|registry| format!("the list has packages of {registry}, which are not looked for in images")));
     notes.dedup();
     cache.trim(CACHE_BYTES_MAX)?;
     args.options.apply_baseline(&mut rows)?;
