@@ -41,7 +41,7 @@ pub fn published_diff(before: &[u8], published: &[u8], bytes_max: usize) -> Opti
         match line.split_at_checked(1) {
             Some(("+", added)) => return format!("+{}\n", excerpt(added, &removed)),
             Some(("-", rest)) if rest.len() > LINE_CHARS_MAX && removed.len() < REPLACED_MAX => removed.push(rest),
-            Some(("-", _)) => {}
+            Some(("-" | "\\", _)) => {}
             _ => removed.clear(),
         }
         excerpt(line, &[]) + "\n"

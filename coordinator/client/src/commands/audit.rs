@@ -50,15 +50,15 @@ pub(crate) struct Args {
     #[cfg(unix)]
     #[arg(long = "registry", value_name = "KIND=URL")]
     pub(crate) registries: Vec<quorate_gate::upstreams::Registry>,
-    /// The checkout from which the image was built: its files are your own. Can be repeated
+    /// Take the files of this checkout for your own. Can be repeated
     #[cfg(unix)]
     #[arg(long, value_name = "DIR", conflicts_with = "against")]
     pub(crate) source: Vec<PathBuf>,
-    /// The SHA-256 of a file in the image that you built yourself. Can be repeated
+    /// Take the file with this SHA-256 for your own. Can be repeated
     #[cfg(unix)]
     #[arg(long, value_name = "DIGEST", conflicts_with = "against")]
     pub(crate) own: Vec<quorate_proto::Digest>,
-    /// The base image, by its digest: accept what cannot be compared if it equals the base. Can be repeated
+    /// Accept what is as in this base image. Can be repeated
     #[cfg(unix)]
     #[arg(long, value_name = "REF", conflicts_with = "against")]
     pub(crate) base: Vec<quorate_images::Location>,

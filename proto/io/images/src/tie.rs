@@ -231,7 +231,11 @@ impl<'t> Ties<'t> {
     /// Whether a file or link that no package has needs an explanation. `skeleton` has the files that a new user gets.
     fn is_unowned(&self, path: &str, node: &Node, skeleton: &HashSet<(&str, Digest)>) -> bool {
         let is_emptied_code = node.content().is_some() && has_code_name(path);
-        if node.is_code(path) || is_emptied_code || self.is_added(path, node) {
+        // Python loads plug-ins from a folder that names no package too.
+        let is_nameless =
+            |folder: &str| ["METADATA", "PKG-INFO"].iter().all(|record| self.tree.get(&format!("{folder}/{record}")).is_none());
+        let is_stray_plugin = path.strip_suffix("/entry_points.txt").is_some_and(is_nameless);
+        if node.is_code(path) || is_emptied_code || is_stray_plugin || self.is_added(path, node) {
             return true;
         }
         match node.content() {

@@ -44,7 +44,8 @@ impl Search {
                 (Some(end), zero) if zero.is_none_or(|zero| zero > end) => {
                     self.found.extend(modules(&String::from_utf8_lossy(&rest[..end])));
                 }
-                (_, Some(_)) => {}
+                // The end has a zero too, and may not be whole yet.
+                (_, Some(zero)) if rest.len() - zero >= END.len() => {}
                 _ if rest.len() > LINES_BYTES_MAX => {
                     self.found.push(Holding::NotRead("its list of modules has more than 1 MiB".to_owned()));
                 }
