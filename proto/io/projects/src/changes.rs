@@ -62,7 +62,7 @@ struct Comparison {
     unread: BTreeSet<String>,
 }
 
-/// Reads the files that [`project`](crate::project) reads, and compares them with `revision` itself, as `git diff` does.
+/// Reads the files that [`project`](crate::project()) reads, and compares them with `revision` itself, as `git diff` does.
 pub fn changes(paths: &[PathBuf], excluded: &[String], revision: &str) -> Result<Changes, Error> {
     let mut at = Revision::named(revision)?;
     let mut comparison = Comparison::default();
