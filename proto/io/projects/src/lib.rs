@@ -1,7 +1,7 @@
 //! Finds and opens the dependency files that people name, and those of their folders.
 //!
 //! In scope: the search, the limit on a file's size, that every file which is found ends as items, and the
-//! [`changes`] since a git revision.
+//! `changes` since a git revision.
 //! Out of scope: the formats, which are those of [`quorate_lockfile`].
 //!
 //! This crate is internal: see "Libraries" in `CONTRIBUTING.md`.
