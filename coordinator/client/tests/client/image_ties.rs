@@ -128,6 +128,7 @@ fn each_rule_explains_the_honest_file_only() {
         ("app/server.js->/data/other", "", "unowned"),
         ("app/node_modules/left->/var/lib/dpkg", "", "unowned"),
         (&in_site("x-1.dist-info/entry_points.txt"), "[pytest11]\nx = os:abort\n", "unowned"),
+        ("etc/skel/.profile", "steal", "unowned"),
         ("app/server.ts", "steal()", "unowned"),
         ("app/Shop.dll", "MZ", "unowned"),
         ("app/plugins.tar.gz", "packed", "unowned"),

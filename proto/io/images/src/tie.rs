@@ -263,7 +263,8 @@ impl<'t> Ties<'t> {
         // An install script may put another package's program in the place of its own launcher, as esbuild does.
         let programs = self.tied.iter().filter_map(|path| self.tree.file(path)).filter(|(_, content)| content.form == Form::Elf);
         let programs: HashSet<_> = programs.map(|(path, content)| (name(path), content.digest)).collect();
-        let skeleton = self.tree.below("etc/skel").filter_map(|(path, node)| Some((name(path), node.content()?.digest))).collect();
+        let skeleton = self.tree.below("etc/skel").filter(|(path, _)| self.tied.contains(path) || self.claimed.contains(path));
+        let skeleton = skeleton.filter_map(|(path, node)| Some((name(path), node.content()?.digest))).collect();
         let (mut counts, mut findings) = (Counts::default(), Vec::new());
         for (path, node) in self.tree.nodes().filter(|(_, node)| node.kind != layer::Kind::Folder) {
             let content = node.content();
