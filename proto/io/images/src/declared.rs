@@ -5,17 +5,16 @@
 use std::collections::{BTreeMap, HashSet};
 use std::ffi::{OsStr, OsString};
 use std::fs::File;
-use std::io::{self, Read as _};
+use std::io;
 use std::path::Path;
 
 use quorate_proto::Digest;
 use quorate_registries::cache::Cache;
 use serde::{Deserialize, Serialize};
-use sha2::{Digest as _, Sha256};
 
 use crate::contents::{Finding, Oddity, Package};
 use crate::installed::{self, Installed, Origin};
-use crate::layer::Kind;
+use crate::layer::{Kind, digest_of};
 use crate::{Image, ImageError, Location, Tree, Wanted};
 
 /// The folders of a checkout that hold nothing of the team's.
@@ -65,7 +64,7 @@ impl Declarations {
         for entry in walk.build() {
             let entry = entry.map_err(io::Error::other)?;
             if entry.file_type().is_some_and(|kind| kind.is_file()) {
-                self.sources.insert((entry.file_name().to_owned(), digest_of(entry.path())?));
+                self.sources.insert((entry.file_name().to_owned(), digest_of(File::open(entry.path())?)?));
             }
         }
         Ok(())
@@ -131,12 +130,4 @@ impl Base {
             _ => false,
         }
     }
-}
-
-fn digest_of(path: &Path) -> io::Result<Digest> {
-    let (mut file, mut hash, mut buffer) = (File::open(path)?, Sha256::new(), vec![0; 1 << 16]);
-    while let count @ 1.. = file.read(&mut buffer)? {
-        hash.update(&buffer[..count]);
-    }
-    Ok(Digest::from_bytes(hash.finalize().into()))
 }

@@ -252,6 +252,15 @@ fn read(entry: &mut tar::Entry<'_, impl Read>, buffer: &mut [u8], budget: &Budge
     Ok(Some(Entry { path, node: Node { kind, mode: header.mode().unwrap_or_default() & 0o7777, owner, capabilities }, original }))
 }
 
+/// The SHA-256 of a stream.
+pub(crate) fn digest_of(mut stream: impl Read) -> io::Result<Digest> {
+    let (mut hash, mut buffer) = (Sha256::new(), vec![0; 64 << 10]);
+    while let count @ 1.. = stream.read(&mut buffer)? {
+        hash.update(&buffer[..count]);
+    }
+    Ok(Digest::from_bytes(hash.finalize().into()))
+}
+
 /// Hashes a file of a stated size.
 pub(crate) fn content(file: &mut impl Read, (path, size): (&str, u64), buffer: &mut [u8], budget: &Budget) -> Result<Content, ImageError> {
     let (name, mut hash, mut head) = (path.rsplit('/').next().unwrap_or_default(), Sha256::new(), Vec::new());

@@ -2,13 +2,12 @@
 
 use std::io::{self, Read, Seek, Write as _};
 
-use quorate_proto::{Digest, PackageType, Purl};
+use quorate_proto::{PackageType, Purl};
 use serde_json::Value;
-use sha2::{Digest as _, Sha256};
 use tempfile::SpooledTempFile;
 
 use super::{Holding, Inside};
-use crate::layer::{TEXT_BYTES_MAX, has_code_name};
+use crate::layer::{TEXT_BYTES_MAX, digest_of, has_code_name};
 
 /// Largest archive that stays in memory.
 const MEMORY_BYTES_MAX: usize = 8 << 20;
@@ -96,11 +95,7 @@ impl Walk {
             return Ok(());
         }
         copy.rewind()?;
-        let (mut hash, mut buffer) = (Sha256::new(), vec![0; 64 << 10]);
-        while let count @ 1.. = copy.read(&mut buffer)? {
-            hash.update(&buffer[..count]);
-        }
-        self.inside.holdings.push((place.to_owned(), Holding::Archive(Digest::from_bytes(hash.finalize().into()))));
+        self.inside.holdings.push((place.to_owned(), Holding::Archive(digest_of(&mut copy)?)));
         if depth < DEPTH_MAX {
             self.archive(copy, name, place, depth + 1);
         } else {
