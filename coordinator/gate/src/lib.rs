@@ -10,7 +10,7 @@
 //! | What does one registry's protocol look like? | `pypi`, `npm`, `cargo`, `go`, `maven`, `apt` |
 //! | What has the gate done? | `journal`, `status` |
 //! | Which registries does it serve? | `upstreams`, `registries` |
-//! | May the parts of an image pass? | `image` |
+//! | May the parts of an image pass? | `image`, with the declarations of `signed` |
 //! | Which images may a Kubernetes cluster run? | `admission` |
 //! | How are package clients pointed at it? | `clients` |
 //!
@@ -45,6 +45,8 @@ mod pypi;
 mod refusal;
 mod registries;
 mod server;
+#[doc(hidden)]
+pub mod signed;
 mod status;
 #[doc(hidden)]
 pub mod upstreams;

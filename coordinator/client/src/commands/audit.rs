@@ -46,10 +46,14 @@ pub(crate) struct Args {
     #[cfg(unix)]
     #[arg(long, value_name = "REF", conflicts_with_all = ["files", "installed", "entries", "ask_index", "all_files", "since"])]
     pub(crate) image: Vec<quorate_images::Location>,
-    /// A registry for the packages in images: KIND is pypi, npm or apt
+    /// A registry for images: KIND is pypi, npm, apt or snapshot
     #[cfg(unix)]
-    #[arg(long = "registry", value_name = "KIND=URL")]
+    #[arg(long = "registry", value_name = "KIND=URL", value_parser = quorate_gate::upstreams::Registry::for_images)]
     pub(crate) registries: Vec<quorate_gate::upstreams::Registry>,
+    /// Ask these registries even for names that may be private
+    #[cfg(unix)]
+    #[arg(long, conflicts_with = "against")]
+    pub(crate) all_public: bool,
     /// Take the files of this checkout for your own. Can be repeated
     #[cfg(unix)]
     #[arg(long, value_name = "DIR", conflicts_with = "against")]
@@ -62,6 +66,15 @@ pub(crate) struct Args {
     #[cfg(unix)]
     #[arg(long, value_name = "REF", conflicts_with = "against")]
     pub(crate) base: Vec<quorate_images::Location>,
+    /// If the audit passes, sign it and attach it to the image
+    #[cfg(unix)]
+    #[arg(long, requires = "image", conflicts_with = "against")]
+    pub(crate) attach: bool,
+    /// Your secret key file for --attach
+    /// [default: ~/.config/quorate/person.key]
+    #[cfg(unix)]
+    #[arg(long, value_name = "FILE", env = "QUORATE_KEY", verbatim_doc_comment)]
+    pub(crate) key: Option<PathBuf>,
     /// Check what this package manager has installed. Can be repeated
     #[arg(long, value_enum, value_name = "pip|npm|dpkg", hide_possible_values = true, conflicts_with = "since")]
     pub(crate) installed: Vec<Installer>,

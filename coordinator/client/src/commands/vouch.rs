@@ -20,8 +20,8 @@ use serde::Serialize;
 
 use super::explain;
 use crate::input::consent::agreed;
+use crate::input::key;
 use crate::input::target::{Target, find_all};
-use crate::input::{key, settings};
 use crate::log::declarations::{self, Sent};
 use crate::output::answer::Answer;
 use crate::output::exit::Exit;
@@ -178,12 +178,8 @@ async fn withdraw(session: &Session, args: &Args, files: &[Assessment], format: 
 }
 
 fn own_key(args: &Args) -> anyhow::Result<SecretKey> {
-    let usual = || Some(settings::user_folder("XDG_CONFIG_HOME", ".config")?.join("person.key")).filter(|path| path.exists());
-    let path = args.key.clone().or_else(usual).context(
-        "no key was found: pass --key FILE, set QUORATE_KEY, or make one with `quorate declare key ~/.config/quorate/person.key`. \
-         `--entry` prints the vouch for your own policy, and needs no key",
-    )?;
-    key::load(&path)
+    key::own(args.key.as_deref())?
+        .with_context(|| format!("{}. `--entry` prints the vouch for your own policy, and needs no key", key::NONE_FOUND))
 }
 
 impl VouchView<'_> {

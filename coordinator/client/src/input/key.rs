@@ -8,7 +8,19 @@ use std::path::Path;
 use anyhow::{Context as _, bail};
 use quorate_proto::{Digest, SecretKey};
 
+use super::settings::user_folder;
+
 const PREFIX: &str = "ed25519-seed:";
+
+/// What to do if [`own`] finds no key.
+pub(crate) const NONE_FOUND: &str =
+    "no key was found: pass --key FILE, set QUORATE_KEY, or make one with `quorate declare key ~/.config/quorate/person.key`";
+
+/// The key in the named file, else the one in the user's folder.
+pub(crate) fn own(named: Option<&Path>) -> anyhow::Result<Option<SecretKey>> {
+    let usual = || Some(user_folder("XDG_CONFIG_HOME", ".config")?.join("person.key")).filter(|path| path.exists());
+    named.map(Path::to_owned).or_else(usual).map(|path| load(&path)).transpose()
+}
 
 /// Reads a key. Refuses a file that other users can read.
 pub(crate) fn load(path: &Path) -> anyhow::Result<SecretKey> {

@@ -1,5 +1,6 @@
 //! Looks up the conclusions about an image, and renders the answers of [`decide_image`] as one decision. The worst answer counts.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use futures::{StreamExt as _, stream};
@@ -12,14 +13,18 @@ use quorate_tally::decision::Ground;
 use quorate_tally::passage::{Clause, Gap, Tolerance};
 
 use super::Admission;
+use super::pull::Pull;
 use crate::clock::now;
 use crate::decide::{Action, Decision, without_evidence};
 use crate::image::{FileDecision, ImageEvidence, ImageRules, PartDecision, decide_image, digests_to_look_up, releases_to_look_up};
+use crate::signed::apply_audits;
 
 /// Questions that are asked at the same time.
 const AT_ONCE: usize = 16;
 /// Reasons that a decision names.
 const REASONS_MAX: usize = 3;
+/// Unexplained files that it names.
+const FILES_MAX: usize = 10;
 
 impl Admission {
     /// The decision where nothing could be found out.
@@ -35,15 +40,18 @@ impl Admission {
         }
     }
 
-    pub(super) async fn decide(&self, image: &Reference, platforms: &[Contents]) -> Decision {
+    pub(super) async fn decide(&self, pull: &Pull, platforms: &[Contents]) -> Decision {
         let mut all = Vec::new();
         let advisories = self.judge.advisories().await.unwrap_or_else(|away| {
             all.push(self.undecided(away.to_string()));
             // A changed file and the policy's own advisories need no server.
             Arc::default()
         });
+        let mut signed = BTreeSet::new();
         for contents in platforms {
-            let evidence = self.look_up(image, contents).await;
+            let contents = &mut contents.clone();
+            signed.extend(apply_audits(contents, &pull.image, pull.registry(), &self.policy, &self.audits.cache).await);
+            let evidence = self.look_up(&pull.image, contents).await;
             let decisions = decide_image(contents, &evidence, ImageRules::of_admission(&self.policy, &advisories, self.tolerance()));
             for (package, part) in &decisions.packages {
                 let decision = self.of_package(package, part);
@@ -65,7 +73,9 @@ impl Admission {
             all.extend(of_files(&decisions.files));
             all.extend(decisions.image.map(|part| of_bytes(contents.digest, &part)));
         }
-        worst_of(all, platforms)
+        let mut decision = worst_of(all, platforms);
+        decision.reason.extend(signed.iter().flat_map(|note| ["; ", note]));
+        decision
     }
 
     fn tolerance(&self) -> Tolerance<'_> {
@@ -128,9 +138,10 @@ fn of_files(files: &[FileDecision<'_>]) -> Vec<Decision> {
         all.push(Decision::new(*action, format!("no verdict was looked up for {programs}, such as {first}: {why}")));
     }
     if let Some((action, _)) = unexplained.first() {
-        let named: Vec<_> = unexplained.iter().take(REASONS_MAX).map(|(_, path)| path.as_str()).collect();
+        let named: Vec<_> = unexplained.iter().take(FILES_MAX).map(|(_, path)| path.as_str()).collect();
         let files = count(unexplained.len(), "file");
-        all.push(Decision::new(*action, format!("no package explains {files} that can run, such as {}", named.join(", "))));
+        let remedy = "`quorate audit --attach` declares your own";
+        all.push(Decision::new(*action, format!("no package explains {files} that can run, such as {} ({remedy})", named.join(", "))));
     }
     all
 }

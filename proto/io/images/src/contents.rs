@@ -1,5 +1,6 @@
 //! What an image contains: its packages, and the files that these do not explain. It says nothing about verdicts.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -40,6 +41,9 @@ pub struct Contents {
     pub held: Vec<crate::held::Held>,
     /// The findings and packages that the team's declarations account for.
     pub declared: Declared,
+    /// The paths of the bytecode that its source gives.
+    #[serde(default)]
+    pub recomputed: BTreeSet<String>,
     /// What was not looked at.
     pub notes: Vec<String>,
 }
@@ -221,18 +225,64 @@ impl Auditor {
         &self.wanted
     }
 
-    /// The contents of the wanted platforms of an image.
-    pub async fn audit(&self, location: &Location) -> Result<Vec<Contents>, ImageError> {
+    /// The settings that a stored audit must have been made with.
+    pub fn scope(&self) -> String {
+        let Sources { snapshot, is_all_public, .. } = &self.packages.sources;
+        format!("{:?} {:?} {is_all_public}", self.wanted.architectures, snapshot.as_ref().map(url::Url::as_str))
+    }
+
+    /// The contents of the wanted platforms of an image. A release that `has_verdicts` is public, wherever the image got it.
+    pub async fn audit<F: Future<Output = bool>>(
+        &self,
+        location: &Location,
+        has_verdicts: impl Fn(Purl) -> F,
+    ) -> Result<Vec<Contents>, ImageError> {
+        self.contents_of_all(Image::open(location, &self.wanted, &self.cache).await?, has_verdicts).await
+    }
+
+    /// Like [`Self::audit`], for a repository that is open already. The image's layers are kept in `layers`.
+    pub async fn audit_in<F: Future<Output = bool>>(
+        &self,
+        registry: crate::Registry,
+        layers: &Cache,
+        has_verdicts: impl Fn(Purl) -> F,
+    ) -> Result<Vec<Contents>, ImageError> {
+        self.contents_of_all(Image::in_registry(registry, &self.wanted, layers).await?, has_verdicts).await
+    }
+
+    async fn contents_of_all<F: Future<Output = bool>>(
+        &self,
+        images: Vec<Image>,
+        has_verdicts: impl Fn(Purl) -> F,
+    ) -> Result<Vec<Contents>, ImageError> {
         let mut all = Vec::new();
-        for image in Image::open(location, &self.wanted, &self.cache).await? {
-            all.push(self.contents(image).await?);
+        for image in images {
+            all.push(self.contents(image, &has_verdicts).await?);
         }
         Ok(all)
     }
 
-    async fn contents(&self, image: Image) -> Result<Contents, ImageError> {
+    /// The packages that an image claims to have. Only those whose names may be private keep the origin `Private`.
+    async fn installed<F: Future<Output = bool>>(&self, tree: &Tree, has_verdicts: impl Fn(Purl) -> F) -> Vec<Installed> {
+        let (sources, mut all) = (&self.packages.sources, installed::all(tree));
+        let is_from_elsewhere = |one: &Installed| match one.origin {
+            Origin::Registry => one.npm_host(tree).is_some_and(|host| sources.would_disclose(&one.package, host)),
+            origin => origin == Origin::Private,
+        };
+        let doubtful: Vec<_> = all.iter_mut().filter(|one| is_from_elsewhere(one)).collect();
+        let questions: Vec<_> = doubtful.iter().map(|one| has_verdicts(one.package.clone())).collect();
+        let mut answers = futures::stream::iter(questions).buffered(PACKAGES_AT_ONCE);
+        for one in doubtful {
+            let is_public = sources.is_all_public || answers.next().await == Some(true);
+            one.origin = if is_public { Origin::Registry } else { Origin::Private };
+        }
+        all
+    }
+
+    async fn contents<F: Future<Output = bool>>(&self, image: Image, has_verdicts: impl Fn(Purl) -> F) -> Result<Contents, ImageError> {
         let tree = Arc::new(Tree::of(&image, self.wanted.limits).await?);
-        let (all, mut ties, mut packages) = (installed::all(&tree), Ties::new(&tree), Vec::new());
+        let all = self.installed(&tree, has_verdicts).await;
+        let (mut ties, mut packages) = (Ties::new(&tree), Vec::new());
         // No registry is asked for what came within a package before it.
         let depth = |one: &Installed| {
             (!matches!(one.kind, Kind::Deb { .. }))
@@ -263,7 +313,8 @@ impl Auditor {
             let same = bytecode::recomputed(&unchecked, &tree, &image.layers, python.as_deref())?;
             findings.retain(|finding| !same.contains(&finding.path[1..]));
             counts.recomputed = same.len() as u64;
-            Ok(Contents { digest, index, platform, counts, packages, findings, held, declared, notes })
+            let recomputed = same.iter().map(|path| format!("/{path}")).collect();
+            Ok(Contents { digest, index, platform, counts, packages, findings, held, declared, recomputed, notes })
         })
         .await
     }

@@ -2,6 +2,9 @@
 //!
 //! A declaration verifies nothing. It never covers a changed file, and lists, advisories and verdicts still count.
 
+pub mod attached;
+pub mod signed;
+
 use std::collections::{BTreeMap, HashSet};
 use std::ffi::{OsStr, OsString};
 use std::fs::File;
@@ -12,7 +15,7 @@ use quorate_proto::Digest;
 use quorate_registries::cache::Cache;
 use serde::{Deserialize, Serialize};
 
-use crate::contents::{Finding, Oddity, Package};
+use crate::contents::{Contents, Finding, Oddity, Package};
 use crate::installed::{self, Installed, Origin};
 use crate::layer::{Kind, digest_of};
 use crate::{Image, ImageError, Location, Tree, Wanted};
@@ -55,6 +58,19 @@ struct Base {
     installed: Vec<Installed>,
 }
 
+fn is_declarable(finding: &Finding) -> bool {
+    matches!(finding.oddity, Oddity::Unowned | Oddity::NotChecked)
+}
+
+impl Contents {
+    /// Whether a further declaration could account for a file or package.
+    pub fn has_undeclared_parts(&self) -> bool {
+        let Declared { files, packages } = &self.declared;
+        self.findings.iter().any(|finding| is_declarable(finding) && !files.contains_key(&finding.path))
+            || self.packages.iter().enumerate().any(|(place, package)| package.published.is_err() && !packages.contains_key(&place))
+    }
+}
+
 impl Declarations {
     /// Declares the files of a checkout, apart from ignored ones and installed packages.
     pub fn add_source(&mut self, folder: &Path) -> io::Result<()> {
@@ -89,7 +105,7 @@ impl Declarations {
 
     /// Finds the findings and packages of an image that the declarations account for.
     pub(crate) fn cover(&self, tree: &Tree, installed: &[Installed], packages: &[Package], findings: &[Finding]) -> Declared {
-        let open = findings.iter().filter(|finding| matches!(finding.oddity, Oddity::Unowned | Oddity::NotChecked));
+        let open = findings.iter().filter(|finding| is_declarable(finding));
         let files = open.filter_map(|finding| Some((finding.path.clone(), self.of_file(tree, &finding.path[1..])?)));
         let not_compared = packages.iter().enumerate().filter(|(_, package)| package.published.is_err());
         let packages = not_compared.filter_map(|(place, package)| {
@@ -111,7 +127,7 @@ impl Declarations {
 
     fn of_package(&self, tree: &Tree, claim: &Installed) -> Option<Whose> {
         // Each file of an own project that can run is a finding, and needs a declaration by itself.
-        if claim.origin == Origin::Own && !self.sources.is_empty() {
+        if matches!(claim.origin, Origin::Own | Origin::Private) && !self.sources.is_empty() {
             return Some(Whose::Source);
         }
         let paths = claim.claimed(tree);

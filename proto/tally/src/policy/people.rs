@@ -40,6 +40,12 @@ impl Policy {
         self.people_who_may(May::Vouch).next().is_some()
     }
 
+    /// The name of the person with this key, if that person may vouch for this release or image.
+    pub fn voucher_for(&self, signer: SignerId, release: &Purl) -> Option<&str> {
+        let person = self.file.person.iter().find(|person| person.key == signer)?;
+        (self.file.person_may(signer, May::Vouch) && self.reaches(signer, release)).then_some(&person.name)
+    }
+
     /// Whether the signer of an order may order all of its releases.
     pub fn takes_order(&self, order: &Order) -> bool {
         self.file.person_may(order.signer, May::Order) && order.packages.iter().all(|release| self.reaches(order.signer, release))

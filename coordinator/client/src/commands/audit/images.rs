@@ -1,6 +1,7 @@
 //! `quorate audit --image`, and `quorate audit -` for the images of Kubernetes objects.
 
 mod listed;
+mod signing;
 mod subjects;
 
 use std::path::PathBuf;
@@ -9,11 +10,13 @@ use anyhow::Context as _;
 use quorate_gate::image::{
     FileDecision, ImageDecisions, ImageEvidence, ImageRules, PartDecision, decide_image, digests_to_look_up, releases_to_look_up,
 };
+use quorate_gate::signed::apply_audits;
 use quorate_gate::upstreams;
-use quorate_images::Wanted;
 use quorate_images::contents::{Auditor, Contents, Counts, Oddity, Package};
 use quorate_images::declared::{Declarations, Whose};
 use quorate_images::installed::Origin;
+use quorate_images::published::Sources;
+use quorate_images::{Location, Registry, Wanted};
 use quorate_lockfile::Entry;
 use quorate_proto::{Digest, Purl};
 use quorate_registries::cache::Cache;
@@ -30,6 +33,7 @@ use crate::output::answer::Answer;
 use crate::output::format::FormatName;
 use crate::output::progress::try_map;
 pub(crate) use listed::against;
+use signing::Signing;
 use subjects::Subject;
 pub(crate) use subjects::{architectures, are_asked};
 
@@ -45,25 +49,39 @@ pub(crate) async fn run(verifier: &Verifier, args: &Args, format: FormatName, pa
     let cache = cache()?;
     let mut notes = verifier.notes();
     let (subjects, wanted) = subjects::of(args, &mut notes)?;
+    let mut signing = Signing::of(args, verifier.policy())?;
     let advisories = verifier.advisories().await?;
     let python =
         args.python.as_ref().map(|python| PathBuf::from(if python.starts_with('3') { format!("python{python}") } else { python.clone() }));
     let declarations = declarations(args, &wanted, &cache).await?;
-    let auditor = Auditor::new(upstreams::of_images(&args.registries).await?, cache.clone(), wanted, python)?.declaring(declarations);
+    let sources = Sources { is_all_public: args.all_public, ..upstreams::of_images(&args.registries).await? };
+    // If this look-up fails, the later one for the same package reports it.
+    let has_verdicts = async |release: Purl| known_of(verifier, &entry(Some(&release), None)).await.is_ok_and(|known| !known.is_empty());
+    let auditor = Auditor::new(sources, cache.clone(), wanted, python)?.declaring(declarations);
     let gate_rules = verifier.policy().gate();
     let tolerance = args.options.tolerance(&gate_rules);
     let rules = ImageRules::of_audit(verifier.policy(), &advisories, tolerance);
     let mut rows = Vec::new();
     let mut images = Vec::new();
     for subject in &subjects {
-        let all = match async { auditor.audit(&subject.confirmed(auditor.wanted(), &cache).await?).await }.await {
+        let mut all = match async { auditor.audit(&subject.confirmed(auditor.wanted(), &cache).await?, &has_verdicts).await }.await {
             Ok(all) => all,
             Err(error) => subject.unread(error, subjects.len(), &mut rows)?,
         };
         subject.check_platforms(&all.iter().map(|contents| &*contents.platform).collect::<Vec<_>>(), subjects.len(), &mut rows)?;
-        for contents in &all {
+        let platforms = all.len();
+        for contents in &mut all {
+            match (subject.location(), &mut signing) {
+                // A person signs only their own declarations, so those of others are not read.
+                (Ok(Location::Registry(image)), Some(signing)) => signing.sign(image, contents)?,
+                (Ok(Location::Registry(image)), None) => {
+                    let note = apply_audits(contents, image, Registry::of(image), verifier.policy(), &cache).await;
+                    contents.notes.extend(note);
+                }
+                _ => {}
+            }
             notes.extend(contents.notes.iter().map(|note| format!("{}: {note}", subject.name)));
-            let name = subject.label(&contents.platform, all.len());
+            let name = subject.label(&contents.platform, platforms);
             let evidence = look_up(verifier, subject, contents).await?;
             let decided = rows_of(&name, &decide_image(contents, &evidence, rules));
             let Counts { files, of_packages, recomputed, not_compared } = contents.counts;
@@ -78,7 +96,11 @@ pub(crate) async fn run(verifier: &Verifier, args: &Args, format: FormatName, pa
     cache.trim(CACHE_BYTES_MAX).context("removing old downloads")?;
     args.options.apply_baseline(&mut rows)?;
     let report = Report::under(rows, tolerance, verifier.policy().digest()).of_images(images);
-    Ok(Answer { stdout: report.render(format, paint), exit: conclude(args, &report)?, notes })
+    let exit = conclude(args, &report)?;
+    if let Some(signing) = signing {
+        notes.extend(signing.finish(exit).await?);
+    }
+    Ok(Answer { stdout: report.render(format, paint), exit, notes })
 }
 
 fn cache() -> anyhow::Result<Cache> {
@@ -169,7 +191,7 @@ fn rows_of(image: &str, decisions: &ImageDecisions<'_>) -> Vec<Row> {
             let state = match package.origin {
                 Origin::Git => RowState::Git,
                 Origin::Url => RowState::Url,
-                Origin::Registry | Origin::Own | Origin::System => RowState::NotCompared,
+                Origin::Registry | Origin::Own | Origin::Private | Origin::System => RowState::NotCompared,
             };
             row = row.restated(state, Outcome::NotEnoughEvidence, reason);
         }
@@ -199,8 +221,8 @@ fn not_read(image: &str, reason: String) -> Row {
 
 fn of_declared(image: &str, part: &Entry, whose: Whose) -> Row {
     let (state, reason) = match whose {
-        Whose::Source => (RowState::Own, "it is of your checkout"),
-        Whose::Stated => (RowState::Own, "you stated its digest"),
+        Whose::Source => (RowState::Own, "it is of the team's checkout"),
+        Whose::Stated => (RowState::Own, "the team has stated its digest"),
         Whose::Base => (RowState::Base, "it is as in the base image"),
     };
     Row::in_state(image, part, state, Outcome::Ignored, format!("not verified: {reason}"))
