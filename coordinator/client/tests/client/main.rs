@@ -26,6 +26,8 @@ mod image_decisions;
 mod image_declarations;
 mod image_holdings;
 mod image_names;
+mod image_signed;
+mod image_teams;
 mod image_ties;
 mod images;
 mod import;

@@ -193,7 +193,11 @@ impl<'t> Ties<'t> {
 
     /// Ties the scripts that an installer wrote for a wheel's entry points, and the search path of an own project.
     pub(crate) fn tie_launchers(&mut self, installed: &Installed) {
-        for (path, node) in installed.claimed(self.tree).iter().filter_map(|path| self.tree.get(path)) {
+        let recorded = installed.claimed(self.tree);
+        // `pip install --target` moves the scripts into `bin` of its folder, and leaves `RECORD` as it is.
+        let moved: Vec<_> =
+            recorded.iter().filter_map(|path| path.split_once("/../../bin/")).map(|(site, name)| format!("{site}/bin/{name}")).collect();
+        for (path, node) in recorded.iter().chain(&moved).filter_map(|path| self.tree.get(path)) {
             let is_editable = |content| installed.origin == Origin::Own && written::is_search_path(path, content);
             if node.content().is_some_and(|content| self.is_launcher(content, installed) || is_editable(content)) {
                 self.tied.insert(path);
