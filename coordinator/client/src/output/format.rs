@@ -5,6 +5,7 @@
 pub(crate) enum FormatName {
     Human,
     Json,
+    #[value(hide = true)]
     Html,
     #[value(hide = true)]
     Sigstore,
@@ -37,6 +38,8 @@ pub(crate) enum ForeignFormat {
     List,
     #[error("this format is for `audit` and `affected` only: use `human` or `json`")]
     Table,
+    #[error("`audit` does not have this format: use human, json, sarif, junit, markdown or csv")]
+    NotOfAudit,
 }
 
 /// The formats of `compare`.
@@ -83,9 +86,7 @@ impl FormatName {
             Self::Junit => Format::Junit,
             Self::Markdown => Format::Markdown,
             Self::Csv => Format::Csv,
-            Self::Html => return Err(ForeignFormat::Html),
-            Self::Sigstore => return Err(ForeignFormat::Sigstore),
-            Self::Osv | Self::Openvex | Self::Cyclonedx => return Err(ForeignFormat::List),
+            Self::Html | Self::Sigstore | Self::Osv | Self::Openvex | Self::Cyclonedx => return Err(ForeignFormat::NotOfAudit),
         })
     }
 

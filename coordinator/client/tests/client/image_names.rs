@@ -148,8 +148,22 @@ spec:
 "
     );
     assert_ends(&against(&world, &chart), 1, "Deployment/web, container on");
+    let pulled = format!("Pulled: registry.example/charts/shop:1.0.0\nDigest: {}\n{chart}", Digest::of(b"chart"));
+    assert_ends(&against(&world, &pulled), 1, "Deployment/web, container on");
+    let pod = json!({ "apiVersion": "v1", "kind": "Pod", "metadata": { "name": "last" }, "spec": { "containers": [{ "image": image }] } });
+    let empty = json!({ "apiVersion": "v1", "kind": "List", "items": [] });
+    assert_ends(&against(&world, &format!("{empty:#}\n{pod:#}\n")), 1, "Pod/last");
+    assert_ends(&against(&world, &format!("{pod}\n{{\"kind\":")), 2, "`helm template` prints");
     assert_ends(&against(&world, &format!("{chart}---\nspec: {{}}\n")), 2, "lacks `apiVersion` or `kind`");
     assert_ends(&against(&world, &format!("{chart}---\nspec: [\n")), 2, "`helm template` prints");
+}
+
+#[test]
+fn audit_names_only_the_formats_that_it_has() {
+    let world = World::new();
+    let run = |arguments: &[&str]| Ran::from(world.command(arguments).output().expect("runs"));
+    assert!(!run(&["audit", "--help"]).stdout.contains("html") && run(&["compare", "--help"]).stdout.contains("also takes html"));
+    assert_ends(&run(&["audit", "--against=bad.txt", "--format=html"]), 2, "use human, json, sarif, junit, markdown or csv");
 }
 
 #[test]

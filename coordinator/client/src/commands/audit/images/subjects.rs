@@ -62,14 +62,16 @@ pub(super) fn of(args: &Args, notes: &mut Vec<String>) -> anyhow::Result<(Vec<Su
             asked: asked.clone(),
             workloads: Vec::new(),
         };
-        return Ok((args.image.iter().map(subject).collect(), if args.options.platform.is_empty() { Wanted::default() } else { chosen }));
+        // A signed audit is for admission, which looks at the platforms of a cluster.
+        let wanted = if args.options.platform.is_empty() && !args.attach { Wanted::default() } else { chosen };
+        return Ok((args.image.iter().map(subject).collect(), wanted));
     }
     let mut bytes = Vec::new();
     std::io::stdin().take(INPUT_BYTES_MAX + 1).read_to_end(&mut bytes).context("reading standard input")?;
     ensure!(bytes.len() as u64 <= INPUT_BYTES_MAX, "standard input has more than 512 MiB: audit one namespace at a time");
     let documents = documents(&bytes).context(OTHER_INPUT)?;
     let mut listed = Vec::new();
-    for (number, document) in (1..).zip(&documents).filter(|(_, document)| !document.is_null()) {
+    for (number, document) in (1..).zip(&documents).filter(|(_, document)| !document.is_null() && !is_note_of_helm(document)) {
         listed.extend(objects(document).with_context(|| format!("{OTHER_INPUT}: document {number} lacks `apiVersion` or `kind`"))?);
     }
     let (mut images, mut by_tag) = (BTreeMap::<_, Vec<_>>::new(), 0);
@@ -102,11 +104,17 @@ pub(super) fn of(args: &Args, notes: &mut Vec<String>) -> anyhow::Result<(Vec<Su
     Ok((subjects.collect(), chosen))
 }
 
-/// Reads one document of JSON, or any number of YAML. As in Kubernetes, the last of two equal keys counts.
+/// Whether a document is only the lines that `helm template oci://…` prints before the objects.
+fn is_note_of_helm(document: &Value) -> bool {
+    let is_note = |(key, value): (&String, &Value)| matches!(key.as_str(), "Pulled" | "Digest") && value.is_string();
+    document.as_object().is_some_and(|lines| !lines.is_empty() && lines.iter().all(is_note))
+}
+
+/// Reads any number of documents, of JSON or of YAML. As in Kubernetes, the last of two equal keys counts.
 fn documents(bytes: &[u8]) -> anyhow::Result<Vec<Value>> {
     let text = text_of(bytes).context("it is not text")?;
-    if let Ok(document) = serde_json::from_str(&text) {
-        return Ok(vec![document]);
+    if let Ok(documents) = serde_json::Deserializer::from_str(&text).into_iter().collect() {
+        return Ok(documents);
     }
     // The limits grow with the input, and leave room for what aliases repeat.
     let most = text.len() + (1 << 20);
