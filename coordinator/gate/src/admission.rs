@@ -1,14 +1,18 @@
 //! A Kubernetes webhook with the gate's rules: it pins the tags of pods to digests, and refuses images. SPEC images: Admission.
 //!
 //! `tags` finds digests, `audits` keeps what images contain, `rules` decides about that, and `review` speaks with the API server.
+//! `secrets` reads a pod's pull secrets, `keyring` finds the logins in them, and `pull` uses those.
 
 mod audits;
+mod keyring;
+mod pull;
 mod review;
 mod rules;
+mod secrets;
 mod tags;
 
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use axum::Router;
@@ -28,6 +32,7 @@ use crate::gate::Rebuild;
 use crate::journal::Journal;
 use crate::judge::Judge;
 use audits::Audits;
+pub use secrets::PullSecrets;
 
 /// Largest request: an object of 3 MiB, and its former state.
 const REQUEST_BYTES_MAX: usize = 8 << 20;
@@ -55,6 +60,7 @@ pub struct Admission {
     rebuild: Rebuild,
     journal: Journal,
     audits: Audits,
+    pull_secrets: OnceLock<PullSecrets>,
     bytes_max: u64,
     is_strict: bool,
 }
@@ -76,9 +82,24 @@ impl Admission {
     ) -> anyhow::Result<Arc<Self>> {
         let rules = GateRules { mode, ..policy.gate() };
         let (Settings { sources, wanted, bytes_max, is_strict }, cache) = (settings, Cache::open(folder.join("cache"))?);
-        let audits = Audits::new(Auditor::new(sources, cache.clone(), wanted, None)?, cache);
+        let audits = Audits::new(Auditor::new(sources, cache.clone(), wanted, None)?, cache, folder.join("private"))?;
         let journal = Journal::open(&folder.join("decisions.jsonl"))?;
-        Ok(Arc::new(Self { policy: policy.clone(), rules, judge, rebuild, journal, audits, bytes_max, is_strict }))
+        Ok(Arc::new(Self {
+            policy: policy.clone(),
+            rules,
+            judge,
+            rebuild,
+            journal,
+            audits,
+            pull_secrets: OnceLock::new(),
+            bytes_max,
+            is_strict,
+        }))
+    }
+
+    /// Makes the webhook use the pull secrets of pods. Only the first call counts.
+    pub fn use_pull_secrets(&self, secrets: PullSecrets) {
+        let _ = self.pull_secrets.set(secrets);
     }
 
     /// Answers the API server until `end`.

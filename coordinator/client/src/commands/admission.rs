@@ -1,12 +1,13 @@
 //! `quorate admission`: runs the Kubernetes webhook of [`quorate_gate::admission`].
 
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
-use quorate_gate::admission::{Admission, Settings};
+use quorate_gate::admission::{Admission, PullSecrets, Settings};
 use quorate_gate::upstreams::{self, Registry};
 use quorate_images::Wanted;
+use quorate_images::published::Sources;
 use quorate_listen::Tls;
 use quorate_lockfile::target::Platform;
 use quorate_report::text::word;
@@ -18,6 +19,9 @@ use super::audit::images::architectures;
 use super::gate::{end, rebuild, start};
 use crate::output::answer::Answer;
 use crate::output::exit::Exit;
+
+/// Where Kubernetes puts the files of a pod's service account.
+const SERVICE_ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 
 /// `admission`.
 #[derive(Debug, clap::Args)]
@@ -40,9 +44,12 @@ pub(crate) struct Args {
     /// Take the verdicts from this pack, and ask no server
     #[arg(long, value_name = "FILE")]
     pack: Option<PathBuf>,
-    /// A registry for the packages in images: KIND is pypi, npm or apt
-    #[arg(long = "registry", value_name = "KIND=URL")]
+    /// A registry for images: KIND is pypi, npm, apt or snapshot
+    #[arg(long = "registry", value_name = "KIND=URL", value_parser = Registry::for_images)]
     registries: Vec<Registry>,
+    /// Ask these registries even for names that may be private
+    #[arg(long)]
+    all_public: bool,
     /// Platforms of the cluster [default: linux/amd64, linux/arm64]
     #[arg(long, value_name = "PLATFORM")]
     platform: Vec<Platform>,
@@ -52,6 +59,12 @@ pub(crate) struct Args {
     /// Admit everything and only warn, whatever the policy's mode is
     #[arg(long)]
     observe: bool,
+    /// Use the pull secrets of the pods in this namespace
+    #[arg(long, value_name = "NAMESPACE")]
+    pull_secrets_of: Vec<String>,
+    /// The `token` and `ca.crt` for that [default: those of the pod]
+    #[arg(long, value_name = "FOLDER", requires = "pull_secrets_of")]
+    service_account: Option<PathBuf>,
     /// Data folder of your node, for the rule `unknown = "rebuild"`
     #[arg(long, value_name = "FOLDER")]
     node: Option<PathBuf>,
@@ -62,7 +75,7 @@ pub(crate) async fn serve(trust: Trust, server: Option<Server>, args: &Args) -> 
     let (policy, tls) = (trust.policy.clone(), Tls::load(&args.tls_certificate, &args.tls_key)?);
     let (folder, judge) = start(trust, server, (args.data.as_deref(), "admission"), args.pack.as_deref(), args.node.as_deref())?;
     let settings = Settings {
-        sources: upstreams::of_images(&args.registries).await?,
+        sources: Sources { is_all_public: args.all_public, ..upstreams::of_images(&args.registries).await? },
         wanted: Wanted { architectures: architectures(&args.platform), ..Wanted::default() },
         bytes_max: args.cache_gib.saturating_mul(1 << 30),
         is_strict: args.strict,
@@ -70,8 +83,21 @@ pub(crate) async fn serve(trust: Trust, server: Option<Server>, args: &Args) -> 
     let mode = if args.observe { GateMode::Observe } else { policy.gate().mode };
     let admission = Admission::open_in_mode(&folder, settings, &policy, Box::new(judge), rebuild(args.node.clone()), mode);
     let admission = admission.with_context(|| format!("opening the folder `{}`", folder.display()))?;
+    if !args.pull_secrets_of.is_empty() {
+        admission.use_pull_secrets(pull_secrets(args).context("preparing `--pull-secrets-of`")?);
+    }
     let listener = TcpListener::bind(args.listen).await.with_context(|| format!("listening on {}", args.listen))?;
     eprintln!("The webhook is open at https://{}/, in the mode `{}`.", listener.local_addr()?, word(&mode));
     admission.serve(listener, tls, end()?).await;
     Ok(Answer { stdout: String::new(), notes: Vec::new(), exit: Exit::Met })
+}
+
+/// Finds the API server as all programs in a pod do.
+fn pull_secrets(args: &Args) -> anyhow::Result<PullSecrets> {
+    let variable = |name| std::env::var(name).with_context(|| format!("outside of a pod, set {name} for the API server"));
+    let (host, port) = (variable("KUBERNETES_SERVICE_HOST")?, variable("KUBERNETES_SERVICE_PORT")?);
+    let address = if host.contains(':') { format!("https://[{host}]:{port}") } else { format!("https://{host}:{port}") };
+    let server = address.parse().with_context(|| format!("`{address}` is not a valid address of an API server"))?;
+    let account = args.service_account.as_deref().unwrap_or(Path::new(SERVICE_ACCOUNT));
+    PullSecrets::new(server, account, args.pull_secrets_of.iter().cloned().collect())
 }

@@ -42,6 +42,7 @@ mod pack;
 mod policy;
 mod poms;
 mod projects;
+mod pull_secrets;
 mod questions;
 mod ranges;
 mod results;

@@ -71,6 +71,11 @@ pub(crate) fn registry_options(shelf: &str) -> [String; 3] {
 impl<'w> Webhook<'w> {
     /// Starts it under `policy.toml`. The audits of earlier webhooks in this world stay.
     pub(crate) fn start(world: &'w World, shelf: &str, options: &[&str]) -> Self {
+        Self::start_with(world, shelf, options, &[])
+    }
+
+    /// Starts it with these environment variables. Its log is `webhook.log`.
+    pub(crate) fn start_with(world: &'w World, shelf: &str, options: &[&str], variables: &[(&str, &str)]) -> Self {
         let request = "req -x509 -days 2 -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256 -subj /CN=webhook \
                        -addext subjectAltName=IP:127.0.0.1 -keyout webhook.key -out webhook.crt";
         let made = Command::new("openssl").args(request.split_whitespace()).current_dir(world.home.path()).output().expect("openssl");
@@ -78,20 +83,27 @@ impl<'w> Webhook<'w> {
         let mut command = world.command(&["admission", "--policy=policy.toml", "--listen=127.0.0.1:0", "--data=admission"]);
         command.args(["--tls-certificate=webhook.crt", "--tls-key=webhook.key"]).args(registry_options(shelf)).args(options);
         // Each image would otherwise cost a reading of this machine's certificate authorities.
-        command.env("SSL_CERT_FILE", world.path("webhook.crt"));
+        command.env("SSL_CERT_FILE", world.path("webhook.crt")).envs(variables.iter().copied());
         let mut process = Running(command.stderr(Stdio::piped()).spawn().expect("starts"));
         let mut said = BufReader::new(process.0.stderr.take().expect("piped"));
         let mut line = String::new();
-        said.read_line(&mut line).expect("a line");
-        std::thread::spawn(move || std::io::copy(&mut said, &mut std::io::sink()));
-        let url = line.split([' ', ',']).find(|word| word.starts_with("https://")).unwrap_or_else(|| panic!("{line}"));
+        while !line.contains("is open at") {
+            assert!(said.read_line(&mut line).expect("a line") > 0, "{line}");
+        }
+        let mut log = std::fs::File::create(world.path("webhook.log")).expect("created");
+        std::thread::spawn(move || std::io::copy(&mut said, &mut log));
+        let url = line.split([' ', ',']).rfind(|word| word.starts_with("https://")).unwrap_or_else(|| panic!("{line}"));
         Self { world, registry: shelf.trim_start_matches("http://").to_owned(), url: url.to_owned(), _process: process }
     }
 
     /// Sends a pod with these containers to a route, and returns the answer.
     pub(crate) fn ask(&self, route: &str, containers: &[Value]) -> Value {
-        let pod = json!({ "kind": "Pod", "spec": { "containers": containers } });
-        let review = json!({ "request": { "uid": "1", "object": pod } }).to_string();
+        self.ask_about(route, "default", &json!({ "kind": "Pod", "spec": { "containers": containers } }))
+    }
+
+    /// Sends an object of a namespace to a route, and returns the answer.
+    pub(crate) fn ask_about(&self, route: &str, namespace: &str, object: &Value) -> Value {
+        let review = json!({ "request": { "uid": "1", "namespace": namespace, "object": object } }).to_string();
         let mut curl = Command::new("curl");
         curl.args(["-sSf", "--noproxy", "*", "--cacert", &self.world.path("webhook.crt"), "--data-binary", "@-"]);
         curl.args(["-H", "Content-Type: application/json", &format!("{}{route}?timeout=30s", self.url)]);

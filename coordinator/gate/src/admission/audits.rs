@@ -1,21 +1,25 @@
 //! Keeps what images contain on disk, and the decisions about them in memory. An audit goes on after its request has ended.
 
 use std::collections::HashMap;
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use futures::FutureExt as _;
 use futures::future::{BoxFuture, Shared};
+use quorate_images::ImageError;
 use quorate_images::contents::{Auditor, Contents};
-use quorate_images::{ImageError, Location, Reference};
-use quorate_proto::{Digest, Timestamp};
+use quorate_images::installed::Origin;
+use quorate_proto::{Purl, Timestamp};
 use quorate_registries::cache::Cache;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Semaphore;
 
 use super::Admission;
+use super::pull::Pull;
 use crate::clock::now;
 use crate::decide::Decision;
+use crate::judge::Judge;
 
 /// A decision is made again once it is this old, and is not used once it is older than that.
 const FRESH: Duration = Duration::from_secs(10);
@@ -27,8 +31,11 @@ const AUDITS_AT_ONCE: usize = 2;
 pub(super) struct Audits {
     auditor: Auditor,
     pub(super) cache: Cache,
+    /// The folder for layers that were fetched with a pod's login.
+    private: PathBuf,
     turns: Semaphore,
-    decided: Mutex<HashMap<String, Slot>>,
+    /// The key has the logins, so that one pod's refused login is not the answer for another pod.
+    decided: Mutex<HashMap<Pull, Slot>>,
 }
 
 #[derive(Default)]
@@ -45,41 +52,75 @@ struct Stored {
 }
 
 impl Audits {
-    pub(super) fn new(auditor: Auditor, cache: Cache) -> Self {
-        Self { auditor, cache, turns: Semaphore::new(AUDITS_AT_ONCE), decided: Mutex::default() }
+    pub(super) fn new(auditor: Auditor, cache: Cache, private: PathBuf) -> std::io::Result<Self> {
+        // A webhook that was killed has left its layers behind.
+        if private.exists() {
+            std::fs::remove_dir_all(&private)?;
+        }
+        std::fs::create_dir_all(&private)?;
+        Ok(Self { auditor, cache, private, turns: Semaphore::new(AUDITS_AT_ONCE), decided: Mutex::default() })
     }
 
-    fn decided(&self) -> MutexGuard<'_, HashMap<String, Slot>> {
+    fn decided(&self) -> MutexGuard<'_, HashMap<Pull, Slot>> {
         self.decided.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    async fn contents(&self, image: &Reference) -> Result<Vec<Contents>, ImageError> {
-        let key = format!("{} {:?}", image.digest().unwrap_or_default(), self.auditor.wanted().architectures);
-        let name = format!("audit-2-{}", Digest::of(key.as_bytes()).to_hex());
-        let stored = self.cache.own_derived_bytes(&name).and_then(|bytes| serde_json::from_slice::<Stored>(&bytes).ok());
+    async fn contents(&self, pull: &Pull, judge: &dyn Judge) -> Result<Vec<Contents>, ImageError> {
+        let key = format!("{} {}", pull.image.digest().unwrap_or_default(), self.auditor.scope());
+        let places = pull.places("audit-3", &key);
+        let read = |name: &str| self.cache.own_derived_bytes(name).and_then(|bytes| serde_json::from_slice::<Stored>(&bytes).ok());
         let is_usable =
             |stored: &Stored| stored.platforms.iter().all(Contents::is_final) || now() < stored.audited_at.plus(UNFINISHED_KEPT);
-        let outdated = match stored {
-            Some(stored) if is_usable(&stored) => return Ok(stored.platforms),
-            other => other,
-        };
+        let mut outdated = None;
+        for name in places.all() {
+            match read(name) {
+                Some(stored) if is_usable(&stored) && !has_become_public(&stored, judge).await => return Ok(stored.platforms),
+                stored => outdated = outdated.or(stored.map(|stored| (name, stored.platforms))),
+            }
+        }
         let _turn = self.turns.acquire().await.map_err(std::io::Error::other)?;
-        tracing::info!(image = image.whole(), "audit begins");
-        let platforms = match (self.auditor.audit(&Location::Registry(image.clone())).await, outdated) {
-            // The bytes of a digest never change, so the earlier audit still holds.
-            (Err(error), Some(outdated)) if error.is_temporary() => outdated.platforms,
-            (audited, _) => audited?,
+        tracing::info!(image = pull.image.whole(), "audit begins");
+        let (name, platforms) = match (self.audit(pull, judge).await, outdated) {
+            // The bytes of a digest never change, so the earlier audit still holds. It stays in its place, which may be private.
+            (Err(error), Some(outdated)) if error.is_temporary() => outdated,
+            (audited, _) => (&places.own, audited?),
         };
         let stored = Stored { platforms, audited_at: now() };
-        self.cache.put_own_derived(&name, &[&serde_json::to_vec(&stored).map_err(std::io::Error::other)?])?;
+        self.cache.put_own_derived(name, &[&serde_json::to_vec(&stored).map_err(std::io::Error::other)?])?;
         Ok(stored.platforms)
     }
+
+    async fn audit(&self, pull: &Pull, judge: &dyn Judge) -> Result<Vec<Contents>, ImageError> {
+        let registry = pull.registry().await?;
+        if !pull.is_private() {
+            return self.auditor.audit_in(registry, &self.cache, |release| has_verdicts(judge, release)).await;
+        }
+        // In the shared cache, any manifest that names the digest of such a layer would get it audited.
+        let layers = tempfile::tempdir_in(&self.private)?;
+        self.auditor.audit_in(registry, &Cache::open(layers.path().to_owned())?, |release| has_verdicts(judge, release)).await
+    }
+}
+
+async fn has_verdicts(judge: &dyn Judge, release: Purl) -> bool {
+    judge.release(&release).await.is_ok_and(|known| !known.is_empty())
+}
+
+/// Whether there are now verdicts for a package that an audit has taken for private.
+async fn has_become_public(stored: &Stored, judge: &dyn Judge) -> bool {
+    for contents in &stored.platforms {
+        for package in &contents.packages {
+            if package.origin == Origin::Private && has_verdicts(judge, package.package.clone()).await {
+                return true;
+            }
+        }
+    }
+    false
 }
 
 impl Admission {
     /// The decision about an image whose reference has a digest.
-    pub(super) async fn decision(self: &Arc<Self>, image: &Reference) -> Decision {
-        let key = image.clone_with_digest(image.digest().unwrap_or_default().to_owned()).whole();
+    pub(super) async fn decision(self: &Arc<Self>, pull: &Pull) -> Decision {
+        let key = pull.of_digest(pull.image.digest().unwrap_or_default().to_owned());
         let running = {
             let mut decided = self.audits.decided();
             let last = decided.get(&key).and_then(|slot| slot.last.clone()).filter(|(at, _)| at.elapsed() < USABLE);
@@ -87,7 +128,7 @@ impl Admission {
                 return decision.clone();
             }
             decided.retain(|_, slot| slot.running.is_some() || slot.last.as_ref().is_some_and(|(at, _)| at.elapsed() < USABLE));
-            let running = decided.entry(key.clone()).or_default().running.get_or_insert_with(|| self.begin(key, image.clone())).clone();
+            let running = decided.entry(key.clone()).or_default().running.get_or_insert_with(|| self.begin(key)).clone();
             if let Some((_, decision)) = last {
                 return decision;
             }
@@ -96,18 +137,26 @@ impl Admission {
         running.await
     }
 
-    fn begin(self: &Arc<Self>, key: String, image: Reference) -> Shared<BoxFuture<'static, Decision>> {
+    /// The decision about an image that the registry did not give to this pod.
+    pub(super) fn not_pulled(&self, pull: &Pull, error: &ImageError) -> Decision {
+        match (error, &pull.advice) {
+            (ImageError::Denied(host), Some(advice)) => self.undecided(format!("{host} refuses access, and {advice}")),
+            _ => self.unread(error),
+        }
+    }
+
+    fn begin(self: &Arc<Self>, pull: Pull) -> Shared<BoxFuture<'static, Decision>> {
         let own = Arc::clone(self);
         let task = tokio::spawn(async move {
             let deciding = async {
-                match own.audits.contents(&image).await {
-                    Ok(platforms) => own.decide(&image, &platforms).await,
-                    Err(error) => own.unread(&error),
+                match own.audits.contents(&pull, &*own.judge).await {
+                    Ok(platforms) => own.decide(&pull, &platforms).await,
+                    Err(error) => own.not_pulled(&pull, &error),
                 }
             };
             let decided = std::panic::AssertUnwindSafe(deciding).catch_unwind().await;
             let decision = decided.unwrap_or_else(|_| own.undecided("its audit has failed".to_owned()));
-            own.audits.decided().insert(key, Slot { last: Some((Instant::now(), decision.clone())), running: None });
+            own.audits.decided().insert(pull, Slot { last: Some((Instant::now(), decision.clone())), running: None });
             decision
         });
         let ended = self.undecided("the webhook is ending".to_owned());

@@ -12,9 +12,11 @@ use quorate_images::workload::{Use, uses};
 use quorate_proto::Digest;
 use quorate_report::text::plain;
 use serde_json::{Value, json};
+use tokio::sync::OnceCell;
 use tokio::time::{Instant, timeout_at};
 
 use super::Admission;
+use super::secrets::Access;
 use super::tags::{Pinned, pin};
 use crate::clock::now;
 use crate::decide::{Action, Decision};
@@ -31,6 +33,8 @@ struct Review {
     admission: Arc<Admission>,
     request: Value,
     deadline: Instant,
+    /// It is read when the first image needs it.
+    access: OnceCell<Access>,
 }
 
 /// `POST /mutate`: pins each tag of a pod to its digest. A tag that cannot be pinned could name another image by the time it is pulled.
@@ -41,8 +45,8 @@ pub(super) async fn mutate(State(admission): State<Arc<Admission>>, RawQuery(que
     let (mut patch, mut decisions) = (Vec::new(), Vec::new());
     for (used, pinned) in tagged.iter().zip(join_all(tagged.iter().map(|used| review.pinned(&used.image))).await) {
         match pinned {
-            Ok(Pinned { image, .. }) => patch.push(
-                json!({ "op": "replace", "path": used.pointer, "value": format!("{}@{}", used.image, image.digest().unwrap_or_default()) }),
+            Ok(Pinned { pull, .. }) => patch.push(
+                json!({ "op": "replace", "path": used.pointer, "value": format!("{}@{}", used.image, pull.image.digest().unwrap_or_default()) }),
             ),
             // What passes is written down when it is validated.
             Err(decision) if review.settled(&used.image, decision.clone()).passes() => {}
@@ -72,7 +76,12 @@ impl Review {
             .flat_map(|query| query.split('&'))
             .find_map(|pair| pair.strip_prefix("timeout=")?.strip_suffix('s')?.parse().ok());
         let limit = Duration::from_secs(stated.unwrap_or(USUAL_LIMIT).clamp(1, 30));
-        Self { admission, request: body["request"].clone(), deadline: Instant::now() + limit.saturating_sub(MARGIN) }
+        Self {
+            admission,
+            request: body["request"].clone(),
+            deadline: Instant::now() + limit.saturating_sub(MARGIN),
+            access: OnceCell::new(),
+        }
     }
 
     /// An object that runs already can still be labelled, scaled and deleted.
@@ -86,7 +95,10 @@ impl Review {
     /// The reference with a digest, or the decision if there is none to be had.
     async fn pinned(&self, image: &str) -> Result<Pinned, Decision> {
         let reference = Location::reference(image).map_err(|_| Decision::new(Action::Block, "it is no valid reference".to_owned()))?;
-        pin(reference, &self.admission.audits.cache, self.deadline).await.map_err(|error| self.admission.unread(&error))
+        // A silent API server must leave time for the registry.
+        let soon = Instant::now() + self.deadline.saturating_duration_since(Instant::now()) / 4;
+        let pull = self.access.get_or_init(|| Access::of(&self.request, self.admission.pull_secrets.get(), soon)).await.pull(reference);
+        pin(&pull, &self.admission.audits.cache, self.deadline).await.map_err(|error| self.admission.not_pulled(&pull, &error))
     }
 
     async fn decided(&self, image: &str) -> Decision {
@@ -94,15 +106,15 @@ impl Review {
             return self.logged(image, None, excepted);
         }
         match self.pinned(image).await {
-            Ok(Pinned { image: pinned, failure }) => {
-                let decided = timeout_at(self.deadline, self.admission.decision(&pinned)).await;
+            Ok(Pinned { pull, failure }) => {
+                let decided = timeout_at(self.deadline, self.admission.decision(&pull)).await;
                 let late = |_| self.admission.undecided("its first audit is under way: try again in a minute".to_owned());
                 let mut decision = decided.unwrap_or_else(late);
                 if let Some(failure) = failure {
                     decision.action = decision.action.max(Action::Warn);
                     decision.reason = format!("{}; this is about the tag's last known digest, because {failure}", decision.reason);
                 }
-                self.logged(image, pinned.digest().and_then(|digest| digest.parse().ok()), decision)
+                self.logged(image, pull.image.digest().and_then(|digest| digest.parse().ok()), decision)
             }
             Err(decision) => self.logged(image, None, decision),
         }

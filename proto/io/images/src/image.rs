@@ -119,13 +119,14 @@ impl Image {
     /// Opens the images of the wanted platforms. Without an index, it opens the one image that there is. Never returns none.
     pub async fn open(location: &Location, wanted: &Wanted, cache: &Cache) -> Result<Vec<Self>, ImageError> {
         match location {
-            Location::Registry(reference) => {
-                let registry = Registry::of(reference).await?;
-                let top = registry.top().await?;
-                Source::Registry(Box::new(registry), cache).images(top, true, wanted).await
-            }
+            Location::Registry(reference) => Self::in_registry(Registry::of(reference).await?, wanted, cache).await,
             Location::File { path, tag } => Self::in_file(path, tag.as_deref(), wanted).await,
         }
+    }
+
+    pub(crate) async fn in_registry(registry: Registry, wanted: &Wanted, cache: &Cache) -> Result<Vec<Self>, ImageError> {
+        let top = registry.top().await?;
+        Source::Registry(Box::new(registry), cache).images(top, true, wanted).await
     }
 
     async fn in_file(path: &Path, tag: Option<&str>, wanted: &Wanted) -> Result<Vec<Self>, ImageError> {

@@ -39,7 +39,7 @@ pub use error::ImageError;
 pub use image::{Image, Layer, Wanted, architecture, own_architecture};
 pub use location::Location;
 pub use oci_client::Reference;
-pub use registry::Registry;
+pub use registry::{Login, Registry};
 pub use tree::Tree;
 
 /// Runs blocking work in a thread for it.

@@ -27,7 +27,27 @@ const ACCEPTED: [&str; 4] =
 /// Most referrers of an image that are opened, and most layers of each.
 const REFERRERS_MAX: usize = 32;
 
-/// A repository, with the login that Docker or Podman has stored for its registry.
+/// A user's name and password for a registry. `Debug` shows neither.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub struct Login {
+    user: String,
+    password: String,
+}
+
+impl Login {
+    /// The password may be a token.
+    pub fn new(user: &str, password: &str) -> Self {
+        Self { user: user.to_owned(), password: password.to_owned() }
+    }
+}
+
+impl std::fmt::Debug for Login {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Login").finish_non_exhaustive()
+    }
+}
+
+/// A repository, with a login for its registry.
 pub struct Registry {
     client: Client,
     image: Reference,
@@ -41,12 +61,21 @@ impl std::fmt::Debug for Registry {
 }
 
 impl Registry {
-    /// Opens the repository of an image. Like Docker, it speaks plain HTTP only to this machine, and only if TLS fails.
+    /// Opens the repository of an image, with the login that Docker or Podman has for its registry.
     pub async fn of(image: &Reference) -> Result<Self, ImageError> {
         let hosts = [image.registry().to_owned(), format!("https://{}/v1/", image.resolve_registry())];
-        let login = blocking(move || Ok(login(&hosts))).await?;
+        Self::open(image, blocking(move || Ok(login(&hosts))).await?).await
+    }
+
+    /// Opens the repository of an image with this login.
+    pub async fn with_login(image: &Reference, login: &Login) -> Result<Self, ImageError> {
+        Self::open(image, RegistryAuth::Basic(login.user.clone(), login.password.clone())).await
+    }
+
+    /// Like Docker, it speaks plain HTTP only to this machine, and only if TLS fails.
+    async fn open(image: &Reference, login: RegistryAuth) -> Result<Self, ImageError> {
         let with = |protocol| {
-            let own = Some(authorities::of_clients().to_vec()).filter(|pem| !pem.is_empty());
+            let own = Some(authorities::added_pem()).filter(|pem| !pem.is_empty());
             let config = ClientConfig {
                 protocol,
                 extra_root_certificates: own.into_iter().map(|data| Certificate { encoding: CertificateEncoding::Pem, data }).collect(),
@@ -146,6 +175,27 @@ impl Registry {
         Ok(documents)
     }
 
+    /// The newest referrers of a manifest that have this artifact type.
+    pub(crate) async fn referrers(&self, subject: Digest, kind: &str) -> Result<Vec<Digest>, ImageError> {
+        let image = self.image.clone_with_digest(subject.to_string());
+        let mut listed = self.client.pull_referrers(&image, Some(kind)).await.map_err(|error| failure(&image, error))?.manifests;
+        if listed.is_empty() {
+            // Where the list is kept under a tag, the library takes any refusal for an empty list, also a 429.
+            self.if_tagged(subject, "").await?;
+        }
+        listed.retain(|entry| entry.artifact_type.as_deref() == Some(kind));
+        listed.sort_by_key(|entry| entry.annotations.as_ref().and_then(|all| all.get("org.opencontainers.image.created").cloned()));
+        Ok(listed.iter().rev().filter_map(|entry| entry.digest.parse().ok()).take(REFERRERS_MAX).collect())
+    }
+
+    /// The file that [`Self::attach`] has stored as this referrer.
+    pub(crate) async fn file_of(&self, referrer: Digest, cache: &Cache) -> Result<Vec<u8>, ImageError> {
+        let manifest: Value = parse(&self.manifest(referrer).await?, "a referrer")?;
+        let file = manifest["layers"][0]["digest"].as_str().and_then(|text| text.parse().ok());
+        let file = file.ok_or_else(|| ImageError::Malformed(format!("the referrer {referrer} has no file")))?;
+        Ok(std::fs::read(self.blob(file, DOCUMENT_BYTES_MAX, cache).await?)?)
+    }
+
     /// Stores a file as a referrer of a manifest, and returns the referrer's digest.
     pub async fn attach(
         &self,
@@ -222,9 +272,8 @@ fn failure(image: &Reference, error: Error) -> ImageError {
     match (&error, code) {
         (Error::ImageManifestNotFoundError(_) | Error::ServerError { code: 404, .. }, _)
         | (_, Some(BlobUnknown | ManifestUnknown | NameUnknown | NotFound)) => ImageError::NotFound(image.whole()),
-        (Error::UnauthorizedError { .. } | Error::AuthenticationFailure(_), _) | (_, Some(Denied | Unauthorized)) => {
-            ImageError::Denied(host)
-        }
+        (Error::UnauthorizedError { .. } | Error::AuthenticationFailure(_) | Error::ServerError { code: 403, .. }, _)
+        | (_, Some(Denied | Unauthorized)) => ImageError::Denied(host),
         _ => match error {
             // The address may be that of a redirect, with a signature in it.
             Error::RequestError(error) => ImageError::Registry(host, root_cause(&error.without_url())),

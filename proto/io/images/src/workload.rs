@@ -45,6 +45,18 @@ pub fn uses(object: &Value) -> Vec<Use> {
     all
 }
 
+/// The names of the pull secrets of a pod, of a template for pods, or of a service account.
+pub fn pull_secrets(object: &Value) -> Vec<String> {
+    let lists = SPECIFICATIONS.into_iter().chain([""]).filter_map(|at| object.pointer(at)?["imagePullSecrets"].as_array());
+    lists.flatten().filter_map(|secret| secret["name"].as_str()).filter(|name| !name.is_empty()).map(str::to_owned).collect()
+}
+
+/// The name of the service account of a pod, or of a template for pods.
+pub fn service_account(object: &Value) -> &str {
+    let mut names = SPECIFICATIONS.into_iter().filter_map(|at| object.pointer(at)?["serviceAccountName"].as_str());
+    names.find(|name| !name.is_empty()).unwrap_or("default")
+}
+
 /// The id of the image that a container runs, if its node names no repository. It is usually the digest of the configuration.
 pub fn local_id(object: &Value, used: &Use) -> Option<String> {
     let (_, _, states) = LISTS.into_iter().find(|(list, ..)| used.pointer.split('/').any(|part| part == *list))?;

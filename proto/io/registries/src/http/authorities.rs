@@ -15,8 +15,8 @@ const VARIABLES: [&str; 6] =
 /// The system's own files on Debian and on Fedora.
 const SYSTEM: [&str; 2] = ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt"];
 
-/// The certificates of the configuration.
-static CONFIGURED: OnceLock<Vec<Certificate>> = OnceLock::new();
+/// The certificates of the configuration, as PEM.
+static CONFIGURED: OnceLock<Vec<u8>> = OnceLock::new();
 
 /// The file with all authorities, for git.
 static BUNDLE: OnceLock<PathBuf> = OnceLock::new();
@@ -46,7 +46,7 @@ pub fn of_clients() -> &'static [u8] {
 
 /// Makes all HTTP clients from now on trust the certificates in this PEM text. Only the first call counts.
 pub fn trust(pem: &[u8]) {
-    let _ = CONFIGURED.set(Certificate::from_pem_bundle(pem).unwrap_or_default());
+    let _ = CONFIGURED.set(if Certificate::from_pem_bundle(pem).is_ok() { pem.to_vec() } else { Vec::new() });
 }
 
 /// Makes git trust them too. Git takes one file in place of the system's, so `bundle` is written with all of them.
@@ -65,8 +65,12 @@ pub fn for_git() -> Option<PathBuf> {
     BUNDLE.get().cloned().or_else(|| ["GIT_SSL_CAINFO", "SSL_CERT_FILE"].iter().find_map(std::env::var_os).map(PathBuf::from))
 }
 
-/// The certificates that a new client adds to the system's.
+/// The certificates that a new client adds to the system's, as PEM.
+pub fn added_pem() -> Vec<u8> {
+    [of_clients(), CONFIGURED.get().map(Vec::as_slice).unwrap_or_default()].concat()
+}
+
+/// The same certificates, parsed.
 pub(super) fn added() -> Vec<Certificate> {
-    let of_clients = Certificate::from_pem_bundle(of_clients()).unwrap_or_default();
-    of_clients.into_iter().chain(CONFIGURED.get().into_iter().flatten().cloned()).collect()
+    Certificate::from_pem_bundle(&added_pem()).unwrap_or_default()
 }
