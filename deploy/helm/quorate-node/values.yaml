@@ -87,6 +87,20 @@ admission:
   options: []
   # A secret of the type kubernetes.io/dockerconfigjson, with the logins for your images.
   pullSecret: ""
+  # The namespaces whose pods' own pull secrets are used. The webhook gets the right to read EVERY secret there by its name.
+  pullSecretsOf: []
+  # Who may reach the webhook, as the peers of a NetworkPolicy: the API servers, and whatever reads /metrics. Empty: everybody.
+  # `pullSecretsOf` needs it. Such as [{ ipBlock: { cidr: 192.0.2.0/28 } }].
+  callers: []
+  # Docker's credential helpers, for registries whose logins expire. `credHelpers` in `pullSecret` says which registry has which.
+  credentialHelpers:
+    # An image of yours with `cp`, and the paths of the programs in it, such as [/bin/docker-credential-ecr-login].
+    image: ""
+    programs: []
+  # For workload identity: annotations of the service account RELEASE-admission, labels of the pods, and more variables.
+  serviceAccountAnnotations: {}
+  podLabels: {}
+  env: []
   # What happens while the webhook is away: Fail refuses, Ignore admits without a word. `observe` implies Ignore.
   failurePolicy: Fail
   # For a webhook that runs outside of the cluster: its address, and its certificate authority in PEM.

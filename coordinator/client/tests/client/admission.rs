@@ -142,6 +142,32 @@ fn the_chart_refuses_nothing_until_it_is_told_to() {
 }
 
 #[test]
+#[ignore = "foreign: helm, kube-apiserver"]
+fn the_chart_gives_the_right_to_get_secrets_only_in_the_listed_namespaces() {
+    let (cluster, server) = (Cluster::start(), "--set=admission.server=https://quorate.example".to_owned());
+    let plain = chart(std::slice::from_ref(&server));
+    assert!(!plain.contains("Role") && !plain.contains("serviceAccountToken:"), "{plain}");
+    let values = json!({
+        "enabled": true, "pullSecretsOf": ["shop"], "callers": [{ "ipBlock": { "cidr": "192.0.2.0/28" } }], "pullSecret": "logins",
+        "credentialHelpers": { "image": "registry.example/helpers:1", "programs": ["/bin/docker-credential-cloud"] },
+        "serviceAccountAnnotations": { "cloud.example/role": "reader" }, "podLabels": { "cloud.example/use": true },
+        "env": [{ "name": "REGION", "value": "north" }],
+    });
+    cluster.kubectl("create namespace shop", "").expect("made");
+    cluster.kubectl("apply -f -", &chart(&[format!("--set-json=admission={values}"), server])).expect("applied");
+    let get = |words: &str| cluster.kubectl(&format!("get {words}"), "").expect("there");
+    let rules: Value = serde_json::from_str(&get("-n shop roles -o jsonpath={.items[*].rules}")).expect("JSON");
+    assert_eq!(rules, json!([{ "apiGroups": [""], "resources": ["secrets", "serviceaccounts"], "verbs": ["get"] }]));
+    assert_eq!(get("-n shop rolebindings -o jsonpath={..subjects[0].namespace}/{..subjects[0].name}"), "default/own-admission");
+    assert!(get("serviceaccount own-admission -o json").contains("cloud.example/role"));
+    assert!(get("networkpolicy own-admission -o json").contains("192.0.2.0/28"));
+    let pod = get("statefulset own-admission -o jsonpath={.spec.template}");
+    for part in ["--pull-secrets-of=shop", "serviceAccountToken", "docker-credential-cloud", "helpers:1", "cloud.example/use", "REGION"] {
+        assert!(pod.contains(part), "{part}: {pod}");
+    }
+}
+
+#[test]
 #[ignore = "foreign: kube-apiserver, a registry"]
 fn the_modes_and_exceptions_of_the_gate_hold() {
     let scene = Scene::new(

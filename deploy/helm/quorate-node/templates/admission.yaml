@@ -2,6 +2,7 @@
 {{- $given := .Values.admission }}
 {{- $pod := dict "Values" .Values "builds" false "disk" $given.disk }}
 {{- $name := printf "%s-admission" .Release.Name }}
+{{- $helpers := $given.credentialHelpers | default dict }}
 {{- $authority := $given.authority | b64enc }}
 {{- if not $given.url }}
 {{- /* An upgrade keeps the certificate, so that no pod has another one than the API server expects. */}}
@@ -39,9 +40,24 @@ spec:
   podManagementPolicy: Parallel
   selector: { matchLabels: *labels }
   template:
-    metadata: { labels: *labels }
+    metadata:
+      labels:
+        <<: *labels
+        {{- range $key, $value := $given.podLabels }}
+        {{ $key }}: {{ quote $value }}
+        {{- end }}
     spec:
       {{- include "quorate.pod" $pod | nindent 6 }}
+      serviceAccountName: {{ $name }}
+      {{- if $helpers.programs }}
+      initContainers:
+        - name: credential-helpers
+          {{- $image := required "admission.credentialHelpers.image: the image that has the programs" $helpers.image }}
+          {{- include "quorate.container" (dict "Values" (dict "image" $image) "builds" false) | nindent 10 }}
+          command: {{ concat (list "cp") $helpers.programs (list "/mnt/helpers/") | toJson }}
+          resources: {{- toYaml $given.resources | nindent 12 }}
+          volumeMounts: [{ name: helpers, mountPath: /mnt/helpers }]
+      {{- end }}
       containers:
         - name: admission
           {{- include "quorate.container" $pod | nindent 10 }}
@@ -56,10 +72,20 @@ spec:
             {{- if $given.observe }}
             - --observe
             {{- end }}
+            {{- range $given.pullSecretsOf }}
+            - --pull-secrets-of={{ . }}
+            {{- end }}
             {{- range $given.options }}
             - {{ quote . }}
             {{- end }}
-          env: [{ name: DOCKER_CONFIG, value: /mnt/logins }]
+          env:
+            - { name: DOCKER_CONFIG, value: /mnt/logins }
+            {{- if $helpers.programs }}
+            - { name: PATH, value: "/usr/local/bin:/usr/bin:/bin:/mnt/helpers" }
+            {{- end }}
+            {{- range $given.env }}
+            - {{ toJson . }}
+            {{- end }}
           resources: {{- toYaml $given.resources | nindent 12 }}
           ports:
             - { name: https, containerPort: 8443 }
@@ -74,7 +100,23 @@ spec:
             {{- if $given.pullSecret }}
             - { name: logins, mountPath: /mnt/logins }
             {{- end }}
+            {{- if $helpers.programs }}
+            - { name: helpers, mountPath: /mnt/helpers, readOnly: true }
+            {{- end }}
+            {{- if $given.pullSecretsOf }}
+            - { name: account, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true }
+            {{- end }}
       volumes:
+        {{- if $helpers.programs }}
+        - { name: helpers, emptyDir: {} }
+        {{- end }}
+        {{- if $given.pullSecretsOf }}
+        - name: account
+          projected:
+            sources:
+              - serviceAccountToken: { path: token, expirationSeconds: 3600 }
+              - configMap: { name: kube-root-ca.crt, items: [{ key: ca.crt, path: ca.crt }] }
+        {{- end }}
         - { name: tmp, emptyDir: {} }
         - { name: tls, secret: { secretName: {{ $name }} } }
         - { name: policy, configMap: { name: {{ $name }} } }

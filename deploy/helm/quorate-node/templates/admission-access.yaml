@@ -1,0 +1,38 @@
+{{- /* The webhook's identity, its rights, and who may reach it. */}}
+{{- $given := .Values.admission }}
+{{- if and $given.enabled (not $given.url) }}
+{{- $name := printf "%s-admission" .Release.Name }}
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: {{ $name }}
+  annotations: {{ $given.serviceAccountAnnotations | default dict | toJson }}
+automountServiceAccountToken: false
+{{- range $given.pullSecretsOf | default list | uniq }}
+{{- $role := printf "%s-%s" $.Release.Namespace $name }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata: { name: {{ $role }}, namespace: {{ quote . }} }
+rules: [{ apiGroups: [""], resources: [secrets, serviceaccounts], verbs: [get] }]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: { name: {{ $role }}, namespace: {{ quote . }} }
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $role }} }
+subjects: [{ kind: ServiceAccount, name: {{ $name }}, namespace: {{ quote $.Release.Namespace }} }]
+{{- end }}
+{{- if $given.callers }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: { name: {{ $name }} }
+spec:
+  podSelector:
+    matchLabels: { app.kubernetes.io/name: quorate-admission, app.kubernetes.io/instance: {{ .Release.Name }} }
+  policyTypes: [Ingress]
+  ingress: [{ from: {{ toJson $given.callers }}, ports: [{ port: https }] }]
+{{- else if $given.pullSecretsOf }}
+{{- fail "admission.callers: name the API servers, or any pod can ask the webhook about the private images of `pullSecretsOf`" }}
+{{- end }}
+{{- end }}
