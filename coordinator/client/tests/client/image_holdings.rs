@@ -1,8 +1,11 @@
 //! What archives, programs and package databases in an image hold: lists, advisories and verdicts find it, and a limit is never silent.
 
+use std::fs;
+use std::process::Command;
+
 use quorate_images::held::go::{END, START};
 use quorate_proto::{ArtifactId, ArtifactSlot, Digest};
-use quorate_tests::images::{layout, tar, zip};
+use quorate_tests::images::{gzip, layout, tar, zip};
 
 use crate::consumers::{advise_in_policy, network};
 use crate::image_decisions::{accuse, assert_decided, audit};
@@ -24,6 +27,29 @@ fn service(library: &str, bytes: Vec<u8>) -> Vec<u8> {
 
 fn go_program() -> Vec<u8> {
     [b"\x7fELF", START, b"app\ndep\tgo.example/bad\tv1.0.0\th1:\n", END].concat()
+}
+
+fn npm_tarball() -> Vec<u8> {
+    gzip(&tar(&[("package/package.json", r#"{"name":"bad","version":"1.0.0"}"#), ("package/index.js", "run()")]))
+}
+
+/// The output of a shell command in a folder that has `bytes` as the file `in`.
+fn made_by(command: &str, bytes: &[u8]) -> Vec<u8> {
+    let folder = tempfile::tempdir().expect("a folder");
+    fs::write(folder.path().join("in"), bytes).expect("writes");
+    let ended = Command::new("sh").args(["-ec", command]).current_dir(folder.path()).output().expect("runs");
+    assert!(ended.status.success(), "{command}: {}", String::from_utf8_lossy(&ended.stderr));
+    ended.stdout
+}
+
+/// A real program with the section that `cargo auditable` adds.
+fn rust_program(list: &str) -> Vec<u8> {
+    let pack = r#"python3 -c 'import sys, zlib; sys.stdout.buffer.write(zlib.compress(open("in", "rb").read()))' >list"#;
+    made_by(&format!("{pack}; objcopy --add-section .dep-v0=list /bin/true out; cat out"), list.as_bytes())
+}
+
+fn rpm_database(name: &str) -> Vec<u8> {
+    made_by(&format!("tar -xzOf in {name}"), include_bytes!("../../../../proto/io/images/tests/data/rpm.tar.gz"))
 }
 
 fn against(list: &str, path: &str, bytes: &[u8]) -> Ran {
@@ -71,13 +97,93 @@ fn a_list_finds_a_release_wherever_the_image_holds_it() {
 }
 
 #[test]
+fn a_list_finds_a_release_in_tar_files_and_vendored_copies() {
+    let (npm, pypi, digest) = ("pkg:npm/bad@1.0.0", "pkg:pypi/bad@1.0", Digest::of(&npm_tarball()).to_string());
+    let sdist = tar(&[("bad-1.0/PKG-INFO", "Name: bad\nVersion: 1.0\n")]);
+    let manifest = "[package]\nname = \"bad\"\nversion = \"1.0.0\"\n\n[dependencies.good]\nversion = \"2\"\n";
+    let specification = gzip(b"--- !ruby/object:Gem::Specification\nname: bad\nversion: !ruby/object:Gem::Version\n  version: 1.0.0\n");
+    let vendored = "good==2.0  # with\n    Bad==1.0 ; python_version < '3.11'\n";
+    for (list, path, bytes, code) in [
+        (npm, "root/.npm/_cacache/content-v2/sha512/0a/1b/2c", npm_tarball(), 1),
+        ("pkg:npm/bad@1.0.1", "bad.tgz", npm_tarball(), 0),
+        (npm, "all.zip", zip(&[("bad.tgz", npm_tarball())]), 1),
+        (&digest, "all.tar", tar(&[("renamed", npm_tarball())]), 1),
+        (npm, "changelog.gz", gzip(b"text"), 0),
+        (pypi, "bad-1.0.tar.gz", gzip(&sdist), 1),
+        (
+            pypi,
+            "bad-1.0.tar.xz",
+            made_by("python3 -c 'import lzma, os; os.write(1, lzma.compress(open(0, \"rb\").read()))' <in", &sdist),
+            1,
+        ),
+        (pypi, "bad-1.0.tar.bz2", made_by("python3 -c 'import bz2, os; os.write(1, bz2.compress(open(0, \"rb\").read()))' <in", &sdist), 1),
+        ("pkg:cargo/bad@1.0.0", "bad.crate", gzip(&tar(&[("bad-1.0.0/Cargo.toml", manifest)])), 1),
+        ("pkg:gem/bad@1.0.0", "bad.gem", tar(&[("metadata.gz", specification)]), 1),
+        ("pkg:maven/org.example/bad@1.0.0", "app.tar", tar(&[("./lib/a.jar", jar("bad"))]), 1),
+        ("pkg:golang/go.example/bad@v1.0.0", "tool.tgz", gzip(&tar(&[("tool", go_program())])), 1),
+        (pypi, "site-packages/pip/_vendor/vendor.txt", vendored.into(), 1),
+        (pypi, "ensurepip/pip.whl", zip(&[("pkg_resources/_vendor/vendored.txt", vendored)]), 1),
+        (pypi, "app/vendor.txt", vendored.into(), 0),
+    ] {
+        let ran = against(list, path, &bytes);
+        assert_eq!(ran.code, code, "{list} {path}: {}{}", ran.stdout, ran.stderr);
+    }
+}
+
+#[test]
+fn a_list_finds_the_published_crates_of_an_auditable_program() {
+    let crates = [("bad", "registry"), ("own", "local"), ("fork", "git")];
+    let crates = crates.map(|(name, source)| serde_json::json!({ "name": name, "version": "1.0.0", "source": source }));
+    let program = rust_program(&serde_json::json!({ "packages": crates }).to_string());
+    assert_eq!(["bad", "own", "fork"].map(|name| against(&format!("pkg:cargo/{name}@1.0.0"), "web", &program).code), [1, 0, 0]);
+}
+
+#[test]
+fn a_list_finds_the_packages_of_rpm() {
+    let record = r#"{"id": "A", "affected": [{"package": {"ecosystem": "AlmaLinux:9", "name": "bad"},
+        "ranges": [{"type": "ECOSYSTEM", "events": [{"introduced": "0"}, {"fixed": "2:1.0.0-4.el9"}]}]}]}"#;
+    for (list, name, code) in [
+        ("pkg:rpm/redhat/libbad@1.0.0-3.el9?arch=noarch", "rpmdb.sqlite", 1),
+        ("pkg:rpm/redhat/bad@2:1.0.0-3.el9", "Packages", 1),
+        ("pkg:rpm/suse/other5@1.0.0-3.el9", "Packages.db", 1),
+        ("pkg:rpm/redhat/libbad@1.0.0-4.el9", "rpmdb.sqlite", 0),
+        ("pkg:rpm/redhat/gone@1.0.0-3.el9", "rpmdb.sqlite", 0),
+        (record, "rpmdb.sqlite", 3),
+    ] {
+        let ran = against(list, &format!("usr/lib/sysimage/rpm/{name}"), &rpm_database(name));
+        assert!(ran.code == code && !ran.stdout.contains("NOT READ"), "{list} {name}: {}{}", ran.stdout, ran.stderr);
+    }
+}
+
+#[test]
+fn an_advisory_holds_for_a_package_of_rpm_and_a_verdict_for_a_tar_file() {
+    let (mut network, mut shelf) = (network(2), Shelf::default());
+    let slot = ArtifactSlot { package: "pkg:npm/other@1.0.0".parse().expect("a name"), file: "other-1.0.0.tgz".parse().expect("a name") };
+    accuse(&mut network, &ArtifactId { slot, digest: Digest::of(&npm_tarball()) }, 2);
+    advise_in_policy(&network, "pkg:rpm/fedora/bad@1.0.0-3.el9");
+    for name in ["fedora", "amzn"] {
+        let files = [("etc/os-release", format!("ID={name}\n").into()), ("var/lib/rpm/rpmdb.sqlite", rpm_database("rpmdb.sqlite"))];
+        shelf.push(&network.world, name, tar(&files));
+    }
+    shelf.push(&network.world, "tarball", tar(&[("a.tgz", npm_tarball())]));
+    let shelf = shelf.serve();
+    let codes = ["fedora", "amzn", "tarball"].map(|name| audit(&network, &shelf, &[&format!("--image=./{name}"), "--allow-unknown"]).code);
+    assert_eq!(codes, [1, 0, 1]);
+}
+
+#[test]
 fn what_cannot_be_searched_is_a_row() {
     let deep = (0..4).fold(jar("bad"), |inner, _| service("inner", inner));
     for (path, bytes, cause) in [
         ("app.jar", deep, "within 4 archives"),
         ("app.jar", jar("bad")[..40].to_vec(), "cannot be searched"),
         ("app/node_modules/bad/package.json", vec![b' '; (16 << 20) + 1], "more than 16 MiB"),
-        ("var/lib/rpm/rpmdb.sqlite", b"SQLite".to_vec(), "rpm are not read"),
+        ("var/lib/rpm/rpmdb.sqlite", b"SQLite".to_vec(), "rpm's database is damaged"),
+        ("var/lib/rpm/rpmdb.sqlite-wal", b"changes".to_vec(), "rpm --rebuilddb"),
+        ("testdata/bad.tgz", npm_tarball()[..100].to_vec(), "cannot be searched"),
+        ("bad.tar.lz4", vec![4; 600], "packed in another way"),
+        ("bad.tar", (0..4).fold(npm_tarball(), |inner, _| tar(&[("inner", inner)])), "within 4 archives"),
+        ("web", rust_program("{"), "list of crates is damaged"),
     ] {
         let ran = against("pkg:npm/bad@1.0.0", path, &bytes);
         assert!(ran.code == 3 && ran.stdout.contains("NOT READ") && ran.stdout.contains(cause), "{path}: {}{}", ran.stdout, ran.stderr);
@@ -106,6 +212,17 @@ fn a_suspect_jar_in_a_jar_and_an_advised_module_are_refused() {
     assert_decided(&lines[3], "block", "advisory TEAM-9");
     let codes = files.map(|(name, _)| audit(&network, &shelf, &[&format!("--image=./{name}"), "--allow-unknown"]).code);
     assert_eq!(codes, [0, 1, 1, 1]);
+}
+
+#[test]
+fn a_damaged_tar_file_can_be_declared_only_among_test_data() {
+    let (network, mut shelf, damaged) = (network(2), Shelf::default(), vec![4; 600]);
+    for name in ["testdata", "app"] {
+        shelf.push(&network.world, name, tar(&[(format!("{name}/a.tar"), &damaged)]));
+    }
+    let (shelf, own) = (shelf.serve(), format!("--own={}", Digest::of(&damaged)));
+    let runs: [&[&str]; 3] = [&["--image=./testdata"], &["--image=./testdata", &own], &["--image=./app", &own]];
+    assert_eq!(runs.map(|options| audit(&network, &shelf, options).code), [3, 0, 3]);
 }
 
 #[test]

@@ -197,9 +197,14 @@ fn has(named: &Named, purl: Option<&Purl>, version: Option<&str>, constraint: Op
     // Lists leave out build metadata, such as Go's `+incompatible`.
     let is_build = |purl: &Purl| matches!(purl.package_type(), "npm" | "cargo" | "golang");
     let bare = |version: &str| version.split('+').next().filter(|_| purl.is_some_and(is_build)).unwrap_or(version).to_owned();
+    let is_rpm = purl.is_some_and(|purl| purl.package_type() == "rpm");
     match (named.versions.as_ref()?, version) {
         (Versions::Any, _) => Some(true),
+        // No known order is that of rpm.
+        (Versions::Range(_), _) if is_rpm => None,
         (Versions::One(listed), Some(version)) => {
+            // The package URL of an rpm has its epoch in a qualifier.
+            let listed = listed.split_once(':').filter(|_| is_rpm).map_or(listed.as_str(), |(_, rest)| rest);
             let is_same = Versions::One(bare(listed)).check(order, &bare(version)).ok()?;
             // `4.3` is a series for npm, `1.0+cpu` may be built from `1.0`, and a mistyped version may be any.
             let is_series =
@@ -207,7 +212,7 @@ fn has(named: &Named, purl: Option<&Purl>, version: Option<&str>, constraint: Op
             let is_local = version.split_once('+').is_some_and(|(public, _)| order == Some(VersionOrder::Pep440) && public == listed);
             let is_invalid = purl.and_then(Purl::kind).is_some_and(|kind| kind.version_order().compare(listed, listed).is_none());
             // Warnings often name the project's own version, without the distribution's revision.
-            let is_upstream = purl.is_some_and(|purl| matches!(purl.package_type(), "deb" | "apk"))
+            let is_upstream = purl.is_some_and(|purl| matches!(purl.package_type(), "deb" | "apk" | "rpm"))
                 && version.rsplit_once('-').is_some_and(|(upstream, _)| upstream.rsplit(':').next() == Some(listed));
             (is_same || !(is_series || is_local || is_invalid || is_upstream)).then_some(is_same)
         }

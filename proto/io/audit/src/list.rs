@@ -200,10 +200,10 @@ impl List {
     }
 }
 
-/// The name as lists write it. The databases of dpkg and apk do not say which distribution a package is from.
+/// The name as lists write it. The databases of dpkg, apk and rpm do not say which distribution a package is from.
 pub(crate) fn name_of(purl: &Purl) -> String {
     let namespace = purl.namespace();
-    if namespace.is_empty() || matches!(purl.package_type(), "deb" | "apk") {
+    if namespace.is_empty() || matches!(purl.package_type(), "deb" | "apk" | "rpm") {
         purl.name().to_owned()
     } else {
         format!("{namespace}/{}", purl.name())

@@ -1,4 +1,4 @@
-//! Unpacks gzip, zstd and xz by their first bytes, as container runtimes do, whatever a media type says.
+//! Unpacks gzip, zstd, xz and bzip2 by their first bytes, as container runtimes do, whatever a media type says.
 
 use std::io::{self, BufRead, Read};
 
@@ -14,13 +14,19 @@ const WINDOW_BYTES_MAX: u32 = 128 << 20;
 
 pub(crate) fn is_compressed(head: &[u8]) -> bool {
     // A zstd stream may begin with a frame that is skipped.
-    [GZIP, ZSTD, XZ].iter().any(|magic| head.starts_with(magic)) || matches!(head, [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..])
+    [GZIP, ZSTD, XZ].iter().any(|magic| head.starts_with(magic)) || matches!(head, [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..]) || is_bzip2(head)
+}
+
+/// The mark of the first block counts too, because the name of a tar file's first entry may begin with `BZh`.
+fn is_bzip2(head: &[u8]) -> bool {
+    matches!(head, [b'B', b'Z', b'h', b'1'..=b'9', block @ ..] if block.starts_with(b"1AY&SY"))
 }
 
 pub(crate) fn unpacked<'r>(mut packed: impl BufRead + 'r) -> io::Result<Box<dyn Read + 'r>> {
     Ok(match packed.fill_buf()? {
         head if head.starts_with(GZIP) => Box::new(flate2::bufread::MultiGzDecoder::new(packed)),
         head if head.starts_with(XZ) => Box::new(lzma_rust2::XzReader::new_mem_limit(packed, true, WINDOW_BYTES_MAX >> 10)),
+        head if is_bzip2(head) => Box::new(bzip2::bufread::MultiBzDecoder::new(packed)),
         head if is_compressed(head) => Box::new(Frames::Between(packed)),
         _ => Box::new(packed),
     })

@@ -1,10 +1,13 @@
-//! What an image holds besides its installed packages: the contents of archives, the modules of programs, and the packages of apk.
+//! What an image holds besides its installed packages: the contents of archives, the modules of programs, and the packages of apk and rpm.
 //!
 //! These are only named, and never compared. Whatever a limit keeps from being read is named too.
 
 mod archive;
 pub mod go;
 pub(crate) mod loose;
+mod records;
+mod rpm;
+mod rust;
 
 use std::collections::HashSet;
 
@@ -14,12 +17,10 @@ use serde::{Deserialize, Serialize};
 use crate::Tree;
 use crate::contents::{Finding, Package};
 use crate::installed::Installed;
-pub(crate) use archive::Spool;
+pub(crate) use archive::inside;
 
 /// The database of apk.
 pub(crate) const APK: &str = "lib/apk/db/installed";
-const RPM_FOLDERS: [&str; 2] = ["var/lib/rpm", "usr/lib/sysimage/rpm"];
-const RPM_FILES: [&str; 3] = ["rpmdb.sqlite", "Packages", "Packages.db"];
 
 /// Most ways to read the name of a jar. Ordinary names have fewer than 30.
 const READINGS_MAX: usize = 256;
@@ -46,7 +47,7 @@ pub enum Holding {
     Archive(Digest),
     /// A jar that does not name its group. Its file name may tell the rest.
     NamelessJar,
-    /// A database of packages in a format that is not read.
+    /// A part of rpm's database that cannot be read.
     ForeignDatabase,
     /// Something that may name packages, and why it was not read.
     NotRead(String),
@@ -59,8 +60,9 @@ pub(crate) struct Inside {
     pub(crate) holdings: Vec<(String, Holding)>,
     /// Whether it is an archive from which code can be loaded.
     pub(crate) has_code: bool,
-    /// Whether it is a package's record that is too large.
+    /// Whether it is rpm's database, or a package's record that is too large. No package accounts for those.
     pub(crate) is_record: bool,
+    pub(crate) is_tar: bool,
 }
 
 impl Held {
@@ -84,7 +86,10 @@ impl Held {
     pub fn unread(&self) -> Option<String> {
         match &self.holding {
             Holding::NotRead(reason) => Some(format!("{}: {reason}", self.path)),
-            Holding::ForeignDatabase => Some(format!("{}: the packages of rpm are not read", self.path)),
+            Holding::ForeignDatabase => Some(format!(
+                "{}: rpm's database is damaged, unfinished or of an unknown format; end the build with `rpm --rebuilddb`",
+                self.path
+            )),
             Holding::Release(_) | Holding::Archive(_) | Holding::NamelessJar => None,
         }
     }
@@ -93,7 +98,7 @@ impl Held {
 impl Inside {
     pub(crate) fn of_large_record(bytes_max: u64) -> Self {
         let reason = format!("it tells about packages, and has more than {} MiB", bytes_max >> 20);
-        Self { holdings: vec![(String::new(), Holding::NotRead(reason))], has_code: false, is_record: true }
+        Self { holdings: vec![(String::new(), Holding::NotRead(reason))], is_record: true, ..Self::default() }
     }
 }
 
@@ -108,26 +113,31 @@ pub(crate) fn beside(tree: &Tree, installed: &[Installed], packages: &[Package],
     let listed: HashSet<_> = packages.iter().map(|package| (&package.package, &package.path[1..])).collect();
     let parts = installed.iter().filter(|one| !listed.contains(&(&one.package, one.record.as_str())));
     let parts = parts.map(|one| Held { path: format!("/{}", one.record), holding: Holding::Release(one.package.clone()), is_owned: true });
-    of_files(tree, |path| !odd.contains(path)).into_iter().chain(parts).collect()
+    of_files(tree, |path| !odd.contains(path)).into_iter().filter(|held| !is_unread_sample(tree, held)).chain(parts).collect()
+}
+
+/// Go and Python come with tar files that are damaged on purpose. Nothing loads them, and they still need a package or a declaration.
+fn is_unread_sample(tree: &Tree, held: &Held) -> bool {
+    let is_sample = matches!(held.path.rsplit('/').nth(1), Some("test" | "testdata" | "archivetestdata"));
+    matches!(held.holding, Holding::NotRead(_)) && is_sample && tree.file(&held.path).is_some_and(|(_, content)| content.is_tar())
 }
 
 fn of_files(tree: &Tree, is_owned: impl Fn(&str) -> bool) -> Vec<Held> {
-    let mut all = Vec::new();
+    let (mut all, distribution) = (Vec::new(), crate::installed::distribution(tree));
     for (path, inside) in tree.nodes().filter_map(|(path, node)| Some((path, node.content()?.inside.as_deref()?))) {
         let is_owned = !inside.is_record && is_owned(path);
         all.extend(inside.holdings.iter().map(|(place, holding)| Held {
             path: format!("/{path}{place}"),
-            holding: holding.clone(),
+            holding: rpm::in_distribution(holding, distribution),
             is_owned,
         }));
     }
-    for (path, release) in tree.nodes().filter_map(|(path, node)| Some((path, loose::release(path, node.content()?.text.as_deref()?)?))) {
-        all.push(Held { path: format!("/{path}"), holding: Holding::Release(release), is_owned: is_owned(path) });
+    for (path, text) in tree.nodes().filter_map(|(path, node)| Some((path, node.content()?.text.as_deref()?))) {
+        let held = |release| Held { path: format!("/{path}"), holding: Holding::Release(release), is_owned: is_owned(path) };
+        all.extend(loose::releases(path, text).into_iter().map(held));
     }
     let of_apk = apk(tree).into_iter().map(|holding| (APK.to_owned(), holding));
-    let of_rpm =
-        RPM_FOLDERS.iter().flat_map(|folder| RPM_FILES.map(|name| format!("{folder}/{name}"))).find(|path| tree.file(path).is_some());
-    let databases = of_apk.chain(of_rpm.map(|path| (path, Holding::ForeignDatabase)));
+    let databases = of_apk.chain(rpm::unread(tree).into_iter().map(|path| (path.to_owned(), Holding::ForeignDatabase)));
     all.extend(databases.map(|(path, holding)| Held { path: format!("/{path}"), holding, is_owned: false }));
     all
 }

@@ -9,17 +9,19 @@ use sha2::{Digest as _, Sha256};
 use tar::EntryType;
 
 use crate::ImageError;
-use crate::held::{self, Inside, Spool};
+use crate::held::{self, Inside};
 
 /// The header of a `.pyc` file: the version of Python, and which source it fits.
 const BYTECODE_HEADER: usize = 16;
 /// Longest path, as in Linux.
-const PATH_BYTES_MAX: usize = 4096;
+pub(crate) const PATH_BYTES_MAX: usize = 4096;
 /// Most bytes of one entry's headers.
-const HEADERS_BYTES_MAX: u64 = 1 << 20;
+pub(crate) const HEADERS_BYTES_MAX: u64 = 1 << 20;
 /// Largest file that is read into memory, and largest script that is kept.
 pub(crate) const TEXT_BYTES_MAX: u64 = 16 << 20;
 const SCRIPT_BYTES_MAX: u64 = 1 << 10;
+/// The same in `node_modules/.bin`, where the scripts of pnpm have long search paths.
+const SHIM_BYTES_MAX: u64 = 8 << 10;
 /// The bytes that are kept of a larger script, for its first line.
 const SCRIPT_START_BYTES: usize = 256;
 /// Most bytes of all names and kept texts.
@@ -154,6 +156,13 @@ impl Node {
     }
 }
 
+impl Content {
+    /// Whether it is a tar file, compressed or not.
+    pub(crate) fn is_tar(&self) -> bool {
+        self.inside.as_ref().is_some_and(|inside| inside.is_tar)
+    }
+}
+
 pub(crate) fn has_code_name(path: &str) -> bool {
     path.rsplit_once('.').is_some_and(|(_, ending)| CODE.contains(&ending))
 }
@@ -252,37 +261,66 @@ fn read(entry: &mut tar::Entry<'_, impl Read>, buffer: &mut [u8], budget: &Budge
     Ok(Some(Entry { path, node: Node { kind, mode: header.mode().unwrap_or_default() & 0o7777, owner, capabilities }, original }))
 }
 
-/// The SHA-256 of a stream.
-pub(crate) fn digest_of(mut stream: impl Read) -> io::Result<Digest> {
-    let (mut hash, mut buffer) = (Sha256::new(), vec![0; 64 << 10]);
-    while let count @ 1.. = stream.read(&mut buffer)? {
-        hash.update(&buffer[..count]);
+/// Hashes the bytes that are read through it.
+pub(crate) struct Hashed<R> {
+    inner: R,
+    hash: Sha256,
+    count: u64,
+    /// The stream's own error. A reader may have taken it for a damaged archive.
+    failure: Option<io::Error>,
+}
+
+impl<R: Read> Hashed<R> {
+    pub(crate) fn new(inner: R) -> Self {
+        Self { inner, hash: Sha256::new(), count: 0, failure: None }
     }
-    Ok(Digest::from_bytes(hash.finalize().into()))
+
+    /// Reads the rest. Returns the SHA-256 and the size of the whole stream.
+    pub(crate) fn finish(mut self, buffer: &mut [u8]) -> io::Result<(Digest, u64)> {
+        while self.read(buffer).is_ok_and(|count| count > 0) {}
+        self.failure.map_or_else(|| Ok((Digest::from_bytes(self.hash.finalize().into()), self.count)), Err)
+    }
+}
+
+impl<R: Read> Read for Hashed<R> {
+    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
+        let failure = match &self.failure {
+            Some(failure) => failure,
+            None => match self.inner.read(into) {
+                Ok(count) => {
+                    self.hash.update(&into[..count]);
+                    self.count += count as u64;
+                    return Ok(count);
+                }
+                Err(error) => self.failure.insert(error),
+            },
+        };
+        Err(io::Error::other(failure.to_string()))
+    }
+}
+
+/// The SHA-256 of a stream.
+pub(crate) fn digest_of(stream: impl Read) -> io::Result<Digest> {
+    Ok(Hashed::new(stream).finish(&mut vec![0; 64 << 10])?.0)
 }
 
 /// Hashes a file of a stated size.
 pub(crate) fn content(file: &mut impl Read, (path, size): (&str, u64), buffer: &mut [u8], budget: &Budget) -> Result<Content, ImageError> {
-    let (name, mut hash, mut head) = (path.rsplit('/').next().unwrap_or_default(), Sha256::new(), Vec::new());
+    let (name, mut head) = (path.rsplit('/').next().unwrap_or_default(), Vec::new());
     let is_bytecode = name.rsplit('.').next() == Some("pyc");
     let is_telling = crate::installed::is_telling(path, name) || path.ends_with(held::APK);
     let is_whole = size <= TEXT_BYTES_MAX && (is_bytecode || is_telling);
-    file.take(if is_whole { size } else { SCRIPT_BYTES_MAX }).read_to_end(&mut head)?;
-    let mut spool = Spool::begin(name, &head, size).filter(|_| budget.looks_inside);
-    let mut search = (budget.looks_inside && head.starts_with(b"\x7fELF")).then(held::go::Search::default);
-    let mut take = |bytes: &[u8]| {
-        hash.update(bytes);
-        if let Some(search) = &mut search {
-            search.feed(bytes);
-        }
-        spool.as_mut().map_or(Ok(()), |spool| spool.feed(bytes))
+    let script_bytes_max = if path.contains("node_modules/.bin/") { SHIM_BYTES_MAX } else { SCRIPT_BYTES_MAX };
+    file.take(if is_whole { size } else { script_bytes_max }).read_to_end(&mut head)?;
+    let mut whole = Hashed::new(head.as_slice().chain(file));
+    let inside = if is_telling && !is_whole {
+        Some(Inside::of_large_record(TEXT_BYTES_MAX))
+    } else if budget.looks_inside {
+        held::inside(path, &mut whole)?
+    } else {
+        None
     };
-    take(&head)?;
-    let mut size_bytes = head.len() as u64;
-    while let count @ 1.. = file.read(buffer)? {
-        take(&buffer[..count])?;
-        size_bytes += count as u64;
-    }
+    let (digest, size_bytes) = whole.finish(buffer)?;
     if size_bytes != size {
         return Err(ImageError::Malformed(format!("an archive ends within `{}`", path.escape_debug())));
     }
@@ -296,18 +334,13 @@ pub(crate) fn content(file: &mut impl Read, (path, size): (&str, u64), buffer: &
         _ => Form::Other,
     };
     let text = match form {
-        Form::Script if size <= SCRIPT_BYTES_MAX => Some(String::from_utf8_lossy(&head).into()),
+        Form::Script if size <= script_bytes_max => Some(String::from_utf8_lossy(&head).into()),
         Form::Script => Some(String::from_utf8_lossy(&head[..SCRIPT_START_BYTES]).into()),
         Form::Other if is_whole && !is_bytecode => Some(crate::installed::essence(name, &head).into_boxed_str()),
         _ => None,
     };
     budget.hold(text.as_deref().map_or(0, str::len))?;
-    let inside = if is_telling && !is_whole {
-        Some(Inside::of_large_record(TEXT_BYTES_MAX))
-    } else {
-        spool.map(Spool::finish).or_else(|| search?.finish())
-    };
     let holdings = inside.iter().flat_map(|inside| &inside.holdings);
     budget.hold(holdings.map(|(place, holding)| place.len() + size_of_val(holding)).sum())?;
-    Ok(Content { digest: Digest::from_bytes(hash.finalize().into()), size_bytes, form, text, inside: inside.map(Box::new) })
+    Ok(Content { digest, size_bytes, form, text, inside: inside.map(Box::new) })
 }

@@ -2,9 +2,11 @@
 
 #![expect(clippy::unwrap_used, reason = "tests")]
 
+use std::io::Read as _;
 use std::path::Path;
 
 use proptest::prelude::*;
+use quorate_images::held::{self, Holding};
 use quorate_images::layer::{Kind, Limits};
 use quorate_images::{Image, ImageError, Tree, Wanted};
 use quorate_proto::Digest;
@@ -13,19 +15,22 @@ use quorate_tests::images::{blob, gzip, layout, list, manifest, tar};
 use ruzstd::encoding::{CompressionLevel, compress_to_vec};
 use serde_json::json;
 
-/// The files and links of the image at a path, with the size of each file.
-fn listed(path: &Path, wanted: &Wanted) -> Result<Vec<String>, ImageError> {
+fn tree(path: &Path, wanted: &Wanted) -> Result<Tree, ImageError> {
     let (cache, runtime) = (tempfile::tempdir().unwrap(), tokio::runtime::Builder::new_current_thread().build().unwrap());
-    let tree = runtime.block_on(async {
+    runtime.block_on(async {
         let images = Image::open(&path.to_str().unwrap().parse()?, wanted, &Cache::open(cache.path()).unwrap()).await?;
         Tree::of(&images[0], wanted.limits).await
-    })?;
+    })
+}
+
+/// The files and links of the image at a path, with the size of each file.
+fn listed(path: &Path, wanted: &Wanted) -> Result<Vec<String>, ImageError> {
     let line = |(path, node): (&str, &quorate_images::layer::Node)| match &node.kind {
         Kind::File(content) => Some(format!("{path}={}", content.size_bytes)),
         Kind::Link(target) => Some(format!("{path}->{target}")),
         Kind::Folder | Kind::Special => None,
     };
-    Ok(tree.nodes().filter_map(line).collect())
+    Ok(tree(path, wanted)?.nodes().filter_map(line).collect())
 }
 
 fn merged(layers: &[Vec<u8>], limits: Limits) -> Result<Vec<String>, ImageError> {
@@ -105,6 +110,33 @@ fn a_file_of_docker_save_is_read_plain_or_compressed_and_its_layers_are_checked(
     }
 }
 
+/// rpm's database in one of its formats. `rpm --justdb` has installed seven packages of the source `bad`, and has erased `gone`.
+/// The header of `libbad` fills several pages. The Berkeley file has the same headers, and is from `db_load`.
+fn rpm_database(format: usize) -> Vec<u8> {
+    let (mut all, mut bytes) = (tar::Archive::new(flate2::read::GzDecoder::new(&include_bytes!("data/rpm.tar.gz")[..])), Vec::new());
+    all.entries().unwrap().nth(format).unwrap().unwrap().read_to_end(&mut bytes).unwrap();
+    bytes
+}
+
+/// What an image of Fedora with this database holds.
+fn held_by_rpm(database: &[u8]) -> Vec<Holding> {
+    let folder = tempfile::tempdir().unwrap();
+    layout(folder.path(), &[tar(&[("etc/os-release", &b"ID=fedora\n"[..]), ("var/lib/rpm/Packages", database)])]);
+    held::all(&tree(folder.path(), &Wanted::default()).unwrap()).into_iter().map(|held| held.holding).collect()
+}
+
+fn rpm_packages() -> Vec<Holding> {
+    let names = ["bad", "libbad", "other0", "other1", "other2", "other3", "other4", "other5"];
+    names.map(|name| Holding::Release(format!("pkg:rpm/fedora/{name}@1.0.0-3.el9?epoch=2").parse().unwrap())).into()
+}
+
+#[test]
+fn each_format_of_rpm_names_the_installed_packages_and_their_source() {
+    for format in 0..3 {
+        assert_eq!(held_by_rpm(&rpm_database(format)), rpm_packages(), "{format}");
+    }
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 200, rng_seed: prop::test_runner::RngSeed::Fixed(31), ..ProptestConfig::default() })]
 
@@ -113,5 +145,24 @@ proptest! {
         let lines = merged(&layers.iter().map(|entries| layer(entries)).collect::<Vec<_>>(), Limits::default()).unwrap_or_default();
         let paths: Vec<_> = lines.iter().map(|line| line.split(['=', '-']).next().unwrap()).collect();
         prop_assert!(paths.iter().all(|path| !path.contains("..") && paths.iter().all(|other| !other.starts_with(&format!("{path}/")))), "{lines:?}");
+    }
+
+    #[test]
+    fn a_database_that_is_cut_off_names_all_packages_or_is_not_read(format in 0..3_usize, end: prop::sample::Index) {
+        let database = rpm_database(format);
+        let held = held_by_rpm(&database[..end.index(database.len())]);
+        prop_assert!(held == rpm_packages() || held == [Holding::ForeignDatabase], "{held:?}");
+    }
+
+    #[test]
+    fn damaged_pages_neither_stop_the_audit_nor_multiply_the_packages(
+        format in 0..3_usize,
+        changes in prop::collection::vec((0..7_usize, 0..48_usize, any::<u8>()), 1..6),
+    ) {
+        let mut database = rpm_database(format);
+        for (page, offset, byte) in changes {
+            database[page * 4096 + offset] = byte;
+        }
+        prop_assert!(held_by_rpm(&database).len() <= 2 * rpm_packages().len());
     }
 }

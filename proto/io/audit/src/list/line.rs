@@ -13,7 +13,7 @@ use super::{List, Named};
 const LINE_BYTES_MAX: usize = 64 << 10;
 
 /// Types of package URLs, each with what else people call its registry.
-const REGISTRIES: [(&str, &[&str]); 12] = [
+const REGISTRIES: [(&str, &[&str]); 13] = [
     ("npm", &["npmjs", "node", "nodejs", "javascript", "yarn", "pnpm"]),
     ("pypi", &["pip", "python"]),
     ("cargo", &["crates.io", "crates", "crate", "rust"]),
@@ -21,6 +21,7 @@ const REGISTRIES: [(&str, &[&str]); 12] = [
     ("golang", &["go"]),
     ("maven", &["java", "gradle"]),
     ("apk", &["alpine", "wolfi", "chainguard"]),
+    ("rpm", &["red hat", "redhat", "rhel", "fedora", "almalinux", "rocky linux", "suse", "opensuse", "mageia", "openeuler"]),
     ("gem", &["rubygems", "ruby"]),
     ("nuget", &[]),
     ("composer", &["packagist"]),

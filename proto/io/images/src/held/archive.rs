@@ -1,157 +1,325 @@
-//! Looks into zip files: jars, wheels, eggs, and Yarn's store. Their index is at the end, so each is copied to a nameless temporary file.
+//! Looks into a file while its bytes pass by, and into the archives and programs within it.
+//!
+//! A tar file is read as a stream. A zip file has its index at the end, so it is copied: a small one into memory, and a large one
+//! to a nameless temporary file.
 
-use std::io::{self, Read, Seek, Write as _};
+use std::cell::Cell;
+use std::io::{self, BufRead, BufReader, Read, Seek, SeekFrom, Write as _};
+use std::rc::Rc;
 
-use quorate_proto::{PackageType, Purl};
-use serde_json::Value;
+use quorate_proto::Purl;
 use tempfile::SpooledTempFile;
+use zip::result::{ZipError, ZipResult};
 
-use super::{Holding, Inside};
-use crate::layer::{TEXT_BYTES_MAX, digest_of, has_code_name};
+use super::records::Member;
+use super::{Holding, Inside, go, rpm, rust};
+use crate::codec;
+use crate::layer::{HEADERS_BYTES_MAX, Hashed, PATH_BYTES_MAX, TEXT_BYTES_MAX, has_code_name};
 
-/// Largest archive that stays in memory.
+/// Largest copy that stays in memory.
 const MEMORY_BYTES_MAX: usize = 8 << 20;
-/// Most bytes of one file, and most that are unpacked of it.
+/// Most bytes of one copy, and most that are unpacked of one file.
 const BYTES_MAX: u64 = 2 << 30;
+/// The first bytes, which tell the format. They have room for a tar header, and for the first segments of a program.
+const HEAD_BYTES: u64 = 1 << 10;
+/// The last bytes of a zip file, in which its end record begins: the record itself and the longest comment.
+const ZIP_END_BYTES: u64 = 22 + 0xffff;
 /// Most levels of archives.
 const DEPTH_MAX: usize = 4;
 /// Most things that one file holds.
 const HOLDINGS_MAX: usize = 20_000;
-/// The endings of archives of Java, and of those that are known to hold packages.
+/// The endings of archives of Java, of other zip files that are known to hold packages, and of tar files.
 const JARS: [&str; 6] = ["jar", "war", "ear", "aar", "hpi", "jpi"];
 const OTHERS: [&str; 3] = ["whl", "egg", "pex"];
-
-/// The copy of a file that may be a zip file.
-pub(crate) struct Spool {
-    name: String,
-    /// `None` if the file is too large.
-    copy: Option<SpooledTempFile>,
-}
+const TARS: [&str; 8] = ["tar", "tgz", "tbz", "tbz2", "txz", "tzst", "crate", "gem"];
+/// The endings that may follow `.tar`. `codec` reads the first four.
+const COMPRESSIONS: [&str; 10] = ["gz", "bz2", "xz", "zst", "br", "lz", "lz4", "lzma", "lzo", "z"];
 
 /// A look into one file of an image.
 struct Walk {
     inside: Inside,
-    bytes_left: u64,
+    /// The bytes that may still be unpacked.
+    bytes_left: Rc<Cell<u64>>,
+    /// Why a copy could not be written. That is no fault of the image.
+    failure: Option<io::Error>,
 }
 
-impl Spool {
-    /// `None` if the file is no zip file. Any script may have the members of one after it.
-    pub(crate) fn begin(name: &str, head: &[u8], size: u64) -> Option<Self> {
-        let is_zip = head.starts_with(b"PK\x03\x04") || head.starts_with(b"#!");
-        is_zip.then(|| Self { name: name.to_owned(), copy: (size <= BYTES_MAX).then(|| SpooledTempFile::new(MEMORY_BYTES_MAX)) })
-    }
+/// Where a file is.
+#[derive(Clone, Copy)]
+struct Spot<'s> {
+    /// Its path in the image, or in the archive that has it.
+    name: &'s str,
+    /// Its place within the image's file.
+    place: &'s str,
+    /// The number of archives around it.
+    depth: usize,
+}
 
-    pub(crate) fn feed(&mut self, bytes: &[u8]) -> io::Result<()> {
-        self.copy.as_mut().map_or(Ok(()), |copy| copy.write_all(bytes))
-    }
+/// What a file has turned out to be.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Format {
+    Zip,
+    Tar,
+    NoArchive,
+}
 
-    pub(crate) fn finish(self) -> Inside {
-        let mut walk = Walk { inside: Inside::default(), bytes_left: BYTES_MAX };
-        match self.copy {
-            Some(copy) => walk.archive(copy, &self.name, "", 1),
-            None => walk.not_read("", "it has more than 2 GiB"),
+/// A stream that fails once it has used up an allowance.
+struct Limited<R> {
+    inner: R,
+    left: Rc<Cell<u64>>,
+    complaint: &'static str,
+}
+
+/// What a file holds. Reads only as much of it as that takes. An error means that this machine has no room for a copy.
+pub(crate) fn inside(path: &str, file: &mut dyn Read) -> io::Result<Option<Inside>> {
+    let mut walk = Walk { inside: Inside::default(), bytes_left: Rc::new(Cell::new(BYTES_MAX)), failure: None };
+    if rpm::is_database(path) {
+        let packages = walk.copy(file).and_then(rpm::packages);
+        let holdings = packages.map_or(vec![Holding::ForeignDatabase], |all| all.into_iter().map(Holding::Release).collect());
+        for holding in holdings {
+            walk.add("", holding);
         }
-        walk.inside
+        walk.inside.is_record = true;
+    } else {
+        walk.inside.is_tar = walk.file(file, Spot { name: path, place: "", depth: 0 }) == Format::Tar;
+    }
+    match walk.failure {
+        Some(error) => {
+            Err(io::Error::new(error.kind(), format!("cannot write a temporary file; set TMPDIR to a folder with room: {error}")))
+        }
+        None => Ok(Some(walk.inside).filter(|inside| *inside != Inside::default())),
     }
 }
 
 impl Walk {
-    fn archive(&mut self, file: SpooledTempFile, name: &str, place: &str, depth: usize) {
-        match self.members(file, place, depth) {
-            Ok(false) if JARS.contains(&&*ending(name)) => self.inside.holdings.push((place.to_owned(), Holding::NamelessJar)),
-            Ok(_) => {}
-            // It is a plain script, or a damaged zip file, as test data has them. Nothing loads packages from those.
-            Err(zip::result::ZipError::InvalidArchive(_)) if !holds_packages(name) => self.inside.has_code = true,
-            Err(error) => self.not_read(place, &error.to_string()),
+    fn file(&mut self, file: &mut dyn Read, spot: Spot<'_>) -> Format {
+        let mut format = Format::NoArchive;
+        let searched = head_of(file).and_then(|head| {
+            let mut whole = head.as_slice().chain(file);
+            let may_be_tar = is_tar(&head) || codec::is_compressed(&head) || has_tar_name(spot.name);
+            match &head[..] {
+                [] => Ok(()),
+                [0x7f, b'E', b'L', b'F', ..] => self.program(&head, &mut whole, spot),
+                _ if begins_zip(&head) || (!may_be_tar && has_zip_name(spot.name)) => {
+                    let mut copy = self.copy(&mut whole)?;
+                    let is_needed = holds_packages(spot.name) && (begins_zip(&head) || spot.depth > 0);
+                    // Besides scripts, this passes over damaged zip files, as test data has them. Nothing loads packages from those.
+                    if !is_needed && !has_zip_end(&mut copy)? {
+                        self.inside.has_code |= head.starts_with(b"PK");
+                        return Ok(());
+                    }
+                    format = Format::Zip;
+                    self.zip(copy, spot)
+                }
+                _ if may_be_tar => {
+                    let Some(tar) = self.tar_stream(BufReader::new(whole), spot.name)? else { return Ok(()) };
+                    format = Format::Tar;
+                    // Nothing loads code from a tar file, or from an archive within one.
+                    let has_code = self.inside.has_code;
+                    let searched = self.tar(tar, spot);
+                    self.inside.has_code = has_code;
+                    searched
+                }
+                _ => Ok(()),
+            }
+        });
+        if let Err(error) = searched {
+            self.inside.has_code |= format == Format::Zip;
+            self.add(spot.place, Holding::NotRead(format!("the file cannot be searched: {error}")));
         }
+        format
+    }
+
+    fn program(&mut self, head: &[u8], file: &mut dyn Read, spot: Spot<'_>) -> io::Result<()> {
+        let (mut modules, start) = (go::Search::default(), rust::tail_start(head));
+        let mut file = BufReader::with_capacity(64 << 10, modules.watching(file));
+        io::copy(&mut file.by_ref().take(start), &mut io::sink())?;
+        let tail = self.copy(&mut file);
+        drop(file);
+        for module in modules.finish() {
+            self.add(spot.place, module);
+        }
+        let crates = rust::crates(head, tail?)?;
+        self.add_releases(spot.place, crates)
+    }
+
+    fn zip(&mut self, copy: SpooledTempFile, spot: Spot<'_>) -> io::Result<()> {
+        spot.check_depth()?;
+        match self.zip_members(copy, spot) {
+            Ok(false) if JARS.contains(&&*ending(spot.name)) => self.add(spot.place, Holding::NamelessJar),
+            Ok(_) => {}
+            Err(ZipError::InvalidArchive(_)) if !holds_packages(spot.name) => self.inside.has_code = true,
+            Err(ZipError::Io(error)) => return Err(error),
+            Err(error) => return Err(io::Error::other(error)),
+        }
+        Ok(())
     }
 
     /// Returns whether the archive names a release of its own.
-    fn members(&mut self, file: impl Read + Seek, place: &str, depth: usize) -> zip::result::ZipResult<bool> {
-        let (mut zip, mut is_named) = (zip::ZipArchive::new(io::BufReader::new(file))?, false);
+    fn zip_members(&mut self, file: impl Read + Seek, spot: Spot<'_>) -> ZipResult<bool> {
+        let (mut zip, mut is_named) = (zip::ZipArchive::new(BufReader::new(file))?, false);
         for number in 0..zip.len() {
-            if self.inside.holdings.len() > HOLDINGS_MAX {
-                return Err(io::Error::other(format!("it holds more than {HOLDINGS_MAX} packages")).into());
-            }
             let name = String::from_utf8_lossy(zip.by_index_raw(number)?.name_raw()).into_owned();
             self.inside.has_code |= has_code_name(&name);
-            let inner = format!("{place}!/{name}");
-            if let Some(read) = reader_of(&name) {
-                let mut text = Vec::new();
-                self.unpack(zip.by_index(number)?, &mut text, TEXT_BYTES_MAX)?;
-                let release = read(String::from_utf8_lossy(&text).trim_start_matches('\u{feff}'));
-                is_named |= release.is_some();
-                self.inside.holdings.extend(release.map(|release| (inner, Holding::Release(release))));
-            } else if holds_packages(&name) || ending(&name) == "zip" {
-                self.inner(zip.by_index(number)?, &name, &inner, depth)?;
+            let record = Member::at(&name);
+            // Other members stay packed.
+            if record.is_some() || has_zip_name(&name) || has_tar_name(&name) {
+                is_named |= self.member(&mut self.metered(zip.by_index(number)?), &name, record, spot)?;
             }
         }
         Ok(is_named)
     }
 
-    fn inner(&mut self, member: impl Read, name: &str, place: &str, depth: usize) -> io::Result<()> {
-        let mut copy = SpooledTempFile::new(MEMORY_BYTES_MAX);
-        if self.unpack(member, &mut copy, BYTES_MAX)? == 0 {
-            return Ok(());
+    /// The unpacked bytes of a file, if they are a tar file, or if its name says so.
+    fn tar_stream<'r>(&self, file: impl BufRead + 'r, name: &str) -> io::Result<Option<impl Read + 'r>> {
+        let mut unpacked = self.metered(codec::unpacked(file)?);
+        match head_of(&mut unpacked) {
+            Ok(head) if is_tar(&head) || has_tar_name(name) => Ok(Some(io::Cursor::new(head).chain(unpacked))),
+            Err(error) if has_tar_name(name) || self.bytes_left.get() == 0 => Err(error),
+            _ => Ok(None),
         }
-        copy.rewind()?;
-        self.inside.holdings.push((place.to_owned(), Holding::Archive(digest_of(&mut copy)?)));
-        if depth < DEPTH_MAX {
-            self.archive(copy, name, place, depth + 1);
-        } else {
-            self.not_read(place, &format!("it lies within {DEPTH_MAX} archives"));
+    }
+
+    fn tar(&mut self, stream: impl Read, spot: Spot<'_>) -> io::Result<()> {
+        spot.check_depth()?;
+        // The library reads long names into memory.
+        let allowed = Rc::new(Cell::new(HEADERS_BYTES_MAX));
+        let mut tar = tar::Archive::new(Limited { inner: stream, left: Rc::clone(&allowed), complaint: "a header has more than 1 MiB" });
+        // The library's own complaints quote the bytes.
+        let plain = |error: io::Error| match error.get_ref() {
+            Some(cause) if !cause.is::<Exhausted>() => {
+                io::Error::other("it is damaged, or packed in another way than gzip, bzip2, xz or zstd")
+            }
+            _ => error,
+        };
+        for entry in tar.entries()? {
+            let mut entry = entry.map_err(plain)?;
+            allowed.set(entry.size().saturating_add(HEADERS_BYTES_MAX));
+            let name = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
+            let record = Member::in_tar(&name).or_else(|| Member::in_tar(name.strip_prefix("./")?));
+            // The holes of a sparse file are not in the stream.
+            let holes = if entry.header().entry_type().is_gnu_sparse() { entry.size() } else { 0 };
+            self.bytes_left.set(self.bytes_left.get().checked_sub(holes).ok_or_else(|| io::Error::other(TOO_LARGE))?);
+            self.member(&mut entry, &name, record, spot)?;
+            io::copy(&mut entry, &mut io::sink())?;
+            allowed.set(HEADERS_BYTES_MAX);
         }
         Ok(())
     }
 
-    fn unpack(&mut self, member: impl Read, into: &mut impl io::Write, bytes_max: u64) -> io::Result<u64> {
-        let bytes_max = bytes_max.min(self.bytes_left);
-        let count = io::copy(&mut member.take(bytes_max + 1), into)?;
-        self.bytes_left = self.bytes_left.saturating_sub(count);
-        if count > bytes_max { Err(io::Error::other(format!("a member unpacks to more than {bytes_max} bytes"))) } else { Ok(count) }
+    /// Returns whether the member is a record that names a release.
+    fn member(&mut self, member: &mut dyn Read, name: &str, record: Option<Member>, archive: Spot<'_>) -> io::Result<bool> {
+        if name.len() > PATH_BYTES_MAX {
+            return Err(io::Error::other("the name of a member has more than 4096 bytes"));
+        }
+        let place = format!("{}!/{name}", archive.place);
+        if let Some(record) = record {
+            let mut bytes = Vec::new();
+            if member.take(TEXT_BYTES_MAX + 1).read_to_end(&mut bytes)? as u64 > TEXT_BYTES_MAX {
+                return Err(io::Error::other("the record of a package has more than 16 MiB"));
+            }
+            let releases = record.releases(&bytes);
+            let is_named = !releases.is_empty();
+            return self.add_releases(&place, releases).map(|()| is_named);
+        }
+        let mut member = Hashed::new(member);
+        if self.file(&mut member, Spot { name, place: &place, depth: archive.depth + 1 }) != Format::NoArchive {
+            self.add(&place, Holding::Archive(member.finish(&mut [0; 8 << 10])?.0));
+        }
+        self.check_room(0).map(|()| false)
     }
 
-    fn not_read(&mut self, place: &str, reason: &str) {
-        self.inside.has_code = true;
-        self.inside.holdings.push((place.to_owned(), Holding::NotRead(format!("the archive cannot be searched: {reason}"))));
+    fn copy(&mut self, file: &mut dyn Read) -> io::Result<SpooledTempFile> {
+        let file = Limited { inner: file, left: Rc::new(Cell::new(BYTES_MAX)), complaint: "it has more than 2 GiB" };
+        let (mut file, mut copy) = (BufReader::with_capacity(64 << 10, file), SpooledTempFile::new(MEMORY_BYTES_MAX));
+        while let piece @ [_, ..] = file.fill_buf()? {
+            let count = piece.len();
+            copy.write_all(piece).map_err(|error| self.failure.insert(error).kind())?;
+            file.consume(count);
+        }
+        Ok(copy)
     }
+
+    fn metered<R>(&self, inner: R) -> Limited<R> {
+        Limited { inner, left: Rc::clone(&self.bytes_left), complaint: TOO_LARGE.0 }
+    }
+
+    fn add_releases(&mut self, place: &str, releases: Vec<Purl>) -> io::Result<()> {
+        self.check_room(releases.len())?;
+        for release in releases {
+            self.add(place, Holding::Release(release));
+        }
+        Ok(())
+    }
+
+    fn check_room(&self, more: usize) -> io::Result<()> {
+        let is_full = self.inside.holdings.len() + more > HOLDINGS_MAX;
+        if is_full { Err(io::Error::other(format!("it holds more than {HOLDINGS_MAX} packages"))) } else { Ok(()) }
+    }
+
+    fn add(&mut self, place: &str, holding: Holding) {
+        self.inside.holdings.push((place.to_owned(), holding));
+    }
+}
+
+impl Spot<'_> {
+    fn check_depth(self) -> io::Result<()> {
+        if self.depth < DEPTH_MAX { Ok(()) } else { Err(io::Error::other(format!("it lies within {DEPTH_MAX} archives"))) }
+    }
+}
+
+/// The complaint of a stream that is past its limit.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+struct Exhausted(&'static str);
+
+const TOO_LARGE: Exhausted = Exhausted("it unpacks to more than 2 GiB");
+
+impl<R: Read> Read for Limited<R> {
+    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
+        let count = self.inner.read(into)?;
+        let left = self.left.get().checked_sub(count as u64);
+        self.left.set(left.unwrap_or(0));
+        left.map(|_| count).ok_or_else(|| io::Error::other(Exhausted(self.complaint)))
+    }
+}
+
+fn head_of(file: &mut dyn Read) -> io::Result<Vec<u8>> {
+    let mut head = Vec::with_capacity(2 << 10);
+    file.take(HEAD_BYTES).read_to_end(&mut head)?;
+    Ok(head)
+}
+
+/// Any script may have the members of a zip file after it.
+fn begins_zip(head: &[u8]) -> bool {
+    head.starts_with(b"PK\x03\x04") || head.starts_with(b"#!")
+}
+
+fn has_zip_end(copy: &mut SpooledTempFile) -> io::Result<bool> {
+    let (size, mut end) = (copy.stream_position()?, Vec::new());
+    copy.seek(SeekFrom::Start(size.saturating_sub(ZIP_END_BYTES)))?;
+    copy.read_to_end(&mut end)?;
+    Ok(memchr::memmem::rfind(&end, b"PK\x05\x06").is_some())
+}
+
+fn is_tar(head: &[u8]) -> bool {
+    matches!(head.get(257..263), Some(b"ustar\0" | b"ustar "))
 }
 
 fn ending(name: &str) -> String {
     name.rsplit_once('.').map(|(_, ending)| ending.to_ascii_lowercase()).unwrap_or_default()
 }
 
+fn has_tar_name(name: &str) -> bool {
+    let last = ending(name);
+    TARS.contains(&&*last) || (COMPRESSIONS.contains(&&*last) && ending(&name[..name.len() - last.len() - 1]) == "tar")
+}
+
+fn has_zip_name(name: &str) -> bool {
+    holds_packages(name) || ending(name) == "zip"
+}
+
 fn holds_packages(name: &str) -> bool {
     let ending = ending(name);
     JARS.contains(&&*ending) || OTHERS.contains(&&*ending)
-}
-
-/// The function that reads a member, if such members name a release.
-fn reader_of(path: &str) -> Option<fn(&str) -> Option<Purl>> {
-    let (folder, name) = path.rsplit_once('/')?;
-    let is_package = |(_, own): (&str, &str)| own.matches('/').count() == usize::from(own.starts_with('@'));
-    match name {
-        "pom.properties" if folder.contains("META-INF/maven/") => Some(maven),
-        "package.json" if folder.rsplit_once("node_modules/").is_some_and(is_package) => Some(npm),
-        "METADATA" | "PKG-INFO" if folder.to_ascii_lowercase().ends_with("-info") => Some(python),
-        _ => None,
-    }
-}
-
-/// The value of the first line `KEY=VALUE` or `KEY: VALUE`.
-fn field<'t>(text: &'t str, key: &str) -> Option<&'t str> {
-    text.lines().filter_map(|line| line.split_once(['=', ':'])).find(|(own, _)| own.trim() == key).map(|(_, value)| value.trim())
-}
-
-pub(super) fn maven(text: &str) -> Option<Purl> {
-    Purl::of("maven", &format!("{}/{}", field(text, "groupId")?, field(text, "artifactId")?), Some(field(text, "version")?)).ok()
-}
-
-fn npm(text: &str) -> Option<Purl> {
-    let manifest: Value = serde_json::from_str(text).ok()?;
-    PackageType::Npm.purl(manifest["name"].as_str()?, Some(manifest["version"].as_str()?)).ok()
-}
-
-pub(super) fn python(text: &str) -> Option<Purl> {
-    Purl::pypi(field(text, "Name")?, field(text, "Version")?).ok()
 }

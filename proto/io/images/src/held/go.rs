@@ -1,9 +1,11 @@
 //! Finds the list of modules in a Go program while its bytes pass by.
 
+use std::io::{self, Read};
+
 use memchr::memmem;
 use quorate_proto::Purl;
 
-use super::{Holding, Inside};
+use super::Holding;
 
 /// The bytes before the lines that `go version -m` prints.
 pub const START: &[u8] = b"\x30\x77\xaf\x0c\x92\x74\x08\x02\x41\xe1\xc1\x07\xe6\xd6\x18\xe6path\t";
@@ -20,7 +22,7 @@ const OVERLAP_BYTES: usize = HEADER_BYTES + 128;
 
 /// The search in one program. A program that embeds others has several lists.
 #[derive(Default)]
-pub(crate) struct Search {
+pub(super) struct Search {
     /// The bytes since the start of a list, or else the last ones, in which a start or a header may begin.
     kept: Vec<u8>,
     /// How many of them were searched for lists.
@@ -28,8 +30,21 @@ pub(crate) struct Search {
     found: Vec<Holding>,
 }
 
+/// A program that is searched while it is read.
+struct Watched<'s, R>(R, &'s mut Search);
+
+impl<R: Read> Read for Watched<'_, R> {
+    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
+        self.0.read(into).inspect(|count| self.1.feed(&into[..*count]))
+    }
+}
+
 impl Search {
-    pub(crate) fn feed(&mut self, bytes: &[u8]) {
+    pub(super) fn watching(&mut self, program: impl Read) -> impl Read {
+        Watched(program, self)
+    }
+
+    fn feed(&mut self, bytes: &[u8]) {
         self.kept.extend_from_slice(bytes);
         for release in memmem::find_iter(&self.kept, HEADER).filter_map(|at| standard_library(self.kept.get(at + HEADER_BYTES..)?)) {
             if !self.found.contains(&release) {
@@ -62,9 +77,8 @@ impl Search {
         self.kept.drain(..place - self.done);
     }
 
-    pub(crate) fn finish(self) -> Option<Inside> {
-        let holdings: Vec<_> = self.found.into_iter().map(|holding| (String::new(), holding)).collect();
-        (!holdings.is_empty()).then(|| Inside { holdings, ..Inside::default() })
+    pub(super) fn finish(self) -> Vec<Holding> {
+        self.found
     }
 }
 

@@ -1,11 +1,8 @@
-//! The releases that an image holds outside the folders which are compared: unpacked eggs and jars, Yarn itself, and gems.
+//! The releases outside the folders which are compared: unpacked eggs and jars, Yarn itself, gems, and vendored libraries.
 
 use quorate_proto::{PackageType, Purl};
 
-use super::archive::{maven, python};
-
-/// The beginnings of the folders that are npm packages without a `node_modules` above them.
-const NODE_FOLDERS: [&str; 3] = ["opt/yarn-v", "usr/share/nodejs/", "usr/lib/nodejs/"];
+use super::records::{is_vendor_list, maven, python, vendored};
 
 #[derive(Clone, Copy)]
 enum Record {
@@ -17,11 +14,15 @@ enum Record {
 
 /// Whether the file at this path names such a release.
 pub(crate) fn is_record(path: &str) -> bool {
-    record(path).is_some()
+    record(path).is_some() || is_vendor_list(path)
 }
 
-/// The release that a file names. `essence` is the part of its text that is kept.
-pub(super) fn release(path: &str, essence: &str) -> Option<Purl> {
+/// The releases that a file names. `essence` is the part of its text that is kept.
+pub(super) fn releases(path: &str, essence: &str) -> Vec<Purl> {
+    if is_vendor_list(path) { vendored(essence) } else { release(path, essence).into_iter().collect() }
+}
+
+fn release(path: &str, essence: &str) -> Option<Purl> {
     match record(path)? {
         Record::Python => python(essence),
         Record::Maven => maven(essence),
@@ -43,7 +44,7 @@ fn is_version(text: &str) -> bool {
 
 fn record(path: &str) -> Option<Record> {
     let (folder, name) = path.rsplit_once('/')?;
-    let is_node_folder = || !folder.contains("node_modules/") && NODE_FOLDERS.iter().any(|start| folder.starts_with(start));
+    let is_node_folder = || !folder.contains("node_modules/") && crate::installed::is_in_node_folder(folder);
     match name {
         "PKG-INFO" if folder.ends_with("/EGG-INFO") => Some(Record::Python),
         "pom.properties" if folder.contains("META-INF/maven/") => Some(Record::Maven),

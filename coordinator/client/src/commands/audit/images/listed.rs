@@ -22,7 +22,7 @@ use crate::output::answer::Answer;
 use crate::output::format::FormatName;
 
 /// The registries whose packages are found in images.
-const SOUGHT: [&str; 7] = ["apk", "deb", "gem", "golang", "maven", "npm", "pypi"];
+const SOUGHT: [&str; 9] = ["apk", "cargo", "deb", "gem", "golang", "maven", "npm", "pypi", "rpm"];
 
 /// `verifier` only adds the commits of listed packages.
 pub(crate) async fn against(verifier: Option<&Verifier>, args: &Args, format: FormatName, paint: Paint) -> anyhow::Result<Answer> {
