@@ -8,6 +8,7 @@
 use std::path::{Path, PathBuf};
 
 use quorate_proto::Purl;
+pub use quorate_registries::address::with_parts as below;
 use quorate_registries::address::{self, AddressError};
 use quorate_registries::apt::{mirror_in, security_in};
 use url::Url;
@@ -55,16 +56,6 @@ impl ArchiveSettings {
     fn mirror(&self) -> Result<Url, AddressError> {
         self.mirror.clone().or_else(|| mirror_in(Path::new(APT))).ok_or(AddressError::NoDebian)
     }
-}
-
-/// Adds parts to the path of an address, and escapes them.
-pub fn below(base: &Url, parts: &[&str]) -> Url {
-    let mut url = base.clone();
-    // Every address with http or https has a path.
-    if let Ok(mut path) = url.path_segments_mut() {
-        path.pop_if_empty().extend(parts);
-    }
-    url
 }
 
 /// One Debian release: its main suite, then its updates. They are searched in this order.

@@ -74,6 +74,16 @@ pub fn with_slash(mut base: Url) -> Url {
     base
 }
 
+/// Adds parts to the path of an address, and escapes them.
+pub fn with_parts(base: &Url, parts: &[&str]) -> Url {
+    let mut url = base.clone();
+    // Every address with http or https has a path.
+    if let Ok(mut path) = url.path_segments_mut() {
+        path.pop_if_empty().extend(parts);
+    }
+    url
+}
+
 /// The address of the file `path` below a registry, or `None` if it leads elsewhere.
 pub fn below(base: &Url, path: &str) -> Option<Url> {
     let is_file = |url: &Url| url.as_str().starts_with(base.as_str()) && url.query().is_none() && url.fragment().is_none();

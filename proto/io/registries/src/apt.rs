@@ -3,6 +3,8 @@
 //! A gate cannot see into TLS. So `quorate gate setup apt` lets apt ask its archives without, and writes those that had it into a file of
 //! apt's settings. Every user can read this file, and everybody but apt asks these archives over TLS as before.
 
+pub mod snapshot;
+
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
