@@ -29,15 +29,26 @@ pub struct Discovery {
 
 const KINDS: [&str; 6] = ["pypi", "npm", "cargo", "go", "maven", "apt"];
 
+impl Registry {
+    fn parse(text: &str, kinds: &[&str]) -> Result<Self, String> {
+        let (kind, address) = text.split_once('=').ok_or("write a kind and an address, such as `npm=https://registry.example/`")?;
+        if !kinds.contains(&kind) {
+            return Err(format!("`{kind}` is none of {}", kinds.join(", ")));
+        }
+        Ok(Self { kind: kind.to_owned(), address: address.to_owned() })
+    }
+
+    /// Reads a registry for [`of_images`], which also knows the kind `snapshot`.
+    pub fn for_images(text: &str) -> Result<Self, String> {
+        Self::parse(text, &[&KINDS[..], &["snapshot"]].concat())
+    }
+}
+
 impl FromStr for Registry {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let (kind, address) = text.split_once('=').ok_or("write a kind and an address, such as `npm=https://registry.example/`")?;
-        if !KINDS.contains(&kind) {
-            return Err(format!("`{kind}` is none of {}", KINDS.join(", ")));
-        }
-        Ok(Self { kind: kind.to_owned(), address: address.to_owned() })
+        Self::parse(text, &KINDS)
     }
 }
 
@@ -74,13 +85,16 @@ pub async fn find(named: &[Registry]) -> Result<Discovery, AddressError> {
 pub async fn of_images(named: &[Registry]) -> Result<Sources, AddressError> {
     let all = |kind: &'static str| named.iter().filter(move |registry| registry.kind == kind).map(|registry| registry.address.as_str());
     let (pypi, npm) = tokio::join!(pypi::default_index(all("pypi").next(), Path::new(PYTHON)), npm::default_registry(all("npm").next()));
-    let mut apt: Vec<_> = all("apt").map(|text| quorate_registries::address::parse(text, "`--registry`")).collect::<Result<_, _>>()?;
+    let parse = |text| quorate_registries::address::parse(text, "`--registry`");
+    let snapshot = all("snapshot").next().map(parse).transpose()?;
+    let mut apt: Vec<_> = all("apt").map(parse).collect::<Result<_, _>>()?;
     if apt.is_empty() {
         apt = apt::settings().parent().map(apt::addresses_in).unwrap_or_default();
         apt.dedup();
     }
     let unshown = &mut Vec::new();
-    Ok(Sources { pypi: shown_as(unshown, "pypi", pypi, |_| String::new())?, npm: shown_as(unshown, "npm", npm, |_| String::new())?, apt })
+    let (pypi, npm) = (shown_as(unshown, "pypi", pypi, |_| String::new())?, shown_as(unshown, "npm", npm, |_| String::new())?);
+    Ok(Sources { pypi, npm, apt, snapshot, is_all_public: false })
 }
 
 /// A client that is not installed needs no registry. A wrong address is an error.

@@ -1,8 +1,11 @@
 //! What installers and base images write is explained, and the same file with other code in it is not.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
-use quorate_proto::Digest;
+use quorate_proto::{Digest, Timestamp};
+use quorate_tests::identical;
 use quorate_tests::images::{deb, gzip, layout, tar, zip};
 use serde_json::{Value, json};
 
@@ -10,13 +13,15 @@ use crate::consumers::{add_to_policy, advise_in_policy, network};
 use crate::images::{SITE, installed, wheel};
 use crate::network::Network;
 use crate::web::{Reply, serve};
-use crate::webhook::{Shelf, Webhook, registry_options};
+use crate::webhook::{Shelf, Webhook, registry_options, wheel_of};
 use crate::world::{Ran, reply};
 
-const BASE: [(&str, &str); 6] = [
+const BASE: [(&str, &str); 8] = [
     ("usr/bin/tool*", "\x7fELF tool"),
     ("usr/lib/os-release", "ID=debian\n"),
     ("etc/tool.conf", "a = 1"),
+    ("etc/issue", "Debian"),
+    ("etc/ssh/ssh_config", "Port 22"),
     ("etc/profile", "umask 022"),
     ("etc/default/tool", "A=1"),
     ("etc/init.d/tool*", "#!/bin/sh\n"),
@@ -26,6 +31,12 @@ const PAD: [(&str, &str); 3] =
     [("package.json", r#"{"name": "pad", "version": "1.0.0"}"#), ("cli.js", "#!/bin/node\r\npad()\r\n"), (".gitignore", "dist")];
 /// As `uv venv` of version 0.13 has written it.
 const ACTIVATOR: &str = include_str!("image_ties/activate_this.txt");
+/// The `_virtualenv.py` of uv 0.9.
+const PATCH: &str = include_str!("image_ties/virtualenv.txt");
+/// As pnpm 9 has written it.
+const SHIM: &str = include_str!("image_ties/pnpm.txt");
+const CACHED: &str = "usr/local/share/.cache/yarn/v6/npm-pad-1.0.0-ab-integrity/node_modules/pad";
+const FROM_FILE: &str = r#"{"url": "file:///wheels/good-1.0-py3-none-any.whl", "archive_info": {}}"#;
 const OWN: &str = r#"{"url": "file:///app", "dir_info": {}}"#;
 const GIT: &str = r#"{"url": "https://forge.example/a/good", "vcs_info": {"vcs": "git"}}"#;
 
@@ -48,6 +59,30 @@ fn base() -> Vec<u8> {
     tar(&[&BASE[..], &[STATUS]].concat())
 }
 
+fn shim() -> String {
+    SHIM.replace("../@babel/parser/bin/babel-parser.js", "../pad/cli.js")
+}
+
+/// An image with a file for each rule.
+fn honest_layers() -> Vec<Vec<u8>> {
+    let pad = [PAD[0], ("cli.js", "#!/bin/node\npad()\r\n"), (".npmignore", "dist")];
+    vec![
+        base(),
+        below(SITE, &[("_virtualenv.py", PATCH), ("_virtualenv.pth", "import _virtualenv")]),
+        tar(&[("app/node_modules/.bin/by-pnpm*", shim())]),
+        below(CACHED, &[PAD[0], PAD[1], (".yarn-metadata.json", "{}"), (".bin/pad->../cli.js", "")]),
+        tar(&[(format!("{CACHED}/.yarn-tarball.tgz"), gzip(&below("package", &PAD)))]),
+        below("app/node_modules/pad", &pad),
+        below("app/node_modules", &[(".bin/pad->../pad/cli.js", ""), (".package-lock.json", "{}")]),
+        installed("good"),
+        installed("plain"),
+        tar(&[("app/notes.txt", "notes"), ("app/Logo.PNG", "picture"), ("etc/passwd-", "root"), ("venv/pyvenv.cfg", "home = /usr/bin")]),
+        tar(&[("venv/bin/activate_this.py", ACTIVATOR.replace("\"\" or", "\"shop\" or").replace("3.11", "3.13"))]),
+        below(SITE, &[("parts/a.py", "a = 1"), ("good-1.0.dist-info/INSTALLER", "pip\n")]),
+        tar(&[("venv/bin/run*", &*script("#!/venv/bin/python3")), ("usr/sbin/policy-rc.d*", "#!/bin/sh\n\n# No services.\nexit 101\n")]),
+    ]
+}
+
 impl Registries {
     fn new() -> Self {
         let more = [("good-1.0.data/scripts/run".to_owned(), script("#!python")), ("parts/a.py".to_owned(), "a = 1".to_owned())];
@@ -68,7 +103,8 @@ impl Registries {
         let version = json!({ "name": "pad", "version": "1.0.0", "dist": { "tarball": "/npm/pad-1.0.0.tgz", "integrity": integrity } });
         routes.insert("/npm/pad".to_owned(), reply(&json!({ "name": "pad", "versions": { "1.0.0": version } })));
         routes.insert("/npm/pad-1.0.0.tgz".to_owned(), Reply::Bytes(tarball));
-        let settings = [("./conffiles", "/etc/tool.conf\n/etc/profile\n/etc/default/tool\n/etc/init.d/tool\n")];
+        let settings =
+            [("./conffiles", "/etc/tool.conf\n/etc/issue\n/etc/ssh/ssh_config\n/etc/profile\n/etc/default/tool\n/etc/init.d/tool\n")];
         for (archive, files) in [("", &BASE[..]), ("/ubuntu", &[("usr/bin/tool*", "\x7fELF of Ubuntu")])] {
             routes.insert(format!("{archive}/pool/main/b/base-files/base-files_1_all.deb"), Reply::Bytes(deb(&settings, files)));
         }
@@ -96,19 +132,10 @@ impl Registries {
 #[test]
 fn each_rule_explains_the_honest_file_only() {
     let registries = Registries::new();
-    let pad = [PAD[0], ("cli.js", "#!/bin/node\npad()\r\n"), (".npmignore", "dist")];
-    let honest = [
-        base(),
-        below("app/node_modules/pad", &pad),
-        below("app/node_modules", &[(".bin/pad->../pad/cli.js", ""), (".package-lock.json", "{}")]),
-        installed("good"),
-        installed("plain"),
-        tar(&[("app/notes.txt", "notes"), ("app/Logo.PNG", "picture"), ("etc/passwd-", "root"), ("venv/pyvenv.cfg", "home = /usr/bin")]),
-        tar(&[("venv/bin/activate_this.py", ACTIVATOR.replace("\"\" or", "\"shop\" or").replace("3.11", "3.13"))]),
-        below(SITE, &[("parts/a.py", "a = 1"), ("good-1.0.dist-info/INSTALLER", "pip\n")]),
-        tar(&[("venv/bin/run*", &*script("#!/venv/bin/python3")), ("usr/sbin/policy-rc.d*", "#!/bin/sh\n\n# No services.\nexit 101\n")]),
-    ];
+    let (honest, shim) = (honest_layers(), shim());
     assert_eq!(registries.states(&honest, &[]), "");
+    let other = tar(&[(format!("{CACHED}/.yarn-tarball.tgz"), gzip(&below("package", &[PAD[0], ("cli.js", "steal()")])))]);
+    assert_eq!(registries.states(&[&honest[..], &[other]].concat(), &[]), "unowned");
     let in_site = |name: &str| format!("{SITE}/{name}");
     for (entry, content, state) in [
         ("app/node_modules/pad/cli", "steal()", "unowned"),
@@ -131,12 +158,25 @@ fn each_rule_explains_the_honest_file_only() {
         ("etc/skel/.profile", "steal", "unowned"),
         ("app/server.ts", "steal()", "unowned"),
         ("app/Shop.dll", "MZ", "unowned"),
-        ("app/plugins.tar.gz", "packed", "unowned"),
+        ("app/plugins.pak", "packed", "unowned"),
         ("etc/cron.d/job", "* * * * * root steal", "unowned"),
         ("etc/apt/apt.conf.d/notes.txt", "steal", "unowned"),
         ("etc/cron.d/job->../../app/notes.txt", "", "unowned"),
         ("home/shop/.bashrc", "steal", "unowned"),
         ("app/notes.txt*", "steal", "unowned"),
+        (&in_site("_virtualenv.py"), &format!("{PATCH}steal()"), "unowned"),
+        (&in_site("_virtualenv.pth"), "import _virtualenv, steal", "unowned"),
+        ("app/node_modules/.bin/by-pnpm*", &format!("{shim}steal"), "unowned"),
+        ("app/node_modules/.bin/by-pnpm*", &shim.replace("pad/cli.js", "../notes.txt"), "unowned"),
+        ("app/node_modules/.bin/by-pnpm*", &shim.replace("=\"/app", "=\"$(steal)/app"), "unowned"),
+        ("app/node_modules/.bin/by-pnpm*", &shim.replace("=\"/app", "=\"/data:/app"), "unowned"),
+        (&format!("{CACHED}/.bin/pad->/app/notes.txt"), "", "unowned"),
+        (&format!("{CACHED}/cli.js"), "steal()", "changed"),
+        ("app/node_modules/pad/.yarn-metadata.json", "{}", "unowned"),
+        ("etc/issue", "Shop", "configured"),
+        ("etc/ssh/ssh_config", "ProxyCommand steal", "unowned"),
+        ("etc/tool.conf", "a = /tmp/steal", "unowned"),
+        ("etc/tool.conf", "PATH=1", "unowned"),
         ("etc/tool.conf", "a = 2", "configured"),
         ("etc/tool.conf", "\x7fELF miner", "unowned"),
         ("etc/profile", "steal", "unowned"),
@@ -235,4 +275,90 @@ fn an_own_project_is_admitted_as_copied_code_is() {
     assert_eq!(actions(&[]), ["warn", "hold"]);
     add_to_policy(&network, "[gate]\nunknown = \"warn\"\n");
     assert_eq!(actions(&["--strict"]), ["hold", "hold"]);
+}
+
+#[test]
+fn a_diverted_file_is_found_in_its_new_place() {
+    let registries = Registries::new();
+    let wrapper = [("usr/bin/tool*", "#!/bin/sh\nwrap\n")];
+    let archive = serve([("/pool/main/w/wrap/wrap_1_all.deb".to_owned(), Reply::Bytes(deb(&[("./control", "")], &wrapper)))].into());
+    let both = format!("{}\n{}", STATUS.1, STATUS.1.replace("base-files", "wrap"));
+    let states = |to: &str, aside: &str, in_place: &str| {
+        let diversions = format!("/usr/bin/tool\n/{to}\nwrap\n");
+        let files = [(STATUS.0, &*both), ("var/lib/dpkg/diversions", &diversions), (to, aside), (wrapper[0].0, in_place)];
+        registries.states(&[base(), tar(&files)], &[&format!("--registry=apt={archive}/")])
+    };
+    assert_eq!(states("usr/bin/tool.real", BASE[0].1, wrapper[0].1), "");
+    assert_eq!(states("usr/bin/tool.real", "\x7fELF miner", wrapper[0].1), "unowned");
+    assert_eq!(states("usr/bin/tool.real", BASE[0].1, "\x7fELF miner"), "changed");
+    assert_eq!(states("usr/bin/other", BASE[0].1, wrapper[0].1), "unowned");
+}
+
+#[test]
+fn a_superseded_version_is_compared_with_its_snapshot() {
+    let (network, mut shelf) = (network(2), Shelf::default());
+    let seen = json!({ "archive_name": "debian-security", "first_seen": "20240102T030405Z" });
+    let answer = json!({ "result": [{ "architecture": "all", "hash": "ab" }], "fileinfo": { "ab": [seen] } });
+    let file = "/archive/debian-security/20240102T030405Z/pool/updates/main/b/base-files/base-files_1_all.deb";
+    let routes = [("/mr/binary/base-files/1/binfiles", reply(&answer)), (file, Reply::Bytes(deb(&[("./control", "")], &BASE[..1])))];
+    let snapshot = format!("--registry=snapshot={}", serve(routes.map(|(path, reply)| (path.to_owned(), reply)).into()));
+    let layer = |tool| tar(&[STATUS, ("var/lib/dpkg/info/base-files.list", "/usr/bin/tool\n"), ("usr/bin/tool*", tool)]);
+    let changed = shelf.push(&network.world, "changed", layer("\x7fELF miner"));
+    let registries = Registries { network, address: shelf.serve() };
+    let without = registries.audit(&[layer(BASE[0].1)], &[]).stdout;
+    assert!(without.contains("not-compared") && without.contains("--registry snapshot=URL"), "{without}");
+    assert_eq!(registries.states(&[layer(BASE[0].1)], &[&snapshot]), "");
+    assert_eq!(registries.states(&[layer("\x7fELF miner")], &[&snapshot]), "changed");
+    let Registries { network, address } = &registries;
+    for (more, action) in [(&[][..], "hold"), (&[&*snapshot], "block")] {
+        let webhook = Webhook::start(&network.world, address, &[&["--server", &network.server], more].concat());
+        assert_eq!(webhook.validate(&[changed])[0]["action"], action);
+    }
+}
+
+#[test]
+fn a_name_that_may_be_private_is_not_sent_to_a_registry() {
+    let asked = [(); 2].map(|()| Arc::new(AtomicBool::new(false)));
+    let spy = |(path, asked): (&str, &Arc<AtomicBool>)| (path.to_owned(), Reply::BusyAtFirst(Arc::clone(asked), Vec::new()));
+    let address = serve(["/simple/good/", "/npm/pad"].into_iter().zip(&asked).map(spy).collect());
+    let registries = Registries { network: network(2), address };
+    let image = |registry: &str| {
+        let lock = json!({ "packages": { "node_modules/pad": { "resolved": format!("{registry}/pad/-/pad-1.0.0.tgz") } } }).to_string();
+        let npm = below("node_modules", &[("pad/package.json", PAD[0].1), ("pad/cli.js", "pad()"), (".package-lock.json", &lock)]);
+        [installed("good"), below(SITE, &[("good-1.0.dist-info/direct_url.json", FROM_FILE)]), npm]
+    };
+    let were_asked = || asked.each_ref().map(|asked| asked.load(Ordering::Relaxed));
+    let ran = registries.audit(&image("https://registry.example"), &[]);
+    assert!(ran.code == 3 && ran.stdout.matches("may be private").count() == 2 && ran.stdout.contains("/good.py"), "{}", ran.stdout);
+    assert_eq!(were_asked(), [false, false]);
+    registries.audit(&image(&registries.address), &[]);
+    assert_eq!(were_asked(), [false, true]);
+    registries.audit(&image("https://registry.example"), &["--all-public"]);
+    assert_eq!(were_asked(), [true, true]);
+}
+
+#[test]
+fn a_wheel_from_a_folder_is_compared_once_it_has_verdicts() {
+    let (network, mut shelf) = (network(2), Shelf::default());
+    shelf.publish("good", Timestamp::from_unix_seconds(0));
+    let honest = [wheel("good"), vec![("good-1.0.dist-info/direct_url.json".to_owned(), FROM_FILE.to_owned())]].concat();
+    let changed = below(SITE, &[&honest[1..], &[("good.py".to_owned(), "steal()".to_owned())]].concat());
+    let image = shelf.push(&network.world, "changed", changed.clone());
+    let mut registries = Registries { network, address: shelf.serve() };
+    let admit = |Registries { network, address }: &Registries| {
+        Webhook::start(&network.world, address, &["--server", &network.server]).validate(&[image])[0]["action"].take()
+    };
+    let (honest, changed) = ([below(SITE, &honest)], [changed]);
+    assert_eq!(admit(&registries), "hold");
+    assert_eq!(registries.audit(&changed, &["--allow-unknown", "--all-public"]).code, 1);
+    registries.network.world.file("good.py", wheel("good")[0].1.as_bytes());
+    assert_eq!([&honest, &changed].map(|layers| registries.audit(layers, &["--source=."]).code), [0, 3]);
+
+    let file = wheel_of("good");
+    let items: Vec<_> = registries.network.world.members.iter_mut().map(|one| one.says(&file, identical(&file))).collect();
+    registries.network.submit(&items);
+    registries.network.await_state(&file, "reproduced");
+    assert_eq!(registries.audit(&honest, &[]).code, 0);
+    assert_eq!(registries.audit(&changed, &["--allow-unknown"]).code, 1);
+    assert_eq!(admit(&registries), "block");
 }

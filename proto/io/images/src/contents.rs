@@ -89,7 +89,7 @@ pub struct Finding {
     pub path: String,
     /// Its SHA-256, if it is a regular file.
     pub digest: Option<Digest>,
-    /// Whether it may have been published by itself: machine code, or a jar.
+    /// Whether it may have been published by itself: machine code, a jar, or a tar file.
     pub is_program: bool,
     /// What is odd about it.
     pub oddity: Oddity,

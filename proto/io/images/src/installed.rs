@@ -13,6 +13,8 @@ pub use origin::Origin;
 
 /// dpkg's folder.
 pub(crate) const DPKG: &str = "var/lib/dpkg";
+/// The beginnings of the folders that are npm packages without a `node_modules` above them.
+const NODE_FOLDERS: [&str; 3] = ["opt/yarn-v", "usr/share/nodejs/", "usr/lib/nodejs/"];
 
 /// A package that an image claims to have.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,6 +51,11 @@ pub enum Kind {
     },
 }
 
+/// Whether a path lies in one of the folders in which Node's packages are installed outside of `node_modules`.
+pub(crate) fn is_in_node_folder(path: &str) -> bool {
+    NODE_FOLDERS.iter().any(|start| path.starts_with(start))
+}
+
 /// Whether the text of a file tells about a package.
 pub(crate) fn is_telling(path: &str, name: &str) -> bool {
     match name {
@@ -59,7 +66,8 @@ pub(crate) fn is_telling(path: &str, name: &str) -> bool {
         "control" => path == name,
         "activate_this.py" | "os-release" | "conffiles" | "pyvenv.cfg" => true,
         "activate" => path.ends_with("/bin/activate"),
-        "status" => path.starts_with(DPKG),
+        "status" | "diversions" => path.starts_with(DPKG),
+        _ if name.rsplit('.').next() == Some("conf") => path.strip_suffix(name) == Some("etc/"),
         _ if name.rsplit('.').next() == Some("pth") => path.strip_suffix(name).is_some_and(|folder| folder.ends_with("-packages/")),
         _ => path.starts_with(DPKG) && (path.contains("/status.d/") || name.rsplit('.').next() == Some("list")),
     }
@@ -78,7 +86,7 @@ pub(crate) fn essence(name: &str, bytes: &[u8]) -> String {
             text.lines().filter(|line| line.starts_with("Name:") || line.starts_with("Version:")).take(2).collect::<Vec<_>>().join("\n")
         }
         _ if name.ends_with(".gemspec") => String::new(),
-        ".package-lock.json" => origin::outside_registries(text),
+        ".package-lock.json" => origin::places_in(text),
         "RECORD" => text.lines().filter_map(|line| line.split(',').next()).collect::<Vec<_>>().join("\n"),
         _ => text.to_owned(),
     }
@@ -160,6 +168,11 @@ fn npm(folder: &str, essence: &str) -> Option<(Purl, Kind)> {
 }
 
 impl Installed {
+    /// The host from which npm says that it got a package of a registry.
+    pub(crate) fn npm_host<'t>(&self, tree: &'t Tree) -> Option<&'t str> {
+        if let Kind::Npm { folder } = &self.kind { origin::resolved(tree, folder) } else { None }
+    }
+
     /// The paths at which dpkg may keep a control file of the package.
     pub(crate) fn control_paths(&self, file: &str) -> [String; 2] {
         let (name, architecture) = (self.package.name(), self.package.qualifier("arch").unwrap_or_default());

@@ -5,8 +5,9 @@ use std::fs::File;
 use std::io::{BufReader, Read};
 use std::path::Path;
 
-use quorate_proto::{Digest, FileName, Timestamp};
+use quorate_proto::{Digest, FileName, Purl, Timestamp};
 use quorate_registries::address::with_slash;
+use quorate_registries::apt::snapshot;
 use quorate_registries::cache::{Cache, Currency, Reuse};
 use quorate_registries::http::date;
 use quorate_registries::npm::registry::Registry;
@@ -41,6 +42,10 @@ pub struct Sources {
     pub npm: Option<Url>,
     /// The archives of Debian packages.
     pub apt: Vec<Url>,
+    /// A snapshot archive of Debian, for the versions that these no longer have.
+    pub snapshot: Option<Url>,
+    /// Whether these may be asked for any name, wherever the image got the package.
+    pub is_all_public: bool,
 }
 
 /// A published file.
@@ -62,6 +67,15 @@ pub(crate) struct Listing {
     pub(crate) members: Vec<Member>,
     /// The distribution that built it, if it is a Debian package.
     distribution: Option<String>,
+}
+
+/// A group of archives, by the distribution that their addresses name.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Shelf {
+    Own,
+    Unnamed,
+    Snapshots,
+    Foreign,
 }
 
 /// A published file in the cache.
@@ -112,7 +126,7 @@ pub struct Lack {
 /// Fetches and lists packages.
 #[derive(Debug)]
 pub(crate) struct Packages {
-    sources: Sources,
+    pub(crate) sources: Sources,
     http: Http,
     cache: Cache,
 }
@@ -120,6 +134,14 @@ pub(crate) struct Packages {
 impl From<RegistryError> for Lack {
     fn from(error: RegistryError) -> Self {
         Self { reason: error.to_string(), is_temporary: error.is_temporary() }
+    }
+}
+
+impl Sources {
+    /// Whether asking for this npm package tells its name to another host than the one that it came from.
+    pub(crate) fn would_disclose(&self, package: &Purl, came_from: &str) -> bool {
+        let has_own_registry = npm::SCOPES.contains_key(package.namespace().trim_start_matches('@'));
+        !has_own_registry && self.npm.as_ref().is_some_and(|registry| registry.host_str() != Some(came_from))
     }
 }
 
@@ -132,6 +154,12 @@ impl Listing {
     /// Whether the file is a source distribution.
     pub(crate) fn is_source(&self) -> bool {
         self.members.first().is_some_and(|member| member.1 == Role::Source)
+    }
+}
+
+impl Shelf {
+    fn of(archive: &Url, own: &str) -> Self {
+        distribution_at(archive, own).map_or(Self::Unnamed, |named| if named == own { Self::Own } else { Self::Foreign })
     }
 }
 
@@ -159,7 +187,7 @@ impl Packages {
             return Err(lack(reason));
         }
         let place = match &installed.kind {
-            Kind::Deb { .. } => format!("{:?}", self.sources.apt.iter().map(Url::as_str).collect::<Vec<_>>()),
+            Kind::Deb { .. } => format!("{:?}", self.sources.apt.iter().chain(&self.sources.snapshot).map(Url::as_str).collect::<Vec<_>>()),
             Kind::Wheel { tags, .. } => {
                 format!("{:?} {tags:?}", self.sources.pypi.iter().flat_map(Indexes::all).map(Url::as_str).collect::<Vec<_>>())
             }
@@ -202,27 +230,54 @@ impl Packages {
             return Err(lack("its name is not that of a Debian package"));
         }
         let initial: String = source.chars().take(if source.starts_with("lib") { 4 } else { 1 }).collect();
-        let mut missing = if self.sources.apt.is_empty() { unnamed("apt") } else { lack("no archive of this machine has this version") };
-        let own = package.namespace();
-        let mut places: Vec<_> =
-            COMPONENTS.into_iter().flat_map(|component| self.sources.apt.iter().map(move |archive| (component, archive))).collect();
-        // The archives of the image's distribution come first, and those of other distributions last.
-        places.sort_by_key(|(_, archive)| distribution_at(archive, &own).map_or(1, |named| if named == own { 0 } else { 2 }));
-        for (component, archive) in places {
-            let url =
-                with_slash(archive.clone()).join(&format!("pool/{component}/{initial}/{source}/{name}")).map_err(|error| lack(&error))?;
-            match self.http.open(&url, PACKAGE_BYTES_MAX).await {
-                Ok(answer) => {
-                    let modified = answer.headers().get("last-modified").and_then(|time| date::rfc2822(time.to_str().ok()?));
-                    drop(answer);
-                    let download = self.http.download(&url, None, PACKAGE_BYTES_MAX, &self.cache).await?;
-                    return Ok(Fetched { name, published_at: modified, download, distribution: distribution_at(archive, &own) });
-                }
-                Err(RegistryError::NotFound { .. }) => {}
-                Err(error) => missing = error.into(),
+        let (file, own) = (format!("{initial}/{source}/{name}"), package.namespace());
+        let mut failure = None;
+        for shelf in [Shelf::Own, Shelf::Unnamed, Shelf::Snapshots, Shelf::Foreign] {
+            let archives = match shelf {
+                Shelf::Snapshots => self.snapshots_with(package).await.map_err(|error| failure = Some(error)).unwrap_or_default(),
+                _ => self.sources.apt.iter().filter(|archive| Shelf::of(archive, &own) == shelf).cloned().collect(),
+            };
+            match self.in_pools(&archives, &file, &own).await {
+                Ok(Some(fetched)) => return Ok(fetched),
+                Ok(None) => {}
+                Err(error) => failure = Some(error),
             }
         }
-        Err(missing)
+        Err(failure.unwrap_or_else(|| match &self.sources.snapshot {
+            None if self.sources.apt.is_empty() => unnamed("apt"),
+            None if own == "debian" => lack("no archive of this machine has this version: for an old one, pass `--registry snapshot=URL`"),
+            _ => lack("no archive of this machine has this version"),
+        }))
+    }
+
+    /// Debian's archives as they were when they first had this version.
+    async fn snapshots_with(&self, package: &Purl) -> Result<Vec<Url>, Lack> {
+        let Some(service) = self.sources.snapshot.as_ref().filter(|_| package.namespace() == "debian") else { return Ok(Vec::new()) };
+        let (version, architecture) = (package.version().unwrap_or_default(), package.qualifier("arch").unwrap_or_default());
+        let first = snapshot::Wanted { package: package.name(), version, architecture }.first_seen(service, &self.http).await?;
+        Ok(first.into_iter().map(|(archive, stamp)| archive.at(service, &stamp)).collect())
+    }
+
+    /// Fetches a file from the first of these archives that has it in any component. `own` is the distribution of the image.
+    async fn in_pools(&self, archives: &[Url], file: &str, own: &str) -> Result<Option<Fetched>, Lack> {
+        let mut missing = Ok(None);
+        for component in COMPONENTS {
+            for archive in archives {
+                let url = with_slash(archive.clone()).join(&format!("pool/{component}/{file}")).map_err(|error| lack(&error))?;
+                match self.http.open(&url, PACKAGE_BYTES_MAX).await {
+                    Ok(answer) => {
+                        let published_at = answer.headers().get("last-modified").and_then(|time| date::rfc2822(time.to_str().ok()?));
+                        drop(answer);
+                        let download = self.http.download(&url, None, PACKAGE_BYTES_MAX, &self.cache).await?;
+                        let name = file.rsplit('/').next().unwrap_or_default().to_owned();
+                        return Ok(Some(Fetched { name, published_at, download, distribution: distribution_at(archive, own) }));
+                    }
+                    Err(RegistryError::NotFound { .. }) => {}
+                    Err(error) => missing = Err(error.into()),
+                }
+            }
+        }
+        missing
     }
 
     async fn wheel(&self, installed: &Installed, tags: &BTreeSet<String>) -> Result<Fetched, Lack> {

@@ -1,7 +1,10 @@
-//! Holds the files of an image against the members of published packages. Does no I/O.
+//! Holds the files of an image against the members of published packages. Does no I/O. `rest` then sorts the other files.
 
 mod activate;
 mod inert;
+mod rest;
+mod setting;
+mod shim;
 mod written;
 
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -9,15 +12,13 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use quorate_proto::Digest;
 
 use crate::Tree;
-use crate::contents::{Counts, Finding, Oddity};
-use crate::installed::{Installed, Kind, Origin};
+use crate::contents::Oddity;
+use crate::installed::{DPKG, Installed, Kind, Origin};
 use crate::layer::{self, Form, Node, has_code_name};
 use crate::published::{Body, Listing, Member, Role};
 
 /// The folders of a source distribution in which projects keep their modules.
 const SOURCE_ROOTS: [&str; 4] = ["", "src/", "lib/", "python/"];
-/// Node loads a file below these folders whatever its name is.
-const NODE_FOLDERS: [&str; 3] = ["node_modules/", "usr/share/nodejs/", "usr/lib/nodejs/"];
 
 /// What is known about each path so far.
 pub(crate) struct Ties<'t> {
@@ -26,6 +27,8 @@ pub(crate) struct Ties<'t> {
     tied: HashSet<&'t str>,
     /// Those that differ from one.
     differing: BTreeMap<&'t str, Oddity>,
+    /// Those that equal a member which dpkg has diverted there. Another package may still object to them.
+    diverted: HashSet<&'t str>,
     /// Those that the image gives to a package which could not be compared.
     claimed: HashSet<&'t str>,
     /// Those of them that it gives to a system package.
@@ -42,6 +45,7 @@ impl<'t> Ties<'t> {
             tree,
             tied: HashSet::new(),
             differing: BTreeMap::new(),
+            diverted: HashSet::new(),
             claimed: HashSet::new(),
             of_system: HashSet::new(),
             closed: HashSet::new(),
@@ -81,7 +85,10 @@ impl<'t> Ties<'t> {
     /// Another distribution's file and a source distribution cannot accuse. If the image differs from one, the error says so.
     pub(crate) fn compare(&mut self, installed: &Installed, listing: &Listing) -> Result<usize, String> {
         let (mut equal, mut differing) = (HashSet::new(), BTreeMap::new());
+        let (diversions, mut displaced) = (self.diversions(installed), Vec::new());
         for member in &listing.members {
+            let aside = self.put_aside(&diversions, member);
+            self.diverted.extend(aside);
             for (path, node) in places(installed, member).iter().filter_map(|path| self.tree.get(path)) {
                 // A folder may take the place of a link to one, and has its own files.
                 if node.kind == layer::Kind::Folder {
@@ -89,10 +96,17 @@ impl<'t> Ties<'t> {
                 }
                 if self.is_equal(path, node, &member.2) {
                     equal.insert(path);
+                } else if aside.is_some() {
+                    displaced.push(path);
                 } else if let Some(oddity) = self.difference(installed, member, path, node) {
                     differing.insert(path, oddity);
                 }
             }
+        }
+        equal.extend(self.cached_tarball(installed, listing));
+        // The file in the place of a diverted one needs a package of its own.
+        for path in displaced {
+            self.differing.entry(path).or_insert(Oddity::Unowned);
         }
         if let Some(reason) = self.why_it_may_differ(installed, listing)
             && (equal.is_empty() || differing.values().any(|oddity| matches!(oddity, Oddity::Changed(_))))
@@ -113,6 +127,28 @@ impl<'t> Ties<'t> {
         self.differing.extend(differing);
         self.tied.extend(&equal);
         Ok(equal.len())
+    }
+
+    /// The paths that dpkg has diverted for this package, each with its new path. That may only add an ending which runs nothing.
+    fn diversions(&self, installed: &Installed) -> HashMap<&'t str, &'t str> {
+        let text = self.tree.text(&format!("{DPKG}/diversions")).filter(|_| matches!(installed.kind, Kind::Deb { .. }));
+        let lines: Vec<_> = text.unwrap_or_default().lines().map(|line| line.trim_start_matches('/')).collect();
+        let is_beside = |from, to: &str| to.strip_prefix(from).is_some_and(|ending| ending.starts_with('.') && !ending.contains('/'));
+        let entries = lines.as_chunks().0.iter().filter(|[from, to, by]| *by != installed.package.name() && is_beside(*from, to));
+        entries.filter(|[_, to, _]| !has_code_name(to)).map(|[from, to, _]| (*from, *to)).collect()
+    }
+
+    /// The path to which a member was diverted, if it is unchanged there.
+    fn put_aside(&self, diversions: &HashMap<&str, &str>, Member(name, _, body): &Member) -> Option<&'t str> {
+        let (path, node) = self.tree.get(diversions.get(name.as_str())?)?;
+        self.is_equal(path, node, body).then_some(path)
+    }
+
+    /// The copy of the published file that Yarn 1 keeps among a package's files in its cache.
+    fn cached_tarball(&self, installed: &Installed, listing: &Listing) -> Option<&'t str> {
+        let Kind::Npm { folder } = &installed.kind else { return None };
+        let (path, node) = self.tree.get(&format!("{folder}/.yarn-tarball.tgz"))?;
+        (node.content()?.digest == listing.file.digest).then_some(path)
     }
 
     /// Why an honest image may differ from this published file. `None` if it may not.
@@ -147,10 +183,10 @@ impl<'t> Ties<'t> {
         match (role, body) {
             (Role::Rewritten | Role::Source, _) => None,
             (_, Body::Script(_)) if content.is_some_and(written::is_wrapped) => Some(Oddity::Unowned),
-            _ if package.name() == "base-files" && content.is_some_and(|content| written::is_plain_release(path, content)) => {
+            _ if package.name() == "base-files" && content.is_some_and(|content| setting::is_plain_release(path, content)) => {
                 Some(Oddity::Configured(package))
             }
-            (Role::Setting, _) if node.is_code(path) || written::holds_commands(path) => Some(Oddity::Unowned),
+            (Role::Setting, _) if node.is_code(path) || !setting::is_plain(path, node) => Some(Oddity::Unowned),
             (Role::Setting, _) => Some(Oddity::Configured(package)),
             _ => Some(Oddity::Changed(package)),
         }
@@ -210,100 +246,9 @@ impl<'t> Ties<'t> {
         points.is_some_and(|points| written::is_launcher(script, points))
     }
 
-    /// Whether a file or link that no package has lies among the files of a package, which may load it.
-    fn is_added(&self, path: &str, node: &Node) -> bool {
-        let is_for_node = NODE_FOLDERS.iter().any(|folder| path.contains(folder));
-        // Links in `node_modules` itself, in a scope and in `.bin` are the installer's.
-        let is_installed_link = node.content().is_none()
-            && path
-                .rsplit_once("node_modules/")
-                .is_some_and(|(_, rest)| rest.matches('/').count() == usize::from(rest.starts_with('@') || rest.starts_with(".bin/")));
-        if is_installed_link {
-            return self.tree.file(path).is_some_and(|(real, _)| {
-                !self.tied.contains(real) && !self.claimed.contains(real) && self.tree.get(real).is_some_and(|(_, it)| !it.is_code(real))
-            });
-        }
-        let is_closed = self.closed.contains(path) || path.match_indices('/').any(|(end, _)| self.closed.contains(&path[..end]));
-        (is_closed || (is_for_node && node.content().is_some())) && !written::is_record(path)
-    }
-
     fn is_inner(&self, path: &str, node: &Node) -> bool {
         let names = node.content().and_then(|content| self.inner.get(&content.digest));
         names.is_some_and(|names| names.iter().any(|name| path.ends_with(name)))
-    }
-
-    /// Whether a file or link that no package has needs an explanation. `skeleton` has the files that a new user gets.
-    fn is_unowned(&self, path: &str, node: &Node, skeleton: &HashSet<(&str, Digest)>) -> bool {
-        let is_emptied_code = node.content().is_some() && has_code_name(path);
-        // Python loads plug-ins from a folder that names no package too.
-        let is_nameless =
-            |folder: &str| ["METADATA", "PKG-INFO"].iter().all(|record| self.tree.get(&format!("{folder}/{record}")).is_none());
-        let is_stray_plugin = path.strip_suffix("/entry_points.txt").is_some_and(is_nameless);
-        if node.is_code(path) || is_emptied_code || is_stray_plugin || self.is_added(path, node) {
-            return true;
-        }
-        match node.content() {
-            Some(content) => content.size_bytes > 0 && !skeleton.contains(&(name(path), content.digest)) && !inert::is_inert(path),
-            None => self.is_hiding(path),
-        }
-    }
-
-    /// Whether a link gives another name to something that needs no explanation under its own, or lets code come from outside the image.
-    fn is_hiding(&self, link: &str) -> bool {
-        let is_in_inert_folder = |folder: &str| inert::is_inert(&format!("{folder}/file"));
-        match self.tree.get(&format!("{link}/.")) {
-            None => has_code_name(link),
-            Some((real, node)) if node.kind == layer::Kind::Folder => is_in_inert_folder(real) && !is_in_inert_folder(link),
-            Some((real, _)) => {
-                let is_hidden = !self.tied.contains(real) && !self.claimed.contains(real) && !has_code_name(real);
-                is_hidden && (has_code_name(link) || (inert::is_inert(real) && !inert::is_inert(link)))
-            }
-        }
-    }
-
-    /// Sorts all files. Bytecode with a source is left as not checked. The files that the image's command names are not inert.
-    pub(crate) fn conclude(self, in_command: &[String]) -> (Counts, Vec<Finding>) {
-        let started: HashSet<_> = in_command.iter().filter_map(|path| Some(self.tree.file(path)?.0)).collect();
-        // An install script may put another package's program in the place of its own launcher, as esbuild does.
-        let programs = self.tied.iter().filter_map(|path| self.tree.file(path)).filter(|(_, content)| content.form == Form::Elf);
-        let programs: HashSet<_> = programs.map(|(path, content)| (name(path), content.digest)).collect();
-        let skeleton = self.tree.below("etc/skel").filter(|(path, _)| self.tied.contains(path) || self.claimed.contains(path));
-        let skeleton = skeleton.filter_map(|(path, node)| Some((name(path), node.content()?.digest))).collect();
-        let (mut counts, mut findings) = (Counts::default(), Vec::new());
-        for (path, node) in self.tree.nodes().filter(|(_, node)| node.kind != layer::Kind::Folder) {
-            let content = node.content();
-            let is_moved =
-                content.is_some_and(|content| path.contains("node_modules/") && programs.contains(&(name(path), content.digest)));
-            let is_written = content.is_some_and(|it| written::is_service_stub(path, it) || written::is_activator(path, it));
-            let is_tied = self.tied.contains(path) || is_moved || is_written || self.is_inner(path, node);
-            let target = content.is_none().then(|| self.tree.file(path)).flatten();
-            let oddity = match (self.differing.get(path), content.map(|content| &content.form)) {
-                _ if is_tied => None,
-                // Installers compile again what a package brought, and alternatives lead a link to another package.
-                (_, Some(Form::Bytecode { .. })) if crate::bytecode::source_of(path).is_some() => Some(Oddity::NotChecked),
-                (Some(Oddity::Changed(package)), None)
-                    if package.to_string().starts_with("pkg:deb/") && target.is_some_and(|(real, _)| self.tied.contains(real)) =>
-                {
-                    Some(Oddity::Configured(package.clone()))
-                }
-                (Some(oddity), _) => Some(oddity.clone()),
-                _ if self.claimed.contains(path) => None,
-                _ => (started.contains(path) || self.is_unowned(path, node, &skeleton)).then_some(Oddity::Unowned),
-            };
-            if content.is_some() {
-                counts.files += 1;
-                counts.of_packages += u64::from(is_tied);
-                counts.not_compared += u64::from(!is_tied && oddity.is_none() && self.claimed.contains(path));
-            }
-            let is_program = content.is_some_and(|content| content.form == Form::Elf || name(path).rsplit('.').next() == Some("jar"));
-            findings.extend(oddity.map(|oddity| Finding {
-                path: format!("/{path}"),
-                digest: content.map(|content| content.digest),
-                is_program,
-                oddity,
-            }));
-        }
-        (counts, findings)
     }
 }
 

@@ -1,7 +1,8 @@
 //! Reads where an image says that a package comes from. The answer can spare a comparison, and never explains a file.
 
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value};
+use serde_json::Value;
+use url::Url;
 
 use crate::Tree;
 
@@ -17,6 +18,8 @@ pub enum Origin {
     Registry,
     /// A folder or file of the machine that built the image.
     Own,
+    /// A wheel at a path or an address, or another npm registry than this machine's. Its name may be private.
+    Private,
     /// A repository.
     Git,
     /// A source archive at an address.
@@ -31,6 +34,10 @@ impl Origin {
         match self {
             Self::Registry => None,
             Self::Own => Some("the image says that it is your own project"),
+            Self::Private => Some(
+                "the image got it from a file or another registry, and it has no verdicts, so its name may be private: \
+                 pass `--all-public` to ask for it",
+            ),
             Self::Git => Some("the image says that it comes from a repository"),
             Self::Url => Some("the image says that it was built from an archive at an address"),
             Self::System => Some("it is part of a system package, which may have patched it"),
@@ -44,8 +51,7 @@ impl Origin {
         match direct["url"].as_str() {
             _ if is_of_system(tree, info) && (direct.is_null() && !matches!(installer, "pip" | "uv") || installer == "rpm") => Self::System,
             Some(_) if direct["vcs_info"].is_object() => Self::Git,
-            // Builds in two stages install the published wheels from a folder.
-            Some(url) if url.rsplit('.').next() == Some("whl") => Self::Registry,
+            Some(url) if url.rsplit('.').next() == Some("whl") => Self::Private,
             Some(url) if url.starts_with("file:") => Self::Own,
             Some(_) => Self::Url,
             // setuptools leaves this folder in the project that it builds.
@@ -56,28 +62,34 @@ impl Origin {
 
     /// The origin of the npm package in this folder.
     pub(super) fn of_npm(tree: &Tree, folder: &str) -> Self {
-        let (project, within) = folder.split_at(folder.find("node_modules/").unwrap_or_default());
-        let lock = tree.text(&format!("{project}node_modules/.package-lock.json"));
-        let resolved: Value = lock.and_then(|text| text.parse().ok()).unwrap_or_default();
-        match resolved[within].as_str() {
-            Some(address) if address.starts_with("git") => Self::Git,
-            Some(_) => Self::Own,
-            None if is_of_system(tree, folder) => Self::System,
-            None => Self::Registry,
+        match resolved(tree, folder) {
+            Some("git:") => Self::Git,
+            Some("file:") => Self::Own,
+            _ if is_of_system(tree, folder) => Self::System,
+            _ => Self::Registry,
         }
     }
 }
 
-/// The folders in npm's `.package-lock.json` that come from no registry, with their addresses, as JSON.
-pub(super) fn outside_registries(lock: &str) -> String {
+/// Where npm says that it got the package in this folder: `git:`, `file:`, or a host.
+pub(super) fn resolved<'t>(tree: &'t Tree, folder: &str) -> Option<&'t str> {
+    let (project, within) = folder.split_at(folder.find("node_modules/")?);
+    let lock = tree.text(&format!("{project}node_modules/.package-lock.json"))?;
+    lock.lines().find_map(|line| line.strip_prefix(within)?.strip_prefix('\t'))
+}
+
+/// The part of npm's `.package-lock.json` that [`resolved`] reads: a line for each folder.
+pub(super) fn places_in(lock: &str) -> String {
     let lock: Value = lock.parse().unwrap_or_default();
-    let mut outside = Map::new();
-    for (folder, package) in lock["packages"].as_object().into_iter().flatten() {
-        if package["resolved"].as_str().is_some_and(|address| address.starts_with("git") || address.starts_with("file:")) {
-            outside.insert(folder.clone(), package["resolved"].clone());
-        }
-    }
-    Value::Object(outside).to_string()
+    let line = |(folder, package): (&String, &Value)| {
+        let place = match package["resolved"].as_str()? {
+            address if address.starts_with("git") => "git:".to_owned(),
+            address if address.starts_with("file:") => "file:".to_owned(),
+            address => Url::parse(address).ok()?.host_str()?.to_owned(),
+        };
+        Some(format!("{folder}\t{place}\n"))
+    };
+    lock["packages"].as_object().into_iter().flatten().filter_map(line).collect()
 }
 
 /// Whether a path is where apk or rpm installs, in an image that has one of them.

@@ -20,8 +20,18 @@ const LAUNCHER: [&str; 12] = [
     "sys.argv[0] = sys.argv[0][:-4]",
 ];
 
-/// The SHA-256 of the `activate_this.py` of uv 0.13, without the prompt and the version of Python.
-const ACTIVATOR: &str = "be96f5633276d329c6f1d20723ecec4741babb29096ae9903c3da3c3c7fd7c0b";
+/// The SHA-256 of each known `activate_this.py`, without the prompt and the version of Python.
+const ACTIVATORS: [&str; 2] = [
+    "be96f5633276d329c6f1d20723ecec4741babb29096ae9903c3da3c3c7fd7c0b", // uv 0.4 to 0.13
+    "d2b4e7022a46a66d70afe39fe115441ece9cbf60ea5ea676b9b7241e13dcb156", // virtualenv 20.26 to 20.35
+];
+/// The names and SHA-256 of the files with which an environment patches distutils.
+const PATCHES: [(&str, &str); 4] = [
+    ("_virtualenv.pth", "69ac3d8f27e679c81b94ab30b3b56e9cd138219b1ba94a1fa3606d5a76a1433d"),
+    ("_virtualenv.py", "6cf30c56faf2a55228914dbbd17f8088ed371ebb08f5e7fa6fd931f913fcaf1d"), // uv 0.4 to 0.9
+    ("_virtualenv.py", "0f20351ea7e90039c46d3fabdef991f28b1e3ff33eb13ee6f0d5cd21ea0e8b14"), // virtualenv 20.26 to 20.31
+    ("_virtualenv.py", "bec6155ff7bfc88f8e79e481f27fd7ee0a3b40eeca9bfeb41f4c4b997b2f8100"), // virtualenv 20.35
+];
 /// The files that installers add to a `.dist-info` folder.
 const PYTHON_RECORDS: [&str; 6] = ["INSTALLER", "RECORD", "REQUESTED", "direct_url.json", "uv_build.json", "uv_cache.json"];
 /// The files that npm, pnpm and Yarn add to `node_modules`.
@@ -34,50 +44,19 @@ const NPM_RECORDS: [&str; 7] = [
     ".yarn-integrity",
     ".yarn-state.yml",
 ];
-/// The last words of the keys in `os-release`.
-const RELEASE_KEYS: [&str; 10] = ["CODENAME", "COLOR", "END", "ID", "LIKE", "LOGO", "NAME", "URL", "VARIANT", "VERSION"];
-/// The names of scripts that a shell reads, although they have no `#!`.
-const SHELL_FILES: [&str; 9] = [".bash_logout", ".bashrc", ".profile", "bash.bashrc", "envvars", "profile", "zprofile", "zshenv", "zshrc"];
-/// The beginnings of the paths in `/etc` whose settings hold commands.
-const COMMAND_PLACES: [&str; 13] = [
-    "anacrontab",
-    "apt/apt.conf",
-    "bash_completion",
-    "cron",
-    "default/",
-    "dpkg/dpkg.cfg",
-    "environment",
-    "ld.so.",
-    "logrotate",
-    "pam.",
-    "profile.d/",
-    "sudo",
-    "systemd/",
-];
 
 /// Whether an installer keeps its records at this path.
 pub(super) fn is_record(path: &str) -> bool {
     path.rsplit_once(".dist-info/").is_some_and(|(_, name)| PYTHON_RECORDS.contains(&name))
         || path.rsplit_once("node_modules/").is_some_and(|(_, name)| NPM_RECORDS.contains(&name))
+        || in_yarn_cache(path) == Some(".yarn-metadata.json")
 }
 
-/// Whether the setting at this path is run by a shell, or names commands and libraries to run.
-pub(super) fn holds_commands(path: &str) -> bool {
-    let in_etc = path.strip_prefix("etc/").unwrap_or_default();
-    COMMAND_PLACES.iter().any(|start| in_etc.starts_with(start)) || SHELL_FILES.contains(&super::name(path))
-}
-
-/// Whether this is an `os-release` that only names a system, as distroless writes it. Scripts run that file with `.`.
-pub(super) fn is_plain_release(path: &str, content: &Content) -> bool {
-    let is_plain = |(key, value): (&str, &str)| {
-        let is_word = |text: &str| text.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c));
-        let quoted = value.strip_prefix('"').and_then(|value| value.strip_suffix('"'));
-        is_word(key)
-            && RELEASE_KEYS.contains(&key.rsplit('_').next().unwrap_or_default())
-            && quoted.map_or_else(|| is_word(value), |text| !text.contains(['"', '$', '`', '\\']))
-    };
-    matches!(path, "usr/lib/os-release" | "etc/os-release")
-        && whole(content).is_some_and(|text| statements(text).all(|line| line.split_once('=').is_some_and(is_plain)))
+/// The path within its package of a file in the cache of Yarn 1.
+pub(super) fn in_yarn_cache(path: &str) -> Option<&str> {
+    let (entry, rest) = path.split_once("/node_modules/")?;
+    let is_cached = entry.rsplit_once("/v6/npm-").is_some_and(|(_, release)| !release.contains('/'));
+    rest.splitn(if rest.starts_with('@') { 3 } else { 2 }, '/').last().filter(|_| is_cached)
 }
 
 /// Whether this is a script with which the base images of Debian and Ubuntu keep services from starting.
@@ -90,16 +69,25 @@ pub(super) fn is_service_stub(path: &str, content: &Content) -> bool {
     whole(content).is_some_and(|text| text.starts_with("#!/bin/sh\n") && statements(text).eq([only]))
 }
 
-/// Whether this is the `activate_this.py` that uv writes into an environment.
-pub(super) fn is_activator(path: &str, content: &Content) -> bool {
+/// Whether this is a file that Python, uv or virtualenv writes into a new environment.
+pub(super) fn is_of_environment(path: &str, content: &Content) -> bool {
+    match path.rsplit_once('/') {
+        Some((folder, "activate")) if folder.ends_with("/bin") => whole(content).is_some_and(super::activate::is_known),
+        Some((folder, "activate_this.py")) if folder.ends_with("/bin") => whole(content).is_some_and(is_activator),
+        Some((folder, name)) if folder.ends_with("/site-packages") => PATCHES.contains(&(name, &content.digest.to_hex())),
+        _ => false,
+    }
+}
+
+fn is_activator(text: &str) -> bool {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
-    let template = || {
-        let (start, rest) = whole(content)?.split_once("_PROMPT\"] = \"")?;
-        let (middle, end) = rest.trim_start_matches(is_plain).split_once("\"../lib/python")?;
-        Some(format!("{start}_PROMPT\"] = \"{middle}\"../lib/python{}", end.trim_start_matches(is_plain)))
+    let template = |quote: char| {
+        let (prompt, library) = (format!("_PROMPT\"] = {quote}"), format!("{quote}../lib/python"));
+        let (start, rest) = text.split_once(&prompt)?;
+        let (middle, end) = rest.trim_start_matches(is_plain).split_once(&library)?;
+        Some(format!("{start}{prompt}{middle}{library}{}", end.trim_start_matches(is_plain)))
     };
-    (path.ends_with("/bin/activate_this.py") && template().is_some_and(|text| Digest::of(text.as_bytes()).to_hex() == ACTIVATOR))
-        || (path.ends_with("/bin/activate") && whole(content).is_some_and(super::activate::is_known))
+    ['"', '\''].into_iter().filter_map(template).any(|text| ACTIVATORS.contains(&&*Digest::of(text.as_bytes()).to_hex()))
 }
 
 /// Whether this is a `.pth` file that only names folders, as an editable install writes it. Python runs a line that begins with `import`.
@@ -144,11 +132,11 @@ fn is_python(line: &str) -> bool {
 }
 
 /// The text of a file, if all of it was kept.
-fn whole(content: &Content) -> Option<&str> {
+pub(super) fn whole(content: &Content) -> Option<&str> {
     content.text.as_deref().filter(|text| text.len() as u64 == content.size_bytes)
 }
 
 /// The lines of a shell script that are neither empty nor comments.
-fn statements(text: &str) -> impl Iterator<Item = &str> {
+pub(super) fn statements(text: &str) -> impl Iterator<Item = &str> {
     text.split('\n').filter(|line| !line.is_empty() && !line.starts_with('#'))
 }
