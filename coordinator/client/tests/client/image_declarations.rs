@@ -13,6 +13,7 @@ use crate::webhook::{Shelf, wheel_of};
 use crate::world::Ran;
 
 const SERVER: &str = "\x7fELF server";
+const TOOL: (&str, &str) = ("tool", "\x7fELF tool");
 const BASE: [(&str, &str); 3] =
     [("bin/busybox*", "\x7fELF busybox"), ("bin/sh->busybox", ""), ("lib/apk/db/installed", "P:busybox\nV:1.36.1-r0\n")];
 const OWN: [(&str, &str); 3] = [("app/main.py", "serve()\n"), ("app/start.sh*", "#!/bin/sh\n"), ("app/server*", SERVER)];
@@ -28,7 +29,7 @@ impl Team {
         let network = network(2);
         let home = network.world.home.path();
         layout(&home.join("base"), &[tar(&BASE), installed("old")]);
-        let others = [(".gitignore", "dist\n"), ("dist/built.js", "built()"), ("node_modules/pad/pad.js", "pad()")];
+        let others = [(".gitignore", "dist\n"), ("dist/built.js", "built()"), ("node_modules/pad/pad.js", "pad()"), TOOL];
         for (path, text) in [("src/main.py", OWN[0].1), ("start.sh", OWN[1].1)].into_iter().chain(others) {
             let path = home.join("checkout").join(path);
             std::fs::create_dir_all(path.parent().expect("a folder")).expect("writable");
@@ -64,6 +65,7 @@ fn a_declaration_accepts_nothing_else() {
         ("app/main.py", ""),
         ("app/renamed.py", OWN[0].1),
         ("app/busybox*", BASE[0].1),
+        TOOL,
         (&module, "def main():\n    return 1\n"),
     ] {
         assert_eq!(team.audit(&[file]).code, 3, "{file:?}");

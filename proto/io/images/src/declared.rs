@@ -106,7 +106,7 @@ impl Declarations {
     /// Finds the findings and packages of an image that the declarations account for.
     pub(crate) fn cover(&self, tree: &Tree, installed: &[Installed], packages: &[Package], findings: &[Finding]) -> Declared {
         let open = findings.iter().filter(|finding| is_declarable(finding));
-        let files = open.filter_map(|finding| Some((finding.path.clone(), self.of_file(tree, &finding.path[1..])?)));
+        let files = open.filter_map(|finding| Some((finding.path.clone(), self.of_file(tree, finding)?)));
         let not_compared = packages.iter().enumerate().filter(|(_, package)| package.published.is_err());
         let packages = not_compared.filter_map(|(place, package)| {
             let claim = installed.iter().find(|one| one.package == package.package && one.record == package.path[1..])?;
@@ -115,11 +115,13 @@ impl Declarations {
         Declared { files: files.collect(), packages: packages.collect() }
     }
 
-    fn of_file(&self, tree: &Tree, path: &str) -> Option<Whose> {
+    fn of_file(&self, tree: &Tree, finding: &Finding) -> Option<Whose> {
+        let path = &finding.path[1..];
         let name = Path::new(path).file_name().map(OsStr::to_owned)?;
         match tree.file(path).map(|(_, content)| content.digest) {
             _ if self.bases.iter().any(|base| base.has(tree, path)) => Some(Whose::Base),
-            Some(digest) if self.sources.contains(&(name, digest)) => Some(Whose::Source),
+            // A program that lies in a checkout is no source, and nobody has read it.
+            Some(digest) if !finding.is_program && self.sources.contains(&(name, digest)) => Some(Whose::Source),
             Some(digest) if self.digests.contains(&digest) => Some(Whose::Stated),
             _ => None,
         }
