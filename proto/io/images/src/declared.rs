@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::contents::{Contents, Finding, Oddity, Package};
 use crate::installed::{self, Installed, Origin};
-use crate::layer::{Kind, digest_of};
+use crate::layer::{Content, Kind, digest_of};
 use crate::{Image, ImageError, Location, Tree, Wanted};
 
 /// The folders of a checkout that hold nothing of the team's.
@@ -118,10 +118,12 @@ impl Declarations {
     fn of_file(&self, tree: &Tree, finding: &Finding) -> Option<Whose> {
         let path = &finding.path[1..];
         let name = Path::new(path).file_name().map(OsStr::to_owned)?;
-        match tree.file(path).map(|(_, content)| content.digest) {
+        let content = tree.file(path).map(|(_, content)| content);
+        // A program that lies in a checkout is no source, and nobody has read it.
+        let is_compiled = finding.is_program && !content.is_some_and(Content::is_tar);
+        match content.map(|content| content.digest) {
             _ if self.bases.iter().any(|base| base.has(tree, path)) => Some(Whose::Base),
-            // A program that lies in a checkout is no source, and nobody has read it.
-            Some(digest) if !finding.is_program && self.sources.contains(&(name, digest)) => Some(Whose::Source),
+            Some(digest) if !is_compiled && self.sources.contains(&(name, digest)) => Some(Whose::Source),
             Some(digest) if self.digests.contains(&digest) => Some(Whose::Stated),
             _ => None,
         }
