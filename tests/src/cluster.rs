@@ -55,7 +55,9 @@ impl Registry {
     pub fn start(is_locked: bool) -> Self {
         let (folder, address) = (tempfile::tempdir().unwrap(), format!("127.0.0.1:{}", free_port()));
         let lock = if is_locked { "auth: {htpasswd: {realm: tests, path: users}}\n" } else { "" };
-        let settings = format!("version: 0.1\nstorage: {{filesystem: {{rootdirectory: data}}}}\nhttp: {{addr: \"{address}\"}}\n{lock}");
+        let settings = format!(
+            "version: 0.1\nstorage: {{filesystem: {{rootdirectory: data}}, delete: {{enabled: true}}}}\nhttp: {{addr: \"{address}\"}}\n{lock}"
+        );
         let login =
             serde_json::json!({ "auths": { &address: { "auth": data_encoding::BASE64.encode(format!("quorate:{SECRET}").as_bytes()) } } });
         for (name, text) in [("settings.yml", &*settings), ("users", USERS), ("config.json", &login.to_string())] {

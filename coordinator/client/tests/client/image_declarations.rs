@@ -73,6 +73,23 @@ fn a_declaration_accepts_nothing_else() {
 }
 
 #[test]
+fn an_own_package_without_a_record_of_its_origin_passes_only_with_the_files_of_the_checkout() {
+    let team = Team::new();
+    let manifest = r#"{"name":"util","version":"1.0.0"}"#;
+    team.network.world.file("checkout/package.json", manifest.as_bytes());
+    let about = [("METADATA", "Name: shop\nVersion: 1.0\n"), ("WHEEL", "Tag: py3-none-any\n"), ("RECORD", "shop/main.py,,\n")];
+    let wheel = about.map(|(name, text)| (format!("{SITE}/shop-1.0.dist-info/{name}"), text)).to_vec();
+    let copied = "app/node_modules/.pnpm/util@file+packages+util/node_modules/util";
+    for (records, folder) in [(wheel, format!("{SITE}/shop")), (vec![(format!("{copied}/package.json"), manifest)], copied.to_owned())] {
+        for (main, code) in [(OWN[0].1, 0), ("other()\n", 3)] {
+            let files = [&records[..], &[(format!("{folder}/main.py"), main)]].concat();
+            let ran = team.audit(&files.iter().map(|(path, text)| (path.as_str(), *text)).collect::<Vec<_>>());
+            assert_eq!(ran.code, code, "{}{}", ran.stdout, ran.stderr);
+        }
+    }
+}
+
+#[test]
 fn an_own_project_passes_with_the_files_of_the_checkout() {
     let team = Team::new();
     let files = |main| {

@@ -124,6 +124,11 @@ fn a_list_finds_a_release_in_tar_files_and_vendored_copies() {
         (pypi, "site-packages/pip/_vendor/vendor.txt", vendored.into(), 1),
         (pypi, "ensurepip/pip.whl", zip(&[("pkg_resources/_vendor/vendored.txt", vendored)]), 1),
         (pypi, "app/vendor.txt", vendored.into(), 0),
+        ("pkg:golang/go.example/bad@v1.0.0", "function.zip", zip(&[("bootstrap", go_program())]), 1),
+        (&Digest::of(&go_program()).to_string(), "function.zip", zip(&[("bootstrap", go_program())]), 1),
+        ("pkg:golang/go.example/bad@v1.0.0", "server.gz", gzip(&go_program()), 1),
+        ("pkg:maven/org.example/bad@1.0.0", "a.jar.gz", gzip(&jar("bad")), 1),
+        (npm, "root/.cache/node/corepack/v1/bad/1.0.0/package.json", br#"{"name":"bad","version":"1.0.0"}"#.to_vec(), 1),
     ] {
         let ran = against(list, path, &bytes);
         assert_eq!(ran.code, code, "{list} {path}: {}{}", ran.stdout, ran.stderr);
@@ -149,6 +154,10 @@ fn a_list_finds_the_packages_of_rpm() {
         ("pkg:rpm/redhat/libbad@1.0.0-4.el9", "rpmdb.sqlite", 0),
         ("pkg:rpm/redhat/gone@1.0.0-3.el9", "rpmdb.sqlite", 0),
         (record, "rpmdb.sqlite", 3),
+        ("libbad-1.0.0-3.el9.x86_64", "rpmdb.sqlite", 1),
+        ("libbad-2:1.0.0-3.el9.noarch.rpm", "rpmdb.sqlite", 1),
+        ("libbad.x86_64 1.0.0-3.el9", "rpmdb.sqlite", 1),
+        ("libbad-1.0.0-4.el9.x86_64", "rpmdb.sqlite", 0),
     ] {
         let ran = against(list, &format!("usr/lib/sysimage/rpm/{name}"), &rpm_database(name));
         assert!(ran.code == code && !ran.stdout.contains("NOT READ"), "{list} {name}: {}{}", ran.stdout, ran.stderr);
@@ -166,9 +175,12 @@ fn an_advisory_holds_for_a_package_of_rpm_and_a_verdict_for_a_tar_file() {
         shelf.push(&network.world, name, tar(&files));
     }
     shelf.push(&network.world, "tarball", tar(&[("a.tgz", npm_tarball())]));
+    let cached = gzip(&tar(&[("package/package.json", r#"{"name":"other","version":"1.0.0"}"#)]));
+    shelf.push(&network.world, "cache", tar(&[("root/.npm/_cacache/content-v2/sha512/0a/1b/2c", cached)]));
     let shelf = shelf.serve();
-    let codes = ["fedora", "amzn", "tarball"].map(|name| audit(&network, &shelf, &[&format!("--image=./{name}"), "--allow-unknown"]).code);
-    assert_eq!(codes, [1, 0, 1]);
+    let codes =
+        ["fedora", "amzn", "tarball", "cache"].map(|name| audit(&network, &shelf, &[&format!("--image=./{name}"), "--allow-unknown"]).code);
+    assert_eq!(codes, [1, 0, 1, 1]);
 }
 
 #[test]

@@ -1,8 +1,5 @@
 //! `audit --attach`: admission and later audits learn a team's declarations from a signed audit, and nothing else.
 
-use std::process::Command;
-
-use quorate_proto::Digest;
 use quorate_tests::cluster::Registry;
 use quorate_tests::images::{layout, tar};
 use serde_json::json;
@@ -105,13 +102,10 @@ fn strict_admission_takes_what_a_signed_audit_declares_and_nothing_else() {
 fn an_audit_that_is_taken_off_the_image_counts_no_more() {
     let (team, registry) = (Team::new(), Registry::start(false));
     let image = registry.push("web:1", &[installed("old"), tar(&OWN)]);
-    assert_ends(&team.attach(&image, &[]), 0, "is attached as");
+    let said = team.attach(&image, &[]).stderr;
+    let referrer = said.split_once("is attached as ").and_then(|(_, rest)| rest.split_whitespace().next()).expect("named");
     team.assert_admits(&image, true, "the audit signed by builder");
-    let digest: Digest = registry.client(registry.logins(), "crane digest %/web:1").parse().expect("a digest");
-    let kind = "application/vnd.oci.image.index.v1+json";
-    let empty = json!({ "schemaVersion": 2, "mediaType": kind, "manifests": [] }).to_string();
-    let list = format!("http://{}/v2/web/manifests/sha256-{}", registry.address, digest.to_hex());
-    let put = ["-sSf", "--noproxy", "*", "-X", "PUT", "-H", &format!("Content-Type: {kind}"), "-d", &empty, &list];
-    assert!(Command::new("curl").args(put).status().expect("curl").success());
+    // This leaves the audit in the list of referrers.
+    registry.client(registry.logins(), &format!("crane delete {referrer}"));
     team.assert_admits(&image, false, "such as /app/main.py");
 }

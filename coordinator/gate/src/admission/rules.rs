@@ -66,7 +66,7 @@ impl Admission {
             }
             for (held, part) in &decisions.held {
                 let decision = Decision::of(&part.by_policy, &part.passage, &self.rules);
-                let name = part.package.as_ref().map_or_else(|| "an archive".to_owned(), ToString::to_string);
+                let name = part.package.as_ref().map_or_else(|| "a file".to_owned(), ToString::to_string);
                 all.push(Decision { reason: format!("{name} in {}: {}", held.path, decision.reason), ..decision });
             }
             all.extend(decisions.unread.iter().map(|unread| Decision::new(Action::of(&unread.passage), unread.reason.clone())));

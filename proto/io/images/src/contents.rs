@@ -305,8 +305,8 @@ impl Auditor {
         }
         all.iter().filter(|one| matches!(one.kind, Kind::Wheel { .. })).for_each(|one| ties.tie_launchers(one));
         let ((mut counts, mut findings), notes) = (ties.conclude(&paths_in_command(&image.config)), notes(&image, &tree));
-        let held = crate::held::beside(&tree, &all, &packages, &findings);
-        let declared = self.declarations.cover(&tree, &all, &packages, &findings);
+        let held = crate::held::beside(&tree, &all, &packages, &findings, &ties);
+        let declared = self.declarations.cover(&tree, &all, &packages, &findings, &ties);
         let (digest, index, platform, python) = (image.digest, image.index, image.platform(), self.python.clone());
         blocking(move || {
             let unchecked: Vec<_> = findings.iter().filter(|one| one.oddity == Oddity::NotChecked).map(|one| &one.path[1..]).collect();

@@ -17,7 +17,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::contents::{Contents, Finding, Oddity, Package};
 use crate::installed::{self, Installed, Origin};
-use crate::layer::{Content, Kind, digest_of};
+use crate::layer::{Form, Kind, Node, digest_of};
+use crate::tie::Ties;
 use crate::{Image, ImageError, Location, Tree, Wanted};
 
 /// The folders of a checkout that hold nothing of the team's.
@@ -104,23 +105,29 @@ impl Declarations {
     }
 
     /// Finds the findings and packages of an image that the declarations account for.
-    pub(crate) fn cover(&self, tree: &Tree, installed: &[Installed], packages: &[Package], findings: &[Finding]) -> Declared {
+    pub(crate) fn cover(
+        &self,
+        tree: &Tree,
+        installed: &[Installed],
+        packages: &[Package],
+        findings: &[Finding],
+        ties: &Ties<'_>,
+    ) -> Declared {
         let open = findings.iter().filter(|finding| is_declarable(finding));
-        let files = open.filter_map(|finding| Some((finding.path.clone(), self.of_file(tree, finding)?)));
+        let files = open.filter_map(|finding| Some((finding.path.clone(), self.of_file(tree, &finding.path[1..])?)));
         let not_compared = packages.iter().enumerate().filter(|(_, package)| package.published.is_err());
         let packages = not_compared.filter_map(|(place, package)| {
             let claim = installed.iter().find(|one| one.package == package.package && one.record == package.path[1..])?;
-            Some((place, self.of_package(tree, claim)?))
+            Some((place, self.of_package(tree, claim, ties)?))
         });
         Declared { files: files.collect(), packages: packages.collect() }
     }
 
-    fn of_file(&self, tree: &Tree, finding: &Finding) -> Option<Whose> {
-        let path = &finding.path[1..];
+    fn of_file(&self, tree: &Tree, path: &str) -> Option<Whose> {
         let name = Path::new(path).file_name().map(OsStr::to_owned)?;
         let content = tree.file(path).map(|(_, content)| content);
         // A program that lies in a checkout is no source, and nobody has read it.
-        let is_compiled = finding.is_program && !content.is_some_and(Content::is_tar);
+        let is_compiled = content.is_some_and(|content| content.is_compiled(path));
         match content.map(|content| content.digest) {
             _ if self.bases.iter().any(|base| base.has(tree, path)) => Some(Whose::Base),
             Some(digest) if !is_compiled && self.sources.contains(&(name, digest)) => Some(Whose::Source),
@@ -129,14 +136,27 @@ impl Declarations {
         }
     }
 
-    fn of_package(&self, tree: &Tree, claim: &Installed) -> Option<Whose> {
+    fn of_package(&self, tree: &Tree, claim: &Installed, ties: &Ties<'_>) -> Option<Whose> {
         // Each file of an own project that can run is a finding, and needs a declaration by itself.
         if matches!(claim.origin, Origin::Own | Origin::Private) && !self.sources.is_empty() {
             return Some(Whose::Source);
         }
         let paths = claim.claimed(tree);
         let mut bases = self.bases.iter().filter(|base| base.installed.iter().any(|one| one.package == claim.package));
-        bases.any(|base| paths.iter().all(|path| tree.get(path).is_none() || base.has(tree, path))).then_some(Whose::Base)
+        if bases.any(|base| paths.iter().all(|path| tree.get(path).is_none() || base.has(tree, path))) {
+            return Some(Whose::Base);
+        }
+        // Some installers do not record that a package is the team's own. Bytecode is a finding by itself.
+        let is_written = |path: &str, node: &Node| {
+            let is_bytecode = node.content().is_some_and(|content| matches!(content.form, Form::Bytecode { .. }));
+            node.kind == Kind::Folder
+                || ties.is_tied(path)
+                || (path.contains(".dist-info/") && !node.is_code(path))
+                || (is_bytecode && crate::bytecode::source_of(path).is_some())
+        };
+        let files = paths.iter().filter_map(|path| tree.get(path)).filter(|(path, node)| !is_written(path, node));
+        let owners: Vec<_> = files.map(|(path, _)| self.of_file(tree, path)).collect::<Option<_>>()?;
+        (claim.origin == Origin::Registry && owners.contains(&Whose::Source)).then_some(Whose::Source)
     }
 }
 

@@ -17,6 +17,7 @@ use serde::{Deserialize, Serialize};
 use crate::Tree;
 use crate::contents::{Finding, Package};
 use crate::installed::Installed;
+use crate::tie::Ties;
 pub(crate) use archive::inside;
 
 /// The database of apk.
@@ -43,7 +44,7 @@ pub struct Held {
 pub enum Holding {
     /// A release, by its own word.
     Release(Purl),
-    /// An archive within an archive, by its SHA-256.
+    /// An archive or a program within an archive, by its SHA-256.
     Archive(Digest),
     /// A jar that does not name its group. Its file name may tell the rest.
     NamelessJar,
@@ -108,12 +109,13 @@ pub fn all(tree: &Tree) -> Vec<Held> {
 }
 
 /// The same once the packages are compared. Adds those that are only parts of others, such as bundled ones.
-pub(crate) fn beside(tree: &Tree, installed: &[Installed], packages: &[Package], findings: &[Finding]) -> Vec<Held> {
+pub(crate) fn beside(tree: &Tree, installed: &[Installed], packages: &[Package], findings: &[Finding], ties: &Ties<'_>) -> Vec<Held> {
     let odd: HashSet<_> = findings.iter().map(|finding| &finding.path[1..]).collect();
     let listed: HashSet<_> = packages.iter().map(|package| (&package.package, &package.path[1..])).collect();
     let parts = installed.iter().filter(|one| !listed.contains(&(&one.package, one.record.as_str())));
     let parts = parts.map(|one| Held { path: format!("/{}", one.record), holding: Holding::Release(one.package.clone()), is_owned: true });
-    of_files(tree, |path| !odd.contains(path)).into_iter().filter(|held| !is_unread_sample(tree, held)).chain(parts).collect()
+    let held = of_files(tree, |path| ties.is_of_package(path) && !odd.contains(path));
+    held.into_iter().filter(|held| !is_unread_sample(tree, held)).chain(parts).collect()
 }
 
 /// Go and Python come with tar files that are damaged on purpose. Nothing loads them, and they still need a package or a declaration.

@@ -96,7 +96,7 @@ pub(crate) fn essence(name: &str, bytes: &[u8]) -> String {
 pub(crate) fn distribution(tree: &Tree) -> Option<&str> {
     let release = ["etc/os-release", "usr/lib/os-release"].into_iter().find_map(|path| tree.text(path))?;
     let name = release.lines().find_map(|line| line.strip_prefix("ID="))?.trim_matches(['"', '\'', '\r']);
-    ((1..=32).contains(&name.len()) && name.chars().all(|c| c.is_ascii_alphanumeric())).then_some(name)
+    ((1..=32).contains(&name.len()) && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '-')).then_some(name)
 }
 
 /// All packages: those of dpkg first, and each before those within it.

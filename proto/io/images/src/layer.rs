@@ -157,6 +157,11 @@ impl Node {
 }
 
 impl Content {
+    /// Whether the file at this path is machine code or a jar.
+    pub(crate) fn is_compiled(&self, path: &str) -> bool {
+        self.form == Form::Elf || path.rsplit('.').next() == Some("jar")
+    }
+
     /// Whether it is a tar file, compressed or not.
     pub(crate) fn is_tar(&self) -> bool {
         self.inside.as_ref().is_some_and(|inside| inside.is_tar)

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use docker_credential::{DockerCredential, get_credential, get_podman_credential};
 use futures::StreamExt as _;
+use futures::future::try_join_all;
 use oci_client::client::{Certificate, CertificateEncoding, ClientConfig, ClientProtocol};
 use oci_client::errors::{OciDistributionError as Error, OciErrorCode};
 use oci_client::secrets::RegistryAuth;
@@ -185,7 +186,17 @@ impl Registry {
         }
         listed.retain(|entry| entry.artifact_type.as_deref() == Some(kind));
         listed.sort_by_key(|entry| entry.annotations.as_ref().and_then(|all| all.get("org.opencontainers.image.created").cloned()));
-        Ok(listed.iter().rev().filter_map(|entry| entry.digest.parse().ok()).take(REFERRERS_MAX).collect())
+        let newest = listed.iter().rev().filter_map(|entry| entry.digest.parse().ok()).take(REFERRERS_MAX);
+        // A list under a tag still names a referrer that was deleted.
+        Ok(try_join_all(newest.map(|referrer| self.if_present(referrer))).await?.into_iter().flatten().collect())
+    }
+
+    async fn if_present(&self, manifest: Digest) -> Result<Option<Digest>, ImageError> {
+        let image = self.image.clone_with_digest(manifest.to_string());
+        match self.client.fetch_manifest_digest(&image, &self.login).await.map_err(|error| failure(&image, error)) {
+            Err(ImageError::NotFound(_)) => Ok(None),
+            answer => answer.map(|_| Some(manifest)),
+        }
     }
 
     /// The file that [`Self::attach`] has stored as this referrer.

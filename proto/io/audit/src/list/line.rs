@@ -96,10 +96,26 @@ pub(super) fn package(text: &str, origin: &Arc<str>) -> Option<Named> {
     let (first, rest) = text.split_once([':', ',', ';', '\t', '|', ' ', '/']).unwrap_or_default();
     let of_registry = registry(first).ok().filter(|_| versions(rest).is_none());
     let text = if of_registry.is_some() { rest.trim_start_matches([' ', ',', ';', '\t', '|']) } else { text };
+    if let Some((name, version)) = of_rpm(text) {
+        let (registry, versions) = (Some(Cow::Borrowed("rpm")), Some(Versions::One(version.to_owned())));
+        return Some(Named { registry, name: name.into(), versions, is_of_file: false, origin: Arc::clone(origin) });
+    }
     let file = of_file(text);
     let (is_of_file, (name, versions)) = (file.is_some(), file.or_else(|| name_and_versions(text))?);
     let registry = of_registry.or_else(|| name.starts_with('@').then_some(Cow::Borrowed("npm")));
     Some(Named { registry, name: name.into(), versions: Some(versions), is_of_file, origin: Arc::clone(origin) })
+}
+
+/// `NAME-[EPOCH:]VERSION-RELEASE.ARCH[.rpm]`, as `rpm -qa` and dnf print it.
+fn of_rpm(text: &str) -> Option<(&str, &str)> {
+    let stem = without_rpm_architecture(text.strip_suffix(".rpm").unwrap_or(text))?;
+    let (at, _) = stem.rmatch_indices('-').nth(1)?;
+    Some((&stem[..at], &stem[at + 1..])).filter(|(name, version)| is_name(name) && !version.contains([' ', '\t', ',', ';']))
+}
+
+fn without_rpm_architecture(text: &str) -> Option<&str> {
+    let (stem, architecture) = text.rsplit_once('.')?;
+    ["x86_64", "aarch64", "noarch", "i686", "ppc64le", "s390x"].contains(&architecture).then_some(stem)
 }
 
 /// `left-pad-1.3.0`, with or without the ending of a published file.
@@ -120,6 +136,7 @@ fn name_and_versions(text: &str) -> Option<(String, Versions)> {
     };
     let (name, rest) = text.split_at(text.char_indices().skip(1).find(ends).map_or(text.len(), |(at, _)| at));
     let name = [":amd64", ":arm64", ":i386", ":all"].into_iter().find_map(|architecture| name.strip_suffix(architecture)).unwrap_or(name);
+    let name = without_rpm_architecture(name).unwrap_or(name);
     let name = Some(name.replace(':', "/")).filter(|name| is_name(name) && (!name.contains('/') || name.contains(['@', '.'])))?;
     Some((name, if rest.trim().is_empty() { Versions::Any } else { versions(rest)? }))
 }

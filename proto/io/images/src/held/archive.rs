@@ -60,7 +60,8 @@ struct Spot<'s> {
 enum Format {
     Zip,
     Tar,
-    NoArchive,
+    Program,
+    Other,
 }
 
 /// A stream that fails once it has used up an allowance.
@@ -93,13 +94,16 @@ pub(crate) fn inside(path: &str, file: &mut dyn Read) -> io::Result<Option<Insid
 
 impl Walk {
     fn file(&mut self, file: &mut dyn Read, spot: Spot<'_>) -> Format {
-        let mut format = Format::NoArchive;
+        let mut format = Format::Other;
         let searched = head_of(file).and_then(|head| {
             let mut whole = head.as_slice().chain(file);
             let may_be_tar = is_tar(&head) || codec::is_compressed(&head) || has_tar_name(spot.name);
             match &head[..] {
                 [] => Ok(()),
-                [0x7f, b'E', b'L', b'F', ..] => self.program(&head, &mut whole, spot),
+                [0x7f, b'E', b'L', b'F', ..] => {
+                    format = Format::Program;
+                    self.program(&head, &mut whole, spot)
+                }
                 _ if begins_zip(&head) || (!may_be_tar && has_zip_name(spot.name)) => {
                     let mut copy = self.copy(&mut whole)?;
                     let is_needed = holds_packages(spot.name) && (begins_zip(&head) || spot.depth > 0);
@@ -112,11 +116,11 @@ impl Walk {
                     self.zip(copy, spot)
                 }
                 _ if may_be_tar => {
-                    let Some(tar) = self.tar_stream(BufReader::new(whole), spot.name)? else { return Ok(()) };
-                    format = Format::Tar;
-                    // Nothing loads code from a tar file, or from an archive within one.
+                    let Some((mut unpacked, inner)) = self.unpacked(BufReader::new(whole), spot.name)? else { return Ok(()) };
+                    format = inner;
+                    // Nothing loads code from a tar file or a compressed one, or from an archive within them.
                     let has_code = self.inside.has_code;
-                    let searched = self.tar(tar, spot);
+                    let searched = if inner == Format::Tar { self.tar(unpacked, spot) } else { self.compressed(&mut unpacked, spot) };
                     self.inside.has_code = has_code;
                     searched
                 }
@@ -162,22 +166,40 @@ impl Walk {
             let name = String::from_utf8_lossy(zip.by_index_raw(number)?.name_raw()).into_owned();
             self.inside.has_code |= has_code_name(&name);
             let record = Member::at(&name);
-            // Other members stay packed.
-            if record.is_some() || has_zip_name(&name) || has_tar_name(&name) {
-                is_named |= self.member(&mut self.metered(zip.by_index(number)?), &name, record, spot)?;
+            // Classes hold no other packages, and a jar has thousands.
+            if ending(&name) == "class" {
+                continue;
+            }
+            match zip.by_index(number) {
+                Ok(member) => is_named |= self.member(&mut self.metered(member), &name, record, spot)?,
+                Err(error) if record.is_some() || has_zip_name(&name) || has_tar_name(&name) || holds_packages(spot.name) => {
+                    return Err(error);
+                }
+                // Test data has members that are encrypted, or packed in rare ways.
+                Err(_) => {}
             }
         }
         Ok(is_named)
     }
 
-    /// The unpacked bytes of a file, if they are a tar file, or if its name says so.
-    fn tar_stream<'r>(&self, file: impl BufRead + 'r, name: &str) -> io::Result<Option<impl Read + 'r>> {
+    /// The unpacked bytes of a file, and whether they or its name say that it is a tar file. `None` for another file that is damaged.
+    fn unpacked<'r>(&self, file: impl BufRead + 'r, name: &str) -> io::Result<Option<(impl Read + 'r, Format)>> {
         let mut unpacked = self.metered(codec::unpacked(file)?);
         match head_of(&mut unpacked) {
-            Ok(head) if is_tar(&head) || has_tar_name(name) => Ok(Some(io::Cursor::new(head).chain(unpacked))),
+            Ok(head) => {
+                let format = if is_tar(&head) || has_tar_name(name) { Format::Tar } else { Format::Other };
+                Ok(Some((io::Cursor::new(head).chain(unpacked), format)))
+            }
             Err(error) if has_tar_name(name) || self.bytes_left.get() == 0 => Err(error),
-            _ => Ok(None),
+            Err(_) => Ok(None),
         }
+    }
+
+    /// Looks into the one file that a compressed file has, such as `server.gz`.
+    fn compressed(&mut self, unpacked: &mut dyn Read, spot: Spot<'_>) -> io::Result<()> {
+        spot.check_depth()?;
+        let name = spot.name.rsplit('/').next().unwrap_or_default();
+        self.member(unpacked, name.rsplit_once('.').map_or(name, |(stem, _)| stem), None, spot).map(drop)
     }
 
     fn tar(&mut self, stream: impl Read, spot: Spot<'_>) -> io::Result<()> {
@@ -223,7 +245,7 @@ impl Walk {
             return self.add_releases(&place, releases).map(|()| is_named);
         }
         let mut member = Hashed::new(member);
-        if self.file(&mut member, Spot { name, place: &place, depth: archive.depth + 1 }) != Format::NoArchive {
+        if self.file(&mut member, Spot { name, place: &place, depth: archive.depth + 1 }) != Format::Other {
             self.add(&place, Holding::Archive(member.finish(&mut [0; 8 << 10])?.0));
         }
         self.check_room(0).map(|()| false)

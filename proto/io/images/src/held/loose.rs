@@ -1,4 +1,4 @@
-//! The releases outside the folders which are compared: unpacked eggs and jars, Yarn itself, gems, and vendored libraries.
+//! The releases outside the folders which are compared: unpacked eggs and jars, Yarn and pnpm themselves, gems, and vendored libraries.
 
 use quorate_proto::{PackageType, Purl};
 
@@ -44,7 +44,8 @@ fn is_version(text: &str) -> bool {
 
 fn record(path: &str) -> Option<Record> {
     let (folder, name) = path.rsplit_once('/')?;
-    let is_node_folder = || !folder.contains("node_modules/") && crate::installed::is_in_node_folder(folder);
+    let is_in_cache = || ["/corepack/", "/.bun/install/cache/"].iter().any(|cache| folder.contains(cache));
+    let is_node_folder = || !folder.contains("node_modules/") && (crate::installed::is_in_node_folder(folder) || is_in_cache());
     match name {
         "PKG-INFO" if folder.ends_with("/EGG-INFO") => Some(Record::Python),
         "pom.properties" if folder.contains("META-INF/maven/") => Some(Record::Maven),

@@ -65,10 +65,19 @@ impl Origin {
         match resolved(tree, folder) {
             Some("git:") => Self::Git,
             Some("file:") => Self::Own,
+            _ if is_local_to_pnpm(folder) => Self::Own,
             _ if is_of_system(tree, folder) => Self::System,
             _ => Self::Registry,
         }
     }
+}
+
+/// Whether pnpm has copied this package from a folder. Its store then has it as `NAME@file+PATH`, or before version 9 as `file+PATH`.
+fn is_local_to_pnpm(folder: &str) -> bool {
+    let entry = folder.rsplit_once("/.pnpm/").and_then(|(_, rest)| rest.split_once('/')).map_or("", |(entry, _)| entry);
+    // A later `@` begins the version of a peer.
+    let version = entry.strip_prefix('@').unwrap_or(entry).split_once('@').map_or("", |(_, version)| version);
+    entry.starts_with("file+") || version.starts_with("file+")
 }
 
 /// Where npm says that it got the package in this folder: `git:`, `file:`, or a host.

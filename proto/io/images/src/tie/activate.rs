@@ -3,7 +3,7 @@
 use quorate_proto::Digest;
 
 /// The digests of the known scripts, without the environment's path and name.
-const KNOWN: [&str; 11] = [
+const KNOWN: [&str; 12] = [
     "1f00c65c3fa9982b0fcd0d3a0416dd1d387b3bbf53e18087ccf124409d049713", // Python 3.11.2 of Debian 12
     "b105049a6f7d2d9a0be32ed37add71025647bf440bf28b410b5bfb9c4e851ad5", // Python 3.11.7
     "fa88e515fed5acd6ce470bf5df3ff9b46a7ee364bc050e01595705c332e60555", // Python 3.12.1
@@ -15,10 +15,11 @@ const KNOWN: [&str; 11] = [
     "60ce379c59b3dab76c0428fc630ba9c668548e3445adb6f0c2d2a38653ffc14c", // uv 0.8.22, uv 0.9.9
     "0d6fa37210b79a2188c1e3a1e0d57daa47d807911a1ae8915990b00610379fe1", // virtualenv 20.26.6, virtualenv 20.31.2
     "daaecdb98663b6438a5f56abaacddc7d09975c2675bec938621a74696a2bf517", // virtualenv 20.35.4
+    "adcac2ce6d5e6a2e22225482ad279829c445b0261a0c5f608b85f83108eddba8", // virtualenv 21.19.0
 ];
 
 /// The text before and after the path or name, in the lines that have one.
-const SLOTS: [(&str, &str); 13] = [
+const SLOTS: [(&str, &str); 16] = [
     ("VIRTUAL_ENV=", ""),
     ("VIRTUAL_ENV='", "'"),
     ("VIRTUAL_ENV=\"", "\""),
@@ -32,6 +33,9 @@ const SLOTS: [(&str, &str); 13] = [
     ("PS1=\"(", ") ${PS1:-}\""),
     ("PS1=\"(\"", "\") ${PS1:-}\""),
     ("if [ \"x", "\" != x ] ; then"),
+    ("if [ ! -d ", " ] &&"),
+    ("if [ ! -d ", " ]; then"),
+    ("echo \"Virtual environment directory\" ", " \"does not exist!\" >&2"),
 ];
 
 /// Whether this is a known script.

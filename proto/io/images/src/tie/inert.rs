@@ -68,10 +68,11 @@ pub(super) fn is_inert(path: &str) -> bool {
     let ending = name.rsplit_once('.').map(|(_, ending)| ending.to_ascii_lowercase()).unwrap_or_default();
     // Programs read whole folders in `/etc`, whatever the names are.
     let is_data = ENDINGS.contains(&&*ending) && !(path.starts_with("etc/") && folder.split('/').any(is_read_whole));
-    let is_for_entering = ACTIVATORS.contains(&name) || matches!(name, "deactivate.bat" | "pydoc.bat");
+    let is_for_entering = ACTIVATORS.contains(&name) || matches!(name, "deactivate.bat" | "deactivate.csh" | "pydoc.bat");
     is_data
         || NAMES.contains(&name)
         || path == "etc/python3/debian_config"
+        || path.ends_with("/.yarn/install-state.gz")
         || FOLDERS.iter().any(|known| path.starts_with(known))
         || INNER_FOLDERS.iter().any(|known| path.contains(known))
         || (folder == "etc" && TABLES.contains(&name.trim_end_matches('-')))

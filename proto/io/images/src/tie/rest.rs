@@ -11,7 +11,7 @@ use crate::layer::{self, Content, Form, Node, has_code_name};
 
 impl Ties<'_> {
     /// Sorts all files. Bytecode with a source is left as not checked. The files that the image's command names are not inert.
-    pub(crate) fn conclude(self, in_command: &[String]) -> (Counts, Vec<Finding>) {
+    pub(crate) fn conclude(&self, in_command: &[String]) -> (Counts, Vec<Finding>) {
         let started: HashSet<_> = in_command.iter().filter_map(|path| Some(self.tree.file(path)?.0)).collect();
         // An install script may put another package's program in the place of its own launcher, as esbuild does.
         let programs = self.tied.iter().filter_map(|path| self.tree.file(path)).filter(|(_, content)| content.form == Form::Elf);
@@ -25,7 +25,7 @@ impl Ties<'_> {
                 content.is_some_and(|content| path.contains("node_modules/") && programs.contains(&(name(path), content.digest)));
             let is_written = content.is_some_and(|it| self.is_written(path, it));
             let is_diverted = self.diverted.contains(path) && !self.differing.contains_key(path);
-            let is_tied = self.tied.contains(path) || is_moved || is_written || is_diverted || self.is_inner(path, node);
+            let is_tied = self.is_tied(path) || is_moved || is_written || is_diverted;
             let target = content.is_none().then(|| self.tree.file(path)).flatten();
             let oddity = match (self.differing.get(path), content.map(|content| &content.form)) {
                 _ if is_tied => None,
@@ -45,8 +45,7 @@ impl Ties<'_> {
                 counts.of_packages += u64::from(is_tied);
                 counts.not_compared += u64::from(!is_tied && oddity.is_none() && self.claimed.contains(path));
             }
-            let is_program = content
-                .is_some_and(|content| content.form == Form::Elf || content.is_tar() || name(path).rsplit('.').next() == Some("jar"));
+            let is_program = content.is_some_and(|content| content.is_compiled(path) || content.is_tar());
             findings.extend(oddity.map(|oddity| Finding {
                 path: format!("/{path}"),
                 digest: content.map(|content| content.digest),
@@ -55,6 +54,16 @@ impl Ties<'_> {
             }));
         }
         (counts, findings)
+    }
+
+    /// Whether a package has this file, or the image says so.
+    pub(crate) fn is_of_package(&self, path: &str) -> bool {
+        self.is_tied(path) || self.claimed.contains(path)
+    }
+
+    /// Whether a file equals a member of a package, or was written for one.
+    pub(crate) fn is_tied(&self, path: &str) -> bool {
+        self.tied.contains(path) || self.tree.get(path).is_some_and(|(_, node)| self.is_inner(path, node))
     }
 
     /// Whether this is a file that an installer or a base image is known to write.

@@ -50,12 +50,12 @@ pub(super) fn target(path: &str, content: &Content) -> Option<String> {
     let (folder, _) = path.rsplit_once('/').filter(|(folder, _)| folder.ends_with("node_modules/.bin"))?;
     let rest = whole(content)?.strip_prefix(START)?;
     let rest = CASES.iter().find_map(|case| rest.strip_prefix(case))?;
-    let (search, rest) = filled(SEARCH, rest)?;
+    let (search, rest) = filled(SEARCH, rest).map_or((None, rest), |(search, rest)| (Some(search), rest));
     let (target, _) = ENDS.iter().filter_map(|end| filled(end, rest)).find(|(_, rest)| rest.is_empty())?;
     // Every file in such a folder needs an explanation.
     let is_of_store =
         |folder: &str| folder.contains("/node_modules/.pnpm/") && folder.ends_with("/node_modules") && !folder.contains("/../");
-    search.split(':').all(is_of_store).then(|| format!("{folder}/../{target}"))
+    search.is_none_or(|search| search.split(':').all(is_of_store)).then(|| format!("{folder}/../{target}"))
 }
 
 /// The plain value that stands for each `{}` of a template at the start of a text, and the rest of the text.

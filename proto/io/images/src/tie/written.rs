@@ -21,9 +21,10 @@ const LAUNCHER: [&str; 12] = [
 ];
 
 /// The SHA-256 of each known `activate_this.py`, without the prompt and the version of Python.
-const ACTIVATORS: [&str; 2] = [
+const ACTIVATORS: [&str; 3] = [
     "be96f5633276d329c6f1d20723ecec4741babb29096ae9903c3da3c3c7fd7c0b", // uv 0.4 to 0.13
     "d2b4e7022a46a66d70afe39fe115441ece9cbf60ea5ea676b9b7241e13dcb156", // virtualenv 20.26 to 20.35
+    "1fd304e99e460e6dc26a88e4761abe9568727410d52198244897e8bbdfec5544", // virtualenv 21.19
 ];
 /// The names and SHA-256 of the files with which an environment patches distutils.
 const PATCHES: [(&str, &str); 4] = [
@@ -35,9 +36,10 @@ const PATCHES: [(&str, &str); 4] = [
 /// The files that installers add to a `.dist-info` folder.
 const PYTHON_RECORDS: [&str; 6] = ["INSTALLER", "RECORD", "REQUESTED", "direct_url.json", "uv_build.json", "uv_cache.json"];
 /// The files that npm, pnpm and Yarn add to `node_modules`.
-const NPM_RECORDS: [&str; 7] = [
+const NPM_RECORDS: [&str; 8] = [
     ".modules.yaml",
     ".package-lock.json",
+    ".package-map.json",
     ".pnpm-workspace-state-v1.json",
     ".pnpm-workspace-state.json",
     ".pnpm/lock.yaml",
