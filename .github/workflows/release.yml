@@ -10,7 +10,7 @@ permissions: {}
 jobs:
   packages:
     runs-on: ubuntu-24.04
-    # The programs need the glibc that they were built on, and the image has the builder's suite. Making it needs mounts.
+    # The programs need the glibc that they were built on. Making the image needs mounts.
     container:
       image: rust:1-bookworm
       options: --privileged
