@@ -6,7 +6,11 @@ x-node: &node
   restart: unless-stopped
   depends_on: [coordinator]
   # Each build gets a sandbox of its own. docs/install.md says why that takes these options.
-  security_opt: ["no-new-privileges:true", "seccomp=../image/seccomp.json", "systempaths=unconfined", "apparmor=unconfined"]
+  security_opt:
+    - no-new-privileges:true
+    - seccomp=../image/seccomp.json
+    - systempaths=unconfined
+    - apparmor=${APPARMOR_PROFILE:-unconfined}
   cap_drop: [ALL]
   # One build needs up to 4 GiB, and no control group inside limits it.
   mem_limit: 5g

@@ -1,4 +1,4 @@
-# The shape of docs/scale.md on one machine: two front ends on PostgreSQL and MinIO, and a node whose two workers build.
+# The shape of docs/scale.md on one machine: two front ends on PostgreSQL and SeaweedFS, and a node whose two workers build.
 # docs/install.md has the commands. The services talk without TLS, inside this project's network.
 name: quorate-scale
 
@@ -10,11 +10,11 @@ x-quorate: &quorate
 
 x-front-end: &front-end
   <<: *quorate
-  command: [quorate-coordinator, run]
+  command: [quorate-coordinator, run, --config, /etc/quorate-coordinator/coordinator.toml]
   depends_on:
     key: { condition: service_completed_successfully }
     postgres: { condition: service_healthy }
-    s3: { condition: service_started }
+    s3: { condition: service_healthy }
   # Nodes reach either of them under this name.
   networks: { default: { aliases: [coordinator] } }
   configs: [{ source: front-end, target: /etc/quorate-coordinator/coordinator.toml }]
@@ -23,7 +23,11 @@ x-front-end: &front-end
 x-worker: &worker
   <<: *quorate
   # Each build gets a sandbox of its own. docs/install.md says why that takes these options.
-  security_opt: ["no-new-privileges:true", "seccomp=../image/seccomp.json", "systempaths=unconfined", "apparmor=unconfined"]
+  security_opt:
+    - no-new-privileges:true
+    - seccomp=../image/seccomp.json
+    - systempaths=unconfined
+    - apparmor=${APPARMOR_PROFILE:-unconfined}
   mem_limit: 5g
   pids_limit: 2048
   # They run strangers' code, and need only the node and the registries.
@@ -40,10 +44,28 @@ services:
     secrets: [postgres]
     volumes: ["postgres:/var/lib/postgresql/data"]
   s3:
-    image: minio/minio:RELEASE.2025-01-20T14-49-07Z
+    image: chrislusf/seaweedfs:4.18
     restart: unless-stopped
-    entrypoint: [sh, -c, "mkdir -p /data/quorate && exec minio server /data"]
-    environment: { MINIO_ROOT_USER: quorate, MINIO_ROOT_PASSWORD_FILE: /run/secrets/s3 }
+    # Only its S3 gateway asks for a key, so its other servers listen inside the container.
+    entrypoint:
+      - sh
+      - -c
+      - >-
+        AWS_SECRET_ACCESS_KEY=$$(cat /run/secrets/s3) exec weed server -dir=/data -ip=127.0.0.1 -master.telemetry=false
+        -master.volumeSizeLimitMB=1024 -volume.max=0 -s3 -s3.ip.bind=0.0.0.0 -s3.port=9000 -s3.port.iceberg=0
+    command: []
+    environment: { AWS_ACCESS_KEY_ID: quorate }
+    # Waits for the volume server, makes the bucket, and has each write flushed to the disk before it is acknowledged.
+    healthcheck:
+      test:
+        - CMD-SHELL
+        - >-
+          test -e /tmp/prepared || { wget -q -O /dev/null http://127.0.0.1:9000/healthz &&
+          wget -q -O - http://127.0.0.1:9333/dir/status | grep -q 127.0.0.1:8080 &&
+          printf '%s\n' 'fs.configure -locationPrefix=/buckets/ -fsync -apply' 's3.bucket.create -name quorate' s3.bucket.list |
+          weed shell -master=127.0.0.1:9333 -filer=127.0.0.1:8888 | grep -q 'quorate.*size:' && touch /tmp/prepared; }
+      interval: 2s
+      retries: 60
     secrets: [s3]
     volumes: ["s3:/data"]
 

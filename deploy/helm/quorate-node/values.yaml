@@ -1,5 +1,20 @@
 # Made by `deploy/packages/build image`, and pushed to a registry that the cluster reads.
 image: registry.example/quorate:0.1.0
+# The names of secrets with the login for that registry.
+imagePullSecrets: []
+
+# An existing service account for the node, workers and front ends. Default: that of the namespace. Its token is not mounted.
+serviceAccountName: ""
+
+# A proxy for HTTP and HTTPS, for all pods.
+proxy:
+  # Such as http://proxy.example:3128.
+  url: ""
+  # Hosts and domains that are reached directly, besides this release's services, `.svc` and `.cluster.local`.
+  except: []
+
+# More variables for all pods, such as [{ name: PIP_INDEX_URL, value: "https://registry.example/simple" }].
+env: []
 
 # The operator's name in policies.
 name: ""
@@ -11,6 +26,9 @@ join: ""
 # Packages to rebuild whenever they are released, such as "pkg:pypi/click".
 watch: []
 
+# More sections of node.toml, such as `[registry.npm]` or `[watch.pypi]`.
+sections: ""
+
 # Whether repositories without a mirror are cloned from their forge: "clone" or "never". With "never", their releases get no result.
 gitDirect: clone
 # Mirror rules, such as "https://github.com/=https://git.example/{owner}/{name}". They are stored at the first start.
@@ -19,6 +37,9 @@ gitMirrors: []
 # A file of this name must lie in the kubelet's `seccomp` folder on each machine. It is `/usr/share/quorate-node/seccomp.json` in
 # the image. An empty name: the pod runs without a profile.
 seccompProfile: quorate.json
+# The AppArmor profile of pods that build. Machines with Ubuntu 24.04 or later need "quorate", loaded as docs/install.md says.
+# An empty name: they run unconfined.
+appArmorProfile: ""
 
 # Feed, keys and cache. Never give the volume of one node to another.
 disk: 40Gi
@@ -36,7 +57,7 @@ tolerations: []
 workers:
   # The secret RELEASE-workers needs the line of each, under the name of its pod: RELEASE-worker-0 and so on. Three settle any dispute.
   count: 0
-  # The name of a claim that many pods can write, for downloads.
+  # The name of a claim that many pods can write, for downloads. Its file system must support idmapped mounts, which NFS does not.
   sharedCache: ""
 
 # The node's queue in PostgreSQL. The secret RELEASE-queue has `password`.
@@ -101,10 +122,18 @@ admission:
   serviceAccountAnnotations: {}
   podLabels: {}
   env: []
+  # An existing service account in place of RELEASE-admission.
+  serviceAccountName: ""
+  # An existing secret of the type kubernetes.io/tls, for the host RELEASE-admission.NAMESPACE.svc. It needs `authority`, or annotations
+  # that inject one. Without it the chart makes a certificate, and a new one each time that it is rendered without a cluster.
+  tlsSecret: ""
+  # Annotations of both webhook configurations, such as { cert-manager.io/inject-ca-from: NAMESPACE/CERTIFICATE }.
+  webhookAnnotations: {}
   # What happens while the webhook is away: Fail refuses, Ignore admits without a word. `observe` implies Ignore.
   failurePolicy: Fail
-  # For a webhook that runs outside of the cluster: its address, and its certificate authority in PEM.
+  # For a webhook that runs outside of the cluster: its address.
   url: ""
+  # The certificate authority of `url` or `tlsSecret`, in PEM.
   authority: ""
   disk: 30Gi
   resources:

@@ -2,8 +2,19 @@
 {{- define "quorate.pod" -}}
 automountServiceAccountToken: false
 enableServiceLinks: false
+{{- if .builds }}
 # Kubernetes allows `procMount: Unmasked` only to pods with users of their own.
 hostUsers: false
+{{- end }}
+{{- with .account | default .Values.serviceAccountName }}
+serviceAccountName: {{ quote . }}
+{{- end }}
+{{- with .Values.imagePullSecrets }}
+imagePullSecrets:
+  {{- range . }}
+  - name: {{ quote . }}
+  {{- end }}
+{{- end }}
 securityContext:
   runAsNonRoot: true
   runAsUser: 1000
@@ -21,7 +32,11 @@ securityContext:
     {{- end }}
   {{- if .builds }}
   # The usual profile forbids mounts, which the sandbox of each build has.
+  {{- with .Values.appArmorProfile }}
+  appArmorProfile: { type: Localhost, localhostProfile: {{ quote . }} }
+  {{- else }}
   appArmorProfile: { type: Unconfined }
+  {{- end }}
   {{- end }}
 {{- with .Values.nodeSelector }}
 nodeSelector: {{- toYaml . | nindent 2 }}
@@ -41,6 +56,27 @@ securityContext:
   procMount: Unmasked
   {{- end }}
   readOnlyRootFilesystem: true
+{{- end }}
+
+{{/* The variables that all containers have, as items of a list. Programs differ in the spelling that they read. */}}
+{{- define "quorate.env" -}}
+{{- $proxy := .Values.proxy | default dict }}
+{{- if $proxy.url }}
+{{- $own := list "localhost" "127.0.0.1" ".svc" ".cluster.local" .Release.Name (printf "%s-coordinator" .Release.Name) }}
+{{- $except := concat $own ($proxy.except | default list) | join "," }}
+{{- range $name, $value := dict "http_proxy" $proxy.url "https_proxy" $proxy.url "no_proxy" $except }}
+- { name: {{ $name }}, value: {{ quote $value }} }
+- { name: {{ upper $name }}, value: {{ quote $value }} }
+{{- end }}
+{{- end }}
+{{- range .Values.env }}
+- {{ toJson . }}
+{{- end }}
+{{- end }}
+
+{{/* The service account of the webhook. */}}
+{{- define "quorate.admission-account" -}}
+{{ .Values.admission.serviceAccountName | default (printf "%s-admission" .Release.Name) }}
 {{- end }}
 
 {{- define "quorate.home" -}}

@@ -2,12 +2,14 @@
 {{- $given := .Values.admission }}
 {{- if and $given.enabled (not $given.url) }}
 {{- $name := printf "%s-admission" .Release.Name }}
+{{- if not $given.serviceAccountName }}
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: {{ $name }}
   annotations: {{ $given.serviceAccountAnnotations | default dict | toJson }}
 automountServiceAccountToken: false
+{{- end }}
 {{- range $given.pullSecretsOf | default list | uniq }}
 {{- $role := printf "%s-%s" $.Release.Namespace $name }}
 ---
@@ -20,7 +22,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata: { name: {{ $role }}, namespace: {{ quote . }} }
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $role }} }
-subjects: [{ kind: ServiceAccount, name: {{ $name }}, namespace: {{ quote $.Release.Namespace }} }]
+subjects: [{ kind: ServiceAccount, name: {{ include "quorate.admission-account" $ | quote }}, namespace: {{ quote $.Release.Namespace }} }]
 {{- end }}
 {{- if $given.callers }}
 ---

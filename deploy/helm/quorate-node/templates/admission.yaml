@@ -1,10 +1,11 @@
 {{- if .Values.admission.enabled }}
 {{- $given := .Values.admission }}
-{{- $pod := dict "Values" .Values "builds" false "disk" $given.disk }}
+{{- $pod := dict "Values" .Values "builds" false "disk" $given.disk "account" (include "quorate.admission-account" .) }}
 {{- $name := printf "%s-admission" .Release.Name }}
 {{- $helpers := $given.credentialHelpers | default dict }}
 {{- $authority := $given.authority | b64enc }}
 {{- if not $given.url }}
+{{- if not $given.tlsSecret }}
 {{- /* An upgrade keeps the certificate, so that no pod has another one than the API server expects. */}}
 {{- $tls := (lookup "v1" "Secret" .Release.Namespace $name).data }}
 {{- if not $tls }}
@@ -19,6 +20,7 @@ kind: Secret
 metadata: { name: {{ $name }} }
 type: kubernetes.io/tls
 data: {{- toYaml $tls | nindent 2 }}
+{{- end }}
 ---
 apiVersion: v1
 kind: Service
@@ -48,7 +50,6 @@ spec:
         {{- end }}
     spec:
       {{- include "quorate.pod" $pod | nindent 6 }}
-      serviceAccountName: {{ $name }}
       {{- if $helpers.programs }}
       initContainers:
         - name: credential-helpers
@@ -79,6 +80,7 @@ spec:
             - {{ quote . }}
             {{- end }}
           env:
+            {{- include "quorate.env" $ | indent 12 }}
             - { name: DOCKER_CONFIG, value: /mnt/logins }
             {{- if $helpers.programs }}
             - { name: PATH, value: "/usr/local/bin:/usr/bin:/bin:/mnt/helpers" }
@@ -118,7 +120,7 @@ spec:
               - configMap: { name: kube-root-ca.crt, items: [{ key: ca.crt, path: ca.crt }] }
         {{- end }}
         - { name: tmp, emptyDir: {} }
-        - { name: tls, secret: { secretName: {{ $name }} } }
+        - { name: tls, secret: { secretName: {{ $given.tlsSecret | default $name }} } }
         - { name: policy, configMap: { name: {{ $name }} } }
         {{- with $given.pullSecret }}
         - { name: logins, secret: { secretName: {{ . }}, items: [{ key: .dockerconfigjson, path: config.json }] } }
@@ -129,7 +131,9 @@ spec:
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: {{ $kind }}WebhookConfiguration
-metadata: { name: {{ $name }} }
+metadata:
+  name: {{ $name }}
+  annotations: {{ $given.webhookAnnotations | default dict | toJson }}
 webhooks:
   - name: {{ $path }}.admission.quorate.internal
     admissionReviewVersions: [v1]
@@ -138,7 +142,9 @@ webhooks:
     timeoutSeconds: 25
     failurePolicy: {{ if and $given.observe (not $given.url) }}Ignore{{ else }}{{ $given.failurePolicy }}{{ end }}
     clientConfig:
-      caBundle: {{ required "admission.authority: the certificate authority of `admission.url`" $authority }}
+      {{- if or $authority (not $given.webhookAnnotations) }}
+      caBundle: {{ required "admission.authority: the certificate authority of `admission.url` or `admission.tlsSecret`" $authority }}
+      {{- end }}
       {{- if $given.url }}
       url: {{ trimSuffix "/" $given.url }}/{{ $path }}
       {{- else }}

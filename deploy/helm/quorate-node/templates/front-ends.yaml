@@ -68,7 +68,14 @@ spec:
         - name: coordinator
           {{- include "quorate.container" $pod | nindent 10 }}
           # A key that a group can read is refused, and Kubernetes mounts secrets so.
-          args: [sh, -c, "install -m 600 /mnt/secrets/log.key /tmp/log.key && exec quorate-coordinator run"]
+          args:
+            - sh
+            - -c
+            - >-
+              install -m 600 /mnt/secrets/log.key /tmp/log.key &&
+              exec quorate-coordinator run --config /etc/quorate-coordinator/coordinator.toml
+          env:
+            {{- include "quorate.env" $ | indent 12 }}
           resources: {{- toYaml $given.resources | nindent 12 }}
           ports:
             - { name: http, containerPort: 8080 }

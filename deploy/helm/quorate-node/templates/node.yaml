@@ -31,6 +31,7 @@ spec:
             - {{ printf "--git-mirror=%s" . | quote }}
             {{- end }}
           env:
+            {{- include "quorate.env" $ | indent 12 }}
             - { name: QUORATE_GIT_DIRECT, value: {{ .Values.gitDirect | quote }} }
             - name: QUORATE_SECTIONS
               value: |
@@ -48,6 +49,9 @@ spec:
                 {{- if $.Values.queue.ownAuthority }}
                 authority_file = "/mnt/queue/authority.pem"
                 {{- end }}
+                {{- end }}
+                {{- with .Values.sections }}
+                {{- nindent 16 . }}
                 {{- end }}
           resources: {{- toYaml .Values.resources | nindent 12 }}
           ports:

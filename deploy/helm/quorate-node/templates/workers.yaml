@@ -39,6 +39,7 @@ spec:
             - {{ printf "--git-mirror=%s" . | quote }}
             {{- end }}
           env:
+            {{- include "quorate.env" $ | indent 12 }}
             - { name: QUORATE_GIT_DIRECT, value: {{ .Values.gitDirect | quote }} }
             - { name: POD, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
           resources: {{- toYaml .Values.resources | nindent 12 }}
