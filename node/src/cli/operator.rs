@@ -12,7 +12,6 @@ use quorate_node::config::{Config, NodeConfig};
 use quorate_node::daemon::expiry;
 use quorate_node::key;
 use quorate_proto::certificate::{NodeCertificate, VerifiedCertificate};
-use quorate_proto::dsse::Envelope;
 use quorate_proto::invitation::is_plain_name;
 use quorate_proto::{NodeId, OperatorId, SecretKey, Timestamp};
 use serde_json::{Value, json};
@@ -22,6 +21,9 @@ use super::setup::places::Places;
 
 /// Longest validity of a certificate, in days.
 pub(super) const CERTIFICATE_DAYS_MAX: u32 = 30;
+
+/// Longest time for which certificates are prepared, in days.
+const PREPARED_DAYS_MAX: i64 = 366;
 
 /// Certificates start this long before now, because a peer's clock may be behind.
 const BACKDATED: Duration = Duration::from_mins(5);
@@ -34,7 +36,7 @@ pub(crate) enum Command {
     Init(Init),
     /// Certify a node, so that its results count for the operator
     Certify(Certify),
-    /// Renew the certificate of a configured node for another 30 days; the node may be running
+    /// Renew the certificate of a configured node; the node may be running
     Renew(Renew),
 }
 
@@ -66,8 +68,8 @@ pub(crate) struct Certify {
     /// The node's key file, instead of its id
     #[arg(long, value_name = "FILE")]
     node_key: Option<PathBuf>,
-    /// Days until the certificate expires, at most 30
-    #[arg(long, default_value_t = 30, value_parser = clap::value_parser!(u32).range(1..=30))]
+    /// Days to certify, at most 366; more than 30 make a series
+    #[arg(long, default_value_t = CERTIFICATE_DAYS_MAX, value_parser = clap::value_parser!(u32).range(1..=PREPARED_DAYS_MAX))]
     days: u32,
     /// File for the certificate; an existing file is replaced
     #[arg(long, value_name = "FILE")]
@@ -85,6 +87,9 @@ pub(crate) struct Renew {
     /// The node's configuration file [default: the one that `setup` wrote]
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
+    /// Days to certify, at most 366; more than 30 make a series [default: 30]
+    #[arg(long, conflicts_with = "check", value_parser = clap::value_parser!(u32).range(1..=PREPARED_DAYS_MAX))]
+    days: Option<u32>,
     /// Change nothing, and only say when the certificate ends; exit code 1 if that is within two weeks
     #[arg(long)]
     check: bool,
@@ -134,7 +139,7 @@ fn certify(args: &Certify) -> anyhow::Result<ExitCode> {
 fn issue(root: &SecretKey, node: NodeId, days: u32, path: &Path, format: Format) -> anyhow::Result<ExitCode> {
     let operator = root.operator_id();
     let (certificate, not_after) = certificate(root, node, days)?;
-    write(path, certificate.bytes()).with_context(|| format!("writing `{}`", path.display()))?;
+    write(path, &certificate).with_context(|| format!("writing `{}`", path.display()))?;
     let mut out = io::stdout().lock();
     match format {
         Format::Human => writeln!(out, "{node} certified by {operator} until {not_after}")?,
@@ -171,7 +176,13 @@ fn renew(args: &Renew) -> anyhow::Result<ExitCode> {
     };
     // The node refuses a certificate of another operator while it runs.
     anyhow::ensure!(root.operator_id() == held.operator(), "the root key is not that of {}, whose node this is", held.operator());
-    issue(&root, node, CERTIFICATE_DAYS_MAX, &path, args.format)
+    let is_shortened = held.node() == node && held.not_after() > Timestamp::from(SystemTime::now()).plus(DAY * CERTIFICATE_DAYS_MAX);
+    anyhow::ensure!(
+        args.days.is_some() || !is_shortened,
+        "certificates are prepared until {}: pass --days to replace them",
+        held.not_after()
+    );
+    issue(&root, node, args.days.unwrap_or(CERTIFICATE_DAYS_MAX), &path, args.format)
 }
 
 /// Says when a certificate ends, and by which command it is renewed.
@@ -186,11 +197,11 @@ fn check(held: &VerifiedCertificate, path: &Path, format: Format, command: &str)
     Ok(if soon.is_some() { ExitCode::from(1) } else { ExitCode::SUCCESS })
 }
 
-/// Certifies a node from now on, and returns the last second too.
-pub(super) fn certificate(root: &SecretKey, node: NodeId, days: u32) -> anyhow::Result<(Envelope, Timestamp)> {
+/// Certifies a node from now on. Returns the file, and the last second.
+pub(super) fn certificate(root: &SecretKey, node: NodeId, days: u32) -> anyhow::Result<(Vec<u8>, Timestamp)> {
     let not_before = Timestamp::from(SystemTime::now().checked_sub(BACKDATED).context("the clock is before 1970")?).whole_seconds();
     let not_after = not_before.plus(DAY * days);
-    Ok((NodeCertificate { operator: root.operator_id(), node, not_before, not_after }.sign(root), not_after))
+    Ok((expiry::sign_series(&NodeCertificate { operator: root.operator_id(), node, not_before, not_after }, root), not_after))
 }
 
 /// Writes a new file and renames it over the old one, so that a running node reads either the old or the new certificate. Keeps

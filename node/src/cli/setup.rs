@@ -270,7 +270,7 @@ fn node_key(places: &Places) -> anyhow::Result<NodeId> {
 
 fn certify(places: &Places, root: &RootKey, node: NodeId) -> anyhow::Result<()> {
     let (certificate, _) = operator::certificate(&root.key, node, operator::CERTIFICATE_DAYS_MAX)?;
-    places.write_missing(&places.data.join("certificate.json"), certificate.bytes(), Owner::Node)
+    places.write_missing(&places.data.join("certificate.json"), &certificate, Owner::Node)
 }
 
 /// Runs `doctor` as the user as whom the node will run. Prints what is wrong, and returns whether the node can work.

@@ -1,14 +1,13 @@
-//! Says two weeks, a day and an hour ahead that the node's certificate ends.
+//! Says two weeks, a day and an hour ahead that the node's last certificate ends.
 
 use std::path::Path;
 use std::time::Duration;
 
 use quorate_engine::doctor::{Finding, Weight};
 use quorate_proto::Timestamp;
-use quorate_proto::certificate::VerifiedCertificate;
 
-use super::identity;
-pub use super::identity::read as certificate;
+use super::identity::Series;
+pub use super::identity::{read as certificate, sign_series};
 
 /// How long before its end the operator hears about it.
 const AHEAD: [(Duration, &str); 3] =
@@ -30,16 +29,16 @@ impl Reminder {
 
 /// What `doctor` says about the certificate in a file.
 pub fn finding(path: &Path, now: Timestamp) -> Finding {
-    let certificate = identity::read(path);
-    let found = match &certificate {
-        Ok(certificate) if !certificate.covers(now) => Err(format!("is not valid now; it ends at {}", certificate.not_after())),
-        Ok(certificate) => soon(certificate.not_after(), now).map_or_else(|| Ok(format!("ends at {}", certificate.not_after())), Err),
-        Err(error) => Err(error.to_string()),
+    let series = Series::read(path);
+    let found = series.as_ref().map_err(ToString::to_string).and_then(|series| {
+        let end = series.last().not_after();
+        series.at(now).ok_or_else(|| format!("is not valid now; it ends at {end}"))?;
+        soon(end, now).map_or_else(|| Ok(format!("ends at {end}")), Err)
+    });
+    let renew = |series: Series| {
+        format!("quorate-node operator certify --root operator.key --node {} --out {}", series.last().node(), path.display())
     };
-    let renew = |certificate: VerifiedCertificate| {
-        format!("quorate-node operator certify --root operator.key --node {} --out {}", certificate.node(), path.display())
-    };
-    let install = certificate.ok().filter(|_| found.is_err()).map(renew);
+    let install = series.ok().filter(|_| found.is_err()).map(renew);
     Finding { need: "certificate", weight: Weight::Optional, found, install, why: "makes this node's results count" }
 }
 

@@ -1,18 +1,19 @@
 //! The node's key and certificate. The certificate is read again when its file changes, so that an operator can renew it while
 //! the node runs.
 
-use std::collections::BTreeSet;
+mod series;
+
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-use quorate_proto::certificate::{CERTIFICATE_BYTES_MAX, CertificateError, NodeCertificate, VerifiedCertificate};
-use quorate_proto::dsse::Envelope;
-use quorate_proto::statement::Statement;
+use quorate_proto::certificate::{CertificateError, VerifiedCertificate};
 use quorate_proto::{NodeId, OperatorId, SecretKey, Timestamp};
 
 use crate::key::{self, KeyFileError};
+pub(super) use series::Series;
+pub use series::sign_series;
 
 /// A node's key, and the certificate that makes its signatures count.
 #[derive(Debug)]
@@ -20,7 +21,7 @@ pub(super) struct Identity {
     key: SecretKey,
     path: PathBuf,
     read_at: Option<SystemTime>,
-    certificate: VerifiedCertificate,
+    series: Series,
 }
 
 /// Why a certificate cannot be used.
@@ -69,8 +70,8 @@ impl Identity {
     pub(super) fn load(key: &Path, certificate: &Path) -> Result<Self, IdentityError> {
         let key = key::load(key)?;
         let read_at = modified(certificate);
-        let certificate_read = read_of(certificate, key.node_id())?;
-        Ok(Self { key, path: certificate.to_owned(), read_at, certificate: certificate_read })
+        let series = read_of(certificate, key.node_id())?;
+        Ok(Self { key, path: certificate.to_owned(), read_at, series })
     }
 
     pub(super) fn key(&self) -> &SecretKey {
@@ -82,51 +83,45 @@ impl Identity {
     }
 
     pub(super) fn operator(&self) -> OperatorId {
-        self.certificate.operator()
+        self.series.last().operator()
     }
 
-    /// Last second of the certificate's validity.
+    /// Last second of the last certificate's validity.
     pub(super) fn certificate_end(&self) -> Timestamp {
-        self.certificate.not_after()
+        self.series.last().not_after()
     }
 
-    /// The certificate, if it is valid at `now`. If a changed file cannot be used, the earlier certificate stays in force until the
+    /// The certificate that is valid at `now`. If a changed file cannot be used, the earlier certificate stays in force until the
     /// file changes again.
     pub(super) fn certificate(&mut self, now: Timestamp) -> Option<&VerifiedCertificate> {
         let modified = modified(&self.path);
         if modified != self.read_at {
             self.read_at = modified;
             match read_of(&self.path, self.node()) {
-                Ok(certificate) if certificate.operator() == self.certificate.operator() => self.certificate = certificate,
-                Ok(certificate) => {
+                Ok(series) if series.last().operator() == self.operator() => self.series = series,
+                Ok(series) => {
                     tracing::error!(
-                        operator = %certificate.operator(),
+                        operator = %series.last().operator(),
                         "new certificate is from another operator: restart the node to change it"
                     );
                 }
                 Err(error) => tracing::error!(error = &error as &dyn std::error::Error, "new certificate cannot be used"),
             }
         }
-        Some(&self.certificate).filter(|certificate| certificate.covers(now))
+        self.series.at(now)
     }
 }
 
-/// Reads a certificate, and checks that it is for this node.
-fn read_of(path: &Path, expected: NodeId) -> Result<VerifiedCertificate, IdentityError> {
-    let certificate = read(path)?;
-    let got = certificate.node();
-    if got == expected { Ok(certificate) } else { Err(IdentityError::OtherNode { path: path.to_owned(), got, expected }) }
+/// Reads certificates, and checks that they are for this node.
+fn read_of(path: &Path, expected: NodeId) -> Result<Series, IdentityError> {
+    let series = Series::read(path)?;
+    let got = series.last().node();
+    if got == expected { Ok(series) } else { Err(IdentityError::OtherNode { path: path.to_owned(), got, expected }) }
 }
 
-/// Reads a certificate of any node.
+/// Reads the certificate of any node. Of several, this is the one that ends last.
 pub fn read(path: &Path) -> Result<VerifiedCertificate, IdentityError> {
-    let bytes = fs::read(path).map_err(|source| IdentityError::Io { path: path.to_owned(), source })?;
-    let malformed = || IdentityError::Malformed { path: path.to_owned() };
-    let envelope = Envelope::parse(&bytes, CERTIFICATE_BYTES_MAX).map_err(|_| malformed())?;
-    let statement = Statement::<NodeCertificate>::parse(envelope.payload()).map_err(|_| malformed())?;
-    // This checks the signature only. Receivers decide whether the operator counts.
-    let named = BTreeSet::from([statement.predicate.operator]);
-    VerifiedCertificate::verify(&bytes, &named).map_err(|source| IdentityError::Refused { path: path.to_owned(), source })
+    Series::read(path).map(|series| series.last().clone())
 }
 
 fn modified(path: &Path) -> Option<SystemTime> {
@@ -137,6 +132,7 @@ fn modified(path: &Path) -> Option<SystemTime> {
 mod tests {
     #![expect(clippy::unwrap_used, reason = "tests")]
     use super::*;
+    use quorate_proto::certificate::NodeCertificate;
     use std::time::Duration;
 
     fn certify(path: &Path, root: &SecretKey, node: NodeId, from: i64) {

@@ -74,16 +74,7 @@ impl Results {
         };
         let items = feeds.own_items(0, usize::MAX)?;
         let signed = items.into_iter().filter_map(|item| Signed::verify(item, operator)).collect();
-        Ok(Self {
-            feeds: Some(feeds),
-            blobs,
-            key,
-            operator,
-            certificate: certificate.bytes().to_vec(),
-            policy,
-            vouches,
-            signed: Mutex::new(signed),
-        })
+        Ok(Self { feeds: Some(feeds), blobs, key, operator, certificate, policy, vouches, signed: Mutex::new(signed) })
     }
 
     /// Reads the results that audits have stored in a folder, and leaves it unlocked. `None` if it has none, or stays locked.

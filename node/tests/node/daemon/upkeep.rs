@@ -127,6 +127,25 @@ fn log_and_doctor_say_ahead_that_the_certificate_ends() {
 }
 
 #[test]
+fn a_year_of_certificates_is_prepared_at_once_and_the_node_signs_with_the_present_one() {
+    let node = Node::new(&[]);
+    let [config, root] = ["node.toml", "root/operator.key"].map(|file| node.path(file));
+    let renew = |more: &[&str]| run(&[&["operator", "renew", "--config", text(&config), "--root", text(&root)], more].concat());
+    let made: Value = serde_json::from_slice(&renew(&["--days", "365", "--format", "json"]).stdout).unwrap();
+    assert_eq!(fs::read_to_string(node.path("node.cert")).unwrap().matches("payloadType").count(), 13);
+    let found = diagnosis("certificate", program().args(["doctor", "--config", text(&config)]));
+    assert_eq!(found["found"], format!("ends at {}", made["notAfter"].as_str().unwrap()));
+    let shortened = renew(&[]);
+    assert!(String::from_utf8_lossy(&shortened.stderr).contains("pass --days to replace them"), "{shortened:?}");
+    assert_eq!(renew(&["--days", "367"]).status.code(), Some(2));
+
+    node.add_built(0);
+    let child = node.start_ready();
+    until("the result", || node.entries().iter().any(|entry| entry["entry"] == "result"));
+    assert_eq!(terminate(child), 0);
+}
+
+#[test]
 fn doctor_tells_an_ordinary_user_what_debian_builds_lack() {
     let empty = tempfile::tempdir().unwrap();
     fs::set_permissions(empty.path(), fs::Permissions::from_mode(0o755)).unwrap();
