@@ -8,6 +8,7 @@ pub mod drill;
 pub mod invite;
 pub mod moving;
 pub mod policy;
+pub mod receiver;
 pub mod remove;
 pub mod setup;
 pub mod watch;

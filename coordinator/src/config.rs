@@ -17,7 +17,7 @@ use quorate_listen::{Tls, at_home};
 use quorate_proto::SecretKey;
 use quorate_proto::format::{Format, FormatError};
 use quorate_tlog::Signer;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 
 use crate::store::files::{Paths, write_new};
 use crate::store::refuse_shared;
@@ -162,7 +162,7 @@ pub struct WebhookSection {
 }
 
 /// The form of a webhook's body.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Template {
     /// The verdict as JSON.
@@ -198,7 +198,7 @@ pub struct MailSection {
     pub only: Filter,
 }
 
-fn sendmail() -> PathBuf {
+pub(crate) fn sendmail() -> PathBuf {
     PathBuf::from("/usr/sbin/sendmail")
 }
 
@@ -310,6 +310,15 @@ impl Config {
 }
 
 impl AlertsSection {
+    /// The names of all its receivers.
+    pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
+        self.webhook.iter().map(|hook| hook.name.as_str()).chain(self.mail.iter().map(|mail| mail.name.as_str()))
+    }
+
+    pub(crate) fn has(&self, receiver: &str) -> bool {
+        self.names().any(|name| name == receiver)
+    }
+
     fn paths(&mut self) -> impl Iterator<Item = &mut PathBuf> {
         let secrets = self.webhook.iter_mut().flat_map(|hook| hook.url_file.iter_mut().chain(&mut hook.token_file));
         secrets.chain(self.mail.iter_mut().map(|mail| &mut mail.sendmail))

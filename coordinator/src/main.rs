@@ -8,7 +8,7 @@ use std::process::ExitCode;
 use anyhow::Context as _;
 use clap::{CommandFactory as _, Parser, Subcommand, ValueEnum};
 use quorate_coordinator::commands::check::check;
-use quorate_coordinator::commands::{drill, invite, moving, policy, remove, setup, watch};
+use quorate_coordinator::commands::{drill, invite, moving, policy, receiver, remove, setup, watch};
 use quorate_coordinator::config::{Config, make_log};
 use quorate_coordinator::daemon::{Ended, FirstSignature, run_with};
 use quorate_coordinator::peers::old_copy::OldCopy;
@@ -67,6 +67,8 @@ enum Command {
     Watch(watch::Arguments),
     /// Prints the policy in force, or replaces it. The coordinator may be running.
     Policy(policy::Arguments),
+    /// Adds, lists and removes receivers of alerts. The coordinator may be running.
+    Receiver(receiver::Arguments),
     /// Moves the log between its data folder and a shared store. The coordinator must not run.
     Move(moving::Arguments),
     /// Verifies a data folder: recomputes the log's root, and checks the index against the log.
@@ -135,6 +137,7 @@ fn dispatch(command: Command) -> anyhow::Result<()> {
         Command::Remove(arguments) => remove::run(&arguments),
         Command::Watch(arguments) => watch::run(&arguments),
         Command::Policy(arguments) => policy::run(&arguments),
+        Command::Receiver(arguments) => receiver::run(&arguments),
         Command::Move(arguments) => moving::run(&arguments),
         Command::Check { dir } => {
             let report = check(&Paths::new(&dir)).with_context(|| format!("checking `{}`", dir.display()))?;

@@ -1,39 +1,38 @@
-//! Sends alerts to the receivers in the configuration. `docs/spec/alerts.md`, section "Receivers".
+//! Sends alerts to the receivers that the [`roster`] has. `docs/spec/alerts.md`, section "Receivers".
 //!
 //! Each receiver has a task and a durable [`place`] in the log. The place moves on only after the receiver has accepted an alert. So
 //! each alert arrives at least once and in order, whatever is killed when, and a receiver that is down holds up no other one.
 
+pub(crate) mod added;
 mod mail;
 mod message;
 mod place;
+mod roster;
 mod webhook;
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::Context as _;
 use quorate_proto::declaration::VerifiedDeclaration;
 use quorate_proto::{Digest, Timestamp};
 use quorate_tally::{Policy, Severity, Verdict};
-use tokio::task::{JoinSet, block_in_place};
+use tokio::task::block_in_place;
 use tokio::time::sleep;
 
 use super::early::Role;
 use super::follow::{Follower, Step};
 use super::news::News;
-use crate::config::{Config, kept_key};
-use crate::ingest::Ingest;
 use crate::ingest::views::Views;
 use crate::metrics::{Metrics, ToReceiver};
-use crate::store::state::WEBHOOK_KEY;
 use crate::store::{Store, VerdictView};
 use crate::verdicts::advisories::{Bulletin, of_policy};
 use crate::verdicts::filter::{Filter, is_alert, is_alert_by_state};
 use mail::Mail;
 pub(crate) use message::{lines, one_line};
 use place::{Place, name_of};
+pub(crate) use roster::{AlertSources, Receivers};
 use webhook::Webhook;
+pub(crate) use webhook::secret;
 
 /// Pauses between attempts: each is twice as long as the one before.
 const PAUSE_MIN: Duration = Duration::from_millis(500);
@@ -47,21 +46,6 @@ const ASKED_PAUSE_MAX: Duration = Duration::from_hours(1);
 
 /// Begins the gist of an early warning in a receiver's place.
 const WARNED: &str = "early ";
-
-/// Receivers that are being served, until this is dropped.
-pub(crate) struct Receivers {
-    _tasks: JoinSet<()>,
-}
-
-/// The parts of a running coordinator from which alerts are made.
-pub(crate) struct AlertSources<'a> {
-    /// Gives access to the store and the counters.
-    pub(crate) ingest: &'a Ingest,
-    pub(crate) views: &'a Arc<Views>,
-    pub(crate) policy: &'a Arc<Policy>,
-    /// When the policy was read.
-    pub(crate) started: Timestamp,
-}
 
 struct Receiver {
     name: String,
@@ -93,67 +77,11 @@ enum Refusal {
     Mail(String),
 }
 
-impl Receivers {
-    /// Begins to serve every receiver. New ones get the verdicts from now on, so call it before any is made.
-    pub(crate) fn start(config: &Config, sources: &AlertSources<'_>) -> anyhow::Result<Self> {
-        let mut tasks = JoinSet::new();
-        let is_leading = sources.ingest.store().is_leading();
-        for mut receiver in open(config, sources)? {
-            let views = Arc::clone(sources.views);
-            let started = sources.started;
-            tasks.spawn(async move {
-                if !is_leading {
-                    receiver.take_over().await;
-                }
-                receiver.serve(views, started).await;
-            });
-        }
-        Ok(Self { _tasks: tasks })
-    }
-}
-
-fn open(config: &Config, sources: &AlertSources<'_>) -> anyhow::Result<Vec<Receiver>> {
-    let section = &config.alerts;
-    if section.webhook.is_empty() && section.mail.is_empty() {
-        return Ok(Vec::new());
-    }
-    let store = sources.ingest.store();
-    let folder = store.paths().root().join("alerts");
-    std::fs::create_dir_all(&folder).with_context(|| format!("creating `{}`", folder.display()))?;
-    let state = store.state();
-    let key = kept_key(&state, WEBHOOK_KEY).context("loading the key for webhooks")?;
-    let key = Arc::new(key);
-    let public = folder.join("webhook.pub");
-    std::fs::write(&public, webhook::public_key(&key) + "\n").with_context(|| format!("writing `{}`", public.display()))?;
-    let end = store.log().published().head.size;
-    let mut names = BTreeSet::new();
-    let mut receivers = Vec::new();
-    let mut add = |name: &str, only: &Filter, way: anyhow::Result<Way>| {
-        let valid = (1..=64).contains(&name.len()) && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte));
-        anyhow::ensure!(valid, "`{name}` is not a valid name of a receiver: use 1 to 64 letters, digits, `-` and `_`");
-        anyhow::ensure!(names.insert(name.to_owned()), "two receivers have the name `{name}`: give each its own");
-        let way = way.with_context(|| format!("setting up the receiver `{name}`"))?;
-        let place = Place::open(state.clone(), name, end).with_context(|| format!("opening the place of `{name}`"))?;
-        let metrics = sources.ingest.metrics().clone();
-        receivers.push(Receiver {
-            name: name.to_owned(),
-            way,
-            only: only.clone(),
-            place,
-            metrics,
-            policy: Arc::clone(sources.policy),
-            store: Arc::clone(store),
-            address: config.address.clone(),
-        });
-        Ok(())
-    };
-    for hook in &section.webhook {
-        add(&hook.name, &hook.only, Webhook::new(hook, &key).map(Box::new).map(Way::Webhook))?;
-    }
-    for mail in &section.mail {
-        add(&mail.name, &mail.only, Mail::new(mail).map(Way::Mail))?;
-    }
-    Ok(receivers)
+/// Refuses a name that cannot be part of a file's name.
+fn check_name(name: &str) -> anyhow::Result<()> {
+    let valid = (1..=64).contains(&name.len()) && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte));
+    anyhow::ensure!(valid, "`{name}` is not a valid name of a receiver: use 1 to 64 letters, digits, `-` and `_`");
+    Ok(())
 }
 
 impl Receiver {
@@ -256,7 +184,10 @@ impl Receiver {
             refused.inc();
             // The Standard Webhooks specification says so. The place stays, so nothing is lost.
             if matches!(refusal, Refusal::Status { status: 410, .. }) {
-                tracing::error!(receiver = self.name, "the webhook is gone (status 410) and is disabled: correct its address, and restart");
+                tracing::error!(
+                    receiver = self.name,
+                    "the webhook is gone (status 410) and is disabled: add it again with its new address, or correct the configuration and restart"
+                );
                 return std::future::pending().await;
             }
             tracing::warn!(receiver = self.name, id = news.id(), error = &refusal as &dyn std::error::Error, "an alert is sent again");

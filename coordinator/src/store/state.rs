@@ -1,4 +1,4 @@
-//! What a coordinator keeps beside its log: orders, invitations, secrets of drills, cursors of receivers, and the watch list.
+//! What a coordinator keeps beside its log: orders, invitations, secrets of drills, receivers and their cursors, and the watch list.
 //!
 //! Each has a name such as `orders/ID.json`. It is a file of the data folder, or a row of a shared store. Every write is durable.
 
@@ -16,7 +16,7 @@ use super::files::{adopt, rewrite, turn, write_new};
 pub(crate) use in_force::InForce;
 
 /// The folders, and the names outside of them.
-pub(crate) const FOLDERS: [&str; 4] = ["alerts", "drills", "invitations", "orders"];
+pub(crate) const FOLDERS: [&str; 5] = ["alerts", "drills", "invitations", "orders", "receivers"];
 pub(crate) const WATCH_LIST: &str = "watch-list.json";
 pub(crate) const WEBHOOK_KEY: &str = "alerts/signing.key";
 

@@ -1,6 +1,7 @@
 //! Alerts through the real doors: streams that go on where their readers left, receivers, and feeds.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
+mod added;
 mod advisories;
 mod departures;
 mod early;

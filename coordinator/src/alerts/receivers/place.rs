@@ -46,7 +46,7 @@ struct Told {
 impl Place {
     /// Reads a receiver's place in a log of `size` entries. A new receiver begins at its end.
     pub(super) fn open(state: State, receiver: &str, size: u64) -> io::Result<Self> {
-        let name = format!("alerts/{receiver}.json");
+        let name = file_of(receiver);
         let bytes = state.get_or_put(&name, serde_json::to_vec(&Kept { format: FORMAT.marker(), next: size, told: Vec::new() })?)?;
         FORMAT.read_json(&bytes, "format").map_err(io::Error::other)?;
         let mut kept: Kept = serde_json::from_slice(&bytes)?;
@@ -94,6 +94,11 @@ impl Place {
         self.written = self.kept.next;
         Ok(())
     }
+}
+
+/// The name under which a receiver's place is kept.
+pub(super) fn file_of(receiver: &str) -> String {
+    format!("alerts/{receiver}.json")
 }
 
 /// A hash of an artifact's names and its digest.

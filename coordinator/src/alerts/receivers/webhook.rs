@@ -11,7 +11,7 @@ use std::time::{Duration, SystemTime};
 use anyhow::Context as _;
 use data_encoding::BASE64;
 use quorate_proto::{Digest, SecretKey, Timestamp};
-use reqwest::header::{CONTENT_TYPE, RETRY_AFTER};
+use reqwest::header::{CONTENT_TYPE, HeaderValue, RETRY_AFTER};
 use reqwest::{Client, Url};
 
 use super::Refusal;
@@ -44,7 +44,14 @@ impl Webhook {
         let url = url.context("the address is not a valid http or https URL")?;
         let token = section.token_file.as_deref().map(secret).transpose()?;
         let client = client(&url, TIMEOUT).context("setting up the HTTP client")?;
-        Ok(Self { name: section.name.clone(), url, template: section.template, token, key: Arc::clone(key), client })
+        Self { name: section.name.clone(), url, template: section.template, token: None, key: Arc::clone(key), client }.with_token(token)
+    }
+
+    /// Sets the bearer token.
+    pub(super) fn with_token(self, token: Option<String>) -> anyhow::Result<Self> {
+        let is_valid = token.as_deref().is_none_or(|token| HeaderValue::from_str(token).is_ok());
+        anyhow::ensure!(is_valid, "the token is not valid: its file must have one line");
+        Ok(Self { token, ..self })
     }
 
     pub(super) async fn send(&self, news: &News, address: Option<&str>) -> Result<(), Refusal> {
@@ -87,7 +94,8 @@ pub(super) fn public_key(key: &SecretKey) -> String {
     format!("whpk_{}", BASE64.encode(key.node_id().as_bytes()))
 }
 
-fn secret(file: &Path) -> anyhow::Result<String> {
+/// Reads an address or a token from its file.
+pub(crate) fn secret(file: &Path) -> anyhow::Result<String> {
     let text = fs::read_to_string(file).with_context(|| format!("reading `{}`", file.display()))?;
     Ok(text.trim().to_owned())
 }
