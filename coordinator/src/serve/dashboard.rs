@@ -2,6 +2,8 @@
 //!
 //! Texts in results can be hostile. maud escapes them, and [`words`] shortens them and removes control characters. They never
 //! become links. The only stylesheet is part of the page, and the Content-Security-Policy allows it by its hash.
+//!
+//! Pages ignore query parameters that they do not know, because mail programs and chats add their own to links.
 
 mod advice;
 mod advised;
@@ -37,10 +39,14 @@ use axum::routing::get;
 use data_encoding::BASE64;
 use maud::Markup;
 use quorate_proto::{Digest, Purl, Timestamp};
+use serde::Deserialize;
 
 use crate::serve::site::{ApiError, App, Parsed, SlotQuery, pick};
 use advised::Advised;
 use layout::{Frame, message};
+
+/// The usual qualifiers by which results tell packages of one name apart.
+const QUALIFIERS: [&str; 4] = ["arch", "classifier", "repository_url", "type"];
 
 static STYLE: &str = include_str!("dashboard/style.css");
 
@@ -97,13 +103,19 @@ async fn search(State(app): State<App>, query: Parsed<search::SearchQuery>) -> R
 
 /// The page `/package/{purl}`: the releases of a package. The address ends in the package URL as it is written everywhere.
 async fn package(State(app): State<App>, address: Uri) -> Response {
-    let address = address.path_and_query().map_or("", |address| address.as_str());
-    let text = address.trim_start_matches("/package/").trim_start_matches("pkg:");
-    let Ok(purl) = format!("pkg:{text}").parse::<Purl>() else {
+    let text = address.path().trim_start_matches("/package/").trim_start_matches("pkg:");
+    let with = |qualifiers: &str| format!("pkg:{text}?{qualifiers}").trim_end_matches('?').parse::<Purl>();
+    let query = address.query().unwrap_or_default();
+    let is_known = |pair: &&str| pair.split_once('=').is_some_and(|(name, _)| QUALIFIERS.contains(&name));
+    let Ok(known) = with(&query.split('&').filter(is_known).collect::<Vec<_>>().join("&")) else {
         return failure(&app, &ApiError::not_found("the address of a package must end in a package URL, such as pkg:pypi/click"));
     };
+    let whole = with(query).ok().filter(|whole| *whole != known);
     let read = app.read_with_policy(move |store, policy| {
-        Ok((Advised::about(store, policy, |one| one.concerns(&purl)), package_data::Package::load(store, purl)?))
+        // Another parameter counts as a qualifier only if some result has it.
+        let exact = whole.map(|whole| package_data::Package::load(store, whole)).transpose()?.filter(|found| !found.releases.is_empty());
+        let found = exact.map_or_else(|| package_data::Package::load(store, known), Ok)?;
+        Ok((Advised::about(store, policy, |one| one.concerns(&found.asked)), found))
     });
     match read.await {
         Ok((advised, found)) if found.releases.is_empty() && !advised.is_empty() => {
@@ -119,13 +131,20 @@ async fn package(State(app): State<App>, address: Uri) -> Response {
 }
 
 /// The page `/artifact/{digest}`: one verdict with its evidence.
-async fn artifact(State(app): State<App>, Path(text): Path<String>, query: Parsed<SlotQuery>) -> Response {
+async fn artifact(State(app): State<App>, Path(text): Path<String>, query: Parsed<ArtifactQuery>) -> Response {
     match load_artifact(&app, &text, query).await {
         Ok(Found::One(found)) => page(&app, StatusCode::OK, &found.title(), &found.render(&app)),
         Ok(Found::Advised(advised)) => page(&app, StatusCode::OK, "A compromised file", &advised.page("A compromised file")),
         Ok(Found::Several(chooser)) => page(&app, StatusCode::OK, "One file, several packages", &chooser.render()),
         Err(error) => failure(&app, &error),
     }
+}
+
+/// The parameters of a [`SlotQuery`], among any others.
+#[derive(Deserialize)]
+struct ArtifactQuery {
+    package: Option<String>,
+    file: Option<String>,
 }
 
 /// The page for a digest: one artifact, a choice of several, or the advisories about a file without results.
@@ -135,9 +154,9 @@ enum Found {
     Advised(Advised),
 }
 
-async fn load_artifact(app: &App, text: &str, query: Parsed<SlotQuery>) -> Result<Found, ApiError> {
-    let Query(query) = query?;
-    let slot = query.slot()?;
+async fn load_artifact(app: &App, text: &str, query: Parsed<ArtifactQuery>) -> Result<Found, ApiError> {
+    let Query(ArtifactQuery { package, file }) = query?;
+    let slot = SlotQuery { package, file }.slot()?;
     let digest: Digest =
         text.parse().map_err(|_| ApiError::not_found("the address of an artifact must end in `sha256:` and 64 hex digits"))?;
     let artifacts = app.read(move |store| store.artifacts(digest, slot.as_ref())).await?;

@@ -31,6 +31,34 @@ async fn search(world: &World, text: &str) -> (String, String) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn pages_ignore_parameters_that_they_do_not_know_and_the_api_refuses_them() {
+    let world = World::start().await;
+    let click = artifact("click", "8.1.7", "");
+    let file = format!("/artifact/{}?package=pkg:pypi/click@8.1.7&file={}&", click.digest, click.slot.file);
+    for (path, shown) in [
+        ("/?", "Verdicts"),
+        ("/?state=reproduced&", "click"),
+        ("/search?q=clack&", "clack"),
+        ("/package/pkg:pypi/click?", "8.1.7"),
+        ("/package/pkg:pypi/click@8.1.7?", click.slot.file.as_str()),
+        (&file, click.slot.file.as_str()),
+        ("/operators?", "alpha"),
+        ("/operator/alpha?", "alpha"),
+        ("/incidents?", "Incidents"),
+        ("/registries?", "Registries"),
+        ("/network?", "alpha"),
+    ] {
+        for added in ["utm_source=mail&utm_source=chat", "utm_source=", "fbclid"] {
+            let page = world.page(&format!("{path}{added}")).await;
+            assert!(page.contains(shown) && !page.contains("utm_source"), "{path}{added}: {page}");
+        }
+    }
+    let elsewhere = "/package/pkg:pypi/click?utm_source=mail&repository_url=other.example";
+    assert_eq!(world.running.get(elsewhere).await.0, 404, "a qualifier still counts");
+    assert_eq!(world.running.get("/api/v1/verdicts?utm_source=mail").await.0, 400);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn people_find_what_they_type_however_they_type_it() {
     let world = World::start().await;
     let click = artifact("click", "8.1.7", "").digest;

@@ -25,7 +25,6 @@ const RECENT_SHOWN: usize = 30;
 const RARE: [State; 4] = [State::Compromised, State::EnvironmentDependent, State::Inconclusive, State::Explained];
 
 #[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
 pub(crate) struct HomeQuery {
     state: Option<String>,
     #[serde(default)]
