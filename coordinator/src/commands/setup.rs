@@ -114,6 +114,12 @@ fn make(path: &Path, arguments: &Arguments) -> anyhow::Result<()> {
         quoted(&origin),
         quoted(&data.join("log.key").to_string_lossy()),
     );
+    if tls.is_empty() && address.starts_with("https://") && !arguments.listen.ip().is_loopback() {
+        let listen = arguments.listen;
+        eprintln!(
+            "warning: it serves plain HTTP at {listen}: if the web server with TLS is on this machine, set `listen` to a loopback address"
+        );
+    }
     write_new(path, &text, 0o644).context("writing the configuration")
 }
 

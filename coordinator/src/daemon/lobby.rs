@@ -21,6 +21,8 @@ use crate::serve::{answer_join, limit};
 use crate::store::files::Paths;
 use crate::store::state::InForce;
 
+const WAITING: &str = "no operator has joined this coordinator yet";
+
 /// Answers invitations until somebody has joined. `vkey` is the log's public key.
 pub(super) async fn run(config: &Config, vkey: &str, in_force: InForce, policy: Vec<u8>) -> anyhow::Result<Ended> {
     let told_to_stop = stop_signal()?;
@@ -46,7 +48,9 @@ pub(super) async fn run(config: &Config, vkey: &str, in_force: InForce, policy: 
 }
 
 fn router(joining: Joining, timeout: Duration) -> Router {
-    let waits = async || ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", "no operator has joined this coordinator yet");
-    let routes = Router::new().route("/api/v1/join", post(answer_join)).route("/healthz", get("ok")).fallback(waits);
+    let waits = async || ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", WAITING);
+    // Status 200, because a load balancer must let the first operator through.
+    let health = Router::new().route("/healthz", get("ok")).route("/readyz", get(WAITING));
+    let routes = health.route("/api/v1/join", post(answer_join)).fallback(waits);
     routes.layer(from_fn_with_state(timeout, limit)).with_state(Arc::new(joining))
 }

@@ -125,6 +125,7 @@ async fn a_new_coordinator_waits_for_its_first_operator() {
     let place = Place::new("version = 1\nthreshold = 1\n");
     let mut running = place.start().await;
     assert_eq!(running.get("/healthz").await.0, 200);
+    assert_eq!(running.get("/readyz").await, (200, b"no operator has joined this coordinator yet".to_vec()));
     let (status, said) = running.json("/api/v1/verdicts").await;
     assert_eq!((status, said["hint"].as_str().unwrap().contains("no operator has joined")), (503, true), "{said}");
     let alpha = Node::new(0, 0, crate::fixture::now());
@@ -164,6 +165,7 @@ fn a_repeated_setup_keeps_the_key_and_the_name_of_the_log() {
     let log = |said: &str| said.parse::<Invitation>().unwrap().log;
     let (_, first, warned) = setup(&["--address", "https://typo.example"]);
     assert!(!warned.contains("`mesh.external`"), "nodes find the mesh by the name: {warned}");
+    assert!(warned.contains("it serves plain HTTP at 0.0.0.0:8080"), "{warned}");
     let behind_nat =
         binary().args(["setup", "--no-start", "--address", "http://10.0.0.7", "--config"]).arg(folder.path().join("nat/c.toml")).output();
     assert!(String::from_utf8(behind_nat.unwrap().stderr).unwrap().contains("`mesh.external`"));
