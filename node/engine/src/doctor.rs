@@ -12,10 +12,12 @@ use std::time::Duration;
 
 use serde::Serialize;
 
+use self::ban::Ban;
 use self::confined::{Engine, Step};
 use crate::proxy::describe;
 use crate::sandbox::{self, Finished, Limits, Network, Sandbox, SandboxError, find_in_path};
 
+mod ban;
 mod confined;
 
 /// The version of the JSON from [`render_json`].
@@ -189,12 +191,21 @@ pub fn bubblewrap(config: &sandbox::Config) -> Finding {
 
 /// Says why the machine or the container refuses the sandbox, and what to do.
 fn refusal(forbidden: &[Step], error: &SandboxError) -> (String, Option<String>) {
-    let of_machine = if let [] | [Step::Namespace | Step::Mount, ..] = forbidden { namespaces_remedy() } else { None };
-    if forbidden.is_empty() {
-        return (error.to_string(), of_machine);
-    }
+    let ban = if let [] | [Step::Namespace | Step::Mount, ..] = forbidden { Ban::of_this_machine() } else { None };
     let problems: Vec<&str> = forbidden.iter().map(|step| step.problem()).collect();
-    (problems.join("; "), of_machine.or_else(|| Some(Engine::of_this_process()?.remedy(forbidden))))
+    let problem = if problems.is_empty() { error.to_string() } else { problems.join("; ") };
+    (problem, remedy(forbidden, ban, Engine::of_this_process()))
+}
+
+/// The commands that allow the sandbox. A container cannot lift a ban itself, and may need options besides.
+fn remedy(forbidden: &[Step], ban: Option<Ban>, engine: Option<Engine>) -> Option<String> {
+    let Some(engine) = engine else { return ban.map(|ban| as_root(ban.remedy())) };
+    let options = match ban {
+        Some(Ban::AppArmor) => Some(engine.remedy_with_profile(forbidden)),
+        _ => (!forbidden.is_empty()).then(|| engine.remedy(forbidden)),
+    };
+    let on_host = ban.map(Ban::remedy_for_containers);
+    on_host.into_iter().chain(options).reduce(|first, then| format!("{first}\n  {then}"))
 }
 
 fn mmdebstrap() -> Finding {
@@ -255,22 +266,6 @@ fn try_sandbox(config: &sandbox::Config) -> Result<Finished, SandboxError> {
     })
 }
 
-/// The command that allows ordinary users to make namespaces. Distributions forbid it in one of three ways.
-fn namespaces_remedy() -> Option<String> {
-    let is = |name: &str, value: &str| fs::read_to_string(Path::new("/proc/sys").join(name)).is_ok_and(|text| text.trim() == value);
-    if is("kernel/apparmor_restrict_unprivileged_userns", "1") {
-        return Some(as_root(
-            "sh -c 'apt-get install --yes apparmor-profiles && \
-             ln -sf /usr/share/apparmor/extra-profiles/bwrap-userns-restrict /etc/apparmor.d/ && \
-             apparmor_parser -r /etc/apparmor.d/bwrap-userns-restrict'",
-        ));
-    }
-    if is("user/max_user_namespaces", "0") {
-        return Some(as_root("sysctl -w user.max_user_namespaces=15000"));
-    }
-    is("kernel/unprivileged_userns_clone", "0").then(|| as_root("sysctl -w kernel.unprivileged_userns_clone=1"))
-}
-
 fn install(package: &str) -> Option<String> {
     find_in_path("apt-get").map(|_| as_root(&format!("apt-get install --yes {package}")))
 }
@@ -317,6 +312,20 @@ mod tests {
         assert!(is_ready(std::slice::from_ref(&finding)));
         let text = render_human(&[finding]);
         assert!(text.contains("without  mmdebstrap") && text.ends_with("run:\n  get it\n"), "{text}");
+    }
+
+    #[test]
+    fn a_container_is_told_what_to_run_on_its_host() {
+        let of = |ban, engine| remedy(&[Step::Mount], ban, engine).unwrap_or_default();
+        let docker = of(Some(Ban::AppArmor), Some(Engine::Docker));
+        assert!(docker.contains("apparmor_parser -r /etc/apparmor.d/quorate'  # on the host, not in this container"), "{docker}");
+        assert!(docker.ends_with("\n  docker run --security-opt apparmor=quorate …"), "{docker}");
+        assert!(
+            of(Some(Ban::AppArmor), Some(Engine::Kubernetes)).ends_with("{appArmorProfile: {type: Localhost, localhostProfile: quorate}}")
+        );
+        assert!(of(Some(Ban::NoNamespaces), Some(Engine::Podman)).contains("max_user_namespaces=15000  # on the host"));
+        assert_eq!(of(None, Some(Engine::Docker)), "docker run --security-opt apparmor=unconfined …");
+        assert!(of(Some(Ban::AppArmor), None).contains("bwrap-userns-restrict"));
     }
 
     #[test]

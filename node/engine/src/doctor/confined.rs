@@ -107,7 +107,20 @@ impl Engine {
 
     /// How to start this container so that the steps are allowed.
     pub(super) fn remedy(self, forbidden: &[Step]) -> String {
-        let mut options: Vec<&str> = forbidden.iter().map(|step| step.option(self)).collect();
+        self.command(forbidden.iter().map(|step| step.option(self)).collect())
+    }
+
+    /// The same on a host where an unconfined container may not use namespaces. Quorate's profile allows them, and mounts.
+    pub(super) fn remedy_with_profile(self, forbidden: &[Step]) -> String {
+        let profile = match self {
+            Self::Docker | Self::Podman => "--security-opt apparmor=quorate",
+            Self::Kubernetes => "appArmorProfile: {type: Localhost, localhostProfile: quorate}",
+        };
+        let others = forbidden.iter().filter(|step| **step != Step::Mount).map(|step| step.option(self));
+        self.command(others.chain([profile]).collect())
+    }
+
+    fn command(self, mut options: Vec<&str>) -> String {
         options.sort_unstable();
         options.dedup();
         match self {
