@@ -25,6 +25,8 @@ join: ""
 
 # Packages to rebuild whenever they are released, such as "pkg:pypi/click".
 watch: []
+# Registries to follow whole, such as ["pypi"]. That takes many workers.
+feeds: []
 
 # More sections of node.toml, such as `[registry.npm]` or `[watch.pypi]`.
 sections: ""

@@ -33,6 +33,9 @@ spec:
           env:
             {{- include "quorate.env" $ | indent 12 }}
             - { name: QUORATE_GIT_DIRECT, value: {{ .Values.gitDirect | quote }} }
+            {{- with .Values.feeds }}
+            - { name: QUORATE_FEEDS, value: {{ toJson . | quote }} }
+            {{- end }}
             - name: QUORATE_SECTIONS
               value: |
                 {{- if .Values.workers.count }}
