@@ -5,6 +5,7 @@
 pub mod check;
 mod config_file;
 pub mod drill;
+pub mod invitations;
 pub mod invite;
 pub mod moving;
 pub mod policy;

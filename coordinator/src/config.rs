@@ -19,7 +19,7 @@ use quorate_proto::format::{Format, FormatError};
 use quorate_tlog::Signer;
 use serde::{Deserialize, Serialize};
 
-use crate::store::files::{Paths, write_new};
+use crate::store::files::{Paths, Publication, write_new};
 use crate::store::refuse_shared;
 pub use crate::store::shared::{BucketSection, SharedSection};
 use crate::store::state::State;
@@ -287,6 +287,11 @@ impl Config {
             MeshSection::addresses(list)?;
         }
         Ok(config)
+    }
+
+    /// When checkpoints are published.
+    pub(crate) fn publication(&self) -> Publication {
+        if self.witnesses.is_some() { Publication::Witnessed } else { Publication::AtOnce }
     }
 
     /// What is kept beside the log.

@@ -1,6 +1,7 @@
 //! The running coordinator: builds the parts, connects them, and announces when they are ready.
 
 mod lobby;
+mod restored;
 
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
@@ -26,6 +27,7 @@ use crate::ingest::inbox::Inbox;
 use crate::ingest::untallied::Untallied;
 use crate::ingest::views::Views;
 use crate::ingest::{Ingest, Watchers, resume_tally};
+use crate::members::invitations;
 use crate::members::joining::Joining;
 use crate::metrics::Metrics;
 use crate::peers::mesh::{MeshStore, tell_checkpoints};
@@ -260,6 +262,11 @@ pub async fn run_with(config: Config, first: FirstSignature) -> anyhow::Result<E
         InForce::new(&config.policy, shared.as_ref().map_or_else(|| State::Files(config.data_dir.clone()), |shared| shared.state()));
     let loading = format!("loading policy `{}`", in_force.place().display());
     let policy = in_force.read().context(loading.clone())?;
+    let (config, policy) = {
+        let in_force = in_force.clone();
+        let restored = move || restored::policy(&config, &in_force, policy).map(|policy| (config, policy));
+        tokio::task::spawn_blocking(restored).await?.context("opening the store")?
+    };
     in_force.note_other_file(&policy);
     if let Some(anybody) = PolicyText::with_anybody(&policy) {
         // Checked before anybody joins: an invitation is used up, and its node waits for the next run.
@@ -300,7 +307,8 @@ async fn serve(
     let listening = addresses(mesh.as_ref().map(|(mesh, _)| mesh)).await?;
     let (joining, policy_changed) = Joining::with(in_force.clone(), &config, &listening);
     // This is the only place that sets it.
-    let _ = core.app.joining.set(Arc::new(joining));
+    let _ = core.app.joining.set(Arc::new(joining.beside(Arc::clone(core.app.store()))));
+    invitations::follow_log(core.app.store());
     let ready = Ready { http: config.url_of(address), mesh: listening, vkey: &core.app.vkey, pid: std::process::id() };
     let others = others(&config, &core, mesh.as_ref().map(|(mesh, _)| mesh), witnesses).await?;
     let others = Some(others).filter(|others| first == FirstSignature::Confirmed && !others.is_empty());

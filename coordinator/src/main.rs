@@ -8,7 +8,7 @@ use std::process::ExitCode;
 use anyhow::Context as _;
 use clap::{CommandFactory as _, Parser, Subcommand, ValueEnum};
 use quorate_coordinator::commands::check::check;
-use quorate_coordinator::commands::{drill, invite, moving, policy, receiver, remove, setup, watch};
+use quorate_coordinator::commands::{drill, invitations, invite, moving, policy, receiver, remove, setup, watch};
 use quorate_coordinator::config::{Config, make_log};
 use quorate_coordinator::daemon::{Ended, FirstSignature, run_with};
 use quorate_coordinator::peers::old_copy::OldCopy;
@@ -61,6 +61,8 @@ enum Command {
     },
     /// Prints the line with which a new operator joins, valid once. The coordinator may be running.
     Invite(invite::Arguments),
+    /// Lists invitations, or withdraws one. The coordinator may be running.
+    Invitations(invitations::Arguments),
     /// Removes an operator from the network. The coordinator may be running.
     Remove(remove::Arguments),
     /// Changes the list of packages that the network's nodes rebuild. The coordinator may be running.
@@ -134,6 +136,7 @@ fn dispatch(command: Command) -> anyhow::Result<()> {
             }
         }
         Command::Invite(arguments) => invite::run(&arguments),
+        Command::Invitations(arguments) => invitations::run(&arguments),
         Command::Remove(arguments) => remove::run(&arguments),
         Command::Watch(arguments) => watch::run(&arguments),
         Command::Policy(arguments) => policy::run(&arguments),

@@ -35,6 +35,7 @@ use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::{get, post};
 use quorate_proto::declaration::DECLARATION_BYTES_MAX;
+use quorate_proto::network::WATCH_LIST_BYTES_MAX;
 use tower_http::compression::CompressionLayer;
 
 use site::{ApiError, App, PROBLEM};
@@ -69,7 +70,7 @@ pub fn router(app: &App) -> Router {
         .route("/api/v1/affected", get(lists::affected))
         .route("/api/v1/known", get(lists::known))
         .route("/api/v1/network", get(network::network))
-        .route("/api/v1/watch-list", get(network::watch_list))
+        .route("/api/v1/watch-list", get(network::watch_list).post(network::take_back).layer(DefaultBodyLimit::max(WATCH_LIST_BYTES_MAX)))
         .route("/api/v1/join", post(join::join))
         .layer(DefaultBodyLimit::max(DECLARATION_BYTES_MAX))
         .route("/api/v1/openapi.json", get(openapi::document))

@@ -266,6 +266,11 @@ impl Store {
         let _ = self.leading.subscribe().wait_for(|leading| *leading).await;
     }
 
+    /// Says whether this process writes the log. It is sent again after each recovery of a shared store.
+    pub(crate) fn turns(&self) -> tokio::sync::watch::Receiver<bool> {
+        self.leading.subscribe()
+    }
+
     /// Whether somebody who has seen `size` entries has seen more than the store has. `None` if the store does not answer.
     pub(crate) fn is_shorter_than(&self, size: u64) -> Option<bool> {
         let published = self.reader.published().head.size;

@@ -7,17 +7,17 @@ mod registries;
 
 use std::io::Write as _;
 use std::path::PathBuf;
-use std::time::SystemTime;
 
 use anyhow::{Context as _, ensure};
 use quorate_proto::network::{WATCHED_MAX, WatchList};
-use quorate_proto::{PackageType, Purl, SecretKey, Timestamp};
+use quorate_proto::{PackageType, Purl, SecretKey};
 use quorate_report::text::count;
 
 use self::registries::{Editor, Service};
 use super::config_file::{CONFIG, load};
 use crate::config::{Config, load_key};
-use crate::store::state::{State, WATCH_LIST};
+use crate::store::state::State;
+use crate::store::state::watch_list::Stored;
 
 /// The options of `watch`.
 #[derive(Debug, clap::Args)]
@@ -91,11 +91,8 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
 
 /// Returns false, and changes nothing, if the list is no longer the one that was read.
 fn change(arguments: &Arguments, config: &Config, key: &SecretKey, state: &State) -> anyhow::Result<bool> {
-    let path = state.place(WATCH_LIST);
-    let reading = || format!("reading `{}`", path.display());
-    let signed = state.get(WATCH_LIST).with_context(reading)?;
-    let held = signed.as_ref().map(|bytes| WatchList::verify(bytes, &key.signer_id())).transpose().with_context(reading)?;
-    let held = held.unwrap_or_else(|| WatchList { origin: config.log.origin.clone(), ..WatchList::default() });
+    let stored = Stored::read(state, key)?;
+    let held = WatchList { origin: config.log.origin.clone(), ..stored.list.clone() };
     let mut list = held.clone();
     let mut editor = Editor { list: &mut list, coordinator: config.address.as_deref() };
     match &arguments.command {
@@ -122,9 +119,7 @@ fn change(arguments: &Arguments, config: &Config, key: &SecretKey, state: &State
     let (all, pinned) = (list.packages.len(), list.packages.iter().filter(|package| package.version().is_some()).count());
     ensure!(all <= WATCHED_MAX, "the list would have {all} entries, and the limit is {WATCHED_MAX}: nothing was changed");
     let followed = list.registries.iter().map(|kind| kind.as_str()).collect::<Vec<_>>().join(", ");
-    if list != held
-        && !state.swap(WATCH_LIST, signed.as_deref(), &sign(list, key)?).with_context(|| format!("writing `{}`", path.display()))?
-    {
+    if list != held && !stored.replace(list)? {
         return Ok(false);
     }
     println!("the network watches {}, and rebuilds {}", count(all - pinned, "package"), count(pinned, "pinned release"));
@@ -132,14 +127,6 @@ fn change(arguments: &Arguments, config: &Config, key: &SecretKey, state: &State
         println!("it follows all of {followed}");
     }
     Ok(true)
-}
-
-fn sign(list: WatchList, key: &SecretKey) -> anyhow::Result<Vec<u8>> {
-    // The time keeps the serial rising after the file was lost, or restored from a backup.
-    let now = u64::try_from(Timestamp::from(SystemTime::now()).unix_seconds())?;
-    let envelope = WatchList { serial: now.max(list.serial + 1), ..list }.sign(key);
-    WatchList::verify(envelope.bytes(), &key.signer_id())?;
-    Ok(envelope.into_bytes())
 }
 
 fn print(list: &WatchList) -> anyhow::Result<()> {

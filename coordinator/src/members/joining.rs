@@ -4,8 +4,8 @@
 //! is read at the start. In scope: who may join, and the new text. Out of scope: how requests arrive (`serve/join.rs`).
 
 use std::collections::BTreeSet;
-use std::io;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::{fmt, io};
 
 use quorate_proto::invitation::{Join, JoinError, Joined, enrolment};
 use quorate_proto::{OperatorId, Timestamp};
@@ -13,14 +13,15 @@ use quorate_tally::Policy;
 use tokio::sync::oneshot;
 
 use crate::config::{Config, MeshSection};
-use crate::members::invitations::{Invited, Terms};
-use crate::store::PolicyText;
+use crate::members::invitations::{Invited, Status, Terms};
 use crate::store::state::InForce;
+use crate::store::{PolicyText, Store};
 
 /// Adds operators to the policy.
-#[derive(Debug)]
 pub struct Joining {
     policy: InForce,
+    /// The log, which shows the invitations that were used. There is none before the first operator.
+    log: Option<Arc<Store>>,
     /// Addresses for the mesh of the new operator's node.
     mesh: Vec<String>,
     /// Ends this run of the coordinator. It is gone once the policy has changed, and the next run answers the next request.
@@ -39,6 +40,9 @@ pub enum Refusal {
     /// Somebody has used it.
     #[error("this invitation was used already: ask for a new one")]
     Used,
+    /// The owner has ended it.
+    #[error("this invitation was withdrawn: ask for a new one")]
+    Withdrawn,
     /// It is too late.
     #[error("this invitation was valid until {0}: ask for a new one")]
     Expired(Timestamp),
@@ -72,7 +76,12 @@ impl Joining {
         // The name stays valid when the machine moves, and is right behind NAT too.
         let named: BTreeSet<_> = host_name(config).iter().flat_map(|host| listening.iter().filter_map(move |at| named(host, at))).collect();
         mesh.extend(named);
-        (Self { policy, mesh, changed: Mutex::new(Some(changed)) }, told)
+        (Self { policy, log: None, mesh, changed: Mutex::new(Some(changed)) }, told)
+    }
+
+    /// Refuses invitations that this log shows as used.
+    pub(crate) fn beside(self, log: Arc<Store>) -> Self {
+        Self { log: Some(log), ..self }
     }
 
     /// Answers a request, the bytes of a signed [`Join`]. Blocks.
@@ -86,20 +95,27 @@ impl Joining {
         }
         let state = &self.policy.state;
         let invited = Invited::find(state, &join.token)?.ok_or(Refusal::Unknown)?;
+        let logged = self.log.as_ref().map(|log| log.policies()).transpose().map_err(io::Error::other)?;
+        let user = logged.as_ref().and_then(|policies| invited.user_in(policies));
+        let terms = Terms { used_by: user.or(invited.terms.used_by), ..invited.terms.clone() };
         let by_hand = |reason| Refusal::ByHand { lines: enrolment(&join.name, join.operator), reason };
         // Others may change the policy at the same time.
         loop {
             let policy =
                 self.policy.read().map_err(anyhow::Error::from).and_then(|bytes| Ok(String::from_utf8(bytes)?)).map_err(by_hand)?;
             let standing = standing(&policy, &join);
-            admit(&invited.terms, &join, matches!(standing, Ok(Standing::Enrolled)), now)?;
+            admit(&terms, &join, matches!(standing, Ok(Standing::Enrolled)), now)?;
             if standing? == Standing::Enrolled {
+                // Only the log makes the use last.
+                if logged.is_some() && user.is_none() && policy.contains(&invited.mention()) {
+                    return Ok(None);
+                }
                 return invited
                     .use_up(state, join.operator)?
                     .then(|| Some(Joined { policy, mesh: self.mesh.clone() }))
                     .ok_or(Refusal::Used);
             }
-            let (longer, mut is_used) = (with_operator(&policy, &join, now).map_err(by_hand)?, false);
+            let (longer, mut is_used) = (with_operator(&policy, &join, &invited.mention(), now).map_err(by_hand)?, false);
             // A crash after this costs the invitation. In the other order, it could let a second operator in.
             let use_up = || invited.use_up(state, join.operator).inspect(|is_own| is_used = !is_own);
             if self.policy.replace(policy.as_bytes(), longer.as_bytes(), use_up).map_err(|error| by_hand(error.into()))? {
@@ -113,6 +129,12 @@ impl Joining {
         // Fails only if the coordinator is stopping anyway.
         let _ = changed.take().map(|changed| changed.send(()));
         Ok(None)
+    }
+}
+
+impl fmt::Debug for Joining {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Joining").field("policy", &self.policy).finish_non_exhaustive()
     }
 }
 
@@ -148,12 +170,13 @@ fn standing(policy: &str, join: &Join) -> Result<Standing, Refusal> {
 
 /// Checks the terms of an invitation. `is_enrolled`: the policy has this operator already.
 fn admit(terms: &Terms, join: &Join, is_enrolled: bool, now: Timestamp) -> Result<(), Refusal> {
-    match terms.used_by {
-        Some(operator) if operator == join.operator && is_enrolled => return Ok(()),
+    match terms.status(now) {
+        Status::Used(operator) if operator == join.operator && is_enrolled => return Ok(()),
         // Also if the same operator has used it: the owner has removed it from the policy since.
-        Some(_) => return Err(Refusal::Used),
-        None if now > terms.until => return Err(Refusal::Expired(terms.until)),
-        None => {}
+        Status::Used(_) => return Err(Refusal::Used),
+        Status::Withdrawn => return Err(Refusal::Withdrawn),
+        Status::Expired(until) => return Err(Refusal::Expired(until)),
+        Status::Open(_) => {}
     }
     match &terms.name {
         Some(name) if *name != join.name => Err(Refusal::OtherName(name.clone())),
@@ -162,11 +185,11 @@ fn admit(terms: &Terms, join: &Join, is_enrolled: bool, now: Timestamp) -> Resul
 }
 
 /// The policy with one more operator. Checks that the coordinator can start with it.
-fn with_operator(policy: &str, join: &Join, now: Timestamp) -> anyhow::Result<String> {
+fn with_operator(policy: &str, join: &Join, mention: &str, now: Timestamp) -> anyhow::Result<String> {
     let end = if policy.is_empty() || policy.ends_with('\n') { "" } else { "\n" };
     let day = now.to_string();
     let day = day.split('T').next().unwrap_or_default();
-    let longer = format!("{policy}{end}\n# Joined by invitation on {day}.\n{}", enrolment(&join.name, join.operator));
+    let longer = format!("{policy}{end}\n# Joined by invitation on {day}. {mention}\n{}", enrolment(&join.name, join.operator));
     PolicyText::parse(longer.clone().into_bytes())?;
     Ok(longer)
 }
@@ -198,9 +221,9 @@ mod tests {
 
     #[test]
     fn an_operator_is_added_behind_every_byte_that_stands_there() {
-        let first = with_operator("version = 1\nthreshold = 1 # ours", &join(1, "alpha"), at(0)).unwrap();
+        let first = with_operator("version = 1\nthreshold = 1 # ours", &join(1, "alpha"), "", at(0)).unwrap();
         assert!(first.starts_with("version = 1\nthreshold = 1 # ours\n\n# Joined by invitation on 2026-12-"), "{first}");
-        let second = with_operator(&first, &join(2, "bravo"), at(0)).unwrap();
+        let second = with_operator(&first, &join(2, "bravo"), "", at(0)).unwrap();
         assert_eq!(second.strip_prefix(&first).unwrap().lines().nth(3), Some("name = \"bravo\""));
         let policy = Policy::parse(&second).unwrap();
         assert_eq!((policy.voters().len(), policy.threshold()), (2, 1));
@@ -211,7 +234,7 @@ mod tests {
         let inline = format!("version = 1\nthreshold = 1\noperator = [{{ name = \"a\", key = \"{}\" }}]\n", join(3, "a").operator);
         assert!(Policy::parse(&inline).is_ok());
         for policy in ["version = 1\nthreshold = 2\n", "version = 1\nthresh", &inline] {
-            assert!(with_operator(policy, &join(1, "alpha"), at(0)).is_err(), "{policy}");
+            assert!(with_operator(policy, &join(1, "alpha"), "", at(0)).is_err(), "{policy}");
         }
     }
 
@@ -233,7 +256,7 @@ mod tests {
 
     #[test]
     fn a_name_and_a_key_stand_in_a_policy_once() {
-        let policy = with_operator("version = 1\nthreshold = 1\n", &join(1, "alpha"), at(0)).unwrap();
+        let policy = with_operator("version = 1\nthreshold = 1\n", &join(1, "alpha"), "", at(0)).unwrap();
         assert_eq!(standing(&policy, &join(1, "alpha")).unwrap(), Standing::Enrolled);
         assert_eq!(standing(&policy, &join(2, "bravo")).unwrap(), Standing::New);
         assert!(matches!(standing(&policy, &join(2, "alpha")), Err(Refusal::NameTaken(_))));

@@ -23,6 +23,10 @@ pub(super) async fn join(State(app): State<App>, body: Bytes) -> Result<Response
             "it has just started, and waits for its peers: try again later, or ask its owner",
         ));
     }
+    // A restored database does not know yet who has joined.
+    if app.store().is_stale() {
+        return Err(ApiError::away());
+    }
     let joining = app.joining.get().ok_or_else(ApiError::unavailable)?;
     answer(State(Arc::clone(joining)), body).await
 }
@@ -41,7 +45,7 @@ impl From<Refusal> for ApiError {
     fn from(refusal: Refusal) -> Self {
         let (status, name) = match &refusal {
             Refusal::Request(error) => (StatusCode::BAD_REQUEST, error.name()),
-            Refusal::Unknown | Refusal::Used | Refusal::Expired(_) => (StatusCode::FORBIDDEN, "invalid-invitation"),
+            Refusal::Unknown | Refusal::Used | Refusal::Withdrawn | Refusal::Expired(_) => (StatusCode::FORBIDDEN, "invalid-invitation"),
             Refusal::OtherName(_) | Refusal::NameTaken(_) | Refusal::KeyTaken(_) => (StatusCode::CONFLICT, "name-taken"),
             Refusal::ByHand { .. } | Refusal::Folder(_) => (StatusCode::INTERNAL_SERVER_ERROR, "internal"),
         };

@@ -16,9 +16,22 @@ impl Store {
     /// The exact bytes of a policy in the log.
     pub(crate) fn policy(&self, digest: Digest) -> Result<Option<Vec<u8>>, StoreError> {
         let Some(leaf) = self.policy_leaf(digest)?.filter(|leaf| *leaf < self.log().published().head.size) else { return Ok(None) };
+        self.policy_at(leaf).map(Some)
+    }
+
+    /// The exact bytes of all policies in the log, each at the place where it was logged last.
+    pub(crate) fn policies(&self) -> Result<Vec<Vec<u8>>, StoreError> {
+        let rows = self.index.scan(&rows::policy(Digest::of(b""))[..1], Order::Ascending);
+        let mut leaves = rows.map(|row| leaf_of(&row?.1)).collect::<Result<Vec<_>, _>>()?;
+        leaves.sort_unstable();
+        let size = self.log().published().head.size;
+        leaves.into_iter().filter(|leaf| *leaf < size).map(|leaf| self.policy_at(leaf)).collect()
+    }
+
+    fn policy_at(&self, leaf: u64) -> Result<Vec<u8>, StoreError> {
         let bytes = self.leaf(leaf)?;
         let (_, policy) = split_version(&POLICY, &bytes).map_err(LeafError::Policy)?;
-        Ok(Some(policy.to_vec()))
+        Ok(policy.to_vec())
     }
 
     /// Whether the log has this policy, and no other one after it.

@@ -3,6 +3,7 @@
 //! Each has a name such as `orders/ID.json`. It is a file of the data folder, or a row of a shared store. Every write is durable.
 
 mod in_force;
+pub(crate) mod watch_list;
 
 use std::fs::{self, DirBuilder};
 use std::io;
@@ -18,6 +19,7 @@ pub(crate) use in_force::InForce;
 /// The folders, and the names outside of them.
 pub(crate) const FOLDERS: [&str; 5] = ["alerts", "drills", "invitations", "orders", "receivers"];
 pub(crate) const WATCH_LIST: &str = "watch-list.json";
+pub(crate) const WATCH_CHANGES: &str = "watch-changes.json";
 pub(crate) const WEBHOOK_KEY: &str = "alerts/signing.key";
 
 /// The policy in force. Only a shared store has it here.

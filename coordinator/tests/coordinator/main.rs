@@ -26,6 +26,7 @@ mod operators;
 mod ordering;
 mod outside;
 mod pages;
+mod restoring;
 mod second_view;
 mod shared;
 mod slow;

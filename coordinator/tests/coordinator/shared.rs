@@ -36,19 +36,19 @@ fn front_end(first: &Place, more: &str) -> Place {
     place
 }
 
-fn config_of(place: &Place) -> PathBuf {
+pub(crate) fn config_of(place: &Place) -> PathBuf {
     place.folder.path().join("coordinator.toml")
 }
 
 /// Runs a command with a configuration. Returns its output, or its message as an error.
-fn command(place: &Place, words: &str) -> Result<String, String> {
+pub(crate) fn command(place: &Place, words: &str) -> Result<String, String> {
     let ended = binary().args(words.split(' ')).arg("--config").arg(config_of(place)).output().unwrap();
     let [out, err] = [ended.stdout, ended.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
     assert!(!out.contains(SECRET) && !err.contains(SECRET), "{err}");
     if ended.status.success() { Ok(out) } else { Err(err) }
 }
 
-async fn until(what: &str, mut is_so: impl AsyncFnMut() -> bool) {
+pub(crate) async fn until(what: &str, mut is_so: impl AsyncFnMut() -> bool) {
     let began = Instant::now();
     while !is_so().await {
         assert!(began.elapsed() < PATIENCE, "waited in vain until {what}");
@@ -88,7 +88,7 @@ async fn await_reproduced(running: &Running, about: &[ArtifactId]) {
 }
 
 /// The text of an answer with any status. Empty while the front end starts again.
-async fn text(running: &Running, path: &str) -> String {
+pub(crate) async fn text(running: &Running, path: &str) -> String {
     let answer = async { client().get(format!("{}{path}", running.http)).timeout(Duration::from_secs(2)).send().await?.text().await };
     answer.await.unwrap_or_default()
 }

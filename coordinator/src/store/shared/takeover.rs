@@ -18,6 +18,13 @@ use crate::store::stage::Stage;
 use crate::store::state::POLICY;
 use crate::store::{StoreError, Writer};
 
+impl Shared {
+    /// Whether the bucket has a log, whatever the database says.
+    pub(crate) fn has_log(&self) -> Result<bool, StoreError> {
+        Ok(!self.newest_note()?.is_empty())
+    }
+}
+
 impl Writer {
     /// Returns whether this process sequences now. It does not while another one has the lease, or another `policy` is in force.
     pub(crate) fn take_over(&mut self, shared: &Arc<Shared>, policy: Option<&[u8]>) -> Result<bool, StoreError> {
@@ -87,7 +94,7 @@ impl Writer {
         tracing::warn!(
             database = committed.size,
             bucket = head.size,
-            "the database is older than the log: reading the rest from the bucket"
+            "the database is older than the log: reading the rest from the bucket. Withdraw invitations again that were withdrawn since"
         );
         let view = TreeView::new(head, store.log()).map_err(|error| StoreError::Resume(error.to_string()))?;
         for leaves in in_parts(committed.size..head.size) {

@@ -1,0 +1,49 @@
+//! Puts the log's last policy in force if the one at hand comes from a backup. Otherwise a removed operator would count again.
+//!
+//! A shared store does that whenever it catches up with its bucket. Two cases are left for the start:
+//! - A folder into which a log was copied. It has no index yet.
+//! - A policy from before the first operator, with which the store would not be opened at all.
+
+use std::fs;
+
+use anyhow::Context as _;
+use quorate_durable::found;
+use quorate_proto::Digest;
+
+use crate::config::Config;
+use crate::store::files::Paths;
+use crate::store::shared::Shared;
+use crate::store::state::InForce;
+use crate::store::{PolicyText, Writer};
+
+/// Returns the policy to run with. `held` is the one in force. Blocks.
+pub(super) fn policy(config: &Config, in_force: &InForce, held: Vec<u8>) -> anyhow::Result<Vec<u8>> {
+    let is_first = PolicyText::with_anybody(&held).is_some();
+    let paths = Paths::new(&config.data_dir).publishing(config.publication());
+    if let Some(section) = &config.shared {
+        let shared = is_first.then(|| Shared::open(section)).transpose()?;
+        let Some(shared) = shared else { return Ok(held) };
+        if shared.has_log()? {
+            // If another front end is faster, the policy changes in a moment.
+            Writer::open_shared(paths, config.log_key()?, &shared)?.take_over(&shared, None)?;
+        }
+        return Ok(in_force.read()?);
+    }
+    let (has_log, mark) = (paths.checkpoint().exists() || paths.waiting_checkpoint().exists(), paths.root().join("restored"));
+    if !has_log || paths.shared().exists() || (paths.index().exists() && !mark.exists() && !is_first) {
+        return Ok(held);
+    }
+    // Making the index takes long, and may be interrupted.
+    quorate_durable::replace(&mark, b"").with_context(|| format!("writing `{}`", mark.display()))?;
+    let (mut writer, _) = Writer::open(paths, config.log_key()?)?;
+    writer.settle()?;
+    let is_earlier = is_first || writer.store().policy_leaf(Digest::of(&held))?.is_some();
+    if let Some(last) = writer.store().policies()?.pop().filter(|last| is_earlier && *last != held) {
+        let place = in_force.place();
+        let writing = || format!("`{}` is older than the log's last policy, and must be replaced: make it writable", place.display());
+        in_force.replace(&held, &last, || Ok(true)).with_context(writing)?;
+        tracing::warn!("`{}` was older than the log, as after a restore: the log's last policy has replaced it", place.display());
+    }
+    found(fs::remove_file(&mark))?;
+    Ok(in_force.read()?)
+}
