@@ -18,8 +18,11 @@ use quorate_registries::cache::Currency;
 use quorate_registries::{Http, RegistryError};
 use quorate_tally::{LogPolicy, Policy};
 use quorate_tlog::{TlogPolicy, TlogProof, VerifierKey};
+use reqwest::StatusCode;
+use reqwest::header::{CONTENT_TYPE, HeaderMap, HeaderValue};
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
+use url::Url;
 
 pub use self::addresses::{Vetted, with_debian};
 use crate::stored::{self, StoredError};
@@ -29,6 +32,12 @@ const FORMAT: Format = Format { name: "quorate-network", version: 1 };
 /// The pause between two questions to the coordinator.
 const ASK_EVERY: Duration = Duration::from_secs(5);
 
+/// How often a node tries to hand back its watch list, before it takes the coordinator's anyway.
+const OFFERS_MAX: u32 = 12;
+
+/// Largest answer to an envelope that is handed back.
+const ANSWER_BYTES_MAX: u64 = 1 << 20;
+
 /// What a node knows about its network.
 #[derive(Clone, Debug, Default)]
 pub struct Known {
@@ -36,6 +45,8 @@ pub struct Known {
     members: Option<(u64, Policy)>,
     list: Option<WatchList>,
     evidence: Evidence,
+    /// How often in a row the list could not be handed back.
+    failed_offers: u32,
 }
 
 /// The content of the file. It is verified again at each start.
@@ -90,19 +101,26 @@ impl Known {
 
     /// Asks a coordinator, and takes over what is newer.
     pub async fn ask(&mut self, http: &Http, coordinator: &str, log: &LogPolicy) -> anyhow::Result<()> {
+        let url = |route: &str| Url::parse(&format!("{}/api/v1/{route}", coordinator.trim_end_matches('/')));
         let get = async |route: &str, limit: usize| -> anyhow::Result<Vec<u8>> {
-            let url = format!("{}/api/v1/{route}", coordinator.trim_end_matches('/')).parse()?;
-            Ok(http.bytes(&url, "application/json", Currency::Now, limit as u64).await?.bytes.to_vec())
+            Ok(http.bytes(&url(route)?, "application/json", Currency::Now, limit as u64).await?.bytes.to_vec())
         };
         let network: Network = serde_json::from_slice(&get("network", NETWORK_BYTES_MAX).await?)?;
         let held = self.evidence.watch_list.as_ref().map(|list| Digest::of(list.as_bytes()));
-        let has_other_list = network.watch_list.is_some() && network.watch_list != held;
-        let beacon = network.beacon;
+        let (shown, beacon) = (network.watch_list, network.beacon);
         let members = self.take_members(log, network);
-        if has_other_list {
+        if shown != held && self.offer_list(http, &url("watch-list")?).await && shown.is_some() {
             self.take_list(log, String::from_utf8(get("watch-list", WATCH_LIST_BYTES_MAX).await?)?)?;
         }
         members.and_then(|()| self.take_beacon(beacon, Timestamp::from(SystemTime::now())))
+    }
+
+    /// Hands the list back, because the coordinator's may come from a backup. Returns whether the node may take that one now.
+    async fn offer_list(&mut self, http: &Http, url: &Url) -> bool {
+        let Some(list) = &self.evidence.watch_list else { return true };
+        let is_answered = hand_back(http, url, list.as_bytes()).await.is_ok();
+        self.failed_offers = if is_answered { 0 } else { self.failed_offers.saturating_add(1) };
+        is_answered || self.failed_offers >= OFFERS_MAX
     }
 
     fn take_beacon(&mut self, beacon: Option<Beacon>, now: Timestamp) -> anyhow::Result<()> {
@@ -132,16 +150,29 @@ impl Known {
     }
 
     fn take_list(&mut self, log: &LogPolicy, envelope: String) -> anyhow::Result<()> {
+        if self.evidence.watch_list.as_ref() == Some(&envelope) {
+            return Ok(());
+        }
         let key: VerifierKey = log.key.parse()?;
         let list = WatchList::verify(envelope.as_bytes(), &SignerId::from_bytes(*key.public())?)?;
         ensure!(list.origin == key.name().as_str(), "the watch list is that of another log");
         ensure!(
             self.list.as_ref().is_none_or(|held| held.serial < list.serial),
-            "the coordinator shows an earlier watch list than before: its owner has to add the lost entries with `watch add`"
+            "the coordinator shows an earlier watch list than before, and does not take the later one back: its owner has to upgrade it"
         );
         (self.list, self.evidence.watch_list) = (Some(list), Some(envelope));
         Ok(())
     }
+}
+
+/// Sends the coordinator a signed envelope that it may have lost. Returns its decision; after an error it is worth another try.
+pub(crate) async fn hand_back(http: &Http, url: &Url, envelope: &[u8]) -> Result<StatusCode, RegistryError> {
+    let headers = HeaderMap::from_iter([(CONTENT_TYPE, HeaderValue::from_static("application/json"))]);
+    let (status, _) = http.ask(url, headers, envelope.to_vec().into(), ANSWER_BYTES_MAX).await?;
+    if status.is_server_error() || [StatusCode::REQUEST_TIMEOUT, StatusCode::TOO_MANY_REQUESTS].contains(&status) {
+        return Err(RegistryError::Status { url: Box::new(url.clone()), status: status.as_u16() });
+    }
+    Ok(status)
 }
 
 /// Asks the coordinator until nobody listens any more. Each change is stored and announced.

@@ -3,6 +3,8 @@
 //! Only orders of people count whom the node's own policy lists, and only as many builds a day as its owner gives. A coordinator can
 //! withhold an order, but cannot make one. `docs/spec/orders.md`.
 
+mod held;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -19,6 +21,7 @@ use quorate_tally::Policy;
 use serde::{Deserialize, Serialize};
 use url::Url;
 
+use self::held::Held;
 use super::work::now;
 use crate::config::Config;
 use crate::feed::Feeds;
@@ -43,6 +46,7 @@ pub(super) struct Orders {
     policy: Policy,
     feeds: Feeds,
     desk: Desk,
+    held: Held,
 }
 
 /// Decides what is queued, and remembers it.
@@ -96,14 +100,18 @@ impl Orders {
         let problem = |error: &dyn std::error::Error| tracing::error!(%error, "the node follows no orders");
         let (url, http) = (url.inspect_err(|error| problem(error)).ok()?, Http::new().inspect_err(|error| problem(error)).ok()?);
         let desk = Desk::open(queue.clone(), &config.data_dir, builds_per_day).inspect_err(|error| problem(error)).ok()?;
-        Some(Self { http, url, policy: policy.clone(), feeds: feeds.clone(), desk })
+        let held = Held::open(&config.data_dir).inspect_err(|error| problem(error)).ok()?;
+        Some(Self { http, url, policy: policy.clone(), feeds: feeds.clone(), desk, held })
     }
 
     /// Follows orders until it is dropped.
     pub(super) async fn run(mut self) {
         loop {
             match self.ask().await {
-                Ok(orders) => self = self.follow(orders).await,
+                Ok(orders) => {
+                    self.held.compare(&orders, &self.http, &self.url, now()).await;
+                    self = self.follow(orders).await;
+                }
                 // The task that submits results reports a coordinator that does not answer.
                 Err(error) => tracing::debug!(error = &error as &dyn std::error::Error, "no list of orders"),
             }

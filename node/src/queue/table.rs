@@ -1,7 +1,9 @@
 //! The queue in PostgreSQL: one row for each job. The files remain the way in, so jobs can be added while the database is away.
 //!
 //! A claim is a lease with a fence, a random number. Only a statement that has the fence changes a job that is being built.
+//! The node keeps a copy of each job, so a database from a backup loses none.
 
+mod copies;
 mod moving;
 
 use std::collections::HashSet;
@@ -63,6 +65,8 @@ pub struct Table {
     arrivals: Vec<Arrival>,
     /// The second in which leases were renewed last.
     renewed: Option<Timestamp>,
+    /// Names the table that was compared with the copies last.
+    incarnation: Option<String>,
     /// For each lane, the type of package that had the last turn.
     turns: [String; Lane::ALL.len()],
     /// The last count, and when the next one is due.
@@ -126,6 +130,7 @@ impl Table {
 impl Jobs for Table {
     fn refresh(&mut self, now: Timestamp) -> Result<(), QueueError> {
         if self.renewed != Some(now.whole_seconds()) {
+            self.make_whole()?;
             self.leases.retain(|(_, fence)| fence.strong_count() > 0);
             let (ids, fences): (Vec<_>, Vec<_>) =
                 self.leases.iter().filter_map(|(id, fence)| Some((id.bytes(), *fence.upgrade()?))).unzip();
@@ -242,6 +247,7 @@ impl Jobs for Table {
     }
 
     fn finish(&mut self, id: JobId) -> Result<(), QueueError> {
+        super::remove(&self.copy_of(id))?;
         self.database.execute(&format!("delete from quorate_jobs where id = $1 returning {UNHURRIED}"), &[&id.bytes()])?;
         Ok(())
     }

@@ -275,3 +275,54 @@ fn jobs_move_into_the_database_and_back_in_every_state() {
         matches!(run.queue.run(Some(&newer), run.now), Err(error @ QueueError::Database(_)) if error.to_string().contains("version 2"))
     );
 }
+
+#[test]
+#[ignore = "foreign: PostgreSQL and MinIO"]
+fn a_restored_database_loses_no_job_and_brings_back_no_finding() {
+    let postgres = Postgres::start();
+    let mut run = Run::new(Some(database(&postgres, "quorate")));
+    run.add("npm/signed", Lane::Feed);
+    run.end(Ok(&finding()));
+    run.add("npm/again", Lane::Feed);
+    run.end(Err(&Failure::Final(String::new())));
+    postgres.back_up("quorate");
+    run.jobs.finish(JobId::of(&job("npm/signed"))).unwrap();
+    run.add("npm/done", Lane::Feed);
+    run.jobs.finish(JobId::of(&job("npm/done"))).unwrap();
+    run.add("npm/again", Lane::Feed);
+    run.add("npm/new", Lane::Watched);
+
+    // Under a running node, with a restart, and with a move back into files.
+    let afterwards: [fn(&mut Run); 3] = [
+        |_| {},
+        Run::restart,
+        |run| {
+            run.database = None;
+            run.restart();
+        },
+    ];
+    for (round, then) in afterwards.into_iter().enumerate() {
+        postgres.restore("quorate");
+        then(&mut run);
+        (0..3).for_each(|_| run.wait(1));
+        let listed = run.listed();
+        assert!(listed.starts_with("new ready") && !listed.contains("done"), "{listed}");
+        assert!(round > 0 || listed == "new ready, signed ready, again ready", "{listed}");
+    }
+}
+
+#[test]
+#[ignore = "foreign: PostgreSQL and MinIO"]
+fn jobs_that_an_earlier_release_has_queued_outlast_a_restore() {
+    let postgres = Postgres::start();
+    let settings = database(&postgres, "quorate");
+    let mut earlier = Run::new(Some(settings.clone()));
+    postgres.back_up("quorate");
+    earlier.add("npm/a", Lane::Feed);
+    earlier.end(Ok(&finding()));
+    let mut run = Run::new(Some(settings));
+    assert_eq!(run.listed(), "a built");
+    postgres.restore("quorate");
+    run.restart();
+    assert_eq!(run.listed(), "a ready");
+}

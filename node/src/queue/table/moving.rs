@@ -28,6 +28,7 @@ impl Table {
     /// Opens the database of a queue. Only for the process that holds the data folder.
     pub fn open(queue: Queue, settings: &Settings) -> Result<Self, QueueError> {
         let mut table = Self::connect(queue, settings)?;
+        table.make_whole()?;
         table.recall(SystemTime::now().into())?;
         let (path, pointer) = (pointer_path(&table.queue), Pointer { postgres: settings.clone() });
         durable::replace(&path, &stored::encode(POINTER, &pointer)).map_err(|source| QueueError::Io { path, source })?;
@@ -42,10 +43,19 @@ impl Table {
 
     fn connect(queue: Queue, settings: &Settings) -> Result<Self, QueueError> {
         let database = Database::open(settings, SCHEMA)?;
-        Ok(Self { database, queue, leases: Vec::new(), arrivals: Vec::new(), renewed: None, turns: Default::default(), counted: None })
+        Ok(Self {
+            database,
+            queue,
+            leases: Vec::new(),
+            arrivals: Vec::new(),
+            renewed: None,
+            incarnation: None,
+            turns: Default::default(),
+            counted: None,
+        })
     }
 
-    /// Moves a part of the files into the database. A file is removed once its row is durable.
+    /// Moves a part of the files into the database. A file becomes a copy once its row is durable.
     pub(super) fn take_in_files(&mut self, now: Timestamp) -> Result<(), QueueError> {
         let began = Instant::now();
         for path in self.queue.files()?.take_while(|_| began.elapsed() < PART) {
@@ -55,7 +65,8 @@ impl Table {
                 _ => Queue::rejection(&path),
             };
             if let Some(job) = job.or_else(QueueError::unless_forbidden)? {
-                self.add(&job, now)?;
+                let has_begun = self.add(&job, now)?;
+                self.keep_copy(job.id, has_begun)?;
                 self.queue.finish(job.id)?;
                 remove(&self.queue.path(job.id, "rejected"))?;
             }
@@ -63,15 +74,15 @@ impl Table {
         Ok(())
     }
 
-    /// Adds a job by the rules of [`Queue::enqueue`].
-    fn add(&mut self, job: &Pending, now: Timestamp) -> Result<(), QueueError> {
+    /// Adds a job by the rules of [`Queue::enqueue`]. Returns false if an earlier row goes on.
+    fn add(&mut self, job: &Pending, now: Timestamp) -> Result<bool, QueueError> {
         let (id, lane) = (job.id.bytes(), job.lane as i16);
         let before = self.job(job.id, now)?;
         if before.as_ref().is_some_and(|before| before.state != State::Rejected && !before.begins_anew_in(job.lane)) {
             let statement = format!("update quorate_jobs set lane = $2 where id = $1 and lane > $2 returning {COLUMNS}");
             let moved = self.database.query(&statement, &[&id, &lane])?;
             self.arrive(&moved, now);
-            return Ok(());
+            return Ok(false);
         }
         let job = &Pending { released_at: job.released_at.or(before.and_then(|before| before.released_at)), ..job.clone() };
         let statement = "insert into quorate_jobs values ($1, $2, $3, $4, $5, $6, $7, $8, null, $9, $10, $11) on conflict (id) do update
@@ -85,11 +96,12 @@ impl Table {
         self.database
             .execute(statement, &[&id, &text, &lane, &ticket.kind, &state, &added, &since, &due, &release_of(job), &retry, &finding])?;
         self.arrivals.extend(Arrival::of(job, now));
-        Ok(())
+        Ok(true)
     }
 
     /// Moves all jobs back into the files. After a crash it goes on from there.
     pub(in crate::queue) fn close(mut self, now: Timestamp) -> Result<(), QueueError> {
+        self.make_whole()?;
         let mut jobs = self.all(now)?;
         tracing::info!(jobs = jobs.len(), "the configuration has no database any more: moving its jobs back into files");
         jobs.sort_by_key(|job| job.added);
@@ -103,6 +115,8 @@ impl Table {
             }
             self.finish(job.id)?;
         }
+        let path = self.copies();
+        std::fs::remove_dir_all(&path).map_err(|source| QueueError::Io { path, source })?;
         remove(&pointer_path(&self.queue))
     }
 }

@@ -94,3 +94,34 @@ async fn an_ordered_release_is_built_once_and_the_coordinator_shows_the_result()
     terminate(&node);
     node.wait().await.unwrap();
 }
+
+#[tokio::test]
+async fn a_node_hands_back_the_orders_and_the_watch_list_that_its_coordinator_has_lost() {
+    let (machine, key) = (Machine::new().await, SecretKey::from_seed(&[60; 32]));
+    let person = format!("[[person]]\nname = \"incidents\"\nkey = \"{}\"\nmay = [\"order\"]\n", key.signer_id());
+    let (_coordinator, address) = machine.coordinator_under(|policy| policy.replace("version = 1", "version = 3") + &person).await;
+    let join = machine.invitation().await;
+    let joined = machine.run("quorate-node", &format!("setup --yes --dir n --no-start --name alpha {join} {}", machine.mirror())).await;
+    assert_eq!(joined.code, Some(0), "{joined:?}");
+    let watch = async |words: &str| machine.run("quorate-coordinator", &format!("watch {words} --config c/coordinator.toml")).await.out;
+    watch("add pkg:pypi/lost").await;
+    let ordered = order(&address, &key, &[], "a backdoor").await;
+    let mut node = start(&machine);
+    let holds = |file: &str, text: &str| std::fs::read_to_string(machine.path(file)).is_ok_and(|held| held.contains(text));
+    until("the node's copies", async || holds("n/data/held-orders.json", "payload") && holds("n/data/network.json", "payload")).await;
+    terminate(&node);
+    node.wait().await.unwrap();
+
+    // The backup had neither, and the owner goes on before the node is back.
+    std::fs::remove_dir_all(machine.path("c/data/orders")).unwrap();
+    std::fs::remove_file(machine.path("c/data/watch-list.json")).unwrap();
+    let second = |time: SystemTime| Timestamp::from(time).unix_seconds();
+    let signed_at = second(SystemTime::now());
+    until("a later serial", async || second(SystemTime::now()) > signed_at).await;
+    watch("add pkg:pypi/third").await;
+    let mut node = start(&machine);
+    until("the order", async || get(&format!("{address}/api/v1/orders")).await["orders"][0]["digest"] == ordered.to_string()).await;
+    until("the merged list", async || watch("list").await == "pkg:pypi/lost\npkg:pypi/third\n").await;
+    terminate(&node);
+    node.wait().await.unwrap();
+}
