@@ -2,25 +2,29 @@
 //!
 //! In version 1, groups are made below our own. In version 2, a group with processes of its own cannot delegate
 //! controllers to children. So our own group is tried first, and then its parent, which a delegated systemd unit owns.
+//!
+//! Several nodes may share a parent group, also from containers that cannot see each other's processes. So a node holds a lock on each
+//! of its groups, and only groups without a lock count as left behind.
 
-use std::fs;
+use std::fs::{self, File, TryLockError};
+use std::hash::{BuildHasher as _, RandomState};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use super::Limits;
 use super::init::OWN_TASKS;
 
 const ROOT: &str = "/sys/fs/cgroup";
-/// Groups are named `quorate-<process>-<number>`, so that a later node can find and remove those of a killed one.
-const PREFIX: &str = "quorate-";
+/// Begins the name of every group. Earlier releases take no locks, and remove the groups that begin with `quorate-`.
+const PREFIX: &str = "quorate.";
+
+/// A starting node may remove a new group before its lock is taken. It is then made again, after [`REMOVAL_PAUSE`].
+const MAKING_TRIES: u32 = 10;
 
 /// Processes of a killed run leave their groups within milliseconds. After 3 seconds (300 × 10 ms) we give up.
 const REMOVAL_TRIES: u32 = 300;
 const REMOVAL_PAUSE: Duration = Duration::from_millis(10);
-
-static NUMBER: AtomicU64 = AtomicU64::new(0);
 
 /// The groups below which this process can make new ones, one for each controller.
 #[derive(Clone, Debug, Default)]
@@ -54,24 +58,21 @@ impl Cgroups {
 
     /// Makes the groups of one run. Skips a group that cannot be made; `limits_in_force` of the run then omits it.
     pub(super) fn create(&self, limits: &Limits) -> Run {
-        let number = NUMBER.fetch_add(1, Ordering::Relaxed);
-        let name = format!("{PREFIX}{}-{number}", std::process::id());
+        let name = new_name();
         let mut run = Run { memory: None, pids: None };
         if let Some(parent) = &self.memory {
             let dir = parent.dir.join(&name);
-            if parent.limit_memory(&dir, limits.memory_bytes).is_ok() {
-                run.memory = Some(Group { dir, version: parent.version });
-            } else {
+            run.memory = parent.group(&dir, || parent.limit_memory(&dir, limits.memory_bytes)).ok();
+            if run.memory.is_none() {
                 let _ = fs::remove_dir(&dir);
             }
         }
         if let Some(parent) = &self.pids {
             let dir = parent.dir.join(&name);
             let max = (limits.process_count_max + OWN_TASKS).to_string();
-            if make(&dir).and_then(|()| fs::write(dir.join("pids.max"), max)).is_ok() {
-                run.pids = Some(Group { dir, version: parent.version });
+            run.pids = parent.group(&dir, || fs::write(dir.join("pids.max"), max)).ok();
             // In version 2 both limits share one folder, which must stay if the memory limit works.
-            } else if run.memory.as_ref().is_none_or(|memory| memory.dir != dir) {
+            if run.pids.is_none() && run.memory.as_ref().is_none_or(|memory| memory.dir != dir) {
                 let _ = fs::remove_dir(&dir);
             }
         }
@@ -109,9 +110,9 @@ impl Parent {
             ("memory", Version::Two) => "memory.max",
             _ => "pids.max",
         };
-        let number = NUMBER.fetch_add(1, Ordering::Relaxed);
-        let probe = self.dir.join(format!("{PREFIX}{}-{number}", std::process::id()));
-        let works = fs::create_dir(&probe).is_ok()
+        let probe = self.dir.join(new_name());
+        let held = make(&probe);
+        let works = held.is_ok()
             && fs::OpenOptions::new().write(true).open(probe.join(file)).is_ok()
             && fs::OpenOptions::new().write(true).open(probe.join("cgroup.procs")).is_ok()
             && fs::OpenOptions::new().write(true).open(self.dir.join("cgroup.procs")).is_ok();
@@ -119,8 +120,13 @@ impl Parent {
         works
     }
 
+    /// Makes a group, and lets `limit` write its limit.
+    fn group(&self, dir: &Path, limit: impl FnOnce() -> io::Result<()>) -> io::Result<Group> {
+        let lock = make(dir)?;
+        limit().map(|()| Group { dir: dir.to_owned(), version: self.version, _lock: lock })
+    }
+
     fn limit_memory(&self, dir: &Path, bytes: u64) -> io::Result<()> {
-        make(dir)?;
         let bytes = bytes.to_string();
         match self.version {
             Version::One => {
@@ -149,9 +155,15 @@ pub(super) struct Run {
 struct Group {
     dir: PathBuf,
     version: Version,
+    _lock: File,
 }
 
 impl Group {
+    /// Returns false while a process is still in the group.
+    fn remove(&self) -> bool {
+        fs::remove_dir(&self.dir).is_ok() || !self.dir.exists()
+    }
+
     fn version_name(&self) -> &'static str {
         match self.version {
             Version::One => "cgroup-v1",
@@ -208,8 +220,7 @@ impl Run {
 
     /// Removes the groups. Returns false while a process is still in one of them.
     pub(super) fn remove(&self) -> bool {
-        let left = self.groups().filter(|group| fs::remove_dir(&group.dir).is_err() && group.dir.exists());
-        left.count() == 0
+        self.groups().filter(|group| !group.remove()).count() == 0
     }
 
     fn groups(&self) -> impl Iterator<Item = &Group> {
@@ -224,13 +235,12 @@ impl Drop for Run {
         if self.remove() {
             return;
         }
-        let left = Self { memory: self.memory.take(), pids: self.pids.take() };
+        let mut left: Vec<_> = self.memory.take().into_iter().chain(self.pids.take()).collect();
         let sweeper = move || {
-            // Without this, the end of the thread would call `drop` again and start another thread.
-            let left = std::mem::ManuallyDrop::new(left);
             for _ in 0..REMOVAL_TRIES {
                 std::thread::sleep(REMOVAL_PAUSE);
-                if left.remove() {
+                left.retain(|group| !group.remove());
+                if left.is_empty() {
                     return;
                 }
             }
@@ -240,19 +250,35 @@ impl Drop for Run {
     }
 }
 
-/// Makes a group. It may exist already: in version 2 both controllers share one folder.
-fn make(dir: &Path) -> io::Result<()> {
-    match fs::create_dir(dir) {
-        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(()),
-        outcome => outcome,
-    }
+/// A random name. Process ids repeat in other containers.
+fn new_name() -> String {
+    format!("{PREFIX}{:016x}", RandomState::new().hash_one(()))
 }
 
+/// Makes a group, and returns its lock. The group may exist already: in version 2 both controllers share one folder.
+fn make(dir: &Path) -> io::Result<File> {
+    for _ in 0..MAKING_TRIES {
+        match fs::create_dir(dir) {
+            Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error),
+            _ => {}
+        }
+        // Where locks do not work at all, `sweep` removes nothing.
+        let held = File::open(dir).ok().filter(|folder| !matches!(folder.try_lock_shared(), Err(TryLockError::WouldBlock)));
+        if let Some(lock) = held.filter(|_| dir.exists()) {
+            return Ok(lock);
+        }
+        std::thread::sleep(REMOVAL_PAUSE);
+    }
+    Err(io::Error::other("the group cannot be locked"))
+}
+
+/// Removes the groups of nodes that have ended.
 fn sweep(parent: &Path) {
     for entry in fs::read_dir(parent).into_iter().flatten().flatten() {
-        let name = entry.file_name();
-        let process = name.to_str().and_then(|name| name.strip_prefix(PREFIX)?.split_once('-')).map(|(id, _)| id);
-        if process.is_some_and(|id| !Path::new("/proc").join(id).exists()) {
+        if entry.file_name().to_str().is_some_and(|name| name.starts_with(PREFIX))
+            && let Ok(folder) = File::open(entry.path())
+            && folder.try_lock().is_ok()
+        {
             let _ = fs::remove_dir(entry.path());
         }
     }
@@ -262,6 +288,16 @@ fn sweep(parent: &Path) {
 mod tests {
     #![expect(clippy::unwrap_used, reason = "tests")]
     use super::*;
+
+    #[test]
+    fn a_starting_node_removes_only_groups_that_no_node_holds() {
+        let parent = tempfile::tempdir().unwrap();
+        let groups = [new_name(), new_name(), "quorate-4194305-0".to_owned(), "other".to_owned()].map(|name| parent.path().join(name));
+        let _held = [make(&groups[0]).unwrap(), make(&groups[0]).unwrap()];
+        groups[1..].iter().for_each(|group| fs::create_dir(group).unwrap());
+        sweep(parent.path());
+        assert_eq!(groups.map(|group| group.exists()), [true, false, true, true]);
+    }
 
     #[test]
     fn a_kill_below_the_limit_is_the_fault_of_the_machine() {
@@ -277,7 +313,8 @@ mod tests {
             for (file, text) in [("memory.oom_control", events), ("memory.events", events), ("memory.max_usage_in_bytes", peak)] {
                 fs::write(dir.path().join(file), text).unwrap();
             }
-            let run = Run { memory: Some(Group { dir: dir.path().to_owned(), version }), pids: None };
+            let group = Parent { dir: PathBuf::new(), version }.group(dir.path(), || Ok(())).unwrap();
+            let run = Run { memory: Some(group), pids: None };
             assert_eq!(run.was_starved(1000), expected, "{version:?} {events} {peak}");
         }
     }
