@@ -15,6 +15,7 @@ mod membership;
 mod monitoring;
 mod moves;
 mod orders;
+mod outage;
 mod ports;
 mod safety;
 mod share;
@@ -72,6 +73,7 @@ use membership::{Membership, News};
 use monitoring::{Monitoring, Watched};
 use moves::Moves;
 use orders::Orders;
+use outage::Outage;
 pub use safety::FirstSignature;
 use sight::Sight;
 use work::{Shared, Work};
@@ -214,8 +216,7 @@ struct Daemon {
     sight: watch::Sender<Sight>,
     monitoring: Option<Monitoring>,
     workers: Option<service::Serving>,
-    /// When the log said last that the database is away. `None` while it answers.
-    outage: Option<Instant>,
+    outage: Outage,
     ready: PathBuf,
 }
 
@@ -255,8 +256,7 @@ impl Daemon {
         queue_unlisted(&config, &queue, &feeds)?;
         let policy_log = policy.log().map(|log| log.key.as_str());
         let logs = Logs::open(&config.data_dir, &log_keys(&config, policy_log)).map_err(io)?;
-        let witness = config.witness.as_ref().map(|section| Serving::start(section, &config.data_dir, policy_log, Some(logs.clone())));
-        let witness = OptionFuture::from(witness).await.transpose()?;
+        let witness = start_witness(&config, policy_log, &logs).await?;
         let store = MeshStore::new(feeds.clone(), logs.clone(), &config.data_dir);
         let mesh = start_mesh(&config, &identity, store)?;
         let signed = Arc::new(Notify::new());
@@ -282,9 +282,10 @@ impl Daemon {
         let mut guard = Guard::new(first, &config, sources).await;
         let (signing, may_sign) =
             watch::channel(Signing { certificate: work.certified(), danger: guard.danger().await?, is_removed: membership.is_removed });
-        let (counts, jobs) = watch::channel(work.counts()?);
+        let (counts, outage) = first_look(&mut work)?;
         let (service, sight) = (workers.as_ref().map(|serving| serving.service.clone()), watch::Sender::default());
-        let state = Watched { signing: may_sign, sight: sight.subscribe(), results, jobs, workers: service, mesh: mesh.clone(), folders };
+        let (seen, jobs, away) = (sight.subscribe(), counts.subscribe(), outage.clone());
+        let state = Watched { signing: may_sign, sight: seen, outage: away, results, jobs, workers: service, mesh: mesh.clone(), folders };
         let monitoring = OptionFuture::from(config.monitoring.listen.map(|address| Monitoring::start(address, state))).await.transpose()?;
         let daemon = Self {
             config,
@@ -302,7 +303,7 @@ impl Daemon {
             sight,
             monitoring,
             workers,
-            outage: None,
+            outage,
             ready,
         };
         daemon.write_ready().await.map(|()| daemon)
@@ -386,14 +387,11 @@ impl Daemon {
         }
         match self.work.round(&self.config, may_sign).await {
             Err(DaemonError::Queue(QueueError::Database(error))) => {
-                if self.outage.is_none_or(|told| told.elapsed() >= work::WARN_EVERY) {
-                    tracing::error!(%error, "the queue cannot be used: builds go on, and their findings wait");
-                    self.outage = Some(Instant::now());
-                }
+                self.outage.note(&error);
                 self.work.results.queue_failed();
                 tokio::time::sleep(QUEUE_EVERY).await;
             }
-            Ok(()) if self.outage.take().is_some() => tracing::info!("the queue can be used again"),
+            Ok(()) => self.outage.end(),
             other => other?,
         }
         Ok(())
@@ -417,6 +415,19 @@ impl Daemon {
         self.mesh.stop().await;
         tracing::info!("node ends");
     }
+}
+
+/// Counts the jobs at the start. A database that is away does not end the node: it waits.
+fn first_look(work: &mut Work) -> Result<(watch::Sender<Counts>, Outage), DaemonError> {
+    let outage = Outage::default();
+    let counts = match work.counts() {
+        Err(DaemonError::Queue(QueueError::Database(error))) => {
+            outage.note(&error);
+            Counts { states: queue::State::NAMES.map(|state| (state, 0)), ..Counts::default() }
+        }
+        counted => counted?,
+    };
+    Ok((watch::Sender::new(counts), outage))
 }
 
 /// Queues the listed releases of registries that are not watched. Releases with a result are left out: only `enqueue` builds
@@ -458,6 +469,11 @@ fn serve_workers(config: &Config, farm: &Farm, moves: &Arc<Moves>) -> Result<Opt
     tokio::spawn(Arc::clone(moves).follow());
     let serving = service::Serving::start(address, farm.clone(), Roster::of(&config.data_dir), welcome);
     serving.map(Some).map_err(|error| DaemonError::Workers(error.into()))
+}
+
+async fn start_witness(config: &Config, policy_log: Option<&str>, logs: &Logs) -> Result<Option<Serving>, DaemonError> {
+    let Some(section) = &config.witness else { return Ok(None) };
+    Ok(Some(Serving::start(section, &config.data_dir, policy_log, Some(logs.clone())).await?))
 }
 
 fn start_mesh(config: &Config, identity: &Identity, store: MeshStore) -> Result<Mesh, DaemonError> {

@@ -7,6 +7,7 @@ pub mod ci;
 pub mod cluster;
 pub mod example;
 pub mod images;
+pub mod pooler;
 pub mod programs;
 pub mod rebuilders;
 pub mod services;

@@ -43,13 +43,46 @@ pub fn free_port() -> u16 {
 impl Postgres {
     /// Starts it.
     pub fn start() -> Self {
-        let (folder, port) = (with_secrets(), free_port());
+        let folder = Self::folder();
+        let options = ["--pgdata=data", "--username=quorate", "--pwfile=secret", "--auth=scram-sha-256", "--no-sync", "--locale=C"];
+        output(of_postgres("initdb", folder.path()).args(options));
+        Self::run_in(folder)
+    }
+
+    /// Starts a synchronous standby of it.
+    #[must_use]
+    pub fn standby(&self) -> Self {
+        let folder = Self::folder();
+        let options = ["--write-recovery-conf", "--checkpoint=fast", "--no-sync", "--pgdata"];
+        output(self.client("pg_basebackup", "postgres").args(options).arg(folder.path().join("data")));
+        let standby = Self::run_in(folder);
+        self.set("synchronous_standby_names", "*");
+        await_success(standby.folder.path(), || self.sql("postgres", "select sync_state from pg_stat_replication") == "sync");
+        standby
+    }
+
+    /// Makes a standby the primary.
+    pub fn promote(&self) {
+        assert_eq!(self.sql("postgres", "select pg_promote()"), "t");
+    }
+
+    /// Changes a setting, for open connections too.
+    pub fn set(&self, name: &str, value: &str) {
+        self.sql("postgres", &format!("alter system set {name} = '{value}'"));
+        self.sql("postgres", "select pg_reload_conf()");
+    }
+
+    fn folder() -> TempDir {
+        let folder = with_secrets();
         if geteuid().is_root() {
             let files = fs::read_dir(folder.path()).unwrap().map(|file| file.unwrap().path());
             files.chain([folder.path().to_owned()]).for_each(|path| chown(path, Some(NOBODY), Some(NOBODY)).unwrap());
         }
-        let options = ["--pgdata=data", "--username=quorate", "--pwfile=secret", "--auth=scram-sha-256", "--no-sync", "--locale=C"];
-        output(of_postgres("initdb", folder.path()).args(options));
+        folder
+    }
+
+    fn run_in(folder: TempDir) -> Self {
+        let port = free_port();
         let postgres = Self { server: Self::launch(folder.path(), port), folder, port };
         postgres.await_ready();
         postgres
@@ -75,7 +108,11 @@ impl Postgres {
         self.await_ready();
     }
 
-    fn end(&mut self) {
+    /// Ends it as a crash does. [`Self::crash`] starts it again.
+    pub fn end(&mut self) {
+        if !matches!(self.server.try_wait(), Ok(None)) {
+            return;
+        }
         let _ = kill_process(Pid::from_child(&self.server), Signal::QUIT);
         let _ = self.server.wait();
     }
@@ -133,7 +170,12 @@ impl Drop for Postgres {
 fn of_postgres(program: &str, folder: &Path) -> Command {
     let versions = fs::read_dir("/usr/lib/postgresql").into_iter().flatten().flatten();
     let newest = versions.map(|version| version.path().join("bin")).filter(|programs| programs.join("initdb").exists()).max();
-    let mut command = Command::new(newest.unwrap_or_default().join(program));
+    unprivileged(&newest.unwrap_or_default().join(program), folder)
+}
+
+/// A program that refuses to run as root.
+pub(crate) fn unprivileged(program: &Path, folder: &Path) -> Command {
+    let mut command = Command::new(program);
     if geteuid().is_root() {
         command.uid(NOBODY).gid(NOBODY);
     }

@@ -15,7 +15,7 @@ pub(super) enum Problem {
     Checkpoint,
     #[error("{}", crate::peers::others::WAITING)]
     Unconfirmed,
-    #[error("the database or the bucket does not answer, or the database was restored and catches up: the process log says which")]
+    #[error("the database or the bucket does not answer, or the database is read-only or catches up after a restore: see the process log")]
     Store,
     #[error("no front end sequences, so no result is accepted: their process logs say why")]
     Sequencer,

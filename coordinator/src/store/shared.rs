@@ -87,8 +87,8 @@ impl Shared {
     /// Connects to both services, and tries them.
     pub(crate) fn open(section: &SharedSection) -> Result<Arc<Self>, StoreError> {
         let database = Database::open(&section.postgres, SCHEMA)?;
-        let bucket = Bucket::open(&section.bucket).map_err(StoreError::io("opening the bucket"))?;
         let lot = getrandom::u64().map_err(|error| StoreError::io("getting random bytes")(io::Error::other(error.to_string())))?;
+        let bucket = Bucket::open(&section.bucket, lot).map_err(StoreError::io("opening the bucket"))?;
         let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
         let name = format!("{}/{lot:016x}", host.trim());
         Ok(Arc::new(Self { database, bucket, name, standing: Mutex::default(), is_behind: AtomicBool::new(false) }))

@@ -2,6 +2,7 @@
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 mod failover;
+mod providers;
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -43,6 +43,8 @@ pub(super) struct Seen {
     pub(super) jobs: Counts,
     pub(super) free: Vec<Free>,
     pub(super) peers: usize,
+    /// Why the queue cannot be used.
+    pub(super) outage: Option<String>,
 }
 
 impl Default for Results {
@@ -73,7 +75,7 @@ impl Results {
 impl Seen {
     /// Describes the node in figures.
     pub(super) fn figures(&self, results: &Results) -> Registry {
-        let problems = problems(&self.signing, &self.free, &self.sight);
+        let problems = problems(&self.signing, &self.free, &self.sight, self.outage.clone());
         let problems = Problem::NAMES.map(|name| (name, usize::from(problems.iter().any(|problem| problem.name() == name))));
         let free = self.free.iter().map(|free| (free.folder, free.bytes));
 

@@ -44,11 +44,13 @@ pub(super) enum Problem {
     Removed,
     #[error("new releases pass unseen, because a watch keeps failing: {0}; `quorate-node watch status` says more")]
     Blind(String),
+    #[error("no build begins and nothing is signed, because the queue cannot be used: {0}")]
+    Queue(String),
 }
 
 impl Problem {
     /// Every [`Problem::name`].
-    pub(super) const NAMES: [&str; 6] = ["certificate", "clock", "disk", "feed", "membership", "watch"];
+    pub(super) const NAMES: [&str; 7] = ["certificate", "clock", "disk", "feed", "membership", "queue", "watch"];
 
     /// The part of the node that needs attention.
     pub(super) fn name(&self) -> &'static str {
@@ -59,17 +61,19 @@ impl Problem {
             Self::Disk(_) => "disk",
             Self::Removed => "membership",
             Self::Blind(_) => "watch",
+            Self::Queue(_) => "queue",
         }
     }
 }
 
 /// Returns every reason why the node does not do its work.
-pub(super) fn problems(signing: &Signing, free: &[Free], sight: &Sight) -> Vec<Problem> {
+pub(super) fn problems(signing: &Signing, free: &[Free], sight: &Sight, outage: Option<String>) -> Vec<Problem> {
     let certificate = (!signing.certificate.is_valid).then_some(Problem::Certificate);
     let fullest = free.iter().min_by_key(|free| free.bytes).filter(|free| free.bytes < FREE_BYTES_MIN);
     [certificate, signing.danger.map(Problem::Danger), fullest.copied().map(Problem::Disk), signing.is_removed.then_some(Problem::Removed)]
         .into_iter()
         .flatten()
         .chain(sight.blind().map(Problem::Blind))
+        .chain(outage.map(Problem::Queue))
         .collect()
 }

@@ -19,6 +19,7 @@ use tokio::task::JoinHandle;
 use super::DaemonError;
 use super::figures::{Results, Seen, of_workers};
 use super::health::{Free, Signing, problems};
+use super::outage::Outage;
 use super::sight::Sight;
 use super::work::now;
 use crate::farm::service::Service;
@@ -31,6 +32,7 @@ const CONNECTIONS_MAX: usize = 32;
 pub(super) struct Watched {
     pub(super) signing: watch::Receiver<Signing>,
     pub(super) sight: watch::Receiver<Sight>,
+    pub(super) outage: Outage,
     pub(super) results: Results,
     pub(super) jobs: watch::Receiver<Counts>,
     pub(super) workers: Option<Service>,
@@ -62,21 +64,21 @@ impl Monitoring {
     }
 }
 
-/// Leaves out a registry that is away. The node still builds and signs then, and a restart would only end its builds.
+/// Leaves out a registry or database that is away. A restart would only end the running builds.
 async fn healthz(State(watched): State<Arc<Watched>>) -> Response {
-    health(&watched, &Sight::default(), "ok").await
+    health(&watched, &Sight::default(), None, "ok").await
 }
 
 async fn readyz(State(watched): State<Arc<Watched>>) -> Response {
     let sight = watched.sight.borrow().clone();
-    health(&watched, &sight, "ready").await
+    health(&watched, &sight, watched.outage.reason(), "ready").await
 }
 
 /// Answers `fine`, or 503 with one problem per line.
-async fn health(watched: &Arc<Watched>, sight: &Sight, fine: &'static str) -> Response {
+async fn health(watched: &Arc<Watched>, sight: &Sight, outage: Option<String>, fine: &'static str) -> Response {
     let Some(free) = watched.blocking(Watched::free).await else { return failed() };
     let signing = *watched.signing.borrow();
-    let problems: Vec<String> = problems(&signing, &free, sight).iter().map(|problem| format!("{problem}\n")).collect();
+    let problems: Vec<String> = problems(&signing, &free, sight, outage).iter().map(|problem| format!("{problem}\n")).collect();
     if problems.is_empty() { fine.into_response() } else { (StatusCode::SERVICE_UNAVAILABLE, problems.concat()).into_response() }
 }
 
@@ -84,7 +86,8 @@ async fn metrics(State(watched): State<Arc<Watched>>, request: HeaderMap) -> Res
     let Some(free) = watched.blocking(Watched::free).await else { return failed() };
     let (signing, jobs) = (*watched.signing.borrow(), watched.jobs.borrow().clone());
     let sight = watched.sight.borrow().clone();
-    let seen = Seen { now: now(), signing, sight, jobs, free, peers: watched.mesh.status().borrow().peers.len() };
+    let peers = watched.mesh.status().borrow().peers.len();
+    let seen = Seen { now: now(), signing, sight, jobs, free, peers, outage: watched.outage.reason() };
     let (mut text, mut registry) = (String::new(), seen.figures(&watched.results));
     if let Some(service) = &watched.workers {
         of_workers(&mut registry, service);

@@ -12,7 +12,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use quorate_engine::finding::Finding;
 use quorate_engine::pipeline::KINDS;
-use quorate_postgres::{Database, Row, Schema};
+use quorate_postgres::{Database, Row, Schema, Settings};
 use quorate_proto::{Digest, Timestamp};
 use quorate_tally::crew::{Release, Standby};
 use serde::de::DeserializeOwned;
@@ -60,6 +60,8 @@ const COUNTING_SHARE: u32 = 100;
 #[derive(Debug)]
 pub struct Table {
     database: Database,
+    /// The settings, until the database has answered for the first time.
+    unopened: Option<Settings>,
     queue: Queue,
     leases: Vec<(JobId, Weak<i64>)>,
     arrivals: Vec<Arrival>,
@@ -77,7 +79,7 @@ impl Table {
     /// All jobs, those that were given up too.
     pub(super) fn all(&self, now: Timestamp) -> Result<Vec<Pending>, QueueError> {
         let statement = format!("select {COLUMNS} from quorate_jobs order by since desc");
-        let rows = self.database.with(Duration::from_mins(5), async |client| client.query(&statement, &[]).await)?;
+        let rows = self.database.with(Duration::from_mins(5), async |client| client.query_typed(&statement, &[]).await)?;
         Ok(rows.iter().filter_map(|row| pending(row, now)).collect())
     }
 
@@ -105,7 +107,7 @@ impl Table {
     /// Notes the jobs that were ready before the start, the newest first.
     fn recall(&mut self, now: Timestamp) -> Result<(), QueueError> {
         let statement = format!("select {COLUMNS} from quorate_jobs where state = 'ready' order by added desc limit {WAITING_MAX}");
-        let rows = self.database.with(Duration::from_mins(5), async |client| client.query(&statement, &[]).await)?;
+        let rows = self.database.with(Duration::from_mins(5), async |client| client.query_typed(&statement, &[]).await)?;
         self.arrive(&rows, now);
         Ok(())
     }
@@ -129,6 +131,7 @@ impl Table {
 
 impl Jobs for Table {
     fn refresh(&mut self, now: Timestamp) -> Result<(), QueueError> {
+        self.begin(now)?;
         if self.renewed != Some(now.whole_seconds()) {
             self.make_whole()?;
             self.leases.retain(|(_, fence)| fence.strong_count() > 0);

@@ -6,10 +6,11 @@ use std::time::{Duration, SystemTime};
 use quorate_node::attest::Finding;
 use quorate_node::pipeline::Job;
 use quorate_node::queue::{Arrival, Claim, Completed, Failure, JobId, Jobs, Lane, Queue, QueueError, Sourceless};
-use quorate_postgres::Settings;
+use quorate_postgres::{Database, DatabaseError, Settings};
 use quorate_proto::Timestamp;
 use quorate_proto::result::Outcome;
 use quorate_tally::crew::{Release, Standby};
+use quorate_tests::pooler::PgBouncer;
 use quorate_tests::services::Postgres;
 
 const SUITE: [fn(Run); 6] = [order, out_of_turn, failures, findings, standing_by, counts];
@@ -221,6 +222,53 @@ fn database(postgres: &Postgres, name: &str) -> Settings {
 fn the_suite_passes_with_postgresql() {
     let postgres = Postgres::start();
     SUITE.into_iter().enumerate().for_each(|(number, case)| case(Run::new(Some(database(&postgres, &format!("case{number}"))))));
+}
+
+#[test]
+#[ignore = "foreign: PostgreSQL and PgBouncer"]
+fn the_suite_passes_behind_a_pooler_and_leaves_no_statement_there() {
+    let postgres = Postgres::start();
+    let pooler = PgBouncer::before(&postgres);
+    postgres.database("quorate");
+    let settings: Settings = toml::from_str(&postgres.settings("quorate", pooler.port)).unwrap();
+    for case in SUITE {
+        case(Run::new(Some(settings.clone())));
+        postgres.sql("quorate", "delete from quorate_jobs");
+    }
+    let direct = toml::from_str(&postgres.settings("quorate", postgres.port)).unwrap();
+    let prepared = |settings| Database::new(settings).unwrap().query("select from pg_prepared_statements", &[]).unwrap().len();
+    assert_eq!([&settings, &direct].map(prepared), [0, 1]);
+    let wrong = Settings { password_file: Some(postgres.path("pgbouncer.ini")), ..settings };
+    assert!(matches!(Database::new(&wrong).unwrap().query("select", &[]), Err(DatabaseError::Failed { .. })));
+}
+
+#[test]
+#[ignore = "foreign: PostgreSQL and MinIO"]
+fn the_options_of_libpq_for_tls_are_honoured() {
+    let mut postgres = Postgres::start();
+    let (plain, rules) = (database(&postgres, "quorate"), postgres.path("data/pg_hba.conf"));
+    let certified = "hostssl quorate all 127.0.0.1/32 scram-sha-256 clientcert=verify-ca\n";
+    std::fs::write(&rules, certified.to_owned() + &std::fs::read_to_string(&rules).unwrap()).unwrap();
+    postgres.set("ssl_ca_file", "../authority.pem");
+    postgres.crash();
+    let [authority, certificate, key] =
+        ["authority.pem", "public.crt", "private.key"].map(|name| postgres.path(name).display().to_string());
+    let (trusted, own) = (format!("sslrootcert={authority}"), format!("sslcert={certificate}&sslkey={key}"));
+    for (host, options, refusal) in [
+        ("127.0.0.1", format!("sslmode=verify-full&{trusted}&{own}"), None),
+        ("other.example", format!("sslmode=verify-ca&{trusted}&{own}"), None),
+        ("other.example", format!("sslmode=verify-full&{trusted}&{own}"), Some("not valid for name")),
+        ("127.0.0.1", format!("sslmode=verify-ca&sslrootcert={certificate}&{own}"), Some("UnknownIssuer")),
+        ("127.0.0.1", format!("sslmode=verify-ca&{own}"), Some("UnknownIssuer")),
+        ("127.0.0.1", trusted.clone(), Some("requires a valid client certificate")),
+    ] {
+        let url = format!("postgresql://quorate@{host}:{}/quorate?hostaddr=127.0.0.1&{options}", postgres.port);
+        match (Database::new(&Settings { url, ..plain.clone() }).unwrap().query("select", &[]), refusal) {
+            (Ok(_), None) => {}
+            (Err(DatabaseError::Failed { cause, .. }), Some(refusal)) if cause.contains(refusal) => {}
+            (outcome, _) => panic!("{host} {options}: {outcome:?}"),
+        }
+    }
 }
 
 #[test]

@@ -29,8 +29,9 @@ const CONNECT_MAX: Duration = Duration::from_secs(2);
 const REQUEST_MAX: Duration = Duration::from_secs(20);
 const PROBE_MAX: Duration = Duration::from_secs(3);
 
-/// A file that shows whether the bucket works.
-const PROBE: &str = "probe";
+/// Some servers take one write a second for each name. A write that came too soon is repeated with this pause, for this long.
+const THROTTLED_PAUSE: Duration = Duration::from_millis(250);
+const THROTTLED_MAX: Duration = Duration::from_secs(10);
 
 /// The section `[shared.bucket]`.
 #[derive(Clone, Debug, Deserialize)]
@@ -56,7 +57,9 @@ pub(crate) struct Bucket {
     store: AmazonS3,
     folder: Arc<str>,
     /// The bucket and its server, for messages.
-    place: Arc<str>,
+    pub(super) place: Arc<str>,
+    /// An empty file that shows whether the bucket works. It is one of 256, so that front ends seldom share one.
+    probe: Arc<str>,
     cache: Arc<Cache<String, Bytes, BySize>>,
 }
 
@@ -118,7 +121,7 @@ impl BucketSection {
 
 impl Bucket {
     /// Connects, and refuses a server that would let two writers replace each other's files.
-    pub(super) fn open(section: &BucketSection) -> io::Result<Self> {
+    pub(super) fn open(section: &BucketSection, lot: u64) -> io::Result<Self> {
         let invalid = |reason: &str| io::Error::other(format!("the settings of the bucket are not valid: {reason}"));
         let is_plain = |rest: &&str| !rest.is_empty() && rest.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_./".contains(&byte));
         let rest =
@@ -127,10 +130,11 @@ impl Bucket {
         let store = section.client(bucket).map_err(|reason| invalid(&reason))?;
         let place = format!("`{}`{}", section.url, section.endpoint.as_ref().map(|server| format!(" at `{server}`")).unwrap_or_default());
         let cache = Arc::new(Cache::with_weighter(CACHE_FILES, CACHE_BYTES, BySize));
-        let bucket = Self { store, folder: folder.into(), place: place.into(), cache };
+        let probe = format!("probes/{:02x}", lot % 256).into();
+        let bucket = Self { store, folder: folder.into(), place: place.into(), probe, cache };
         bucket.try_writing()?;
         for mode in [PutMode::Create, PutMode::Update(UpdateVersion { e_tag: Some("\"0\"".to_owned()), version: None })] {
-            match wait(bucket.put_if(PROBE, &Bytes::new(), mode)) {
+            match wait(bucket.put_if(&bucket.probe, &Bytes::new(), mode)) {
                 Err(Error::AlreadyExists { .. } | Error::Precondition { .. }) => {}
                 Err(error) => return Err(bucket.failure(&error)),
                 Ok(()) => return Err(io::Error::other(format!("bucket {} ignores conditional writes: use a newer server", bucket.place))),
@@ -140,11 +144,11 @@ impl Bucket {
     }
 
     pub(super) fn try_writing(&self) -> io::Result<()> {
-        self.promptly(async { self.store.put(&self.path(PROBE), Bytes::new().into()).await.map(drop) })
+        self.promptly(self.write(&self.probe, &Bytes::new(), PutMode::Overwrite))
     }
 
     pub(super) fn try_reading(&self) -> io::Result<()> {
-        self.promptly(async { self.store.head(&self.path(PROBE)).await.map(drop) })
+        self.promptly(async { self.store.head(&self.path(&self.probe)).await.map(drop) })
     }
 
     fn promptly(&self, request: impl Future<Output = Result<(), Error>>) -> io::Result<()> {
@@ -190,7 +194,7 @@ impl Bucket {
     /// Writes files side by side, whatever was there.
     pub(super) fn upload(&self, files: impl IntoIterator<Item = io::Result<(String, Vec<u8>)>>) -> io::Result<()> {
         let put = |(name, bytes): (String, Vec<u8>)| async move {
-            self.store.put(&self.path(&name), bytes.into()).await.map(drop).map_err(|error| self.failure(&error))
+            self.write(&name, &bytes.into(), PutMode::Overwrite).await.map_err(|error| self.failure(&error))
         };
         wait(stream::iter(files).try_for_each_concurrent(AT_ONCE, put))
     }
@@ -238,11 +242,22 @@ impl Bucket {
     /// Writes a file on a condition. A server may close its connection after a refusal, and the library repeats no such write. Repeating
     /// is safe: if the first one took effect, the condition fails.
     async fn put_if(&self, name: &str, bytes: &Bytes, mode: PutMode) -> Result<(), Error> {
-        let put = async || self.store.put_opts(&self.path(name), bytes.clone().into(), mode.clone().into()).await.map(drop);
+        let put = async || self.write(name, bytes, mode.clone()).await;
         let began = Instant::now();
         match put().await {
             Err(Error::Generic { .. }) if began.elapsed() < CONNECT_MAX => put().await,
             first => first,
+        }
+    }
+
+    /// Writes a file, and waits while the server refuses that as too frequent.
+    async fn write(&self, name: &str, bytes: &Bytes, mode: PutMode) -> Result<(), Error> {
+        let began = Instant::now();
+        loop {
+            match self.store.put_opts(&self.path(name), bytes.clone().into(), mode.clone().into()).await {
+                Err(error) if is_throttled(&error) && began.elapsed() < THROTTLED_MAX => tokio::time::sleep(THROTTLED_PAUSE).await,
+                outcome => return outcome.map(drop),
+            }
         }
     }
 
@@ -281,9 +296,16 @@ impl Bucket {
             }
             Error::NotFound { .. } => "create the bucket, or correct `url`",
             Error::AlreadyExists { .. } | Error::Precondition { .. } => "another front end has written the same file",
+            _ if is_throttled(error) => "the server limits requests: raise its limit",
             _ if cause.contains("certificate") => "check the server's name and `authority_file`",
             _ => "check `endpoint`, `region` and the server",
         };
         away(format!("bucket {}: {}: {advice}", self.place, cause.split('<').next().unwrap_or_default()))
     }
+}
+
+/// The library has the status only in its text.
+fn is_throttled(error: &Error) -> bool {
+    let text = error.to_string();
+    text.contains("status code: 429") || text.contains("<Code>SlowDown</Code>")
 }

@@ -17,8 +17,15 @@ impl Writer {
     /// Takes up the published log at a start.
     pub(in crate::store) fn begin_following(&mut self, shared: &Shared) -> Result<(), StoreError> {
         // The bucket's checkpoint first: the database may come from a backup.
-        self.advance(shared, &shared.newest_note()?)?;
-        self.follow(shared).map(drop)
+        let followed = self.advance(shared, &shared.newest_note()?).and_then(|_| self.follow(shared));
+        followed.map(drop).map_err(|error| {
+            let cause = match error {
+                StoreError::Resume(cause) => cause,
+                StoreError::Checkpoint(_) => "its checkpoint is not signed with this log's key".to_owned(),
+                other => return other,
+            };
+            StoreError::Resume(format!("bucket {}: {cause}: check `url`, which must be the same for all front ends", shared.bucket.place))
+        })
     }
 
     /// Takes up what was published since the last call. Returns the leaves of the new verdicts.

@@ -7,9 +7,11 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use quorate_postgres::Row;
 use quorate_tlog::{Hash, TreeHead};
+use tokio::sync::watch;
 
 use super::Shared;
 use crate::store::index::IndexError;
+use crate::store::leaves::{LeafReader, Published};
 use crate::store::state::POLICY;
 use crate::store::{Census, StoreError};
 
@@ -28,7 +30,7 @@ pub(super) struct Standing {
     /// Size of the log that this process has committed.
     pub(super) committed: u64,
     role: Role,
-    /// When both services last answered.
+    /// When the register last showed that this process is up to date.
     heard_at: Option<Instant>,
     seen: Seen,
 }
@@ -92,9 +94,11 @@ impl Seen {
 }
 
 impl Shared {
-    /// Reads the register.
+    /// Reads the register. The empty update fails on a server that has become read-only, whose register may be out of date.
     pub(super) fn look(&self) -> Result<Seen, StoreError> {
-        let rows = self.database.query(&format!("select {COLUMNS} from quorate_register"), &[])?;
+        let statement =
+            format!("with writable as (update quorate_register set one = one where false) select {COLUMNS} from quorate_register");
+        let rows = self.database.query(&statement, &[])?;
         Ok(rows.first().map(Seen::of).ok_or(IndexError::Row("register"))?)
     }
 
@@ -120,7 +124,7 @@ impl Shared {
     }
 
     /// Takes the lease, if it is free or this process has it, and if `policy` is the one in force.
-    pub(super) fn take(self: &Arc<Self>, policy: Option<&[u8]>) -> Result<Option<Taken>, StoreError> {
+    pub(super) fn take(self: &Arc<Self>, policy: Option<&[u8]>, log: &LeafReader) -> Result<Option<Taken>, StoreError> {
         let has_led = self.has_led();
         self.doubt("it takes the lease again");
         // A front end that cannot publish must leave the lease to others.
@@ -136,8 +140,9 @@ impl Shared {
         let (epoch, heard_at) = (row.get("epoch"), Some(Instant::now()));
         *self.standing() = Standing { epoch, committed: seen.size, role: Role::Sequencing, heard_at, seen: seen.clone() };
         if !has_led {
-            let shared = Arc::downgrade(self);
-            thread::Builder::new().name("lease".to_owned()).spawn(move || keep(&shared)).map_err(StoreError::io("renewing the lease"))?;
+            let (shared, published) = (Arc::downgrade(self), log.follow());
+            let keeper = thread::Builder::new().name("lease".to_owned()).spawn(move || keep(&shared, &published));
+            keeper.map_err(StoreError::io("renewing the lease"))?;
         }
         let stage = row.get::<_, Option<_>>("stage").unwrap_or_default();
         Ok(Some(Taken { head: TreeHead { size: seen.size, root: Hash::from_bytes(root) }, stage, seen }))
@@ -155,6 +160,16 @@ impl Shared {
         let row = self.database.query(&statement, &[&self.name, &epoch, &size])?.pop().ok_or(IndexError::CheckpointMoved)?;
         self.heard(Seen::of(&row));
         Ok(())
+    }
+
+    /// Lets a sequencer in doubt go on answering readers, as long as nobody has published more than they see.
+    fn confirm_published(&self, published: &Published) {
+        // The writer reports a database that is away.
+        let Ok(seen) = self.look() else { return };
+        let is_current = seen.note == published.note && seen.size >= published.head.size;
+        if is_current && seen.holder.as_ref() == Some(&self.name) && seen.refuse_moved().is_ok() {
+            self.heard(seen);
+        }
     }
 
     /// Stops renewing the lease until the next recovery.
@@ -187,8 +202,8 @@ impl Shared {
     }
 }
 
-/// Renews the lease for as long as both services answer.
-fn keep(shared: &Weak<Shared>) {
+/// Renews the lease for as long as both services answer. The writer's thread cannot, because a request may block it.
+fn keep(shared: &Weak<Shared>, published: &watch::Receiver<Arc<Published>>) {
     loop {
         thread::sleep(RENEW_EVERY);
         let Some(shared) = shared.upgrade() else { return };
@@ -198,6 +213,10 @@ fn keep(shared: &Weak<Shared>) {
             && shared.standing().epoch == epoch
         {
             shared.doubt(&error.chain());
+        }
+        if !shared.is_sequencing() {
+            let published = Arc::clone(&published.borrow());
+            shared.confirm_published(&published);
         }
     }
 }

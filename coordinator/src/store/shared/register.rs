@@ -58,7 +58,7 @@ impl Register for Shared {
         None
     }
 
-    /// True if this process has not reached both services lately, or the database was restored.
+    /// True if this process has not been up to date with the register lately, or the database was restored.
     fn is_stale(&self) -> bool {
         self.is_behind.load(Ordering::Relaxed) || self.standing().is_silent()
     }

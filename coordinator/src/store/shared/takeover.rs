@@ -29,7 +29,7 @@ impl Writer {
     /// Returns whether this process sequences now. It does not while another one has the lease, or another `policy` is in force.
     pub(crate) fn take_over(&mut self, shared: &Arc<Shared>, policy: Option<&[u8]>) -> Result<bool, StoreError> {
         let has_led = shared.has_led();
-        let Some(taken) = shared.take(policy)? else {
+        let Some(taken) = shared.take(policy, self.store.log())? else {
             let seen = shared.look()?;
             seen.refuse_moved()?;
             return if has_led && seen.holder.as_ref() != Some(&shared.name) { Err(StoreError::Deposed) } else { Ok(false) };

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant, SystemTime};
 
 use quorate_durable as durable;
-use quorate_postgres::{Database, Settings};
+use quorate_postgres::{Database, DatabaseError, Settings};
 use quorate_proto::Timestamp;
 use quorate_proto::format::Format;
 use serde::{Deserialize, Serialize};
@@ -25,34 +25,48 @@ struct Pointer {
 }
 
 impl Table {
-    /// Opens the database of a queue. Only for the process that holds the data folder.
+    /// Opens the database of a queue. Only for the process that holds the data folder. If it is away, each refresh tries again.
     pub fn open(queue: Queue, settings: &Settings) -> Result<Self, QueueError> {
-        let mut table = Self::connect(queue, settings)?;
-        table.make_whole()?;
-        table.recall(SystemTime::now().into())?;
-        let (path, pointer) = (pointer_path(&table.queue), Pointer { postgres: settings.clone() });
-        durable::replace(&path, &stored::encode(POINTER, &pointer)).map_err(|source| QueueError::Io { path, source })?;
-        Ok(table)
+        let mut table = Self { unopened: Some(settings.clone()), ..Self::of(queue, Database::new(settings)?) };
+        match table.begin(SystemTime::now().into()) {
+            Ok(()) | Err(QueueError::Database(DatabaseError::Away { .. })) => Ok(table),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Makes the database the place of the jobs, unless it is that already.
+    pub(super) fn begin(&mut self, now: Timestamp) -> Result<(), QueueError> {
+        let Some(postgres) = self.unopened.clone() else {
+            return Ok(());
+        };
+        self.database.create(SCHEMA)?;
+        self.make_whole()?;
+        self.recall(now)?;
+        let path = pointer_path(&self.queue);
+        durable::replace(&path, &stored::encode(POINTER, &Pointer { postgres })).map_err(|source| QueueError::Io { path, source })?;
+        self.unopened = None;
+        Ok(())
     }
 
     /// The database that the node has used last, if it has one.
     pub(in crate::queue) fn in_use(queue: &Queue) -> Result<Option<Self>, QueueError> {
         let pointer = read_json::<Pointer>(POINTER, &pointer_path(queue))?;
-        pointer.map(|pointer| Self::connect(queue.clone(), &pointer.postgres)).transpose()
+        pointer.map(|pointer| Ok(Self::of(queue.clone(), Database::open(&pointer.postgres, SCHEMA)?))).transpose()
     }
 
-    fn connect(queue: Queue, settings: &Settings) -> Result<Self, QueueError> {
-        let database = Database::open(settings, SCHEMA)?;
-        Ok(Self {
+    fn of(queue: Queue, database: Database) -> Self {
+        let turns = Default::default();
+        Self {
             database,
+            unopened: None,
             queue,
             leases: Vec::new(),
             arrivals: Vec::new(),
             renewed: None,
             incarnation: None,
-            turns: Default::default(),
+            turns,
             counted: None,
-        })
+        }
     }
 
     /// Moves a part of the files into the database. A file becomes a copy once its row is durable.

@@ -4,6 +4,7 @@ use std::io::{Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 
 use quorate_proto::certificate::NodeCertificate;
+use quorate_tests::services::Postgres;
 
 use super::*;
 
@@ -93,6 +94,40 @@ fn a_node_whose_watch_keeps_failing_is_not_ready() {
     assert_eq!(node.figure("quorate_node_watch_missing_packages{ecosystem=\"pypi\"}"), Some(0));
     until("health", || node.get("/healthz", "*/*").0 == 200);
     assert_eq!(terminate(child), 0);
+}
+
+#[test]
+#[ignore = "foreign: PostgreSQL and MinIO"]
+fn a_node_waits_for_its_database_at_the_start_and_through_a_failover_and_says_so() {
+    let (node, mut primary) = (Node::new(&[]), Postgres::start());
+    let database = primary.database("quorate");
+    let standby = primary.standby();
+    let both = database.replace("/quorate\"", &format!(",127.0.0.1:{}/quorate\"", standby.port));
+    append(&node.path("node.toml"), &format!("[monitoring]\nlisten = \"127.0.0.1:0\"\n[queue.postgres]\n{both}"));
+    let waits_then_signs = |number, mend: &mut dyn FnMut()| {
+        until("the queue fails", || node.figure("quorate_node_problem{part=\"queue\"}") == Some(1));
+        let (status, said) = node.get("/readyz", "*/*");
+        assert!(status == 503 && said.contains("the queue cannot be used: PostgreSQL at `quorate@127.0.0.1:"), "{said}");
+        until("health", || node.get("/healthz", "*/*").0 == 200);
+        node.add_built(number);
+        mend();
+        until("the result", || node.entries().len() == number);
+        until("readiness", || node.get("/readyz", "*/*").0 == 200);
+    };
+    primary.end();
+    let child = node.start_ready();
+    waits_then_signs(1, &mut || primary.crash());
+    primary.end();
+    waits_then_signs(2, &mut || standby.promote());
+    let others = "select pg_terminate_backend(pid) from pg_stat_activity where application_name = 'quorate'";
+    standby.sql("postgres", &format!("alter role quorate password 'another'; commit; {others}"));
+    waits_then_signs(3, &mut || fs::write(primary.path("secret"), "another").unwrap());
+    assert_eq!(terminate(child), 0);
+
+    // Waiting would not mend a wrong password.
+    fs::write(primary.path("secret"), "wrong").unwrap();
+    let refused = run(&["run", "--config", text(&node.path("node.toml"))]);
+    assert!(refused.status.code() == Some(2) && String::from_utf8_lossy(&refused.stderr).contains("`password_file`"), "{refused:?}");
 }
 
 #[test]

@@ -60,15 +60,6 @@ impl Site {
         machine.command("quorate-node").args(["run", "--config", "n/node.toml"]).stderr(log).spawn().unwrap()
     }
 
-    /// Starts the node again, as a service manager does. It may end only because its database was away at its start.
-    fn supervise(&mut self) {
-        if self.node.try_wait().unwrap().is_some() {
-            let log = fs::read_to_string(self.machine.path("node.log")).unwrap();
-            assert!(log.rsplit("\nerror: ").next().unwrap().starts_with("running the node: PostgreSQL at"), "{log}");
-            self.node = Self::node(&self.machine);
-        }
-    }
-
     async fn invite(&self, name: &str, port: u16) -> String {
         let said =
             self.machine.run("quorate-node", &format!("workers invite {name} --config n/node.toml --address 127.0.0.1:{port}")).await;
@@ -317,12 +308,10 @@ async fn fifty_workers_that_keep_dying_lose_no_job_and_sign_none_twice() {
             site.node = Site::node(&site.machine);
         }
         tokio::time::sleep_until(ends).await;
-        site.supervise();
     }
     let ends = Instant::now() + 2 * PATIENCE;
     while let left @ [_, ..] = &site.lines("queue --dir n/data").await[..] {
         assert!(Instant::now() < ends, "jobs are left: {left:?}\n{}", fs::read_to_string(site.machine.path("node.log")).unwrap());
-        site.supervise();
         tokio::time::sleep(Duration::from_millis(200)).await;
     }
     let signed = site.signed().await;
