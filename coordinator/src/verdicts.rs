@@ -118,7 +118,10 @@ impl Tallier {
                     untallied.mark(slots.iter().filter_map(|(slot, leaf)| Some((*tallied.renamed.get(slot)?, *leaf))));
                     let made: Vec<_> =
                         tallied.round.verdicts.iter().map(|made| (made.verdict.artifact.clone(), made.verdict.state)).collect();
-                    let logged = ingest.log_round(tallied.round, untallied.reflected(size)).is_ok();
+                    // Asked after the size was read. So no verdict of these members considers entries from after a join's index.
+                    let is_in_force =
+                        ingest.store().is_policy_replaced(self.policy.text().as_bytes()).is_ok_and(|is_replaced| !is_replaced);
+                    let logged = is_in_force && ingest.log_round(tallied.round, untallied.reflected(size)).is_ok();
                     if logged {
                         for (artifact, state) in &made {
                             report(artifact, *state);
@@ -175,6 +178,9 @@ impl Tallier {
             for former in &slots[1..] {
                 statements.extend(store.slot_results(*former, size)?);
             }
+            for (leaf, statement) in statements.iter_mut().filter(|(leaf, _)| self.policy.has_join_after(*leaf)) {
+                *statement = Arc::new(VerifiedStatement::clone(statement).logged_at(*leaf));
+            }
             tallied.renamed.extend(name.as_ref().and_then(ArtifactSlot::renamed).map(|today| (*slot, SlotKey::of(&today))));
             let commitments = store.commitments(&slots, size)?;
             let checks = store.checks(&slots, size)?;
@@ -228,7 +234,7 @@ impl Tallier {
         }
         // Monitors hold a verdict against the policy that it names, so it must still follow from that one too.
         let again = |policy| tally_as_of(policy, &new.artifact, evidence.statements(), evidence.circumstances());
-        let same = |again| held.says_the_same_as(&Verdict { history: held.history, engine: held.engine.clone(), ..again });
+        let same = |again| held.says_the_same_as(&Verdict { history: held.history, ..again });
         Ok(earlier[&held.policy].as_ref().map(again).is_some_and(same))
     }
 

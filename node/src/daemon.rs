@@ -4,6 +4,7 @@
 //! `kill -9` needs no code of its own: every round reads the files and continues from there.
 
 mod builds;
+mod catch_up;
 mod disk;
 mod engines;
 pub mod expiry;
@@ -276,7 +277,7 @@ impl Daemon {
         let shared = Shared { feeds: feeds.clone(), jobs, farm, mesh: mesh.clone(), signed, kept, results: results.clone(), engines };
         let mut work = Work::new(shared, identity, config.commit.terms(&membership.members), moves);
         work.set_share(membership.share(&config));
-        let watches = membership.watch(&config, &queue, &feeds)?;
+        let watches = membership.begin_work(&config, &queue, &feeds)?;
         let folders = look_after_disk(&config, &feeds)?;
         let sources = Sources { feeds: feeds.clone(), mesh: mesh.clone(), standing };
         let mut guard = Guard::new(first, &config, sources).await;

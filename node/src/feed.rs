@@ -36,10 +36,11 @@ use quorate_proto::claims::Claims;
 use quorate_proto::entry::{EntryStatement, VerifiedEntry};
 use quorate_proto::feed::{EquivocationProof, FeedPosition, FeedStep};
 use quorate_proto::result::RebuildResult;
-use quorate_proto::verified::{FeedItem, RejectError};
+use quorate_proto::verified::{FeedItem, RejectError, VerifiedStatement};
 use quorate_proto::witness_check::Claim;
-use quorate_proto::{ArtifactId, NodeId, OperatorId, TaskId, Timestamp};
-use quorate_tally::crew::Answers;
+use quorate_proto::{ArtifactId, FileName, NodeId, OperatorId, TaskId, Timestamp};
+use quorate_tally::Policy;
+use quorate_tally::crew::{Answers, Release};
 use tokio::sync::watch;
 
 use crate::blob::{BlobError, BlobStore};
@@ -275,6 +276,16 @@ impl Feeds {
     /// Looks at what operators have said about recent releases. Blocks while an entry is written.
     pub fn answers<T>(&self, look: impl FnOnce(&Answers) -> T) -> T {
         look(&self.0.lock().answers)
+    }
+
+    /// The answers about a release, or one file of it, that a policy counts. Reads their results from the disk.
+    pub fn counted_answers(&self, policy: &Policy, release: Release, file: Option<&FileName>) -> Answers {
+        let state = self.0.lock();
+        let equivocators: BTreeSet<_> = state.proofs.all().iter().map(EquivocationProof::operator).collect();
+        state.answers.counted(policy, release, file, |node, sequence| {
+            let result = VerifiedStatement::verify_item(&state.feeds.get(&node)?.item_at(sequence)?, policy.enrolled()).ok()?;
+            (!equivocators.contains(&result.operator())).then_some(result)
+        })
     }
 
     /// Whether the own feed has a result for exactly this file. Blocks while an entry is written.

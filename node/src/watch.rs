@@ -147,7 +147,7 @@ impl Watch {
     async fn run(mut self) {
         let seed = Self::seed();
         let mut sources = self.sources(seed).await;
-        if sources.iter().any(Source::is_private) && !self.places.watch.network_in_private {
+        if self.places.bars_network_from(&sources) {
             if !self.pinned.is_empty()
                 || self.own.as_ref().is_none_or(|(own, _)| own.list != self.plan.list || own.follow != self.plan.follow)
             {

@@ -26,6 +26,7 @@ pub struct Verified<P: FeedPredicate> {
     statement: Statement<P>,
     about: P::About,
     digest: Digest,
+    log_index: Option<u64>,
 }
 
 /// A verified rebuild result: the only kind of entry that the tally counts as a vote.
@@ -117,7 +118,7 @@ impl<P: FeedPredicate> Verified<P> {
     /// Checks a statement against the certificate. The caller has verified the signature of its envelope.
     pub(crate) fn of(statement: Statement<P>, digest: Digest, certificate: &VerifiedCertificate) -> Result<Self, RejectError> {
         check_certified(statement.predicate.signing(), certificate)?;
-        Ok(Self { about: P::about(&statement), statement, digest })
+        Ok(Self { about: P::about(&statement), statement, digest, log_index: None })
     }
 
     /// The operator that is responsible for the node.
@@ -169,6 +170,17 @@ impl Verified<RebuildResult> {
     /// The result.
     pub fn result(&self) -> &RebuildResult {
         self.predicate()
+    }
+
+    /// The result with its index in the log. The caller must have read that log, or verified a proof of inclusion.
+    #[must_use]
+    pub fn logged_at(self, index: u64) -> Self {
+        Self { log_index: Some(index), ..self }
+    }
+
+    /// The index in the log, if it is known. It shows which operators were members when the result was logged.
+    pub fn log_index(&self) -> Option<u64> {
+        self.log_index
     }
 }
 

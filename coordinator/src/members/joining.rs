@@ -1,7 +1,8 @@
 //! Lets invited operators into the coordinator's policy file.
 //!
-//! The file keeps every byte that it has; a joining operator is added at its end. The coordinator then starts again, because a policy
-//! is read at the start. In scope: who may join, and the new text. Out of scope: how requests arrive (`serve/join.rs`).
+//! The file keeps every byte that it has; a joining operator is added at its end, with the log index at which its membership
+//! begins. Only the version may rise. The coordinator then starts again, because a policy is read at the start.
+//! In scope: who may join, and the new text. Out of scope: how requests arrive (`serve/join.rs`).
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -115,10 +116,14 @@ impl Joining {
                     .then(|| Some(Joined { policy, mesh: self.mesh.clone() }))
                     .ok_or(Refusal::Used);
             }
-            let (longer, mut is_used) = (with_operator(&policy, &join, &invited.mention(), now).map_err(by_hand)?, false);
+            let extended = || with_operator(&policy, &lines_of(&join, &invited.mention(), now), self.log_size()?);
+            let (longer, mut is_used) = (extended().map_err(by_hand)?, false);
             // A crash after this costs the invitation. In the other order, it could let a second operator in.
             let use_up = || invited.use_up(state, join.operator).inspect(|is_own| is_used = !is_own);
             if self.policy.replace(policy.as_bytes(), longer.as_bytes(), use_up).map_err(|error| by_hand(error.into()))? {
+                if let Err(error) = self.move_up(&longer, extended) {
+                    tracing::warn!("verdicts from the moment of a join may be pending until the new operator has voted: {error:#}");
+                }
                 break;
             }
             if is_used {
@@ -129,6 +134,21 @@ impl Joining {
         // Fails only if the coordinator is stopping anyway.
         let _ = changed.take().map(|changed| changed.send(()));
         Ok(None)
+    }
+
+    /// Moves a join behind the verdicts that were made while it was `written`. The tally has stopped now, so once is enough.
+    fn move_up(&self, written: &str, extended: impl Fn() -> anyhow::Result<String>) -> anyhow::Result<()> {
+        if self.log.is_some() {
+            self.policy.announce()?;
+        }
+        let later = extended()?;
+        let is_current = later == written || self.policy.replace(written.as_bytes(), later.as_bytes(), || Ok(true))?;
+        anyhow::ensure!(is_current, "the policy has changed again");
+        Ok(())
+    }
+
+    fn log_size(&self) -> anyhow::Result<u64> {
+        Ok(self.log.as_ref().map_or(Ok(0), |log| log.present_size())?)
     }
 }
 
@@ -184,12 +204,21 @@ fn admit(terms: &Terms, join: &Join, is_enrolled: bool, now: Timestamp) -> Resul
     }
 }
 
-/// The policy with one more operator. Checks that the coordinator can start with it.
-fn with_operator(policy: &str, join: &Join, mention: &str, now: Timestamp) -> anyhow::Result<String> {
-    let end = if policy.is_empty() || policy.ends_with('\n') { "" } else { "\n" };
+/// The lines of a new operator in the policy.
+fn lines_of(join: &Join, mention: &str, now: Timestamp) -> String {
     let day = now.to_string();
     let day = day.split('T').next().unwrap_or_default();
-    let longer = format!("{policy}{end}\n# Joined by invitation on {day}. {mention}\n{}", enrolment(&join.name, join.operator));
+    format!("\n# Joined by invitation on {day}. {mention}\n{}", enrolment(&join.name, join.operator))
+}
+
+/// The policy with one more operator, from `index` in the log on. Checks that the coordinator can start with it.
+fn with_operator(policy: &str, lines: &str, index: u64) -> anyhow::Result<String> {
+    let end = if policy.is_empty() || policy.ends_with('\n') { "" } else { "\n" };
+    let longer = match Policy::parse(policy) {
+        Ok(policy) => policy.with_newcomer(lines, index)?.text().to_owned(),
+        // A policy without any operator is not valid yet. Any other fault shows below.
+        Err(_) => format!("{policy}{end}{lines}"),
+    };
     PolicyText::parse(longer.clone().into_bytes())?;
     Ok(longer)
 }
@@ -221,9 +250,9 @@ mod tests {
 
     #[test]
     fn an_operator_is_added_behind_every_byte_that_stands_there() {
-        let first = with_operator("version = 1\nthreshold = 1 # ours", &join(1, "alpha"), "", at(0)).unwrap();
+        let first = with_operator("version = 1\nthreshold = 1 # ours", &lines_of(&join(1, "alpha"), "", at(0)), 0).unwrap();
         assert!(first.starts_with("version = 1\nthreshold = 1 # ours\n\n# Joined by invitation on 2026-12-"), "{first}");
-        let second = with_operator(&first, &join(2, "bravo"), "", at(0)).unwrap();
+        let second = with_operator(&first, &lines_of(&join(2, "bravo"), "", at(0)), 0).unwrap();
         assert_eq!(second.strip_prefix(&first).unwrap().lines().nth(3), Some("name = \"bravo\""));
         let policy = Policy::parse(&second).unwrap();
         assert_eq!((policy.voters().len(), policy.threshold()), (2, 1));
@@ -234,7 +263,7 @@ mod tests {
         let inline = format!("version = 1\nthreshold = 1\noperator = [{{ name = \"a\", key = \"{}\" }}]\n", join(3, "a").operator);
         assert!(Policy::parse(&inline).is_ok());
         for policy in ["version = 1\nthreshold = 2\n", "version = 1\nthresh", &inline] {
-            assert!(with_operator(policy, &join(1, "alpha"), "", at(0)).is_err(), "{policy}");
+            assert!(with_operator(policy, &lines_of(&join(1, "alpha"), "", at(0)), 0).is_err(), "{policy}");
         }
     }
 
@@ -256,7 +285,7 @@ mod tests {
 
     #[test]
     fn a_name_and_a_key_stand_in_a_policy_once() {
-        let policy = with_operator("version = 1\nthreshold = 1\n", &join(1, "alpha"), "", at(0)).unwrap();
+        let policy = with_operator("version = 1\nthreshold = 1\n", &lines_of(&join(1, "alpha"), "", at(0)), 0).unwrap();
         assert_eq!(standing(&policy, &join(1, "alpha")).unwrap(), Standing::Enrolled);
         assert_eq!(standing(&policy, &join(2, "bravo")).unwrap(), Standing::New);
         assert!(matches!(standing(&policy, &join(2, "alpha")), Err(Refusal::NameTaken(_))));

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use quorate_proto::bundle::{BUNDLE_BYTES_MAX, BUNDLE_FORMAT, Bundle, BundledItem};
-use quorate_proto::verified::FeedItem;
+use quorate_proto::verified::{FeedItem, VerifiedStatement};
 use quorate_proto::{ArtifactId, Digest, Purl, Timestamp};
 use quorate_tally::Verdict;
 use serde::Serialize;
@@ -111,11 +111,21 @@ pub(super) fn bundle(store: &Store, artifact: &ArtifactId) -> Result<Option<Vec<
     let found = store.results(&artifact.slot, view.log_size)?;
     let SlotAnswer { artifact, results, commitments, checks, declarations, equivocations, .. } = SlotAnswer::of(artifact.clone(), &found);
     // Until enough witnesses have cosigned the entry there is no proof, and the bundle has an empty one.
-    let proof = store.proof(view.log_index)?.map_or_else(String::new, |proof| proof.to_string());
+    let proof =
+        store.proof_with(view.log_index, &before_a_join(store, &view, &found)?)?.map_or_else(String::new, |proof| proof.to_string());
     let verdict = String::from_utf8(view.envelope).expect("a canonical envelope is JSON text");
     let format = BUNDLE_FORMAT.to_owned();
     let bundle = Bundle { format, artifact, verdict, proof, results, commitments, checks, declarations, equivocations };
     fitted(bundle, |all| [&mut all.commitments, &mut all.checks], || Ok(view.verdict.rests_on()), BUNDLE_BYTES_MAX).map(Some)
+}
+
+/// The leaves of the results that a reader's policy may place before a join. Those that the verdict names are first.
+fn before_a_join(store: &Store, view: &VerdictView, found: &SlotResults) -> Result<Vec<u64>, StoreError> {
+    let (last_policy, named) = (store.last_policy_leaf()?, view.verdict.rests_on());
+    let is_early = |leaf: u64, result: &VerifiedStatement| leaf < last_policy && result.artifact().digest == view.verdict.artifact.digest;
+    let mut early: Vec<_> = found.results.iter().filter(|(leaf, _, result)| is_early(*leaf, result)).collect();
+    early.sort_by_key(|(_, _, result)| !named.contains(&result.digest()));
+    Ok(early.into_iter().map(|(leaf, ..)| *leaf).collect())
 }
 
 /// Renders an answer within `limit` bytes, if that is possible. A longer one loses the commitments and checks that the verdict

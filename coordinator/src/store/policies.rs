@@ -1,5 +1,7 @@
 //! Finds the policies in the log.
 
+use std::io;
+
 use quorate_proto::Digest;
 
 use super::formats::{POLICY, split_version};
@@ -37,12 +39,23 @@ impl Store {
     /// Whether the log has this policy, and no other one after it.
     pub(crate) fn is_last_policy(&self, digest: Digest) -> Result<bool, StoreError> {
         let Some(own) = self.policy_leaf(digest)? else { return Ok(false) };
-        for row in self.index.scan(&rows::policy(digest)[..1], Order::Ascending) {
-            if leaf_of(&row?.1)? > own {
-                return Ok(false);
-            }
-        }
-        Ok(true)
+        Ok(own == self.last_policy_leaf()?)
+    }
+
+    /// The leaf of the last policy, or 0. No membership begins after it.
+    pub(crate) fn last_policy_leaf(&self) -> Result<u64, StoreError> {
+        let mut rows = self.index.scan(&rows::policy(Digest::from_bytes([0; 32]))[..1], Order::Ascending);
+        rows.try_fold(0, |last, row| Ok(leaf_of(&row?.1)?.max(last)))
+    }
+
+    /// Whether another policy than `running` waits to take effect.
+    pub(crate) fn is_policy_replaced(&self, running: &[u8]) -> io::Result<bool> {
+        self.state.has_replaced_policy(running)
+    }
+
+    /// The size of the log, also if another process writes it.
+    pub(crate) fn present_size(&self) -> Result<u64, StoreError> {
+        self.register.load(self.log().published().head.size)
     }
 }
 

@@ -463,6 +463,11 @@ impl Store {
 
     /// The proof that a leaf is in the log of the served checkpoint. `None`: it came later.
     pub fn proof(&self, leaf: u64) -> Result<Option<TlogProof>, StoreError> {
+        self.proof_with(leaf, &[])
+    }
+
+    /// The same, with the proofs of earlier leaves in it.
+    pub(crate) fn proof_with(&self, leaf: u64, earlier: &[u64]) -> Result<Option<TlogProof>, StoreError> {
         let published = self.log().shown();
         if leaf >= published.head.size {
             return Ok(None);
@@ -471,7 +476,9 @@ impl Store {
         let view = TreeView::new(published.head, self.log()).map_err(|error| proving(error.to_string()))?;
         let (_, inclusion) = view.inclusion(leaf).map_err(|error| proving(error.to_string()))?;
         let note = SignedNote::parse(&published.note).map_err(|error| proving(error.to_string()))?;
-        TlogProof::new(inclusion, note).map(Some).map_err(|error| proving(error.to_string()))
+        let earlier = earlier.iter().map(|leaf| view.inclusion(*leaf).map_err(|error| proving(error.to_string())));
+        let earlier = earlier.collect::<Result<Vec<_>, _>>()?;
+        TlogProof::new(inclusion, note).map(|proof| Some(proof.with_further(&earlier))).map_err(|error| proving(error.to_string()))
     }
 }
 

@@ -1,13 +1,16 @@
 //! Operators join by invitation: a policy gets longer, and the coordinator counts their results without anybody's help.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::time::{Duration, Instant};
 
 use quorate_coordinator::rpc::coordinator_client::CoordinatorClient;
 use quorate_proto::dsse::Envelope;
-use quorate_proto::invitation::{Invitation, Join, Joined, Token};
+use quorate_proto::invitation::{Invitation, Join, Joined, Token, enrolment};
+use quorate_proto::statement::Statement;
+use quorate_tally::VerdictSummary;
 use serde_json::Value;
 
 use crate::fixture::{Network, Node, artifact, identical};
@@ -86,6 +89,47 @@ async fn an_invited_operator_joins_and_its_results_count() {
     let (status, said) = post(&running.http, &request).await.unwrap();
     assert_eq!((status, said.contains("used already")), (403, true), "{said}");
     running.stop();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn verdicts_from_the_moment_of_a_join_stay() {
+    let mut network = Network::new(3);
+    let policy = network.policy(2).replace("version = 1", "version = 6").replace("threshold = 2", "threshold = \"majority\"");
+    let place = Place::new(&policy);
+    let mut running = place.start().await;
+    let request = request(&Node::new(3, 3, crate::fixture::now()), "delta", invite(&place, &[]).token);
+    let (http, mut joining) = (running.http.clone(), None);
+    for number in 0..60 {
+        let file = artifact("click", &number.to_string(), "");
+        if running.submit(&[0, 1].map(|node| network.nodes[node].sign(&file, identical(&file)))).await.is_err() {
+            break;
+        }
+        if number == 10 {
+            running.await_state(&file.digest, "reproduced").await;
+            let (http, request) = (http.clone(), request.clone());
+            joining = Some(tokio::spawn(async move { post(&http, &request).await }));
+        }
+    }
+    assert_eq!(joining.unwrap().await.unwrap().unwrap().0, 202);
+    assert!(join(&place, &mut running, &request).await.policy.contains("[[join]]"));
+    let size = running.quiet().await.size;
+    let mut reproduced = BTreeSet::new();
+    for leaf in running.leaves(size).await {
+        let summary = Envelope::parse(&leaf, leaf.len()).ok().and_then(|one| Statement::<VerdictSummary>::parse(one.payload()).ok());
+        let Some(verdict) = summary.map(|summary| summary.predicate.verdict) else { continue };
+        assert!(verdict.state.is_verified() || !reproduced.contains(&verdict.artifact), "{verdict:?}");
+        reproduced.extend(verdict.state.is_verified().then_some(verdict.artifact));
+    }
+    assert!(!reproduced.is_empty());
+
+    // An operator that is added by hand has no `since`.
+    let undated = format!("{policy}\n{}", enrolment("echo", Node::new(4, 4, crate::fixture::now()).root.operator_id()));
+    let set = |text: &str| {
+        fs::write(place.folder.path().join("new.toml"), text).unwrap();
+        let ran = binary().args(["policy", "--set", "new.toml", "--config", "coordinator.toml"]).current_dir(place.folder.path()).output();
+        String::from_utf8(ran.unwrap().stderr).unwrap().contains("`since = N`")
+    };
+    assert_eq!([&policy, &undated, &policy, &format!("{undated}since = {size}\n")].map(|text| set(text)), [false, true, false, false]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

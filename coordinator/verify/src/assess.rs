@@ -16,7 +16,7 @@ use quorate_tally::decision::{Decision, Ground, Question, decide};
 use quorate_tally::passage::{Clause, FileCase, Tolerance, decide_passage};
 use quorate_tally::{Consequence, Disposition, Policy, State, Verdict, tally_as_of};
 
-use crate::claim::{Basis, Claim, LogCheck, Opinion, VerdictCheck, check_log, check_opinion, named_verdict};
+use crate::claim::{Basis, Claim, LogCheck, Opinion, VerdictCheck, check_log, check_opinion, named_verdict, proved_indexes};
 use crate::evidence::{Admission, Evidence};
 use crate::trust::Trust;
 use crate::trusted_log::Witnessed;
@@ -223,7 +223,9 @@ impl Assessment {
 pub fn assess(trust: &Trust, subject: Subject, gathered: &Gathered, times: Times) -> Assessment {
     let Times { clock, as_of: now } = times;
     let admission = |policy| Admission { enrolled: Policy::enrolled(policy), certificates: &trust.certificates, now: clock };
-    let check = |policy| Evidence::check(&gathered.items, &gathered.pairs, &gathered.declarations, admission(policy));
+    let log_with_joins = trust.log.as_ref().filter(|_| !trust.policy.joins().is_empty());
+    let indexes = log_with_joins.and_then(|log| proved_indexes(gathered.claim.as_ref()?, log)).unwrap_or_default();
+    let check = |policy| Evidence::check(&gathered.items, &gathered.pairs, &gathered.declarations, admission(policy)).placed(&indexes);
     let evidence = check(&trust.policy);
     let artifact = subject.artifact().cloned().unwrap_or_else(|| unpublished(&subject));
     let verdict = tally_as_of(&trust.policy, &artifact, evidence.statements(), evidence.circumstances(now));

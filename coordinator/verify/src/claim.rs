@@ -2,7 +2,8 @@
 //!
 //! [`crate::assess`] decides what the result means for the user's policy.
 
-use std::collections::BTreeSet;
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use quorate_proto::bundle::Bundle;
@@ -19,7 +20,7 @@ use quorate_tally::ballot::Ballot;
 use quorate_tally::summary::VERDICT_ENVELOPE_BYTES_MAX;
 use quorate_tally::{Circumstances, Confirmation, Engine, Flag, History, Policy, State, Verdict, VerdictSummary, tally_as_of};
 use quorate_tlog::proof::ProofError;
-use quorate_tlog::{TlogProof, leaf_hash};
+use quorate_tlog::{Hash, TlogProof, leaf_hash};
 
 use crate::evidence::Evidence;
 use crate::trusted_log::{TrustedLog, VerifiedCheckpoint, Witnessed};
@@ -157,6 +158,12 @@ pub(crate) fn check_log(claim: Option<&Claim>, log: Option<&TrustedLog>) -> LogC
     proven.unwrap_or_else(|error| LogCheck::Invalid { reason: with_causes(&error) })
 }
 
+/// The indexes of the results that the verdict's proof shows to be in the log too, by leaf hash.
+pub(crate) fn proved_indexes(claim: &Claim, log: &TrustedLog) -> Option<BTreeMap<Hash, u64>> {
+    let proof = TlogProof::parse(claim.proof.as_ref()?).ok()?;
+    Some(proof.further_in(log.open(proof.checkpoint()).ok()?.checkpoint.head()))
+}
+
 /// A policy, and the evidence that counts under it.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Basis<'a> {
@@ -250,7 +257,8 @@ fn recompute(verdict: &Verdict, basis: Basis<'_>, engine: Engine) -> VerdictChec
     let named = verdict.rests_on();
     let evidence = NamedEvidence::of(verdict, basis);
     let circumstances = evidence.circumstances(verdict.as_of);
-    let mut recomputed = engine.tally(basis.policy, &verdict.artifact, evidence.statements(), circumstances);
+    let statements: Vec<_> = evidence.statements().map(|result| as_claimed(verdict, result)).collect();
+    let mut recomputed = engine.tally(basis.policy, &verdict.artifact, statements.iter().map(AsRef::as_ref), circumstances);
     // Members that this evidence cannot decide are copied, so that the comparison below ignores them.
     recomputed.as_of = verdict.as_of;
     recomputed.flags.clone_from(&verdict.flags);
@@ -264,4 +272,11 @@ fn recompute(verdict: &Verdict, basis: Basis<'_>, engine: Engine) -> VerdictChec
     let all = engine.tally(basis.policy, &verdict.artifact, basis.evidence.statements(), known);
     let newer = all.rests_on().iter().filter(|digest| !named.contains(digest)).count();
     if newer > 0 { VerdictCheck::Older { newer } } else { VerdictCheck::Follows }
+}
+
+/// A result with the index that the verdict states, unless one is proved. A missing proof does not make the verdict a lie. The user's own
+/// verdict never has such an index.
+fn as_claimed<'e>(verdict: &Verdict, result: &'e VerifiedStatement) -> Cow<'e, VerifiedStatement> {
+    let claimed = verdict.logged.get(&result.digest()).filter(|_| result.log_index().is_none());
+    claimed.map_or(Cow::Borrowed(result), |index| Cow::Owned(result.clone().logged_at(*index)))
 }

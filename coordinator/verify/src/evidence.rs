@@ -15,6 +15,7 @@ use quorate_proto::result::RESULT_ENVELOPE_BYTES_MAX;
 use quorate_proto::verified::{FeedItem, RejectError, VerifiedStatement};
 use quorate_proto::{ArtifactId, Digest, NodeId, OperatorId, Timestamp};
 use quorate_tally::{Circumstances, Confirmation};
+use quorate_tlog::{Hash, leaf_hash};
 
 /// The name under which results from the future are refused.
 const FUTURE: &str = "future";
@@ -85,6 +86,20 @@ impl Evidence {
         // Last, because a check confirms only results that have been verified.
         evidence.confirmations = Confirmation::among(&evidence.checks, &evidence.statements);
         evidence
+    }
+
+    /// Gives results their indexes in the log. `proved` has those by leaf hash.
+    pub(crate) fn placed(mut self, proved: &BTreeMap<Hash, u64>) -> Self {
+        if proved.is_empty() {
+            return self;
+        }
+        let index_of = |result: &VerifiedStatement| proved.get(&leaf_hash(&self.items.get(&result.digest())?.envelope)).copied();
+        let place = |result: VerifiedStatement| match index_of(&result) {
+            Some(index) => result.logged_at(index),
+            None => result,
+        };
+        self.statements = self.statements.into_iter().map(place).collect();
+        self
     }
 
     fn admit(&mut self, item: &FeedItem, admission: Admission<'_>) {

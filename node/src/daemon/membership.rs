@@ -10,6 +10,7 @@ use quorate_tally::Policy;
 use tokio::sync::watch;
 
 use super::DaemonError;
+use super::catch_up::CatchUp;
 use super::health::Problem;
 use super::share::Share;
 use crate::config::Config;
@@ -110,6 +111,16 @@ impl Membership {
     pub(super) fn share(&self, config: &Config) -> Option<Share> {
         let beacon = self.news.borrow().beacon().filter(|_| config.watch.share && !self.is_pinned)?;
         Some(Share::new(self.operator, self.members.clone(), beacon.value, &config.watch, self.list.as_ref()))
+    }
+
+    /// Starts to watch, and to catch up on the releases from before the operator's join.
+    pub(super) fn begin_work(&self, config: &Config, queue: &Queue, feeds: &Feeds) -> Result<Watches, DaemonError> {
+        if let Some(coordinator) = self.coordinator.clone() {
+            let (places, data_dir) = (config.watch_places_with(&self.debian())?, config.data_dir.clone());
+            let catch_up = CatchUp { operator: self.operator, coordinator, places, data_dir, queue: queue.clone(), feeds: feeds.clone() };
+            tokio::spawn(catch_up.run(self.news.clone()));
+        }
+        self.watch(config, queue, feeds)
     }
 
     /// Starts to watch the node's own packages and the network's.

@@ -6,8 +6,9 @@ use std::time::Duration;
 use quorate_proto::network::WatchList;
 use quorate_proto::{Digest, OperatorId, Purl};
 use quorate_tally::Policy;
-use quorate_tally::crew::{Answers, DISSENT_WITHIN, Duty, Sharing, Standby};
+use quorate_tally::crew::{Answers, DISSENT_WITHIN, Duty, Release, Sharing, Standby};
 
+use crate::feed::Feeds;
 use crate::queue::{Lane, Pending};
 use crate::watch::settings::WatchConfig;
 
@@ -28,6 +29,11 @@ impl Share {
         Self { operator, policy, beacon, deadline: Duration::from_secs(watch.step_in_seconds), own, listed }
     }
 
+    /// What others have said about a job, as far as the network's policy counts it.
+    pub(super) fn answers(&self, pending: &Pending, feeds: &Feeds) -> Answers {
+        feeds.counted_answers(&self.policy, Release::of(&pending.job.package), pending.job.file.as_ref())
+    }
+
     pub(super) fn duty(&self, pending: &Pending, answers: &Answers) -> Duty {
         let (package, is_begun) = (&pending.job.package, pending.retry.is_some() && pending.standby().is_none());
         if is_begun || pending.lane == Lane::Asked || self.own.contains(&name_of(package)) {
@@ -42,6 +48,7 @@ impl Share {
     }
 }
 
-fn name_of(package: &Purl) -> String {
+/// A package without its version and qualifiers.
+pub(super) fn name_of(package: &Purl) -> String {
     [package.package_type(), &package.namespace(), package.name()].join("/")
 }

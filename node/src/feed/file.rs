@@ -245,6 +245,12 @@ impl FeedFile {
         wanted.into_iter().map(|entry| self.item(&file, entry)).collect()
     }
 
+    /// The entry with this sequence number, if it is kept and can be read.
+    pub(super) fn item_at(&self, sequence: u64) -> Option<FeedItem> {
+        let entry = self.entries.get(usize::try_from(sequence.checked_sub(self.first())?).ok()?)?;
+        self.item(&File::open(&self.path).ok()?, entry).ok()
+    }
+
     fn item(&self, file: &File, entry: &Entry) -> Result<FeedItem, FeedFileError> {
         let mut content = vec![0; entry.length];
         file.read_exact_at(&mut content, entry.offset).map_err(|e| self.io(e))?;

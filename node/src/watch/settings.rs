@@ -196,7 +196,7 @@ impl WatchConfig {
     }
 
     /// The registries to follow whole: the node's own, and those of the network that its owner allows.
-    pub(super) fn whole(&self, list: &WatchList) -> BTreeSet<Kind> {
+    pub(crate) fn whole(&self, list: &WatchList) -> BTreeSet<Kind> {
         list.registries.iter().filter(|kind| self.network_registries.contains(kind)).chain(&self.feeds).copied().collect()
     }
 

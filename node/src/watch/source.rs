@@ -125,6 +125,18 @@ pub async fn registry_address(kind: Kind, places: &Places) -> Result<Url, Source
     Ok(sources.first().expect("a registry has a source, and an archive at least one suite").address().clone())
 }
 
+/// Whether the network's list counts in the registry that a node uses for packages of a type.
+pub(crate) async fn follows_network(kind: Kind, places: &Places) -> Result<bool, SourceError> {
+    Ok(!places.bars_network_from(&Plan::of(kind).resolve(places).await?))
+}
+
+impl Places {
+    /// Whether the network's list is ignored in a registry with these sources.
+    pub(super) fn bars_network_from(&self, sources: &[Source]) -> bool {
+        sources.iter().any(Source::is_private) && !self.watch.network_in_private
+    }
+}
+
 /// Writes a Python version in its standard form, because one version can be written in several ways.
 fn normal_version(kind: Kind, version: &str) -> String {
     let python = (kind == Kind::Pypi).then(|| version.parse::<Version>().ok()).flatten();

@@ -174,7 +174,7 @@ impl Proposal {
             for seat in seats {
                 side.add(seat);
             }
-            Quorum { policy, rules }.holds(&side)
+            Quorum::of(policy, rules).holds(&side)
         };
         let listed = || open.iter().filter_map(|(seat, found)| Some((*seat, found.as_ref().ok()?)));
         let is_shared = |item: &Item| is_quorum(&mut listed().filter(|(_, items)| items.contains(item)).map(|(seat, _)| seat));
@@ -205,7 +205,7 @@ impl Proposal {
                 sides.entry(items).or_insert_with(|| Side::empty(policy.seats())).add(seat);
             }
         }
-        let quorum = Quorum { policy, rules: policy.rules_for(&verdict.artifact.slot.package) };
+        let quorum = Quorum::of(policy, policy.rules_for(&verdict.artifact.slot.package));
         let shared = sides.into_iter().find(|(_, side)| quorum.holds(side)).map(|(items, _)| items).unwrap_or_default();
         shared.into_iter().filter_map(|item| if let Item::Member(member) = item { Some(member) } else { None }).collect()
     }

@@ -89,8 +89,14 @@ impl Conclusion {
             (_, is_off_branch) => is_off_branch.then_some(Caveat::OffBranch),
         };
         let sources = voting().filter_map(|result| Some(result.source.as_ref()?.kind)).collect();
-        let signers = |sum| voting().filter(|result| result.sum() == Some(sum)).map(|result| result.operator).collect::<BTreeSet<_>>();
-        let sum = voting().filter_map(RebuildResult::sum).max_by_key(|sum| signers(*sum).len());
+        // The threshold from before a join is enough only for results from before it.
+        let is_deciding = |one: &&&VerifiedStatement| match verdict.decided_before {
+            Some(join) => verdict.logged.get(&one.digest()).is_some_and(|index| *index < join),
+            None => is_voting(one),
+        };
+        let deciding = || statements.iter().filter(is_deciding).map(|one| one.result());
+        let signers = |sum| deciding().filter(|result| result.sum() == Some(sum)).map(|result| result.operator).collect::<BTreeSet<_>>();
+        let sum = deciding().filter_map(RebuildResult::sum).max_by_key(|sum| signers(*sum).len());
         // A verdict names only the latest result of each node, so its own time may be later than the first result.
         let can_wait = verdict.departure.is_some() || policy.lets_verified_files_wait();
         let public_since = public_since(statements.iter().map(|one| one.result())).filter(|_| can_wait);

@@ -105,6 +105,8 @@ pub(crate) struct Count<'c> {
     pub(crate) depends_on_environment: bool,
     /// The next end of a grace time, if only grace times keep the votes from speaking against the file.
     pub(crate) grace_until: Option<Timestamp>,
+    /// The count of the members before a join, if it decides the state.
+    earlier: Option<Box<Self>>,
 }
 
 /// Another result than the published one, and the operators that share it.
@@ -118,14 +120,16 @@ impl<'c> Case<'c, '_> {
     /// Computes the verdict, and returns it with the count behind it.
     pub(crate) fn decided(&self) -> (Count<'c>, Verdict) {
         let (votes, outside) = (self.votes(), self.outside_votes());
-        let mut count = Count::of(self, &votes, &outside);
-        count.grace_until = self.grace_until(&votes, &outside).filter(|_| count.state().is_voted_against());
+        let mut count = self.count(Quorum::of(self.policy, self.rules), &votes, &outside);
+        let early = self.early_votes(&votes);
+        count.earlier = self.earlier_count(&count, &votes, &early).map(Box::new);
         let cleared = votes.iter().filter(|vote| vote.cleared).filter_map(|vote| self.clearing(vote)).flatten();
         let used: Vec<Terms<'_>> =
             cleared.chain(votes.iter().flat_map(|vote| self.accepted_moves(vote).chain(self.excuses(vote)))).collect();
         count.package_vouches =
             Cited { ids: used.iter().map(|terms| terms.id.to_owned()).collect(), by: used.iter().filter_map(|terms| terms.by).collect() };
-        let mut verdict = count.verdict(self, count.state());
+        let mut verdict = count.verdict(self, count.deciding().state());
+        verdict.logged = self.logged(&early);
         verdict.finding = self.finding(&votes, verdict.state);
         verdict.accused = self.in_force.engine >= Engine::V12 && votes.iter().any(|vote| self.is_accused_by(vote));
         // Commitments without a result count as withheld only after their promised time.
@@ -143,17 +147,24 @@ impl<'c> Case<'c, '_> {
         }
         verdict.votes = votes;
         verdict.outside = outside.into_iter().flatten().collect();
-        self.add_departure(&mut verdict);
+        self.add_departure(&mut verdict, &early);
         (count, verdict)
     }
 
+    /// Sorts the votes into sides, and applies the grace time.
+    pub(crate) fn count(&self, quorum: Quorum<'c>, votes: &[Vote], outside: &[Option<OutsideVote>]) -> Count<'c> {
+        let mut count = Count::of(self, quorum, votes, outside);
+        count.grace_until = self.grace_until(quorum, votes, outside).filter(|_| count.state().is_voted_against());
+        count
+    }
+
     /// The next end of a running grace time. `None` if none runs, or if the other votes are enough to speak against the file.
-    fn grace_until(&self, votes: &[Vote], outside: &[Option<OutsideVote>]) -> Option<Timestamp> {
+    fn grace_until(&self, quorum: Quorum<'c>, votes: &[Vote], outside: &[Option<OutsideVote>]) -> Option<Timestamp> {
         let now = self.circumstances.as_of?;
         let running = |vote: &Vote| self.grace_end(vote).filter(|end| now < *end && !vote.cleared);
         let next = votes.iter().filter_map(running).min()?;
         let ripe = |vote: &Vote| if running(vote).is_some() { Vote { ballot: Ballot::Absent, ..vote.clone() } } else { vote.clone() };
-        let without = Count::of(self, &votes.iter().map(ripe).collect::<Vec<_>>(), outside);
+        let without = Count::of(self, quorum, &votes.iter().map(ripe).collect::<Vec<_>>(), outside);
         (!without.state().is_voted_against()).then_some(next)
     }
 
@@ -245,10 +256,10 @@ impl<'c> Case<'c, '_> {
 }
 
 impl<'c> Count<'c> {
-    fn of(case: &Case<'c, '_>, votes: &[Vote], outside: &[Option<OutsideVote>]) -> Self {
+    fn of(case: &Case<'c, '_>, quorum: Quorum<'c>, votes: &[Vote], outside: &[Option<OutsideVote>]) -> Self {
         let none = Side::empty(case.policy.seats());
         let mut count = Self {
-            quorum: Quorum { policy: case.policy, rules: case.rules },
+            quorum,
             identical: none.clone(),
             agree: none.clone(),
             support: none.clone(),
@@ -262,6 +273,7 @@ impl<'c> Count<'c> {
             package_vouches: Cited::default(),
             depends_on_environment: false,
             grace_until: None,
+            earlier: None,
         };
         for (seat, vote) in votes.iter().enumerate() {
             count.add(seat, &vote.ballot);
@@ -326,6 +338,11 @@ impl<'c> Count<'c> {
         other.severity = other.severity.max(case.severity(vote));
     }
 
+    /// The count that decides the state: this one, or that of the members before a join.
+    pub(crate) fn deciding(&self) -> &Self {
+        self.earlier.as_deref().unwrap_or(self)
+    }
+
     /// The first state that applies, in the order of [`State::ORDER`].
     pub(crate) fn state(&self) -> State {
         State::ORDER.into_iter().find(|state| self.applies(*state)).unwrap_or(State::Pending)
@@ -369,7 +386,9 @@ impl<'c> Count<'c> {
     /// every reader picks the same one.
     pub(crate) fn leading(&self) -> Option<(&String, &Other, usize)> {
         let counted = self.others.iter().map(|(rebuilt, other)| (rebuilt, other, self.quorum.count(&other.side)));
-        counted.max_by_key(|(_, other, count)| (self.contests(other), *count, other.side.len()))
+        let deciding = self.deciding();
+        let contests = |rebuilt: &String| deciding.others.get(rebuilt).is_some_and(|other| deciding.contests(other));
+        counted.max_by_key(|(rebuilt, other, count)| (contests(rebuilt), *count, other.side.len()))
     }
 
     /// Builds the verdict without its flags, finding, departure and votes.
@@ -387,9 +406,10 @@ impl<'c> Count<'c> {
             finding: None,
             departure: None,
             accused: false,
-            grace_until: self.grace_until,
+            grace_until: self.deciding().grace_until,
             flags: BTreeSet::new(),
-            threshold: self.quorum.rules.threshold,
+            threshold: self.deciding().quorum.threshold(),
+            decided_before: self.deciding().quorum.join.map(|join| join.index),
             enrolled: case.policy.size(),
             agree: self.quorum.count(&self.agree),
             differ: self.quorum.count(&self.differ),
@@ -404,6 +424,7 @@ impl<'c> Count<'c> {
             declarations: declared.chain(case.selection.exclusions()).collect::<BTreeSet<Digest>>().into_iter().collect(),
             votes: Vec::new(),
             outside: Vec::new(),
+            logged: BTreeMap::new(),
             other_digests: others.collect::<BTreeSet<_>>().into_iter().take(OTHER_DIGESTS_MAX).collect(),
             as_of: case.circumstances.as_of.filter(|_| case.in_force.depends_on_time()),
             policy: case.policy.digest(),

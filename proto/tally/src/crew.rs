@@ -80,7 +80,8 @@ impl Sharing<'_> {
         Some(Roster { order, crew: quorum + MARGIN })
     }
 
-    /// Decides about a release, or one file of it. `waited` is what the last decision said to wait for.
+    /// Decides about a release, or one file of it. `waited` is what the last decision said to wait for. Pass the answers that are
+    /// [counted](Answers::counted).
     pub fn duty(&self, own: OperatorId, (package, file): (&Purl, Option<&FileName>), waited: Option<Standby>, answers: &Answers) -> Duty {
         let release = Release::of(package);
         if answers.is_disputed(release) {
@@ -92,8 +93,8 @@ impl Sharing<'_> {
         let Some(Roster { order, crew }) = self.roster(package) else { return Duty::Build };
         let Some(place) = order.iter().position(|operator| *operator == own).filter(|place| *place >= crew) else { return Duty::Build };
         // A failure may be that of a machine, and would hide a hijack. So it takes as many as a whole crew.
-        let is_settled = |(confirms, agreeing): (bool, &[OperatorId])| {
-            let earlier: Vec<_> = agreeing.iter().filter(|operator| order[..place].contains(operator)).copied().collect();
+        let is_settled = |(confirms, agreeing): (bool, Vec<OperatorId>)| {
+            let earlier: Vec<_> = agreeing.into_iter().filter(|operator| order[..place].contains(operator)).collect();
             (confirms || earlier.len() >= crew) && self.is_quorum(package, &earlier)
         };
         match waited {
@@ -108,6 +109,6 @@ impl Sharing<'_> {
         let mut side = Side::empty(self.policy.seats());
         let seats = self.policy.voters().iter().enumerate().filter(|(_, voter)| operators.contains(&voter.operator));
         seats.for_each(|(seat, _)| side.add(seat));
-        Quorum { policy: self.policy, rules: self.policy.rules_for(package) }.holds(&side)
+        Quorum::of(self.policy, self.policy.rules_for(package)).holds(&side)
     }
 }

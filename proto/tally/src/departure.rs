@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::ballot::{Ballot, Vote};
 use crate::count::Case;
+use crate::earlier::EarlyVotes;
 use crate::finding::{Finding, grace_from_upload};
 use crate::groups::Side;
 use crate::quorum::Quorum;
@@ -57,17 +58,17 @@ impl<'s> Case<'_, 's> {
     }
 
     /// Adds the departure to a verdict that has its state, its finding and its votes.
-    pub(crate) fn add_departure(&self, verdict: &mut Verdict) {
+    pub(crate) fn add_departure(&self, verdict: &mut Verdict, early: &EarlyVotes<'_>) {
         let all = self.departing(&verdict.votes);
         // One operator can hold a file that is not verified. To hold a verified one takes a quorum.
-        let holds = |weight: &Weight| !verdict.state.is_verified() || self.is_quorum(all.iter().filter(|one| one.weight >= *weight));
+        let holds = |weight: &Weight| !verdict.state.is_verified() || self.is_quorum(early, all.iter().filter(|one| one.weight >= *weight));
         let Some(weight) = all.iter().map(|one| one.weight).filter(holds).max() else { return };
         let voting: Vec<_> = verdict.votes.iter().flat_map(|vote| self.selection.latest(&vote.operator, self.artifact.digest)).collect();
         let Some(public_since) = public_since(voting.iter().map(|statement| statement.result())) else { return };
         let Some(leading) = leading(&all, weight) else { return };
         let alerting = || all.iter().filter(|one| one.record.alerts());
-        let alert = self.is_quorum(alerting().filter(|one| self.running_grace(one).is_none()));
-        if !alert && self.is_quorum(alerting()) {
+        let alert = self.is_quorum(early, alerting().filter(|one| self.running_grace(one).is_none()));
+        if !alert && self.is_quorum(early, alerting()) {
             verdict.grace_until = alerting().filter_map(|one| self.running_grace(one)).chain(verdict.grace_until).min();
             verdict.as_of = self.circumstances.as_of;
         }
@@ -97,12 +98,12 @@ impl<'s> Case<'_, 's> {
         all
     }
 
-    fn is_quorum<'d>(&self, results: impl Iterator<Item = &'d Departing<'d>>) -> bool {
+    fn is_quorum<'d>(&self, early: &EarlyVotes<'_>, results: impl Iterator<Item = &'d Departing<'d>>) -> bool {
         let mut side = Side::empty(self.policy.seats());
         for one in results.filter(|one| one.is_counted) {
             side.add(one.seat);
         }
-        Quorum { policy: self.policy, rules: self.rules }.holds(&side)
+        early.is_quorum(Quorum::of(self.policy, self.rules), &side)
     }
 
     /// The end of the time in which a late commit or tag can still spare the publisher an alert.

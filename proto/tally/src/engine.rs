@@ -34,7 +34,8 @@ pub enum Engine {
     V11,
     /// `quorate-tally/12`: the [accounts](crate::finding) of results and package vouches count, and policies may have version 5.
     V12,
-    /// `quorate-tally/13`: the [track records](crate::departure) of accounts count, and policies may have version 6.
+    /// `quorate-tally/13`: the [track records](crate::departure) of accounts count, and policies may have version 6, with
+    /// [joins](crate::policy::Join).
     V13,
 }
 

@@ -150,6 +150,7 @@ pub fn explain(policy: &Policy, artifact: &ArtifactId, statements: &[VerifiedSta
     let rules = policy.rules_for(&artifact.slot.package);
     let case = Case { policy, rules, artifact, in_force: &in_force, selection: &selection, grades: &grades, circumstances };
     let (count, verdict) = case.decided();
+    let count = count.deciding();
     let step = |state: State| StateStep { state, applies: count.applies(state), because: count.because(state) };
     let covered = |slot: &ArtifactSlot| in_force.covers(&slot.package, &slot.file);
     let about = statements.iter().filter(|statement| covered(&statement.artifact().slot));
@@ -286,7 +287,11 @@ impl Count<'_> {
 
     fn weigh(&self, side: &crate::groups::Side, what: &str) -> String {
         let (rules, policy) = (self.quorum.rules, self.quorum.policy);
-        let mut text = format!("{} of {} {what}, threshold {}", self.quorum.count(side), policy.size(), rules.threshold);
+        let members = self.quorum.join.map_or(policy.size(), |join| join.members);
+        let mut text = format!("{} of {members} {what}, threshold {}", self.quorum.count(side), self.quorum.threshold());
+        if let Some(join) = self.quorum.join {
+            let _ = write!(text, " before the join at log index {}", join.index);
+        }
         for (attribute, needed) in &rules.distinct {
             let _ = write!(text, ", {attribute} {} of {needed}", self.quorum.spread(side, *attribute));
         }

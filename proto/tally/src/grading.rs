@@ -12,7 +12,6 @@ use crate::engine::Engine;
 use crate::grade::{Confirmation, Grade};
 use crate::groups::Side;
 use crate::in_force::InForce;
-use crate::policy::Policy;
 use crate::quorum::Quorum;
 use crate::selection::Selection;
 
@@ -43,7 +42,7 @@ impl Grades {
         }
         let policy = in_force.policy;
         let latest = || policy.voters().iter().flat_map(|voter| selection.latest(&voter.operator, artifact.digest));
-        let quorum = Quorum { policy, rules: policy.rules_for(&artifact.slot.package) };
+        let quorum = Quorum::of(policy, policy.rules_for(&artifact.slot.package));
         // A revocation takes back what a node said about files, and not that it saw others commit. Otherwise one stolen key would
         // lower the grades of everybody who had relied on this node.
         let excluded = selection.first_excluded().filter(|_| in_force.engine >= Engine::V7);
@@ -55,7 +54,7 @@ impl Grades {
         let confirmed = confirmed(in_force, circumstances.confirmations);
         let graded = latest().map(|result| {
             let opened = opened(&commitments, result).filter(|_| in_force.engine >= Engine::V12 || !binds_conclusion(result));
-            let blind = opened.is_some_and(|commitment| quorum.holds(&seen.vouching(commitment, result.operator(), policy)));
+            let blind = opened.is_some_and(|commitment| seen.is_by_a_quorum(commitment, result, quorum));
             // An operator cannot confirm its own build.
             let checks = by_others(&confirmed, result);
             let grade = match (blind, checks.is_empty()) {
@@ -148,26 +147,35 @@ fn name_few(graded: &mut BTreeMap<Digest, Graded>) {
     }
 }
 
-/// For each commitment, the operators that say they saw it before any result.
-struct Seen(BTreeMap<Digest, BTreeSet<OperatorId>>);
+/// For each commitment, the results whose nodes say that they saw it before any result.
+struct Seen<'s>(BTreeMap<Digest, Vec<&'s VerifiedStatement>>);
 
-impl Seen {
-    fn by<'s>(latest: impl Iterator<Item = &'s VerifiedStatement>) -> Self {
-        let mut seen: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
+impl<'s> Seen<'s> {
+    fn by(latest: impl Iterator<Item = &'s VerifiedStatement>) -> Self {
+        let mut seen: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for result in latest {
             for commitment in result.result().reveals.iter().flat_map(|reveals| &reveals.seen) {
-                seen.entry(*commitment).or_default().insert(result.operator());
+                seen.entry(*commitment).or_default().push(result);
             }
         }
         Self(seen)
     }
 
+    /// Whether a quorum vouches for the time of the commitment that `result` opens: of the present members, or of those before a join.
+    fn is_by_a_quorum(&self, commitment: Digest, result: &VerifiedStatement, present: Quorum<'_>) -> bool {
+        let later_joins = present.policy.joins().iter().filter(|join| result.log_index().is_some_and(|index| index < join.index));
+        let mut quorums = [present].into_iter().chain(later_joins.map(|join| present.before(*join)));
+        quorums.any(|quorum| quorum.holds(&self.vouching(commitment, result, quorum)))
+    }
+
     /// The operators that vouch for the time of a commitment: its own, and those that saw it before any result.
-    fn vouching(&self, commitment: Digest, operator: OperatorId, policy: &Policy) -> Side {
-        let by = self.0.get(&commitment);
+    fn vouching(&self, commitment: Digest, result: &VerifiedStatement, Quorum { policy, join, .. }: Quorum<'_>) -> Side {
+        let is_in_time = |one: &&VerifiedStatement| join.is_none_or(|join| one.log_index().is_some_and(|index| index < join.index));
+        let others = self.0.get(&commitment).into_iter().flatten().copied().filter(is_in_time);
+        let by: BTreeSet<_> = others.map(VerifiedStatement::operator).chain([result.operator()]).collect();
         let mut side = Side::empty(policy.seats());
         for (at, voter) in policy.voters().iter().enumerate() {
-            if voter.operator == operator || by.is_some_and(|by| by.contains(&voter.operator)) {
+            if by.contains(&voter.operator) && join.is_none_or(|join| voter.was_member_before(join.index)) {
                 side.add(at);
             }
         }

@@ -7,6 +7,7 @@
 //! - Inputs: the [`policy`], the entries that count ([`mod@share`]), what people declare ([`declarations`]), and results of other
 //!   rebuilders ([`outside`]).
 //! - Votes: each operator's [`ballot`], and how certain it is that the operator did not copy it ([`mod@grade`]).
+//! - [Joins](policy::Join): the members before a join still decide about the results that were logged before it.
 //! - Accounts of releases: accusations without a build, and their grace time ([`finding`]).
 //! - Track records: whether a release is notable or downgraded, and whether that alerts ([`departure`]).
 //! - Package vouches: what a person must [`review`] to clear a file, and the [`Proposal`] of such a vouch.
@@ -35,6 +36,7 @@ pub mod declarations;
 pub mod departure;
 pub mod doctor;
 pub mod drills;
+mod earlier;
 mod engine;
 pub mod explain;
 pub mod finding;

@@ -10,6 +10,7 @@ mod basis;
 mod error;
 mod file;
 mod gate;
+mod joins;
 mod members;
 mod people;
 mod rules;
@@ -27,6 +28,7 @@ pub use error::PolicyError;
 pub(crate) use file::May;
 pub use file::{Advisory, Consequence, LogPolicy, Rebuilder};
 pub use gate::{Exception, GateMode, GateRules, Unknown};
+pub use joins::Join;
 pub use members::{EditError, Taken};
 pub(crate) use people::is_within;
 pub(crate) use rules::Rules;
@@ -53,6 +55,7 @@ pub struct Policy {
     enrolled: BTreeSet<OperatorId>,
     /// The groups, outer ones first. The first is the policy itself.
     groups: Vec<Group>,
+    joins: Vec<Join>,
     /// The rules for packages in the order of the file, then the general rules.
     rules: Vec<Rules>,
     retracted: BTreeSet<Digest>,
@@ -89,9 +92,11 @@ impl Policy {
         }
         let voters = voters::voters(&file.operator)?;
         let rebuilders = voters::rebuilders(&file, &voters)?;
+        let groups = voters::groups(&file, &voters, &rebuilders)?;
         let policy = Self {
             enrolled: voters.iter().map(|voter| voter.operator).collect(),
-            groups: voters::groups(&file, &voters, &rebuilders)?,
+            joins: joins::joins(&file, &voters, &groups[0]),
+            groups,
             rules: Rules::of(&file, version),
             version,
             retracted: file.retraction.iter().map(|retraction| retraction.result).collect(),

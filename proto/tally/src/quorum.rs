@@ -8,13 +8,15 @@ use std::collections::BTreeSet;
 
 use crate::attribute::Attribute;
 use crate::groups::{Group, Side, carried, reached};
-use crate::policy::{Policy, Rules};
+use crate::policy::{Join, Policy, Rules};
 
 /// The quorum rules of a policy for one package.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Quorum<'p> {
     pub(crate) policy: &'p Policy,
     pub(crate) rules: &'p Rules,
+    /// The join before which these rules held. `None`: they are the present ones.
+    pub(crate) join: Option<Join>,
 }
 
 /// Counts the different values of an attribute on a side. Operators without a value are not counted, and rebuilders have none. Nor
@@ -26,7 +28,22 @@ pub(crate) fn spread(policy: &Policy, groups: &[Group], on: impl Fn(usize) -> bo
     values.collect::<BTreeSet<_>>().len()
 }
 
-impl Quorum<'_> {
+impl<'p> Quorum<'p> {
+    /// The rules for the present members.
+    pub(crate) fn of(policy: &'p Policy, rules: &'p Rules) -> Self {
+        Self { policy, rules, join: None }
+    }
+
+    /// The rules for the members before a join.
+    pub(crate) fn before(self, join: Join) -> Self {
+        Self { join: Some(join), ..self }
+    }
+
+    /// How many members must agree.
+    pub(crate) fn threshold(&self) -> usize {
+        self.join.filter(|_| !self.rules.has_own_threshold).map_or(self.rules.threshold, |join| join.threshold)
+    }
+
     /// Counts the members of the policy, operators and groups, that are on a side.
     pub(crate) fn count(&self, side: &Side) -> usize {
         match self.policy.groups() {
@@ -38,7 +55,7 @@ impl Quorum<'_> {
 
     /// Whether the operators on a side are a quorum.
     pub(crate) fn holds(&self, side: &Side) -> bool {
-        self.count(side) >= self.rules.threshold && self.lacking(side).is_none()
+        self.count(side) >= self.threshold() && self.lacking(side).is_none()
     }
 
     /// Counts the different values of an attribute on a side.

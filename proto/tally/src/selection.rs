@@ -109,6 +109,13 @@ impl<'s> Selection<'s> {
         self.feeds.contains_key(operator)
     }
 
+    /// A node's word and the votes that it has replaced, the latest first.
+    pub(crate) fn back_from(&self, word: &'s VerifiedStatement) -> impl Iterator<Item = &'s VerifiedStatement> {
+        let results = self.feeds.get(&word.operator()).and_then(|nodes| nodes.get(&word.node())).into_iter().flat_map(BTreeMap::values);
+        let kind = |result: &VerifiedStatement| (result.artifact().digest, result.result().is_ordered());
+        results.rev().copied().filter(move |result| kind(result) == kind(word))
+    }
+
     /// The latest result about `digest` of each node of an operator. If an equivocating node has two with the same number, the one
     /// with the larger digest, so that every reader picks the same one.
     ///

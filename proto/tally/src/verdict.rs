@@ -1,6 +1,6 @@
 //! Verdicts: a state, flags, and the numbers behind them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_proto::account::Conclusion;
 use quorate_proto::track_record::Weight;
@@ -103,6 +103,9 @@ pub struct Verdict {
     pub flags: BTreeSet<Flag>,
     /// How many members of the policy, operators or groups, must agree.
     pub threshold: usize,
+    /// The index of a join, if the members before it have decided the state. The threshold is then theirs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub decided_before: Option<u64>,
     /// How many members the policy has.
     pub enrolled: usize,
     /// Members that got the published bytes or normal form.
@@ -140,6 +143,9 @@ pub struct Verdict {
     /// The answers of rebuilders outside of this network, sorted by name. Those without one are left out.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub outside: Vec<OutsideVote>,
+    /// The results that matter and were logged before a join, each with its index in the log.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub logged: BTreeMap<Digest, u64>,
     /// Other digests that operators saw under the same name, sorted; at most eight.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub other_digests: Vec<Digest>,
@@ -185,7 +191,7 @@ impl Verdict {
     pub fn rests_on(&self) -> Vec<Digest> {
         let of_vote = |vote: &Vote| [&vote.results, &vote.commitments, &vote.checks].into_iter().flatten().copied().collect::<Vec<_>>();
         let others = self.declarations.iter().copied().chain(self.outside.iter().map(|vote| vote.result));
-        let digests: BTreeSet<_> = self.votes.iter().flat_map(of_vote).chain(others).collect();
+        let digests: BTreeSet<_> = self.votes.iter().flat_map(of_vote).chain(others).chain(self.logged.keys().copied()).collect();
         digests.into_iter().collect()
     }
 
@@ -254,7 +260,8 @@ impl Verdict {
 
     /// The numbers behind the state, in one sentence.
     pub fn counted(&self) -> String {
-        let of = |count, what| format!("{count} of {} {} {what}, threshold {}", self.enrolled, self.members(), self.threshold);
+        let when = self.decided_before.map(|index| format!(" before the join at log index {index}")).unwrap_or_default();
+        let of = |count, what| format!("{count} of {} {} {what}, threshold {}{when}", self.enrolled, self.members(), self.threshold);
         if let Some(end) = self.grace_until {
             let numbers = if self.differ > 0 { of(self.differ, "object to the file") } else { of(self.unverified, "could not verify it") };
             return format!("{numbers}; the publisher has until {end} to push the commit");

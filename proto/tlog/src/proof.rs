@@ -2,6 +2,8 @@
 //!
 //! Verifies the path from the entry to the root, the log's signature, and the cosignatures that a policy requires.
 
+mod further;
+
 use std::fmt;
 
 use data_encoding::BASE64;

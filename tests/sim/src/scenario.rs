@@ -3,6 +3,7 @@
 mod crews;
 mod crowd;
 mod flood;
+mod growth;
 mod halves;
 mod joiner;
 mod parrots;
@@ -37,6 +38,8 @@ pub enum Scenario {
     Parrots,
     /// Many more operators than the threshold share out releases. Some are down, and a quorum of others agrees with everything.
     Crews,
+    /// Operators join and are removed while files are judged.
+    Growth,
 }
 
 /// The result of a run.
@@ -54,8 +57,18 @@ pub struct UnknownScenario(String);
 
 impl Scenario {
     /// All scenarios.
-    pub const ALL: [Self; 9] =
-        [Self::Storm, Self::Speed, Self::Crowd, Self::Halves, Self::Flood, Self::Joiner, Self::Views, Self::Parrots, Self::Crews];
+    pub const ALL: [Self; 10] = [
+        Self::Storm,
+        Self::Speed,
+        Self::Crowd,
+        Self::Halves,
+        Self::Flood,
+        Self::Joiner,
+        Self::Views,
+        Self::Parrots,
+        Self::Crews,
+        Self::Growth,
+    ];
 
     /// The name on the command line.
     pub fn name(self) -> &'static str {
@@ -69,6 +82,7 @@ impl Scenario {
             Self::Views => "views",
             Self::Parrots => "parrots",
             Self::Crews => "crews",
+            Self::Growth => "growth",
         }
     }
 
@@ -81,7 +95,7 @@ impl Scenario {
             Self::Crowd => 1000,
             Self::Halves | Self::Crews => 40,
             Self::Flood => 30,
-            Self::Joiner | Self::Parrots => 20,
+            Self::Joiner | Self::Parrots | Self::Growth => 20,
             Self::Views => 7,
         }
     }
@@ -98,6 +112,7 @@ impl Scenario {
             Self::Views => views::play(seed, nodes),
             Self::Parrots => parrots::play(seed, nodes),
             Self::Crews => crews::play(seed, nodes),
+            Self::Growth => growth::play(seed, nodes),
         }
     }
 }

@@ -74,3 +74,8 @@ fn only_operators_that_cheat_are_detected() {
 fn a_crew_builds_others_step_in_and_a_dissent_calls_everybody() {
     play_seeds(Scenario::Crews, 1..3, 16);
 }
+
+#[test]
+fn no_verdict_is_lost_because_somebody_joined() {
+    play_seeds(Scenario::Growth, 1..5, 8);
+}

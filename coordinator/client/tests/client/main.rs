@@ -32,6 +32,7 @@ mod image_ties;
 mod images;
 mod import;
 mod incidents;
+mod joins;
 mod known_bad;
 mod lists;
 mod modules;

@@ -9,6 +9,7 @@ use quorate_proto::api;
 use quorate_proto::dsse::Envelope;
 use quorate_proto::entry::EntryStatement;
 use quorate_proto::feed::FeedPosition;
+use quorate_proto::invitation::{Invitation, Join};
 use quorate_proto::result::RESULT_ENVELOPE_BYTES_MAX;
 use quorate_proto::verified::FeedItem;
 use quorate_tests::Member;
@@ -117,6 +118,30 @@ impl Network {
                 assert!(began.elapsed() < PATIENCE, "an accepted declaration is not listed");
             }
         });
+    }
+
+    /// Lets a member join by invitation. Returns once the coordinator runs with the new policy, on another port.
+    pub(crate) fn join(&mut self, member: usize) {
+        let invited = Command::new(program()).args(["invite", "--config", &self.world.path("coordinator.toml")]).output().expect("runs");
+        let invitation: Invitation = String::from_utf8_lossy(&invited.stdout).parse().expect("an invitation");
+        let (name, member) = (format!("operator-{member}"), &self.world.members[member]);
+        let request = Join { operator: member.operator(), name, token: invitation.token }.sign(member.root_key());
+        // Fails only if a provider is installed already.
+        let _ = rustls::crypto::ring::default_provider().install_default();
+        let (http, began) = (reqwest::Client::builder().no_proxy().build().expect("a client"), Instant::now());
+        loop {
+            self.server = await_address(&self.world.home.path().join("coordinator/ready.json"), &mut self.coordinator);
+            let answer = self
+                .runtime
+                .block_on(async { http.post(format!("{}/api/v1/join", self.server)).body(request.bytes().to_vec()).send().await });
+            if answer.is_ok_and(|answer| answer.status() == 200) {
+                break;
+            }
+            assert!(began.elapsed() < PATIENCE, "the operator cannot join");
+            std::thread::sleep(Duration::from_millis(10));
+        }
+        let channel = Channel::from_shared(self.server.clone()).expect("an address");
+        self.client = Grpc::new(self.runtime.block_on(channel.connect()).expect("connected"));
     }
 
     /// Waits until `quorate verify` says so about an artifact.

@@ -78,24 +78,33 @@ impl InForce {
     pub(crate) fn put(&self, old: &[u8], new: &[u8]) -> anyhow::Result<()> {
         let replaced = self.replace(old, new, || Ok(true)).with_context(|| format!("writing `{}`", self.place().display()))?;
         ensure!(replaced, "the policy has changed meanwhile: run the command again");
+        self.announce().context("the policy is changed, but the coordinator cannot be told: restart it")
+    }
+
+    /// Tells the running coordinator that the policy was replaced. It logs no further verdict under the old one.
+    pub(crate) fn announce(&self) -> io::Result<()> {
         let State::Files(root) = &self.state else { return Ok(()) };
-        fs::write(Paths::new(root).reload(), "").context("the policy is changed, but the coordinator cannot be told: restart it")
+        fs::write(Paths::new(root).reload(), "")
     }
 
     /// Resolves when the policy is to be read again.
     pub(crate) async fn changed(self, running: Vec<u8>) {
         loop {
-            let is_due = match self.state.clone() {
-                State::Files(root) => Paths::new(root).reload().exists(),
-                state @ State::Table(_) => {
-                    let held = tokio::task::spawn_blocking(move || state.get(POLICY)).await;
-                    matches!(held, Ok(Ok(held)) if held.as_ref() != Some(&running))
-                }
-            };
-            if is_due {
+            let (state, running) = (self.state.clone(), running.clone());
+            if matches!(tokio::task::spawn_blocking(move || state.has_replaced_policy(&running)).await, Ok(Ok(true))) {
                 return;
             }
             tokio::time::sleep(LOOK_EVERY).await;
+        }
+    }
+}
+
+impl State {
+    /// Whether another policy than `running` waits to take effect. An edit of the file alone waits for a restart.
+    pub(crate) fn has_replaced_policy(&self, running: &[u8]) -> io::Result<bool> {
+        match self {
+            Self::Files(root) => Ok(Paths::new(root).reload().exists()),
+            Self::Table(_) => Ok(self.get(POLICY)?.as_deref() != Some(running)),
         }
     }
 }

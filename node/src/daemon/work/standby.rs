@@ -3,11 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_tally::crew::{Answers, Duty, Release};
+use quorate_tally::crew::{Duty, Release};
 use tokio::time::Instant;
 
 use super::{Share, Work, now};
 use crate::daemon::DaemonError;
+use crate::feed::Feeds;
 use crate::queue::{Claim, Pending};
 
 /// How often the node looks for dissents.
@@ -24,8 +25,11 @@ impl Work {
         let job = job.clone();
         let (package, waited) = (job.job.package.clone(), job.standby());
         let release = Release::of(&package);
-        let decide = move |answers: &Answers| (share.duty(&job, answers), answers.is_disputed(release));
-        let (duty, is_disputed) = self.on_feeds(move |feeds| Ok(feeds.answers(decide))).await?;
+        let decide = move |feeds: &Feeds| {
+            let answers = share.answers(&job, feeds);
+            Ok((share.duty(&job, &answers), answers.is_disputed(release)))
+        };
+        let (duty, is_disputed) = self.on_feeds(decide).await?;
         match duty {
             Duty::Build => {
                 if waited.is_some() && !is_disputed {

@@ -1,5 +1,6 @@
 //! A network after people have joined: members, work and alerts, with the commands of the manual.
 
+mod catching_up;
 mod followed;
 mod images;
 mod minute;

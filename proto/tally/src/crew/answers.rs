@@ -1,11 +1,17 @@
 //! What operators have said about recent releases, as far as sharing needs it: who agrees, and where anybody dissents.
 
+use std::collections::btree_map::Range;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use quorate_proto::result::{Outcome, RebuildResult};
-use quorate_proto::{ArtifactId, Digest, FileName, OperatorId, Purl};
+use quorate_proto::verified::VerifiedStatement;
+use quorate_proto::{ArtifactId, Digest, FileName, NodeId, OperatorId, Purl};
 
-/// Most files and disputed releases that are remembered, some 300 bytes each. The oldest release is forgotten whole, and then counts
+use crate::ballot::Ballot;
+use crate::engine::Engine;
+use crate::policy::Policy;
+
+/// Most files and disputed releases that are remembered, some 500 bytes each. The oldest release is forgotten whole, and then counts
 /// as unanswered.
 const REMEMBERED_MAX: usize = 1 << 17;
 
@@ -27,7 +33,16 @@ pub struct Answers {
 struct Agreement {
     /// The published bytes, and whether a rebuild confirms them.
     says: (Digest, bool),
-    operators: Vec<OperatorId>,
+    /// One per operator.
+    words: Vec<Word>,
+}
+
+/// The place of an operator's latest result in a feed.
+#[derive(Clone, Copy, Debug)]
+struct Word {
+    operator: OperatorId,
+    node: NodeId,
+    sequence: u64,
 }
 
 impl Release {
@@ -58,13 +73,14 @@ impl Answers {
             self.oldest_first.push_back(release);
         }
         let says = (artifact.digest, result.outcome.reproduces());
-        let first = self.files.entry((release, name_of(&artifact.slot.file))).or_insert_with(|| Agreement { says, operators: Vec::new() });
+        let first = self.files.entry((release, name_of(&artifact.slot.file))).or_insert_with(|| Agreement { says, words: Vec::new() });
         let accuses = result.account.as_ref().is_some_and(|account| account.conclusion.accuses());
         if accuses || matches!(result.outcome, Outcome::Different { .. }) || first.says != says {
             self.forget(release);
             self.disputed.insert(release);
-        } else if !first.operators.contains(&result.operator) {
-            first.operators.push(result.operator);
+        } else {
+            first.words.retain(|word| word.operator != result.operator);
+            first.words.push(Word { operator: result.operator, node: result.feed.node, sequence: result.feed.sequence });
         }
         while self.files.len() + self.disputed.len() > REMEMBERED_MAX
             && let Some(oldest) = self.oldest_first.pop_front()
@@ -83,10 +99,34 @@ impl Answers {
         self.disputed.contains(&release)
     }
 
+    /// The answers about a file, or about each file of the release, that a policy counts. A dissent stays, whether it counts or not.
+    ///
+    /// `read` gives the result at a place in a node's feed. One that it lacks does not count.
+    #[must_use]
+    pub fn counted(
+        &self,
+        policy: &Policy,
+        release: Release,
+        file: Option<&FileName>,
+        read: impl Fn(NodeId, u64) -> Option<VerifiedStatement>,
+    ) -> Self {
+        let ballot = |word: &Word| {
+            let statement = read(word.node, word.sequence).filter(|statement| !policy.excludes(statement))?;
+            let (rules, result) = (policy.rules_for(&statement.artifact().slot.package), statement.result());
+            // Sharing is about results that have just arrived, so none is too old.
+            Some(rules.ballot(Engine::NEWEST, result, Some(result.finished_at)))
+        };
+        let files = self.about(release, file).map(|(key, agreement)| (*key, agreement.counted(ballot))).collect();
+        Self { files, disputed: self.disputed.get(&release).copied().into_iter().collect(), oldest_first: [release].into() }
+    }
+
     /// The operators that agree about a file, or about each file of the release, and whether they confirm it.
-    pub(super) fn agreeing(&self, release: Release, file: Option<&FileName>) -> impl Iterator<Item = (bool, &[OperatorId])> {
-        let files = file.map(name_of).map_or(release.files(), |name| (release, name)..=(release, name));
-        self.files.range(files).map(|(_, agreement)| (agreement.says.1, agreement.operators.as_slice()))
+    pub(super) fn agreeing(&self, release: Release, file: Option<&FileName>) -> impl Iterator<Item = (bool, Vec<OperatorId>)> {
+        self.about(release, file).map(|(_, agreement)| (agreement.says.1, agreement.words.iter().map(|word| word.operator).collect()))
+    }
+
+    fn about(&self, release: Release, file: Option<&FileName>) -> Range<'_, (Release, Digest), Agreement> {
+        self.files.range(file.map(name_of).map_or(release.files(), |name| (release, name)..=(release, name)))
     }
 
     fn forget(&mut self, release: Release) {
@@ -95,6 +135,22 @@ impl Answers {
             self.files.remove(&file);
         }
         self.disputed.remove(&release);
+    }
+}
+
+impl Agreement {
+    /// Keeps those whose ballots confirm the file. If there are none, keeps those who could not verify it.
+    fn counted(&self, ballot: impl Fn(&Word) -> Option<Ballot>) -> Self {
+        let (mut confirming, mut failed) = (Vec::new(), Vec::new());
+        for word in &self.words {
+            match ballot(word) {
+                Some(Ballot::Identical | Ballot::Equivalent { .. }) => confirming.push(*word),
+                Some(Ballot::NotBuilt { .. } | Ballot::Unverified { .. }) => failed.push(*word),
+                _ => {}
+            }
+        }
+        let confirms = !confirming.is_empty();
+        Self { says: (self.says.0, confirms), words: if confirms { confirming } else { failed } }
     }
 }
 

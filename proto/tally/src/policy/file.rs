@@ -1,7 +1,7 @@
 //! The keys of a policy file. Only `version`, `threshold` and `operator` are required. Reference: `docs/spec/tally.md`.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::num::NonZeroU64;
+use std::num::{NonZeroU64, NonZeroUsize};
 
 use quorate_proto::attested::Signers;
 use quorate_proto::comparison::{Level, Risk};
@@ -34,6 +34,8 @@ pub(super) struct PolicyFile {
     pub(super) max_age_days: Option<u32>,
     pub(super) grades: Option<Vec<Grade>>,
     pub(super) operator: Vec<Operator>,
+    #[serde(default)]
+    pub(super) join: Vec<Join>,
     #[serde(default)]
     pub(super) rebuilder: Vec<Rebuilder>,
     #[serde(default)]
@@ -71,11 +73,24 @@ pub(super) struct PolicyFile {
 pub(super) struct Operator {
     pub(super) name: String,
     pub(super) key: OperatorId,
+    /// The index in the log at which its membership begins. Absent: it has always been a member.
+    pub(super) since: Option<u64>,
     pub(super) organisation: Option<String>,
     pub(super) country: Option<String>,
     pub(super) network: Option<String>,
     pub(super) environment: Option<String>,
     pub(super) implementation: Option<String>,
+}
+
+/// How many were enough before a join. It outlasts the removal of operators, which therefore cannot lower that number.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Join {
+    pub(super) index: u64,
+    /// The number of members before it.
+    pub(super) members: usize,
+    /// The threshold before it, if that is a number and has risen since.
+    pub(super) threshold: Option<NonZeroUsize>,
 }
 
 /// A rebuilder outside of this network. It counts only as a member of a group.
@@ -259,6 +274,8 @@ impl PolicyFile {
         let meant = self.package.iter().filter_map(|rule| rule.states.as_ref()).chain([&self.states]).flat_map(BTreeMap::keys);
         let keys = [
             (self.gate.as_ref().is_some_and(|gate| gate.verified_wait_hours.is_some()), "gate.verified_wait_hours", 6),
+            (self.operator.iter().any(|operator| operator.since.is_some()), "operator.since", 6),
+            (!self.join.is_empty(), "join", 6),
             (self.threshold == Threshold::Majority, "threshold = \"majority\"", 5),
             (self.grace_minutes.is_some() || self.package.iter().any(|rule| rule.grace_minutes.is_some()), "grace_minutes", 5),
             (self.severities.is_some() || self.package.iter().any(|rule| rule.severities.is_some()), "severities", 5),

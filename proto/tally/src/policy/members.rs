@@ -42,7 +42,8 @@ impl Policy {
     }
 
     /// The policy with the members of another one. Operators that both have keep their names and attributes. A number as threshold
-    /// rises to that of the other policy, and never falls.
+    /// rises to that of the other policy, and never falls. Earlier results then need the new threshold too: see
+    /// [`Self::with_members_and_joins_of`].
     pub fn with_members_of(&self, other: &Self, taken: Taken) -> Result<Self, EditError> {
         let mut text = following(&self.text, &other.text, "operator", |a, b| a.get("key") == b.get("key"))?;
         if taken == Taken::OperatorsAndPeople {
@@ -65,16 +66,21 @@ impl Policy {
     }
 
     /// Parses an edited text, with the line ends of this one.
-    fn edited(&self, text: &str) -> Result<Self, EditError> {
+    pub(super) fn edited(&self, text: &str) -> Result<Self, EditError> {
         let has_returns = self.text.contains("\r\n");
         Ok(if has_returns { Self::parse(&text.replace("\r\n", "\n").replace('\n', "\r\n")) } else { Self::parse(text) }?)
     }
 
-    /// Whether two policies have the same rules, whatever their operators are.
+    /// Whether two policies have the same rules, whatever their operators and joins are.
     pub fn has_rules_of(&self, other: &Self) -> bool {
         let [own, other] = [self, other].map(|policy| {
             let mut keys = keys(&policy.text);
             keys.remove("operator");
+            keys.remove("join");
+            // A join raises version 5 to 6, which gives the same verdicts.
+            if matches!(policy.version, 5 | 6) {
+                keys.remove("version");
+            }
             keys
         });
         own == other
@@ -86,8 +92,9 @@ impl Verdict {
     pub fn says_the_same_as(&self, other: &Self) -> bool {
         let threshold = if self.state == State::Pending { self.threshold } else { other.threshold };
         let cast = |verdict: &Self| verdict.votes.iter().filter(|vote| vote.ballot != Ballot::Absent).cloned().collect::<Vec<_>>();
-        let Self { as_of, policy, enrolled, .. } = *other;
-        cast(self) == cast(other) && *other == Self { as_of, policy, enrolled, threshold, votes: other.votes.clone(), ..self.clone() }
+        let Self { as_of, policy, enrolled, decided_before, votes, logged, engine, .. } = other.clone();
+        let alike = Self { threshold, decided_before, enrolled, votes, logged, as_of, policy, engine, ..self.clone() };
+        cast(self) == cast(other) && self.rests_on() == other.rests_on() && *other == alike
     }
 }
 
@@ -95,7 +102,7 @@ fn keys(text: &str) -> Table {
     text.parse().expect("a policy is TOML")
 }
 
-fn document(text: &str) -> DocumentMut {
+pub(super) fn document(text: &str) -> DocumentMut {
     text.parse().expect("a policy is TOML")
 }
 
@@ -116,7 +123,10 @@ fn following(text: &str, other: &str, section: &'static str, is_same: fn(&Value,
     let (own, theirs) = (tables(text, section), tables(other, section));
     let mut text = retaining(text, section, |table| theirs.iter().any(|other| is_same(table, other)))?;
     for new in theirs.iter().filter(|table| !own.iter().any(|other| is_same(table, other))) {
-        text = format!("{}\n\n{}", text.trim_end(), Table::from_iter([(section.to_owned(), vec![new.clone()].into())]));
+        // An index in the log is taken over only with a proof.
+        let mut new = new.as_table().cloned().unwrap_or_default();
+        new.remove("since");
+        text = format!("{}\n\n{}", text.trim_end(), Table::from_iter([(section.to_owned(), vec![new].into())]));
     }
     Ok(text)
 }

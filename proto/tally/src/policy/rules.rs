@@ -29,6 +29,8 @@ pub(crate) struct Rules {
     pub(crate) pattern: Option<PurlPattern>,
     /// How many members of the policy must agree.
     pub(crate) threshold: usize,
+    /// Whether a package rule states the threshold. It is then the same before and after a join.
+    pub(crate) has_own_threshold: bool,
     /// For each attribute, how many different values the agreeing operators must have.
     pub(crate) distinct: BTreeMap<Attribute, usize>,
     /// The time after an upload in which a missing commit accuses nobody.
@@ -50,6 +52,7 @@ impl Rules {
         let base = Self {
             pattern: None,
             threshold: file.needed(),
+            has_own_threshold: false,
             distinct: file.distinct.clone(),
             max_age_days: file.max_age_days,
             grades: file.grades.as_deref().unwrap_or(&Grade::ALL).iter().copied().collect(),
@@ -69,6 +72,7 @@ impl Rules {
         Self {
             pattern: Some(rule.pattern.clone()),
             threshold: rule.threshold.unwrap_or(self.threshold),
+            has_own_threshold: rule.threshold.is_some(),
             distinct: rule.distinct.clone().unwrap_or_else(|| self.distinct.clone()),
             max_age_days: rule.max_age_days.or(self.max_age_days),
             grades: rule.grades.as_ref().map_or_else(|| self.grades.clone(), |grades| grades.iter().copied().collect()),

@@ -17,9 +17,16 @@ impl PolicyFile {
     /// How many members must agree. A group is one member.
     pub(super) fn needed(&self) -> usize {
         let all = self.operator.len() + self.rebuilder.len() + self.group.len();
-        match self.threshold {
-            Threshold::Fixed(number) => number,
-            Threshold::Majority => all.saturating_sub(self.group.iter().map(|group| group.members.len()).sum()) / 2 + 1,
+        self.threshold.among(all.saturating_sub(self.group.iter().map(|group| group.members.len()).sum()))
+    }
+}
+
+impl Threshold {
+    /// How many of so many members must agree.
+    pub(super) fn among(self, members: usize) -> usize {
+        match self {
+            Self::Fixed(number) => number,
+            Self::Majority => members / 2 + 1,
         }
     }
 }

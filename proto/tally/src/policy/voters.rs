@@ -17,6 +17,7 @@ pub struct Voter {
     pub operator: OperatorId,
     /// Its name in the policy.
     pub name: String,
+    since: Option<u64>,
     attributes: BTreeMap<Attribute, String>,
 }
 
@@ -28,6 +29,16 @@ enum Member {
 }
 
 impl Voter {
+    /// The index in the log at which its membership begins. `None`: it has always been a member.
+    pub fn since(&self) -> Option<u64> {
+        self.since
+    }
+
+    /// Whether it was a member before this index in the log.
+    pub(crate) fn was_member_before(&self, index: u64) -> bool {
+        self.since.is_none_or(|since| since < index)
+    }
+
     /// The value of an attribute, if the policy has one.
     pub fn attribute(&self, attribute: Attribute) -> Option<&str> {
         self.attributes.get(&attribute).map(String::as_str)
@@ -43,7 +54,12 @@ pub(super) fn voters(operators: &[file::Operator]) -> Result<Vec<Voter>, PolicyE
         if !keys.insert(operator.key) || !names.insert(&operator.name) {
             return Err(PolicyError::DuplicateOperator(operator.name.clone()));
         }
-        voters.push(Voter { operator: operator.key, name: operator.name.clone(), attributes: operator.attributes() });
+        voters.push(Voter {
+            operator: operator.key,
+            name: operator.name.clone(),
+            since: operator.since,
+            attributes: operator.attributes(),
+        });
     }
     voters.sort_by(|a, b| a.name.cmp(&b.name));
     Ok(voters)

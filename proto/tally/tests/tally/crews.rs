@@ -3,10 +3,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use quorate_proto::result::Outcome;
+use quorate_proto::result::{Outcome, SourceKind};
+use quorate_proto::verified::VerifiedStatement;
 use quorate_proto::{ArtifactId, Digest, OperatorId, Purl};
 use quorate_tally::Policy;
-use quorate_tally::crew::{Answers, DISSENT_WITHIN, Duty, Sharing, Standby};
+use quorate_tally::crew::{Answers, DISSENT_WITHIN, Duty, Release, Sharing, Standby};
+use quorate_tests::accounts::policy_v5;
 use quorate_tests::{Member, artifact, different, equivalent, failed, identical, policy};
 
 const DEADLINE: Duration = Duration::from_mins(20);
@@ -106,4 +108,33 @@ fn waves_step_in_and_only_earlier_operators_are_believed() {
     }
     let failures = |count: usize| answers(&order[..count].iter().map(|operator| (*operator, &file, failed())).collect::<Vec<_>>());
     assert_eq!([2, 3, 4].map(|count| duty(4, Some(Standby::Turn), &failures(count))), [Duty::Build, Duty::Build, settled]);
+}
+
+#[test]
+fn others_stand_by_only_for_results_that_the_policy_counts() {
+    let (members, file) = (members(20), artifact("a", "1", b"a"));
+    let plain = Policy::parse(&policy_v5(2, &members)).unwrap();
+    let order = sharing(&plain, 0).roster(&file.slot.package).unwrap().order;
+    let is_settled = |rules: &str, count: usize, outcome: Outcome, kind: SourceKind| {
+        let policy = Policy::parse(&format!("{}\n{rules}", plain.text())).unwrap();
+        let said = members.iter().filter(|member| order[..count].contains(&member.operator())).map(|member| {
+            let mut result = member.result(&file, outcome.clone(), member.position());
+            result.source.as_mut().unwrap().kind = kind;
+            VerifiedStatement::verify_item(&member.sign(&file, result), policy.enrolled()).unwrap()
+        });
+        let (said, mut answers): (Vec<_>, _) = (said.collect(), Answers::default());
+        for one in &said {
+            answers.saw(&file, one.result());
+        }
+        let counted =
+            answers.counted(&policy, Release::of(&file.slot.package), None, |node, _| said.iter().find(|one| one.node() == node).cloned());
+        sharing(&policy, 0).duty(order[4], (&file.slot.package, None), Some(Standby::Turn), &counted) != Duty::Build
+    };
+    assert!(is_settled("", 2, equivalent(), SourceKind::Git));
+    assert!(!is_settled("[allow]\nlevels = []", 4, equivalent(), SourceKind::Git));
+    assert!(!is_settled("[allow]\nsources = [\"git\"]", 4, identical(&file), SourceKind::SourceArchive));
+    let revoked = format!("[[revocation]]\noperator = \"{}\"\nreason = \"stolen\"", plain.name_of(&order[0]));
+    assert_eq!([2, 3].map(|count| is_settled(&revoked, count, identical(&file), SourceKind::Git)), [false, true]);
+    // A match with the publisher's own upload verifies nothing, so it takes a whole crew, as failures do.
+    assert_eq!([2, 4].map(|count| is_settled("", count, identical(&file), SourceKind::SourceDistribution)), [false, true]);
 }

@@ -10,6 +10,7 @@ mod drills;
 mod fixture;
 mod grades;
 mod history;
+mod joins;
 mod marks;
 mod names;
 mod pack;

@@ -335,7 +335,7 @@ impl SlotEntries {
     fn add(&mut self, leaf: u64, entry: VerifiedEntry) {
         match entry {
             VerifiedEntry::Result(statement) => {
-                self.statements.push(statement);
+                self.statements.push(Arc::new(Arc::unwrap_or_clone(statement).logged_at(leaf)));
                 self.leaves.push(leaf);
             }
             VerifiedEntry::Commitment(commitment) => self.commitments.push((leaf, commitment)),

@@ -64,6 +64,12 @@ fn human(policy: &Policy, rules: &[Diagnosis], paint: Paint) -> String {
             lines(&mut text, "", &format!("{remedy} `source-distribution` out of `allow.sources`"));
         }
     }
+    let mut lower: Vec<_> = policy.joins().iter().rev().filter(|join| join.threshold < policy.threshold()).collect();
+    lower.dedup_by_key(|join| join.threshold);
+    for join in lower {
+        let words = format!("threshold {} of {} for results before log index {}", join.threshold, join.members, join.index);
+        lines(&mut text, "before a join", &words);
+    }
     text
 }
 

@@ -18,6 +18,10 @@ use crate::output::exit::Exit;
 use crate::output::format::Format;
 use crate::output::view::json_answer;
 
+/// The warning if a threshold rises for earlier releases too.
+const FOR_ALL: &str = "warning: earlier releases will need the new threshold too, and may become `pending`: to keep their verdicts, \
+    a policy needs `[log]` and `version = 5` or later before it is updated";
+
 /// `policy update`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -75,14 +79,24 @@ pub(crate) async fn run(args: &Args, server: Option<&str>, path: Option<PathBuf>
         Format::Human => shown,
     };
     let lone = (new.threshold() == 1 && !args.sigstore.roots).then(|| init::LONE.to_owned());
-    Ok(Answer { stdout, notes: [note].into_iter().chain(lone).collect(), exit })
+    let has_grown = !new.enrolled().is_subset(own.enrolled()) && new.threshold() > own.threshold();
+    let for_all = (has_grown && new.joins().len() == own.joins().len()).then(|| FOR_ALL.to_owned());
+    Ok(Answer { stdout, notes: [note].into_iter().chain(lone).chain(for_all).collect(), exit })
 }
 
 async fn of_members(args: &Args, server: &Server, own: &Policy) -> anyhow::Result<Update> {
-    let theirs = Policy::parse(&fetch(server, own).await?).context("reading the coordinator's policy")?;
-    let new = own.with_members_of(&theirs, if args.people { Taken::OperatorsAndPeople } else { Taken::Operators })?;
+    let (text, logged_at) = fetch(server, own).await?;
+    let theirs = Policy::parse(&text).context("reading the coordinator's policy")?;
+    let taken = if args.people { Taken::OperatorsAndPeople } else { Taken::Operators };
+    let new = match logged_at {
+        Some(index) => own.with_members_and_joins_of(&theirs, taken, index)?,
+        None => own.with_members_of(&theirs, taken)?,
+    };
     let mut changes = differences(&members(own), &members(&new));
     changes.extend((own.threshold() != new.threshold()).then(|| format!("threshold {}, was {}", new.threshold(), own.threshold())));
+    let joins = new.joins().iter().filter(|join| !own.joins().contains(join) && join.threshold < new.threshold());
+    changes.extend(joins.map(|join| format!("threshold {} for results before log index {}", join.threshold, join.index)));
+    changes.extend((own.version() != new.version()).then(|| format!("version {}, was {}", new.version(), own.version())));
     Ok(Update { new, changes, current: "your policy has the coordinator's members" })
 }
 
@@ -91,9 +105,9 @@ async fn of_roots(args: &roots::Args, own: &Policy) -> anyhow::Result<Update> {
     Ok(Update { new: policy, changes: differences(&before, &after), current: "your trust roots are current" })
 }
 
-/// The coordinator's policy. If the own one names a log, it must stand in that log.
-async fn fetch(server: &Server, own: &Policy) -> anyhow::Result<String> {
-    let Some(log) = own.log() else { return init::theirs(server).await };
+/// The coordinator's policy. If the own one names a log, it must stand in that log, and comes with its index there.
+async fn fetch(server: &Server, own: &Policy) -> anyhow::Result<(String, Option<u64>)> {
+    let Some(log) = own.log() else { return Ok((init::theirs(server).await?, None)) };
     let network = server.network().await?.context("this coordinator is too old to prove its policy: ask its owner to upgrade it")?;
     let proof = network.proof.as_ref().context("the coordinator's policy is not in its log yet: try again later")?;
     let (proof, key) = (TlogProof::parse(proof.as_bytes())?, log.key.parse::<VerifierKey>()?);
@@ -102,7 +116,7 @@ async fn fetch(server: &Server, own: &Policy) -> anyhow::Result<String> {
         let accepted = TlogPolicy::parse(witnesses.as_bytes())?.accept_of(&key, proof.checkpoint()).is_ok();
         ensure!(accepted, "your witnesses have not cosigned the coordinator's policy: try again later");
     }
-    Ok(network.policy)
+    Ok((network.policy, Some(proof.inclusion().index)))
 }
 
 /// One line for each entry that goes or comes.

@@ -1,0 +1,35 @@
+//! A real node joins a real coordinator, whose founders have judged some releases. Their results come from this process.
+
+use quorate_tests::accounts::policy_v5;
+use quorate_tests::{Member, artifact, different, identical};
+
+use super::*;
+use crate::peer;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_newcomer_builds_earlier_releases_of_the_list_and_accusations_first() {
+    let (machine, mut founders) = (Machine::new().await, [1, 2, 3].map(Member::new));
+    let policy = policy_v5(2, &founders).replace("threshold = 2", "threshold = \"majority\"");
+    let (_coordinator, _) = machine.coordinator_under(|_| policy.clone()).await;
+    let addresses: Vec<String> = serde_json::from_value(ready(&machine, "c").await["mesh"].take()).unwrap();
+    let relay = Member::new(9);
+    let feeds = peer::open(&machine.path("relay"), &relay, &founders);
+    for (name, version) in [("old", "1"), ("old", "2"), ("unlisted", "1")] {
+        let file = artifact(name, version, version.as_bytes());
+        let outcome = if version == "1" { different("x", "setup.py") } else { identical(&file) };
+        peer::take(&feeds, &founders.each_mut().map(|founder| founder.says(&file, outcome.clone())));
+    }
+    let near = addresses.iter().filter(|address| address.contains("127.0.0.1/tcp")).map(|address| address.parse().unwrap());
+    let _mesh = peer::serve(&feeds, &relay, near.collect());
+    logged(&machine, "coordinator", "package=pkg:pypi/unlisted@1").await;
+    machine.run("quorate-coordinator", "watch add pkg:pypi/old --config c/coordinator.toml").await;
+    machine.run("quorate-node", &format!("setup --yes --dir alpha --name alpha --no-start {}", machine.invitation().await)).await;
+
+    // The index has none of them, so a build only begins.
+    let _node = Ending(start(&machine, "quorate-node", "alpha", "run --config alpha/node.toml"));
+    logged(&machine, "alpha", "earlier releases of the network are queued files=2").await;
+    logged(&machine, "alpha", "build begins package=pkg:pypi/old@2").await;
+    let log = read(&machine, "alpha.log");
+    assert!(log.split("build begins package=").nth(1).unwrap().starts_with("pkg:pypi/old@1") && !log.contains("unlisted"), "{log}");
+    assert!(read(&machine, "alpha/data/catch-up.json").contains("\"since\""));
+}
