@@ -10,7 +10,7 @@
 //! The caller takes claims that are [`ready`](Claims::ready), and signs a check or [skips](Claims::forget) the claim.
 //! Implements `docs/spec/build-witness.md`, section "Witness check".
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 
 use crate::entry::{EntryStatement, VerifiedEntry};
 use crate::result::{EnvironmentClass, RebuildResult};
@@ -26,27 +26,33 @@ const READY_MAX: usize = 4096;
 const CHECKS_OF_ONE_MAX: usize = 4;
 /// Most commitments of others without a result, 80 bytes each. A result whose commitment was dropped is checked.
 const COMMITTED_MAX: usize = 65_536;
-
-/// A build: the task, and the kind of environment.
-type Work = (TaskId, EnvironmentClass);
+/// Most tasks whose own builds are remembered, about 400 bytes each. Results of older tasks are not checked.
+const BUILT_MAX: usize = 32_768;
 
 /// The results of others that one node has seen, and their state.
 #[derive(Debug)]
 pub struct Claims {
     /// This node, and the operator that is responsible for it.
     own: (NodeId, OperatorId),
-    /// Own builds with a build witness, each with the commitments that its result names as seen.
-    built: BTreeMap<Work, Vec<Digest>>,
+    /// The newest tasks that this node has built with a build witness.
+    built: BTreeMap<TaskId, Built>,
+    /// The same, the oldest first.
+    built_in_order: VecDeque<TaskId>,
     /// Others' commitments without a result, by node and sequence number.
     committed: BTreeMap<(NodeId, u64), Digest>,
     /// Results of tasks that this node has not built, the oldest first.
     waiting: VecDeque<Other>,
     /// Results that can be checked now, the oldest first.
     ready: VecDeque<Claim>,
-    /// Results that this node has checked.
-    done: BTreeSet<Digest>,
-    /// How many checks each operator's results for a task have.
-    counts: BTreeMap<(OperatorId, TaskId), usize>,
+}
+
+/// What this node has done for one task.
+#[derive(Debug, Default)]
+struct Built {
+    /// For each kind of environment, the commitments that the latest own result names as seen.
+    seen: Vec<(EnvironmentClass, Vec<Digest>)>,
+    /// The results that this node has checked, with their operators.
+    checked: Vec<(OperatorId, Digest)>,
 }
 
 /// Another operator's result, and the commitment that it opens.
@@ -62,11 +68,10 @@ impl Claims {
         Self {
             own: (node, operator),
             built: BTreeMap::new(),
+            built_in_order: VecDeque::new(),
             committed: BTreeMap::new(),
             waiting: VecDeque::new(),
             ready: VecDeque::new(),
-            done: BTreeSet::new(),
-            counts: BTreeMap::new(),
         }
     }
 
@@ -129,13 +134,28 @@ impl Claims {
     /// decides which commitments were seen.
     fn built(&mut self, own: &Claim, seen: Vec<Digest>) {
         let work = (own.task(), own.environment);
-        self.built.insert(work, seen);
+        let built = self.remember(own.task());
+        built.seen.retain(|(environment, _)| *environment != own.environment);
+        built.seen.push((own.environment, seen));
         let is_of_it = |other: &Other| (other.claim.task(), other.claim.environment) == work;
         let (ready, waiting): (Vec<_>, Vec<_>) = self.waiting.drain(..).partition(is_of_it);
         self.waiting = waiting.into();
         for other in ready {
             self.queue(other);
         }
+    }
+
+    /// The place of a task. The oldest task makes room for a new one.
+    fn remember(&mut self, task: TaskId) -> &mut Built {
+        if !self.built.contains_key(&task) {
+            if self.built.len() == BUILT_MAX
+                && let Some(oldest) = self.built_in_order.pop_front()
+            {
+                self.built.remove(&oldest);
+            }
+            self.built_in_order.push_back(task);
+        }
+        self.built.entry(task).or_default()
     }
 
     fn check(&mut self, check: &WitnessCheck) {
@@ -145,30 +165,34 @@ impl Claims {
     }
 
     fn checked(&mut self, check: &WitnessCheck) {
-        self.done.insert(check.checked.statement);
-        *self.counts.entry((check.checked.operator, check.task())).or_default() += 1;
+        if let Some(built) = self.built.get_mut(&check.task()) {
+            built.checked.push((check.checked.operator, check.checked.statement));
+        }
         self.ready.retain(|claim| claim.checked.statement != check.checked.statement);
     }
 
     fn queue(&mut self, other: Other) {
-        match self.built.get(&(other.claim.task(), other.claim.environment)) {
-            Some(seen) if other.opens.is_some_and(|commitment| seen.contains(&commitment)) => {}
-            Some(_) => self.make_ready(other.claim),
-            None => push(&mut self.waiting, other, WAITING_MAX),
-        }
-    }
-
-    fn make_ready(&mut self, claim: Claim) {
-        let (operator, task) = (claim.checked.operator, claim.task());
-        if self.done.contains(&claim.checked.statement) {
+        let Other { claim, opens } = &other;
+        let built = self.built.get(&claim.task());
+        let Some((built, seen)) = built.and_then(|built| Some((built, built.seen_in(claim.environment)?))) else {
+            return push(&mut self.waiting, other, WAITING_MAX);
+        };
+        let (operator, statement) = (claim.checked.operator, claim.checked.statement);
+        if opens.is_some_and(|commitment| seen.contains(&commitment)) || built.checked.contains(&(operator, statement)) {
             return;
         }
         // Checks under way count too. Otherwise very many results at once would pass the limit.
-        let under_way = self.ready.iter().filter(|other| other.checked.operator == operator && other.slot == claim.slot).count();
-        let checked = self.counts.get(&(operator, task)).copied().unwrap_or(0);
+        let under_way = self.ready.iter().filter(|ready| ready.checked.operator == operator && ready.slot == claim.slot).count();
+        let checked = built.checked.iter().filter(|(of, _)| *of == operator).count();
         if under_way + checked < CHECKS_OF_ONE_MAX {
-            push(&mut self.ready, claim, READY_MAX);
+            push(&mut self.ready, other.claim, READY_MAX);
         }
+    }
+}
+
+impl Built {
+    fn seen_in(&self, environment: EnvironmentClass) -> Option<&[Digest]> {
+        self.seen.iter().find(|(kind, _)| *kind == environment).map(|(_, seen)| seen.as_slice())
     }
 }
 
@@ -288,7 +312,23 @@ mod tests {
         while let Some(ready) = claims.ready(1).pop() {
             claims.checked(&check(&ready));
         }
-        assert_eq!(claims.done.len(), 5, "four results of the first operator, and one of the second");
+        let checked = &claims.built[&claim(99, 1, 0).task()].checked;
+        assert_eq!(checked.len(), 5, "four results of the first operator, and one of the second");
+    }
+
+    #[test]
+    fn the_number_of_remembered_builds_is_limited_and_the_latest_are_kept() {
+        let (mut claims, mut own) = (claims(), claim(99, 1, 0));
+        claims.built(&own, Vec::new());
+        for number in 1..BUILT_MAX {
+            own.slot.file = format!("{number}.whl").parse().expect("a file name");
+            claims.built(&own, Vec::new());
+        }
+        claims.built(&claim(99, 2, 0), Vec::new());
+        assert_eq!([claims.built.len(), claims.built_in_order.len()], [BUILT_MAX; 2]);
+        claims.receives(claim(1, 1, 0));
+        claims.receives(claim(1, 2, 0));
+        assert_eq!(claims.ready(9), [claim(1, 2, 0)]);
     }
 
     #[test]

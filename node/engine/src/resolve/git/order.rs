@@ -2,6 +2,7 @@
 //! differ. Needs no build and does no I/O.
 
 use std::collections::HashSet;
+use std::time::Duration;
 
 use quorate_proto::Digest;
 use sha1::Digest as _;
@@ -31,7 +32,7 @@ pub(super) const EMPTY_BLOB: &str = "e69de29bb2d1d6434b8b29ae775ad8c2e48c5391";
 const LAYOUTS: [&str; 4] = ["", "src/", "lib/", "src/main/java/"];
 
 /// The object names of recent contents, by SHA-256, which is much faster to compute. Most members recur in each predecessor.
-static NAMES: Recent<PublishedMember> = Recent::new(32 << 20);
+static NAMES: Recent<PublishedMember> = Recent::brief(32 << 20, Duration::from_mins(3));
 
 impl PublishedMember {
     /// Makes a member from its content.

@@ -14,6 +14,9 @@ use super::{AskId, CLAIMS_MAX, HEADS_EVERY, HEADS_SOON, NOTICES_SOON, PEERS_EVER
 /// Most files kept per peer that it does not have.
 const LACKS_MAX: usize = 4096;
 
+/// After this many more of them, those that are no longer wanted are dropped.
+const LACKS_SWEPT_EVERY: usize = 64;
+
 /// Most feeds kept per peer for which gossip showed a gap or a fork.
 const HINTS_MAX: usize = 1024;
 
@@ -267,6 +270,9 @@ impl Peer {
     pub(super) fn lacks(&mut self, digest: Digest, now: Duration) {
         if self.lacking.len() >= LACKS_MAX {
             self.lacking.retain(|_, lack| lack.until > now);
+        } else if self.lacking.len().is_multiple_of(LACKS_SWEPT_EVERY) {
+            // A file that was not asked for again so long after its pause has come from another peer.
+            self.lacking.retain(|_, lack| lack.until + REST > now);
         }
         // Do not drop the smallest digest, because it would be requested again and again.
         if self.lacking.len() >= LACKS_MAX
@@ -440,5 +446,14 @@ mod tests {
         assert_eq!(next(&peer, Duration::from_millis(950)), Some(SyncRequest::Blob(high)), "it was forgotten first, being due first");
         peer.lacks(high, Duration::from_millis(950));
         assert_eq!(next(&peer, Duration::from_millis(950)), None);
+    }
+
+    #[test]
+    fn files_that_a_peer_lacked_long_ago_are_forgotten() {
+        let mut peer = quiet();
+        for n in 0..1000_u32 {
+            peer.lacks(Digest::of(&n.to_be_bytes()), REST * n);
+        }
+        assert!(peer.lacking.len() <= LACKS_SWEPT_EVERY, "{}", peer.lacking.len());
     }
 }
