@@ -56,6 +56,7 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
+use std::time::Duration;
 
 use quorate_proto::certificate::VerifiedCertificate;
 use quorate_proto::entry::{VerifiedCheck, VerifiedCommitment, VerifiedSignature};
@@ -110,6 +111,9 @@ const COMMITMENTS_KEPT: usize = 4_096;
 
 /// Verified checks of build witnesses in the cache, less than 1 KiB each.
 const CHECKS_KEPT: usize = 4_096;
+
+/// How long those three caches keep an entry that nobody uses. Most results about a file arrive within this time.
+const ENTRIES_KEPT_FOR: Duration = Duration::from_mins(2);
 
 /// Answers to incident queries in the cache, 16 bytes for each result: at most 32 MB each, and usually a few kilobytes. Without it
 /// every page would search again.
@@ -236,9 +240,9 @@ impl Store {
             state,
             certificates: Bounded::new(CERTIFICATES_KEPT),
             signatures: Bounded::new(SIGNATURES_KEPT),
-            statements: Bounded::new(STATEMENTS_KEPT),
-            commitments: Bounded::new(COMMITMENTS_KEPT),
-            checks: Bounded::new(CHECKS_KEPT),
+            statements: Bounded::brief(STATEMENTS_KEPT, ENTRIES_KEPT_FOR),
+            commitments: Bounded::brief(COMMITMENTS_KEPT, ENTRIES_KEPT_FOR),
+            checks: Bounded::brief(CHECKS_KEPT, ENTRIES_KEPT_FOR),
             answers: Bounded::new(ANSWERS_KEPT),
             census: Mutex::default(),
             equivocations: RwLock::default(),

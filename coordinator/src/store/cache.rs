@@ -1,15 +1,18 @@
 //! A bounded cache in two generations. When the young one is full it becomes the old one, and the old one is dropped.
 //!
-//! This needs neither a clock nor a list in order of use, and holds at most twice the capacity.
+//! This needs no list in order of use, and holds at most twice the capacity.
 
 use std::collections::HashMap;
 use std::hash::Hash;
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
 
 /// Keeps the values that were used lately. Values should be cheap to clone.
 #[derive(Debug)]
 pub struct Bounded<K, V> {
     capacity: usize,
+    /// The age at which the young generation counts as full.
+    age_max: Duration,
     generations: Mutex<Generations<K, V>>,
 }
 
@@ -17,6 +20,8 @@ pub struct Bounded<K, V> {
 struct Generations<K, V> {
     young: HashMap<K, V>,
     old: HashMap<K, V>,
+    /// When the young generation began.
+    began: Instant,
     /// Counts removals. A value that was read before a removal may be out of date after it.
     epoch: u64,
 }
@@ -24,7 +29,12 @@ struct Generations<K, V> {
 impl<K: Eq + Hash + Clone, V: Clone> Bounded<K, V> {
     /// Makes a cache for at least `capacity` and at most twice as many values.
     pub fn new(capacity: usize) -> Self {
-        Self { capacity: capacity.max(1), generations: Mutex::new(Generations { young: HashMap::new(), old: HashMap::new(), epoch: 0 }) }
+        Self::brief(capacity, Duration::MAX)
+    }
+
+    /// Makes a cache that also drops values when they have not been used for `age_max` or longer. Only a burst fills it.
+    pub fn brief(capacity: usize, age_max: Duration) -> Self {
+        Self { capacity: capacity.max(1), age_max, generations: Mutex::new(Generations::empty(0)) }
     }
 
     /// Returns the value, if the cache has it.
@@ -72,12 +82,13 @@ impl<K: Eq + Hash + Clone, V: Clone> Bounded<K, V> {
     /// Removes all values.
     pub fn clear(&self) {
         let mut held = self.lock();
-        *held = Generations { young: HashMap::new(), old: HashMap::new(), epoch: held.epoch + 1 };
+        *held = Generations::empty(held.epoch + 1);
     }
 
     fn put_into(&self, held: &mut Generations<K, V>, key: K, value: V) {
-        if held.young.len() >= self.capacity {
+        if held.young.len() >= self.capacity || held.began.elapsed() >= self.age_max {
             held.old = std::mem::take(&mut held.young);
+            held.began = Instant::now();
         }
         held.young.insert(key, value);
     }
@@ -85,6 +96,12 @@ impl<K: Eq + Hash + Clone, V: Clone> Bounded<K, V> {
     fn lock(&self) -> MutexGuard<'_, Generations<K, V>> {
         // A poisoned lock is safe to use: no code here panics in the middle of a change.
         self.generations.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl<K, V> Generations<K, V> {
+    fn empty(epoch: u64) -> Self {
+        Self { young: HashMap::new(), old: HashMap::new(), began: Instant::now(), epoch }
     }
 }
 
@@ -101,6 +118,15 @@ mod tests {
         }
         assert!((0..100).filter(|n| cache.get(n).is_some()).count() <= 17);
         assert_eq!(cache.get(&1), None);
+    }
+
+    #[test]
+    fn a_brief_cache_drops_old_values_before_it_is_full() {
+        for (age_max, oldest) in [(Duration::ZERO, None), (Duration::MAX, Some(0))] {
+            let cache = Bounded::brief(8, age_max);
+            (0..3_u32).for_each(|n| cache.put(n, n));
+            assert_eq!([cache.get(&2), cache.get(&0)], [Some(2), oldest]);
+        }
     }
 
     #[test]
