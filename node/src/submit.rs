@@ -114,7 +114,9 @@ impl Submitter {
                 }
                 Ok(_) => {
                     pause = PAUSE_MIN;
-                    self.refused = Refused::default();
+                    if let Refused(Some((sequence, _))) = std::mem::take(&mut self.refused) {
+                        tracing::info!(sequence, "the coordinator now accepts the entry that it had rejected");
+                    }
                 }
                 Err(error) => {
                     self.refused.log(&error, pause);
@@ -186,8 +188,8 @@ impl Submitter {
 }
 
 impl Refused {
-    /// Logs an error. A rejected entry blocks all later ones, because each entry names the one before, and only a person can
-    /// resolve this. So it is logged as an error, with the entry's number and the reason. Returns whether the error was new.
+    /// Logs an error. A rejected entry blocks all later ones, because each entry names the one before, and that seldom ends by
+    /// itself. So it is logged as an error, with the entry's number and the reason. Returns whether the error was new.
     fn log(&mut self, error: &SubmitError, pause: Duration) -> bool {
         let SubmitError::Rejected { sequence, reason } = error else {
             tracing::warn!(error = error as &dyn std::error::Error, "submission failed: trying again in {pause:?}");
