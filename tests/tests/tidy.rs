@@ -146,7 +146,7 @@ const EDGES: &[(&str, &[&str])] = &[
     ("quorate-devnet", &["quorate-proto"]),
     ("quorate-tests", &["quorate-proto"]),
     ("quorate-gate-clients", &["quorate-proto", "quorate-tally"]),
-    ("quorate-hosts", &["quorate-proto", "quorate-devnet"]),
+    ("quorate-hosts", &["quorate-proto", "quorate-devnet", "quorate-tests"]),
     ("quorate-sim", &["quorate-proto", "quorate-tally", "quorate-tlog", "quorate-gossip", "quorate-tests"]),
 ];
 

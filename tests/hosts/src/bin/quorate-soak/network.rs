@@ -1,4 +1,4 @@
-//! A coordinator and three nodes, set up as the manual says. Each has a small disk of its own, and is started again when it ends.
+//! A coordinator and its nodes, set up as the manual says. Each has a small disk of its own, and is started again when it ends.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -12,8 +12,19 @@ use anyhow::{Context as _, ensure};
 use quorate_devnet::process::{self, Running};
 use quorate_devnet::upstream::{Kind, Upstream};
 
+use crate::services::Services;
+
 pub(crate) const COORDINATOR: &str = "coordinator";
-const NODES: [&str; 3] = ["alpha", "bravo", "charlie"];
+const FOUNDERS: [&str; 3] = ["alpha", "bravo", "charlie"];
+
+/// The node whose queue is in PostgreSQL.
+const ON_POSTGRES: &str = "bravo";
+
+/// The time after which a killed front end no longer counts as the sequencer.
+const LEASE_ENDS: Duration = Duration::from_secs(6);
+
+/// Longest wait until the coordinator serves again.
+const SERVES_WITHIN: Duration = Duration::from_mins(3);
 
 /// Nodes poll often, take every release of a package that they see late, and reach the limit for the feeds of others early.
 const WATCH: &str = "[watch]\nevery_seconds = 30\nbacklog = \"all\"";
@@ -24,33 +35,98 @@ pub(crate) struct Network {
     address: String,
     /// The setting of pip's index.
     index: String,
+    /// The programs that should run.
+    names: Vec<&'static str>,
     running: BTreeMap<&'static str, Running>,
+    services: Services,
 }
 
 impl Network {
     pub(crate) async fn start(dir: &Path, upstream: &Upstream, packages: &[String]) -> anyhow::Result<Self> {
         let [port, mesh] = [free_address()?, free_address()?];
         let index = format!("PIP_INDEX_URL={}", upstream.registry(Kind::Pypi, "all"));
-        let mut network = Self { dir: dir.to_owned(), address: format!("http://{port}"), index, running: BTreeMap::new() };
-        for name in NODES.into_iter().chain([COORDINATOR]) {
-            fs::create_dir_all(network.data(name))?;
-            mount("mount", &["-t", "tmpfs", "-o", "size=1g,mode=700", "tmpfs"], &network.data(name))?;
-        }
+        let (address, services) = (format!("http://{port}"), Services::start());
+        let mut network = Self { dir: dir.to_owned(), address, index, names: Vec::new(), running: BTreeMap::new(), services };
+        network.add_machine(COORDINATOR)?;
         network.owner(&["setup", "--no-start", "--address", &network.address, "--listen", &port, "--mesh-listen", &mesh]).await?;
         network.launch(COORDINATOR)?.ready().await?;
-        for name in NODES {
-            let (invited, folder) = (network.owner(&["invite"]).await?, dir.join(name).display().to_string());
-            let (mirror, join) = (upstream.mirror_rule(name), invited.split_whitespace().skip(1));
-            let words: Vec<_> = join.chain(["--yes", "--no-start", "--dir", &folder, "--name", name, "--git-mirror", &mirror]).collect();
-            process::run("quorate-node", &words).await?;
-            let settings = fs::read_to_string(network.config(name))?;
-            fs::write(network.config(name), settings.replace("[watch]", WATCH).replace("[mesh]", MESH))?;
-            network.launch(name)?.ready().await?;
+        for name in FOUNDERS {
+            network.enroll(name, upstream).await?;
         }
         let packages: Vec<_> = packages.iter().map(|name| format!("pkg:pypi/{name}")).collect();
         network.owner(&["watch", "add"].into_iter().chain(packages.iter().map(String::as_str)).collect::<Vec<_>>()).await?;
         network.consumer(&["policy", "init"]).await?;
         Ok(network)
+    }
+
+    fn add_machine(&mut self, name: &'static str) -> anyhow::Result<()> {
+        self.names.push(name);
+        fs::create_dir_all(self.data(name))?;
+        mount("mount", &["-t", "tmpfs", "-o", "size=1g,mode=700", "tmpfs"], &self.data(name))
+    }
+
+    async fn enroll(&mut self, name: &'static str, upstream: &Upstream) -> anyhow::Result<()> {
+        self.add_machine(name)?;
+        let (invited, folder) = (self.owner(&["invite"]).await?, self.dir.join(name).display().to_string());
+        let (mirror, join) = (upstream.mirror_rule(name), invited.split_whitespace().skip(1));
+        let words: Vec<_> = join.chain(["--yes", "--no-start", "--dir", &folder, "--name", name, "--git-mirror", &mirror]).collect();
+        process::run("quorate-node", &words).await?;
+        let settings = fs::read_to_string(self.config(name))?.replace("[watch]", WATCH).replace("[mesh]", MESH);
+        let queue = if name == ON_POSTGRES { self.services.queue_section() } else { String::new() };
+        fs::write(self.config(name), format!("{settings}\n{queue}"))?;
+        self.launch(name)?.ready().await.map(drop)
+    }
+
+    /// Lets another operator join, and the consumer follow.
+    pub(crate) async fn join(&mut self, name: &'static str, upstream: &Upstream) -> anyhow::Result<()> {
+        self.enroll(name, upstream).await?;
+        self.serves().await?;
+        self.consumer(&["policy", "update", "--yes"]).await?;
+        let policy = fs::read_to_string(self.dir.join("policy.toml"))?;
+        ensure!(self.names.iter().all(|name| *name == COORDINATOR || policy.contains(name)), "the policy lacks an operator:\n{policy}");
+        Ok(())
+    }
+
+    /// Moves the log to PostgreSQL and the bucket, and makes a backup of both databases.
+    pub(crate) async fn move_to_shared(&mut self) -> anyhow::Result<()> {
+        self.kill(COORDINATOR).await?;
+        let settings = fs::read_to_string(self.config(COORDINATOR))?;
+        fs::write(self.config(COORDINATOR), settings + &self.services.log_section())?;
+        self.owner(&["move", "--to", "shared"]).await?;
+        self.serves().await?;
+        Ok(self.services.back_up()?)
+    }
+
+    pub(crate) async fn move_to_folder(&mut self) -> anyhow::Result<()> {
+        self.kill(COORDINATOR).await?;
+        tokio::time::sleep(LEASE_ENDS).await;
+        self.owner(&["move", "--to", "folder"]).await?;
+        let settings = fs::read_to_string(self.config(COORDINATOR))?;
+        Ok(fs::write(self.config(COORDINATOR), settings.replace(&self.services.log_section(), ""))?)
+    }
+
+    /// Puts the backup in the place of both databases. The node keeps running, as the manual allows.
+    pub(crate) async fn restore(&mut self) -> anyhow::Result<()> {
+        self.kill(COORDINATOR).await?;
+        Ok(self.services.restore()?)
+    }
+
+    pub(crate) fn fail_over(&mut self) {
+        self.services.fail_over();
+    }
+
+    /// Waits until the coordinator says that it is ready.
+    pub(crate) async fn serves(&mut self) -> anyhow::Result<()> {
+        let began = Instant::now();
+        loop {
+            self.supervise(Instant::now() + Duration::from_secs(1)).await?;
+            let options = ["--silent", "--noproxy", "*", "--max-time", "10", &format!("{}/readyz", self.address)];
+            let said = String::from_utf8(tokio::process::Command::new("curl").args(options).output().await?.stdout)?;
+            if said.trim_end() == "ready" {
+                return Ok(());
+            }
+            ensure!(began.elapsed() < SERVES_WITHIN, "the coordinator does not get ready: {said}");
+        }
     }
 
     fn data(&self, name: &str) -> PathBuf {
@@ -104,7 +180,7 @@ impl Network {
     pub(crate) async fn supervise(&mut self, until: Instant) -> anyhow::Result<()> {
         while Instant::now() < until {
             tokio::time::sleep(Duration::from_secs(3)).await;
-            for name in NODES.into_iter().chain([COORDINATOR]) {
+            for name in self.names.clone() {
                 if self.running.get_mut(name).and_then(Running::pid).is_none() {
                     self.launch(name)?;
                 }

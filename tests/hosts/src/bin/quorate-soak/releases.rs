@@ -1,6 +1,7 @@
 //! The releases of the soak run, and their right verdicts.
 
 use std::collections::VecDeque;
+use std::sync::mpsc::Sender;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
@@ -21,7 +22,7 @@ const FIRST_RELEASE_AGE: Duration = Duration::from_hours(30 * 24);
 /// Most releases in one question.
 const BATCH: usize = 50;
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Release {
     package: String,
     pub(crate) is_hijacked: bool,
@@ -31,39 +32,59 @@ pub(crate) fn packages() -> Vec<String> {
     (0..PACKAGES).map(|n| format!("soak{}{}", char::from(b'a' + n / 26), char::from(b'a' + n % 26))).collect()
 }
 
-/// Publishes releases at a steady rate. Blocks.
-pub(crate) fn publish(upstream: &Upstream, count: u32, span: Duration) -> anyhow::Result<VecDeque<Release>> {
+/// Publishes releases at a steady rate, and reports each. Blocks.
+pub(crate) fn publish(upstream: &Upstream, count: u32, span: Duration, published: &Sender<Release>) -> anyhow::Result<()> {
     let mut projects = packages().iter().map(|name| Project::new(upstream, Kind::Pypi, name)).collect::<Result<Vec<_>, _>>()?;
-    let (began, mut releases) = (Instant::now(), VecDeque::new());
+    let began = Instant::now();
     for number in 0..count {
         std::thread::sleep((span * number / count).saturating_sub(began.elapsed()));
         let (round, project) = (number / u32::from(PACKAGES), &mut projects[number as usize % usize::from(PACKAGES)]);
         let is_hijacked = round > 0 && number.is_multiple_of(HIJACKED);
         project.age = if round == 0 { FIRST_RELEASE_AGE } else { Duration::ZERO };
         let upload = project.release(&format!("1.{round}.0"), is_hijacked)?;
-        releases.push_back(Release { package: upload.package.to_string(), is_hijacked });
+        let release = Release { package: upload.package.to_string(), is_hijacked };
         upstream.publish(&[upload]);
+        published.send(release)?;
     }
-    Ok(releases)
+    Ok(())
 }
 
-/// Takes the oldest releases off the list as long as a consumer gets their right verdicts, and returns whether there were any. A wrong
-/// verdict is an error.
+/// Takes the oldest releases off the list as long as a consumer gets their right verdicts, and returns whether there were any.
 pub(crate) async fn settle(network: &Network, open: &mut VecDeque<Release>) -> anyhow::Result<bool> {
     let before = open.len();
     while !open.is_empty() {
-        let asked: Vec<_> = open.iter().take(BATCH).map(|release| release.package.clone()).collect();
-        let said = network.verify(&asked).await?;
-        let said: Value = serde_json::from_str(&said).context("reading the output of `verify`")?;
-        for package in asked {
-            let answer = said["artifacts"].as_array().into_iter().flatten().find(|artifact| artifact["package"] == package.as_str());
-            let state = answer.and_then(|answer| answer["state"].as_str()).unwrap_or("pending");
-            if state == "pending" {
-                return Ok(open.len() < before);
-            }
-            let release = open.pop_front().context("more answers than releases")?;
-            ensure!(state == if release.is_hijacked { "suspect" } else { "reproduced" }, "{release:?} is `{state}`: {answer:?}");
+        let asked: Vec<_> = open.iter().take(BATCH).cloned().collect();
+        let settled = have_verdicts(network, &asked).await?.into_iter().take_while(|has_verdict| *has_verdict).count();
+        open.drain(..settled);
+        if settled < asked.len() {
+            break;
         }
     }
-    Ok(true)
+    Ok(open.len() < before)
+}
+
+/// Divides releases into those with a verdict and those without.
+pub(crate) async fn divide(network: &Network, releases: &[Release]) -> anyhow::Result<(Vec<Release>, Vec<Release>)> {
+    let (mut judged, mut pending) = (Vec::new(), Vec::new());
+    for asked in releases.chunks(BATCH) {
+        for (release, has_verdict) in asked.iter().zip(have_verdicts(network, asked).await?) {
+            if has_verdict { &mut judged } else { &mut pending }.push(release.clone());
+        }
+    }
+    Ok((judged, pending))
+}
+
+/// Whether a consumer gets a verdict, for each release. A wrong verdict is an error.
+async fn have_verdicts(network: &Network, releases: &[Release]) -> anyhow::Result<Vec<bool>> {
+    let said = network.verify(&releases.iter().map(|release| release.package.clone()).collect::<Vec<_>>()).await?;
+    let said: Value = serde_json::from_str(&said).context("reading the output of `verify`")?;
+    let answers = said["artifacts"].as_array().with_context(|| format!("`verify` has failed: {said}"))?;
+    let has_verdict = |release: &Release| {
+        let answer = answers.iter().find(|artifact| artifact["package"] == release.package.as_str());
+        let state = answer.and_then(|answer| answer["state"].as_str()).unwrap_or("pending");
+        let right = if release.is_hijacked { "suspect" } else { "reproduced" };
+        ensure!(state == "pending" || state == right, "{release:?} is `{state}`: {answer:?}");
+        Ok(state == right)
+    };
+    releases.iter().map(has_verdict).collect()
 }
