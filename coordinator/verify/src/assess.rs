@@ -16,7 +16,7 @@ use quorate_tally::decision::{Decision, Ground, Question, decide};
 use quorate_tally::passage::{Clause, FileCase, Tolerance, decide_passage};
 use quorate_tally::{Consequence, Disposition, Policy, State, Verdict, tally_as_of};
 
-use crate::claim::{Basis, Claim, LogCheck, Opinion, VerdictCheck, check_log, check_opinion, named_verdict, proved_indexes};
+use crate::claim::{Basis, Claim, LogCheck, Opinion, VerdictCheck, check_log, check_opinion, dated_by, named_verdict, proved_indexes};
 use crate::evidence::{Admission, Evidence};
 use crate::trust::Trust;
 use crate::trusted_log::Witnessed;
@@ -223,24 +223,26 @@ impl Assessment {
 pub fn assess(trust: &Trust, subject: Subject, gathered: &Gathered, times: Times) -> Assessment {
     let Times { clock, as_of: now } = times;
     let admission = |policy| Admission { enrolled: Policy::enrolled(policy), certificates: &trust.certificates, now: clock };
+    let artifact = subject.artifact().cloned().unwrap_or_else(|| unpublished(&subject));
+    let claimed = gathered.claim.as_ref().map(|claim| claim.verdict(&artifact));
+    let log = check_log(gathered.claim.as_ref(), trust.log.as_ref());
     let log_with_joins = trust.log.as_ref().filter(|_| !trust.policy.joins().is_empty());
     let indexes = log_with_joins.and_then(|log| proved_indexes(gathered.claim.as_ref()?, log)).unwrap_or_default();
-    let check = |policy| Evidence::check(&gathered.items, &gathered.pairs, &gathered.declarations, admission(policy)).placed(&indexes);
+    let bounds = claimed.iter().flatten().flat_map(|verdict| dated_by(verdict, &log, &trust.policy)).collect();
+    let check =
+        |policy| Evidence::check(&gathered.items, &gathered.pairs, &gathered.declarations, admission(policy)).placed(&indexes, &bounds);
     let evidence = check(&trust.policy);
-    let artifact = subject.artifact().cloned().unwrap_or_else(|| unpublished(&subject));
     let verdict = tally_as_of(&trust.policy, &artifact, evidence.statements(), evidence.circumstances(now));
     // Other operators may count under the coordinator's policy, so the evidence is verified again for it.
     let theirs = gathered.their_policy.as_ref().map(|policy| (policy, check(policy)));
     let own = Basis { policy: &trust.policy, evidence: &evidence };
     let mut bases = vec![own];
     bases.extend(theirs.as_ref().map(|(policy, evidence)| Basis { policy, evidence }));
-    let claimed = gathered.claim.as_ref().map(|claim| claim.verdict(&artifact));
     let opinion = match &claimed {
         None => Opinion::Silent,
         Some(Err(reason)) => Opinion::Unusable { reason: reason.clone() },
         Some(Ok(verdict)) => check_opinion(verdict, &bases),
     };
-    let log = check_log(gathered.claim.as_ref(), trust.log.as_ref());
     let proven = claimed.and_then(Result::ok).filter(|_| matches!(log, LogCheck::Proven { .. }));
     let logged = proven.map(|verdict| named_verdict(&verdict, own, now));
     let conclude = |verdict: &Verdict| Conclusion::of(&trust.policy, verdict, evidence.statements());

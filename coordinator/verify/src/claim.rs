@@ -164,6 +164,17 @@ pub(crate) fn proved_indexes(claim: &Claim, log: &TrustedLog) -> Option<BTreeMap
     Some(proof.further_in(log.open(proof.checkpoint()).ok()?.checkpoint.head()))
 }
 
+/// Gives the index of a verdict that is proved to be logged before a join to the evidence that it names without one. That evidence is
+/// at least as old, so a bundle that was saved before the join keeps its answer.
+pub(crate) fn dated_by(verdict: &Verdict, log: &LogCheck, policy: &Policy) -> BTreeMap<Digest, u64> {
+    match log {
+        LogCheck::Proven { index, .. } if policy.joins().iter().any(|join| *index < join.index) => {
+            verdict.rests_on().iter().filter(|digest| !verdict.logged.contains_key(digest)).map(|digest| (*digest, *index)).collect()
+        }
+        _ => BTreeMap::new(),
+    }
+}
+
 /// A policy, and the evidence that counts under it.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Basis<'a> {

@@ -88,13 +88,13 @@ impl Evidence {
         evidence
     }
 
-    /// Gives results their indexes in the log. `proved` has those by leaf hash.
-    pub(crate) fn placed(mut self, proved: &BTreeMap<Hash, u64>) -> Self {
-        if proved.is_empty() {
+    /// Gives results their indexes in the log. `proved` has those by leaf hash, and `at_most` has bounds for the others.
+    pub(crate) fn placed(mut self, proved: &BTreeMap<Hash, u64>, at_most: &BTreeMap<Digest, u64>) -> Self {
+        if proved.is_empty() && at_most.is_empty() {
             return self;
         }
         let index_of = |result: &VerifiedStatement| proved.get(&leaf_hash(&self.items.get(&result.digest())?.envelope)).copied();
-        let place = |result: VerifiedStatement| match index_of(&result) {
+        let place = |result: VerifiedStatement| match index_of(&result).or_else(|| at_most.get(&result.digest()).copied()) {
             Some(index) => result.logged_at(index),
             None => result,
         };

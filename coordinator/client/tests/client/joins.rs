@@ -1,5 +1,7 @@
 //! Operators join a real coordinator. Consumers keep their answers, with proofs that the results were logged before.
 
+use std::path::Path;
+
 use quorate_proto::ArtifactId;
 use quorate_proto::bundle::Bundle;
 use quorate_proto::result::Outcome;
@@ -33,6 +35,11 @@ fn grown() -> (Network, [ArtifactId; 3]) {
     network.world.file("number.toml", read(&network, "majority.toml").replace("\"majority\"", "2").as_bytes());
     network.world.file("unlogged.toml", policy.as_bytes());
     assert_eq!(read(&network, "policy.toml"), policy, "a start rewrites nothing");
+    network.await_state(good, "reproduced");
+    for (name, file) in [("early-good.quorate", good), ("early-evil.quorate", evil), ("early-late.quorate", late)] {
+        let (digest, path) = (file.digest.to_string(), network.world.path(name));
+        network.until(&["bundle", &digest, "-o", name, "--policy", "majority.toml"], |_| Path::new(&path).exists());
+    }
     for member in 3..6 {
         network.join(member);
     }
@@ -43,7 +50,7 @@ fn grown() -> (Network, [ArtifactId; 3]) {
 #[test]
 fn a_join_takes_back_no_answer_and_founders_cannot_backdate() {
     let (mut network, files) = grown();
-    let [good, evil, _] = &files;
+    let [_, evil, _] = &files;
     assert_eq!(network.ask(&["policy", "init", "-o", "new.toml"]).code, 0);
     for policy in ["majority.toml", "number.toml"] {
         let ran = network.ask(&["policy", "update", "--yes", "--policy", policy]);
@@ -75,12 +82,14 @@ fn a_join_takes_back_no_answer_and_founders_cannot_backdate() {
             .any(|line| { line.contains("pending") && (line.contains("pypi/good") || line.contains("pypi/evil")) })
     );
 
-    assert_eq!(network.ask(&["bundle", &good.digest.to_string(), "-o", "good.quorate", "--policy", "new.toml"]).code, 0);
+    // This verdict is from after the joins, so only the proofs of its results can date them.
+    network.ask(&["bundle", &evil.digest.to_string(), "-o", "evil.quorate", "--policy", "new.toml"]);
     let offline = |name| network.world.run(&["verify", "--bundle", name, "--policy", "new.toml"]).code;
-    let bundle = Bundle::parse(read(&network, "good.quorate").as_bytes()).expect("a bundle");
+    let bundle = Bundle::parse(read(&network, "evil.quorate").as_bytes()).expect("a bundle");
     let proof = bundle.proof.split_inclusive('\n').filter(|line| !line.starts_with("extra ")).collect();
     network.world.file("unproved.quorate", &Bundle { proof, ..bundle }.to_bytes());
-    assert_eq!([offline("good.quorate"), offline("unproved.quorate")], [0, 3]);
+    assert_eq!([offline("evil.quorate"), offline("unproved.quorate")], [1, 3]);
+    assert_eq!(["early-good.quorate", "early-evil.quorate", "early-late.quorate"].map(offline), [0, 1, 3], "saved before the joins");
 
     let key = network.world.run(&["declare", "key", "team.key"]).stdout;
     let person = format!("[[person]]\nname = \"team\"\nkey = \"{}\"\nmay = [\"pack\"]\n", key.trim());
