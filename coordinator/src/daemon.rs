@@ -288,7 +288,7 @@ async fn serve(
     let policy = parts.policy.bytes.clone();
     let (paths, tls) = (Paths::new(&parts.data_dir), config.load_tls()?);
     let (log_key, witnesses) = (SecretKey::from_seed(&parts.log_key.seed()), parts.witnesses.clone());
-    let has_peers = config.mesh.as_ref().is_some_and(|mesh| !mesh.bootstrap.is_empty() || paths.peers().exists());
+    let has_peers = config.mesh.as_ref().is_some_and(|mesh| must_have_peers(mesh, &paths) || paths.peers().exists());
     let may_be_old = first == FirstSignature::Confirmed && (has_peers || !config.log.mirrors.is_empty());
     let (core, go) = tokio::task::spawn_blocking(move || Core::open(parts, shared, may_be_old)).await??;
     // Before the writer begins: a new receiver gets every verdict from now on.
@@ -314,7 +314,7 @@ async fn serve(
     let others = Some(others).filter(|others| first == FirstSignature::Confirmed && !others.is_empty());
     if others.is_none() {
         // Whoever reads the announcement finds it ready.
-        let _ = core.app.confirmed.set(());
+        confirm(&core.app);
     }
     let announced = announce(&paths, &ready)?;
     // Last: a writer that has begun cannot end in good order if a later step of the start fails.
@@ -379,11 +379,16 @@ impl End {
     }
 }
 
+/// Whether there are peers even if the peer book names none. After a restore it may be as old as the backup, or lost.
+fn must_have_peers(mesh: &MeshSection, paths: &Paths) -> bool {
+    !mesh.bootstrap.is_empty() || paths.has_copied_log()
+}
+
 /// Those who must be heard before the first signature.
 async fn others(config: &Config, core: &Core, mesh: Option<&Mesh>, witnesses: Option<Witnesses>) -> anyhow::Result<Others> {
-    let has_bootstrap = config.mesh.as_ref().is_some_and(|section| !section.bootstrap.is_empty());
+    let has_peers = config.mesh.as_ref().is_some_and(|section| must_have_peers(section, core.app.store().paths()));
     let peers = match mesh {
-        Some(mesh) if has_bootstrap || mesh.has_met_peers().await => Some(mesh.clone()),
+        Some(mesh) if has_peers || mesh.has_met_peers().await => Some(mesh.clone()),
         _ => None,
     };
     let (store, log) = (Arc::clone(core.app.store()), core.app.vkey.parse().context("reading the log's own key")?);
@@ -409,8 +414,14 @@ async fn write_until(reload: impl Future<Output = ()>, app: App, others: Option<
     }
 }
 
-fn begin_writing(app: &App, go: Go) {
+fn confirm(app: &App) {
+    // Usually there is none.
+    let _ = std::fs::remove_file(app.store().paths().unconfirmed());
     let _ = app.confirmed.set(());
+}
+
+fn begin_writing(app: &App, go: Go) {
+    confirm(app);
     // Fails only if the writer has ended.
     let _ = go.send(());
 }
@@ -440,6 +451,13 @@ fn start_receivers(config: &Config, site: &Site) -> anyhow::Result<Receivers> {
 
 fn start_mesh(config: &Config, section: &MeshSection, core: &Core) -> anyhow::Result<(Mesh, JoinHandle<()>)> {
     let path = section.key_file.clone().unwrap_or_else(|| config.data_dir.join("mesh.key"));
+    if !path.exists() && core.app.store().paths().has_copied_log() {
+        tracing::error!(
+            "`{}` was not restored, and nodes do not connect to a new key: restore it, or put the address that is logged next into \
+             `mesh.bootstrap` of each node",
+            path.display()
+        );
+    }
     let key = if path.exists() { load_key(&path) } else { make_key(&path) }.context("loading the mesh key")?;
     let mesh_config = MeshConfig {
         listen: MeshSection::addresses(&section.listen)?,

@@ -5,8 +5,9 @@
 //! - A policy from before the first operator, with which the store would not be opened at all.
 
 use std::fs;
+use std::path::Path;
 
-use anyhow::Context as _;
+use anyhow::{Context as _, bail};
 use quorate_durable::found;
 use quorate_proto::Digest;
 
@@ -29,21 +30,45 @@ pub(super) fn policy(config: &Config, in_force: &InForce, held: Vec<u8>) -> anyh
         }
         return Ok(in_force.read()?);
     }
-    let (has_log, mark) = (paths.checkpoint().exists() || paths.waiting_checkpoint().exists(), paths.root().join("restored"));
-    if !has_log || paths.shared().exists() || (paths.index().exists() && !mark.exists() && !is_first) {
+    let (is_copied, mark) = (paths.has_copied_log(), paths.root().join("restored"));
+    if !paths.has_log() || (paths.index().exists() && !mark.exists() && !is_first && !is_copied) {
         return Ok(held);
     }
+    if is_copied {
+        write(&paths.unconfirmed(), b"")?;
+    }
     // Making the index takes long, and may be interrupted.
-    quorate_durable::replace(&mark, b"").with_context(|| format!("writing `{}`", mark.display()))?;
+    write(&mark, b"")?;
     let (mut writer, _) = Writer::open(paths, config.log_key()?)?;
     writer.settle()?;
     let is_earlier = is_first || writer.store().policy_leaf(Digest::of(&held))?.is_some();
-    if let Some(last) = writer.store().policies()?.pop().filter(|last| is_earlier && *last != held) {
-        let place = in_force.place();
+    let (last, place) = (writer.store().policies()?.pop().filter(|last| *last != held), in_force.place());
+    if let Some(last) = last.as_ref().filter(|last| is_copied && !is_earlier && have_other_members(&held, last)) {
+        let copy = config.data_dir.join("logged-policy.toml");
+        write(&copy, last)?;
+        let (place, copy) = (place.display(), copy.display());
+        bail!(
+            "the log was restored, and `{place}` has other operators than the log's last policy: move `{copy}` to its place, start \
+             again, and make your change when `/readyz` answers `ready`"
+        );
+    }
+    if let Some(last) = last.filter(|_| is_earlier) {
         let writing = || format!("`{}` is older than the log's last policy, and must be replaced: make it writable", place.display());
         in_force.replace(&held, &last, || Ok(true)).with_context(writing)?;
         tracing::warn!("`{}` was older than the log, as after a restore: the log's last policy has replaced it", place.display());
     }
     found(fs::remove_file(&mark))?;
     Ok(in_force.read()?)
+}
+
+/// A policy that cannot be read is reported later.
+fn have_other_members(one: &[u8], other: &[u8]) -> bool {
+    match [one, other].map(|bytes| PolicyText::parse(bytes.to_vec())) {
+        [Ok(one), Ok(other)] => one.policy.enrolled() != other.policy.enrolled(),
+        _ => false,
+    }
+}
+
+fn write(path: &Path, bytes: &[u8]) -> anyhow::Result<()> {
+    quorate_durable::replace(path, bytes).with_context(|| format!("writing `{}`", path.display()))
 }

@@ -58,8 +58,15 @@ pub(super) async fn readyz(State(app): State<App>) -> Response {
     let problems: Vec<_> = Problem::ALL.into_iter().filter(|problem| problem.is_in(&app)).collect();
     let lines: Vec<_> = problems.iter().map(|problem| format!("{problem}\n")).collect();
     match problems[..] {
+        [] if is_restarting(&app).await => "the policy has changed: starting again with it\n".into_response(),
         [] => "ready".into_response(),
         [Problem::Unconfirmed | Problem::Sequencer] | [Problem::Unconfirmed, Problem::Sequencer] => lines.concat().into_response(),
         _ => (StatusCode::SERVICE_UNAVAILABLE, lines.concat()).into_response(),
     }
+}
+
+/// Whether another policy waits to take effect, such as the log's after a restore. Front ends start again in turns, so all stay in service.
+async fn is_restarting(app: &App) -> bool {
+    let running = app.policy_bytes.clone();
+    app.read(move |store| Ok(store.is_policy_replaced(&running).unwrap_or(false))).await.unwrap_or(false)
 }

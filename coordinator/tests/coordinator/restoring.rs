@@ -60,7 +60,7 @@ async fn nothing_is_undone(place: &Place, back_up: impl Fn(&str), restore: impl 
 
     for backup in ["empty", "full"] {
         restore(backup);
-        let running = place.start().await;
+        let running = place.start_with(&["--alone"]).await;
         until("the log's policy is in force", async || text(&running, "/api/v1/policy").await == policy).await;
         until("the invitations are used", async || command(place, "invitations list").unwrap().matches("used by").count() == 2).await;
         let (status, said) = join(&running, 2, "former", former).await;
@@ -99,6 +99,40 @@ async fn an_older_folder_with_a_copy_of_the_log_undoes_nothing() {
     };
     nothing_is_undone(&place, |name| copy(top, &backups.path().join(name)), restore).await;
     place.check().unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_copied_log_is_not_continued_unheard_and_no_edit_undoes_its_members() {
+    let place = place("");
+    let [alpha, former] = ["alpha", "former"].map(|name| invite(&place, &["--name", name]).token);
+    let running = place.start().await;
+    assert_eq!([join(&running, 0, "alpha", alpha).await.0, join(&running, 1, "former", former).await.0], [200; 2]);
+    running.stop();
+    let old = command(&place, "policy").unwrap();
+    command(&place, "remove former").unwrap();
+    let (policy, running) = (command(&place, "policy").unwrap(), place.start().await);
+    until("the removal is logged", async || text(&running, "/api/v1/network").await.contains("\"proof\":\"")).await;
+    running.stop();
+
+    let (file, stderr) = (place.folder.path().join("policy.toml"), place.folder.path().join("stderr"));
+    for folder in ["index", "stage"] {
+        fs::remove_dir_all(place.data().join(folder)).unwrap();
+    }
+    fs::remove_file(place.data().join("mesh.key")).unwrap();
+    fs::write(&file, format!("{old}# restored on Monday\n")).unwrap();
+    assert!(command(&place, "remove alpha").unwrap_err().contains("the log was restored"));
+    assert!(command(&place, "run").unwrap_err().contains("other operators than the log's last policy"));
+    fs::rename(place.data().join("logged-policy.toml"), &file).unwrap();
+    for start in ["first", "second"] {
+        let running = place.start().await;
+        assert!(text(&running, "/readyz").await.contains("nothing is signed"), "{start}");
+        running.stop();
+    }
+    assert!(fs::read_to_string(stderr).unwrap().contains("nodes do not connect to a new key"));
+    let running = place.start_with(&["--alone"]).await;
+    assert_eq!([text(&running, "/readyz").await, text(&running, "/api/v1/policy").await], ["ready".to_owned(), policy]);
+    running.stop();
+    assert!(!place.data().join("unconfirmed").exists());
 }
 
 #[tokio::test(flavor = "multi_thread")]

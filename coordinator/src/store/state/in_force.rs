@@ -76,6 +76,10 @@ impl InForce {
 
     /// Replaces the policy for a command, and has the running coordinator read it.
     pub(crate) fn put(&self, old: &[u8], new: &[u8]) -> anyhow::Result<()> {
+        ensure!(
+            !matches!(&self.state, State::Files(root) if Paths::new(root).has_copied_log()),
+            "the log was restored, and may have a newer policy: start the coordinator, and run this again when `/readyz` answers `ready`"
+        );
         let replaced = self.replace(old, new, || Ok(true)).with_context(|| format!("writing `{}`", self.place().display()))?;
         ensure!(replaced, "the policy has changed meanwhile: run the command again");
         self.announce().context("the policy is changed, but the coordinator cannot be told: restart it")
