@@ -1,4 +1,5 @@
-//! Queues the releases that the network judged before this node's operator joined, those with an accusation first.
+//! Queues the releases that the network judged before this node's operator joined, those with an accusation first. Then follows
+//! the verdicts that stay `pending`: others may vote later on a release that appeared before this node began to watch.
 //!
 //! The coordinator's list of verdicts is not signed. It only chooses among the releases that the signed watch list lets this node build.
 //! `docs/spec/network.md`, section "Catching up".
@@ -14,7 +15,7 @@ use quorate_proto::network::WatchList;
 use quorate_proto::{ArtifactId, OperatorId, Purl};
 use quorate_registries::Http;
 use quorate_registries::cache::Currency;
-use quorate_tally::Flag;
+use quorate_tally::{Flag, State};
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
@@ -39,6 +40,10 @@ const PAGE_BYTES_MAX: u64 = 16 << 20;
 /// The pause after a failure. A coordinator restarts for each join, so failures are usual.
 const RETRY_AFTER: Duration = Duration::from_secs(10);
 
+/// How often the newest verdicts are read afterwards, and how many are in a page.
+const FOLLOW_EVERY: Duration = Duration::from_secs(15);
+const FOLLOWED_PAGE_VERDICTS: usize = 50;
+
 /// The task that catches up.
 pub(super) struct CatchUp {
     pub(super) operator: OperatorId,
@@ -62,9 +67,12 @@ struct Page {
 }
 
 #[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
 struct Row {
     #[serde(flatten)]
     artifact: ArtifactId,
+    state: String,
+    log_index: u64,
     #[serde(default)]
     flags: Vec<String>,
     #[serde(default)]
@@ -85,12 +93,14 @@ struct Followed<'w> {
 impl CatchUp {
     /// Catches up once per join of the operator. Ends when the node no longer follows its network.
     pub(super) async fn run(self, mut news: watch::Receiver<Known>) {
+        let Ok(http) = Http::new().inspect_err(|error| tracing::error!(%error, "the node does not catch up")) else { return };
         let path = self.data_dir.join("catch-up.json");
         let mut done = fs::read(&path).ok().and_then(|json| stored::decode::<Done>(FORMAT, &path, &json).ok().flatten());
+        let mut followed_to = 0;
         loop {
-            let due = self.due(&news.borrow_and_update()).filter(|(join, _)| done != Some(*join));
-            if let Some((join, list)) = due {
-                if let Err(error) = self.queue_all(&list).await {
+            let due = self.due(&news.borrow_and_update());
+            if let Some((join, list)) = due.clone().filter(|(join, _)| done != Some(*join)) {
+                if let Err(error) = self.queue_all(&http, &list).await {
                     tracing::warn!("earlier releases of the network cannot be queued yet; trying again soon: {error:#}");
                     tokio::time::sleep(RETRY_AFTER).await;
                     continue;
@@ -100,7 +110,14 @@ impl CatchUp {
                     tracing::warn!(%error, "cannot write `{}`: after a restart the node looks for earlier releases again", path.display());
                 }
             }
-            if news.changed().await.is_err() {
+            if let Some((_, list)) = due {
+                match self.queue_pending(&http, &list, followed_to).await {
+                    Ok(index) => followed_to = index,
+                    // The task that submits results reports a coordinator that does not answer.
+                    Err(error) => tracing::debug!("no news of pending releases: {error:#}"),
+                }
+            }
+            if let Ok(Err(_)) = tokio::time::timeout(FOLLOW_EVERY, news.changed()).await {
                 return;
             }
         }
@@ -111,13 +128,35 @@ impl CatchUp {
         Some((Done { since }, known.list()?.clone()))
     }
 
-    async fn queue_all(&self, list: &WatchList) -> anyhow::Result<()> {
-        let http = Http::new()?;
-        let mut rows = self.rows(&http, "attention=true").await?;
+    async fn queue_all(&self, http: &Http, list: &WatchList) -> anyhow::Result<()> {
+        let mut rows = self.rows(http, "attention=true").await?;
         for row in &mut rows {
             row.needs_attention = true;
         }
-        rows.extend(self.rows(&http, "attention=false").await?);
+        rows.extend(self.rows(http, "attention=false").await?);
+        let files = self.queue(rows, list).await?;
+        tracing::info!(files, "catching up: earlier releases of the network are queued");
+        Ok(())
+    }
+
+    /// Queues the files with a `pending` verdict behind a log index, and returns the index of the newest verdict.
+    async fn queue_pending(&self, http: &Http, list: &WatchList, after: u64) -> anyhow::Result<u64> {
+        let (mut rows, mut before) = (Vec::new(), None);
+        for _ in 0..PAGES_MAX {
+            let page = self.page(http, &format!("limit={FOLLOWED_PAGE_VERDICTS}"), before).await?;
+            rows.extend(page.verdicts);
+            before = page.next.filter(|next| *next > after);
+            if before.is_none() {
+                break;
+            }
+        }
+        let newest = rows.first().map_or(after, |row| row.log_index);
+        rows.retain(|row| row.log_index > after && row.state == State::Pending.name());
+        self.queue(rows, list).await.map(|_| newest)
+    }
+
+    /// Queues the files that the node follows and has not signed, and returns their number.
+    async fn queue(&self, mut rows: Vec<Row>, list: &WatchList) -> anyhow::Result<usize> {
         let followed = Followed::of(&self.places.watch, list);
         rows.retain(|row| followed.has(&row.artifact.slot.package));
         for kind in rows.iter().filter_map(|row| Kind::of(&row.artifact.slot.package)).collect::<BTreeSet<_>>() {
@@ -131,18 +170,19 @@ impl CatchUp {
             let jobs = jobs(rows, |artifact| feeds.has_signed(artifact));
             jobs.iter().try_for_each(|(job, lane)| queue.enqueue(job, *lane).map(drop)).map(|()| jobs.len())
         });
-        let files = queueing.await??;
-        tracing::info!(files, "catching up: earlier releases of the network are queued");
-        Ok(())
+        Ok(queueing.await??)
+    }
+
+    async fn page(&self, http: &Http, query: &str, before: Option<u64>) -> anyhow::Result<Page> {
+        let before = before.map(|before| format!("&before={before}")).unwrap_or_default();
+        let url = format!("{}/api/v1/verdicts?{query}{before}", self.coordinator.trim_end_matches('/'));
+        Ok(serde_json::from_slice(&http.bytes(&url.parse()?, "application/json", Currency::Now, PAGE_BYTES_MAX).await?.bytes)?)
     }
 
     /// The newest verdicts of a list.
     async fn rows(&self, http: &Http, filter: &str) -> anyhow::Result<Vec<Row>> {
-        let page = async |before: Option<u64>| -> anyhow::Result<Page> {
-            let before = before.map(|before| format!("&before={before}")).unwrap_or_default();
-            let url = format!("{}/api/v1/verdicts?{filter}&limit={PAGE_VERDICTS}{before}", self.coordinator.trim_end_matches('/'));
-            Ok(serde_json::from_slice(&http.bytes(&url.parse()?, "application/json", Currency::Now, PAGE_BYTES_MAX).await?.bytes)?)
-        };
+        let query = format!("{filter}&limit={PAGE_VERDICTS}");
+        let page = |before: Option<u64>| self.page(http, &query, before);
         let Page { verdicts: mut rows, mut next } = page(None).await?;
         if next.is_none() {
             return Ok(rows);
@@ -200,7 +240,14 @@ mod tests {
     #[test]
     fn accusations_are_first_and_the_work_is_bounded() {
         let file = |number: usize| artifact("a", &number.to_string(), b"a");
-        let row = |number, differ| Row { artifact: file(number), flags: Vec::new(), differ, needs_attention: false };
+        let row = |number, differ| Row {
+            artifact: file(number),
+            state: String::new(),
+            log_index: 0,
+            flags: Vec::new(),
+            differ,
+            needs_attention: false,
+        };
         let mut rows: Vec<_> = (0..2 * FILES_MAX).map(|number| row(number, usize::from(number == 1500))).collect();
         rows[1].flags.push("drill".to_owned());
         rows.insert(0, Row { needs_attention: true, ..row(2, 0) });

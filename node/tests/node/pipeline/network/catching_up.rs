@@ -32,4 +32,10 @@ async fn a_newcomer_builds_earlier_releases_of_the_list_and_accusations_first() 
     let log = read(&machine, "alpha.log");
     assert!(log.split("build begins package=").nth(1).unwrap().starts_with("pkg:pypi/old@1") && !log.contains("unlisted"), "{log}");
     assert!(read(&machine, "alpha/data/catch-up.json").contains("\"since\""));
+
+    // Founders that were behind accuse a release from before the join. They are too few now.
+    let late = artifact("old", "3", b"3");
+    let accusations = [0, 1].map(|founder| founders[founder].says(&late, different("x", "setup.py")));
+    peer::take(&feeds, &accusations);
+    logged(&machine, "alpha", "build begins package=pkg:pypi/old@3").await;
 }
