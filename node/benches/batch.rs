@@ -8,6 +8,9 @@
 //! At the end of a batch some workers have nothing left to do. *Occupied* is the share of the workers' time in which they
 //! had an artifact. The first figure divided by it tells how well a busy worker uses its time.
 
+#[path = "audit/processor.rs"]
+mod processor;
+
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode, Stdio};
@@ -51,8 +54,6 @@ const WHEELS: &[(&str, &str, &str)] = &[
 /// Number of measured runs. The median is reported.
 const RUNS: usize = 3;
 const WORKERS: [usize; 3] = [1, 2, 3];
-/// Ticks per second in Linux's `/proc`. Fixed for programs, whatever the kernel's own clock is.
-const TICKS_A_SECOND: f64 = 100.0;
 
 /// One measured run.
 struct Run {
@@ -111,7 +112,7 @@ impl Run {
 fn run(folder: &Path, cache: &Path, workers: usize) -> Run {
     let results = folder.join("results.json");
     let _ = std::fs::remove_file(&results);
-    let (began, before) = (Instant::now(), children_seconds());
+    let (began, before) = (Instant::now(), processor::children_seconds());
     let mut command = Command::new(env!("CARGO_BIN_EXE_quorate-node"));
     command.env("QUORATE_GIT_DIRECT", "never");
     // Source distributions are built only for repositories that are gone.
@@ -121,15 +122,8 @@ fn run(folder: &Path, cache: &Path, workers: usize) -> Run {
     command.arg("--out").arg(&results).arg("--cache-dir").arg(cache).stdout(Stdio::null()).stderr(Stdio::null());
     command.status().expect("the node can be started");
     let wall_seconds = began.elapsed().as_secs_f64();
-    let cpu_seconds = children_seconds() - before;
+    let cpu_seconds = processor::children_seconds() - before;
     let text = std::fs::read_to_string(&results).unwrap_or_default();
     let rows = serde_json::from_str(&text).unwrap_or_default();
     Run { wall_seconds, cpu_seconds, rows }
-}
-
-/// Processor time of all finished descendants, in seconds.
-fn children_seconds() -> f64 {
-    let stat = std::fs::read_to_string("/proc/self/stat").expect("a process can read of itself");
-    let fields = stat.rsplit_once(')').map_or("", |(_, fields)| fields).split_whitespace();
-    fields.skip(13).take(2).filter_map(|ticks| ticks.parse::<f64>().ok()).sum::<f64>() / TICKS_A_SECOND
 }

@@ -279,7 +279,7 @@ impl RegistryConfig {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct LimitsConfig {
-    /// Seconds until the command is killed. Default 1800.
+    /// Seconds until the command is killed. A whole job may take eight times as long. Default 1800.
     pub wall_seconds: u64,
     /// Memory of all its processes together, in bytes. Default 4 GiB.
     pub memory_bytes: u64,

@@ -302,6 +302,12 @@ pub trait Ecosystem: Sync {
     /// Describes a plan for the provenance.
     fn describe(&self, plan: &Self::Plan) -> Described;
 
+    /// Writes down all of a plan that matters after the fetch. An attempt is not built if an earlier one had the same text and
+    /// fetched the same files. With `None`, every attempt is built.
+    fn recipe(&self, _plan: &Self::Plan) -> Option<String> {
+        None
+    }
+
     /// Fetches the build's requirements, only through the recording proxy.
     fn fetch(
         &self,
@@ -365,6 +371,14 @@ pub trait Accounted: Ecosystem<Listing: Clone> {
 
     /// Describes a release to the search in repositories.
     fn wanted<'a>(&self, release: &'a Release<Self::Facts>) -> impl Future<Output = Result<Wanted<'a>, ResolveError>> + Send;
+
+    /// The same without the members. An ecosystem need not read the release's archive for it.
+    fn wanted_without_members<'a>(
+        &self,
+        release: &'a Release<Self::Facts>,
+    ) -> impl Future<Output = Result<Wanted<'a>, ResolveError>> + Send {
+        async move { Ok(Wanted { members: Vec::new(), ..self.wanted(release).await? }) }
+    }
 }
 
 /// How long a registry has had a package.

@@ -15,6 +15,7 @@ mod job;
 mod large_files;
 mod lineage;
 mod locate;
+mod look_up;
 mod memory;
 mod ordered;
 mod record;
@@ -22,6 +23,8 @@ mod rehearsal;
 mod route;
 mod source_changes;
 mod survey;
+mod surveyed;
+pub mod time_limit;
 mod unequipped;
 mod upgrade;
 
@@ -32,21 +35,21 @@ use std::time::{Duration, SystemTime};
 
 use quorate_proto::comparison::Level;
 use quorate_proto::order::way::BuildOverrides;
-use quorate_proto::result::{NotAttemptedReason, Outcome, RegistryView};
+use quorate_proto::result::{NotAttemptedReason, Outcome};
 use quorate_proto::{Digest, FileName, PackageType, Purl, Timestamp};
 use quorate_registries::address::without_secret;
 use quorate_registries::cache::memory::MemoryFolder;
-use quorate_registries::cache::{Cache, Reuse, digest_of_file};
+use quorate_registries::cache::{Cache, Reuse};
 use quorate_registries::traffic;
-use quorate_registries::{Download, Http, RegistryError};
+use quorate_registries::{Http, RegistryError};
 use tokio::sync::OnceCell;
 use url::Url;
 
 use crate::archive::address::ArchiveSettings;
 use crate::archive::debian::Debian;
 use crate::build_dir::BuildError;
-use crate::definition::{DefinitionError, Definitions, Field, Settings};
-use crate::ecosystem::{Context, Ecosystem, ListError, Listed, ToolchainUse};
+use crate::definition::{DefinitionError, Definitions, Settings};
+use crate::ecosystem::{Context, ListError, ToolchainUse};
 use crate::ecosystems::cargo::Crates;
 use crate::ecosystems::deb::Deb;
 use crate::ecosystems::golang::Modules;
@@ -55,7 +58,7 @@ use crate::ecosystems::npm::Npm;
 use crate::ecosystems::pypi::Pypi;
 use crate::environment::{EnvironmentError, Host, ImageRule, Surroundings};
 use crate::finding::Finding;
-use crate::release::{ARTIFACT_BYTES_MAX, Release};
+use crate::release::Release;
 pub use crate::resolve::git::Forges;
 use crate::resolve::{GitAccess, ResolveError};
 use crate::sandbox::{self, Limits, Sandbox, SandboxError};
@@ -299,6 +302,7 @@ pub struct Engine {
     memory_folder: MemoryFolder,
     /// Whether a trusted release becomes the precedent of its package.
     remembers: bool,
+    surveys: surveyed::Surveys,
     deb: Deb,
     npm: Npm,
     pypi: Pypi,
@@ -365,6 +369,7 @@ impl Engine {
             signers: attested::Accepted::default(),
             memory_folder,
             remembers: true,
+            surveys: surveyed::Surveys::default(),
             deb: Deb::new(context.clone()),
             npm: Npm::new(context.clone()),
             pypi: Pypi::new(context.clone()),
@@ -503,73 +508,6 @@ impl Engine {
 
     async fn host(&self) -> Result<&Surroundings, RebuildError> {
         Ok(self.host.get_or_try_init(async || Host::detect(&self.context.python).await.map(|host| (&host).into())).await?)
-    }
-
-    async fn look_up<E: Routed>(&self, ecosystem: &E, job: &Job, record: &Record) -> Result<Found<E::Facts>, RebuildError> {
-        let failed = |source| RebuildError::List { package: Box::new(job.package.clone()), source };
-        let listed = ecosystem.list(&job.package, job.file.as_ref()).await.map_err(failed)?;
-        let package = ecosystem.named(&job.package, &listed);
-        let mut view = listed.view.clone();
-        let ended = |outcome: Outcome, view: RegistryView| match view.index_checksum {
-            Some(digest) => Ok(Found::Ended(Box::new(record.finding(package.clone(), listed.file.clone(), digest, view, outcome)))),
-            // A result must name the digest of the published file.
-            None => Err(failed(ListError::NoDigest { url: view.url, why: words(&outcome) })),
-        };
-        let refusal = listed.refusal;
-        let is_read = |reason: &_| E::ACCOUNTS_UNBUILT && *reason != NotAttemptedReason::TooLarge && view.index_checksum.is_some();
-        if let Some(reason) = refusal.filter(|reason| !is_read(reason)) {
-            return ended(Outcome::NotAttempted { reason }, view);
-        }
-        let download = match self.published(ecosystem, job, &listed).await? {
-            Ok(download) => download,
-            Err(error) => return ended(unavailable(&error), view),
-        };
-        view.size_bytes = download.size_bytes;
-        let release = Release {
-            package: package.clone(),
-            file: listed.file.clone(),
-            digest: download.digest,
-            path: download.path.clone(),
-            registry: view,
-            settings: job.way.commit.iter().map(|commit| (Field::Commit, commit.clone())).collect(),
-            way: job.way.clone(),
-            facts: ecosystem.facts(listed, &download).await,
-        };
-        let refusal = refusal.or(ecosystem.refusal(&release.facts));
-        Ok(Found::Release(Box::new(release), refusal))
-    }
-
-    /// Gets the published file. An inner error is about the artifact and becomes a finding. An outer error is temporary.
-    async fn published<E: Ecosystem>(
-        &self,
-        ecosystem: &E,
-        job: &Job,
-        listed: &Listed<E::Listing>,
-    ) -> Result<Result<Download, RegistryError>, RebuildError> {
-        if let Some(path) = &job.artifact_path {
-            let activity = || RebuildError::disk(format!("reading {}", path.display()));
-            let (digest, size_bytes) = digest_of_file(path).map_err(activity())?;
-            return Ok(Ok(Download { path: path.clone(), digest, size_bytes }));
-        }
-        match ecosystem.download(listed, ARTIFACT_BYTES_MAX).await {
-            Err(source) if source.is_temporary() => Err(RebuildError::Registry { package: Box::new(job.package.clone()), source }),
-            other => Ok(other),
-        }
-    }
-}
-
-fn unavailable(error: &RegistryError) -> Outcome {
-    match error {
-        RegistryError::TooLarge { .. } => Outcome::NotAttempted { reason: NotAttemptedReason::TooLarge },
-        error => Outcome::ArtifactUnavailable { summary: crate::proxy::describe(error) },
-    }
-}
-
-/// Describes why nothing was rebuilt.
-fn words(outcome: &Outcome) -> String {
-    match outcome {
-        Outcome::ArtifactUnavailable { summary } => summary.clone(),
-        outcome => outcome.class().to_owned(),
     }
 }
 

@@ -299,7 +299,7 @@ fn engine(args: &Args, config: EngineConfig, audit: &Audit) -> anyhow::Result<En
             doctor::require_git()?;
             Engine::for_accounts(config)?
         }
-        Depth::Build => Engine::new(config)?,
+        Depth::Build => Engine::new(config)?.keeping_surveys(),
     };
     let engine = engine.with_forges(args.engine.forges()?);
     engine.accept_moves(audit.results.accepted_moves());

@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use quorate_engine::finding::Finding;
+use quorate_engine::pipeline::time_limit::within;
 use quorate_engine::pipeline::{Disposition, Engine, Job, Progress, RebuildError, Step};
 use quorate_proto::account::{Account, Conclusion};
 use quorate_proto::build_witness::Salt;
@@ -29,6 +30,8 @@ use super::{Format, print};
 pub(super) const DIFFERENT: u8 = 1;
 /// Exit code if the file is not verified.
 pub(super) const NOT_ENOUGH_EVIDENCE: u8 = 3;
+/// The time limit for each artifact of a list, unless one is given.
+const LISTED_TIME_LIMIT: Duration = Duration::from_mins(30);
 /// Version of the JSON output.
 const SCHEMA_VERSION: u32 = 1;
 
@@ -51,9 +54,9 @@ pub(crate) struct Args {
     /// Artifacts of a list to rebuild at once [default: number of cores + 1]
     #[arg(long, value_name = "N", requires = "list")]
     jobs: Option<NonZeroUsize>,
-    /// Time limit for each artifact of a list, in seconds
-    #[arg(long, value_name = "S", requires = "list", default_value = "1800")]
-    time_limit: u64,
+    /// Time limit for all work on one artifact, in seconds [default: 1800 in a list]
+    #[arg(long, value_name = "S")]
+    time_limit: Option<u64>,
     /// Published file: its name in the registry, or a copy on this machine
     #[arg(long, value_name = "FILE")]
     artifact: Option<PathBuf>,
@@ -80,22 +83,31 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(args: Args) -> anyhow::Result<ExitCode> {
     let scratch = super::engine::scratch()?;
-    let engine = args.engine.engine(scratch.path())?;
+    let engine = Arc::new(args.engine.engine(scratch.path())?);
+    let time_limit = args.time_limit.map(Duration::from_secs);
     let _in_use = engine.cache().lock_for_use().context("locking the cache")?;
     engine.accept_signers(&args.standalone.signers()?)?;
     if let (Some(list), Some(out)) = (&args.list, &args.out) {
-        let options = batch::Options { jobs: args.jobs, time_limit: Duration::from_secs(args.time_limit) };
-        return batch::run(Arc::new(engine), list, out, options, args.format).await;
+        let options = batch::Options { jobs: args.jobs, time_limit: time_limit.unwrap_or(LISTED_TIME_LIMIT) };
+        return batch::run(engine, list, out, options, args.format).await;
     }
     let provenance = args.standalone.documents()?;
     let job = job(&args, &engine, &provenance).await?;
-    let finding = match engine.rebuild_attested(&job, &provenance, &StderrProgress).await {
-        Ok(finding) => finding,
-        Err(error @ (RebuildError::Waiting(_) | RebuildError::Resolve(_))) => {
+    let rebuild = {
+        let engine = Arc::clone(&engine);
+        async move { engine.rebuild_attested(&job, &provenance, &StderrProgress).await }
+    };
+    let finding = match within(time_limit.unwrap_or(Duration::MAX), rebuild).await {
+        Ok(Ok(finding)) => finding,
+        Err(stopped) => {
+            eprintln!("error: {stopped}: pass a longer --time-limit");
+            return Ok(ExitCode::from(NOT_ENOUGH_EVIDENCE));
+        }
+        Ok(Err(error @ (RebuildError::Waiting(_) | RebuildError::Resolve(_)))) => {
             eprintln!("error: {}", super::clean(&format!("{:#}", with_hint(error))));
             return Ok(ExitCode::from(NOT_ENOUGH_EVIDENCE));
         }
-        Err(error) => return Err(with_hint(error)),
+        Ok(Err(error)) => return Err(with_hint(error)),
     };
     if let Some(out) = &args.out {
         keep(engine.cache(), &finding, out).with_context(|| format!("writing to {}", out.display()))?;

@@ -4,10 +4,12 @@ use std::collections::HashMap;
 
 use quorate_engine::ecosystem::ListError;
 use quorate_engine::finding::Finding;
+use quorate_engine::pipeline::time_limit::OutOfTime;
 use quorate_engine::pipeline::{Disposition, Engine, RebuildError, Silent};
 use quorate_engine::release::ChoiceError;
 use quorate_proto::result::Outcome;
 use tokio::task::{self, JoinError, JoinSet};
+use tokio::time::timeout;
 
 use super::disk;
 use crate::farm::{Assignment, Stage};
@@ -61,15 +63,18 @@ pub(super) async fn examine(engine: &Engine, assignment: &Assignment, stage: Sta
     }
     let cache = engine.cache();
     let in_use = disk::enter(cache, stage).await.map_err(|error| Failure::Temporary(format!("cannot use the cache: {error}")))?;
+    let limit = engine.job_time_limit();
     let finding = match stage {
-        Stage::Account => engine.account(&assignment.job).await,
-        Stage::Build => engine.rebuild(&assignment.job, &Silent).await,
+        Stage::Account => timeout(limit, engine.account(&assignment.job)).await,
+        Stage::Build => timeout(limit, engine.rebuild(&assignment.job, &Silent)).await,
     };
     drop(in_use);
     // Measuring takes longer than most accounts, and they run only beside builds.
     if stage == Stage::Build {
         tokio::spawn(disk::keep(cache.clone(), cache_bytes_max));
     }
+    // Another try would take as long.
+    let finding = finding.map_err(|_| Failure::Final(format!("{}: raise `limits.wall_seconds`", OutOfTime(limit))))?;
     finding.map_err(failure).and_then(about_a_file)
 }
 

@@ -26,6 +26,7 @@ mod real;
 pub(crate) mod release;
 mod release_files;
 mod replaced;
+mod savings;
 mod setup;
 mod templates;
 mod workers;

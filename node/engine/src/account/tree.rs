@@ -13,6 +13,8 @@ use crate::source::git::{Entry, EntryKind, GitError, Repository};
 
 /// Largest source file that is read, in bytes.
 const TEXT_BYTES_MAX: u64 = 4 << 20;
+/// The usual memory for the names of one file, in bytes.
+const FILE_BYTES: usize = 512;
 /// Folders that packers remove from the start of a path.
 const LAYOUTS: [&str; 5] = ["", "src/", "lib/", "python/", "src/main/java/"];
 /// Tools that compile sources which have no telling extension.
@@ -68,6 +70,12 @@ impl Tree {
             tree.base = base;
         }
         Ok(tree)
+    }
+
+    /// An estimate of the memory that it takes, in bytes.
+    pub(crate) fn size_bytes(&self) -> usize {
+        let texts = self.originals.values().flatten().map(Vec::len).chain(self.manifests.texts().map(str::len));
+        self.blobs.len() * FILE_BYTES + texts.sum::<usize>()
     }
 
     /// Whether the commit has a member's content. It must have the same name there if the member runs because of its name, or

@@ -380,6 +380,10 @@ impl Ecosystem for Pypi {
         }
     }
 
+    fn recipe(&self, plan: &BuildPlan) -> Option<String> {
+        Some(format!("{:?}", BuildPlan { constraints: Vec::new(), cutoff: None, assists: Vec::new(), ..plan.clone() }))
+    }
+
     async fn fetch(&self, release: &Release<Facts>, build_dir: &BuildDir, plan: &BuildPlan) -> Result<Inputs, BuildError> {
         let surroundings = self.images.builder(&release.file, &self.context).await?.map(|builder| builder.enter(build_dir));
         let inputs = fetch::fetch(build_dir, plan, self.machine(release, plan.cutoff).await?).await?;

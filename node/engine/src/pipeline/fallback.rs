@@ -6,9 +6,12 @@
 //! - A source that the publisher uploaded beside the artifact never wins over a repository that differs. Whoever can change
 //!   the artifact can change that upload too.
 
+mod futile;
+
 use std::fmt::Display;
 use std::path::PathBuf;
 
+use quorate_proto::Digest;
 use quorate_proto::build_witness::Intermediates;
 use quorate_proto::comparison::Anomaly;
 use quorate_proto::result::{Assist, NotAttemptedReason, Outcome, Phase, Source, SourceKind};
@@ -28,6 +31,7 @@ use crate::proxy::describe;
 use crate::rebuild::Built;
 use crate::release::Release;
 use crate::resolve::{Candidate, LaidOut, ResolveError, SourceTier};
+use futile::Futile;
 
 /// Most candidates of one tier that are built.
 const CANDIDATES_MAX: usize = 3;
@@ -53,6 +57,24 @@ pub(super) struct Trial {
     pub(super) violations: Vec<String>,
     /// Intermediate files of the build, which nobody publishes.
     pub(super) intermediates: Option<Intermediates>,
+    /// Stands for all that the build depends on besides its source, if the ecosystem can tell.
+    pub(super) recipe: Option<Digest>,
+}
+
+/// One attempt with its source laid out.
+pub(super) struct Setup<'a, E: Ecosystem> {
+    pub(super) candidate: &'a Candidate,
+    pub(super) laid_out: &'a LaidOut<E::Manifest>,
+    pub(super) attempt: &'a E::Attempt,
+    pub(super) build_dir: &'a BuildDir,
+    /// Earlier attempts with the same files. If one has the same recipe, it is the answer and nothing is built.
+    pub(super) earlier: &'a [Trial],
+}
+
+/// The end of an attempt that did not fail.
+enum Made<'a> {
+    File(Built, Option<Before>),
+    Repetition(&'a Trial),
 }
 
 /// The attempts so far.
@@ -61,6 +83,9 @@ struct Search {
     /// The form in which the files of sources are built.
     form: Form,
     best: Option<Trial>,
+    /// The place of the best one among the attempts.
+    closest: usize,
+    futile: Futile,
     /// Why tiers and candidates gave no source.
     misses: Vec<String>,
     attempts: Vec<Value>,
@@ -145,11 +170,18 @@ impl Engine {
         record: &mut Record,
         search: &mut Search,
     ) -> Result<(), RebuildError> {
+        let Target { ecosystem, release, .. } = *target;
         let mut tried: Vec<Tried<E::Attempt>> = Vec::new();
-        let mut hinted = None;
-        while let Some(attempt) = hinted.take().or_else(|| target.ecosystem.next_attempt(&tried, target.release, candidate)) {
+        let (mut earlier, mut manifest) = (Vec::new(), None);
+        while !search.is_identical() {
+            let hinted = manifest.as_ref().and_then(|manifest| ecosystem.hinted_attempt(&tried, release, manifest));
+            let Some(attempt) = hinted.or_else(|| ecosystem.next_attempt(&tried, release, candidate)) else { break };
+            if let Some(foreseen) = search.futile.foresee(&tried, &attempt) {
+                tried.push(foreseen);
+                continue;
+            }
             let build_dir = self.build_dir()?;
-            let laid_out = lay_out(candidate, target.ecosystem, target.release, &build_dir).await;
+            let laid_out = lay_out(candidate, ecosystem, release, &build_dir).await;
             record.lap("resolve");
             let laid_out = match laid_out {
                 Ok(laid_out) => laid_out,
@@ -158,22 +190,27 @@ impl Engine {
                     return Ok(());
                 }
             };
-            let assists = self.take_form(search.form, &build_dir, target.release).await?;
-            let mut trial = self.trial(candidate, &laid_out, &attempt, &build_dir, target, record).await?;
-            trial.assists.extend(assists);
-            search.add(&search.form.words(&attempt), trial.clone());
+            let assists = self.take_form(search.form, &build_dir, release).await?;
+            let setup = Setup { candidate, laid_out: &laid_out, attempt: &attempt, build_dir: &build_dir, earlier: &earlier };
+            let mut trial = self.trial(&setup, target, record).await?;
+            // Removing a large tree takes long, and must not hold up other jobs.
+            let _ = tokio::task::spawn_blocking(move || drop(build_dir)).await;
+            if trial.repeated(&earlier).is_none() {
+                trial.assists.extend(assists);
+                search.add(&search.form.words(&attempt), trial.clone());
+                earlier.extend(trial.recipe.map(|_| trial.clone()));
+            }
             // One look is enough for each source.
             let is_first = tried.iter().all(|tried| tried.outcome.rebuilt().is_none());
             if search.form == Form::OfSource && is_first && self.is_of_windows(&trial.outcome, candidate, target).await? {
                 search.form = Form::AsPublished;
+                (earlier, manifest) = (Vec::new(), None);
                 continue;
             }
             tried.push(Tried { attempt, outcome: trial.outcome, cause: trial.cause, is_toolless: trial.inputs.files.is_empty() });
-            hinted = target.ecosystem.hinted_attempt(&tried, target.release, &laid_out.manifest);
-            if search.is_identical() {
-                break;
-            }
+            manifest = Some(laid_out.manifest);
         }
+        search.futile.note(&tried);
         Ok(())
     }
 
@@ -183,42 +220,36 @@ impl Engine {
 
     pub(super) async fn trial<E: Ecosystem>(
         &self,
-        candidate: &Candidate,
-        laid_out: &LaidOut<E::Manifest>,
-        attempt: &E::Attempt,
-        build_dir: &BuildDir,
+        setup: &Setup<'_, E>,
         target: &Target<'_, E>,
         record: &mut Record,
     ) -> Result<Trial, RebuildError> {
-        let mut trial = Trial::of(candidate, laid_out);
-        let made = self.make(&mut trial, candidate, laid_out, attempt, build_dir, target, record).await;
-        match made {
-            Ok((built, before)) => {
+        let mut trial = Trial::of(setup.candidate, setup.laid_out);
+        match self.make(&mut trial, setup, target, record).await {
+            Ok(Made::File(built, before)) => {
                 target.progress.step(Step::Compare, built.name.as_str());
                 let compared = self.compared(target.release, &built).await?;
                 record.lap("compare");
-                trial.intermediates = self.intermediates(before, build_dir, target.release, &built).await;
+                trial.intermediates = self.intermediates(before, setup.build_dir, target.release, &built).await;
                 record.lap("intermediates");
                 Ok(trial.compared(built, compared))
             }
+            Ok(Made::Repetition(earlier)) => Ok(earlier.clone()),
             Err(BuildError::Failed(failure)) => Ok(trial.failed(failure)),
             Err(BuildError::Sandbox(error)) => Err(error.into()),
             Err(error) => Err(RebuildError::Build(error)),
         }
     }
 
-    #[expect(clippy::too_many_arguments, reason = "plan, fetch and build share one trial; a struct of its parts would only rename them")]
-    async fn make<E: Ecosystem>(
+    async fn make<'s, E: Ecosystem>(
         &self,
         trial: &mut Trial,
-        candidate: &Candidate,
-        laid_out: &LaidOut<E::Manifest>,
-        attempt: &E::Attempt,
-        build_dir: &BuildDir,
+        setup: &Setup<'s, E>,
         target: &Target<'_, E>,
         record: &mut Record,
-    ) -> Result<(Built, Option<Before>), BuildError> {
+    ) -> Result<Made<'s>, BuildError> {
         let Target { ecosystem, release, progress, .. } = target;
+        let Setup { candidate, laid_out, attempt, build_dir, earlier } = *setup;
         let plan = ecosystem.plan(release, candidate, laid_out, attempt).await;
         record.lap("plan");
         let plan = plan?;
@@ -235,12 +266,16 @@ impl Engine {
             let summary = format!("the build uses {release}, which it must go without");
             return Err(Failure::found(Phase::Fetch, summary).into());
         }
+        trial.recipe = ecosystem.recipe(&plan).map(|recipe| trial.with_inputs(&recipe));
+        if let Some(same) = trial.repeated(earlier) {
+            return Ok(Made::Repetition(same));
+        }
         let before = before(build_dir, E::GIVEN, Given::Fetched).await.or(at_first);
         record.lap("intermediates");
         progress.step(Step::Build, release.file.as_str());
         let built = ecosystem.rebuild(release, build_dir, &plan).await;
         record.lap("build");
-        Ok((built?, before))
+        Ok(Made::File(built?, before))
     }
 
     pub(super) async fn compared<F>(&self, release: &Release<F>, built: &Built) -> Result<compare::Comparison, RebuildError> {
@@ -292,7 +327,19 @@ impl Trial {
             assists: lacks.collect(),
             violations: Vec::new(),
             intermediates: None,
+            recipe: None,
         }
+    }
+
+    /// The digest of an ecosystem's recipe together with the outcome of the fetch.
+    fn with_inputs(&self, recipe: &str) -> Digest {
+        let files: Vec<_> = self.inputs.files.iter().map(|(name, file)| (name, file.digest)).collect();
+        Digest::of(format!("{:?}", (recipe, files, &self.violations)).as_bytes())
+    }
+
+    /// The earlier attempt with the same recipe.
+    fn repeated<'a>(&self, earlier: &'a [Self]) -> Option<&'a Self> {
+        earlier.iter().find(|one| self.recipe.is_some() && one.recipe == self.recipe)
     }
 
     pub(super) fn take(&mut self, inputs: Inputs) {
@@ -343,7 +390,8 @@ impl Trial {
     fn got_further(&self, other: &Self) -> bool {
         self.source == other.source
             && match (&self.outcome, &other.outcome) {
-                (Outcome::BuildFailed { phase, .. }, Outcome::BuildFailed { phase: reached, .. }) => phase > reached,
+                (Outcome::BuildFailed { phase, .. }, Outcome::BuildFailed { phase: reached, .. })
+                | (Outcome::SandboxViolation { phase, .. }, Outcome::SandboxViolation { phase: reached, .. }) => phase > reached,
                 (Outcome::Different { differences, .. }, Outcome::Different { differences: others, .. }) => {
                     differences.count < others.count
                 }
@@ -395,8 +443,10 @@ impl Search {
             return;
         };
         // A violation must be reported, unless another attempt gave a file.
-        let is_graver = matches!(trial.outcome, Outcome::SandboxViolation { .. }) && best.built.is_none();
+        let is_violation = |trial: &Trial| matches!(trial.outcome, Outcome::SandboxViolation { .. });
+        let is_graver = is_violation(&trial) && !is_violation(best) && best.built.is_none();
         if rank(&trial.outcome) < rank(&best.outcome) || is_graver || trial.got_further(best) {
+            self.closest = self.attempts.len() - 1;
             self.best = Some(trial);
         }
     }
@@ -425,8 +475,12 @@ impl Search {
         self.best.as_ref().is_some_and(|best| rank(&best.outcome) == 0)
     }
 
-    fn finding<F>(self, release: &Release<F>, record: &Record) -> Finding {
+    fn finding<F>(mut self, release: &Release<F>, record: &Record) -> Finding {
         if let Some(mut best) = self.best {
+            // A built file names its attempt by its digest.
+            if best.built.is_none() {
+                self.attempts[self.closest]["isClosest"] = json!(true);
+            }
             best.violations = self.violations;
             return record.finding_of(release, best, &self.attempts, now());
         }
@@ -440,7 +494,6 @@ impl Search {
 mod tests {
     #![expect(clippy::unwrap_used, reason = "tests")]
     use super::*;
-    use quorate_proto::Digest;
     use quorate_proto::comparison::{Difference, DifferenceClass, Executable};
     use quorate_proto::result::{DifferenceList, Phase, RebuiltFile};
 
@@ -516,7 +569,17 @@ mod tests {
         search.add(&"lowest", trial("refs/tags/v1.0", failed(Phase::Fetch, "no such version")));
         let failures: Vec<_> = search.attempts.iter().map(|attempt| attempt["failed"].as_str().unwrap().to_owned()).collect();
         assert_eq!(failures, ["fetch: no matching version", "build: unexpected token", "fetch: no such version"]);
-        assert_eq!(search.best.unwrap().outcome, failed(Phase::Build, "unexpected token"));
+        assert_eq!((search.closest, search.best.unwrap().outcome), (1, failed(Phase::Build, "unexpected token")));
+    }
+
+    #[test]
+    fn the_violation_that_came_furthest_is_reported_and_not_the_last() {
+        let escaped = |phase| Outcome::SandboxViolation { phase, summary: String::new() };
+        let mut search = Search::default();
+        for phase in [Phase::Fetch, Phase::Build, Phase::Fetch] {
+            search.add(&"direct", trial("refs/tags/v1.0", escaped(phase)));
+        }
+        assert_eq!((search.closest, search.best.unwrap().outcome), (1, escaped(Phase::Build)));
     }
 
     #[test]

@@ -14,7 +14,7 @@ use crate::resolve::git::scope::Scope;
 use crate::source::recent::Recent;
 
 /// How long the listing of an account serves further jobs for the same release.
-const ACCOUNT_SERVES: Duration = Duration::from_hours(1);
+pub(super) const ACCOUNT_SERVES: Duration = Duration::from_hours(1);
 
 /// When the accounts began that have found a release's tag and no objection.
 static ACCOUNTED: Recent<SystemTime> = Recent::new(1 << 20);

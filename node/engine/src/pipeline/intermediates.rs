@@ -40,7 +40,8 @@ impl Engine {
         built: &Built,
     ) -> Option<Intermediates> {
         let before = before?;
-        let archives = [Some(release.path.clone()), self.cache().get(built.digest)];
+        let other = Some(built.digest).filter(|digest| *digest != release.digest);
+        let archives = [Some(release.path.clone()), other.and_then(|digest| self.cache().get(digest))];
         let (folder, name) = (build_dir.folder().to_owned(), release.file.to_string());
         let task = tokio::task::spawn_blocking(move || {
             before.left(&folder, || {

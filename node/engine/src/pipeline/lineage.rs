@@ -3,6 +3,8 @@
 mod earlier;
 mod moves;
 
+use std::sync::OnceLock;
+
 use quorate_proto::order::way::BuildOverrides;
 use quorate_proto::{Purl, Timestamp};
 
@@ -38,6 +40,19 @@ pub(super) struct Lineage<'a, E: Accounted> {
     predecessors: Option<Vec<Predecessor>>,
     /// Whether the search for them met a pre-release without a versioned commit.
     has_unversioned_prerelease: bool,
+    /// The nearest predecessor, once it was needed without the others.
+    nearest: Option<Vec<Precedent>>,
+    /// The release as searches need it, which takes reading its archives.
+    wanted: OnceLock<Wanted<'a>>,
+}
+
+/// The answers that a [`Lineage`] has found, without the release that it borrows.
+pub(super) struct Ancestry {
+    remembered: Option<Precedent>,
+    established: Vec<String>,
+    predecessors: Option<Vec<Predecessor>>,
+    has_unversioned_prerelease: bool,
+    nearest: Option<Vec<Precedent>>,
 }
 
 /// What a walk through earlier releases has found.
@@ -76,7 +91,20 @@ impl<'a, E: Accounted> Lineage<'a, E> {
             established: Vec::new(),
             predecessors: None,
             has_unversioned_prerelease: false,
+            nearest: None,
+            wanted: OnceLock::new(),
         })
+    }
+
+    /// Continues with the answers of an earlier job for the same file.
+    pub(super) fn with(self, ancestry: Ancestry) -> Self {
+        let Ancestry { remembered, established, predecessors, has_unversioned_prerelease, nearest } = ancestry;
+        Self { remembered, established, predecessors, has_unversioned_prerelease, nearest, ..self }
+    }
+
+    pub(super) fn into_ancestry(self) -> Ancestry {
+        let Self { remembered, established, predecessors, has_unversioned_prerelease, nearest, .. } = self;
+        Ancestry { remembered, established, predecessors, has_unversioned_prerelease, nearest }
     }
 
     /// Whether the package has no earlier release.
@@ -181,9 +209,17 @@ impl<'a, E: Accounted> Lineage<'a, E> {
         self.release.registry.published_at
     }
 
-    async fn search(&self, addresses: &[String]) -> Result<Located, RebuildError> {
+    async fn wanted(&self) -> Result<&Wanted<'a>, ResolveError> {
+        if let Some(wanted) = self.wanted.get() {
+            return Ok(wanted);
+        }
         let wanted = self.ecosystem.wanted(self.release).await?;
-        Box::pin(self.engine.locate(&wanted, self.ecosystem.attestation(&self.release.facts), addresses)).await
+        Ok(self.wanted.get_or_init(|| wanted))
+    }
+
+    async fn search(&self, addresses: &[String]) -> Result<Located, RebuildError> {
+        let wanted = self.wanted().await?;
+        Box::pin(self.engine.locate(wanted, self.ecosystem.attestation(&self.release.facts), addresses)).await
     }
 
     /// Searches where the release, its attestation or a later release points.
@@ -243,7 +279,7 @@ impl<'a, E: Accounted> Lineage<'a, E> {
             }
             let Some(release) = self.download(other).await? else { continue };
             // Without members the first commit of the version ends the search, and that is close enough here.
-            let wanted = Wanted { members: Vec::new(), ..self.ecosystem.wanted(&release).await? };
+            let wanted = self.ecosystem.wanted_without_members(&release).await?;
             let located =
                 self.engine.locate(&wanted, self.ecosystem.attestation(&release.facts), &places(E::repositories(&release.facts))).await?;
             unread += usize::from(located.is_unread());

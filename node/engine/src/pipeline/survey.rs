@@ -1,6 +1,7 @@
 //! Collects everything that an account needs before any build: the commit, the members, and the predecessors.
 
 use std::path::Path;
+use std::sync::Arc;
 
 use quorate_proto::account::{self, Conclusion};
 use quorate_proto::attested::Attested;
@@ -23,6 +24,9 @@ use crate::release::Release;
 use crate::resolve::ResolveError;
 use crate::resolve::git::Miss;
 
+/// The usual memory for a member besides its content, with its traces in the baselines, in bytes.
+const MEMBER_BYTES: usize = 2 << 10;
+
 /// The control that was built for a release.
 #[derive(Clone, Copy)]
 pub(super) struct Controlled {
@@ -37,7 +41,7 @@ pub(super) struct Controlled {
 /// What is known about a release without a build.
 pub(super) struct Survey {
     packer: &'static dyn Packer,
-    pub(super) published: Inventory,
+    pub(super) published: Arc<Inventory>,
     pub(super) located: Located,
     /// The release's commit, or else the predecessor's.
     tree: Tree,
@@ -71,10 +75,10 @@ impl Engine {
         &self,
         ecosystem: &E,
         release: &Release<E::Facts>,
+        published: Arc<Inventory>,
         lineage: &mut Lineage<'_, E>,
         look_back: LookBack,
     ) -> Result<Survey, RebuildError> {
-        let published = published::<E>(release).await?;
         let (located, address) = Box::pin(lineage.locate()).await?;
         let tree = read_tree(lineage, &located, &published, look_back).await?;
         let own = located.candidates.first();
@@ -132,6 +136,11 @@ impl Survey {
     pub(super) fn with_evidence<T>(&self, rebuilt: Option<&Inventory>, apply: impl FnOnce(&Evidence<'_>) -> T) -> T {
         let baselines: Vec<_> = self.predecessors.iter().map(|predecessor| &predecessor.baseline).chain(&self.uploads).collect();
         apply(&Evidence { packer: self.packer, published: &self.published, tree: &self.tree, baselines: &baselines, rebuilt })
+    }
+
+    /// An estimate of the memory that it takes, in bytes.
+    pub(super) fn size_bytes(&self) -> usize {
+        self.published.members.iter().map(|member| MEMBER_BYTES + member.content().len()).sum::<usize>() + self.tree.size_bytes()
     }
 
     /// The grounds of the account, without its changes.

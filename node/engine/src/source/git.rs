@@ -13,6 +13,7 @@ pub mod history;
 pub mod objects;
 pub mod remote;
 pub mod submodules;
+mod tip;
 
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};

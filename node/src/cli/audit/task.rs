@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
 use quorate_engine::ecosystem::ListError;
+use quorate_engine::pipeline::time_limit::{OutOfTime, within};
 use quorate_engine::pipeline::{Disposition, Engine, Job, RebuildError};
 use quorate_lockfile::Entry;
 use quorate_node::attest::Finding;
@@ -76,25 +77,30 @@ impl Task {
 
     /// The second pass. Each result is signed and on disk before the next build begins.
     pub(super) async fn build(mut self, engine: Arc<Engine>, line: Line) -> Self {
-        let (began, time_left) = (Instant::now(), self.audit.time_limit.saturating_sub(self.spent));
-        let ended = tokio::time::timeout(time_left, async {
-            for job in std::mem::take(&mut self.builds) {
-                self.sign(engine.rebuild(&job, &line).await?)?;
+        let line = Arc::new(line);
+        for job in std::mem::take(&mut self.builds) {
+            let finding = self.rebuild(job, &engine, &line).await;
+            if let Err(error) = finding.and_then(|finding| self.sign(finding)) {
+                self.failure = Some(error);
+                break;
             }
-            anyhow::Ok(())
-        });
-        let ended = ended.await;
-        if let Err(error) = ended.unwrap_or_else(|_| Err(self.stopped())) {
-            self.failure = Some(error);
         }
         // The package has its answer without the substitute, so a failure of this build is not reported.
         if let Some(job) = self.substitute()
-            && let Ok(Ok(finding)) = tokio::time::timeout(time_left.saturating_sub(began.elapsed()), engine.rebuild(&job, &line)).await
+            && let Ok(finding) = self.rebuild(job, &engine, &line).await
             && !matches!(finding.outcome, Outcome::ArtifactUnavailable { .. })
         {
             self.failure = self.audit.results.sign(finding).err();
         }
         self
+    }
+
+    /// Rebuilds one file in the time that the package has left.
+    async fn rebuild(&mut self, job: Job, engine: &Arc<Engine>, line: &Arc<Line>) -> anyhow::Result<Finding> {
+        let (began, engine, line) = (Instant::now(), Arc::clone(engine), Arc::clone(line));
+        let ended = within(self.audit.time_limit.saturating_sub(self.spent), async move { engine.rebuild(&job, &*line).await }).await;
+        self.spent += began.elapsed();
+        Ok(ended.map_err(|_| self.stopped())??)
     }
 
     /// The job for a pinned source distribution without a result, if the installed wheel is unverified as usual.
@@ -202,7 +208,7 @@ impl Task {
     }
 
     fn stopped(&self) -> anyhow::Error {
-        anyhow::anyhow!("stopped after {} seconds: pass a longer --time-limit", self.audit.time_limit.as_secs())
+        anyhow::anyhow!("{}: pass a longer --time-limit", OutOfTime(self.audit.time_limit))
     }
 }
 

@@ -11,6 +11,7 @@ use anyhow::Context as _;
 use futures::{StreamExt as _, stream};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use quorate_durable::{Access, Draft, Flush, parent};
+use quorate_engine::pipeline::time_limit::within;
 use quorate_engine::pipeline::{Disposition, Engine, Job, Silent};
 use quorate_engine::resolve::git::{MirrorEnd, mirror};
 use quorate_proto::{Digest, PackageType};
@@ -105,7 +106,7 @@ impl Batch<'_> {
 async fn spawn_row(engine: Arc<Engine>, entry: Entry, time_limit: Duration, bar: ProgressBar) -> Value {
     let task = {
         let entry = entry.clone();
-        tokio::spawn(async move { row(&engine, &entry, time_limit, &bar).await })
+        tokio::spawn(async move { row(engine, &entry, time_limit, &bar).await })
     };
     // Dropping a `JoinHandle` does not stop its task, so `Aborting` does.
     let mut task = Aborting(task);
@@ -123,19 +124,20 @@ impl Drop for Aborting {
     }
 }
 
-async fn row(engine: &Engine, entry: &Entry, time_limit: Duration, bar: &ProgressBar) -> Value {
+async fn row(engine: Arc<Engine>, entry: &Entry, time_limit: Duration, bar: &ProgressBar) -> Value {
     bar.set_message(entry.artifact.clone());
     let begin = Instant::now();
     let mut row = match entry.job() {
         Err(reason) => failed(entry, "not-attempted", &reason, false),
         Ok(job) => {
-            match tokio::time::timeout(time_limit, mirror::ending(entry.mirror_ends.as_ref(), engine.rebuild(&job, &Silent))).await {
+            let end = entry.mirror_ends.clone();
+            match within(time_limit, async move { mirror::ending(end.as_ref(), engine.rebuild(&job, &Silent)).await }).await {
                 Ok(Ok(finding)) => view(&finding),
                 Ok(Err(error)) => {
                     let passing = error.disposition() == Disposition::Retry;
                     failed(entry, "error", &format!("{:#}", anyhow::Error::from(error)), passing)
                 }
-                Err(_) => failed(entry, "time-limit", &format!("stopped after {} seconds", time_limit.as_secs()), false),
+                Err(stopped) => failed(entry, "time-limit", &stopped.to_string(), false),
             }
         }
     };

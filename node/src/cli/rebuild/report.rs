@@ -46,6 +46,9 @@ pub(super) fn report(finding: &Finding) -> String {
             }
         }
     }
+    if let Some(closest) = finding.attempts.iter().find(|attempt| attempt["isClosest"] == true).filter(|_| finding.attempts.len() > 1) {
+        line("attempt", format!("{}, the closest of {}", closest["attempt"].as_str().unwrap_or_default(), finding.attempts.len()));
+    }
     let tools: Vec<_> = finding.toolchain.iter().map(|tool| format!("{} {}", tool.name, tool.version)).collect();
     if !tools.is_empty() {
         line("tools", tools.join(", "));

@@ -144,6 +144,22 @@ async fn an_interrupted_audit_goes_on_where_it_stopped() {
 }
 
 #[tokio::test]
+async fn a_job_that_runs_out_of_time_is_unknown_and_accuses_nobody() {
+    let home = Home::new();
+    let index = serve(&[release(&home, "slow", "import time\ntime.sleep(600)\n", "x = 1\n", "x = 1\n")]).await;
+    home.write("requirements.txt", "slow==1.0\n");
+    let (code, table, notes) = said(&home.audit(&index, &["--time-limit", "5"]).output().await.unwrap());
+    assert_eq!(code, Some(3), "{table}{notes}");
+    assert!(table.contains("not verified (unknown): stopped after 5 seconds, so it is not known"), "{table}");
+
+    let (registry, mirror) = (format!("pypi={}", index.url()), format!("https://github.com/={}/forge/{{name}}", home.path().display()));
+    let words = ["rebuild", "pkg:pypi/slow@1.0", "--time-limit=3", "--no-debian", "--registry", &registry, "--git-mirror", &mirror];
+    let (code, report, notes) = said(&home.command(env!("CARGO_BIN_EXE_quorate-node").into(), &words).output().await.unwrap());
+    assert_eq!((code, report.as_str()), (Some(3), ""), "{notes}");
+    assert!(notes.contains("stopped after 3 seconds, so it is not known"), "{notes}");
+}
+
+#[tokio::test]
 async fn what_cannot_be_rebuilt_says_why_and_is_tried_again_only_on_request() {
     let home = Home::new();
     let broken = "raise SystemExit('no luck today')\n";

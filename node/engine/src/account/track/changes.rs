@@ -1,6 +1,7 @@
 //! What a repository has changed between two releases, apart from their versions and documents.
 
 use std::collections::HashSet;
+use std::sync::OnceLock;
 
 use crate::account::control::text::words;
 use crate::account::inventory::{Member, words as names};
@@ -46,8 +47,10 @@ pub(crate) struct SourceChanges {
     sources: Vec<String>,
     /// The names that build files have gained, whole and in parts, in lower case.
     new_in_build: HashSet<String>,
-    /// The words of all changed files.
-    words: HashSet<String>,
+    /// The paths and later texts of all changed files.
+    texts: Vec<String>,
+    /// Their words, which few comparisons need.
+    words: OnceLock<HashSet<String>>,
     /// Whether a changed file was not read, so that it may have any word.
     has_unread: bool,
 }
@@ -58,15 +61,17 @@ impl SourceChanges {
         let mut changes = Self::default();
         for file in files.into_iter().filter(|file| !file.changes_only(versions)) {
             changes.has_unread |= file.after.is_none();
-            changes.words.extend(file.after.iter().chain([&file.path]).flat_map(|text| words(text)).map(str::to_owned));
             let may_be_submodule = file.after.is_none() && extension(&file.path).is_empty();
             if may_be_submodule || is_build_file(&file.path) {
                 changes.has_changed_build = true;
                 // A lock file names every tool that any dependency needs.
-                changes.new_in_build.extend(file.new_names().into_iter().filter(|_| !is_lock_file(&file.path)));
+                if !is_lock_file(&file.path) {
+                    changes.new_in_build.extend(file.new_names());
+                }
             } else {
-                changes.sources.push(file.path);
+                changes.sources.push(file.path.clone());
             }
+            changes.texts.extend(file.after.into_iter().chain([file.path]));
         }
         changes
     }
@@ -87,7 +92,8 @@ impl SourceChanges {
 
     /// Whether a changed file has this word, or may have it.
     pub(super) fn has_word(&self, word: &str) -> bool {
-        self.has_unread || self.words.contains(word)
+        let all = || self.texts.iter().flat_map(|text| words(text)).map(str::to_owned).collect();
+        self.has_unread || self.words.get_or_init(all).contains(word)
     }
 
     /// Whether the build files newly have this name.

@@ -49,4 +49,8 @@ impl Accounted for Crates {
     async fn wanted<'a>(&self, release: &'a Release<Facts>) -> Result<Wanted<'a>, ResolveError> {
         Ok(resolve::wanted(release).await)
     }
+
+    async fn wanted_without_members<'a>(&self, release: &'a Release<Facts>) -> Result<Wanted<'a>, ResolveError> {
+        Ok(resolve::without_members(release))
+    }
 }

@@ -180,6 +180,10 @@ pub async fn wanted(release: &Release<Facts>) -> Wanted<'_> {
     let path = release.path.clone();
     // If the file cannot be read, candidates are ordered only by how they were found.
     let members = tokio::task::spawn_blocking(move || members(&path)).await.unwrap_or_default();
+    Wanted { members, ..without_members(release) }
+}
+
+pub(super) fn without_members(release: &Release<Facts>) -> Wanted<'_> {
     let Facts { name, version, published, .. } = &release.facts;
     Wanted {
         repositories: &published.repositories,
@@ -188,7 +192,7 @@ pub async fn wanted(release: &Release<Facts>) -> Wanted<'_> {
         names: vec![name.clone()],
         version: version.to_string(),
         published_at: release.registry.published_at,
-        members,
+        members: Vec::new(),
         versions: VersionRule::Semver,
         manifest: &CargoManifest,
         settings: &release.settings,

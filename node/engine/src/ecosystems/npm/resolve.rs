@@ -21,6 +21,10 @@ pub async fn wanted(release: &Release<Facts>) -> Wanted<'_> {
     let path = release.path.clone();
     // If the file cannot be read, candidates are ordered only by how they were found.
     let members = tokio::task::spawn_blocking(move || tar_members(&path, "published.tgz")).await.unwrap_or_default();
+    Wanted { members, ..without_members(release) }
+}
+
+pub(super) fn without_members(release: &Release<Facts>) -> Wanted<'_> {
     let Facts { name, version, repositories, directory, git_head, .. } = &release.facts;
     let mut names = vec![name.to_string()];
     for other in [name.bare().to_owned(), name.flat()] {
@@ -36,7 +40,7 @@ pub async fn wanted(release: &Release<Facts>) -> Wanted<'_> {
         version: version.to_string(),
         published_at: release.registry.published_at,
         settings: &release.settings,
-        members,
+        members: Vec::new(),
         versions: VersionRule::Semver,
         manifest: &NpmManifest,
     }

@@ -3,12 +3,14 @@
 mod notes;
 
 use quorate_normalize::ArchiveMember;
+use quorate_proto::Digest;
 use quorate_proto::account::Effect;
 use quorate_proto::comparison::Executable;
 use quorate_registries::pypi::project_name::normal_name;
 
 use crate::account::inventory::{Declared, Field, Inventory, Loading, Manifests, Member, Packer, Role, words};
 use crate::account::kinds::{extension, file_name, is_resource};
+use crate::source::recent::Recent;
 
 /// The first words of the lines that backends add to the manifests of a source distribution.
 const ADDED: [&str; 5] = ["egg_info", "tag_build", "tag_date", "tag_svn_revision", "version"];
@@ -30,6 +32,9 @@ const BY_CONVENTION: [&str; 13] = [
     "versions",
     "wagtail_hooks.py",
 ];
+
+/// The requirements of recent manifests. Each dependency of a release asks for them, several times.
+static STATED: Recent<Option<String>> = Recent::new(64 << 10);
 
 /// The rules of Python's build backends.
 #[derive(Clone, Copy, Debug)]
@@ -122,7 +127,17 @@ impl Packer for PythonPacker {
 
 /// The requirements as text, if `pyproject.toml` states them all. Otherwise code may take them from any of the manifests.
 fn stated_requirements(source: &Manifests) -> Option<String> {
-    let manifest: toml::Table = toml::from_str(source.text("pyproject.toml")).ok()?;
+    let text = source.text("pyproject.toml");
+    let question = Digest::of(text.as_bytes());
+    STATED.get(question).unwrap_or_else(|| {
+        let stated = requirements_in(text);
+        STATED.keep(question, stated.clone(), stated.as_ref().map_or(0, String::len));
+        stated
+    })
+}
+
+fn requirements_in(pyproject: &str) -> Option<String> {
+    let manifest: toml::Table = toml::from_str(pyproject).ok()?;
     let project = manifest.get("project")?;
     let text = |key: &str| project.get(key).map(ToString::to_string).unwrap_or_default();
     let is_stated = project.get("dependencies").is_some() && !text("dynamic").contains("dependencies");

@@ -67,6 +67,10 @@ impl Accounted for Pypi {
     async fn wanted<'a>(&self, release: &'a Release<Facts>) -> Result<Wanted<'a>, ResolveError> {
         Ok(resolve::wanted(release, self.telling(release).await?).await)
     }
+
+    async fn wanted_without_members<'a>(&self, release: &'a Release<Facts>) -> Result<Wanted<'a>, ResolveError> {
+        Ok(resolve::wanted(release, Vec::new()).await)
+    }
 }
 
 /// The file whose name ends most like `name`, among those of the release's first day. Files added later must not stand for it.

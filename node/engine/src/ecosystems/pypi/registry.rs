@@ -1,5 +1,9 @@
 //! Reads Python package indexes over the simple repository API, in JSON (PEP 691, PEP 700) or in HTML (PEP 503).
 
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_proto::Digest;
 use quorate_registries::address::with_slash;
 use quorate_registries::cache::{Cache, Currency};
 use quorate_registries::pypi::Indexes;
@@ -7,6 +11,14 @@ use quorate_registries::pypi::file_name::ProjectName;
 use quorate_registries::pypi::simple::{self, ACCEPT, INDEX_BYTES_MAX, Project, PublishedFile};
 use quorate_registries::{Download, Http, RegistryError};
 use url::Url;
+
+use crate::source::recent::Recent;
+
+/// Smallest page that is kept after parsing, in bytes. Smaller ones are parsed in no time.
+const KEPT_PAGE_BYTES_MIN: usize = 64 << 10;
+
+/// Large pages that were parsed. A job reads its project's page several times, and most builds read those of the same tools.
+static PAGES: Recent<Arc<Project>> = Recent::brief(32 << 20, Duration::from_mins(10));
 
 /// A client for one index, and for the extra ones that are asked before it.
 #[derive(Clone, Debug)]
@@ -47,7 +59,7 @@ impl Registry {
     async fn project_in(&self, index: &Url, name: &ProjectName, currency: Currency) -> Result<Project, RegistryError> {
         let url = page(index, name)?;
         let body = self.http.bytes(&url, ACCEPT, currency, INDEX_BYTES_MAX).await?;
-        match simple::parse(&body.bytes, &body.url) {
+        match parse(&body.bytes, &body.url) {
             Ok(project) => Ok(project),
             Err(reason) => Err(self.http.unreadable(url, ACCEPT, reason).await),
         }
@@ -64,6 +76,19 @@ impl Registry {
     pub async fn download(&self, file: &PublishedFile, limit: u64, cache: &Cache) -> Result<Download, RegistryError> {
         self.http.download(&file.url, file.sha256, limit, cache).await
     }
+}
+
+fn parse(bytes: &[u8], base: &Url) -> Result<Project, String> {
+    if bytes.len() < KEPT_PAGE_BYTES_MIN {
+        return simple::parse(bytes, base);
+    }
+    let question = Digest::of(format!("{} {base}", Digest::of(bytes)).as_bytes());
+    if let Some(project) = PAGES.get(question) {
+        return Ok(Project::clone(&project));
+    }
+    let project = simple::parse(bytes, base)?;
+    PAGES.keep(question, Arc::new(project.clone()), bytes.len());
+    Ok(project)
 }
 
 fn page(index: &Url, name: &ProjectName) -> Result<Url, RegistryError> {

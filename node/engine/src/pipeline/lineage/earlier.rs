@@ -21,9 +21,12 @@ pub(in crate::pipeline) struct Upload {
 impl<E: Accounted> Lineage<'_, E> {
     /// The predecessors if they were looked for, and otherwise only the nearest. `home` is the release's own repository, if that counts
     /// as established: earlier releases may be there although they name none.
-    pub(in crate::pipeline) async fn known_or_nearest(&self, home: Option<&String>) -> Result<Vec<Precedent>, RebuildError> {
+    pub(in crate::pipeline) async fn known_or_nearest(&mut self, home: Option<&String>) -> Result<Vec<Precedent>, RebuildError> {
         let precedents = |walk: Walk| walk.found.into_iter().map(|one| one.precedent).collect::<Vec<_>>();
-        let found = if self.predecessors.is_some() { self.precedents() } else { precedents(self.find_predecessors(1).await?) };
+        if self.predecessors.is_none() && self.nearest.is_none() {
+            self.nearest = Some(precedents(self.find_predecessors(1).await?));
+        }
+        let found = if self.predecessors.is_some() { self.precedents() } else { self.nearest.clone().unwrap_or_default() };
         match home.filter(|home| found.is_empty() && !has(&self.established, home)) {
             Some(home) => Ok(precedents(self.walk(self.history.predecessors(self.at()), 1, |_| vec![home.clone()]).await?)),
             None => Ok(found),

@@ -36,7 +36,7 @@ impl<E: Accounted> Lineage<'_, E> {
         if located.misses.iter().any(|miss| matches!(miss, Miss::Moved { to, .. } if is_named(to))) {
             return Ok(true);
         }
-        let wanted = self.ecosystem.wanted(self.release).await?;
+        let wanted = self.wanted().await?;
         let folder = located.candidates.first().and_then(|nearest| nearest.directory.clone()).unwrap_or_default();
         // A link between two folders is a mirror's redirect.
         let mirror = |address: &str| match self.engine.context.git.location(address)? {

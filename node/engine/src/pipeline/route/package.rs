@@ -9,6 +9,9 @@ mod second;
 mod shortfall;
 mod track;
 
+use std::sync::{Arc, OnceLock};
+
+use quorate_proto::Digest;
 use quorate_proto::account::{CHANGES_LISTED_MAX, Conclusion};
 use quorate_proto::result::{NotAttemptedReason, Outcome, SourceKind};
 use quorate_proto::track_record::TrackRecord;
@@ -28,7 +31,8 @@ use crate::pipeline::fallback::{Sources, Target};
 use crate::pipeline::lineage::Lineage;
 use crate::pipeline::locate::Rewrite;
 use crate::pipeline::record::Record;
-use crate::pipeline::survey::{LookBack, Survey, inventory};
+use crate::pipeline::survey::{LookBack, Survey, inventory, published};
+use crate::pipeline::surveyed::{Descended, Surveyed};
 use crate::pipeline::{Engine, Job, RebuildError, Step};
 use crate::resolve::{ResolveError, SourceTier};
 use control::Weighed;
@@ -58,6 +62,9 @@ struct PackageRoute<'a, E: Accounted> {
     /// The Go programs, if one of them differs.
     other_programs: Option<OtherPrograms>,
     tracked: Option<Tracked>,
+    descended: Option<Descended>,
+    /// The first earlier file that was read, with its digest. That is the nearest one, which several questions need.
+    earlier_file: OnceLock<(Digest, Arc<Inventory>)>,
 }
 
 impl<E: Accounted> Routed for E {
@@ -66,7 +73,14 @@ impl<E: Accounted> Routed for E {
     async fn finding(engine: &Engine, target: &Target<'_, Self>, record: &mut Record) -> Result<Finding, RebuildError> {
         target.progress.step(Step::Resolve, SourceTier::Git.name());
         let mut lineage = Lineage::of(engine, target.ecosystem, target.release).await?;
-        let survey = Box::pin(engine.survey(target.ecosystem, target.release, &mut lineage, LookBack::IfUnexplained)).await?;
+        let kept = target.deferral.is_none().then(|| engine.surveys.take(target.release)).flatten();
+        let (survey, descended) = if let Some(Surveyed { survey, ancestry, descended }) = kept {
+            lineage = lineage.with(ancestry);
+            (survey, descended)
+        } else {
+            let file = Arc::new(published::<E>(target.release).await?);
+            (Box::pin(engine.survey(target.ecosystem, target.release, file, &mut lineage, LookBack::IfUnexplained)).await?, None)
+        };
         let ledger = survey.with_evidence(None, Ledger::of);
         record.lap("account");
         let route = PackageRoute {
@@ -83,6 +97,8 @@ impl<E: Accounted> Routed for E {
             weighed: None,
             other_programs: None,
             tracked: None,
+            descended,
+            earlier_file: OnceLock::new(),
         };
         conclude(route, record).await
     }
@@ -160,19 +176,20 @@ impl<E: Accounted> Route for PackageRoute<'_, E> {
         let Tracked { record, is_off_branch } = self.tracked.take().unwrap_or_else(accused);
         let Self { engine, target, survey, ledger, rebuilt, .. } = &self;
         // The build that was put off may still accuse the generated code, which later releases would then inherit.
-        let is_open = ledger.has_open_code() && target.deferral.is_some_and(|reason| *outcome == Outcome::NotAttempted { reason });
+        let is_put_off = target.deferral.is_some_and(|reason| *outcome == Outcome::NotAttempted { reason });
+        let is_open = ledger.has_open_code() && is_put_off;
         let is_trusted = !ruling.conclusion.accuses() && !ruling.is_downgraded && !is_open;
         if let Some(precedent) = survey.own_precedent.as_ref().filter(|_| is_trusted && engine.remembers) {
             engine.memory(&target.release.package).keep(precedent).map_err(RebuildError::disk("remembering the release"))?;
         }
         let earlier = match survey.predecessors.first() {
-            Some(nearest) if !ledger.open.is_empty() => self.published_before(nearest).await?,
+            Some(nearest) if !ledger.open.is_empty() => self.shared_before(nearest).await?,
             _ => None,
         };
         let of_programs = self.other_programs.as_ref().and_then(|programs| programs.control);
         let control = self.weighed.as_ref().and_then(|weighed| weighed.control).or(of_programs);
-        Ok(Some(survey.with_evidence(rebuilt.as_ref(), |evidence| {
-            let report = report(ledger, ruling.conclusion, evidence, earlier.as_ref());
+        let grounds = survey.with_evidence(rebuilt.as_ref(), |evidence| {
+            let report = report(ledger, ruling.conclusion, evidence, earlier.as_deref());
             let listed = &report.changes[..report.changes.len().min(CHANGES_LISTED_MAX)];
             let unstamped = unstamped(evidence, ledger, listed, outcome);
             Grounds {
@@ -182,7 +199,14 @@ impl<E: Accounted> Route for PackageRoute<'_, E> {
                 off_branch: is_off_branch,
                 ..survey.grounds(ruling.conclusion, ledger, control)
             }
-        })))
+        });
+        // A commit or tag that was missing may have come by the time of the rebuild.
+        let is_tagged = survey.located.candidates.first().is_some_and(|own| own.source.reference.is_some());
+        if is_put_off && is_tagged && survey.own_precedent.is_some() && !ruling.conclusion.accuses() {
+            let Self { engine, target, lineage, survey, descended, .. } = self;
+            engine.surveys.keep(target.release, Surveyed { survey, ancestry: lineage.into_ancestry(), descended });
+        }
+        Ok(Some(grounds))
     }
 }
 
@@ -258,7 +282,9 @@ impl<E: Accounted> PackageRoute<'_, E> {
 
     /// Surveys the release again, with its predecessors.
     async fn look_back(&mut self) -> Result<(), RebuildError> {
-        self.survey = Box::pin(self.engine.survey(self.target.ecosystem, self.target.release, &mut self.lineage, LookBack::Always)).await?;
+        let Target { ecosystem, release, .. } = *self.target;
+        let file = Arc::clone(&self.survey.published);
+        self.survey = Box::pin(self.engine.survey(ecosystem, release, file, &mut self.lineage, LookBack::Always)).await?;
         self.has_looked_back = true;
         self.read_rebuild();
         Ok(())

@@ -3,7 +3,7 @@
 //! [`GitAccess`] cannot gain a field, so this belongs to the job's task. A search outside of a job has no token, and shares nothing.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::SystemTime;
 
@@ -38,12 +38,42 @@ pub(crate) struct Scope {
 struct Seen {
     /// The addresses that were searched with a listing older than the job, each with the digest of that listing.
     older: BTreeMap<String, Digest>,
-    /// The copies that were opened, each with the time at which it was made.
-    copies: BTreeMap<PathBuf, Option<SystemTime>>,
+    sightings: Sightings,
     /// Git's message for each address whose denial is confirmed.
     denials: BTreeMap<String, String>,
     /// The time that each mirror folder has stated before its first search.
     fetched: BTreeMap<String, Option<Timestamp>>,
+}
+
+/// The listings and copies on which the answers of a job rest.
+#[derive(Clone, Default)]
+pub(crate) struct Sightings {
+    /// The addresses that were searched, each with the digest of its first listing.
+    listings: BTreeMap<String, Digest>,
+    /// The copies that were opened, each with the time at which it was made.
+    copies: BTreeMap<PathBuf, Option<SystemTime>>,
+}
+
+impl Sightings {
+    /// Those of the running job so far.
+    pub(crate) fn of_job() -> Self {
+        current().map(|scope| scope.seen().sightings.clone()).unwrap_or_default()
+    }
+
+    /// Adds them to the running job, which takes over the answers of an earlier one. Returns false if those no longer hold.
+    pub(crate) fn adopt(self) -> bool {
+        let Some(scope) = current().filter(|_| self.spoilt_copy().is_none()) else { return false };
+        let mut seen = scope.seen();
+        seen.older.extend(self.listings);
+        seen.sightings.copies.extend(self.copies);
+        true
+    }
+
+    /// A copy that was damaged or replaced since it was opened.
+    fn spoilt_copy(&self) -> Option<&Path> {
+        let is_same = |folder: &Path, made_at| Repository::open(folder).is_some_and(|copy| copy.is_sound() && copy.made_at() == made_at);
+        self.copies.iter().find(|(folder, made_at)| !is_same(folder, **made_at)).map(|(folder, _)| folder.as_path())
+    }
 }
 
 impl Scope {
@@ -65,12 +95,9 @@ impl Scope {
 
     /// Fails if a copy was damaged or replaced while the job read it. The job may then have missed commits or files.
     pub(crate) fn check_copies(&self) -> std::io::Result<()> {
-        for (folder, made_at) in &self.seen().copies {
-            if !Repository::open(folder).is_some_and(|copy| copy.is_sound() && copy.made_at() == *made_at) {
-                return Err(std::io::Error::other(format!("{} was damaged or replaced; the next try makes a new copy", folder.display())));
-            }
-        }
-        Ok(())
+        let seen = self.seen();
+        let Some(folder) = seen.sightings.spoilt_copy() else { return Ok(()) };
+        Err(std::io::Error::other(format!("{} was damaged or replaced; the next try makes a new copy", folder.display())))
     }
 
     /// Asks the forges again whose older listings were used. Returns whether one has changed. Call it as part of the job.
@@ -113,7 +140,8 @@ pub(super) fn accounted() -> Option<SystemTime> {
 pub(super) fn note_use(target: &Target) {
     let Some(scope) = current().filter(|_| target.blobs.url.is_some()) else { return };
     let (mut seen, copy) = (scope.seen(), target.repository());
-    seen.copies.entry(copy.path().to_owned()).or_insert_with(|| copy.made_at());
+    seen.sightings.copies.entry(copy.path().to_owned()).or_insert_with(|| copy.made_at());
+    seen.sightings.listings.entry(target.address.clone()).or_insert_with(|| target.listing_digest());
     if target.is_stored {
         seen.older.entry(target.address.clone()).or_insert_with(|| target.listing_digest());
     }

@@ -57,6 +57,10 @@ impl Head {
     /// folder must already have the commit's files.
     pub async fn check_out(&self, into: &Path) -> Result<(), GitError> {
         init(into).await?;
+        // If the quick way fails, the fetch finds out why.
+        if self.depth == Depth::Tips && self.repository.copy_tip(&self.commit, self.tag.as_deref(), &into.join(".git")).await.is_ok() {
+            return settle(&self.commit, into).await;
+        }
         let (options, commit) = match self.depth {
             Depth::Tips => (&ALONE[..], self.commit.clone()),
             Depth::History => (&WITH_HISTORY[..], format!("+{}:{NAME}", self.commit)),

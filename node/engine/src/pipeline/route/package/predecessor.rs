@@ -1,5 +1,7 @@
 //! Gets the file and the commit of a predecessor, to compare with it or to build it as a control.
 
+use std::sync::Arc;
+
 use quorate_proto::FileName;
 use quorate_proto::result::NotAttemptedReason;
 
@@ -30,6 +32,16 @@ impl<E: Accounted> PackageRoute<'_, E> {
     pub(super) async fn published_before(&self, precedent: &Precedent) -> Result<Option<Inventory>, RebuildError> {
         let Some(path) = self.engine.cache().get(precedent.digest) else { return Ok(None) };
         inventory::<E>(&path, &precedent.file, &precedent.version).await.map(Some)
+    }
+
+    /// The same for the nearest predecessor, whose file is read only once.
+    pub(super) async fn shared_before(&self, precedent: &Precedent) -> Result<Option<Arc<Inventory>>, RebuildError> {
+        if let Some((_, file)) = self.earlier_file.get().filter(|(digest, _)| *digest == precedent.digest) {
+            return Ok(Some(Arc::clone(file)));
+        }
+        let Some(file) = self.published_before(precedent).await?.map(Arc::new) else { return Ok(None) };
+        self.earlier_file.get_or_init(|| (precedent.digest, Arc::clone(&file)));
+        Ok(Some(file))
     }
 
     /// Downloads a file of a predecessor, and finds its commit. `None` if the registry has no such file.

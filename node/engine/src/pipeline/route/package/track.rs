@@ -1,5 +1,7 @@
 //! Collects the track record of a package: its earlier releases, and what its repository has changed since. SPEC track-record.
 
+use std::sync::Arc;
+
 use quorate_proto::track_record::{Departure, DepartureKind, TrackRecord, Weight};
 
 use super::PackageRoute;
@@ -17,6 +19,7 @@ use crate::ecosystem::{Accounted, NameAge};
 use crate::pipeline::RebuildError;
 use crate::pipeline::lineage::answered;
 use crate::pipeline::source_changes::source_changes;
+use crate::pipeline::surveyed::Descended;
 use crate::resolve::git::{Descent, Released, Upstream};
 
 /// Most new dependencies that are looked up. The others count as young.
@@ -41,7 +44,7 @@ struct Own {
 struct Measure {
     baselines: Vec<Baseline>,
     changes: Option<SourceChanges>,
-    file: Option<Inventory>,
+    file: Option<Arc<Inventory>>,
 }
 
 #[expect(clippy::redundant_closure_for_method_calls, reason = "the path of a method is not general over the comparison's lifetime")]
@@ -77,7 +80,7 @@ impl<E: Accounted> PackageRoute<'_, E> {
         Ok(Tracked { record, is_off_branch })
     }
 
-    async fn own(&self, is_verified: bool, predecessors: &[Precedent]) -> Result<Own, RebuildError> {
+    async fn own(&mut self, is_verified: bool, predecessors: &[Precedent]) -> Result<Own, RebuildError> {
         let survey = &self.survey;
         let candidate = survey.located.candidates.first();
         let backing = match candidate {
@@ -97,7 +100,13 @@ impl<E: Accounted> PackageRoute<'_, E> {
             let earlier: Vec<_> =
                 predecessors.iter().map(|one| Released { commit: &one.commit, version: &one.version, tag: one.tag.as_deref() }).collect();
             let folder = candidate.and_then(|own| own.directory.as_ref()).map(|folder| folder.to_string_lossy()).unwrap_or_default();
-            own.descent = answered(upstream.descent(released, &earlier, &folder).await)?;
+            let commits: Vec<_> = [commit].into_iter().chain(earlier.iter().map(|one| one.commit)).map(str::to_owned).collect();
+            let descended = match self.descended.take().filter(|known| known.commits == commits) {
+                Some(known) => known,
+                None => Descended { commits, descent: answered(upstream.descent(released, &earlier, &folder).await)? },
+            };
+            own.descent.clone_from(&descended.descent);
+            self.descended = Some(descended);
         }
         if let Some(descent) = own.descent.as_mut().filter(|_| !is_named || predecessors[0].tie == Tie::Nearest) {
             descent.departures.retain(|departure| departure.kind == DepartureKind::OffBranch);
@@ -203,7 +212,7 @@ impl<E: Accounted> PackageRoute<'_, E> {
             (_, None) => SourceChanges::default(),
         };
         if !changes.has_changed_build() || self.survey.standing.tie() != Some(Tie::Versioned) {
-            measure.file = self.published_before(nearest).await?;
+            measure.file = self.shared_before(nearest).await?;
         }
         Ok(Measure { changes: Some(changes), ..measure })
     }
@@ -224,7 +233,7 @@ impl<E: Accounted> PackageRoute<'_, E> {
                 is_off_branch: own.is_off_branch(),
                 nearest: &measure.baselines[0],
                 others: &others,
-                nearest_file: measure.file.as_ref(),
+                nearest_file: measure.file.as_deref(),
                 changes: measure.changes.as_ref(),
             })
         })

@@ -13,7 +13,7 @@ use crate::build_dir::Failure;
 use crate::ecosystem::{Accounted, Tried, assist};
 use crate::ecosystems::go::pack::{self, Contents};
 use crate::ecosystems::go::{Compiled, Program};
-use crate::pipeline::fallback::{Target, Trial};
+use crate::pipeline::fallback::{Setup, Target, Trial};
 use crate::pipeline::record::Record;
 use crate::pipeline::{Engine, RebuildError, rank};
 use crate::rebuild::Built;
@@ -41,7 +41,9 @@ impl Engine {
                 place(program, (&source, &folder), self.cache()).map_err(RebuildError::disk("copying a compiled program"))?;
             }
             let Ok((folder, manifest)) = ecosystem.find(release, candidate, &source) else { break };
-            let trial = self.trial(candidate, &LaidOut { folder, manifest, time }, &attempt, &build_dir, target, record).await?;
+            let laid_out = &LaidOut { folder, manifest, time };
+            let setup = Setup { candidate, laid_out, attempt: &attempt, build_dir: &build_dir, earlier: &[] };
+            let trial = self.trial(&setup, target, record).await?;
             tried.push(Tried { attempt, outcome: trial.outcome.clone(), cause: trial.cause, is_toolless: trial.inputs.files.is_empty() });
             let is_identical = rank(&trial.outcome) == 0;
             best = best.filter(|best| rank(&best.outcome) <= rank(&trial.outcome)).or(Some(trial));
