@@ -12,7 +12,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use quorate_engine::environment::ImageRule;
+use quorate_engine::environment::{ImageRepository, ImageRule};
 use quorate_engine::sandbox;
 use quorate_gossip::{Multiaddr, Reach};
 use quorate_listen::at_home;
@@ -198,8 +198,11 @@ pub struct BuildConfig {
     /// The build tools to use: `exact` (default) gets the original versions, `machine` uses only what is installed.
     pub toolchains: Toolchains,
     /// Build images as `TAG=PATH`: compiled wheels with this platform tag are built in the root folder or OCI layout at this path.
-    /// Default: none, so such wheels are not verified.
+    /// Default: none.
     pub images: Vec<ImageRule>,
+    /// Repositories as `PREFIX` or `PREFIX=MIRROR`, from which the build images that releases pin may be pulled. Default: none.
+    /// Without this and `images`, compiled wheels are not verified.
+    pub image_repositories: Vec<ImageRepository>,
 }
 
 /// `[queue]`: where the jobs are kept.
@@ -377,6 +380,7 @@ impl Default for BuildConfig {
             definitions: None,
             toolchains: Toolchains::Exact,
             images: Vec::new(),
+            image_repositories: Vec::new(),
         }
     }
 }

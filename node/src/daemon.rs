@@ -446,7 +446,8 @@ fn queue_unlisted(config: &Config, queue: &Queue, feeds: &Feeds) -> Result<(), D
 
 fn engines(config: &Config) -> Result<Engines, DaemonError> {
     let data_dir = Some(config.data_dir.clone());
-    Ok(Engines::new(Recipe { config: config.engine()?, forges: config.forges()?, data_dir, shared_cache: None }))
+    let image_repositories = config.build.image_repositories.clone();
+    Ok(Engines::new(Recipe { config: config.engine()?, forges: config.forges()?, image_repositories, data_dir, shared_cache: None }))
 }
 
 fn trust_authorities(config: &Config) -> Result<(), DaemonError> {

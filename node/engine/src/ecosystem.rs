@@ -369,6 +369,11 @@ pub trait Accounted: Ecosystem<Listing: Clone> {
         Self::weight_of_other_tools(published, rebuilt, assists).map(crate::account::conclusion::of_weight)
     }
 
+    /// Whether the node can get the environment that a commit names for a file which it has refused as being for another platform.
+    fn equipment(&self, _: &Release<Self::Facts>, _: &Candidate) -> impl Future<Output = Result<Equipment, BuildError>> + Send {
+        async { Ok(Equipment::Unnamed) }
+    }
+
     /// Describes a release to the search in repositories.
     fn wanted<'a>(&self, release: &'a Release<Self::Facts>) -> impl Future<Output = Result<Wanted<'a>, ResolveError>> + Send;
 
@@ -379,6 +384,18 @@ pub trait Accounted: Ecosystem<Listing: Clone> {
     ) -> impl Future<Output = Result<Wanted<'a>, ResolveError>> + Send {
         async move { Ok(Wanted { members: Vec::new(), ..self.wanted(release).await? }) }
     }
+}
+
+/// Whether the node can get the environment in which a publisher has compiled a file.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Equipment {
+    /// The commit names none.
+    Unnamed,
+    /// It cannot. The assist says why, and what to do.
+    Missing(Assist),
+    /// It can.
+    Available,
 }
 
 /// How long a registry has had a package.
@@ -429,6 +446,15 @@ pub const NEAREST_TOOLCHAIN: &str = "nearest-toolchain";
 
 /// The assist of a build that lacked an action of the release workflow.
 pub(crate) const LEFT_OUT_ACTION: &str = "left-out-action";
+
+/// The assist of a build in the publisher's image.
+pub(crate) const BUILD_IMAGE: &str = "build-image";
+
+/// The assist of such a build with settings that the node may not have followed as the publisher's tool did.
+pub(crate) const UNCERTAIN_SETTINGS: &str = "uncertain-settings";
+
+/// The assist of a file that was not built for lack of that image.
+pub const MISSING_IMAGE: &str = "missing-image";
 
 /// Makes an assist: a setting that the source does not state and the build needed.
 pub fn assist(name: &str, value: &str, reason: &str) -> Assist {

@@ -18,7 +18,8 @@ use serde::Deserialize;
 use tokio::process::Command;
 
 pub use self::difference::{Change, Difference, Item, Part, PartKind};
-pub use self::image::{Image, ImageError, ImageRule, ImageRuleError, Platform};
+pub use self::image::{Image, ImageError, ImageRepository, ImageRepositoryError, ImageRule, ImageRuleError, Platform};
+pub(crate) use self::image::{architecture, repository_of};
 pub use self::inventory::{Inventory, InventoryError, InventoryTool, Package, installed};
 pub use self::rootfs::{Rootfs, RootfsError, RootfsSpec};
 use quorate_registries::cache::digest_of_file;

@@ -10,6 +10,7 @@ mod defined;
 mod fallback;
 mod forges;
 mod form;
+mod images;
 mod intermediates;
 mod job;
 mod large_files;

@@ -3,6 +3,7 @@
 //! Runs nothing and knows no ecosystem's build. Strangers wrote the workflow, so a hint may only be used inside the sandbox.
 //! A file that is invalid or past a limit gives no hints. See `docs/spec/workflow.md`.
 
+mod commit;
 mod jobs;
 mod publish;
 mod scope;
@@ -15,6 +16,8 @@ use std::path::{Path, PathBuf};
 use quorate_proto::PackageType;
 
 use crate::source::tree;
+pub(crate) use commit::Texts;
+pub(crate) use scope::{inside, may_be_hint};
 
 const FOLDER: &str = ".github/workflows";
 /// Most workflow files that are read, and the largest file.
@@ -73,6 +76,8 @@ pub struct Step {
     pub condition: Option<String>,
     /// The variables of the workflow, the job, earlier steps and this step.
     pub variables: Variables,
+    /// Those of them that are options of cibuildwheel. They may have several lines, and `None` stands for an unknown value.
+    pub(crate) options: BTreeMap<String, Option<String>>,
     /// The step's work.
     pub work: Work,
 }
@@ -117,15 +122,25 @@ pub struct Command {
 
 /// Finds the jobs of the tree `root` that publish packages of this type. The likeliest one for a regular release is first.
 pub fn publications(root: &Path, kind: PackageType) -> Vec<Publication> {
-    let files = |path: &Path| {
-        let bytes = tree::read(root, path, FILE_BYTES_MAX).ok()??;
-        Some(String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}').replace("\r\n", "\n"))
-    };
+    let files = |path: &Path| Some(text_of(&tree::read(root, path, FILE_BYTES_MAX).ok()??));
     let names = fs::read_dir(root.join(FOLDER)).into_iter().flatten().flatten().map(|entry| Path::new(FOLDER).join(entry.file_name()));
-    let mut paths: Vec<PathBuf> = names.filter(|path| path.extension().is_some_and(|end| end == "yml" || end == "yaml")).collect();
+    publications_in(&workflows_among(names), kind, &files)
+}
+
+/// The workflows that are read, of the files in their folder.
+fn workflows_among(names: impl Iterator<Item = PathBuf>) -> Vec<PathBuf> {
+    let mut paths: Vec<PathBuf> = names.filter(|path| is_yaml(path)).collect();
     paths.sort();
     paths.truncate(FILES_MAX);
-    publications_in(&paths, kind, &files)
+    paths
+}
+
+fn is_yaml(path: &Path) -> bool {
+    path.extension().is_some_and(|end| end == "yml" || end == "yaml")
+}
+
+fn text_of(bytes: &[u8]) -> String {
+    String::from_utf8_lossy(bytes).trim_start_matches('\u{feff}').replace("\r\n", "\n")
 }
 
 /// Like [`publications`], for the workflows at `paths`. Pure.

@@ -227,7 +227,7 @@ fn open(args: &Args, dir: &Path, items: &[Item], before: &[Vec<String>], advice:
         cache,
         repinned: repinned.filter_map(|(item, _)| item.entry.purl.clone()).collect(),
         target,
-        settings: format!("{} {} {config:?}", env!("CARGO_PKG_VERSION"), args.time_limit),
+        settings: format!("{} {} {config:?} {:?}", env!("CARGO_PKG_VERSION"), args.time_limit, args.engine.image_repositories()),
         time_limit: Duration::from_secs(args.time_limit),
     };
     Ok((audit, config))
@@ -301,7 +301,7 @@ fn engine(args: &Args, config: EngineConfig, audit: &Audit) -> anyhow::Result<En
         }
         Depth::Build => Engine::new(config)?.keeping_surveys(),
     };
-    let engine = engine.with_forges(args.engine.forges()?);
+    let engine = engine.with_forges(args.engine.forges()?).with_image_repositories(args.engine.image_repositories());
     engine.accept_moves(audit.results.accepted_moves());
     engine.accept_signers(&audit.results.signers())?;
     BuildDir::remove_abandoned(&work_dir).context("removing what a killed run has left")?;

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Context as _;
 use quorate_engine::archive::address::ArchiveSettings;
 use quorate_engine::ecosystem::ToolchainUse;
-use quorate_engine::environment::ImageRule;
+use quorate_engine::environment::{ImageRepository, ImageRule};
 use quorate_engine::pipeline::{DebianUse, Engine, EngineConfig, Forges, KINDS};
 use quorate_engine::release::repository::Forge;
 use quorate_engine::resolve::GitAccess;
@@ -82,6 +82,11 @@ pub(crate) struct EngineArgs {
     /// PATH is a root folder or an OCI layout. Example: `manylinux_2_28_x86_64=/images/manylinux_2_28`
     #[arg(long, value_name = "TAG=PATH")]
     build_image: Vec<ImageRule>,
+    /// Repositories from which pinned build images may be pulled; can be repeated
+    ///
+    /// You trust every image below PREFIX. Example: `registry.example/pypa`
+    #[arg(long, value_name = "PREFIX[=MIRROR]")]
+    build_image_repository: Vec<ImageRepository>,
     /// Use only the installed build tools; do not download other versions
     #[arg(long)]
     machine_toolchains: bool,
@@ -121,10 +126,15 @@ impl EngineArgs {
         forges.with_mirror_ends_file(self.git_mirror_ends_file.clone()).with_tokens(&self.git_token).context("reading `--git-token`")
     }
 
+    /// The repositories from which build images may be pulled.
+    pub(crate) fn image_repositories(&self) -> Vec<ImageRepository> {
+        self.build_image_repository.clone()
+    }
+
     /// Makes the engine. Builds run in folders below `scratch`.
     pub(crate) fn engine(&self, scratch: &Path) -> anyhow::Result<Engine> {
         let forges = self.forges()?;
-        Ok(Engine::new(self.config(scratch))?.with_forges(forges))
+        Ok(Engine::new(self.config(scratch))?.with_forges(forges).with_image_repositories(self.image_repositories()))
     }
 
     /// Makes the engine's configuration. Builds run in folders below `scratch`.

@@ -45,6 +45,7 @@ pub(crate) async fn run(args: Args) -> anyhow::Result<ExitCode> {
     engine.secrets.extend(args.join_file.map(std::path::absolute).transpose()?);
     let forges = args.engine.forges()?;
     let (jobs, shared_cache, cache_bytes_max) = (args.jobs.get(), args.shared_cache, args.cache_bytes_max);
-    Box::pin(worker::run(Settings { line: line.parse()?, engine, forges, jobs, shared_cache, cache_bytes_max })).await?;
+    let settings = Settings { line: line.parse()?, engine, forges, jobs, shared_cache, cache_bytes_max };
+    Box::pin(worker::run_with_images(settings, args.engine.image_repositories())).await?;
     Ok(ExitCode::SUCCESS)
 }

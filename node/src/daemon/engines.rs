@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use quorate_engine::environment::ImageRepository;
 use quorate_engine::pipeline::{Engine, EngineConfig, Forges, RebuildError};
 use quorate_proto::network::DebianAddresses;
 use tokio::sync::Mutex;
@@ -15,6 +16,7 @@ use crate::network::with_debian;
 pub(super) struct Recipe {
     pub(super) config: EngineConfig,
     pub(super) forges: Forges,
+    pub(super) image_repositories: Vec<ImageRepository>,
     /// The data folder of a node. A worker has none.
     pub(super) data_dir: Option<PathBuf>,
     /// A folder of downloads that other workers use too.
@@ -49,7 +51,7 @@ impl Engines {
 impl Recipe {
     fn make(self, debian: &DebianAddresses) -> Result<Engine, RebuildError> {
         let config = EngineConfig { deb: with_debian(self.config.deb, debian), ..self.config };
-        let engine = Engine::sharing(config, self.shared_cache)?.with_forges(self.forges);
+        let engine = Engine::sharing(config, self.shared_cache)?.with_forges(self.forges).with_image_repositories(self.image_repositories);
         match self.data_dir {
             Some(data_dir) => engine.with_data_dir(&data_dir),
             None => Ok(engine),

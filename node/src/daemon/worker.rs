@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use quorate_engine::environment::ImageRepository;
 use quorate_engine::pipeline::{Engine, EngineConfig, Forges, Job};
 use quorate_proto::network::DebianAddresses;
 use quorate_registries::cache::Cache;
@@ -60,6 +61,11 @@ struct Slot {
 
 /// Runs a worker until SIGTERM or SIGINT, or until the node refuses it. Running builds are given back.
 pub async fn run(settings: Settings) -> anyhow::Result<()> {
+    Box::pin(run_with_images(settings, Vec::new())).await
+}
+
+/// The same for a worker that may pull build images from these repositories.
+pub async fn run_with_images(settings: Settings, image_repositories: Vec<ImageRepository>) -> anyhow::Result<()> {
     let Settings { line, mut engine, forges, jobs, shared_cache, cache_bytes_max } = settings;
     let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
     let mut told = std::pin::pin!(async {
@@ -80,7 +86,7 @@ pub async fn run(settings: Settings) -> anyhow::Result<()> {
     (limits.wall, limits.memory_bytes) = (Duration::from_secs(welcome.wall_seconds), welcome.memory_bytes);
     limits.process_count_max = welcome.process_count_max;
     tokio::spawn(disk::tidy(engine.clone(), None, cache_bytes_max));
-    let engines = Arc::new(Engines::new(Recipe { config: engine, forges, data_dir: None, shared_cache }));
+    let engines = Arc::new(Engines::new(Recipe { config: engine, forges, image_repositories, data_dir: None, shared_cache }));
     let made = engines.with(&DebianAddresses::default()).await;
     let cache = made.context("this machine cannot build: `quorate-node doctor` says what it lacks")?.cache().clone();
     tokio::spawn(trim_shared(cache, cache_bytes_max));

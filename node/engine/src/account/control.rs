@@ -1,6 +1,7 @@
 //! Tells what is new in a file that differs from its rebuild, with the rebuild of its predecessor as the control. Does no I/O.
 //! SPEC account: The control.
 
+mod machine_code;
 mod noise;
 mod pairing;
 mod second;
@@ -20,6 +21,7 @@ use super::kinds::{bundled_folder, extension};
 use super::ledger::{Evidence, Ledger, Open};
 use super::stamp::Stamp;
 use super::stray;
+pub(crate) use machine_code::differs_only_in_machine_code;
 pub use noise::Control;
 use pairing::{Counterparts, top};
 use text::{Surplus, words};

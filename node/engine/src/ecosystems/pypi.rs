@@ -36,7 +36,7 @@ use tokio::sync::OnceCell;
 
 use crate::build_dir::{BuildDir, BuildError, Failure};
 use crate::ecosystem::{Context, Described, Ecosystem, Given, ListError, Listed, Tried, assist, tool};
-use crate::environment::{EnvironmentError, Python};
+use crate::environment::{EnvironmentError, ImageRepository, Python};
 use crate::fetch::Inputs;
 use crate::rebuild::Built;
 use crate::release::unpublished::Unpublished;
@@ -60,6 +60,8 @@ pub struct Pypi {
     python: OnceCell<Python>,
     indexes: OnceCell<Indexes>,
     images: image::Images,
+    /// The repositories from which build images may be pulled.
+    pub(crate) image_repositories: Vec<ImageRepository>,
     /// Files that count as uploaded.
     pub(crate) unpublished: Vec<Unpublished>,
 }
@@ -89,7 +91,14 @@ const ASIDE_BYTES_MAX: u64 = 16 << 20;
 impl Pypi {
     /// Creates the ecosystem. Asks the registry and Python nothing yet.
     pub fn new(context: Context) -> Self {
-        Self { context, python: OnceCell::new(), indexes: OnceCell::new(), images: image::Images::default(), unpublished: Vec::new() }
+        Self {
+            context,
+            python: OnceCell::new(),
+            indexes: OnceCell::new(),
+            images: image::Images::default(),
+            image_repositories: Vec::new(),
+            unpublished: Vec::new(),
+        }
     }
 
     async fn python(&self) -> Result<&Python, EnvironmentError> {
@@ -182,9 +191,6 @@ impl Pypi {
     }
 
     async fn interpreter(&self, release: &Release<Facts>, hints: &Hints, toolchain: Toolchain) -> Result<Interpreter, BuildError> {
-        if let Some(builder) = self.images.builder(&release.file, &self.context).await? {
-            return Ok(Interpreter { python: builder.python.clone(), digest: None, assist: Some(builder.assist()) });
-        }
         let machine = self.python().await.map_err(|error| BuildError::Disk(std::io::Error::other(error)))?;
         let needs =
             Needs { requires: release.facts.metadata.requires_python.as_deref(), file: release.file.as_str(), hinted: hints.python };
@@ -289,7 +295,8 @@ impl Ecosystem for Pypi {
         };
         let publications =
             if candidate.source.kind == SourceKind::Git { workflow::publications(tree, PackageType::Pypi) } else { Vec::new() };
-        let hints = Hints::of(&publications, release.facts.target, &folder);
+        let hints =
+            image::hints(&publications, &release.file, &folder).unwrap_or_else(|| Hints::of(&publications, release.facts.target, &folder));
         let compressed = compressed::find(tree, &folder, &manifest.text, &release.facts.metadata.compressed);
         Ok((folder, Source { manifest, hints, compressed }))
     }
@@ -315,7 +322,11 @@ impl Ecosystem for Pypi {
             _ => None,
         };
         let Source { manifest, hints, compressed } = &laid_out.manifest;
-        let interpreter = self.interpreter(release, hints, attempt.toolchain).await?;
+        let builder = Box::pin(self.builder(release, candidate)).await?;
+        let interpreter = match &builder {
+            Some(builder) => Interpreter { python: builder.python.clone(), digest: None, assist: None },
+            None => self.interpreter(release, hints, attempt.toolchain).await?,
+        };
         let head = match &candidate.material {
             Material::Commit { repository, commit, .. } => {
                 let (repository, commit, tag) = (repository.clone(), commit.clone(), candidate.source.reference.clone());
@@ -341,6 +352,9 @@ impl Ecosystem for Pypi {
         plan.python_digest = interpreter.digest;
         plan.assists.extend(interpreter.assist);
         hints.apply(&mut plan, attempt.toolchain, &manifest.text);
+        if let Some(builder) = builder {
+            builder.apply(&mut plan);
+        }
         if !compressed.is_empty() {
             let reason = "the published wheel has these data files of the source compressed, and the source's manifest packs such files";
             plan.assists.push(assist("compressed-data", &format!("{} files", compressed.len()), reason));
@@ -371,13 +385,9 @@ impl Ecosystem for Pypi {
             let scripts = plan.scripts.iter().map(|script| json!({ "folder": script.folder.to_string_lossy(), "run": script.text }));
             parameters.insert("commands".to_owned(), scripts.collect());
         }
-        Described {
-            words: plan.build.requires.join(", "),
-            parameters,
-            assists: plan.assists.clone(),
-            settings: plan.inferred(),
-            tools: vec![tool("python", &plan.python.version, plan.python_digest), tool("pip", &plan.python.pip, None)],
-        }
+        let mut tools = vec![tool("python", &plan.python.version, plan.python_digest), tool("pip", &plan.python.pip, None)];
+        tools.extend(plan.builder.iter().flat_map(image::Builder::tools));
+        Described { words: plan.build.requires.join(", "), parameters, assists: plan.assists.clone(), settings: plan.inferred(), tools }
     }
 
     fn recipe(&self, plan: &BuildPlan) -> Option<String> {
@@ -385,7 +395,7 @@ impl Ecosystem for Pypi {
     }
 
     async fn fetch(&self, release: &Release<Facts>, build_dir: &BuildDir, plan: &BuildPlan) -> Result<Inputs, BuildError> {
-        let surroundings = self.images.builder(&release.file, &self.context).await?.map(|builder| builder.enter(build_dir));
+        let surroundings = plan.builder.as_ref().map(|builder| builder.enter(build_dir));
         let inputs = fetch::fetch(build_dir, plan, self.machine(release, plan.cutoff).await?).await?;
         Ok(Inputs { surroundings, ..inputs })
     }
@@ -395,8 +405,8 @@ impl Ecosystem for Pypi {
         if let Some(summary) = wrong_file(&built.name, &release.file) {
             return Err(Failure { violations: built.violations, ..Failure::found(Phase::Build, summary) }.into());
         }
-        let Some(builder) = self.images.builder(&release.file, &self.context).await? else { return Ok(built) };
-        let wanted = image::Wanted { name: &release.file, path: release.path.clone(), epoch: plan.epoch };
+        let Some(builder) = &plan.builder else { return Ok(built) };
+        let wanted = image::Wanted { name: &release.file, path: release.path.clone(), plan };
         builder.finish(built, wanted, build_dir, &self.context.cache).await
     }
 }

@@ -1,9 +1,11 @@
-//! Opens a build image that the operator has put on this machine: a root folder, or an OCI image layout.
+//! Opens a build image: a root folder or an OCI image layout that the operator has put on this machine, or an image in a registry.
 //!
-//! Nothing is downloaded, and nothing of an image runs here. SPEC: `docs/build-images.md`.
+//! Nothing of an image runs here. SPEC: `docs/build-images.md`.
 
 mod folder;
 mod layer;
+mod pull;
+mod repository;
 mod rule;
 
 use std::collections::BTreeMap;
@@ -17,6 +19,9 @@ use quorate_registries::cache::Cache;
 
 use super::{Inventory, InventoryTool, Rootfs, RootfsError, Surroundings};
 use crate::source::unpack::{Limits, UnpackError};
+pub(crate) use repository::repository_of;
+pub use repository::{ImageRepository, ImageRepositoryError};
+pub(crate) use rule::architecture;
 pub use rule::{ImageRule, ImageRuleError, Platform};
 
 /// Most entries and bytes of an image. A manylinux image has about 60,000 entries and 2 GiB.
@@ -33,11 +38,21 @@ pub struct Image {
     pub folder: PathBuf,
     /// The digest of its manifest, or of the listing of a root folder.
     pub digest: Digest,
+    /// The digest of the index that lists that manifest, if there is one.
+    pub(crate) index: Option<Digest>,
     /// The environment variables of its commands. `PATH` is always there.
     pub variables: BTreeMap<String, String>,
     /// The environment, for results.
     pub surroundings: Surroundings,
     _unpacked: Option<Rootfs>,
+}
+
+/// What the documents of an image state.
+#[derive(serde::Serialize, serde::Deserialize)]
+struct Stated {
+    digest: Digest,
+    index: Option<Digest>,
+    variables: BTreeMap<String, String>,
 }
 
 /// Reasons why a build image cannot be used.
@@ -102,39 +117,61 @@ impl Image {
         let root = path.clone();
         let digest = blocking(move || folder::digest(&root, LIMITS)).await?;
         let surroundings = surroundings("folder", digest);
-        Ok(Self { variables: folder::variables(&path), folder: path, digest, surroundings, _unpacked: None })
+        Ok(Self { variables: folder::variables(&path), folder: path, digest, index: None, surroundings, _unpacked: None })
     }
 
     async fn of_layout(path: &Path, cache: &Cache) -> Result<Self, ImageError> {
-        let limits = quorate_images::layer::Limits { entries: LIMITS.entries as u64, bytes: LIMITS.bytes };
         let location = Location::File { path: path.to_owned(), tag: None };
-        let image = quorate_images::Image::open(&location, &Wanted { limits, ..Wanted::default() }, cache).await?.swap_remove(0);
+        let image = quorate_images::Image::open(&location, &wanted(), cache).await?.swap_remove(0);
+        let stated = Stated::of(&image)?;
+        let key = Digest::of(format!("image {RECIPE} {}", stated.digest).as_bytes());
+        Ok(Self::unpacked(stated, Rootfs::get_or_fill(cache, key, |dir| unpack(image, dir)).await?))
+    }
+
+    fn unpacked(Stated { digest, index, variables }: Stated, root: Rootfs) -> Self {
+        Self { folder: root.folder.clone(), digest, index, variables, surroundings: surroundings("oci", digest), _unpacked: Some(root) }
+    }
+}
+
+/// The digest stands for all that an image has.
+impl PartialEq for Image {
+    fn eq(&self, other: &Self) -> bool {
+        self.digest == other.digest
+    }
+}
+
+impl Eq for Image {}
+
+impl Stated {
+    fn of(image: &quorate_images::Image) -> Result<Self, ImageError> {
         if !image.is_for_this_machine() {
             return Err(ImageError::Layout(format!("the image is for {}; this node needs linux/{}", image.platform(), own_architecture())));
         }
         let lines = image.config["config"]["Env"].as_array().into_iter().flatten().filter_map(|line| line.as_str()?.split_once('='));
         let mut variables: BTreeMap<_, _> = lines.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
-        let (digest, layers) = (image.digest, image.layers);
         // The sandbox has a home folder of its own.
         variables.remove("HOME");
         variables.entry("PATH".to_owned()).or_insert_with(|| PATH.to_owned());
-        let surroundings = surroundings("oci", digest);
-        let inventory = surroundings.inventory.clone();
-        let fill = |dir: PathBuf| {
-            blocking(move || {
-                let root = dir.join("root");
-                let mut stack = layer::Stack::new(&root, LIMITS)?;
-                for layer in &layers {
-                    layer.check()?;
-                    stack.apply(layer.open().map_err(UnpackError::Io)?)?;
-                }
-                Ok(std::fs::write(dir.join("inventory.json"), inventory).map_err(UnpackError::Io)?)
-            })
-        };
-        let key = Digest::of(format!("image {RECIPE} {digest}").as_bytes());
-        let unpacked = Rootfs::get_or_fill(cache, key, fill).await?;
-        Ok(Self { folder: unpacked.folder.clone(), digest, variables, surroundings, _unpacked: Some(unpacked) })
+        Ok(Self { digest: image.digest, index: image.index, variables })
     }
+}
+
+fn wanted() -> Wanted {
+    Wanted { limits: quorate_images::layer::Limits { entries: LIMITS.entries as u64, bytes: LIMITS.bytes }, ..Wanted::default() }
+}
+
+/// Checks the layers, and makes a root of them in a new folder of the cache.
+async fn unpack(image: quorate_images::Image, dir: PathBuf) -> Result<(), ImageError> {
+    blocking(move || {
+        let root = dir.join("root");
+        let mut stack = layer::Stack::new(&root, LIMITS)?;
+        for layer in &image.layers {
+            layer.check()?;
+            stack.apply(layer.open().map_err(UnpackError::Io)?)?;
+        }
+        Ok(std::fs::write(dir.join("inventory.json"), surroundings("oci", image.digest).inventory).map_err(UnpackError::Io)?)
+    })
+    .await
 }
 
 /// The digest stands for all that the image has, so the inventory lists no packages.

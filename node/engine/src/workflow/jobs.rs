@@ -103,7 +103,7 @@ impl Reader<'_> {
                 job.tools.extend(commands.iter().flat_map(installed));
                 Work::Run { script: script.filter(|script| !script.contains("${{")), shell: setting("shell"), folder, commands }
             };
-            job.steps.push(Step { condition: own.fill(&text["if"]), variables: own.variables(), work });
+            job.steps.push(Step { condition: own.fill(&text["if"]), variables: own.variables(), options: own.options(), work });
         }
         Some(())
     }

@@ -11,6 +11,9 @@ use super::Variables;
 const VALUES_MAX: usize = 64;
 const VALUE_BYTES_MAX: usize = 256;
 const TEXT_BYTES_MAX: usize = 16 << 10;
+/// Begins the variables that are options of cibuildwheel, and the longest value of one.
+const OPTION_START: &str = "CIBW_";
+const OPTION_BYTES_MAX: usize = 1 << 10;
 
 /// Variables that the node sets itself, or that tell a program where to find programs, code, settings or servers.
 const STEERING: &str = "PATH HOME USER LOGNAME SHELL SHELLOPTS ENV IFS PWD CDPATH TMP TEMP TMPDIR LANG TZ SOURCE_DATE_EPOCH VIRTUAL_ENV \
@@ -21,16 +24,24 @@ const STEERING_PARTS: &str = "PROXY REGISTRY INDEX MIRROR CERT CA_BUNDLE TOKEN S
 
 /// Known values by expression, such as `env.NAME`, `inputs.name` or `matrix.name`.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Scope(BTreeMap<String, String>);
+pub(super) struct Scope {
+    values: BTreeMap<String, String>,
+    /// See [`Step::options`](super::Step::options).
+    options: BTreeMap<String, Option<String>>,
+}
 
 impl Scope {
     /// Sets a value. An unknown one hides the value of an outer scope.
     pub(super) fn set(&mut self, context: &str, name: &str, value: Option<String>) {
+        let is_option = context == "env" && name.starts_with(OPTION_START) && name.len() <= VALUE_BYTES_MAX;
+        if is_option && (self.options.len() < VALUES_MAX || self.options.contains_key(name)) {
+            self.options.insert(name.to_owned(), value.clone().filter(|value| value.len() <= OPTION_BYTES_MAX && !value.contains("${{")));
+        }
         let key = format!("{context}.{name}");
-        self.0.remove(&key);
+        self.values.remove(&key);
         let fits = |text: &String| text.len() <= VALUE_BYTES_MAX && !text.contains("${{") && !text.contains(char::is_control);
-        if let Some(value) = value.filter(|value| fits(value) && fits(&key) && self.0.len() < VALUES_MAX) {
-            self.0.insert(key, value);
+        if let Some(value) = value.filter(|value| fits(value) && fits(&key) && self.values.len() < VALUES_MAX) {
+            self.values.insert(key, value);
         }
     }
 
@@ -50,11 +61,15 @@ impl Scope {
     /// The values of one context, by name.
     pub(super) fn context(&self, context: &str) -> BTreeMap<String, String> {
         let named = |(key, value): (&String, &String)| Some((key.strip_prefix(context)?.strip_prefix('.')?.to_owned(), value.clone()));
-        self.0.iter().filter_map(named).collect()
+        self.values.iter().filter_map(named).collect()
     }
 
     pub(super) fn variables(&self) -> Variables {
-        self.context("env").into_iter().filter(|(name, _)| is_name(name) && !is_steering(name)).collect()
+        self.context("env").into_iter().filter(|(name, _)| may_be_hint(name)).collect()
+    }
+
+    pub(super) fn options(&self) -> BTreeMap<String, Option<String>> {
+        self.options.clone()
     }
 
     /// The text of a scalar, if all its expressions have known values.
@@ -72,7 +87,7 @@ impl Scope {
         let mut parts = text.split("${{");
         let mut filled = parts.next()?.to_owned();
         for part in parts {
-            match part.split_once("}}").and_then(|(name, rest)| Some([self.0.get(name.trim())?.as_str(), rest])) {
+            match part.split_once("}}").and_then(|(name, rest)| Some([self.values.get(name.trim())?.as_str(), rest])) {
                 Some(pieces) => filled.extend(pieces),
                 None => filled.extend(["${{", part]),
             }
@@ -85,6 +100,11 @@ pub(super) fn is_name(name: &str) -> bool {
     name.starts_with(|c: char| !c.is_ascii_digit()) && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
 }
 
+/// Whether a build may get a variable of this name from its source.
+pub(crate) fn may_be_hint(name: &str) -> bool {
+    is_name(name) && !is_steering(name)
+}
+
 fn is_steering(name: &str) -> bool {
     let name = name.to_ascii_uppercase();
     STEERING.split(' ').any(|whole| name == whole)
@@ -93,7 +113,7 @@ fn is_steering(name: &str) -> bool {
 }
 
 /// The path `to`, seen from the folder `from` of the tree. `None` if it is not literal, or leaves the tree.
-pub(super) fn inside(from: &Path, to: &str) -> Option<PathBuf> {
+pub(crate) fn inside(from: &Path, to: &str) -> Option<PathBuf> {
     if to.contains(['$', '`', '~', '*']) || from.as_os_str().len() + to.len() > VALUE_BYTES_MAX {
         return None;
     }

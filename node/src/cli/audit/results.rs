@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 
 use anyhow::Context as _;
+use quorate_engine::ecosystem::MISSING_IMAGE;
 use quorate_node::attest::{Finding, Place};
 use quorate_node::blob::BlobStore;
 use quorate_node::feed::{self, FeedError, Feeds, Own, Word, record};
@@ -211,7 +212,9 @@ impl Results {
         let unaccused = last.filter(|result| result.account.as_ref().is_none_or(|account| !account.conclusion.accuses()));
         let headline = verdict.headline();
         let telling = unaccused.filter(|result| headline.is_none() || !matches!(result.outcome, Outcome::NotAttempted { .. }));
-        let parts: Vec<_> = headline.into_iter().chain(telling.and_then(|result| why(&result.outcome))).collect();
+        let missing = telling.into_iter().flat_map(|result| &result.assists).find(|assist| assist.name == MISSING_IMAGE);
+        let remedy = missing.map(|assist| format!("{}, and pass --again", assist.reason));
+        let parts: Vec<_> = headline.into_iter().chain(telling.and_then(|result| why(&result.outcome))).chain(remedy).collect();
         let is_told = parts.is_empty() || verdict.grace_until.is_some() || verdict.state == State::Explained;
         if is_told { conclusion } else { Conclusion { reason: parts.join("; "), ..conclusion } }
     }

@@ -53,6 +53,8 @@ const ASSISTS: &[(&[&str], &str)] = &[
     (&["failed-step", "skipped-script"], "keep steps that need the network or a developer's machine out of the packing scripts"),
     (&["workspace-licence"], "commit a copy of the licence in the package's folder"),
     (&["build-image", "auditwheel"], "only nodes that have this build image will verify the file"),
+    (&["missing-image"], "pin cibuildwheel's version or the image in the release workflow, and let the node have that image"),
+    (&["uncertain-settings"], "give cibuildwheel literal settings, and an image that needs nothing installed"),
     (&["go-program", "go-linker", "packed-by-node"], "keep building the programs with `go build -trimpath`, from the tagged commit"),
     (&["tools-until"], "update the build tools, or pin them in a committed lock file"),
     (&["definition", "definition-drift"], "only nodes that have this definition use it: check again without --definitions"),
@@ -146,8 +148,8 @@ fn of_outcome(release: &Release<'_>, members: &str) -> String {
         }
         Outcome::SandboxViolation { .. } => "remove the step of the build that reaches for the network or for other files".to_owned(),
         Outcome::NotAttempted { reason: NotAttemptedReason::ForeignPlatform } => {
-            "nodes rebuild a compiled wheel only in its build image: pass --build-image, or check only the source distribution and any \
-             pure wheel, and publish this file unverified"
+            "nodes rebuild a compiled wheel only in its build image: pass --build-image or --build-image-repository, or check only the \
+             source distribution and any pure wheel, and publish this file unverified"
                 .to_owned()
         }
         Outcome::NotAttempted { reason: NotAttemptedReason::TooLarge } => "nodes rebuild no file this large: split the package".to_owned(),

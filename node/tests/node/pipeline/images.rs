@@ -1,6 +1,7 @@
 //! Compiled wheels, built in a build image. The publisher compiles on this machine, with the compiler that the image has too.
 
 mod image;
+mod pinned;
 
 use std::fs;
 use std::path::Path;
@@ -62,12 +63,17 @@ fn write_source(folder: &Path, code: &str, platform: Platform) {
 fn published(code: &str, platform: Platform) -> Wheel {
     let folder = tempfile::tempdir().unwrap();
     write_source(folder.path(), code, platform);
-    fs::write(folder.path().join("helper.py"), HELPER).unwrap();
-    script(&folder.path().join("bin/cc"), "exec gcc -DIN_IMAGE -fdebug-prefix-map=\"$PWD\"=/project \"$@\"");
-    let path = format!("{}/bin:{}", folder.path().display(), std::env::var("PATH").unwrap());
+    compiled(folder.path(), "-DIN_IMAGE")
+}
+
+/// The wheel of the source in a folder, from a compiler with these flags.
+fn compiled(folder: &Path, flags: &str) -> Wheel {
+    fs::write(folder.join("helper.py"), HELPER).unwrap();
+    script(&folder.join("bin/cc"), &format!("exec gcc {flags} -fdebug-prefix-map=\"$PWD\"=/project \"$@\""));
+    let path = format!("{}/bin:{}", folder.display(), std::env::var("PATH").unwrap());
     let mut python = Command::new("python3");
-    let name = run(python.args(["-c", "import backend; print(backend.build_wheel('.'))"]).env("PATH", path).current_dir(folder.path()));
-    let bytes = fs::read(folder.path().join(&name)).unwrap();
+    let name = run(python.args(["-c", "import backend; print(backend.build_wheel('.'))"]).env("PATH", path).current_dir(folder));
+    let bytes = fs::read(folder.join(&name)).unwrap();
     (name, bytes)
 }
 
@@ -96,11 +102,11 @@ fn assist<'a>(finding: &'a Finding, name: &str) -> Option<&'a str> {
     finding.assists.iter().find(|assist| assist.name == name).map(|assist| assist.value.as_str())
 }
 
-fn assert_accused(finding: &Finding) {
+/// A first release has no control, so other machine code neither accuses nor verifies it.
+fn assert_differs(finding: &Finding) {
     let Outcome::Different { differences, .. } = &finding.outcome else { panic!("{:?}", finding.outcome) };
     assert_eq!(differences.members[0].member, "demo/native.so");
-    let conclusion = finding.account.as_ref().unwrap().conclusion;
-    assert!(conclusion == Conclusion::NoObjection || conclusion.accuses(), "{conclusion:?}");
+    assert_eq!(finding.account.as_ref().unwrap().conclusion, Conclusion::TooDifferent);
 }
 
 fn assert_not_built(finding: &Finding, words: &str) {
@@ -130,7 +136,7 @@ async fn a_compiled_wheel_is_rebuilt_in_an_oci_layout_and_a_changed_constant_is_
     );
     assert!(finding.toolchain.iter().any(|tool| tool.name == "helper" && tool.digest.is_some()), "{:?}", finding.toolchain);
 
-    assert_accused(&rebuilt(&bench, published(&CODE.replace("100", "101"), MANYLINUX)).await.unwrap());
+    assert_differs(&rebuilt(&bench, published(&CODE.replace("100", "101"), MANYLINUX)).await.unwrap());
 
     let (name, bytes) = honest;
     for other in [name.replace(&image.python, "cp27"), name.replace("_2_28_", "_2_34_")] {
@@ -177,5 +183,5 @@ async fn the_images_auditwheel_repairs_the_wheel_as_the_publishers_did() {
     let finding = rebuilt(&bench, repaired(CODE)).await.unwrap();
     assert!(finding.outcome.reproduces(), "{:?}", finding.outcome);
     assert_eq!(assist(&finding, "auditwheel"), Some(MANYLINUX.to_string().as_str()));
-    assert_accused(&rebuilt(&bench, repaired(&CODE.replace("100", "101"))).await.unwrap());
+    assert_differs(&rebuilt(&bench, repaired(&CODE.replace("100", "101"))).await.unwrap());
 }

@@ -41,6 +41,9 @@ else:
 os.execv('/build/tools/bin/python', ['/build/tools/bin/python', pip] + sys.argv[2:])
 ";
 
+/// Runs the script `$1` in the folder `$0`. A build image may lack bash, and its `env` may be too old to change the folder.
+const IN_FOLDER: &str = r#"cd "$0" && exec "$(command -v bash || echo /bin/sh)" -c "$1""#;
+
 /// The state of the rounds.
 struct Rounds<'a> {
     build_dir: &'a BuildDir,
@@ -151,7 +154,7 @@ impl Rounds<'_> {
                 .extend(fixed.into_iter().chain([("GITHUB_WORKSPACE", source.as_str())]).map(|(name, value)| (name.into(), value.into())));
             variables.insert("SOURCE_DATE_EPOCH".to_owned(), self.plan.epoch.to_string());
             let folder = format!("{source}/{}", script.folder.display()).replace('\0', "");
-            let argv = ["/usr/bin/env", "--chdir", &folder, "bash", "-c", &script.text].map(str::to_owned).into();
+            let argv = ["/bin/sh", "-c", IN_FOLDER, &folder, &script.text].map(str::to_owned).into();
             let task = Task { argv, variables, network: Network::None, folders: self.plan.python.folders.clone(), tools: Mode::ReadOnly };
             let finished = self.build_dir.run(task).await?;
             self.inputs.violations.extend(violations(&finished).into_iter().filter(|violation| !violation.starts_with("network:")));

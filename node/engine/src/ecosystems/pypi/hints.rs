@@ -62,7 +62,8 @@ impl Hints {
         found.map(|(job, build)| Self::before(job, build)).unwrap_or_default()
     }
 
-    fn before(job: &Job, build: &Command) -> Self {
+    /// Reads a job up to the command `build`, or all of it if it lacks that command.
+    pub(super) fn before(job: &Job, build: &Command) -> Self {
         let is_earlier = |command: &&Command| !std::ptr::eq(*command, build);
         let mut scripts = Vec::new();
         for step in &job.steps {

@@ -11,10 +11,11 @@ use super::release::{self, Facts};
 use super::{Listing, Pypi, resolve};
 use crate::account::history::{History, ONE_UPLOAD, Other};
 use crate::account::inventory::{Field, Packer};
-use crate::ecosystem::{Accounted, JUST_LISTED, ListError, Listed, NameAge};
+use crate::build_dir::BuildError;
+use crate::ecosystem::{Accounted, Equipment, JUST_LISTED, ListError, Listed, NameAge};
 use crate::release::Release;
-use crate::resolve::ResolveError;
 use crate::resolve::git::Wanted;
+use crate::resolve::{Candidate, ResolveError};
 
 impl Accounted for Pypi {
     const PACKER: &'static dyn Packer = &PythonPacker;
@@ -62,6 +63,10 @@ impl Accounted for Pypi {
         let Some(name) = dependency.name.parse().ok().filter(|_| dependency.place().is_empty()) else { return Ok(NameAge::Unlisted) };
         let project = self.registry(&release.package).await?.project(&name, JUST_LISTED).await?;
         Ok(NameAge::of(project.files.iter().map(|file| file.uploaded_at)))
+    }
+
+    async fn equipment(&self, release: &Release<Facts>, candidate: &Candidate) -> Result<Equipment, BuildError> {
+        self.pinned_equipment(release, candidate).await
     }
 
     async fn wanted<'a>(&self, release: &'a Release<Facts>) -> Result<Wanted<'a>, ResolveError> {

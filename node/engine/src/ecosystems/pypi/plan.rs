@@ -20,6 +20,7 @@ use quorate_proto::{Digest, Timestamp};
 use crate::definition::{Field, Settings};
 use crate::ecosystem::assist;
 use crate::ecosystems::pypi::hints::Script;
+use crate::ecosystems::pypi::image::Builder;
 use crate::ecosystems::pypi::release::{Metadata, Names, Target};
 use crate::environment::Python;
 use crate::resolve::LaidOut;
@@ -72,6 +73,8 @@ pub struct BuildPlan {
     pub scripts: Vec<Script>,
     /// Data files of the tree that are compressed before the build.
     pub compressed: Vec<PathBuf>,
+    /// The image in which a compiled wheel is built.
+    pub(super) builder: Option<Builder>,
 }
 
 /// The way from the source to the published kind of file.
@@ -270,6 +273,7 @@ pub fn plan(basis: &Basis<'_>, attempt: Attempt) -> Result<BuildPlan, PlanError>
         python_digest: None,
         scripts: Vec::new(),
         compressed: Vec::new(),
+        builder: None,
     })
 }
 

@@ -34,7 +34,7 @@ pub struct ImageRule {
 pub struct ImageRuleError;
 
 /// This machine's architecture, as platform tags spell it.
-fn architecture() -> &'static str {
+pub(crate) fn architecture() -> &'static str {
     match std::env::consts::ARCH {
         "x86" => "i686",
         "arm" => "armv7l",

@@ -1,6 +1,7 @@
 //! The route of a package of PyPI, npm, cargo or Maven. One token is enough to upload it, so it is compared with its repository and
 //! its predecessors.
 
+mod compiled;
 mod control;
 mod oversized;
 mod predecessor;
@@ -25,7 +26,7 @@ use crate::account::ledger::Ledger;
 use crate::account::report::report;
 use crate::account::standing::Tie;
 use crate::account::unstamped::unstamped;
-use crate::ecosystem::Accounted;
+use crate::ecosystem::{Accounted, Equipment};
 use crate::finding::Finding;
 use crate::pipeline::fallback::{Sources, Target};
 use crate::pipeline::lineage::Lineage;
@@ -235,9 +236,12 @@ impl<E: Accounted> PackageRoute<'_, E> {
 
     async fn build(&self, fallback: Fallback, record: &mut Record) -> Result<Finding, RebuildError> {
         let Survey { located, standing, obstacle, .. } = &self.survey;
-        if let Some(outcome) = self.unbuildable() {
-            let own = located.candidates.first().filter(|_| standing.tie() == Some(Tie::Versioned));
-            return Ok(Finding { source: own.map(|own| own.source.clone()), ..record.unbuilt(self.target.release, outcome) });
+        let own = located.candidates.first().filter(|_| standing.tie() == Some(Tie::Versioned));
+        let equipment = self.equipment(self.target.release, self.target.refusal, own.filter(|_| located.has_recipe::<E>())).await?;
+        let is_pinned = equipment == Equipment::Available;
+        if let Some(outcome) = self.unbuildable(if is_pinned { self.target.deferral } else { self.target.refusal }) {
+            let assists = if let Equipment::Missing(advice) = equipment { vec![advice] } else { Vec::new() };
+            return Ok(Finding { source: own.map(|own| own.source.clone()), assists, ..record.unbuilt(self.target.release, outcome) });
         }
         let first = match obstacle {
             // The job will wait, whatever a commit gives that cannot verify the release.
@@ -245,6 +249,8 @@ impl<E: Accounted> PackageRoute<'_, E> {
             _ => located.found(),
         };
         let fallbacks: &[SourceKind] = match fallback {
+            // Only a commit pins an image.
+            _ if is_pinned => &[],
             Fallback::None => &[],
             Fallback::SignedArchive => &[SourceKind::SourceArchive],
             Fallback::Any => &[SourceKind::SourceArchive, SourceKind::SourceDistribution],
@@ -253,10 +259,10 @@ impl<E: Accounted> PackageRoute<'_, E> {
     }
 
     /// The outcome, if no build can begin.
-    fn unbuildable(&self) -> Option<Outcome> {
+    fn unbuildable(&self, refusal: Option<NotAttemptedReason>) -> Option<Outcome> {
         let located = &self.survey.located;
         let has_known_tool = self.survey.with_evidence(None, |evidence| evidence.packer.builds(&evidence.tree.manifests));
-        if let Some(reason) = self.target.refusal {
+        if let Some(reason) = refusal {
             Some(Outcome::NotAttempted { reason })
         } else if !located.candidates.is_empty() && !has_known_tool {
             Some(Outcome::NotAttempted { reason: NotAttemptedReason::UnsupportedKind })
@@ -298,7 +304,8 @@ impl<E: Accounted> PackageRoute<'_, E> {
             self.ledger = self.survey.with_evidence(Some(rebuilt), Ledger::of);
             self.shortfall = Shortfall::of(&self.survey, &self.ledger, &finding.outcome, rebuilt);
             facts.lacked = self.shortfall.as_ref().map(Shortfall::lacked);
-            facts.of_other_tools = E::weight_of_other_tools(&self.survey.published, rebuilt, &finding.assists).map(Heaviest::from);
+            let of_other_tools = E::weight_of_other_tools(&self.survey.published, rebuilt, &finding.assists);
+            facts.of_other_tools = of_other_tools.or_else(|| self.weight_of_first_machine_code(finding, rebuilt)).map(Heaviest::from);
             facts.end = self.survey.with_evidence(Some(rebuilt), |evidence| End::of_package(&finding.outcome, evidence, &self.ledger));
         }
         self.rebuild = Some(facts);

@@ -10,7 +10,7 @@ use quorate_proto::Digest;
 use serde_json::{Value, json};
 
 /// The folder of the image's compiler. Sources compile only with this one.
-const COMPILER: &str = "opt/rh/demo/root/usr/bin";
+pub(super) const COMPILER: &str = "opt/rh/demo/root/usr/bin";
 
 pub(super) struct Image {
     folder: tempfile::TempDir,
@@ -87,7 +87,7 @@ impl Image {
     }
 }
 
-fn tar(folders: &[&Path]) -> Vec<u8> {
+pub(super) fn tar(folders: &[&Path]) -> Vec<u8> {
     let mut tar = tar::Builder::new(Vec::new());
     tar.follow_symlinks(false);
     for folder in folders {

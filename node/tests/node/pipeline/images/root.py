@@ -28,7 +28,7 @@ def said(*command: str) -> str:
 
 
 copy(shutil.which("sh"), "/bin/sh")
-for tool in "gcc", "as", "ld", "rm":
+for tool in "gcc", "as", "ld", "rm", "mkdir", "cp":
     copy(shutil.which(tool), "/usr/bin/" + tool)
 for part in "cc1", "collect2":
     path = os.path.normpath(said("gcc", "-print-prog-name=" + part))

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use quorate_proto::FileName;
 
-use crate::environment::Platform;
+use crate::environment::{Platform, architecture};
 
 /// The tags of a wheel for Linux on this machine's architecture.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -28,6 +28,34 @@ impl Tags {
         self.platforms.last().copied().unwrap_or(Platform::Linux)
     }
 
+    /// The name that cibuildwheel has for this build, such as `cp313t-manylinux_x86_64`.
+    pub(super) fn identifier(&self) -> String {
+        let threads = if self.python.starts_with("cp") && self.abi.ends_with('t') { "t" } else { "" };
+        format!("{}{threads}-{}_{}", self.python, self.family(), architecture())
+    }
+
+    /// The architecture by which cibuildwheel chooses the image.
+    pub(super) fn architecture(&self) -> String {
+        format!("{}{}", if self.python.starts_with("pp") { "pypy_" } else { "" }, architecture())
+    }
+
+    /// cibuildwheel's option for the image.
+    pub(super) fn image_option(&self) -> String {
+        format!("{}-{}-image", self.family(), self.architecture())
+    }
+
+    /// The name that cibuildwheel has for the image of the platform.
+    pub(super) fn image_name(&self) -> String {
+        match self.platform() {
+            Platform::Manylinux(2, 17) => "manylinux2014".to_owned(),
+            platform => platform.to_string().replace(&format!("_{}", architecture()), ""),
+        }
+    }
+
+    fn family(&self) -> &'static str {
+        if matches!(self.platform(), Platform::Musllinux(..)) { "musllinux" } else { "manylinux" }
+    }
+
     /// The interpreters to look for, best first.
     pub(super) fn interpreters(&self) -> Vec<String> {
         let Self { python, abi, .. } = self;
@@ -48,8 +76,7 @@ mod tests {
     use super::*;
 
     fn tags(text: &str) -> Option<Tags> {
-        let architecture = Platform::Linux.to_string().replace("linux_", "");
-        Tags::of(&format!("demo-1.0-{}.whl", text.replace("ARCH", &architecture)).parse().unwrap())
+        Tags::of(&format!("demo-1.0-{}.whl", text.replace("ARCH", architecture())).parse().unwrap())
     }
 
     #[test]

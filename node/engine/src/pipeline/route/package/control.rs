@@ -7,13 +7,14 @@ use quorate_proto::comparison::{AnomalyKind, Side};
 use quorate_proto::result::SourceKind;
 
 use super::PackageRoute;
+use super::compiled::ImageBuild;
 use super::predecessor::ControlSource;
 use crate::account::case::{Heaviest, Weighing};
 use crate::account::control::{Control, Rebuild, Scales, Weight, Weights};
 use crate::account::inventory::Inventory;
 use crate::account::ledger::Evidence;
 use crate::account::memory::Precedent;
-use crate::ecosystem::{Accounted, LEFT_OUT_ACTION};
+use crate::ecosystem::{Accounted, Equipment, LEFT_OUT_ACTION};
 use crate::finding::Finding;
 use crate::pipeline::RebuildError;
 use crate::pipeline::fallback::{Sources, Target};
@@ -39,6 +40,8 @@ struct BuiltControl {
     rebuilt: Inventory,
     digest: Digest,
     is_exact: bool,
+    /// How it was built, if that was in a build image.
+    in_image: Option<ImageBuild>,
     anomalies: BTreeSet<AnomalyKind>,
 }
 
@@ -111,10 +114,16 @@ impl<E: Accounted> PackageRoute<'_, E> {
     }
 
     fn weights(&self, earlier: &[Inventory], control: Option<&BuiltControl>) -> Weights {
+        let in_image = self.built.as_ref().and_then(ImageBuild::of);
+        let is_proven = in_image.is_none() || control.is_some_and(|control| control.is_exact && control.in_image == in_image);
         let control = control.map(|control| Control::of(control.rebuild(), &self.survey.published, E::PACKER));
         let lacks_a_step = self.built.iter().flat_map(|built| &built.assists).any(|assist| assist.name == LEFT_OUT_ACTION);
         self.with_rebuild(|release, evidence| {
-            Scales { release, evidence, ledger: &self.ledger, earlier, control: control.as_ref(), lacks_a_step }.weigh()
+            let mut weights = Scales { release, evidence, ledger: &self.ledger, earlier, control: control.as_ref(), lacks_a_step }.weigh();
+            if !is_proven {
+                weights.spare_machine_code(release, evidence);
+            }
+            weights
         })
     }
 
@@ -129,7 +138,10 @@ impl<E: Accounted> PackageRoute<'_, E> {
     async fn build_control(&self, precedent: &Precedent) -> Result<Option<BuiltControl>, RebuildError> {
         let Some(source) = self.control_source(precedent, Some(precedent.file.clone())).await? else { return Ok(None) };
         let ControlSource { release, refusal, mut located, mut record } = source;
-        if refusal.is_some() || release.digest != precedent.digest || !located.has_recipe::<E>() {
+        if release.digest != precedent.digest || !located.has_recipe::<E>() {
+            return Ok(None);
+        }
+        if refusal.is_some() && self.equipment(&release, refusal, located.candidates.first()).await? != Equipment::Available {
             return Ok(None);
         }
         located.candidates.truncate(1);
@@ -148,6 +160,7 @@ impl<E: Accounted> PackageRoute<'_, E> {
             rebuilt,
             digest,
             is_exact,
+            in_image: ImageBuild::of(&finding),
             anomalies: only_published(&finding),
         }))
     }
@@ -160,7 +173,7 @@ impl BuiltControl {
 }
 
 /// The kinds of structural faults that the published file has and the rebuilt one lacks.
-fn only_published(finding: &Finding) -> BTreeSet<AnomalyKind> {
+pub(super) fn only_published(finding: &Finding) -> BTreeSet<AnomalyKind> {
     let of = |side| finding.anomalies.iter().filter(|one| one.side == side).map(|one| one.kind).collect::<BTreeSet<_>>();
     &of(Side::Published) - &of(Side::Rebuilt)
 }

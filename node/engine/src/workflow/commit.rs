@@ -1,0 +1,41 @@
+//! Reads the workflows of a commit, and the settings that their tools read, from git alone. That is much cheaper than writing the tree.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use quorate_proto::PackageType;
+
+use super::{FILE_BYTES_MAX, FOLDER, Publication, is_yaml, publications_in, text_of, workflows_among};
+use crate::source::git::Repository;
+use crate::source::git::command::GitError;
+use crate::source::git::objects::EntryKind;
+
+/// Most files that are read. Those near the top come first.
+const TEXTS_MAX: usize = 512;
+
+/// The workflows, actions and TOML files of a commit, by their paths.
+#[derive(Debug, Default)]
+pub(crate) struct Texts(pub(crate) BTreeMap<PathBuf, String>);
+
+impl Texts {
+    pub(crate) async fn of_commit(repository: &Repository, commit: &str) -> Result<Self, GitError> {
+        let mut entries = repository.entries(commit).await?;
+        entries.retain(|entry| matches!(entry.kind, EntryKind::File | EntryKind::Executable) && is_wanted(Path::new(&entry.path)));
+        entries.sort_by_key(|entry| entry.path.matches('/').count());
+        entries.truncate(TEXTS_MAX);
+        let ids: Vec<_> = entries.iter().map(|entry| entry.id.as_str()).collect();
+        let contents = repository.objects(&ids, FILE_BYTES_MAX).await?;
+        Ok(Self(entries.iter().zip(contents).filter_map(|(entry, bytes)| Some((PathBuf::from(&entry.path), text_of(&bytes?)))).collect()))
+    }
+
+    /// Like [`publications`](super::publications).
+    pub(crate) fn publications(&self, kind: PackageType) -> Vec<Publication> {
+        let names = self.0.keys().filter(|path| path.parent() == Some(Path::new(FOLDER))).cloned();
+        publications_in(&workflows_among(names), kind, &|path| self.0.get(path).cloned())
+    }
+}
+
+fn is_wanted(path: &Path) -> bool {
+    let is_of_actions = path.starts_with(FOLDER) || path.file_stem().is_some_and(|stem| stem == "action");
+    (is_yaml(path) && is_of_actions) || path.extension().is_some_and(|end| end == "toml")
+}
