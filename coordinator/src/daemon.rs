@@ -32,7 +32,7 @@ use crate::members::joining::Joining;
 use crate::metrics::Metrics;
 use crate::peers::mesh::{MeshStore, tell_checkpoints};
 use crate::peers::old_copy::{Elsewhere, OldCopy};
-use crate::peers::others::Others;
+use crate::peers::others::{Others, enough_peers};
 use crate::peers::witnesses::{Cosigning, Witnesses};
 use crate::serve::router;
 use crate::serve::site::{App, Limits, Site};
@@ -394,7 +394,8 @@ async fn others(config: &Config, core: &Core, mesh: Option<&Mesh>, witnesses: Op
     let (store, log) = (Arc::clone(core.app.store()), core.app.vkey.parse().context("reading the log's own key")?);
     // Witnesses are told about a new log after its first start.
     let witnesses = witnesses.filter(|_| !core.is_new);
-    Ok(Others { peers, witnesses, mirrors: config.log.mirrors.clone(), log, store })
+    let peers_for_copy = (peers.is_some() && store.paths().has_copied_log()).then(|| enough_peers(&core.app.policy));
+    Ok(Others { peers, peers_for_copy, witnesses, mirrors: config.log.mirrors.clone(), log, store })
 }
 
 /// Lets the writer begin once the others have answered. Ends with `reload`.

@@ -1,10 +1,11 @@
-//! Asks peers, witnesses and mirrors at a start how much of the log they have seen. Signing begins after the first answer.
+//! Asks peers, witnesses and mirrors at a start how much of the log they have seen. Signing begins when enough have answered.
 
 use std::fs;
 use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_gossip::Mesh;
+use quorate_tally::Policy;
 use quorate_tlog::{Checkpoint, VerifierKey};
 use tokio::time::sleep;
 
@@ -17,8 +18,8 @@ const ASK_EVERY: Duration = Duration::from_secs(2);
 const MIRROR_WAIT: Duration = Duration::from_secs(10);
 
 /// Why a coordinator signs nothing yet.
-pub(crate) const WAITING: &str = "nothing is signed: no peer, witness or mirror has answered, so the data folder may be an old copy. If \
-    none of them exists any more, and nothing was restored, start once with `run --alone`";
+pub(crate) const WAITING: &str = "nothing is signed: too few peers, witnesses or mirrors have answered, so the data folder may be an old \
+    copy. If they no longer exist, and no newer copy does, start once with `run --alone`";
 
 /// Time for the checkpoints of a peer to arrive after its first answer.
 const SETTLE: Duration = Duration::from_millis(300);
@@ -27,6 +28,8 @@ const SETTLE: Duration = Duration::from_millis(300);
 pub(crate) struct Others {
     /// The mesh, if it knows a peer.
     pub(crate) peers: Option<Mesh>,
+    /// For a log that was copied into the folder: how many peers must answer if no witness does. A mirror may be as old as the copy.
+    pub(crate) peers_for_copy: Option<usize>,
     pub(crate) witnesses: Option<Witnesses>,
     /// Addresses or folders.
     pub(crate) mirrors: Vec<String>,
@@ -34,12 +37,17 @@ pub(crate) struct Others {
     pub(crate) store: Arc<Store>,
 }
 
+/// So many operators include one who voted for each verdict. It is never more than a verdict needs.
+pub(crate) fn enough_peers(policy: &Policy) -> usize {
+    (policy.size().saturating_sub(policy.threshold()) + 1).min(policy.threshold()).max(1)
+}
+
 impl Others {
     pub(crate) fn is_empty(&self) -> bool {
         self.peers.is_none() && self.witnesses.is_none() && self.mirrors.is_empty()
     }
 
-    /// Waits until one of them has answered and has no more entries. If one has more, `elsewhere` learns it and this never ends.
+    /// Waits until enough of them have answered and have no more entries. If one has more, `elsewhere` learns it and this never ends.
     pub(crate) async fn confirm(&self, elsewhere: &Elsewhere) {
         let mut round = 0_u32;
         loop {
@@ -60,22 +68,24 @@ impl Others {
         }
     }
 
-    /// Whether a peer tells its newest checkpoint within this time.
+    /// Whether enough peers tell their newest checkpoints within this time.
     async fn hear_peer(&self, patience: Duration) -> bool {
         let Some(mut status) = self.peers.as_ref().map(Mesh::status) else {
             sleep(patience).await;
             return false;
         };
-        let is_heard = matches!(tokio::time::timeout(patience, status.wait_for(|status| status.heads_heard > 0)).await, Ok(Ok(_)));
+        let heard = status.wait_for(|status| self.peers_for_copy.map_or(status.heads_heard > 0, |wanted| status.answered.len() >= wanted));
+        let is_heard = matches!(tokio::time::timeout(patience, heard).await, Ok(Ok(_)));
         if is_heard {
             sleep(SETTLE).await;
         }
         is_heard
     }
 
-    /// Asks all witnesses and mirrors. `None` if none has answered.
+    /// Asks all witnesses and mirrors. `None` if no answer decides.
     async fn ask(&self) -> Option<Result<(), OldCopy>> {
         let mut heard = futures::future::join_all(self.mirrors.iter().map(|mirror| self.ask_mirror(mirror))).await;
+        heard.retain(|answer| self.peers_for_copy.is_none() || matches!(answer, Some(Err(_))));
         if let Some(witnesses) = &self.witnesses {
             heard.push(witnesses.hear(&self.store).await.ok().flatten());
         }

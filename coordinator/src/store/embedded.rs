@@ -47,6 +47,18 @@ pub(super) struct Embedded {
     settling: Mutex<Option<Settling>>,
 }
 
+impl Paths {
+    /// Whether the folder has a log of its own.
+    pub(crate) fn has_log(&self) -> bool {
+        (self.checkpoint().exists() || self.waiting_checkpoint().exists()) && !self.shared().exists()
+    }
+
+    /// Whether the log was copied here, as from a mirror, and is not confirmed yet. It may be older or newer than all else in the folder.
+    pub(crate) fn has_copied_log(&self) -> bool {
+        self.has_log() && (self.unconfirmed().exists() || !(self.index().exists() || self.stage().exists()))
+    }
+}
+
 impl Embedded {
     /// Opens the store in a locked data folder. The writer has to recover it next.
     pub(super) fn open(paths: &Paths, disk: &Arc<Disk>) -> Result<(Self, Rung), StoreError> {

@@ -210,16 +210,6 @@ impl Paths {
         self.root.join("unconfirmed")
     }
 
-    /// Whether the folder has a log of its own.
-    pub(crate) fn has_log(&self) -> bool {
-        (self.checkpoint().exists() || self.waiting_checkpoint().exists()) && !self.shared().exists()
-    }
-
-    /// Whether the log was copied here, as from a mirror, and is not confirmed yet. It may be older or newer than all else in the folder.
-    pub(crate) fn has_copied_log(&self) -> bool {
-        self.has_log() && (self.unconfirmed().exists() || !(self.index().exists() || self.stage().exists()))
-    }
-
     /// The folder of invitations. Only its owner may enter.
     pub fn invitations(&self) -> PathBuf {
         self.root.join("invitations")

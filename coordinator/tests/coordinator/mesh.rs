@@ -161,3 +161,26 @@ async fn checkpoints_are_told_and_so_is_how_their_trees_begin() {
     proof.verify(&start, large.head()).unwrap();
     assert_eq!(&start, small.head());
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_peer_does_not_confirm_a_copied_log_of_three_operators() {
+    let place = Place::new(&Network::new(3).policy(2));
+    let mut running = place.start().await;
+    running.quiet().await;
+    running.stop();
+    for folder in ["index", "stage"] {
+        std::fs::remove_dir_all(place.data().join(folder)).unwrap();
+    }
+    let running = place.start().await;
+    let first = join(201, &running.mesh[0], &Arc::default());
+    first.status().wait_for(|status| !status.answered.is_empty()).await.unwrap();
+    // Time in which its answer would count.
+    tokio::time::sleep(Duration::from_secs(2)).await;
+    assert!(running.get("/readyz").await.1.starts_with(b"nothing is signed"));
+    let (_second, began) = (join(202, &running.mesh[0], &Arc::default()), Instant::now());
+    while running.get("/readyz").await.1 != b"ready" {
+        assert!(began.elapsed() < PATIENCE, "two peers have confirmed the copy");
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    running.stop();
+}

@@ -1,6 +1,6 @@
 //! Descriptions of the mesh for people, metrics and files. The mesh makes no decisions from them.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use libp2p::core::transport::ListenerId;
 use libp2p::{Multiaddr, PeerId};
@@ -21,6 +21,8 @@ pub struct MeshStatus {
     /// Number of answers with feed heads since the start. A node waits for one before it signs, because a peer may have more
     /// entries of the node's own feed than the node itself, for example after a backup was restored.
     pub heads_heard: usize,
+    /// The connected peers that have given such an answer.
+    pub answered: BTreeSet<PeerId>,
     /// The clocks of connected peers. Peers before this version do not state theirs.
     pub clocks: BTreeMap<PeerId, Clock>,
 }

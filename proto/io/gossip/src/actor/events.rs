@@ -105,6 +105,7 @@ impl<S: FeedStore> Actor<S> {
         let peers = self.swarm.connected_peers().copied().collect();
         self.status.send_modify(|status| {
             status.peers = peers;
+            status.answered.retain(|peer| status.peers.contains(peer));
             status.clocks.retain(|peer, _| status.peers.contains(peer));
         });
     }
@@ -213,6 +214,7 @@ impl<S: FeedStore> Actor<S> {
         let clock = clock.and_then(|seconds| i64::try_from(seconds).ok()).map(|time| Clock::showing(Timestamp::from_unix_seconds(time)));
         self.status.send_modify(|status| {
             status.heads_heard += 1;
+            status.answered.insert(peer);
             status.clocks.extend(clock.map(|clock| (peer, clock)));
         });
     }
