@@ -95,9 +95,9 @@ async fn run(args: &Args) -> anyhow::Result<()> {
     let ((reports, news), mut published) = (mpsc::channel(), Vec::new());
     let publishing = std::thread::spawn(move || releases::publish(&publisher, count, span, &reports));
     let (mut faults, mut fault_count) = (FIRST_FAULTS.into_iter().chain(FAULTS.into_iter().cycle()), 0);
-    let mut memory = Vec::new();
+    let (mut memory, pause) = (Vec::new(), Duration::from_secs(args.fault_seconds));
     while !publishing.is_finished() || fault_count < FIRST_FAULTS.len() {
-        let next = Instant::now() + Duration::from_secs(args.fault_seconds);
+        let next_fault = Instant::now() + pause;
         let fault = faults.next().unwrap_or(Fault::BusyForge);
         let sizes = MEASURED.map(|name| network.memory_kib(name));
         println!("{:>5} s  {sizes:?} KiB  {fault:?}", began.elapsed().as_secs());
@@ -109,14 +109,19 @@ async fn run(args: &Args) -> anyhow::Result<()> {
             cause(fault, &mut network, &upstream).await?;
         }
         fault_count += 1;
-        network.supervise(next).await?;
+        network.supervise(next_fault).await?;
     }
     publishing.join().map_err(|_| anyhow::anyhow!("the publisher has panicked"))??;
     let mut open: VecDeque<_> = published.into_iter().chain(news).collect();
     let (lasted, hijacked, mut progress) = (began.elapsed(), open.iter().filter(|release| release.is_hijacked).count(), Instant::now());
-    let mut logged = 0;
+    let (mut logged, mut measured) = (0, Instant::now());
     while !open.is_empty() {
         network.supervise(Instant::now() + Duration::from_secs(10)).await?;
+        // A slow machine does much of the work only now.
+        if measured.elapsed() >= pause {
+            memory.push(MEASURED.map(|name| network.memory_kib(name)));
+            measured = Instant::now();
+        }
         // A job that met a fault waits behind all newer ones, so the oldest release may be the last to get its verdict.
         let (has_settled, size) = (releases::settle(&network, &mut open).await?, network.log_size()?);
         if has_settled {
