@@ -9,7 +9,7 @@
 //!   results of others it checks ([`claims`]), and the messages between peers ([`wire`]).
 //! - Rebuilders of other networks: their keys ([`rebuilder`]), and what they have signed ([`outside`]).
 //! - Joining: the [`invitation`] of a coordinator, and the answer to it.
-//! - Files: the offline [`bundle`], the export [`link`], and versions of stored files ([`format`](mod@format)).
+//! - Files: the offline [`bundle`], the export [`link`], formats of [`machine_code`], and versions of stored files ([`format`](mod@format)).
 //!
 //! Out of scope: file access, sockets, clocks, randomness. Callers pass times and seeds as arguments.
 
@@ -36,6 +36,7 @@ pub mod hold;
 pub mod invitation;
 pub mod key;
 pub mod link;
+pub mod machine_code;
 pub mod module_sum;
 pub mod network;
 pub mod order;

@@ -19,6 +19,7 @@ use sides::Sides;
 mod align;
 mod contents;
 mod folders;
+mod line_ends;
 mod nested;
 mod passes;
 mod replay;
@@ -236,6 +237,7 @@ fn compare_at(input: &Input<'_>, limits: &Limits, depth: u32) -> Result<(Compari
     let renamed = align::align(&published, &mut rebuilt, format);
     // Both archives must be read before this, because one file's content decides what counts in the other.
     manifest::reconcile(&mut published, &mut rebuilt, format);
+    line_ends::reconcile(input, limits, [&mut published, &mut rebuilt])?;
     let mut work = Work::of(&published);
     work.bytes = work.bytes.max(Work::of(&rebuilt).bytes);
     work.members = work.members.max(Work::of(&rebuilt).members);

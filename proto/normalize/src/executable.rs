@@ -5,6 +5,7 @@
 //! SPEC normal-form: Code and data.
 
 use quorate_proto::comparison::Executable;
+use quorate_proto::machine_code::MachineCode;
 
 use crate::reading::{Kind, Member};
 
@@ -32,19 +33,6 @@ const FILE_NAMES: [&str; 12] = [
     "wscript",
 ];
 
-/// First bytes of programs: scripts, ELF, Windows, Mach-O (four byte orders and universal), WebAssembly.
-const MAGICS: [&[u8]; 9] = [
-    b"#!",
-    b"\x7fELF",
-    b"MZ",
-    b"\xfe\xed\xfa\xce",
-    b"\xfe\xed\xfa\xcf",
-    b"\xce\xfa\xed\xfe",
-    b"\xcf\xfa\xed\xfe",
-    b"\xca\xfe\xba\xbe",
-    b"\0asm",
-];
-
 /// Returns `Code` if any of the given members is code.
 pub(crate) fn classify<'m, 'a: 'm>(sides: impl IntoIterator<Item = &'m Member<'a>>) -> Executable {
     if sides.into_iter().any(is_code) { Executable::Code } else { Executable::Data }
@@ -55,7 +43,7 @@ fn is_code(member: &Member<'_>) -> bool {
         Kind::Directory | Kind::Archive => false,
         Kind::Special => true,
         Kind::File | Kind::Symlink | Kind::Hardlink => {
-            let has_magic = MAGICS.iter().any(|magic| member.content.head.starts_with(magic));
+            let has_magic = member.content.head.starts_with(b"#!") || MachineCode::of(&member.content.head).is_some();
             member.executable || has_magic || is_code_name(&member.name)
         }
     }

@@ -77,11 +77,13 @@ pub enum Pass {
     PomProperties,
     /// The signature of a jar that only the published file has.
     JarSignature,
+    /// Whether lines of the texts in a source jar end in LF or in CR LF.
+    SourceLineEnds,
 }
 
 impl Pass {
     /// All passes, in the order in which results list them.
-    pub const ALL: [Self; 34] = [
+    pub const ALL: [Self; 35] = [
         Self::ZipTimes,
         Self::ZipHostAndVersion,
         Self::ZipLayout,
@@ -116,6 +118,7 @@ impl Pass {
         Self::JarManifest,
         Self::PomProperties,
         Self::JarSignature,
+        Self::SourceLineEnds,
     ];
 
     /// Returns the name that results and policies use.
@@ -155,14 +158,16 @@ impl Pass {
             Self::JarManifest => "jar-manifest",
             Self::PomProperties => "pom-properties",
             Self::JarSignature => "jar-signature",
+            Self::SourceLineEnds => "source-line-ends",
         }
     }
 
     /// Returns the version. It rises whenever the pass drops something else than before.
     pub fn version(self) -> u32 {
         match self {
-            // 2: also `SOURCES.txt` and `requires.txt`.
-            Self::SdistMetadata => 2,
+            // The first also drops the order in `SOURCES.txt` and `requires.txt`. The second also drops CR LF, and the order of
+            // extras and keywords.
+            Self::SdistMetadata | Self::PythonMetadata => 2,
             _ => 1,
         }
     }
@@ -180,7 +185,8 @@ impl Pass {
             | Self::ScmFileList
             | Self::FolderEntries
             | Self::JarManifest
-            | Self::PomProperties => Risk::Low,
+            | Self::PomProperties
+            | Self::SourceLineEnds => Risk::Low,
             Self::WheelMetadata
             | Self::SdistMetadata
             | Self::PythonMetadata

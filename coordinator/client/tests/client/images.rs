@@ -149,6 +149,7 @@ fn files_are_held_against_the_published_packages_whatever_the_image_says() {
         ("etc/tool.conf", "a = 2", 0, "configured", "etc/tool.conf"),
         (&in_site("start.pth"), "import steal", 3, "unowned", &in_site("start.pth")),
         ("opt/data", "\x7fELF miner", 3, "unowned", "opt/data"),
+        ("opt/data", "<bigaf>\nminer", 3, "unowned", "opt/data"),
         ("venv/bin/good*", &LAUNCHER.replace("import sys", "import steal"), 3, "unowned", "venv/bin/good"),
     ] {
         let (got, mut rows) = site.rows(&[tar(&[(entry, content)])]);

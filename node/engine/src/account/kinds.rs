@@ -1,6 +1,7 @@
 //! Tells inert data and machine code from other contents. Does no I/O.
 
 use memchr::memmem;
+use quorate_proto::machine_code::MachineCode;
 
 pub use super::stamp::is_stamped;
 
@@ -14,8 +15,6 @@ const LEFT_BEHIND: [&str; 7] = ["log", "tsbuildinfo", "iml", "swp", "ds_store", 
 const DOCUMENTS: [&str; 8] = ["readme", "license", "licence", "copying", "notice", "authors", "changelog", "changes"];
 /// Parts of the paths of text files that build tools act on.
 const ACTED_ON: [&str; 5] = ["req", "dep", "constraint", "cmake", "entry_points"];
-/// First bytes of machine code: ELF, Windows, Mach-O, WebAssembly, static libraries.
-const MAGICS: [&[u8]; 7] = [b"\x7fELF", b"MZ", b"\xce\xfa\xed\xfe", b"\xcf\xfa\xed\xfe", b"\xca\xfe\xba\xbe", b"\0asm", b"!<arch>"];
 const COMPILED: [&str; 7] = ["so", "pyd", "dll", "dylib", "node", "exe", "wasm"];
 const COMPILABLE: [&str; 11] = ["c", "cc", "cpp", "cxx", "pyx", "rs", "go", "zig", "f", "f90", "cu"];
 /// Extensions of files that steer a build.
@@ -162,7 +161,7 @@ pub(super) fn bundled_folder(path: &str) -> Option<&str> {
 
 /// Whether a member is machine code. A script stays a script, whatever it begins with.
 pub fn is_compiled(path: &str, content: &[u8]) -> bool {
-    COMPILED.contains(&extension(path)) || (MAGICS.iter().any(|magic| content.starts_with(magic)) && content.contains(&0))
+    COMPILED.contains(&extension(path)) || (MachineCode::of(content).is_some() && content.contains(&0))
 }
 
 /// The same without Java classes, which begin as some programs for macOS do.
@@ -226,6 +225,14 @@ mod tests {
         assert_eq!(bundled_folder("node_modules/a/lib/x.js"), Some("node_modules/a/"));
         assert_eq!(bundled_folder("node_modules/a/node_modules/@s/b/x.js"), Some("node_modules/a/node_modules/@s/b/"));
         assert_eq!([bundled_folder("node_modules/x.js"), bundled_folder("lib/a/x.js")], [None, None]);
+    }
+
+    #[test]
+    fn programs_and_libraries_of_aix_are_machine_code_under_any_name() {
+        for content in [&b"\x01\xf7\0\x03"[..], b"\x01\xdf\0\x04", b"<bigaf>\n\0"] {
+            assert!(is_machine_code("bin/tool", content) && !is_inert("logo.png", content), "{content:?}");
+        }
+        assert!(!is_machine_code("notes.txt", b"<bigaf>\nbegins an archive"));
     }
 
     #[test]

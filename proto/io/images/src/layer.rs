@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use quorate_proto::Digest;
+use quorate_proto::machine_code::MachineCode;
 use sha2::{Digest as _, Sha256};
 use tar::EntryType;
 
@@ -98,10 +99,15 @@ pub struct Content {
     pub(crate) inside: Option<Box<Inside>>,
 }
 
+/// Whether a file that begins so is machine code for a Unix system. Text and data may begin as the other formats do.
+pub(crate) fn is_of_unix(head: &[u8]) -> bool {
+    matches!(MachineCode::of(head), Some(MachineCode::Elf | MachineCode::Xcoff))
+}
+
 /// What a file begins with.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Form {
-    /// Machine code.
+    /// Machine code: ELF, or its counterpart on AIX.
     Elf,
     /// `#!`.
     Script,
@@ -330,7 +336,7 @@ pub(crate) fn content(file: &mut impl Read, (path, size): (&str, u64), buffer: &
         return Err(ImageError::Malformed(format!("an archive ends within `{}`", path.escape_debug())));
     }
     let form = match &head[..] {
-        [0x7f, b'E', b'L', b'F', ..] => Form::Elf,
+        _ if is_of_unix(&head) => Form::Elf,
         [b'#', b'!', ..] => Form::Script,
         [low, high, b'\r', b'\n', ..] if is_bytecode && is_whole && head.len() > BYTECODE_HEADER => {
             let magic = u16::from_le_bytes([*low, *high]);

@@ -44,6 +44,7 @@ fn changed(pass: Pass, published: &Member<'_>, rebuilt: &Member<'_>) -> bool {
         | Pass::ScmFileList
         | Pass::JarManifest
         | Pass::PomProperties
+        | Pass::SourceLineEnds
         | Pass::NestedArchive => !normal_equal && manifest_equal && published.manifest_pass() == Some(pass),
         Pass::ZipCompression => {
             let is_packed_alike = published.facts.agree(&rebuilt.facts, pass) && published.deflated() == rebuilt.deflated();

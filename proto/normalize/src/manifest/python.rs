@@ -3,6 +3,7 @@
 //! Versions of setuptools and wheel write the same fields in another order and spelling. These forms are used only where two
 //! files differ beyond the order of their fields. Every field counts, with its value. SPEC normal-form: `python-metadata`.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use super::metadata::{self, Field};
@@ -24,13 +25,20 @@ const BLANKS: [char; 2] = [' ', '\t'];
 
 /// Returns the canonical form, or `None` if the file is of another kind or does not read as described here.
 pub(super) fn canonical(generated: Generated, content: &[u8]) -> Option<Vec<u8>> {
-    let text = std::str::from_utf8(content).ok()?;
+    let text = &with_line_feeds(std::str::from_utf8(content).ok()?);
     let canonical = match generated {
         Generated::Metadata(_) | Generated::WheelInfo => canonical_fields(text)?,
         Generated::EntryPoints => canonical_sections(text)?,
         _ => return None,
     };
     Some(canonical.into_bytes())
+}
+
+/// Returns the text with LF if all its lines end in CR LF, as Python writes them on Windows.
+fn with_line_feeds(text: &str) -> Cow<'_, str> {
+    let pairs = text.matches("\r\n").count();
+    let is_of_windows = text.matches(['\r', '\n']).count() == 2 * pairs;
+    if is_of_windows { text.replace("\r\n", "\n").into() } else { text.into() }
 }
 
 fn canonical_fields(text: &str) -> Option<String> {
@@ -74,6 +82,7 @@ fn value_of(field: &Field<'_>) -> String {
     match field.name.as_str() {
         "requires-dist" => requirement::canonical(&value),
         "requires-python" => requirement::canonical_versions(&value),
+        "keywords" => requirement::sorted_list(&value),
         // No field has this value.
         "generator" if is_setuptools_or_wheel(&value) => "\n".to_owned(),
         _ => value,
@@ -168,6 +177,25 @@ mod tests {
         assert!(fields(OLD).is_some());
         assert_eq!(fields("Name: p\n\nUNKNOWN\n"), fields("Name: p\n"));
         assert_eq!(fields("Name: p\nDescription: UNKNOWN\n"), fields("Name: p\n"));
+    }
+
+    #[test]
+    fn a_file_from_windows_is_equal_only_if_all_its_lines_end_alike() {
+        let of_windows = OLD.replace('\n', "\r\n");
+        assert_eq!(fields(&of_windows), fields(NEW));
+        assert_eq!(entries("[a]\r\nx = m:f\r\n"), entries("[a]\nx = m:f\n"));
+        for (from, to) in [("me\r\n", "me\n"), ("me\r\n", "me\rRequires-Dist: y\r\n"), ("me\r\n", "me\r\r\n"), ("x (", "y (")] {
+            assert_ne!(fields(&of_windows.replacen(from, to, 1)), fields(NEW), "{to:?}");
+        }
+    }
+
+    #[test]
+    fn keywords_are_equal_in_any_order() {
+        let keywords = |list: &str| fields(&format!("Keywords: {list}\n"));
+        assert_eq!(keywords("b c,a"), keywords("a, b c"));
+        for other in ["a", "a,b,c", "a,c b", "a,b c,d", "a,a,b c"] {
+            assert_ne!(keywords(other), keywords("a,b c"), "{other}");
+        }
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! The fixed spelling of a requirement of Python, such as `x (>=1) ; extra == 'a'`.
 //!
-//! Versions of wheel and setuptools differ in parentheses, quotes, spaces and the order of versions. A requirement that does
-//! not read as described here keeps its spelling.
+//! Versions of wheel and setuptools differ in parentheses, quotes, spaces and the order of versions and extras. A requirement that
+//! does not read as described here keeps its spelling.
 
 const BLANKS: [char; 2] = [' ', '\t'];
 
@@ -24,11 +24,22 @@ pub(super) fn canonical_versions(versions: &str) -> String {
     sorted_versions(versions).unwrap_or_else(|| versions.to_owned())
 }
 
+/// Returns a list of extras or keywords sorted, and without blanks around its commas.
+pub(super) fn sorted_list(list: &str) -> String {
+    let mut items: Vec<_> = list.split(',').map(|item| item.trim_matches(BLANKS)).collect();
+    items.sort_unstable();
+    items.join(",")
+}
+
 fn subject(text: &str) -> Option<String> {
     let text = text.trim_matches(BLANKS);
     let start = text.find(['(', '<', '=', '>', '!', '~']).unwrap_or(text.len());
     let (name, versions) = text.split_at_checked(start)?;
     let name = name.trim_end_matches(BLANKS);
+    let name = match name.strip_suffix(']').and_then(|rest| rest.split_once('[')) {
+        Some((project, extras)) if !extras.contains(['[', ']']) => format!("{project}[{}]", sorted_list(extras)),
+        _ => name.to_owned(),
+    };
     let versions = versions.strip_prefix('(').map_or(Some(versions), |inner| inner.strip_suffix(')'))?;
     let is_name = !name.is_empty() && !name.contains([' ', '\t', ')']);
     let versions = if versions.is_empty() { String::new() } else { sorted_versions(versions)? };
@@ -93,6 +104,7 @@ mod tests {
             ("x (>=1.3)", "x>=1.3"),
             ("x (>=1.1,<2) ; extra == 'y'", "x<2,>=1.1; extra == \"y\""),
             ("x[a] ; (python_version < \"3\") and extra == 'y'", "x[a]; (python_version<\"3\") and extra == \"y\""),
+            ("x[b, a] (>=1)", "x[a,b]>=1"),
             ("x ~= 1", "x~=1"),
             ("x ; (python_version<\"3.9\") and extra == 'y'", "x; python_version < \"3.9\" and extra == \"y\""),
             ("x ; ((a == 'b'))", "x; a == 'b'"),
@@ -123,6 +135,9 @@ mod tests {
         }
         for [one, other] in [
             ["x; (a == 'b' or c == 'd') and e == 'f'", "x; a == 'b' or c == 'd' and e == 'f'"],
+            ["x[a,b]", "x[a]"],
+            ["x[a,b]", "x[a b]"],
+            ["x[a,b]", "a[x,b]"],
             ["x y", "xy"],
             ["x >=1 2", "x >=12"],
             ["x; a b == 'c'", "x; ab == 'c'"],

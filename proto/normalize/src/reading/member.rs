@@ -6,7 +6,7 @@ use super::facts::Seals;
 use crate::pass::Pass;
 
 /// Number of first bytes kept of each content.
-pub(crate) const HEAD_BYTES: usize = 4;
+pub(crate) const HEAD_BYTES: usize = quorate_proto::machine_code::MachineCode::HEAD_BYTES;
 
 /// One member of an archive.
 pub(crate) struct Member<'a> {

@@ -3,6 +3,7 @@
 use std::io::{Cursor, Write as _};
 
 use quorate_normalize::{Input, Limits, compare};
+use quorate_proto::comparison::Level;
 
 const MANIFEST: &str = "META-INF/MANIFEST.MF";
 const PROPERTIES: &str = "META-INF/maven/g/a/pom.properties";
@@ -60,5 +61,40 @@ fn nothing_else_is_equal() {
         &[("META-INF/services/K.SF", "Signature-Version: 1.0"), ("META-INF/services/K.RSA", "0")],
     ] {
         assert!(compared(changed).starts_with("Different"), "{changed:?}");
+    }
+}
+
+/// The level, and whether line ends were dropped, if the only member of a jar of this name has these two contents.
+fn with_line_ends(file_name: &str, published: &str, rebuilt: &str) -> (Level, bool) {
+    let [published, rebuilt] = [published, rebuilt].map(|content| jar(&[("A.java", content)]));
+    let comparison = compare(&Input { published: &published, rebuilt: &rebuilt, file_name }, &Limits::default()).unwrap();
+    (comparison.level, comparison.passes.iter().any(|pass| pass.name == "source-line-ends"))
+}
+
+#[test]
+fn texts_of_a_source_jar_may_end_their_lines_in_either_way() {
+    for (published, rebuilt) in [("a\r\nb\r\n", "a\nb\n"), ("a\nb", "a\r\nb"), ("a\r\nb\nc\r\n", "a\nb\nc\n")] {
+        assert_eq!(with_line_ends("a-1-sources.jar", published, rebuilt), (Level::Manifest, true), "{published:?}");
+        assert_eq!(with_line_ends("a-1.jar", published, rebuilt), (Level::Different, false), "{published:?}");
+    }
+}
+
+#[test]
+fn no_other_change_of_a_source_jar_passes_for_a_line_end() {
+    let late_nul = "a".repeat(1 << 16) + "\0";
+    for (published, rebuilt) in [
+        ("a\r\nevil\r\n", "a\nb\n"),
+        // Java ends a comment at a single CR.
+        ("// a\revil();\r\n", "// aevil();\n"),
+        ("a\rb\r\n", "a\nb\n"),
+        ("a\r\r\n", "a\n"),
+        ("a\r\n\r\n", "a\n"),
+        ("a\r\n", "a"),
+        ("a \r\n", "a\n"),
+        ("#!/bin/sh\necho \\\r\nevil\n", "#!/bin/sh\necho \\\nevil\n"),
+        ("\0\r\n", "\0\n"),
+        (&format!("{late_nul}\r\n"), &format!("{late_nul}\n")),
+    ] {
+        assert_eq!(with_line_ends("a-1-sources.jar", published, rebuilt), (Level::Different, false), "{published:.40?}");
     }
 }

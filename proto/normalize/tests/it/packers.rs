@@ -146,7 +146,7 @@ fn a_folder_in_record_is_called_a_folder() {
 fn metadata_of_other_versions_of_setuptools_and_wheel_has_the_level_manifest() {
     let comparison = assert_equal(&old_wheel("", ""), &new_wheel(), WHEEL, Level::Manifest);
     let used = comparison.passes.iter().find(|used| used.name == "python-metadata").unwrap();
-    assert_eq!((used.risk, used.version, used.members), (Risk::Medium, 1, 4), "three files and RECORD");
+    assert_eq!((used.risk, used.version, used.members), (Risk::Medium, 2, 4), "three files and RECORD");
     assert!(comparison.passes.iter().all(|used| used.name != "wheel-metadata"));
     let (old, new) = (sdist("a-1", OLD_METADATA, OLD_ENTRIES, ""), sdist("a-1", NEW_METADATA, NEW_ENTRIES, ""));
     let comparison = assert_equal(&old, &new, "a-1.tar.gz", Level::Manifest);

@@ -8,13 +8,14 @@ use std::io::{self, BufRead, BufReader, Read, Seek, SeekFrom, Write as _};
 use std::rc::Rc;
 
 use quorate_proto::Purl;
+use quorate_proto::machine_code::MachineCode;
 use tempfile::SpooledTempFile;
 use zip::result::{ZipError, ZipResult};
 
 use super::records::Member;
 use super::{Holding, Inside, go, rpm, rust};
 use crate::codec;
-use crate::layer::{HEADERS_BYTES_MAX, Hashed, PATH_BYTES_MAX, TEXT_BYTES_MAX, has_code_name};
+use crate::layer::{HEADERS_BYTES_MAX, Hashed, PATH_BYTES_MAX, TEXT_BYTES_MAX, has_code_name, is_of_unix};
 
 /// Largest copy that stays in memory.
 const MEMORY_BYTES_MAX: usize = 8 << 20;
@@ -100,7 +101,7 @@ impl Walk {
             let may_be_tar = is_tar(&head) || codec::is_compressed(&head) || has_tar_name(spot.name);
             match &head[..] {
                 [] => Ok(()),
-                [0x7f, b'E', b'L', b'F', ..] => {
+                _ if is_of_unix(&head) => {
                     format = Format::Program;
                     self.program(&head, &mut whole, spot)
                 }
@@ -135,7 +136,9 @@ impl Walk {
     }
 
     fn program(&mut self, head: &[u8], file: &mut dyn Read, spot: Spot<'_>) -> io::Result<()> {
-        let (mut modules, start) = (go::Search::default(), rust::tail_start(head));
+        // Only ELF has a section with crates.
+        let is_elf = MachineCode::of(head) == Some(MachineCode::Elf);
+        let (mut modules, start) = (go::Search::default(), if is_elf { rust::tail_start(head) } else { u64::MAX });
         let mut file = BufReader::with_capacity(64 << 10, modules.watching(file));
         io::copy(&mut file.by_ref().take(start), &mut io::sink())?;
         let tail = self.copy(&mut file);
@@ -143,7 +146,7 @@ impl Walk {
         for module in modules.finish() {
             self.add(spot.place, module);
         }
-        let crates = rust::crates(head, tail?)?;
+        let crates = if is_elf { rust::crates(head, tail?)? } else { Vec::new() };
         self.add_releases(spot.place, crates)
     }
 

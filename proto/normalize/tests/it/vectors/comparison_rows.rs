@@ -155,7 +155,7 @@ fn code_names() -> Vec<Member> {
 }
 
 fn code_contents() -> Vec<Member> {
-    let magics: [&[u8]; 13] = [
+    let magics: [&[u8]; 20] = [
         b"#!",
         b"\x7fELF",
         b"MZ",
@@ -169,6 +169,13 @@ fn code_contents() -> Vec<Member> {
         b" #!",
         b"ELF",
         b"PK\x03\x04",
+        b"\x01\xdf",
+        b"\x01\xef",
+        b"\x01\xf7",
+        b"<bigaf>\n",
+        b"<aiaff>\n",
+        b"!<arch>",
+        b"<big>",
     ];
     let magics = magics.iter().enumerate().map(|(at, magic)| Member::stored(&format!("m/{at}"), magic));
     let moded =
@@ -212,7 +219,31 @@ fn packers() -> Vec<CompareVector> {
         compare_vector("python-metadata: wheel", WHEEL, &old_wheel("", ""), &new_wheel()),
         compare_vector("python-metadata: source distribution", "a-1.tar.gz", &old, &new),
     ];
-    honest.into_iter().chain(attack_comparisons(crate::tampered_packers::attack_list())).collect()
+    honest.into_iter().chain(attack_comparisons(crate::tampered_packers::attack_list())).chain(line_ends_and_lists()).collect()
+}
+
+/// Files from Windows and lists in another order, each followed by a change that stays a difference.
+fn line_ends_and_lists() -> Vec<CompareVector> {
+    let metadata = |title, published, rebuilt| {
+        let [published, rebuilt] = [published, rebuilt].map(|text| {
+            let files = [files()[0], ("p-1.dist-info/METADATA", text), files()[2]];
+            wheel(&files, &record(&files))
+        });
+        compare_vector(title, WHEEL, &published, &rebuilt)
+    };
+    let source = |title, published: &[u8]| {
+        let [published, rebuilt] = [published, b"// a\nb\n"].map(|text| zip(&[Member::deflated("A.java", text)]));
+        compare_vector(title, "a-1-sources.jar", &published, &rebuilt)
+    };
+    let lists = "Keywords: a,b\nRequires-Dist: x[a,b]\n";
+    vec![
+        metadata("python-metadata: CR LF", "Name: p\r\n\r\nbody\r\n", "Name: p\n\nbody\n"),
+        metadata("metadata with mixed line ends", "Name: p\r\n\nbody\r\n", "Name: p\n\nbody\n"),
+        metadata("python-metadata: keywords and extras", "Keywords: b,a\nRequires-Dist: x[b, a]\n", lists),
+        metadata("metadata with another extra", "Keywords: b,a\nRequires-Dist: x[b,c,a]\n", lists),
+        source("source-line-ends", b"// a\r\nb\n"),
+        source("source with a single CR", b"// a\rb\r\n"),
+    ]
 }
 
 #[test]
