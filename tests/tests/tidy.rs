@@ -163,8 +163,8 @@ const ENGINE_LAYERS: &[&[&str]] = &[
     &["pipeline"],
 ];
 
-/// The layers of `node/engine/src/ecosystems`, from the bottom up. No ecosystem knows another one.
-const ECOSYSTEM_LAYERS: &[&[&str]] = &[&["cargo", "deb", "go", "golang", "maven", "npm", "pypi"], &["oci", "release_file"]];
+/// The layers of `node/engine/src/ecosystems`, from the bottom up. No ecosystem knows another one. `go` is a compiler.
+const ECOSYSTEM_LAYERS: &[&[&str]] = &[&["go"], &["cargo", "deb", "golang", "maven", "npm", "pypi"], &["oci", "release_file"]];
 
 /// The layers of `node/src`, from the bottom up.
 const NODE_LAYERS: &[&[&str]] = &[
@@ -404,6 +404,8 @@ const MOVES: &[(&str, usize)] = &[
     ("node/engine/src/environment/cache_entry.rs", 1),
     ("node/engine/src/environment/image/layer.rs", 1),
     ("node/engine/src/environment/rootfs.rs", 1),
+    ("node/engine/src/ecosystems/go/caches.rs", 2),
+    ("node/engine/src/ecosystems/npm/shared/files.rs", 2),
     ("node/engine/src/ecosystems/pypi/fetch/environment.rs", 1),
     ("node/engine/src/sandbox/removal.rs", 1),
     ("node/engine/src/toolchain.rs", 2),

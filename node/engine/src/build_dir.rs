@@ -3,6 +3,8 @@
 //! Inside, every build on every machine has the same paths: `/build/src`, `/build/tools` and `/build/out`. Builds do not
 //! inherit the node's environment variables.
 
+pub(crate) mod shelf;
+
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;

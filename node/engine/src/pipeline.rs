@@ -53,6 +53,7 @@ use crate::definition::{DefinitionError, Definitions, Settings};
 use crate::ecosystem::{Context, ListError, ToolchainUse};
 use crate::ecosystems::cargo::Crates;
 use crate::ecosystems::deb::Deb;
+use crate::ecosystems::go::BuildCaches;
 use crate::ecosystems::golang::Modules;
 use crate::ecosystems::maven::Maven;
 use crate::ecosystems::npm::Npm;
@@ -310,6 +311,7 @@ pub struct Engine {
     cargo: Crates,
     golang: Modules,
     maven: Maven,
+    go_caches: BuildCaches,
 }
 
 /// The outcome of asking the registry about an artifact.
@@ -377,6 +379,7 @@ impl Engine {
             cargo: Crates::new(context.clone()),
             golang: Modules::new(context.clone()),
             maven: Maven::new(context.clone()),
+            go_caches: BuildCaches::default(),
             context,
         })
     }

@@ -16,6 +16,8 @@ use quorate_proto::{Digest, FileName};
 use quorate_registries::RegistryError;
 
 use crate::archive::debian::DebianError;
+use crate::source::git::adopt::Head;
+use crate::source::git::remote::Depth;
 use crate::source::git::{GitError, Repository};
 use crate::source::manifest::ManifestError;
 use crate::source::unpack::{self, UnpackError};
@@ -84,6 +86,12 @@ impl Candidate {
             signature: None,
         };
         Self { source, material, time: None, fetched_from: None, directory: None, lacks: Vec::new() }
+    }
+
+    /// The head of a checkout with its tag and without history. `None` unless the candidate is a commit.
+    pub(crate) fn head(&self) -> Option<Head> {
+        let Material::Commit { repository, commit, .. } = &self.material else { return None };
+        Some(Head { repository: repository.clone(), commit: commit.clone(), tag: self.source.reference.clone(), depth: Depth::Tips })
     }
 }
 

@@ -2,6 +2,7 @@
 //! other hosts.
 
 pub(crate) mod index;
+mod locks;
 mod old;
 mod trees;
 
@@ -90,10 +91,16 @@ impl World {
 
     /// Packs the crate from the tree as it is. `publish` changes the packed crate before it is published.
     async fn published(folder: tempfile::TempDir, publish: impl FnOnce(Vec<u8>) -> Vec<u8>) -> Self {
+        let (then, now) = (vec![leaf("1.0.0", BEFORE)], vec![leaf("1.0.0", BEFORE), leaf("1.1.0", AFTER)]);
+        Self::published_among(folder, [then, now], publish).await
+    }
+
+    /// The same with these other crates in the publisher's registry, and in the node's.
+    async fn published_among(folder: tempfile::TempDir, [then, now]: [Vec<Crate>; 2], publish: impl FnOnce(Vec<u8>) -> Vec<u8>) -> Self {
         let _ = rustls::crypto::ring::default_provider().install_default();
         let tree = folder.path().join("o+demo");
         let commit = git(&tree, &["rev-parse", "HEAD"]);
-        let then = serve(vec![leaf("1.0.0", BEFORE)], &Counted::default()).await;
+        let then = serve(then, &Counted::default()).await;
         let bytes = pack(&tree, folder.path(), &then).await;
         let demo = Crate {
             name: "demo".to_owned(),
@@ -103,7 +110,7 @@ impl World {
             bytes: publish(bytes),
         };
         let counted = Counted::default();
-        let index = serve(vec![leaf("1.0.0", BEFORE), leaf("1.1.0", AFTER), demo], &counted).await;
+        let index = serve([now, vec![demo]].concat(), &counted).await;
         Self { folder, commit, index, counted }
     }
 

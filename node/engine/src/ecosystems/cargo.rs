@@ -1,8 +1,10 @@
 //! Rebuilds crates. Each version of a crate has one `.crate` file, which cargo packs from a repository.
 
 pub mod account;
+mod amend;
 pub mod fetch;
 mod history;
+mod lock;
 pub mod plan;
 pub mod proxy;
 pub mod rebuild;
@@ -38,7 +40,7 @@ use crate::resolve::{Candidate, LaidOut, Material, ResolveError, SourceTier};
 use crate::source::git::GitError;
 use plan::{Attempt, Basis, BuildPlan, Checkout, Choice, IndexKind};
 use proxy::{TimeMachine, Withheld};
-use release::{Facts, archive};
+use release::{Facts, Published, archive};
 use resolve::Manifest;
 use toolchain::{Cargo, Cargos, ToolchainError, words};
 
@@ -216,7 +218,7 @@ impl Ecosystem for Crates {
             }
             Material::Archive { .. } | Material::Files(_) => Checkout::None,
         };
-        let lost_commit = lost_commit(&checkout, release.facts.published.commit.as_deref()).await;
+        let lost_commit = lost_commit(&checkout, &release.facts.published).await;
         let basis = Basis {
             facts: &release.facts,
             published_at: release.registry.published_at,
@@ -272,10 +274,12 @@ impl Ecosystem for Crates {
     }
 }
 
-/// The commit that the published file names, if the repository does not have it. Projects rewrite their history.
-async fn lost_commit(checkout: &Checkout, named: Option<&str>) -> Result<Option<String>, GitError> {
-    let (Checkout::Commit { repository, .. }, Some(named)) = (checkout, named) else { return Ok(None) };
-    Ok((repository.sizes(&[named]).await? == [None]).then(|| named.to_owned()))
+/// The commit that the published file names, if it cannot give that file: the repository does not have it, because projects rewrite
+/// their history, or the publisher had changes that were committed only later.
+async fn lost_commit(checkout: &Checkout, published: &Published) -> Result<Option<String>, GitError> {
+    let (Checkout::Commit { repository, commit, .. }, Some(named)) = (checkout, &published.commit) else { return Ok(None) };
+    let is_lost = named != commit && (published.is_dirty || repository.sizes(&[named.as_str()]).await? == [None]);
+    Ok(is_lost.then(|| named.clone()))
 }
 
 /// How long cached index lines of the crate `cargo` may be used.

@@ -4,6 +4,7 @@
 //! come from the repository. No code of the repository runs, and a program counts only if all its bytes come out.
 
 pub mod binary;
+mod caches;
 mod flags;
 pub mod pack;
 mod plan;
@@ -11,8 +12,11 @@ pub(crate) mod proxy;
 mod rebuild;
 mod recipes;
 mod toolchain;
+mod workflow;
 
+pub(crate) use caches::BuildCaches;
 pub use rebuild::{Compiled, Program, Request, compile};
+pub(crate) use workflow::WorkflowGo;
 
 /// The key of the module proxy among the configured registries.
 pub const REGISTRY: &str = crate::ecosystem::GO_PROXY;

@@ -13,16 +13,18 @@ pub mod proxy;
 pub mod rebuild;
 pub mod release;
 pub mod resolve;
+mod run;
+mod shared;
 pub mod source;
 pub mod toolchain;
+mod turn;
 mod unpublished;
 pub mod watch;
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::Mutex;
 use std::time::SystemTime;
 
 use quorate_proto::result::{Assist, NotAttemptedReason, Phase};
@@ -37,18 +39,19 @@ use serde_json::{Value, json};
 use tokio::sync::OnceCell;
 use url::Url;
 
+use crate::build_dir::shelf::{Origin, Shelf};
 use crate::build_dir::{BuildDir, BuildError, Failure, SOURCE};
 use crate::definition::Field;
 use crate::ecosystem::{Context, Described, Ecosystem, Given, ListError, Listed, ToolchainUse, Tried, refuse_environment};
-use crate::fetch::Inputs;
+use crate::ecosystems::go::WorkflowGo;
+use crate::fetch::{Inputs, check_out};
 use crate::rebuild::Built;
 use crate::release::Release;
 use crate::release::unpublished::Unpublished;
 use crate::resolve::{Candidate, LaidOut, ResolveError, SourceTier};
+use crate::source::git::adopt::Head;
 use crate::source::tree;
-use crate::workflow::Tool;
 use action::Located;
-use equip::Choice;
 use plan::attempts::{self, Offers};
 use plan::era::Zlib;
 use plan::installer;
@@ -59,8 +62,10 @@ use proxy::{Scope, TimeMachine, Withheld};
 use rebuild::bench::{Bench, Equipment};
 use rebuild::git_archive::GitArchive;
 use release::{Archive, Facts, Published};
+use shared::Installation;
 use source::Project;
 use source::lock::Pins;
+pub use turn::Turn;
 
 /// The npm ecosystem.
 #[derive(Debug)]
@@ -69,21 +74,10 @@ pub struct Npm {
     registry: OnceCell<Url>,
     /// The zlib line of each artifact that was already tested, by the artifact's digest.
     replayed: Mutex<BTreeMap<Digest, Option<Zlib>>>,
+    /// What packages of a workspace have left for the others.
+    installations: Shelf<Installation>,
     /// Files that count as uploaded.
     pub(crate) unpublished: Vec<Unpublished>,
-}
-
-/// An attempt, and what its source offers for later ones. Only planning reads the source, so the first plan fills that in.
-#[derive(Clone, Debug)]
-pub struct Turn {
-    attempt: Attempt,
-    offers: Arc<OnceLock<Offers>>,
-}
-
-impl fmt::Display for Turn {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.attempt.fmt(f)
-    }
 }
 
 /// One way to make the package, with all details.
@@ -103,14 +97,17 @@ pub struct PackagePlan {
     actions: Vec<Located>,
     zlib: Option<Zlib>,
     assists: Vec<Assist>,
-    /// The commit of the source. Scripts may ask git for it.
-    commit: Option<String>,
+    /// The commit of the source. Scripts may ask git about it and its files.
+    head: Option<Head>,
+    origin: Option<Origin>,
+    go: Option<WorkflowGo>,
+    turn: Turn,
 }
 
 impl Npm {
     /// Creates the ecosystem. Asks the registry nothing yet.
     pub fn new(context: Context) -> Self {
-        Self { context, registry: OnceCell::new(), replayed: Mutex::default(), unpublished: Vec::new() }
+        Self { context, registry: OnceCell::new(), replayed: Mutex::default(), installations: Shelf::default(), unpublished: Vec::new() }
     }
 
     /// The registry that the package URL names, else the default one.
@@ -248,17 +245,13 @@ impl Ecosystem for Npm {
     }
 
     fn next_attempt(&self, tried: &[Tried<Turn>], release: &Release<Facts>, candidate: &Candidate) -> Option<Turn> {
-        let offers = tried.first().map(|first| first.attempt.offers.clone()).unwrap_or_default();
-        let plain =
-            |Tried { attempt, outcome, cause, is_toolless }: Tried<Turn>| Tried { attempt: attempt.attempt, outcome, cause, is_toolless };
-        let tried: Vec<_> = tried.iter().cloned().map(plain).collect();
-        let attempt = if release.way.newest_tools {
-            tried.is_empty().then_some(Attempt::Package(attempts::ORDERED))
-        } else {
-            let usual = || attempts::next_attempt(&tried, &release.facts, &candidate.material, self.context.toolchains);
-            attempts::offered(&tried, offers.get().copied().unwrap_or_default()).or_else(usual)
-        };
-        Some(Turn { attempt: attempt?, offers })
+        Turn::after(tried, |tried, offers| {
+            if release.way.newest_tools {
+                return tried.is_empty().then_some(Attempt::Package(attempts::ORDERED));
+            }
+            let usual = || attempts::next_attempt(tried, &release.facts, &candidate.material, self.context.toolchains);
+            attempts::offered(tried, offers).or_else(|| usual().filter(|_| !attempts::is_settled(tried, offers)))
+        })
     }
 
     async fn plan(
@@ -297,10 +290,11 @@ impl Ecosystem for Npm {
         let left_out = action::left_out(recipe.as_ref().filter(|_| !is_workflow), &self.context).await?;
         let recipe = recipe.filter(|_| is_workflow);
         let commit = candidate.source.commit.clone();
-        let context = plan::Context { source_files, commit: commit.as_deref(), packer, published_at, setup, manager, recipe };
+        let effort = turn.effort;
+        let context = plan::Context { source_files, commit: commit.as_deref(), packer, published_at, setup, manager, recipe, effort };
         let work = plan::work(&release.facts, project, &laid_out.folder, context);
-        let is_installer = work.install.as_ref().is_some_and(|install| install.manager.is_some());
-        turn.offers.get_or_init(|| Offers { has_manager: is_installer || matches!(work.packer, Packer::Yarn(_)), has_recipe });
+        turn.offers.get_or_init(|| Offers::of(&work, has_recipe));
+        turn.skipped_scripts.raise_if(work.has_skipped_scripts);
         if let Some(program) = plan::online_program(project, &work.steps) {
             let summary = format!("the build runs `{program}`, which downloads its tools, and builds have no network");
             return Err(Failure::found(Phase::Plan, summary).into());
@@ -309,15 +303,18 @@ impl Ecosystem for Npm {
         for action in work.recipe.iter().flat_map(Recipe::actions) {
             actions.push(Located::find(action, &self.context).await?);
         }
-        let node = project.publication.as_ref().and_then(|publication| Some(installer::loose(publication.tool(Tool::Node)?)?.major));
-        let (mut bench, zlib, assists) = self.bench(release, Choice { date, rank: setup.rank, node }, &work).await?;
+        let (mut bench, zlib, mut assists) = self.bench(release, equip::Choice::of(project, date, setup.rank), &work).await?;
+        turn.search.refuse_repetition(&work, &bench)?;
+        let go = self.go(project, &work, &mut bench, &mut assists).await?;
         bench.variables.extend(work.recipe.iter().flat_map(|recipe| variables_of_runner(recipe, candidate)));
+        bench.variables.extend(fetch::shell_variables(&work));
         let assists = [assists, work.assists.clone(), left_out.into_iter().collect()].concat();
-        Ok(BuildPlan::Package(Box::new(PackagePlan { work, bench, actions, zlib, assists, commit })))
+        let (origin, turn) = (Origin::of(&candidate.source), turn.clone());
+        Ok(BuildPlan::Package(Box::new(PackagePlan { work, bench, actions, zlib, assists, head: candidate.head(), origin, go, turn })))
     }
 
     fn describe(&self, plan: &BuildPlan) -> Described {
-        let PackagePlan { work, bench, actions, zlib, assists, .. } = match plan {
+        let PackagePlan { work, bench, actions, zlib, assists, go, .. } = match plan {
             BuildPlan::Package(plan) => &**plan,
             BuildPlan::GitArchive(plan) => return plan.describe(),
         };
@@ -345,7 +342,7 @@ impl Ecosystem for Npm {
         let Value::Object(parameters) = parameters else { unreachable!("an object literal") };
         let mut tools = packing.clone();
         tools.extend(bench.build.tools.iter().chain(&building).filter(|_| work.is_built()).cloned());
-        tools.extend(actions.iter().map(Located::tool));
+        tools.extend(actions.iter().map(Located::tool).chain(go.iter().map(|go| go.tool().clone())));
         tools.sort();
         tools.dedup();
         Described {
@@ -362,22 +359,28 @@ impl Ecosystem for Npm {
             BuildPlan::Package(plan) => plan,
             BuildPlan::GitArchive(plan) => return plan.fetch(build_dir).await,
         };
-        let commit = plan.commit.as_deref().filter(|_| plan.work.is_built());
+        if let Some(head) = plan.head.as_ref().filter(|_| plan.work.is_built()) {
+            check_out(build_dir, head).await?;
+        }
         for action in &plan.actions {
             action.lay_out(build_dir).await?;
         }
-        fetch::lay_out(build_dir, &plan.bench.build, &plan.work, commit)?;
-        match &plan.work.install {
-            Some(install) => fetch::install(build_dir, &plan.bench, install, self.machine(release, &plan.work).await?).await,
-            None => Ok(Inputs::default()),
-        }
+        fetch::lay_out(build_dir, &plan.bench.build, &plan.work)?;
+        let modules = match &plan.go {
+            Some(go) => go.fetch(&self.context, build_dir).await?,
+            None => Inputs::default(),
+        };
+        let Some(install) = &plan.work.install else { return Ok(modules) };
+        let mut inputs = Box::pin(self.install(release, build_dir, plan, install)).await?;
+        inputs.files.extend(modules.files);
+        inputs.violations.extend(modules.violations);
+        Ok(inputs)
     }
 
     async fn rebuild(&self, release: &Release<Facts>, build_dir: &BuildDir, plan: &BuildPlan) -> Result<Built, BuildError> {
-        let cache = &self.context.cache;
         match plan {
-            BuildPlan::Package(plan) => rebuild::rebuild(build_dir, &plan.bench, &plan.work, cache).await,
-            BuildPlan::GitArchive(plan) => plan.rebuild(build_dir, &release.file, cache).await,
+            BuildPlan::Package(plan) => self.build(release, build_dir, plan).await,
+            BuildPlan::GitArchive(plan) => plan.rebuild(build_dir, &release.file, &self.context.cache).await,
         }
     }
 }

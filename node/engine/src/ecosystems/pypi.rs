@@ -41,8 +41,7 @@ use crate::fetch::Inputs;
 use crate::rebuild::Built;
 use crate::release::unpublished::Unpublished;
 use crate::release::{ARTIFACT_BYTES_MAX, Release, without};
-use crate::resolve::{Candidate, LaidOut, Material, ResolveError, SourceTier};
-use crate::source::git::adopt::Head;
+use crate::resolve::{Candidate, LaidOut, ResolveError, SourceTier};
 use crate::source::git::remote::Depth;
 use crate::source::manifest::{self, Manifest};
 use crate::workflow;
@@ -327,13 +326,7 @@ impl Ecosystem for Pypi {
             Some(builder) => Interpreter { python: builder.python.clone(), digest: None, assist: None },
             None => self.interpreter(release, hints, attempt.toolchain).await?,
         };
-        let head = match &candidate.material {
-            Material::Commit { repository, commit, .. } => {
-                let (repository, commit, tag) = (repository.clone(), commit.clone(), candidate.source.reference.clone());
-                Some(Head { repository, commit, tag, depth: Depth::Tips })
-            }
-            Material::Archive { .. } | Material::Files(_) => None,
-        };
+        let head = candidate.head();
         let basis = Basis {
             facts: &release.facts.metadata,
             target: release.facts.target,

@@ -10,7 +10,7 @@ use quorate_proto::build_witness::Intermediates;
 
 use super::Engine;
 use crate::build_dir::BuildDir;
-use crate::ecosystem::Given;
+use crate::ecosystem::{Given, SHARED_BUILD};
 use crate::intermediates::{Before, Unrecorded};
 use crate::rebuild::Built;
 use crate::release::ARTIFACT_BYTES_MAX;
@@ -39,7 +39,8 @@ impl Engine {
         release: &Release<F>,
         built: &Built,
     ) -> Option<Intermediates> {
-        let before = before?;
+        // A shared build leaves other files than a build from nothing, so no other node could confirm them.
+        let before = before.filter(|_| built.assists.iter().all(|assist| assist.name != SHARED_BUILD))?;
         let other = Some(built.digest).filter(|digest| *digest != release.digest);
         let archives = [Some(release.path.clone()), other.and_then(|digest| self.cache().get(digest))];
         let (folder, name) = (build_dir.folder().to_owned(), release.file.to_string());

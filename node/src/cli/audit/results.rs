@@ -212,7 +212,7 @@ impl Results {
         let unaccused = last.filter(|result| result.account.as_ref().is_none_or(|account| !account.conclusion.accuses()));
         let headline = verdict.headline();
         let telling = unaccused.filter(|result| headline.is_none() || !matches!(result.outcome, Outcome::NotAttempted { .. }));
-        let missing = telling.into_iter().flat_map(|result| &result.assists).find(|assist| assist.name == MISSING_IMAGE);
+        let missing = unaccused.into_iter().flat_map(|result| &result.assists).find(|assist| assist.name == MISSING_IMAGE);
         let remedy = missing.map(|assist| format!("{}, and pass --again", assist.reason));
         let parts: Vec<_> = headline.into_iter().chain(telling.and_then(|result| why(&result.outcome))).chain(remedy).collect();
         let is_told = parts.is_empty() || verdict.grace_until.is_some() || verdict.state == State::Explained;

@@ -18,6 +18,7 @@ pub(crate) struct Crate {
     pub(crate) name: String,
     pub(crate) version: String,
     pub(crate) published: String,
+    /// Names, each with its range after a space unless that is `^1`.
     pub(crate) dependencies: Vec<String>,
     pub(crate) bytes: Vec<u8>,
 }
@@ -39,7 +40,10 @@ pub(crate) async fn serve(crates: Vec<Crate>, counted: &Counted) -> String {
 
 async fn page(State(crates): State<Arc<Vec<Crate>>>, Path((_, _, name)): Path<(String, String, String)>) -> Response {
     let line = |own: &Crate| {
-        let dep = |name: &String| json!({ "name": name, "req": "^1", "features": [], "optional": false, "default_features": true, "target": null, "kind": "normal" });
+        let dep = |text: &String| {
+            let (name, range) = text.split_once(' ').unwrap_or((text, "^1"));
+            json!({ "name": name, "req": range, "features": [], "optional": false, "default_features": true, "target": null, "kind": "normal" })
+        };
         let deps: Vec<_> = own.dependencies.iter().map(dep).collect();
         let cksum = Digest::of(&own.bytes).to_hex();
         json!({ "name": own.name, "vers": own.version, "deps": deps, "cksum": cksum, "features": {}, "yanked": false, "pubtime": own.published }).to_string() + "\n"

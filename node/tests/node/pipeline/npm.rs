@@ -3,6 +3,7 @@
 mod history;
 mod programs;
 mod publisher;
+mod saving;
 mod steps;
 
 use std::collections::BTreeMap;

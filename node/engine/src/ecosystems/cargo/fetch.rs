@@ -12,11 +12,13 @@ use std::path::Path;
 
 use quorate_proto::result::Phase;
 
-use crate::build_dir::{BuildDir, BuildError, Failure, OUT, SOURCE, TOOLS, Task};
+use crate::build_dir::{BuildDir, BuildError, Cause, Failure, OUT, SOURCE, TOOLS, Task};
+use crate::ecosystems::cargo::lock;
 use crate::ecosystems::cargo::plan::{BuildPlan, Checkout, IndexKind};
 use crate::ecosystems::cargo::proxy::TimeMachine;
 use crate::fetch::Inputs;
 use crate::proxy::{Proxy, Served, blame_or};
+use crate::rebuild::blocking;
 use crate::sandbox::{Mode, Network};
 use crate::source::git::GitError;
 use crate::source::git::adopt::stage_all;
@@ -28,7 +30,8 @@ const HOME: &str = "cargo-home";
 const GIT_INDEX: &str = "index";
 /// Path of the copy inside the sandbox. It disappears when the command ends.
 const REHEARSAL: &str = "/tmp/src";
-const REHEARSE: &str = "cp -a /build/src /tmp/src && export CARGO_TARGET_DIR=/tmp/target && exec \"$@\"";
+const REHEARSE: &str = "cp -a /build/src /tmp/src && export CARGO_TARGET_DIR=/tmp/target && \"$@\"";
+const KEEP_REHEARSED: &str = " && cp /tmp/target/package/*.crate /build/tools/rehearsed.crate";
 /// The first cargo that reads `config.toml`. It warns about the older name `config`.
 const CONFIG_TOML_SINCE: u64 = 70;
 /// The first cargo that knows `--offline`.
@@ -58,7 +61,8 @@ pub async fn fetch(build_dir: &BuildDir, plan: &BuildPlan, machine: TimeMachine)
     write_home(&build_dir.tools(), &address, minor)?;
     build_dir.hand_over()?;
     let proxy = Proxy::start(|recorder| machine.routes(recorder))?;
-    let seen = rehearse(build_dir, plan, &proxy).await?;
+    let mut seen = rehearse(build_dir, plan, &proxy).await?;
+    seen.extend(check_lock_alone(build_dir, plan, &proxy).await?);
     let Served { files, unfiltered: more, .. } = proxy.served();
     pages.extend(files);
     unfiltered.extend(more);
@@ -87,6 +91,7 @@ fn lay_lock(build_dir: &BuildDir, plan: &BuildPlan) -> io::Result<()> {
     // `create_new` does not follow a symbolic link that the source put here.
     let mut file = std::fs::File::create_new(path)?;
     file.write_all(lock)?;
+    std::fs::write(build_dir.tools().join(lock::PUBLISHED), lock)?;
     let info = build_dir.source().join(".git/info");
     if plan.checkout != Checkout::None {
         std::fs::create_dir_all(&info)?;
@@ -140,8 +145,26 @@ pub fn variables(plan: &BuildPlan) -> BTreeMap<String, String> {
 }
 
 async fn rehearse(build_dir: &BuildDir, plan: &BuildPlan, proxy: &Proxy) -> Result<Vec<String>, BuildError> {
-    let shell = ["/bin/sh", "-c", REHEARSE, "sh"].map(str::to_owned);
-    let argv = shell.into_iter().chain(package(plan, REHEARSAL)).collect();
+    let script = [REHEARSE, if plan.lock.is_some() { KEEP_REHEARSED } else { "" }].concat();
+    let shell = ["/bin/sh", "-c", &script, "sh"].map(str::to_owned);
+    run_online(build_dir, plan, shell.into_iter().chain(package(plan, REHEARSAL)).collect(), proxy).await
+}
+
+/// Packs the crate alone with the published lock file, if its workspace has changed that. If cargo refuses, the workspace's stays.
+async fn check_lock_alone(build_dir: &BuildDir, plan: &BuildPlan, proxy: &Proxy) -> Result<Vec<String>, BuildError> {
+    let tools = build_dir.tools();
+    if plan.lock.is_none() || blocking(move || Ok(lock::of_crate(&tools, lock::REHEARSED)?)).await? == plan.lock {
+        return Ok(Vec::new());
+    }
+    let argv = ["/bin/sh", "-c", lock::PACK_ALONE, "sh", &plan.cargo.program.to_string_lossy()].map(str::to_owned);
+    match run_online(build_dir, plan, argv.into(), proxy).await {
+        Err(BuildError::Failed(failure)) if failure.cause == Cause::ExitCode => Ok(failure.violations),
+        other => other,
+    }
+}
+
+/// Runs a command that can reach the proxy. Returns the violations of the sandbox.
+async fn run_online(build_dir: &BuildDir, plan: &BuildPlan, argv: Vec<String>, proxy: &Proxy) -> Result<Vec<String>, BuildError> {
     let network = Network::Proxy { socket: proxy.socket().to_owned(), port: PORT };
     let task = Task { argv, variables: variables(plan), network, folders: plan.cargo.folders.clone(), tools: Mode::ReadWrite };
     let finished = build_dir.run(task).await?;

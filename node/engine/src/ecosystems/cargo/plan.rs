@@ -13,6 +13,7 @@ use quorate_registries::cargo::index::Line;
 use semver::Version;
 
 use crate::ecosystem::{NEAREST_TOOLCHAIN, ToolchainUse, Tried, assist};
+use crate::ecosystems::cargo::lock;
 use crate::ecosystems::cargo::release::Facts;
 use crate::ecosystems::cargo::release::fingerprint::Fingerprint;
 use crate::ecosystems::cargo::toolchain::{Cargo, nearest};
@@ -89,6 +90,8 @@ pub struct BuildPlan {
     pub checkout: Checkout,
     /// The commit to name in the packed crate, if it is not the one that is packed.
     pub named_commit: Option<String>,
+    /// Whether that commit is named with the mark of uncommitted changes.
+    pub is_dirty: bool,
     /// Manifests with another text than in the tree, by their folders.
     pub manifests: BTreeMap<PathBuf, String>,
     /// A lock file to add to the tree.
@@ -143,7 +146,7 @@ pub struct Basis<'a> {
     pub manifest: &'a crate::ecosystems::cargo::resolve::Manifest,
     /// The commit that the tree comes from, if it does.
     pub checkout: Checkout,
-    /// The commit that the published file names, if the repository does not have it.
+    /// The commit that the published file names, if it cannot give that file.
     pub lost_commit: Option<String>,
     /// The cargo that runs the build.
     pub cargo: Cargo,
@@ -203,7 +206,7 @@ pub fn next_attempt(tried: &[Tried<Attempt>], facts: &Facts, toolchains: Toolcha
         let exact = facts.cargos.first().filter(|version| toolchains == ToolchainUse::Exact && !is_costly(version, facts));
         return Some(own(exact.cloned().map_or(Choice::Nearest, Choice::Version)));
     };
-    if last.lock == Lock::Own && facts.published.lock.is_some() && may_be_the_lock(outcome) {
+    if last.lock == Lock::Own && facts.published.lock.as_deref().is_some_and(lock::is_checkable) && may_be_the_lock(outcome) {
         return Some(Attempt { cargo: last.cargo.clone(), lock: Lock::Published });
     }
     if toolchains == ToolchainUse::Machine || last.cargo == Choice::Newest {
@@ -263,6 +266,8 @@ fn another_cargo(tried: &[Tried<Attempt>], facts: &Facts) -> Worth {
             Some(Level::Normal) if facts.published.fingerprint.has_own_times() => Worth::Nothing,
             // Only the compression differs. The contents are already proven equal.
             Some(Level::Stream) => Worth::Seconds,
+            // No cargo marks the tree of a commit as changed.
+            Some(Level::Manifest) if facts.published.is_dirty => Worth::Seconds,
             _ => effort,
         },
         _ => Worth::Nothing,
@@ -306,7 +311,11 @@ pub fn plan(basis: Basis<'_>, attempt: &Attempt) -> Result<BuildPlan, PlanError>
         assists.push(assist("exclude-commit", "yes", reason));
     }
     if let Some(commit) = &lost_commit {
-        let reason = "the repository has no such commit; another one was packed, and the file names this one as published";
+        let reason = if facts.published.is_dirty {
+            "the publisher packed this commit with uncommitted changes; another one was packed, and the file names this one as published"
+        } else {
+            "the repository has no such commit; another one was packed, and the file names this one as published"
+        };
         assists.push(assist("published-commit", commit, reason));
     }
     let mut manifests = BTreeMap::new();
@@ -342,6 +351,7 @@ pub fn plan(basis: Basis<'_>, attempt: &Attempt) -> Result<BuildPlan, PlanError>
         workspace: manifest.workspace.clone(),
         checkout: if is_unborn { Checkout::Unborn } else { checkout },
         named_commit: lost_commit,
+        is_dirty: facts.published.is_dirty,
         manifests,
         lock,
         cutoff: published_at,
@@ -470,7 +480,7 @@ mod tests {
 
     #[test]
     fn the_published_lock_is_an_input_only_when_nothing_else_differs() {
-        let facts = facts(&[78, 77], Some("lock"));
+        let facts = facts(&[78, 77], Some("version = 4"));
         let lock_differs = || (exact(78), Lock::Own, differs_in(&["demo-1.0.0/Cargo.lock"]));
         assert_eq!(next(&facts, &[lock_differs()]), Some((exact(78), Lock::Published)));
         assert_eq!(

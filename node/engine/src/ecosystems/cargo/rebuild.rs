@@ -1,34 +1,58 @@
 //! Packs a crate with `cargo package --no-verify`, which runs no code of the package.
 
+use std::fs::File;
+use std::io;
+
 use quorate_proto::FileName;
 use quorate_proto::result::Phase;
 use quorate_registries::cache::Cache;
 
-use crate::build_dir::{BuildDir, BuildError, OUT, Task};
+use crate::build_dir::{BuildDir, BuildError, Failure, Task};
+use crate::ecosystems::cargo::amend::Packed;
 use crate::ecosystems::cargo::fetch::{package_offline, variables};
+use crate::ecosystems::cargo::lock;
 use crate::ecosystems::cargo::plan::{BuildPlan, Checkout};
-use crate::rebuild::{Built, store};
+use crate::rebuild::{Built, blocking, store};
 use crate::sandbox::{Mode, Network};
+use crate::source::unpack::is_ours;
 
 /// Where cargo writes the `.crate` file, below the output folder.
 const PACKED: &str = "target/package";
-/// Replaces a commit by another one in a packed crate.
-const NAME_COMMIT: &str = r#"cd "$1" && gzip -dc "$2" >plain && sed "s/$3/$4/" plain >named && gzip -nc named >"$2""#;
+/// Follows the commit in cargo's record if the tree had uncommitted changes.
+const DIRTY: &str = ",\n    \"dirty\": true";
 
 /// Packs a crate without a network. `fetch` has prepared the inputs.
 pub async fn rebuild(build_dir: &BuildDir, plan: &BuildPlan, file: &FileName, cache: &Cache) -> Result<Built, BuildError> {
-    let mut seen = run(build_dir, plan, package_offline(plan)).await?;
-    if let (Some(named), Checkout::Commit { commit, .. }) = (&plan.named_commit, &plan.checkout) {
-        let packed = format!("{OUT}/{PACKED}");
-        let argv = ["/bin/sh", "-c", NAME_COMMIT, "sh", &packed, file.as_str(), commit, named].map(str::to_owned);
-        seen.extend(run(build_dir, plan, argv.into()).await?);
-    }
-    store(build_dir, build_dir.out().join(PACKED), file.clone(), cache, seen).await
+    let (argv, variables, folders) = (package_offline(plan), variables(plan), plan.cargo.folders.clone());
+    let finished = build_dir.run(Task { argv, variables, network: Network::None, folders, tools: Mode::ReadWrite }).await?;
+    let seen = build_dir.check(Phase::Build, &finished)?;
+    let built = store(build_dir, build_dir.out().join(PACKED), file.clone(), cache, seen).await?;
+    let (plan, tools, cache) = (plan.clone(), build_dir.tools(), cache.clone());
+    blocking(move || {
+        let lock = if plan.lock.is_some() { lock::of_crate(&tools, lock::ALONE)? } else { None };
+        if lock.is_none() && plan.named_commit.is_none() {
+            return Ok(built);
+        }
+        let packed = File::open(cache.get(built.digest).ok_or(io::Error::from(io::ErrorKind::NotFound))?)?;
+        let bytes = amended(packed, &plan, lock, &built.name).map_err(|error| match error {
+            error if is_ours(&error) => BuildError::Disk(error),
+            error => Failure::found(Phase::Build, format!("cannot read the packed crate: {error}")).into(),
+        })?;
+        let (digest, _) = cache.put(&bytes)?;
+        Ok(Built { digest, size_bytes: bytes.len() as u64, ..built })
+    })
+    .await
 }
 
-/// Runs a command without a network. Returns the violations of the sandbox.
-async fn run(build_dir: &BuildDir, plan: &BuildPlan, argv: Vec<String>) -> Result<Vec<String>, BuildError> {
-    let (variables, folders) = (variables(plan), plan.cargo.folders.clone());
-    let finished = build_dir.run(Task { argv, variables, network: Network::None, folders, tools: Mode::ReadWrite }).await?;
-    Ok(build_dir.check(Phase::Build, &finished)?)
+/// The crate with the commit that the plan names, and with the lock file that cargo wrote for the crate alone.
+fn amended(packed: File, plan: &BuildPlan, lock: Option<Vec<u8>>, name: &FileName) -> io::Result<Vec<u8>> {
+    let mut packed = Packed::read(packed)?;
+    if let (Some(named), Checkout::Commit { commit, .. }) = (&plan.named_commit, &plan.checkout) {
+        let named = format!("\"{named}\"{}", if plan.is_dirty { DIRTY } else { "" });
+        packed.change(".cargo_vcs_info.json", |record| record.replacen(&format!("\"{commit}\""), &named, 1))?;
+    }
+    if let Some(lock) = lock {
+        packed.change("Cargo.lock", |_| String::from_utf8_lossy(&lock).into_owned())?;
+    }
+    packed.compressed(name.as_str())
 }

@@ -10,13 +10,17 @@ use axum::extract::State;
 use axum::http::Uri;
 use axum::response::Response;
 use quorate_proto::Digest;
+use quorate_proto::result::Phase;
 use quorate_registries::Http;
 use quorate_registries::address::{AddressError, below, parse, with_slash};
 use quorate_registries::go::{assigned, default_proxy, unescaped};
 use url::Url;
 
+use crate::build_dir::{BuildDir, BuildError, Task};
 use crate::ecosystem::Context;
-use crate::proxy::{FetchedFile, Recorder, ServeError};
+use crate::fetch::Inputs;
+use crate::proxy::{FetchedFile, Proxy, Recorder, ServeError, blame_or, describe};
+use crate::sandbox::Network;
 
 /// The proxy's port inside the sandbox.
 pub(super) const PORT: u16 = 3141;
@@ -30,8 +34,24 @@ struct Modules {
     recorder: Recorder,
 }
 
+/// Runs a command that downloads modules with the Go in `root`, and records them.
+pub(super) async fn fetch(
+    context: &Context,
+    root: &Path,
+    build_dir: &BuildDir,
+    task: impl FnOnce(Network) -> Task,
+) -> Result<Inputs, BuildError> {
+    let upstream = upstream(context, root).await;
+    let upstream = upstream.map_err(|error| format!("{}; name a module proxy with `--registry go=URL`", describe(&error)));
+    let proxy = Proxy::start(|recorder| routes(upstream, context.http.clone(), recorder))?;
+    let finished = build_dir.run(task(Network::Proxy { socket: proxy.socket().to_owned(), port: PORT })).await?;
+    let served = proxy.served();
+    let violations = build_dir.check(Phase::Fetch, &finished).map_err(|failure| blame_or(failure, served.failures.values()))?;
+    Ok(Inputs { files: served.files, violations, ..Inputs::default() })
+}
+
 /// The configured proxy, else that of this machine's Go, else the default of the Go in `root`.
-pub(super) async fn upstream(context: &Context, root: &Path) -> Result<Url, AddressError> {
+async fn upstream(context: &Context, root: &Path) -> Result<Url, AddressError> {
     let found = default_proxy(context.go_proxy()).await;
     let Err(error @ AddressError::Unknown { .. }) = found else { return found.map(with_slash) };
     let defaults = std::fs::read_to_string(root.join("go.env")).unwrap_or_default();

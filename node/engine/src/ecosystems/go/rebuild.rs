@@ -17,13 +17,14 @@ use crate::account::inventory::Member;
 use crate::build_dir::{BuildDir, BuildError, Failure, OUT, TOOLS, Task};
 use crate::ecosystem::{Context, Described, assist};
 use crate::fetch::{Inputs, check_out};
-use crate::proxy::{Proxy, blame_or, describe};
 use crate::rebuild::{Built, blocking, store};
 use crate::resolve::{Candidate, Material};
-use crate::sandbox::{Finished, Mode, Network};
+use crate::sandbox::{Mode, Network};
 use crate::source::git::adopt::Head;
 use crate::source::git::remote::Depth;
 
+/// The folder of Go's build cache, below the tools folder.
+pub(super) const CACHE: &str = "cache";
 /// The name of a compiled program in the output folder.
 const PROGRAM: &str = "program";
 /// The untracked file that makes Go call a checkout modified.
@@ -138,15 +139,10 @@ impl Compiled {
 impl Site<'_> {
     /// Listing the packages downloads just the modules that this target needs.
     async fn fetch(&self, inputs: &mut Inputs) -> Result<(), BuildError> {
-        let upstream = proxy::upstream(self.context, &self.go.root).await;
-        let upstream = upstream.map_err(|error| format!("{}; name a module proxy with `--registry go=URL`", describe(&error)));
-        let proxy = Proxy::start(|recorder| proxy::routes(upstream, self.context.http.clone(), recorder))?;
-        let network = Network::Proxy { socket: proxy.socket().to_owned(), port: PORT };
-        let finished = self.go("list", &["-deps".to_owned(), "-f={{if false}}{{end}}".to_owned()], network).await?;
-        let served = proxy.served();
-        let seen = self.build_dir.check(Phase::Fetch, &finished).map_err(|failure| blame_or(failure, served.failures.values()))?;
-        inputs.violations.extend(seen);
-        inputs.files.extend(served.files);
+        let list = |network| self.go("list", &["-deps".to_owned(), "-f={{if false}}{{end}}".to_owned()], network);
+        let fetched = proxy::fetch(self.context, &self.go.root, self.build_dir, list).await?;
+        inputs.violations.extend(fetched.violations);
+        inputs.files.extend(fetched.files);
         Ok(())
     }
 
@@ -160,13 +156,15 @@ impl Site<'_> {
         }
         let mut options = vec![format!("-o={OUT}/{PROGRAM}")];
         if self.plan.omits_header {
-            let finished = self.run(BUILD_LINKER, vec![HEADER_CALL.to_owned(), TOOLS.to_owned()], Network::None).await?;
+            let finished =
+                self.build_dir.run(self.task(BUILD_LINKER, vec![HEADER_CALL.to_owned(), TOOLS.to_owned()], Network::None)).await?;
             self.build_dir.check(Phase::Build, &finished)?;
             options.push(format!("-toolexec={TOOLS}/with-link"));
         }
         let mut first = None;
         for ldflags in &self.plan.ldflags {
-            let finished = self.go("build", &[&options[..], &[format!("-ldflags={ldflags}")]].concat(), Network::None).await?;
+            let task = self.go("build", &[&options[..], &[format!("-ldflags={ldflags}")]].concat(), Network::None);
+            let finished = self.build_dir.run(task).await?;
             let seen = self.build_dir.check(Phase::Build, &finished)?;
             let name = PROGRAM.parse().map_err(std::io::Error::other)?;
             let built = store(self.build_dir, self.build_dir.out(), name, &self.context.cache, seen).await?;
@@ -178,20 +176,20 @@ impl Site<'_> {
         Ok(first.expect("every plan has the usual flags"))
     }
 
-    async fn go(&self, command: &str, options: &[String], network: Network) -> Result<Finished, BuildError> {
+    fn go(&self, command: &str, options: &[String], network: Network) -> Task {
         let first = [self.plan.module.to_string_lossy().into_owned(), command.to_owned()];
         let arguments = [&first[..], &self.plan.arguments, options, std::slice::from_ref(&self.plan.package)].concat();
-        self.run(GO_IN_FOLDER, arguments, network).await
+        self.task(GO_IN_FOLDER, arguments, network)
     }
 
-    async fn run(&self, script: &str, arguments: Vec<String>, network: Network) -> Result<Finished, BuildError> {
+    fn task(&self, script: &str, arguments: Vec<String>, network: Network) -> Task {
         let argv = ["/bin/sh", "-c", script, "sh"].map(str::to_owned).into_iter().chain(arguments).collect();
         let proxy = if matches!(network, Network::None) { "off".to_owned() } else { format!("http://127.0.0.1:{PORT}") };
         let own = [
             ("GOROOT", &*self.go.root.to_string_lossy()),
             ("GOPROXY", &proxy),
             ("GOPATH", &format!("{TOOLS}/go")),
-            ("GOCACHE", &format!("{TOOLS}/cache")),
+            ("GOCACHE", &format!("{TOOLS}/{CACHE}")),
             ("GOFLAGS", "-modcacherw"),
             ("GOENV", "off"),
             ("GOTOOLCHAIN", "local"),
@@ -201,6 +199,6 @@ impl Site<'_> {
         ]
         .map(|(name, value)| (name.to_owned(), value.to_owned()));
         let variables: BTreeMap<_, _> = self.plan.target.clone().into_iter().chain(own).collect();
-        Ok(self.build_dir.run(Task { argv, variables, network, folders: self.go.folders(), tools: Mode::ReadWrite }).await?)
+        Task { argv, variables, network, folders: self.go.folders(), tools: Mode::ReadWrite }
     }
 }

@@ -11,6 +11,7 @@ use crate::ecosystem::{Context, tool};
 use crate::toolchain::Kind;
 
 /// A Go that builds can run.
+#[derive(Clone, Debug)]
 pub(super) struct Go {
     /// Its `GOROOT`.
     pub(super) root: PathBuf,
@@ -31,7 +32,7 @@ impl Go {
         if self.root.starts_with("/usr") { Vec::new() } else { vec![self.root.clone()] }
     }
 
-    async fn installed() -> Option<Self> {
+    pub(super) async fn installed() -> Option<Self> {
         let mut command = tokio::process::Command::new("go");
         command.args(["env", "GOROOT", "GOVERSION"]).env("GOTOOLCHAIN", "local").current_dir("/");
         let answer = String::from_utf8(command.stdin(Stdio::null()).kill_on_drop(true).output().await.ok()?.stdout).ok()?;

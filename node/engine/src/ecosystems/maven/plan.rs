@@ -15,9 +15,8 @@ use crate::build_dir::{BuildError, Cause, Failure};
 use crate::definition::Field;
 use crate::ecosystem::{Context, Described, Tried, assist, refuse_environment};
 use crate::release::Release;
-use crate::resolve::{Candidate, LaidOut, Material};
+use crate::resolve::{Candidate, LaidOut};
 use crate::source::git::adopt::Head;
-use crate::source::git::remote::Depth;
 use crate::source::line_endings::converted;
 use crate::source::tree;
 
@@ -194,15 +193,6 @@ pub(super) async fn plan(
     options.extend((published.writes_crlf || hints.has_crlf).then(|| "-Dline.separator=\r\n".to_owned()));
     let profiles: Vec<_> =
         description.release_profiles.iter().filter(|_| attempt.release).chain(&hints.profiles).map(String::as_str).collect();
-    let head = match &candidate.material {
-        Material::Commit { repository, commit, .. } => Some(Head {
-            repository: repository.clone(),
-            commit: commit.clone(),
-            tag: candidate.source.reference.clone(),
-            depth: Depth::Tips,
-        }),
-        Material::Archive { .. } | Material::Files(_) => None,
-    };
     Ok(Plan::Build(Box::new(Build {
         maven: maven.unwrap_or_else(|| MAVEN.to_owned()),
         arguments: arguments(&release.facts, attempt, (pom, folder.strip_prefix(&project.root).unwrap_or(folder)), &profiles),
@@ -214,7 +204,7 @@ pub(super) async fn plan(
         options,
         umask,
         has_crlf,
-        head,
+        head: candidate.head(),
     })))
 }
 

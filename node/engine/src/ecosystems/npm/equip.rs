@@ -11,17 +11,21 @@ use super::Npm;
 use super::environment::machine;
 use super::plan::Work;
 use super::plan::era::{self, Basis, NEWEST, Pair, Zlib};
-use super::plan::installer::Manager;
+use super::plan::installer::{self, Manager};
 use super::plan::packer::{self, Packer};
+use super::plan::scripts;
 use super::rebuild::bench::{Bench, Equipment, Program};
 use super::rebuild::replay;
 use super::release::Facts;
+use super::source::Project;
 use super::toolchain::{Source, ToolchainError, entry_point, is_native, tool};
 use crate::build_dir::{BuildError, Failure};
 use crate::definition::Field;
 use crate::ecosystem::{NEAREST_TOOLCHAIN, ToolchainUse, assist};
+use crate::ecosystems::go::WorkflowGo;
 use crate::release::Release;
 use crate::toolchain::{Kind, Toolchain};
+use crate::workflow::Tool;
 
 /// Facts that choose among the versions of node and npm.
 #[derive(Clone, Copy, Debug)]
@@ -34,7 +38,32 @@ pub(super) struct Choice {
     pub node: Option<u64>,
 }
 
+impl Choice {
+    pub(super) fn of(project: &Project, date: Option<i64>, rank: usize) -> Self {
+        let node = project.publication.as_ref().and_then(|publication| Some(installer::loose(publication.tool(Tool::Node)?)?.major));
+        Self { date, rank, node }
+    }
+}
+
 impl Npm {
+    /// Gets Go for the steps of a release workflow that sets it up, and shows it to the bench.
+    pub(super) async fn go(
+        &self,
+        project: &Project,
+        work: &Work,
+        bench: &mut Bench,
+        assists: &mut Vec<Assist>,
+    ) -> Result<Option<WorkflowGo>, BuildError> {
+        let stated = project.publication.as_ref().and_then(|publication| publication.tool(Tool::Go));
+        let Some(stated) = stated.filter(|_| work.recipe.is_some() || scripts::starts_go(&project.manifest, &work.steps)) else {
+            return Ok(None);
+        };
+        let Some(go) = WorkflowGo::get(&self.context, stated).await? else { return Ok(None) };
+        bench.build.folders.extend(go.folders());
+        assists.push(assist("workflow-go", &go.tool().version, &format!("the release workflow sets up Go {stated}")));
+        Ok(Some(go))
+    }
+
     /// Finds the zlib line that compressed the published file: compresses its content again with each line.
     async fn zlib(&self, release: &Release<Facts>, basis: &Basis, source: &Source) -> Result<Option<Zlib>, BuildError> {
         let known = || self.replayed.lock().unwrap_or_else(PoisonError::into_inner);

@@ -12,7 +12,7 @@ use std::path::Path;
 use quorate_proto::result::Phase;
 use serde_json::json;
 
-use crate::build_dir::{BuildDir, BuildError, violations};
+use crate::build_dir::{BuildDir, BuildError, TOOLS, violations};
 use crate::ecosystems::npm::plan::{Install, InstalledBy, Work, inside};
 use crate::ecosystems::npm::proxy::{PORT, TimeMachine};
 use crate::ecosystems::npm::rebuild::bench::{Bench, Equipment};
@@ -100,16 +100,24 @@ case "$1" in -*) ;; *) ! command -v "$1" >/dev/null || exec "$@";; esac
 /// Replaces corepack, because the package managers are there already.
 const COREPACK: &str = "#!/bin/sh\ncase \"$1\" in npm|npx|pnpm|yarn) exec \"$@\";; esac\n";
 
-/// Prepares the tools, copies of files that scripts must not change, and a git folder with the source's commit.
-pub fn lay_out(build_dir: &BuildDir, build: &Equipment, work: &Work, commit: Option<&str>) -> Result<(), BuildError> {
+/// The shell for scripts that go without checking programs. A package manager puts the installed programs first in `PATH`, so only
+/// the shell can put others before them.
+const SHELL: &str = "#!/bin/sh\nPATH=/build/tools/checkers:$PATH exec /bin/sh \"$@\"\n";
+
+/// The variables that make package managers use [`SHELL`], if the work skips programs.
+pub(super) fn shell_variables(work: &Work) -> impl Iterator<Item = (String, String)> {
+    let names = ["npm_config_script_shell", "pnpm_config_script_shell"].into_iter().filter(|_| !work.checkers.is_empty());
+    names.map(|name| (name.to_owned(), format!("{TOOLS}/shell")))
+}
+
+/// Prepares the tools, and copies of files that scripts must not change.
+pub fn lay_out(build_dir: &BuildDir, build: &Equipment, work: &Work) -> Result<(), BuildError> {
     lay_out_tools(&build_dir.tools(), build)?;
     fs::write(build_dir.tools().join("skipped"), work.skipped.join("\n"))?;
+    lay_out_checkers(&build_dir.tools(), &work.checkers)?;
     let choices = work.install.as_ref().map(|install| &install.choices);
     fs::write(build_dir.tools().join("choices.json"), json!(choices).to_string())?;
     lay_out_kept(&build_dir.source(), &build_dir.tools().join(KEPT), work)?;
-    if let Some(commit) = commit {
-        lay_out_head(&build_dir.source(), commit)?;
-    }
     Ok(build_dir.hand_over()?)
 }
 
@@ -148,7 +156,7 @@ fn command(bench: &Bench, install: &Install) -> Vec<String> {
     let mut argv: Vec<String> = ["sh", "-c", script, "sh"].map(str::to_owned).into();
     let package = install.package.as_ref().and_then(|folder| folder.strip_prefix(&install.root).ok());
     let is_locked = install.by == InstalledBy::Lock;
-    let options = json!({ "lowest": install.is_lowest, "locked": is_locked, "package": package, "whole": install.is_whole });
+    let options = json!({ "lowest": install.is_lowest, "locked": is_locked, "package": package, "whole": install.is_whole, "without": install.without });
     argv.extend([inside(&install.root), install.hidden().unwrap_or_default().to_owned(), options.to_string()]);
     argv.extend(bench.build.npm_command());
     // `--legacy-peer-deps`: newer versions of npm reject trees that the publisher's version accepted.
@@ -158,20 +166,6 @@ fn command(bench: &Bench, install: &Install) -> Vec<String> {
     });
     argv.extend(install.only.iter().cloned());
     argv
-}
-
-/// Makes a git repository that has only its HEAD. Scripts write the commit into files, and some tools check that they
-/// run in a git repository.
-fn lay_out_head(source: &Path, commit: &str) -> io::Result<()> {
-    let folder = source.join(".git");
-    if folder.symlink_metadata().is_ok() {
-        return Ok(());
-    }
-    // git accepts a folder as a repository only if both of these exist.
-    fs::create_dir_all(folder.join("objects"))?;
-    fs::create_dir_all(folder.join("refs/heads"))?;
-    fs::write(folder.join("config"), "[core]\n\trepositoryformatversion = 0\n\tbare = false\n")?;
-    fs::write(folder.join("HEAD"), format!("{commit}\n"))
 }
 
 /// Copies the files that will be packed exactly as they are in the source.
@@ -200,6 +194,14 @@ fn lay_out_tools(tools: &Path, build: &Equipment) -> io::Result<()> {
     program(&bin.join("npx"), &format!("#!/bin/sh\n{NPX}exec {node} {npx} \"$@\"\n"))?;
     program(&bin.join("corepack"), COREPACK)?;
     ["yarn", "pnpm", "bun"].iter().try_for_each(|name| program(&bin.join(name), STAND_IN))
+}
+
+/// Writes programs that do nothing, and the shell that finds them.
+fn lay_out_checkers(tools: &Path, names: &[String]) -> io::Result<()> {
+    let folder = tools.join("checkers");
+    fs::create_dir_all(&folder)?;
+    program(&tools.join("shell"), SHELL)?;
+    names.iter().try_for_each(|name| program(&folder.join(name), "#!/bin/sh\n"))
 }
 
 fn program(path: &Path, text: &str) -> io::Result<()> {

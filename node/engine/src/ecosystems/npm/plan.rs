@@ -4,6 +4,7 @@
 //! becomes an [`Assist`].
 
 pub mod attempts;
+mod checks;
 pub mod era;
 mod install;
 pub mod installer;
@@ -25,7 +26,7 @@ use crate::build_dir::SOURCE;
 use crate::ecosystem::assist;
 use crate::ecosystems::npm::release::Facts;
 use crate::ecosystems::npm::source::Project;
-pub use attempts::{Attempt, Setup, View};
+pub use attempts::{Attempt, Effort, Setup, View};
 pub use install::{Install, InstalledBy};
 use installer::Manager;
 use packer::{Packer, stamp};
@@ -35,6 +36,7 @@ use scripts::{Owner, Step, steps};
 
 /// The steps for a candidate. They are the same for every toolchain.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub struct Work {
     /// The folder of the package inside the source tree.
     pub folder: PathBuf,
@@ -56,12 +58,18 @@ pub struct Work {
     pub missing: Vec<String>,
     /// Scripts that these run, and that only check files. They are skipped.
     pub skipped: Vec<String>,
+    /// Whether the manifest's scripts call one of the skipped ones.
+    pub has_skipped_scripts: bool,
+    /// Programs that the scripts start only to check files. They are skipped too.
+    pub checkers: Vec<String>,
     /// The version to write into the manifest, if the source has only a placeholder.
     pub version: Option<String>,
     /// Licence files of the workspace to pack with the package.
     pub licences: Vec<String>,
     /// The paths of all published files.
     pub published: Vec<String>,
+    /// The bytes of the published manifest. They only tell whether packing again may help.
+    pub manifest_text: Vec<u8>,
     /// Files that were published exactly as they are in the source. Scripts cannot change them in the package.
     pub kept: Vec<String>,
     /// What the publisher's tool changed in the manifest, if anything.
@@ -96,6 +104,24 @@ impl Work {
     pub fn manager(&self) -> Option<Manager> {
         self.packer.manager().or_else(|| self.install.as_ref()?.manager.clone())
     }
+
+    /// Leaves out the programs that only check, and the requirements that the scripts are unlikely to need.
+    fn take_shortcuts(&mut self, project: &Project, source_files: &SourceFiles) {
+        let (steps, missing) = ([&self.steps[..], &self.reserve].concat(), self.missing.iter().map(String::as_str).collect::<Vec<_>>());
+        self.checkers = checkers(project, &steps, &self.skipped);
+        // A package of a workspace often builds only in its release workflow, and then a partial installation would be in vain.
+        let has_recipe = project.publication.as_ref().is_some_and(|publication| Recipe::of(publication, &self.folder).is_some());
+        let needs_all = (has_recipe && project.workspace.is_some()) || self.is_cleaned || is_bundling(project, &missing);
+        if let Some(install) = self.install.as_mut().filter(|_| !needs_all) {
+            let needs = install::Needs { steps: &steps, checkers: &self.checkers, makes_files: source_files.needs_build(&missing) };
+            install.narrow(project, &needs, &mut self.assists);
+        }
+        let unused: BTreeSet<_> = self.checkers.iter().chain(self.install.iter().flat_map(|install| &install.without)).cloned().collect();
+        if !unused.is_empty() {
+            let names = unused.into_iter().collect::<Vec<_>>().join(" ");
+            self.assists.push(assist("skipped-checks", &names, "these tools only check or release, so the build first went without them"));
+        }
+    }
 }
 
 /// Published files that the source has, by their paths in the package.
@@ -107,6 +133,13 @@ pub struct SourceFiles {
     pub same: BTreeSet<String>,
     /// Whether the source has one of them as an executable file.
     pub has_executables: bool,
+}
+
+impl SourceFiles {
+    /// Whether published files are missing from the source or differ from it. Packers change the manifest themselves.
+    fn needs_build(&self, missing: &[&str]) -> bool {
+        !missing.is_empty() || self.all.difference(&self.same).any(|path| path != "package.json")
+    }
 }
 
 /// Facts for the plan besides the project and the published file.
@@ -126,20 +159,27 @@ pub struct Context<'a> {
     pub manager: Option<Manager>,
     /// The steps of the release workflow, if they build.
     pub recipe: Option<Recipe>,
+    /// How much of the project's own work is done.
+    pub effort: Effort,
 }
 
 /// Plans the steps for a candidate.
 pub fn work(facts: &Facts, project: &Project, folder: &Path, context: Context<'_>) -> Work {
+    let (effort, source_files) = (context.effort, context.source_files);
+    let mut work = without_shortcuts(facts, project, folder, context);
+    if effort == Effort::Least {
+        work.take_shortcuts(project, source_files);
+    }
+    work
+}
+
+fn without_shortcuts(facts: &Facts, project: &Project, folder: &Path, context: Context<'_>) -> Work {
     let mut assists = Vec::new();
     let absent = facts.archive.members.keys().filter(|path| !context.source_files.all.contains(*path)).map(String::as_str);
     let (licences, missing): (Vec<_>, Vec<_>) = absent.partition(|path| project.licences.iter().any(|licence| licence == path));
     let (steps, reserve) = chosen(project, &missing, &context, &mut assists);
-    let mut skipped = idle_scripts(project, &[&steps[..], &reserve].concat());
-    skipped.extend(context.recipe.iter().flat_map(|recipe| recipe.checks.clone()));
-    let skipped: Vec<_> = skipped.into_iter().collect();
-    if !skipped.is_empty() {
-        assists.push(assist("skipped-script", &skipped.join(" "), "scripts with these names only check files"));
-    }
+    let idle = if context.effort == Effort::Full { BTreeSet::new() } else { idle_scripts(project, &[&steps[..], &reserve].concat()) };
+    let skipped = skipped(&idle, context.recipe.as_ref(), &mut assists);
     for name in &licences {
         assists.push(assist("workspace-licence", name, "tools that publish from a workspace copy this file into packages without one"));
     }
@@ -178,6 +218,7 @@ pub fn work(facts: &Facts, project: &Project, folder: &Path, context: Context<'_
         named_folder: named_folder(project, folder, &context.packer),
         file: format!("{}-{}.tgz", facts.name.flat(), facts.version),
         published: facts.archive.members.keys().cloned().collect(),
+        manifest_text: facts.archive.manifest_text.clone(),
         kept: if steps.is_empty() && context.recipe.is_none() { Vec::new() } else { context.source_files.same.iter().cloned().collect() },
         install,
         recipe: context.recipe,
@@ -185,6 +226,8 @@ pub fn work(facts: &Facts, project: &Project, folder: &Path, context: Context<'_
         reserve,
         missing: missing.into_iter().map(str::to_owned).collect(),
         skipped,
+        has_skipped_scripts: !idle.is_empty(),
+        checkers: Vec::new(),
         version,
         licences: licences.into_iter().map(str::to_owned).collect(),
         rewrite,
@@ -232,8 +275,7 @@ fn chosen(project: &Project, missing: &[&str], context: &Context<'_>, assists: &
     if let Some(workspace) = project.workspace.as_ref().filter(|_| own.is_empty() && !missing.is_empty()) {
         return (scripts::steps_of_workspace(workspace, missing, assists), Vec::new());
     }
-    let SourceFiles { all, same, .. } = context.source_files;
-    if !missing.is_empty() || all.difference(same).any(|path| path != "package.json") {
+    if context.source_files.needs_build(missing) {
         scripts::add_publishing(manifest, &mut own);
     }
     if own.is_empty() {
@@ -255,6 +297,24 @@ pub fn online_program<'a>(project: &'a Project, steps: &[Step]) -> Option<&'a st
 fn idle_scripts(project: &Project, steps: &[Step]) -> BTreeSet<String> {
     let of = |step: &Step| manifest_of(project, &step.of).map(|manifest| scripts::idle_scripts(manifest, slice::from_ref(step)));
     steps.iter().filter_map(of).flatten().collect()
+}
+
+/// The scripts that are skipped: the idle ones of the manifests, and the checks of the workflow.
+fn skipped(idle: &BTreeSet<String>, recipe: Option<&Recipe>, assists: &mut Vec<Assist>) -> Vec<String> {
+    let all: BTreeSet<_> = idle.iter().chain(recipe.iter().flat_map(|recipe| &recipe.checks)).cloned().collect();
+    let names: Vec<_> = all.into_iter().collect();
+    if !names.is_empty() {
+        assists.push(assist("skipped-script", &names.join(" "), "scripts with these names only check files"));
+    }
+    names
+}
+
+fn checkers(project: &Project, steps: &[Step], skipped: &[String]) -> Vec<String> {
+    let of = |step: &Step| {
+        let of_owner: Vec<_> = steps.iter().filter(|other| other.of == step.of).cloned().collect();
+        manifest_of(project, &step.of).map(|manifest| checks::programs(manifest, &of_owner, skipped))
+    };
+    steps.iter().filter_map(of).flatten().collect::<BTreeSet<_>>().into_iter().collect()
 }
 
 fn manifest_of<'a>(project: &'a Project, owner: &Owner) -> Option<&'a Value> {

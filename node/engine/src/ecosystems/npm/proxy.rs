@@ -103,6 +103,12 @@ impl TimeMachine {
 }
 
 impl Withheld {
+    /// Whether a file that another build has fetched is hidden from this one.
+    pub(super) fn covers(&self, file: &FetchedFile) -> bool {
+        let release = file.project.parse().ok().zip(packument::version(&file.version));
+        file.digest == self.digest || release.is_none_or(|(name, version)| self.hides(&name, &version))
+    }
+
     fn hides(&self, name: &PackageName, version: &Version) -> bool {
         let is_other = without::named(&self.others, name.as_str(), version).is_some();
         (*name == self.name && *version >= self.version) || is_other

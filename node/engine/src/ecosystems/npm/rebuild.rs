@@ -8,6 +8,7 @@ pub mod replay;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use flate2::read::MultiGzDecoder;
 use quorate_proto::FileName;
 use quorate_proto::result::{Assist, Phase};
 use quorate_registries::cache::Cache;
@@ -23,10 +24,14 @@ use crate::ecosystems::npm::plan::packer::Packer;
 use crate::ecosystems::npm::plan::recipe::Chore;
 use crate::ecosystems::npm::plan::scripts::{Owner, Step};
 use crate::ecosystems::npm::plan::{Work, inside};
+use crate::ecosystems::npm::release::{manifest, read_members};
 use crate::rebuild::{BUILT_BYTES_MAX, Built, blocking, take_in};
 use crate::sandbox::{Exit, Mode, Network, wanted_host};
 use crate::source::tree;
 use bench::{Bench, Equipment};
+
+/// Most times that pnpm packs. It writes the requirements of a workspace in the order in which it happens to have read their versions.
+const PACKINGS_MAX: usize = 8;
 
 /// Runs a command in a folder.
 const IN_FOLDER: &str = r#"umask 022; cd "$1" && shift && exec "$@""#;
@@ -66,19 +71,9 @@ fs.writeFileSync(file, text.slice(0, end).replace(/\s+$/, '') + ',\n' + indent +
 
 /// Runs the scripts, then packs.
 pub async fn rebuild(build_dir: &BuildDir, bench: &Bench, work: &Work, cache: &Cache) -> Result<Built, BuildError> {
-    let mut build = Build { dir: build_dir, bench, seen: Vec::new(), failure: None, assists: lacking(build_dir).into_iter().collect() };
-    let packed = build.make(work).await?;
-    let folder = build.prepare(work, inside(&packed)).await?;
-    build.pack(work, &folder).await?;
-    let (out, cache, seen, assists) = (build_dir.out(), cache.clone(), build.seen, build.assists);
-    let limit = build_dir.limits().file_bytes_max.min(BUILT_BYTES_MAX);
-    blocking(move || {
-        let failed = |message: &str| BuildError::Failed(Failure { violations: seen.clone(), ..Failure::found(Phase::Build, message) });
-        let name = made(&out).ok_or_else(|| failed("packing made no tarball, or more than one"))?;
-        take_in(&out, name, &cache, seen, limit)
-    })
-    .await
-    .map(|built| Built { assists: assists.into_iter().chain(elsewhere(work, &packed)).collect(), ..built })
+    let mut build = Build::new(build_dir, bench);
+    build.run_scripts(work).await?;
+    build.finish(work, cache).await
 }
 
 /// The folder of the source tree that was published, and how many of the files that the source lacks are now in it. Only a build makes
@@ -100,6 +95,16 @@ async fn published_folder(build_dir: &BuildDir, work: &Work) -> Result<(PathBuf,
     .await
 }
 
+/// Whether the packed manifest has the values of the published one, but other bytes.
+async fn is_reordered(build_dir: &BuildDir, work: &Work) -> Result<bool, BuildError> {
+    let (out, name, published) = (build_dir.out(), work.file.clone(), work.manifest_text.clone());
+    blocking(move || {
+        let packed = tree::open(&out, name.as_ref()).ok().flatten().and_then(|file| read_members(MultiGzDecoder::new(file)).ok());
+        Ok(packed.is_some_and(|packed| packed.manifest_text != published && packed.manifest == manifest(&published)))
+    })
+    .await
+}
+
 fn lacking(build_dir: &BuildDir) -> Option<Assist> {
     let listed = tree::read(&build_dir.tools(), LACKING, 2048).ok()??;
     Some(assist("left-out-requirements", String::from_utf8_lossy(&listed).trim(), "the lock file has them, and the registry does not"))
@@ -111,7 +116,7 @@ fn elsewhere(work: &Work, packed: &Path) -> Option<Assist> {
 }
 
 /// A build, and what its commands tried to do against the rules.
-struct Build<'a> {
+pub(super) struct Build<'a> {
     dir: &'a BuildDir,
     bench: &'a Bench,
     seen: Vec<String>,
@@ -120,9 +125,18 @@ struct Build<'a> {
     assists: Vec<Assist>,
 }
 
-impl Build<'_> {
-    /// Runs everything that makes files. Returns the folder to pack.
-    async fn make(&mut self, work: &Work) -> Result<PathBuf, BuildError> {
+impl<'a> Build<'a> {
+    pub(super) fn new(dir: &'a BuildDir, bench: &'a Bench) -> Self {
+        Self { dir, bench, seen: Vec::new(), failure: None, assists: lacking(dir).into_iter().collect() }
+    }
+
+    /// Whether the source lacks published files, and the tree has them all by now.
+    pub(super) async fn has_missing_files(&self, work: &Work) -> Result<bool, BuildError> {
+        Ok(!work.missing.is_empty() && published_folder(self.dir, work).await?.1 == work.missing.len())
+    }
+
+    /// Runs everything that makes files.
+    pub(super) async fn run_scripts(&mut self, work: &Work) -> Result<(), BuildError> {
         let folder = inside(&work.folder);
         if let Some(version) = &work.version {
             let args =
@@ -138,7 +152,33 @@ impl Build<'_> {
             self.assists.push(assist("build-script", "build", "some published files were missing after the scripts that publishing runs"));
             self.scripts(work, &work.reserve).await?;
         }
+        Ok(())
+    }
+
+    /// Changes the made files as the publisher's tools did, and packs them.
+    pub(super) async fn finish(mut self, work: &Work, cache: &Cache) -> Result<Built, BuildError> {
+        let packed = self.folder_to_pack(work).await?;
+        let folder = self.prepare(work, inside(&packed)).await?;
+        for _ in 0..PACKINGS_MAX {
+            self.pack(work, &folder).await?;
+            if !matches!(work.packer, Packer::Pnpm(_)) || !is_reordered(self.dir, work).await? {
+                break;
+            }
+        }
+        let (out, cache, seen, assists) = (self.dir.out(), cache.clone(), self.seen, self.assists);
+        let limit = self.dir.limits().file_bytes_max.min(BUILT_BYTES_MAX);
+        blocking(move || {
+            let failed = |message: &str| BuildError::Failed(Failure { violations: seen.clone(), ..Failure::found(Phase::Build, message) });
+            let name = made(&out).ok_or_else(|| failed("packing made no tarball, or more than one"))?;
+            take_in(&out, name, &cache, seen, limit)
+        })
+        .await
+        .map(|built| Built { assists: assists.into_iter().chain(elsewhere(work, &packed)).collect(), ..built })
+    }
+
+    async fn folder_to_pack(&mut self, work: &Work) -> Result<PathBuf, BuildError> {
         if let Some(rewrite) = &work.rewrite {
+            let folder = inside(&work.folder);
             self.command(&["sh", "-c", IN_FOLDER, "sh", &folder, "node", "-e", REWRITE, &json!(rewrite).to_string()]).await?;
         }
         // The uploader can add files, but cannot make a build fail that way: one made file is enough for a comparison.

@@ -12,6 +12,7 @@ use url::Url;
 use crate::account::inventory::Field;
 use crate::release::ChoiceError;
 use crate::release::repository::repository;
+pub(super) use archive::read_members;
 pub use archive::{Archive, GzipHeader, Member, manifest, read_archive};
 use quorate_registries::attestation::Attestation;
 use quorate_registries::npm::PackageName;

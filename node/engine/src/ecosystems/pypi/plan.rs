@@ -6,6 +6,7 @@
 mod age;
 pub mod generator;
 mod options;
+mod scm;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -265,7 +266,7 @@ pub fn plan(basis: &Basis<'_>, attempt: Attempt) -> Result<BuildPlan, PlanError>
         cutoff,
         epoch,
         settings,
-        variables: version_variables(basis, &mut assists).into_iter().chain(variables_set(basis.settings)).collect(),
+        variables: scm::variables(basis, &mut assists).into_iter().chain(variables_set(basis.settings)).collect(),
         assists,
         head: basis.head.map(|head| Head { depth: depth(basis), ..head.clone() }),
         names: basis.facts.names.checked(basis.package, basis.version),
@@ -404,28 +405,6 @@ fn uses(basis: &Basis<'_>, words: &[&str]) -> bool {
 
 /// A backend that reads version, authors and changes from git.
 const PBR: &str = "pbr";
-/// Words that show that a tool reads the version from git, and the variable that gives it the version instead.
-const SCM_TOOLS: [(&[&str], &str); 5] = [
-    (&["setuptools_scm", "setuptools-scm", "hatch-vcs", "hatch_vcs", "flit_scm", "flit-scm"], "SETUPTOOLS_SCM_PRETEND_VERSION"),
-    (&["[tool.pdm.version]"], "PDM_BUILD_SCM_VERSION"),
-    (&[PBR], "PBR_VERSION"),
-    (&["poetry-dynamic-versioning"], "POETRY_DYNAMIC_VERSIONING_BYPASS"),
-    (&["uv-dynamic-versioning"], "UV_DYNAMIC_VERSIONING_BYPASS"),
-];
-
-/// Variables with the version, for tools that read it from git. Needed if the source has no tag.
-fn version_variables(basis: &Basis<'_>, assists: &mut Vec<Assist>) -> BTreeMap<String, String> {
-    let is_tagged = basis.head.is_some_and(|head| head.tag.is_some());
-    if basis.source_kind == SourceKind::SourceDistribution || is_tagged {
-        return BTreeMap::new();
-    }
-    let used = SCM_TOOLS.iter().filter(|(words, _)| uses(basis, words));
-    let variables: BTreeMap<_, _> = used.map(|(_, variable)| ((*variable).to_owned(), basis.version.to_owned())).collect();
-    if !variables.is_empty() {
-        assists.push(assist("scm-version", basis.version, "the build reads its version from git, and the source has no tag for it"));
-    }
-    variables
-}
 
 #[cfg(test)]
 mod tests;

@@ -2,6 +2,7 @@
 
 mod facts;
 mod names;
+mod scm;
 mod setuptools;
 
 use pep440_rs::Version;
@@ -17,6 +18,7 @@ use quorate_registries::pypi::file_name::{Distribution, Kind, ProjectName};
 use quorate_registries::pypi::project_name::normal_name;
 use quorate_registries::pypi::simple::Project;
 use quorate_registries::pypi::simple::PublishedFile;
+pub use scm::{NotedCommit, ScmNotes};
 
 /// The kinds of file that can be rebuilt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

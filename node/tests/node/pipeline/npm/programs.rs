@@ -176,3 +176,42 @@ async fn a_wheel_is_verified_only_with_the_compiled_program_and_the_committed_co
         "unexplained-code, changed code __init__.py, generated code demo"
     );
 }
+
+#[tokio::test]
+async fn the_files_of_a_release_share_a_build_cache_and_a_second_build_has_its_own() {
+    let mut project = Project::new().await;
+    let makefile = MAKEFILE.to_owned() + &MAKEFILE.replace("all", "other").replace("cmd/demo", "cmd/other");
+    let files = [("package.json", manifest("demo", "1.0.0").to_string()), ("cmd/other/main.go", MAIN.to_owned()), ("Makefile", makefile)];
+    let first = project.release(("1.0.0", 90), &files, "").await;
+    let path = project.bench.folder.path().join("other");
+    project.go(&["build", "-trimpath", "-ldflags=-s -w -X main.version=1.0.0", "-o", path.to_str().unwrap(), "./cmd/other"]).await;
+    let programs = [(NAME, first), ("demo-darwin-universal", std::fs::read(path).unwrap())];
+    let listed =
+        programs.iter().map(|(name, program)| Listed::new(name, "1.0.0", ago(90).leak(), package(&manifest(name, "1.0.0"), program)));
+    let registry = registry(listed.collect(), &Counted::default()).await;
+    project.bench.config.registries = [("npm".to_owned(), registry), ("go".to_owned(), project.proxy.clone())].into();
+    let engine = Engine::new(project.bench.config.clone()).unwrap();
+    for (name, caches) in [(programs[0].0, 1), (programs[1].0, 1), (programs[0].0, 2)] {
+        let finding = engine.rebuild(&Job::of(format!("pkg:npm/{name}@1.0.0").parse().unwrap()), &Silent).await.unwrap();
+        assert_eq!(answer(&finding), "reproduced", "{:?}", finding.outcome);
+        let kept = std::fs::read_dir(&project.bench.config.work_dir).unwrap().flatten();
+        assert_eq!(kept.filter(|folder| folder.path().join("tools/cache").exists()).count(), caches, "{name}");
+    }
+}
+
+#[tokio::test]
+async fn a_release_workflow_gets_go_and_its_modules() {
+    let mut project = Project::new().await;
+    let steps = "{ uses: actions/setup-go@v5, with: { go-version: stable } }, run: go run ./cmd/demo 2> word.txt, run: npm publish";
+    let own = json!({ "name": "demo", "version": "1.0.0", "repository": "github:example/demo", "files": ["word.txt"] }).to_string();
+    let workflow = format!("jobs: {{ out: {{ steps: [{steps}] }} }}");
+    committed(&project.repository, &[("package.json", own.as_str()), (".github/workflows/release.yml", &workflow)], 91);
+    git(&project.repository, &["tag", "v1.0.0"]);
+    let package = tarball(&[("package.json", &own), ("word.txt", "honest  \n")]);
+    let registry = registry(vec![Listed::new("demo", "1.0.0", ago(90).leak(), package)], &Counted::default()).await;
+    let finding = project.rebuild(("npm", &registry), "demo@1.0.0").await;
+    assert!(finding.outcome.reproduces() && has_assist(&finding, "workflow-go"), "{:?} {:?}", finding.outcome, finding.assists);
+    let inputs = &finding.provenance.as_ref().unwrap().predicate.build_definition.resolved_dependencies;
+    assert!(inputs.iter().any(|one| one.uri.as_deref() == Some("pkg:golang/lib.example/word@v1.0.0")));
+    assert!(finding.toolchain.iter().any(|tool| tool.name == "go"));
+}

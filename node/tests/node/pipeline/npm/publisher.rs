@@ -77,7 +77,7 @@ async fn a_package_from_windows_has_no_executable_files() {
 }
 
 /// A package with a program.
-fn program(name: &'static str, version: &'static str, text: &str) -> Listed {
+pub(super) fn program(name: &'static str, version: &'static str, text: &str) -> Listed {
     let manifest = json!({ "name": name, "version": version, "bin": "cli.js" }).to_string();
     let package = tarball(&[("package.json", &manifest), ("cli.js", text)]);
     Listed { program: Some("cli.js"), ..Listed::new(name, version, BEFORE, package) }
@@ -186,5 +186,26 @@ async fn a_package_with_an_ignore_file_is_packed_by_the_npm_of_its_day() {
         }
         Err(error) if error.disposition() == Disposition::Retry => eprintln!("SKIPPED: the registry is out of reach: {error:?}"),
         Err(error) => panic!("{error:?}"),
+    }
+}
+
+#[tokio::test]
+#[ignore = "foreign: the npm registry"]
+async fn a_lock_file_is_packed_by_an_old_npm_and_must_be_the_committed_one() {
+    let Ok(beyond) = default_registry(None).await else { return eprintln!("SKIPPED: this machine has no npm") };
+    let shared = tempfile::tempdir().unwrap();
+    let lock = r#"{"name":"demo","version":"1.0.0","lockfileVersion":1}"#;
+    for (published, is_same) in [(lock.to_owned(), true), (lock.replace("1}", "2}"), false)] {
+        let (mut bench, repository) = bench();
+        commit(&repository, &[("package.json", MANIFEST), ("package-lock.json", lock)]);
+        let package = tarball(&[("package.json", MANIFEST), ("package-lock.json", &published)]);
+        let listed = vec![Listed::new("demo", "1.0.0", "2020-06-01T00:00:00Z", package)];
+        bench.config.toolchains = ToolchainUse::Exact;
+        bench.config.cache_dir = shared.path().to_owned();
+        bench.config.registries = [("npm".to_owned(), registry_and_beyond(listed, beyond.clone()).await)].into();
+        let finding = (Release { bench, listed: vec![] }).rebuild().await.unwrap();
+        assert_eq!(finding.outcome.reproduces(), is_same, "{:?}", finding.outcome);
+        assert_eq!(matches!(finding.outcome, Outcome::Different { .. }), !is_same, "{:?}", finding.outcome);
+        assert!(finding.toolchain.iter().any(|tool| tool.name == "npm" && tool.version.starts_with("3.")), "{:?}", finding.toolchain);
     }
 }

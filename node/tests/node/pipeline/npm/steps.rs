@@ -172,3 +172,14 @@ async fn a_workspace_is_installed_built_and_packed_by_its_own_manager() {
         assert_eq!(finding.violations, [""; 0]);
     }
 }
+
+#[tokio::test]
+async fn scripts_can_ask_git_for_the_files_and_the_tag() {
+    let asks = "mkdir dist && (git ls-files && git grep -l 'ne[e]dle' && git describe --tags --dirty) > dist/index.js";
+    let own = manifest(&json!({ "files": ["dist"], "scripts": { "prepack": asks } }));
+    let source = [("package.json", own.as_str()), ("a.js", "needle\n"), ("b.js", "hay\n")];
+    let answer = "a.js\nb.js\npackage.json\na.js\nv1.0.0\n";
+    let Some(finding) = rebuilt_from(&source, &[source[0], ("dist/index.js", answer)], Vec::new()).await else { return };
+    assert!(matches!(finding.outcome, Outcome::Identical { .. }), "{:?}", finding.outcome);
+    assert!(assists(&finding).is_empty(), "{:?}", finding.assists);
+}

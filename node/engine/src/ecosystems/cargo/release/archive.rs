@@ -29,6 +29,8 @@ const FOLDER_BYTES_MAX: usize = 1000;
 pub struct Published {
     /// The commit that cargo recorded when it packed the crate.
     pub commit: Option<String>,
+    /// Whether cargo recorded that the tree had uncommitted changes.
+    pub is_dirty: bool,
     /// The folder of the package in its repository, if cargo recorded it.
     pub folder: Option<String>,
     /// Possible addresses of the repository, best first.
@@ -52,6 +54,7 @@ struct VcsInfo {
 #[derive(Deserialize)]
 struct GitInfo {
     sha1: String,
+    dirty: Option<bool>,
 }
 
 #[derive(Default, Deserialize)]
@@ -122,6 +125,7 @@ impl Published {
             ".cargo_vcs_info.json" => {
                 let Ok(info) = serde_json::from_slice::<VcsInfo>(&bytes) else { return };
                 self.fingerprint.has_path_in_vcs = Some(info.path_in_vcs.is_some());
+                self.is_dirty = info.git.dirty == Some(true);
                 self.commit = Some(info.git.sha1).filter(|commit| is_commit(commit));
                 self.folder = info.path_in_vcs.filter(|folder| is_plain_folder(folder));
             }

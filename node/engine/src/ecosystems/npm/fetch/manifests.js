@@ -13,6 +13,7 @@ const OF_MACOS = 'fsevents';
 // `locked`: a lock file of npm determines the versions, so the manifests must still fit it.
 // `package`: the folder of the package to build, if its own scripts build it. Other packages are left out, unless it needs them.
 // `whole`: no package is left out.
+// `without`: development requirements to leave out.
 const OPTIONS = JSON.parse(process.argv[3] || '{}');
 
 // The version that yarn's lock file chose for a requirement, by `name@range`.
@@ -85,7 +86,8 @@ function changeRequirements(manifest, folder) {
     for (const [name, range] of entries(manifest[kind])) {
       if (typeof range !== 'string') continue;
       const chosen = kind === 'peerDependencies' ? undefined : CHOICES[`${name}@${range.replace(/^npm:/, '')}`];
-      const isKept = isName(name) && (name !== OF_MACOS || kind === 'optionalDependencies');
+      const isUnused = kind === 'devDependencies' && (OPTIONS.without || []).includes(name);
+      const isKept = !isUnused && isName(name) && (name !== OF_MACOS || kind === 'optionalDependencies');
       const now = isKept ? chosen || rewritten(range, folder) : null;
       const local = /^(?:file|link|portal):(.*)/.exec(range);
       if (folder !== null && local && !isName(name)) {

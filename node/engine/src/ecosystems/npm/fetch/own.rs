@@ -29,10 +29,13 @@ exit $code
 "#;
 
 /// Runs yarn 1, which downloads from the addresses in its lock file. They lead to the proxy during the installation.
+///
+/// Its cache has every package unpacked, for all platforms. In the home folder, which is in memory, a large project would not fit.
 const CLASSIC: &str = r#"
 umask 022; cd "$1" && shift && cp yarn.lock /build/tools/hidden-lock || exit 1
 sed -i -E "s#^(  resolved \"?)https?://[^/]+/(.*/-/)#\1$npm_config_registry\2#" yarn.lock
-"$@"; code=$?
+"$@" --cache-folder /build/tools/yarn-cache; code=$?
+rm -rf /build/tools/yarn-cache
 cp /build/tools/hidden-lock yarn.lock
 exit $code
 "#;

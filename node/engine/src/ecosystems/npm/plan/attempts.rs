@@ -5,15 +5,19 @@ use std::fmt;
 use quorate_proto::comparison::{DifferenceClass, Level};
 use quorate_proto::result::{Outcome, Phase};
 
-use super::scripts;
+use super::packer::Packer;
+use super::{Work, scripts};
 use crate::build_dir::Cause;
 use crate::ecosystem::{ToolchainUse, Tried};
 use crate::ecosystems::npm::release::Facts;
+use crate::ecosystems::npm::source::IGNORE_FILE;
 use crate::resolve::Material;
 
 /// Most versions of node and npm to try: if nothing has to be built, and if scripts run.
 const PACKED_MAX: usize = 4;
 const BUILT_MAX: usize = 2;
+/// Programs of other languages, which no package manager installs.
+const FOREIGN_PROGRAMS: [&str; 9] = ["cargo", "rustc", "rustup", "go", "emcc", "dart", "deno", "java", "zig"];
 
 /// One way to make the package.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,6 +39,28 @@ pub struct Offers {
     pub has_manager: bool,
     /// Whether the release workflow has steps or variables of its own.
     pub has_recipe: bool,
+    /// The number of published files that the source lacks, if no script runs that could make them.
+    pub unmade: Option<usize>,
+}
+
+/// How much of the project's own work an attempt does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Effort {
+    /// It goes without checking programs, and may go on from the build of another package of the workspace.
+    Least,
+    /// It skips only scripts whose names say that they check.
+    Usual,
+    /// It runs those too.
+    Full,
+}
+
+impl Offers {
+    pub(in crate::ecosystems::npm) fn of(first: &Work, has_recipe: bool) -> Self {
+        let is_installer = first.install.as_ref().is_some_and(|install| install.manager.is_some());
+        let is_packed_only = !first.is_built() && first.install.is_none();
+        let has_manager = is_installer || matches!(first.packer, Packer::Yarn(_));
+        Self { has_manager, has_recipe, unmade: is_packed_only.then_some(first.missing.len()) }
+    }
 }
 
 impl Attempt {
@@ -45,6 +71,11 @@ impl Attempt {
             Self::Package(setup) | Self::Workflow(setup) => Some(setup),
             Self::StandIn => Some(FIRST),
         }
+    }
+
+    /// Whether it is the first way to build with a package manager.
+    pub(in crate::ecosystems::npm) fn is_first(self) -> bool {
+        self == Self::Package(FIRST)
     }
 
     /// Whether the project's own package manager installs, if it has one.
@@ -150,16 +181,36 @@ pub fn offered(tried: &[Tried<Attempt>], offers: Offers) -> Option<Attempt> {
         Attempt::Package(Setup { view: View::TodayNeeded, .. }) => None,
         Attempt::Package(setup) if offers.has_recipe && is_installed && is_new => Some(Attempt::Workflow(setup)),
         Attempt::StandIn if offers.has_recipe && is_installed && is_new => Some(Attempt::Workflow(Setup { rank: 1, ..FIRST })),
-        Attempt::Package(FIRST) if offers.has_manager && !differs_in_contents_alone(&last.outcome) => Some(Attempt::StandIn),
+        Attempt::Package(FIRST) if differs_in_contents_alone(&last.outcome) || lacks_foreign_program(&last.outcome) => None,
+        Attempt::Package(FIRST) if offers.has_manager => Some(Attempt::StandIn),
         _ => None,
     }
+}
+
+/// Whether other versions of node, npm and the requirements cannot change why the last attempt came to nothing.
+pub(in crate::ecosystems::npm) fn is_settled(tried: &[Tried<Attempt>], offers: Offers) -> bool {
+    let Some(last) = last_by_scripts(tried) else { return false };
+    let Outcome::Different { differences, .. } = &last.outcome else { return lacks_foreign_program(&last.outcome) };
+    // Packers rewrite the manifest, and old versions of npm rename `.gitignore`.
+    let is_of_packer = |member: &str| member.ends_with("/package.json") || member.ends_with(IGNORE_FILE);
+    let count = |class| differences.members.iter().filter(|one| one.class == class && !is_of_packer(&one.member)).count();
+    let (absent, changed) = (count(DifferenceClass::OnlyPublished), count(DifferenceClass::Content));
+    // Of the other files, a packer makes and changes none.
+    offers.unmade == Some(absent) && usize::try_from(differences.count) == Ok(absent + changed)
+}
+
+/// Whether a build ended because the shell did not find a program of another language.
+fn lacks_foreign_program(outcome: &Outcome) -> bool {
+    let Outcome::BuildFailed { phase: Phase::Build, summary } = outcome else { return false };
+    let mut lacking = summary.lines().filter_map(|line| line.strip_suffix(": not found").or(line.strip_suffix(": command not found")));
+    lacking.any(|line| line.rsplit(' ').next().is_some_and(|program| FOREIGN_PROGRAMS.contains(&program)))
 }
 
 fn last_by_scripts(tried: &[Tried<Attempt>]) -> Option<&Tried<Attempt>> {
     tried.iter().rev().find(|tried| matches!(tried.attempt, Attempt::Package(_) | Attempt::StandIn))
 }
 
-fn is_match(outcome: &Outcome) -> bool {
+pub(in crate::ecosystems::npm) fn is_match(outcome: &Outcome) -> bool {
     matches!(outcome, Outcome::Identical { .. } | Outcome::Equivalent { .. })
 }
 
@@ -261,7 +312,7 @@ mod tests {
             let (mut tried, mut attempt) = (Vec::new(), Some(Attempt::Package(FIRST)));
             for outcome in outcomes.iter().cloned() {
                 tried.push(Tried { attempt: attempt.unwrap(), outcome, cause: None, is_toolless: false });
-                attempt = offered(&tried, Offers { has_manager: true, has_recipe: true });
+                attempt = offered(&tried, Offers { has_manager: true, has_recipe: true, unmade: None });
             }
             tried.iter().skip(1).map(|tried| tried.attempt).chain(attempt).collect::<Vec<_>>()
         };
@@ -270,6 +321,20 @@ mod tests {
         assert_eq!(order(&[failed(Phase::Build), failed(Phase::Build), failed(Phase::Build)]), [workflow(0), Attempt::StandIn]);
         assert_eq!(order(&[failed(Phase::Fetch), failed(Phase::Build), failed(Phase::Build)]), [Attempt::StandIn, workflow(1)]);
         assert_eq!(order(&[differs(DifferenceClass::Content), failed(Phase::Build)]), [workflow(0)]);
+    }
+
+    #[test]
+    fn attempts_end_when_no_other_tool_can_change_the_cause() {
+        let settled = |outcome, unmade| {
+            let tried = [Tried { attempt: Attempt::Package(FIRST), outcome, cause: None, is_toolless: true }];
+            is_settled(&tried, Offers { unmade, ..Offers::default() })
+        };
+        assert!(settled(differs(DifferenceClass::Content), Some(0)) && settled(differs(DifferenceClass::OnlyPublished), Some(1)));
+        // The source has the file, so another npm may pack it.
+        assert!(!settled(differs(DifferenceClass::OnlyPublished), Some(0)));
+        assert!(!settled(differs(DifferenceClass::OnlyRebuilt), Some(0)) && !settled(differs(DifferenceClass::OnlyPublished), None));
+        let lacks = |program| Outcome::BuildFailed { phase: Phase::Build, summary: format!("ended\nsh: 1: {program}: not found") };
+        assert!(settled(lacks("cargo"), None) && !settled(lacks("tsc"), None));
     }
 
     #[test]

@@ -10,7 +10,7 @@ use super::installer::{self, Manager};
 use super::packer::{self, Packer};
 use super::recipe::Recipe;
 use super::scripts::{self, Owner, Step};
-use super::{Context, Setup, View};
+use super::{Context, Setup, View, checks};
 use crate::ecosystem::assist;
 use crate::ecosystems::npm::source::Project;
 use crate::ecosystems::npm::source::lock::{Choices, LockKind, Pins};
@@ -42,6 +42,19 @@ pub struct Install {
     pub only: Vec<String>,
     /// Whether to install the lowest version that each direct requirement allows.
     pub is_lowest: bool,
+    /// Development requirements to leave out.
+    pub without: Vec<String>,
+    /// Whether requirements are left out to save time.
+    pub is_partial: bool,
+}
+
+/// What the first build asks of its requirements.
+pub(super) struct Needs<'a> {
+    pub(super) steps: &'a [Step],
+    /// The programs that are skipped.
+    pub(super) checkers: &'a [String],
+    /// Whether the scripts must make published files. If not, they at most choose among those of the source.
+    pub(super) makes_files: bool,
 }
 
 /// Says what determines the installed versions.
@@ -73,6 +86,24 @@ impl Install {
             InstalledBy::ForeignLock(kind) => Some(kind.file()),
             InstalledBy::Lock | InstalledBy::Time => None,
         }
+    }
+
+    /// Leaves out what the build is unlikely to need. Without a lock file, choosing the versions of all requirements is most of the work.
+    pub(super) fn narrow(&mut self, project: &Project, needs: &Needs<'_>, assists: &mut Vec<Assist>) {
+        if self.by != InstalledBy::Time || self.manager.is_some() || needs.steps.is_empty() {
+            return;
+        }
+        let name = |required: &str| required.rsplit_once('@').map_or(required, |(name, _)| name).to_owned();
+        let mut called = scripts::called_packages_of(&project.manifest, project.workspace.as_ref(), needs.steps);
+        called.retain(|required| !needs.checkers.contains(&name(required)));
+        let required = ["dependencies", "devDependencies"].map(|kind| project.manifest[kind].as_object().map_or(0, serde_json::Map::len));
+        if !needs.makes_files && (1..required.iter().sum()).contains(&called.len()) {
+            assists.push(assist("called-packages", &called.join(" "), "the source has all published files, so the scripts need no others"));
+            self.only = called;
+        } else {
+            self.without = checks::requirements(project, &called.iter().map(|required| name(required)).collect::<Vec<_>>());
+        }
+        self.is_partial = !self.only.is_empty() || !self.without.is_empty();
     }
 }
 
@@ -113,6 +144,8 @@ fn own_install(project: &Project, folder: &Path, steps: &[Step], context: &Conte
         choices: Choices::new(),
         only: Vec::new(),
         is_lowest: false,
+        without: Vec::new(),
+        is_partial: false,
     }
 }
 
@@ -161,6 +194,8 @@ pub(super) fn by_npm(project: &Project, folder: &Path, steps: &[Step], context: 
         choices: choices.unwrap_or_default(),
         only,
         is_lowest: view == View::TodayLowest,
+        without: Vec::new(),
+        is_partial: false,
     }
 }
 

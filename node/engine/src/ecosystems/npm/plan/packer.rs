@@ -67,7 +67,7 @@ pub fn cleaner(project: &Project) -> Option<String> {
 
 /// The major versions of npm that could have packed these files.
 ///
-/// Before version 5, npm packed `.npmignore` too. The earliest versions also packed `.npmrc`.
+/// Before version 5, npm packed `.npmignore` and `package-lock.json` too. The earliest versions also packed `.npmrc`.
 pub fn majors(archive: &Archive, project: &Project) -> RangeInclusive<u64> {
     let has = |name: &str| archive.members.keys().any(|path| path.rsplit('/').next() == Some(name));
     if has(".npmrc") {
@@ -76,6 +76,8 @@ pub fn majors(archive: &Archive, project: &Project) -> RangeInclusive<u64> {
         0..=4
     } else if project.has_ignore_file && project.manifest["files"].is_null() {
         5..=u64::MAX
+    } else if archive.members.contains_key("package-lock.json") && project.manifest["files"].is_null() && !archive.has_npm_times {
+        0..=4
     } else {
         0..=u64::MAX
     }
@@ -135,6 +137,7 @@ mod tests {
         assert_eq!(of(&["index.js", ".npmignore"], &ignoring), 0..=4);
         assert_eq!(of(&["lib/.npmrc", ".npmignore"], &ignoring), 0..=1);
         assert_eq!(of(&["index.js"], &ignoring), 5..=u64::MAX);
+        assert_eq!(of(&["index.js", "package-lock.json"], &project("{}")), 0..=4);
         // A list of files leaves out the ignore file with every version.
         let listing = Project { has_ignore_file: true, ..project(r#"{"files":["lib"]}"#) };
         assert_eq!(of(&["index.js"], &listing), 0..=u64::MAX);

@@ -185,7 +185,7 @@ pub fn addressed(manifest: &Value) -> impl Iterator<Item = &str> {
     required.filter(|(_, range)| word(range).is_some_and(is_address)).map(|(name, _)| name.as_str())
 }
 
-fn script<'a>(manifest: &'a Value, name: &str) -> Option<&'a str> {
+pub(super) fn script<'a>(manifest: &'a Value, name: &str) -> Option<&'a str> {
     word(&manifest["scripts"][name])
 }
 
@@ -247,13 +247,21 @@ pub fn is_delegated(manifest: &Value, steps: &[Step]) -> bool {
     started(manifest, steps).any(|program| matches!(program, "nx" | "turbo"))
 }
 
+/// Whether the steps start Go, or a program that may start it.
+pub(in crate::ecosystems::npm) fn starts_go(manifest: &Value, steps: &[Step]) -> bool {
+    started(manifest, steps).any(|program| matches!(program, "go" | "make"))
+}
+
 /// The programs that the steps start.
 fn started<'a>(manifest: &'a Value, steps: &[Step]) -> impl Iterator<Item = &'a str> {
-    texts(manifest, steps).into_iter().flat_map(commands).filter_map(|command| {
-        let command = command.split_once(" exec ").map_or(command, |(_, started)| started);
-        let mut words = command.split_whitespace().filter(|word| !word.contains('='));
-        words.find(|word| !matches!(*word, "npx" | "exec") && !word.starts_with('-'))
-    })
+    texts(manifest, steps).into_iter().flat_map(commands).filter_map(program)
+}
+
+/// The program that a command starts.
+pub(super) fn program(command: &str) -> Option<&str> {
+    let command = command.split_once(" exec ").map_or(command, |(_, started)| started);
+    let mut words = command.split_whitespace().filter(|word| !word.contains('='));
+    words.find(|word| !matches!(*word, "npx" | "exec") && !word.starts_with('-'))
 }
 
 /// The texts of the steps' scripts, and of all scripts that these run.
@@ -278,7 +286,7 @@ fn lowest(range: &str) -> &str {
 }
 
 /// The commands of a script.
-fn commands(text: &str) -> impl Iterator<Item = &str> {
+pub(super) fn commands(text: &str) -> impl Iterator<Item = &str> {
     text.split(['&', '|', ';']).map(str::trim).filter(|command| !command.is_empty())
 }
 
@@ -302,7 +310,7 @@ fn first_word(name: &str) -> &str {
 }
 
 /// The scripts of the manifest that another script runs. `build:*` stands for all scripts that begin so.
-fn called<'a>(manifest: &'a Value, text: &'a str) -> Vec<&'a str> {
+pub(super) fn called<'a>(manifest: &'a Value, text: &'a str) -> Vec<&'a str> {
     let all = || manifest["scripts"].as_object().into_iter().flatten().map(|(name, _)| name.as_str());
     let named = commands(text).flat_map(runs).flat_map(|name| match name.split_once('*') {
         Some((start, _)) => all().filter(|name| !start.is_empty() && name.starts_with(start)).collect(),

@@ -16,12 +16,16 @@ fn planned_at(
     own: Option<i64>,
 ) -> Result<BuildPlan, PlanError> {
     let facts = Metadata { generator: Some(generator.to_owned()), uniform_time: uniform, ..Metadata::default() };
+    planned_for(&facts, Target::Wheel, head, pyproject, own)
+}
+
+fn planned_for(facts: &Metadata, target: Target, head: Option<&Head>, pyproject: &str, own: Option<i64>) -> Result<BuildPlan, PlanError> {
     let manifest = Manifest::parse(pyproject, "", "").unwrap();
     let python = Python { executable: PathBuf::new(), folders: Vec::new(), version: String::new(), pip: String::new() };
     let laid_out = LaidOut { folder: PathBuf::new(), manifest, time: own };
     let basis = Basis {
-        facts: &facts,
-        target: Target::Wheel,
+        facts,
+        target,
         file: "demo-1.0-py2.py3-none-any.whl",
         package: "demo",
         version: "1.0",
@@ -61,15 +65,43 @@ fn a_uniform_time_becomes_the_epoch_and_an_assist() {
     assert_eq!(planned("", "x", None, None).unwrap().epoch, 1_700_000_000);
 }
 
-#[test]
-fn tools_that_read_git_get_the_version_if_there_is_no_tag() {
-    let pyproject = "[build-system]\nrequires=['hatchling','hatch-vcs']\nbuild-backend='hatchling.build'\n";
-    let at = |head: Option<&Head>| planned_at(head, pyproject, "hatchling 1.2.3", None, None).unwrap();
+fn untagged() -> Head {
     let folder = tempfile::tempdir().unwrap();
     std::fs::create_dir(folder.path().join("objects")).unwrap();
     std::fs::write(folder.path().join("HEAD"), "").unwrap();
     let repository = crate::source::git::Repository::open(folder.path()).unwrap();
-    let untagged = Head { repository, commit: "1".repeat(40), tag: None, depth: Depth::Tips };
+    Head { repository, commit: "1".repeat(40), tag: None, depth: Depth::Tips }
+}
+
+#[test]
+fn setuptools_scm_is_told_what_it_saw_at_the_publisher() {
+    use crate::ecosystems::pypi::release::NotedCommit::{Named, Unnamed};
+    use crate::ecosystems::pypi::release::ScmNotes;
+    let (sdist, setuptools) = (Target::SourceDistribution, "setuptools.build_meta");
+    let node = format!("{{node=\"g{}\"}} 1.0 scm-version", untagged().commit);
+    for (target, backend, tag, commit, branch, expected) in [
+        (sdist, setuptools, Some("v1.0"), Unnamed, None, "1.0 scm-version"),
+        (sdist, setuptools, Some("v1.0"), Named, None, ""),
+        (sdist, "hatchling.build", Some("v1.0"), Unnamed, None, ""),
+        (Target::Wheel, setuptools, Some("v1.0"), Unnamed, None, ""),
+        (sdist, setuptools, None, Named, None, &node),
+        (sdist, setuptools, None, Unnamed, None, "1.0 scm-version"),
+        (Target::Wheel, setuptools, Some("v1.0"), Named, Some("main"), "{branch=\"main\"} scm-branch"),
+    ] {
+        let facts = Metadata { scm: ScmNotes { commit: Some(commit), branch: branch.map(str::to_owned) }, ..Metadata::default() };
+        let head = Head { tag: tag.map(str::to_owned), ..untagged() };
+        let pyproject = format!("[build-system]\nrequires=['setuptools-scm']\nbuild-backend='{backend}'\n");
+        let plan = planned_for(&facts, target, Some(&head), &pyproject, None).unwrap();
+        let told: Vec<_> = plan.variables.into_values().chain(plan.assists.into_iter().map(|assist| assist.name)).collect();
+        assert_eq!(told.join(" "), expected, "{facts:?}");
+    }
+}
+
+#[test]
+fn tools_that_read_git_get_the_version_if_there_is_no_tag() {
+    let pyproject = "[build-system]\nrequires=['hatchling','hatch-vcs']\nbuild-backend='hatchling.build'\n";
+    let at = |head: Option<&Head>| planned_at(head, pyproject, "hatchling 1.2.3", None, None).unwrap();
+    let untagged = untagged();
     for head in [None, Some(&untagged)] {
         let plan = at(head);
         assert_eq!(plan.variables["SETUPTOOLS_SCM_PRETEND_VERSION"], "1.0");

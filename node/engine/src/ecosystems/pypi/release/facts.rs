@@ -9,6 +9,7 @@ use zip::ZipArchive;
 
 use super::Target;
 use super::names::Names;
+use super::scm::ScmNotes;
 use super::setuptools::{self, Traces};
 use crate::release::repository::repository;
 use crate::source::meter::Meter;
@@ -19,6 +20,8 @@ const ARCHIVE_BYTES_MAX: u64 = 512 << 20;
 const MEMBER_BYTES_MAX: u64 = 8 << 20;
 /// Most members of a wheel.
 const MEMBERS_MAX: usize = 100_000;
+/// Most members of a wheel that are searched for notes of setuptools-scm.
+const NOTES_MAX: usize = 32;
 
 /// Facts about how a published file was made.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -39,6 +42,8 @@ pub struct Metadata {
     pub requires_python: Option<String>,
     /// The members of a wheel that end in `.gz`.
     pub compressed: Vec<String>,
+    /// What setuptools-scm has noted about the publisher's checkout.
+    pub scm: ScmNotes,
 }
 
 /// What a wheel needs to run.
@@ -104,6 +109,10 @@ pub fn wheel_facts(bytes: &[u8]) -> Option<Metadata> {
     let (mut zip, names) = open_wheel(bytes)?;
     let times: Vec<_> = (0..zip.len()).map(|index| zip.by_index_data(index).ok()?.last_modified()).collect();
     let first = *times.first()?;
+    let mut scm = ScmNotes::default();
+    for (index, path) in names.iter().map(Path::new).enumerate().filter(|(_, path)| ScmNotes::may_be_in(path)).take(NOTES_MAX) {
+        scm.see(path, &content(&mut zip, index).unwrap_or_default());
+    }
     let dist_info = || names.iter().map(|name| name.split_once('/').filter(|(dir, _)| dir.ends_with(".dist-info")).map(|(_, file)| file));
     let mut in_dist_info = |name: &str| {
         let content = content(&mut zip, dist_info().position(|file| file == Some(name))?)?;
@@ -125,6 +134,7 @@ pub fn wheel_facts(bytes: &[u8]) -> Option<Metadata> {
         uniform_time: first.filter(|_| times.iter().all(|time| *time == first)).and_then(unix_seconds),
         requires_python: requires_python(&metadata),
         compressed: names.iter().filter(|name| Path::new(name).extension().is_some_and(|ending| ending == "gz")).cloned().collect(),
+        scm,
     })
 }
 
@@ -187,6 +197,10 @@ pub fn sdist_facts(tar: impl Read) -> Option<Metadata> {
             let text = String::from_utf8_lossy(&text).into_owned();
             metadata.repositories = repositories(&text);
             own = Some(text);
+        } else if ScmNotes::may_be_in(&path) {
+            let mut content = Vec::new();
+            (&mut entry).take(MEMBER_BYTES_MAX).read_to_end(&mut content).ok()?;
+            metadata.scm.see(&path, &content);
         }
         has_licence |=
             path.components().count() == 2 && path.file_name().is_some_and(|name| setuptools::is_licence(&name.to_string_lossy()));

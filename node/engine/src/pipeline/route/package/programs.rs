@@ -20,7 +20,7 @@ use crate::account::standing::Tie;
 use crate::build_dir::{BuildError, Failure};
 use crate::ecosystem::Accounted;
 use crate::ecosystems::go::binary::BuildInfo;
-use crate::ecosystems::go::{self, Compiled, Request};
+use crate::ecosystems::go::{Compiled, Request};
 use crate::finding::Finding;
 use crate::pipeline::fallback::{Target, Trial};
 use crate::pipeline::record::Record;
@@ -160,7 +160,7 @@ impl Engine {
             Err(error) => return Ok(Err(Failure::found(Phase::Plan, crate::proxy::describe(&error)))),
             Ok(_) => {}
         }
-        match Box::pin(go::compile(&self.context, &build_dir, request)).await {
+        match Box::pin(self.go_caches.compile(&self.context, &build_dir, request)).await {
             Ok(compiled) => Ok(Ok(compiled)),
             Err(BuildError::Failed(failure)) => Ok(Err(failure)),
             Err(BuildError::Sandbox(error)) => Err(error.into()),
