@@ -28,7 +28,7 @@ const SETTLE: Duration = Duration::from_millis(300);
 pub(crate) struct Others {
     /// The mesh, if it knows a peer.
     pub(crate) peers: Option<Mesh>,
-    /// For a log that was copied into the folder: how many peers must answer if no witness does. A mirror may be as old as the copy.
+    /// For a log that was copied into the folder: how many peers must answer. A mirror or a witness may be as old as the copy.
     pub(crate) peers_for_copy: Option<usize>,
     pub(crate) witnesses: Option<Witnesses>,
     /// Addresses or folders.
@@ -85,10 +85,10 @@ impl Others {
     /// Asks all witnesses and mirrors. `None` if no answer decides.
     async fn ask(&self) -> Option<Result<(), OldCopy>> {
         let mut heard = futures::future::join_all(self.mirrors.iter().map(|mirror| self.ask_mirror(mirror))).await;
-        heard.retain(|answer| self.peers_for_copy.is_none() || matches!(answer, Some(Err(_))));
         if let Some(witnesses) = &self.witnesses {
             heard.push(witnesses.hear(&self.store).await.ok().flatten());
         }
+        heard.retain(|answer| self.peers_for_copy.is_none() || matches!(answer, Some(Err(_))));
         heard.into_iter().flatten().reduce(Result::and)
     }
 

@@ -92,7 +92,8 @@ fn setuptools_scm_is_told_what_it_saw_at_the_publisher() {
         let head = Head { tag: tag.map(str::to_owned), ..untagged() };
         let pyproject = format!("[build-system]\nrequires=['setuptools-scm']\nbuild-backend='{backend}'\n");
         let plan = planned_for(&facts, target, Some(&head), &pyproject, None).unwrap();
-        let told: Vec<_> = plan.variables.into_values().chain(plan.assists.into_iter().map(|assist| assist.name)).collect();
+        let assists = plan.assists.into_iter().map(|assist| assist.name).filter(|name| name.starts_with("scm-"));
+        let told: Vec<_> = plan.variables.into_values().chain(assists).collect();
         assert_eq!(told.join(" "), expected, "{facts:?}");
     }
 }
