@@ -123,7 +123,6 @@ pub(crate) enum Command {
     /// Copy the log to a folder, or check a copy
     Mirror(commands::mirror::Args),
     /// Compare two files, such as a published one and a rebuilt one
-    #[command(after_help = "`--format` also takes html.")]
     Compare(commands::compare::Args),
     /// Examine your policy
     #[command(subcommand)]

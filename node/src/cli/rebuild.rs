@@ -54,7 +54,7 @@ pub(crate) struct Args {
     /// Artifacts of a list to rebuild at once [default: number of cores + 1]
     #[arg(long, value_name = "N", requires = "list")]
     jobs: Option<NonZeroUsize>,
-    /// Time limit for all work on one artifact, in seconds [default: 1800 in a list]
+    /// Seconds for all work on one artifact. Only lists have a default [default: 1800]
     #[arg(long, value_name = "S")]
     time_limit: Option<u64>,
     /// Published file: its name in the registry, or a copy on this machine

@@ -5,7 +5,6 @@
 pub(crate) enum FormatName {
     Human,
     Json,
-    #[value(hide = true)]
     Html,
     #[value(hide = true)]
     Sigstore,

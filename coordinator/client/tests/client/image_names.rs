@@ -159,10 +159,11 @@ spec:
 }
 
 #[test]
-fn audit_names_only_the_formats_that_it_has() {
+fn audit_refuses_a_foreign_format_and_names_its_own() {
     let world = World::new();
     let run = |arguments: &[&str]| Ran::from(world.command(arguments).output().expect("runs"));
-    assert!(!run(&["audit", "--help"]).stdout.contains("html") && run(&["compare", "--help"]).stdout.contains("also takes html"));
+    // Released versions list it for every command.
+    assert!(run(&["audit", "--help"]).stdout.contains("html"));
     assert_ends(&run(&["audit", "--against=bad.txt", "--format=html"]), 2, "use human, json, sarif, junit, markdown or csv");
 }
 
