@@ -91,9 +91,9 @@ async fn run(args: &Args) -> anyhow::Result<()> {
     println!("the logs are in {}", dir.display());
     let upstream = Upstream::start(&dir.join("repositories"))?;
     let mut network = Network::start(&dir, &upstream, &releases::packages()).await?;
-    let (began, span, count, publisher) = (Instant::now(), Duration::from_mins(args.minutes), args.releases, upstream.clone());
+    let (began, span, count, registry) = (Instant::now(), Duration::from_mins(args.minutes), args.releases, upstream.clone());
     let ((reports, news), mut published) = (mpsc::channel(), Vec::new());
-    let publishing = std::thread::spawn(move || releases::publish(&publisher, count, span, &reports));
+    let publishing = std::thread::spawn(move || releases::publish(&registry, count, span, &reports));
     let (mut faults, mut fault_count) = (FIRST_FAULTS.into_iter().chain(FAULTS.into_iter().cycle()), 0);
     let (mut memory, pause) = (Vec::new(), Duration::from_secs(args.fault_seconds));
     while !publishing.is_finished() || fault_count < FIRST_FAULTS.len() {
