@@ -30,9 +30,10 @@ use crate::ingest::{Ingest, Watchers, resume_tally};
 use crate::members::invitations;
 use crate::members::joining::Joining;
 use crate::metrics::Metrics;
+use crate::peers::confirmers::Confirmers;
 use crate::peers::mesh::{MeshStore, tell_checkpoints};
 use crate::peers::old_copy::{Elsewhere, OldCopy};
-use crate::peers::others::{Others, enough_peers};
+use crate::peers::others::Others;
 use crate::peers::witnesses::{Cosigning, Witnesses};
 use crate::serve::router;
 use crate::serve::site::{App, Limits, Site};
@@ -394,7 +395,8 @@ async fn others(config: &Config, core: &Core, mesh: Option<&Mesh>, witnesses: Op
     let (store, log) = (Arc::clone(core.app.store()), core.app.vkey.parse().context("reading the log's own key")?);
     // Witnesses are told about a new log after its first start.
     let witnesses = witnesses.filter(|_| !core.is_new);
-    let peers_for_copy = (peers.is_some() && store.paths().has_copied_log()).then(|| enough_peers(&core.app.policy));
+    let peers_for_copy =
+        (peers.is_some() && store.paths().has_copied_log()).then(|| Confirmers::of(&core.app.policy, &store)).transpose()?;
     Ok(Others { peers, peers_for_copy, witnesses, mirrors: config.log.mirrors.clone(), log, store })
 }
 

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_gossip::Mesh;
-use quorate_tally::Policy;
 use quorate_tlog::{Checkpoint, VerifierKey};
 use tokio::time::sleep;
 
+use super::confirmers::Confirmers;
 use super::old_copy::{Elsewhere, OldCopy};
 use super::witnesses::Witnesses;
 use crate::store::Store;
@@ -28,18 +28,13 @@ const SETTLE: Duration = Duration::from_millis(300);
 pub(crate) struct Others {
     /// The mesh, if it knows a peer.
     pub(crate) peers: Option<Mesh>,
-    /// For a log that was copied into the folder: how many peers must answer. A mirror or a witness may be as old as the copy.
-    pub(crate) peers_for_copy: Option<usize>,
+    /// For a log that was copied into the folder: the peers that must answer. A mirror or a witness may be as old as the copy.
+    pub(crate) peers_for_copy: Option<Confirmers>,
     pub(crate) witnesses: Option<Witnesses>,
     /// Addresses or folders.
     pub(crate) mirrors: Vec<String>,
     pub(crate) log: VerifierKey,
     pub(crate) store: Arc<Store>,
-}
-
-/// So many operators include one who voted for each verdict. It is never more than a verdict needs.
-pub(crate) fn enough_peers(policy: &Policy) -> usize {
-    (policy.size().saturating_sub(policy.threshold()) + 1).min(policy.threshold()).max(1)
 }
 
 impl Others {
@@ -74,7 +69,10 @@ impl Others {
             sleep(patience).await;
             return false;
         };
-        let heard = status.wait_for(|status| self.peers_for_copy.map_or(status.heads_heard > 0, |wanted| status.answered.len() >= wanted));
+        let heard = status.wait_for(|status| match &self.peers_for_copy {
+            Some(confirmers) => confirmers.are_enough(&status.answered),
+            None => status.heads_heard > 0,
+        });
         let is_heard = matches!(tokio::time::timeout(patience, heard).await, Ok(Ok(_)));
         if is_heard {
             sleep(SETTLE).await;

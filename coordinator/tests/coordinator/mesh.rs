@@ -163,23 +163,28 @@ async fn checkpoints_are_told_and_so_is_how_their_trees_begin() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_peer_does_not_confirm_a_copied_log_of_three_operators() {
-    let place = Place::new(&Network::new(3).policy(2));
+async fn one_operator_and_a_stranger_do_not_confirm_a_copied_log_of_three_operators() {
+    let (mut network, click) = (Network::new(3), artifact("click", "8.1.8", ""));
+    let place = Place::new(&network.policy(2));
     let mut running = place.start().await;
+    running.submit(&[0, 1, 2].map(|n| network.nodes[n].sign(&click, identical(&click)))).await.unwrap();
     running.quiet().await;
     running.stop();
     for folder in ["index", "stage"] {
         std::fs::remove_dir_all(place.data().join(folder)).unwrap();
     }
     let running = place.start().await;
-    let first = join(201, &running.mesh[0], &Arc::default());
-    first.status().wait_for(|status| !status.answered.is_empty()).await.unwrap();
-    // Time in which its answer would count.
+    // The seed of a node's key is one more than its place.
+    let first = [1, 201].map(|seed| join(seed, &running.mesh[0], &Arc::default()));
+    for mesh in &first {
+        mesh.status().wait_for(|status| !status.answered.is_empty()).await.unwrap();
+    }
+    // Time in which their answers would count.
     tokio::time::sleep(Duration::from_secs(2)).await;
     assert!(running.get("/readyz").await.1.starts_with(b"nothing is signed"));
-    let (_second, began) = (join(202, &running.mesh[0], &Arc::default()), Instant::now());
+    let (_second, began) = (join(2, &running.mesh[0], &Arc::default()), Instant::now());
     while running.get("/readyz").await.1 != b"ready" {
-        assert!(began.elapsed() < PATIENCE, "two peers have confirmed the copy");
+        assert!(began.elapsed() < PATIENCE, "two operators have confirmed the copy");
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     running.stop();

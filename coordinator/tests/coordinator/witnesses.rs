@@ -286,6 +286,9 @@ async fn an_old_copy_of_the_data_is_refused_until_the_newer_log_is_restored() {
     copy_folder(&mirror, &data.join("log"));
     let running = place.start().await;
     running.await_state(&late.digest, "reproduced").await;
+    // A witness may be as old as the copy, so only nodes confirm it. This is the time in which the witnesses answer.
+    tokio::time::sleep(Duration::from_secs(2)).await;
+    assert!(running.get("/readyz").await.1.starts_with(b"nothing is signed"));
     running.stop();
     place.check().unwrap();
 }

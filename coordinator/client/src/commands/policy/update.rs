@@ -96,6 +96,8 @@ async fn of_members(args: &Args, server: &Server, own: &Policy) -> anyhow::Resul
     changes.extend((own.threshold() != new.threshold()).then(|| format!("threshold {}, was {}", new.threshold(), own.threshold())));
     let joins = new.joins().iter().filter(|join| !own.joins().contains(join) && join.threshold < new.threshold());
     changes.extend(joins.map(|join| format!("threshold {} for results before log index {}", join.threshold, join.index)));
+    // Several operators can join at one index.
+    changes.dedup();
     changes.extend((own.version() != new.version()).then(|| format!("version {}, was {}", new.version(), own.version())));
     Ok(Update { new, changes, current: "your policy has the coordinator's members" })
 }
