@@ -7,7 +7,7 @@ use std::fmt;
 use std::path::PathBuf;
 
 use quorate_proto::Timestamp;
-use quorate_proto::comparison::Level;
+use quorate_proto::comparison::{DifferenceClass, Level};
 use quorate_proto::result::{Assist, Outcome, Phase};
 use quorate_registries::cargo::index::Line;
 use semver::Version;
@@ -31,7 +31,7 @@ const SPARSE_SINCE: u64 = 68;
 const EXCLUDES_LOCK_SINCE: u64 = 90;
 /// The first cargo that records the commit, in `.cargo_vcs_info.json`.
 const RECORDS_COMMIT_SINCE: u64 = 30;
-/// Files that cargo itself writes into an archive. Only these depend on the version of cargo.
+/// Files that cargo itself writes into an archive.
 const GENERATED: [&str; 3] = ["Cargo.toml", "Cargo.lock", ".cargo_vcs_info.json"];
 
 /// One way to pack the crate.
@@ -217,7 +217,24 @@ pub fn next_attempt(tried: &[Tried<Attempt>], facts: &Facts, toolchains: Toolcha
     let is_worth = |version: &&Version| worth == Worth::Minutes || worth == Worth::Seconds && facts.held.contains(&version.minor);
     let mut others = facts.cargos.iter().filter(is_new).filter(is_worth).cloned().map(Choice::Version);
     let nearest = (worth != Worth::Nothing && is_nearest_new(tried, facts)).then_some(Choice::Nearest);
-    others.next().or(nearest).map(own)
+    others.next().or(nearest).or_else(|| last_resort(tried, facts).filter(|_| worth != Worth::Nothing)).map(own)
+}
+
+/// The newest available cargo, if nothing has matched and it can do better. It can leave out a lock file, and knows all fields of
+/// manifests. So older versions that the machine has got for other crates lose none.
+fn last_resort(tried: &[Tried<Attempt>], facts: &Facts) -> Option<Choice> {
+    let newest = *facts.held.last()?;
+    let minor = |one: &Tried<Attempt>| match &one.attempt.cargo {
+        Choice::Version(version) => Some(version.minor),
+        Choice::Nearest => nearest(&facts.held, facts.cargos.first().map(|version| version.minor)),
+        Choice::Newest => Some(newest),
+    };
+    let can_do_better = |one: &Tried<Attempt>| match one.outcome {
+        Outcome::BuildFailed { phase: Phase::Fetch, .. } => one.attempt.cargo == Choice::Nearest && facts.published.lock.is_none(),
+        _ => differs_only_in_work_of_cargo(&one.outcome),
+    };
+    let is_open = tried.iter().all(|one| !one.outcome.reproduces() && minor(one) != Some(newest));
+    (is_open && tried.iter().any(can_do_better)).then(|| Choice::Version(Version::new(1, newest, 0)))
 }
 
 /// Whether to try the nearest cargo before getting this one. The download is wasted if files
@@ -261,7 +278,7 @@ fn another_cargo(tried: &[Tried<Attempt>], facts: &Facts) -> Worth {
     match outcome {
         // If one cargo fails to pack the source, another seldom succeeds.
         Outcome::BuildFailed { .. } => Worth::Seconds,
-        Outcome::Different { .. } if differs_only_in(outcome, &GENERATED) => effort,
+        Outcome::Different { .. } if differs_only_in_work_of_cargo(outcome) => effort,
         Outcome::Equivalent { .. } => match outcome.level() {
             Some(Level::Normal) if facts.published.fingerprint.has_own_times() => Worth::Nothing,
             // Only the compression differs. The contents are already proven equal.
@@ -277,18 +294,24 @@ fn another_cargo(tried: &[Tried<Attempt>], facts: &Facts) -> Worth {
 /// Whether the published lock file may help: only the lock file differs, or cargo could not make one.
 fn may_be_the_lock(outcome: &Outcome) -> bool {
     match outcome {
-        Outcome::Different { .. } => differs_only_in(outcome, &["Cargo.lock"]),
+        Outcome::Different { .. } => differs_only_in(outcome, |name, _| name == "Cargo.lock"),
         Outcome::BuildFailed { phase: Phase::Fetch, .. } => true,
         _ => false,
     }
 }
 
-fn differs_only_in(outcome: &Outcome, names: &[&str]) -> bool {
+/// Whether only files differ that depend on the version of cargo. Newer ones copy a README or licence from outside the crate's folder.
+fn differs_only_in_work_of_cargo(outcome: &Outcome) -> bool {
+    let is_copied = |name: &str| !name.contains('/') && ["README", "LICEN"].iter().any(|start| name.to_uppercase().starts_with(start));
+    differs_only_in(outcome, |name, class| GENERATED.contains(&name) || (class != DifferenceClass::Content && is_copied(name)))
+}
+
+/// Whether all differences are of one kind. `is_one` gets the member's path below the top folder.
+fn differs_only_in(outcome: &Outcome, is_one: impl Fn(&str, DifferenceClass) -> bool) -> bool {
     let Outcome::Different { differences, .. } = outcome else { return false };
     // The list may be cut off. Then the other differences are not known.
     let is_whole = usize::try_from(differences.count).is_ok_and(|count| count == differences.members.len() && count > 0);
-    let is_one = |member: &str| member.split_once('/').is_some_and(|(_, name)| names.contains(&name)) || names.contains(&member);
-    is_whole && differences.members.iter().all(|difference| is_one(&difference.member))
+    is_whole && differences.members.iter().all(|one| is_one(one.member.split_once('/').map_or(&one.member, |(_, name)| name), one.class))
 }
 
 /// Plans one attempt.
@@ -373,7 +396,7 @@ mod tests {
     use super::*;
     use crate::ecosystems::cargo::release::Published;
     use crate::ecosystems::cargo::release::fingerprint::Stamp;
-    use quorate_proto::comparison::{Difference, DifferenceClass, Executable};
+    use quorate_proto::comparison::{Difference, Executable};
     use quorate_proto::result::{DifferenceList, RebuiltFile};
     use quorate_proto::{Digest, NormalDigest};
     use quorate_registries::cargo::index::parse;
@@ -526,6 +549,28 @@ mod tests {
         assert_eq!(next(&facts, &built(Level::Manifest)), Some((exact(77), Lock::Own)));
         assert_eq!(next(&facts, &built(Level::Stream)), None);
         assert_eq!(next(&facts, &[tried[1].clone(), (Choice::Nearest, Lock::Own, failed())]), None);
+    }
+
+    #[test]
+    fn older_versions_at_hand_lose_no_crate_that_the_newest_one_packs() {
+        let facts = Facts { held: [51, 62, 95].into(), ..facts(&[62], None) };
+        let differs = |minor| (exact(minor), Lock::Own, differs_in(&["demo-1.0.0/Cargo.toml"]));
+        assert_eq!(next(&facts, &[differs(62)]), Some((exact(95), Lock::Own)));
+        assert_eq!(next(&facts, &[differs(62), differs(95)]), None);
+        assert_eq!(next(&facts, &[(exact(62), Lock::Own, equivalent(Level::Manifest))]), None);
+        let facts = Facts { cargos: vec![Version::new(1, 30, 0)], ..facts };
+        let failed = Outcome::BuildFailed { phase: Phase::Fetch, summary: "no lock file can be made".to_owned() };
+        assert_eq!(next(&facts, &[(Choice::Nearest, Lock::Own, failed)]), Some((exact(95), Lock::Own)));
+    }
+
+    #[test]
+    fn another_cargo_is_tried_if_this_one_copies_a_readme() {
+        let mut outcome = differs_in(&["demo-1.0.0/README.md"]);
+        assert_eq!(next(&facts(&[72, 68], None), &[(exact(72), Lock::Own, outcome.clone())]), None);
+        if let Outcome::Different { differences, .. } = &mut outcome {
+            differences.members[0].class = DifferenceClass::OnlyRebuilt;
+        }
+        assert_eq!(next(&facts(&[72, 68], None), &[(exact(72), Lock::Own, outcome)]), Some((exact(68), Lock::Own)));
     }
 
     #[test]
