@@ -277,7 +277,7 @@ impl DepartureKind {
             Self::ConstantMember => "a member that never changed has changed, although its sources have not",
             Self::NewWords => "generated code has new words, although its sources have not changed",
             Self::RemovedMember => "it lacks code that its repository and earlier releases have",
-            Self::OldCode => "it has the code of a commit before the previous release",
+            Self::OldCode => "it has code of an older commit",
             Self::NoCommit => "it has no commit, unlike earlier releases",
             Self::NoTag => "it has no tag, unlike earlier releases",
             Self::UnnamedTool => "it does not name a build tool that earlier releases name",

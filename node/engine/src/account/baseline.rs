@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::control::text::words;
 use super::habits::Habits;
 use super::inventory::{Declared, Field, Inventory, Member, Packer, Role};
-use super::kinds::{extension, file_name, is_compiled, is_machine_code};
+use super::kinds::{extension, file_name, is_compiled, is_machine_code, namespace_of};
 use super::rewrite::only_lacks_comments;
 use super::tree::Tree;
 
@@ -97,24 +97,28 @@ impl Baseline {
         self.members.iter().map(|(path, known)| (path.as_str(), known))
     }
 
-    /// Its member at the same path.
+    /// Its member at the same path. The start-up file of a namespace package may be named after another Python.
     pub(super) fn known(&self, member: &Member) -> Option<&Known> {
-        self.members.get(&member.key)
+        let of_other_python = || {
+            let own = namespace_of(&member.key)?;
+            self.members.iter().find(|(key, _)| namespace_of(key) == Some(own)).map(|(_, known)| known)
+        };
+        self.members.get(&member.key).or_else(of_other_python)
     }
 
     /// Whether it had this member, at most with its own version in it.
     pub fn has(&self, member: &Member) -> bool {
-        self.members.get(&member.key).is_some_and(|known| known.digest == member.packed.digest || known.unstamped == member.unstamped)
+        self.known(member).is_some_and(|known| known.digest == member.packed.digest || known.unstamped == member.unstamped)
     }
 
     /// Whether it had a member at this path.
     pub fn has_path(&self, member: &Member) -> bool {
-        self.members.contains_key(&member.key)
+        self.known(member).is_some()
     }
 
     /// Whether it had exactly this content at the member's path.
     pub(super) fn has_at_path(&self, member: &Member, content: Digest) -> bool {
-        self.members.get(&member.key).is_some_and(|known| known.digest == content)
+        self.known(member).is_some_and(|known| known.digest == content)
     }
 
     /// The paths of its members, with a placeholder for the version.
@@ -124,7 +128,7 @@ impl Baseline {
 
     /// SHA-256 of its content at the member's path, with a placeholder for the version.
     pub fn unstamped(&self, member: &Member) -> Option<Digest> {
-        self.members.get(&member.key).map(|known| known.unstamped)
+        self.known(member).map(|known| known.unstamped)
     }
 
     /// Whether it had a member with this file name, in any folder.
@@ -134,7 +138,7 @@ impl Baseline {
 
     /// Whether it generated the member at this path, or else most members of the nearest family.
     pub fn generates(&self, member: &Member) -> bool {
-        match self.members.get(&member.key) {
+        match self.known(member) {
             Some(known) => known.is_generated,
             None if member.role != Role::Plain => false,
             None => families(&member.key).iter().find_map(|family| self.surplus.get(family)).is_some_and(|surplus| *surplus > 0),

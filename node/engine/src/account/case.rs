@@ -294,6 +294,8 @@ impl Extent {
         match class {
             DifferenceClass::OnlyPublished | DifferenceClass::OnlyRebuilt | DifferenceClass::Content if is_data => Self::Data,
             DifferenceClass::Content if notes.contains(&member.as_str()) => Self::Data,
+            // Plugins of the publisher's tools leave notes there.
+            DifferenceClass::OnlyPublished if *executable == Executable::Data && member.contains(".dist-info/") => Self::Data,
             DifferenceClass::OnlyPublished => Self::Unmade,
             // Release tools leave out hidden files, and set the version that the folder of a wheel's metadata is named after.
             DifferenceClass::OnlyRebuilt if member.contains("/.") || member.contains(".dist-info/") => Self::ReleaseTools,

@@ -162,7 +162,7 @@ impl<'a> Scales<'a> {
             let is_unproven = self.ledger.unproven.contains(&place);
             let weight = match made.find(member) {
                 Some(other) if other.key == member.key && other.packed.digest == member.packed.digest => continue,
-                _ if self.can_hide_a_module(member) => Weight::Unclear,
+                _ if self.can_hide_a_module(member) || self.ledger.stale.contains(&place) => Weight::Unclear,
                 Some(other) if other.packed.digest == member.packed.digest => continue,
                 _ if is_unproven && bundled_folder(&member.path).is_some_and(|folder| other_bundles.contains(folder)) => Weight::Unclear,
                 // A file of the commit proves nothing in the place of a generated one.

@@ -191,9 +191,21 @@ pub(crate) fn is_leftover(path: &str) -> bool {
 pub(crate) fn is_resource(path: &str) -> bool {
     let is_setting = ["json", "yml", "yaml", "toml", "ini", "cfg", "xml"].contains(&extension(path));
     let is_hidden = path.split('/').any(|part| part.starts_with('.'));
+    let is_inner_setting = is_setting && path.contains('/') && !is_hidden;
+    is_leftover(path) || is_of_developers(path) || RESOURCES.contains(&extension(path)) || is_inner_setting
+}
+
+/// Whether only the tools of a package's own developers read a file: their settings, or their hidden state such as `.sass-cache`.
+pub(super) fn is_of_developers(path: &str) -> bool {
+    let top = path.split('/').next().unwrap_or_default();
+    let is_state = top.starts_with('.') && ["cache", "history", "metadata"].iter().any(|ending| top.ends_with(ending));
     // Git itself runs the programs that `.git/config` names.
-    let is_of_developers = OF_DEVELOPERS.iter().any(|name| path.starts_with(name)) && !path.starts_with(".git/") && path != ".git";
-    is_leftover(path) || is_of_developers || RESOURCES.contains(&extension(path)) || (is_setting && path.contains('/') && !is_hidden)
+    is_state || (OF_DEVELOPERS.iter().any(|name| top.starts_with(name)) && top != ".git")
+}
+
+/// For the start-up file that setuptools writes for a namespace package: its name up to the version of Python.
+pub(super) fn namespace_of(path: &str) -> Option<&str> {
+    Some(path.strip_suffix("-nspkg.pth")?.rsplit_once("-py")?.0)
 }
 
 /// Whether a compiler makes machine code of such a source file.

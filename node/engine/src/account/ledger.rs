@@ -38,6 +38,8 @@ pub struct Ledger {
     pub compiled: u32,
     /// The places of added members that nothing reaches. They are listed as data.
     pub(crate) stray: BTreeSet<usize>,
+    /// The places of added members that only other commits have, as from a stale checkout. They are listed as generated.
+    pub(crate) stale: BTreeSet<usize>,
 }
 
 /// An unexplained member or field.
@@ -84,19 +86,25 @@ impl Ledger {
             };
             *count += 1;
         }
-        ledger.find_strays(evidence, &made);
+        ledger.weigh_added(evidence, &made);
         ledger
     }
 
-    /// Sets the new code aside, if all of it is in members that nothing reaches.
-    fn find_strays(&mut self, evidence: &Evidence<'_>, made: &HashMap<&String, &Member>) {
+    /// Sets the new code aside, if all of it is in members that nothing reaches, or in members that other commits have.
+    fn weigh_added(&mut self, evidence: &Evidence<'_>, made: &HashMap<&String, &Member>) {
         let new: Vec<_> = self.open.iter().filter(|open| !open.is_generated && open.change.effect.accuses()).collect();
         let names: HashSet<_> = new.iter().map(|open| &open.change.member).collect();
         let members = &evidence.published.members;
         let is_added = |place: &usize| names.contains(&members[*place].packed.name) && !made.contains_key(&members[*place].path);
         let added: BTreeSet<_> = self.unproven.iter().copied().filter(is_added).collect();
-        if added.len() == new.len() && stray::among(evidence, &added) == added {
+        if added.len() != new.len() {
+            return;
+        }
+        if stray::among(evidence, &added) == added {
             self.set_aside(evidence.published, added);
+        } else if added.iter().all(|place| evidence.is_stale(&members[*place])) {
+            self.open.iter_mut().filter(|open| open.change.effect.accuses()).for_each(|open| open.is_generated = true);
+            self.stale = added;
         }
     }
 
@@ -209,6 +217,13 @@ impl Evidence<'_> {
     fn displaces_a_file(&self, member: &Member) -> bool {
         let own = self.tree.displaced.get(&member.path);
         own.zip(self.alike().next()).is_some_and(|(own, nearest)| nearest.has_at_path(member, *own))
+    }
+
+    /// Whether another commit has a member, and it takes the place of nothing that the release's own commit gives.
+    fn is_stale(&self, member: &Member) -> bool {
+        let is_changed = self.rebuilt.is_none() && self.tree.originals.contains_key(&member.path);
+        let is_added = member.role == Role::Plain && !is_changed && !self.takes_over_an_import(member);
+        is_added && member.blobs.iter().any(|blob| self.tree.former.contains(blob))
     }
 
     /// Whether a member is an empty file that the commit lacks, such as `py.typed`.

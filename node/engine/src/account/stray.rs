@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use memchr::memmem;
 
 use super::inventory::{Loading, Member, Packer, Role, words};
-use super::kinds::{extension, file_name, is_compiled, module_name};
+use super::kinds::{extension, file_name, is_compiled, is_of_developers, module_name};
 use super::ledger::Evidence;
 
 /// With more candidates than this, none is stray. Each takes a search through all other members.
@@ -105,9 +105,11 @@ struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    /// `None` for documents, and for the packer's lists of files.
+    /// `None` for documents, for the packer's lists of files, and for the settings of the developers' own tools.
     fn of(member: &'a Member, packer: &dyn Packer) -> Option<Self> {
-        if member.role == Role::Metadata || member.is_data() {
+        // An installation may run a script among them.
+        let is_setting = is_of_developers(&member.path) && ["yml", "yaml", "toml", "xml"].contains(&extension(&member.path));
+        if member.role == Role::Metadata || member.is_data() || is_setting {
             return None;
         }
         let text = packer.naming_part(member).to_ascii_lowercase();

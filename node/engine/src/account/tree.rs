@@ -38,6 +38,8 @@ pub struct Tree {
     pub(crate) displaced: HashMap<String, Digest>,
     /// Contents that other commits of the repository have.
     pub elsewhere: BTreeSet<String>,
+    /// The same, if a tag or the publisher names this commit. Such contents explain nothing.
+    pub(crate) former: BTreeSet<String>,
     /// The source's file for each published path whose content the commit lacks. `None` if it cannot be read.
     pub originals: BTreeMap<String, Option<Vec<u8>>>,
     /// The manifests.

@@ -1,5 +1,6 @@
 //! Collects everything that an account needs before any build: the commit, the members, and the predecessors.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -203,8 +204,14 @@ async fn read_tree<E: Accounted>(
     let home = lineage.predecessors().await?.first().map(|predecessor| predecessor.precedent.repository.clone());
     let is_named = located.tie() == Some(Tie::Versioned)
         && own.is_some_and(|own| matches!(own.source.found_by, FoundBy::Tag | FoundBy::PublisherCommit));
-    if let Some(address) = nearest.map(|nearest| nearest.source.uri).or(home).filter(|_| !is_named) {
-        search_other_commits(lineage, &address, published, &mut tree).await?;
+    let Some(address) = nearest.map(|nearest| nearest.source.uri).or(home) else { return Ok(tree) };
+    let precedents = lineage.precedents();
+    let baselines: Vec<_> = precedents.iter().map(|precedent| &precedent.baseline).collect();
+    if !is_named {
+        // The node has chosen the commit itself, and may have chosen a neighbour.
+        tree.elsewhere = in_other_commits(lineage, &address, published, &tree).await?;
+    } else if Ledger::of(&Evidence { packer: E::PACKER, published, tree: &tree, baselines: &baselines, rebuilt: None }).has_new_code() {
+        tree.former = in_other_commits(lineage, &address, published, &tree).await?;
     }
     Ok(tree)
 }
@@ -220,18 +227,17 @@ async fn is_rollback<E: Accounted>(lineage: &mut Lineage<'_, E>, located: &Locat
     Ok(before.is_some_and(|before| own.time < before.time))
 }
 
-/// Notes which members any commit has. The node has chosen `tree` itself, and may have chosen a neighbour.
-async fn search_other_commits<E: Accounted>(
+/// The contents of members that `tree` lacks, and that any commit has.
+async fn in_other_commits<E: Accounted>(
     lineage: &Lineage<'_, E>,
     address: &str,
     published: &Inventory,
-    tree: &mut Tree,
-) -> Result<(), RebuildError> {
-    let Some(upstream) = lineage.upstream(address).await? else { return Ok(()) };
+    tree: &Tree,
+) -> Result<BTreeSet<String>, RebuildError> {
+    let Some(upstream) = lineage.upstream(address).await? else { return Ok(BTreeSet::new()) };
     let lacking = published.members.iter().filter(|member| !tree.has_content(member));
     let blobs: Vec<_> = lacking.flat_map(|member| &member.blobs).map(String::as_str).collect();
-    tree.elsewhere = answered(upstream.holding(&blobs).await)?.unwrap_or_default();
-    Ok(())
+    Ok(answered(upstream.holding(&blobs).await)?.unwrap_or_default())
 }
 
 /// Lists the members of a published file.

@@ -28,7 +28,9 @@ impl<'a> Comparison<'a> {
         let (mut found, mut unexplained) = (Vec::new(), BTreeSet::new());
         for (place, member) in self.changed() {
             let counterpart = counterparts.find(member);
-            if !self.is_usual(member, counterpart, changes) {
+            if self.ledger.stale.contains(&place) {
+                found.push(Departure::new(Weight::Downgraded, DepartureKind::OldCode).about(&member.path));
+            } else if !self.is_usual(member, counterpart, changes) {
                 if self.is_newly_generated(member, counterpart, changes) {
                     found.push(Departure::new(Weight::Notable, DepartureKind::NewlyGenerated).about(&member.path));
                 } else {

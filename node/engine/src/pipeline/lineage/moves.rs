@@ -61,17 +61,20 @@ impl<E: Accounted> Lineage<'_, E> {
         Ok(false)
     }
 
-    /// Finds the release where the README of an established repository says that the project has gone.
+    /// Finds the release where the README of an established repository says that the project has gone, or goes on.
     pub(super) async fn in_announced(&self) -> Result<Option<(String, Located)>, RebuildError> {
         let mut addresses = Vec::new();
         for address in &self.established {
             let Some(upstream) = self.upstream(address).await? else { continue };
             for file in READMES {
                 let text = answered(upstream.at_tip(file).await)?.flatten().unwrap_or_default();
-                addresses.extend(announced(&String::from_utf8_lossy(&text)).into_iter().filter(|one| !has(&self.established, one)));
+                let text = String::from_utf8_lossy(&text);
+                let linked = announced(&text).into_iter().chain(successors(&text, address));
+                addresses.extend(linked.filter(|one| !has(&self.established, one)));
             }
         }
         addresses.sort_by_key(|address| !has(self.named(), address));
+        addresses.dedup();
         for address in addresses.into_iter().take(ANNOUNCED_MAX) {
             let there = self.search(std::slice::from_ref(&address)).await?;
             let may_be_there = has(self.named(), &address) && there.obstacle().is_some();
@@ -90,8 +93,7 @@ fn announced(readme: &str) -> Vec<String> {
     for paragraph in readme.split("\n\n") {
         let announces = ANNOUNCEMENTS.iter().any(|word| paragraph.to_lowercase().contains(word));
         if announces || follows {
-            let words = paragraph.split(|c: char| c.is_whitespace() || "\"'<>()[]`*".contains(c));
-            addresses.extend(words.filter_map(|word| repository(word.trim_end_matches(['.', ',', '!']))));
+            addresses.extend(links(paragraph));
         }
         follows = announces;
     }
@@ -99,9 +101,30 @@ fn announced(readme: &str) -> Vec<String> {
     addresses
 }
 
+/// The linked repositories whose address continues `own`, as that of a next major version does. Only its owner can make one.
+fn successors(readme: &str, own: &str) -> Vec<String> {
+    let continues = |link: &String| {
+        let rest = link.split_at_checked(own.len()).filter(|(start, _)| start.eq_ignore_ascii_case(own)).map(|(_, rest)| rest);
+        rest.is_some_and(|rest| !rest.is_empty() && !rest.contains('/'))
+    };
+    links(readme).filter(continues).collect()
+}
+
+fn links(text: &str) -> impl Iterator<Item = String> {
+    let words = text.split(|c: char| c.is_whitespace() || "\"'<>()[]`*".contains(c));
+    words.filter_map(|word| repository(word.trim_end_matches(['.', ',', '!'])))
+}
+
 #[cfg(test)]
 mod tests {
-    use super::announced;
+    use super::{announced, successors};
+
+    #[test]
+    fn a_successor_has_the_owner_and_the_name_of_the_old_repository() {
+        let links = ["own/demo", "own/tool", "own-next/demo", "thief/demo-next", "own/demo.next/tree/main"];
+        let readme = links.map(|link| format!("[see](https://github.com/{link})")).join(" ");
+        assert_eq!(successors(&readme, "https://github.com/Own/Demo"), ["https://github.com/own/demo.next"]);
+    }
 
     #[test]
     fn a_link_alone_announces_no_move() {

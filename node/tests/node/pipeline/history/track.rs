@@ -230,3 +230,17 @@ async fn another_name_frees_no_library_and_no_version_file() {
         assert_eq!(project.departures("1.3", new_tags).await, expected);
     }
 }
+
+#[tokio::test]
+async fn a_start_up_file_is_not_new_for_the_python_in_its_name() {
+    for (added, expected) in [
+        (("demo-1.1-py3.9-nspkg.pth", "import sys"), "as usual"),
+        (("demo-1.1-py3.9-nspkg.pth", "import intruder"), "downgraded unexplained-member demo-1.1-py3.9-nspkg.pth"),
+        (("other-1.1-py3.9-nspkg.pth", "import sys"), "unexplained-code"),
+    ] {
+        let mut project = Project::new();
+        project.publish(("1.0", 90), COMPILED, &[], &[("demo-1.0-py3.8-nspkg.pth", "import sys")]);
+        project.publish(("1.1", 1), COMPILED, &[], &[added]);
+        assert_eq!(project.departures("1.1", COMPILED).await, expected);
+    }
+}

@@ -189,11 +189,27 @@ async fn a_file_that_an_install_script_finds_by_a_pattern_is_not_stray() {
 async fn leftovers_are_stray_unless_a_member_can_load_them() {
     let (mut package, fields) = (Package::honest(), json!({ "scripts": { "test": "true" }, "devDependencies": { "glob": "1" } }));
     let index = ("index.js", "const tmp = 1;\ntry { require('./local'); } catch {}\n");
-    let untidy = [".env", ".idea/workspace.xml", "TODO", "coverage/lcov.info", "nohup.out", "test.js", "tmp.js", "yarn.lock"];
+    let workflow = (".circleci/config.yml", "jobs: { test: npm test }\n");
+    let untidy =
+        [".env", ".idea/workspace.xml", ".site-metadata", "TODO", "coverage/lcov.info", "nohup.out", "test.js", "tmp.js", "yarn.lock"];
     for (version, added) in [("1.2.0", &untidy[..]), ("1.3.0", &["local.js"])] {
-        package.tag(version, &[("package.json", &manifest(version, &fields)), index], 1);
-        package.upload(version, &fields, &added.iter().map(|name| (*name, PAYLOAD)).chain([index]).collect::<Vec<_>>(), 1);
+        package.tag(version, &[("package.json", &manifest(version, &fields)), index, workflow], 1);
+        package.upload(version, &fields, &added.iter().map(|name| (*name, PAYLOAD)).chain([index, workflow]).collect::<Vec<_>>(), 1);
     }
     let stray = untidy.map(|name| format!("notable stray-member {name}")).join(", ");
     assert_eq!(package.departures(["1.2.0", "1.3.0"]).await, [stray.as_str(), "unexplained-code"]);
+}
+
+#[tokio::test]
+async fn a_loaded_file_of_an_older_commit_is_downgraded_and_any_other_accuses() {
+    let (mut package, fields) = (Package::new(), json!({}));
+    let (index, old) = (("index.js", "try { require('./old'); } catch {}\n"), ("old.js", "exports.kept = 'for years';\n"));
+    package.tag("0.9.0", &[("package.json", &manifest("0.9.0", &fields)), index, old], 90);
+    std::fs::remove_file(package.repository.join("old.js")).unwrap();
+    package.release("1.0.0", &fields, &[index], 60);
+    for (version, added) in [("1.1.0", old), ("1.2.0", ("old.js", PAYLOAD))] {
+        package.tag(version, &[("package.json", &manifest(version, &fields))], 1);
+        package.upload(version, &fields, &[index, added], 1);
+    }
+    assert_eq!(package.departures(["1.1.0", "1.2.0"]).await, ["downgraded old-code old.js", "unexplained-code"]);
 }
