@@ -163,8 +163,8 @@ const ENGINE_LAYERS: &[&[&str]] = &[
     &["pipeline"],
 ];
 
-/// The layers of `node/engine/src/ecosystems`, from the bottom up. No ecosystem knows another one. `go` is a compiler.
-const ECOSYSTEM_LAYERS: &[&[&str]] = &[&["go"], &["cargo", "deb", "golang", "maven", "npm", "pypi"], &["oci", "release_file"]];
+/// The layers of `node/engine/src/ecosystems`, from the bottom up. No ecosystem knows another one, except as a compiler.
+const ECOSYSTEM_LAYERS: &[&[&str]] = &[&["cargo", "go"], &["deb", "golang", "maven", "npm", "pypi"], &["oci", "release_file"]];
 
 /// The layers of `node/src`, from the bottom up.
 const NODE_LAYERS: &[&[&str]] = &[

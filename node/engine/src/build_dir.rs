@@ -8,6 +8,7 @@ pub(crate) mod shelf;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
@@ -85,6 +86,12 @@ pub struct BuildRoot {
     pub root: Root,
     /// The path of the source tree inside, where the command starts.
     pub source: PathBuf,
+}
+
+/// Writes a script that a build can start.
+pub(crate) fn write_program(path: &Path, text: &str) -> io::Result<()> {
+    fs::write(path, text)?;
+    fs::set_permissions(path, fs::Permissions::from_mode(0o755))
 }
 
 /// The cause that ended a build. It decides which attempt comes next.

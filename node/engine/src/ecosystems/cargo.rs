@@ -13,6 +13,7 @@ pub mod resolve;
 pub mod toolchain;
 mod unpublished;
 pub mod watch;
+mod workflow;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -43,6 +44,7 @@ use proxy::{TimeMachine, Withheld};
 use release::{Facts, Published, archive};
 use resolve::Manifest;
 use toolchain::{Cargo, Cargos, ToolchainError, words};
+pub(crate) use workflow::WorkflowCargo;
 
 /// The cargo ecosystem.
 #[derive(Debug)]

@@ -43,6 +43,7 @@ use crate::build_dir::shelf::{Origin, Shelf};
 use crate::build_dir::{BuildDir, BuildError, Failure, SOURCE};
 use crate::definition::Field;
 use crate::ecosystem::{Context, Described, Ecosystem, Given, ListError, Listed, ToolchainUse, Tried, refuse_environment};
+use crate::ecosystems::cargo::WorkflowCargo;
 use crate::ecosystems::go::WorkflowGo;
 use crate::fetch::{Inputs, check_out};
 use crate::rebuild::Built;
@@ -101,6 +102,7 @@ pub struct PackagePlan {
     head: Option<Head>,
     origin: Option<Origin>,
     go: Option<WorkflowGo>,
+    cargo: Option<WorkflowCargo>,
     turn: Turn,
 }
 
@@ -306,15 +308,27 @@ impl Ecosystem for Npm {
         let (mut bench, zlib, mut assists) = self.bench(release, equip::Choice::of(project, date, setup.rank), &work).await?;
         turn.search.refuse_repetition(&work, &bench)?;
         let go = self.go(project, &work, &mut bench, &mut assists).await?;
+        let cargo = equip::cargo(project, &work, &mut bench, &mut assists).await;
         bench.variables.extend(work.recipe.iter().flat_map(|recipe| variables_of_runner(recipe, candidate)));
         bench.variables.extend(fetch::shell_variables(&work));
         let assists = [assists, work.assists.clone(), left_out.into_iter().collect()].concat();
         let (origin, turn) = (Origin::of(&candidate.source), turn.clone());
-        Ok(BuildPlan::Package(Box::new(PackagePlan { work, bench, actions, zlib, assists, head: candidate.head(), origin, go, turn })))
+        Ok(BuildPlan::Package(Box::new(PackagePlan {
+            work,
+            bench,
+            actions,
+            zlib,
+            assists,
+            head: candidate.head(),
+            origin,
+            go,
+            cargo,
+            turn,
+        })))
     }
 
     fn describe(&self, plan: &BuildPlan) -> Described {
-        let PackagePlan { work, bench, actions, zlib, assists, go, .. } = match plan {
+        let PackagePlan { work, bench, actions, zlib, assists, go, cargo, .. } = match plan {
             BuildPlan::Package(plan) => &**plan,
             BuildPlan::GitArchive(plan) => return plan.describe(),
         };
@@ -343,6 +357,7 @@ impl Ecosystem for Npm {
         let mut tools = packing.clone();
         tools.extend(bench.build.tools.iter().chain(&building).filter(|_| work.is_built()).cloned());
         tools.extend(actions.iter().map(Located::tool).chain(go.iter().map(|go| go.tool().clone())));
+        tools.extend(cargo.iter().flat_map(WorkflowCargo::tools).cloned());
         tools.sort();
         tools.dedup();
         Described {
@@ -366,14 +381,21 @@ impl Ecosystem for Npm {
             action.lay_out(build_dir).await?;
         }
         fetch::lay_out(build_dir, &plan.bench.build, &plan.work)?;
-        let modules = match &plan.go {
-            Some(go) => go.fetch(&self.context, build_dir).await?,
+        let mut of_compilers = Vec::new();
+        if let Some(go) = &plan.go {
+            of_compilers.push(go.fetch(&self.context, build_dir).await?);
+        }
+        if let Some(cargo) = &plan.cargo {
+            of_compilers.push(cargo.fetch(&self.context, build_dir, &plan.work.folder, release.registry.published_at).await?);
+        }
+        let mut inputs = match &plan.work.install {
+            Some(install) => Box::pin(self.install(release, build_dir, plan, install)).await?,
             None => Inputs::default(),
         };
-        let Some(install) = &plan.work.install else { return Ok(modules) };
-        let mut inputs = Box::pin(self.install(release, build_dir, plan, install)).await?;
-        inputs.files.extend(modules.files);
-        inputs.violations.extend(modules.violations);
+        for more in of_compilers {
+            inputs.files.extend(more.files);
+            inputs.violations.extend(more.violations);
+        }
         Ok(inputs)
     }
 

@@ -26,7 +26,7 @@ use crate::source::git::adopt::stage_all;
 /// The proxy's port inside the sandbox.
 pub const PORT: u16 = 3141;
 /// Folder names below the tools folder: cargo's home, and the index for a cargo that needs a git repository.
-const HOME: &str = "cargo-home";
+pub(super) const HOME: &str = "cargo-home";
 const GIT_INDEX: &str = "index";
 /// Path of the copy inside the sandbox. It disappears when the command ends.
 const REHEARSAL: &str = "/tmp/src";

@@ -1,15 +1,13 @@
 //! Provides Go and the repository's modules to a build of another ecosystem, whose release workflow sets up Go.
 
 use std::collections::BTreeMap;
-use std::fs::{self, Permissions};
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 
 use quorate_proto::result::Tool;
 
 use super::proxy::{self, PORT};
 use super::toolchain::Go;
-use crate::build_dir::{BuildDir, BuildError, TOOLS, Task};
+use crate::build_dir::{BuildDir, BuildError, TOOLS, Task, write_program};
 use crate::ecosystem::Context;
 use crate::fetch::Inputs;
 use crate::sandbox::Mode;
@@ -44,9 +42,7 @@ impl WorkflowGo {
             "#!/bin/sh\nexport GOROOT='{root}' GOPATH={TOOLS}/go GOCACHE=/tmp/go-cache GOENV=off GOTOOLCHAIN=local GOSUMDB=off\n\
              GOPROXY=${{QUORATE_GO_PROXY:-off}} exec \"$GOROOT/bin/go\" \"$@\"\n"
         );
-        let program = build_dir.tools().join("bin/go");
-        fs::write(&program, text)?;
-        fs::set_permissions(&program, Permissions::from_mode(0o755))?;
+        write_program(&build_dir.tools().join("bin/go"), &text)?;
         if tree::open(&build_dir.source(), "go.mod".as_ref())?.is_none() {
             return Ok(Inputs::default());
         }

@@ -22,6 +22,7 @@ use super::toolchain::{Source, ToolchainError, entry_point, is_native, tool};
 use crate::build_dir::{BuildError, Failure};
 use crate::definition::Field;
 use crate::ecosystem::{NEAREST_TOOLCHAIN, ToolchainUse, assist};
+use crate::ecosystems::cargo::WorkflowCargo;
 use crate::ecosystems::go::WorkflowGo;
 use crate::release::Release;
 use crate::toolchain::{Kind, Toolchain};
@@ -43,6 +44,18 @@ impl Choice {
         let node = project.publication.as_ref().and_then(|publication| Some(installer::loose(publication.tool(Tool::Node)?)?.major));
         Self { date, rank, node }
     }
+}
+
+/// Gets cargo for steps that start it, and shows it to the bench.
+pub(super) async fn cargo(project: &Project, work: &Work, bench: &mut Bench, assists: &mut Vec<Assist>) -> Option<WorkflowCargo> {
+    if !scripts::starts_cargo(&project.manifest, work) {
+        return None;
+    }
+    let cargo = WorkflowCargo::get(project.publication.as_ref().and_then(|publication| publication.tool(Tool::Rust))).await?;
+    bench.build.folders.extend(cargo.folders());
+    let versions: Vec<_> = cargo.tools().iter().map(|tool| format!("{} {}", tool.name, tool.version)).collect();
+    assists.push(assist("workflow-cargo", &versions.join(", "), "the build starts cargo, and this node has these versions"));
+    Some(cargo)
 }
 
 impl Npm {

@@ -12,7 +12,7 @@ use std::path::Path;
 use quorate_proto::result::Phase;
 use serde_json::json;
 
-use crate::build_dir::{BuildDir, BuildError, TOOLS, violations};
+use crate::build_dir::{BuildDir, BuildError, TOOLS, violations, write_program};
 use crate::ecosystems::npm::plan::{Install, InstalledBy, Work, inside};
 use crate::ecosystems::npm::proxy::{PORT, TimeMachine};
 use crate::ecosystems::npm::rebuild::bench::{Bench, Equipment};
@@ -125,7 +125,7 @@ pub fn lay_out(build_dir: &BuildDir, build: &Equipment, work: &Work) -> Result<(
 pub async fn install(build_dir: &BuildDir, bench: &Bench, install: &Install, machine: TimeMachine) -> Result<Inputs, BuildError> {
     let own = bench.other.as_ref().filter(|_| install.manager.is_some());
     if let Some(own) = own {
-        program(&build_dir.tools().join("bin").join(own.manager.name()), &own::wrapper(own))?;
+        write_program(&build_dir.tools().join("bin").join(own.manager.name()), &own::wrapper(own))?;
     }
     let proxy = Proxy::start(|recorder| machine.routes(recorder))?;
     let network = Network::Proxy { socket: proxy.socket().to_owned(), port: PORT };
@@ -190,21 +190,16 @@ fn lay_out_tools(tools: &Path, build: &Equipment) -> io::Result<()> {
     let [node, script] = [&build.node, &build.npm].map(|path| path.display().to_string());
     fs::write(tools.join("manifests.js"), MANIFESTS)?;
     let npx = script.replace("npm-cli.js", "npx-cli.js");
-    program(&bin.join("npm"), &format!("#!/bin/sh\n{NPM}exec {node} {script} \"$@\"\n"))?;
-    program(&bin.join("npx"), &format!("#!/bin/sh\n{NPX}exec {node} {npx} \"$@\"\n"))?;
-    program(&bin.join("corepack"), COREPACK)?;
-    ["yarn", "pnpm", "bun"].iter().try_for_each(|name| program(&bin.join(name), STAND_IN))
+    write_program(&bin.join("npm"), &format!("#!/bin/sh\n{NPM}exec {node} {script} \"$@\"\n"))?;
+    write_program(&bin.join("npx"), &format!("#!/bin/sh\n{NPX}exec {node} {npx} \"$@\"\n"))?;
+    write_program(&bin.join("corepack"), COREPACK)?;
+    ["yarn", "pnpm", "bun"].iter().try_for_each(|name| write_program(&bin.join(name), STAND_IN))
 }
 
 /// Writes programs that do nothing, and the shell that finds them.
 fn lay_out_checkers(tools: &Path, names: &[String]) -> io::Result<()> {
     let folder = tools.join("checkers");
     fs::create_dir_all(&folder)?;
-    program(&tools.join("shell"), SHELL)?;
-    names.iter().try_for_each(|name| program(&folder.join(name), "#!/bin/sh\n"))
-}
-
-fn program(path: &Path, text: &str) -> io::Result<()> {
-    fs::write(path, text)?;
-    fs::set_permissions(path, Permissions::from_mode(0o755))
+    write_program(&tools.join("shell"), SHELL)?;
+    names.iter().try_for_each(|name| write_program(&folder.join(name), "#!/bin/sh\n"))
 }

@@ -1,4 +1,5 @@
 //! Compiles a small Go program of npm and Python packages, with this machine's own Go and a module proxy on loopback.
+//! One release workflow runs a program in Rust.
 
 use std::io::{Cursor, Write as _};
 
@@ -214,4 +215,47 @@ async fn a_release_workflow_gets_go_and_its_modules() {
     let inputs = &finding.provenance.as_ref().unwrap().predicate.build_definition.resolved_dependencies;
     assert!(inputs.iter().any(|one| one.uri.as_deref() == Some("pkg:golang/lib.example/word@v1.0.0")));
     assert!(finding.toolchain.iter().any(|tool| tool.name == "go"));
+}
+
+#[tokio::test]
+async fn a_release_workflow_gets_cargo_and_its_crates() {
+    let (mut bench, repository) = bench();
+    bench.config.limits.wall = std::time::Duration::from_mins(10);
+    let manifest = |name: &str, more: &str| format!("[package]\nname = '{name}'\nversion = '1.0.0'\nedition = '2021'\n{more}");
+    let mut library = tar::Builder::new(GzEncoder::new(Vec::new(), Compression::default()));
+    for (name, text) in [("Cargo.toml", manifest("word", "")), ("src/lib.rs", "pub const WORD: &str = \"honest\";".to_owned())] {
+        let mut header = tar::Header::new_ustar();
+        header.set_size(text.len() as u64);
+        header.set_mode(0o644);
+        library.append_data(&mut header, format!("word-1.0.0/{name}"), text.as_bytes()).unwrap();
+    }
+    let library = library.into_inner().unwrap().finish().unwrap();
+    let line =
+        json!({ "name": "word", "vers": "1.0.0", "deps": [], "features": {}, "cksum": Digest::of(&library).to_hex(), "pubtime": ago(99) });
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let crates = format!("http://{}", listener.local_addr().unwrap());
+    let config = json!({ "dl": format!("{crates}/files") });
+    let router = Router::new()
+        .route("/config.json", get(move || async move { config.to_string() }))
+        .route("/wo/rd/word", get(move || async move { line.to_string() }))
+        .route("/files/word/1.0.0/download", get(move || async move { library }));
+    tokio::spawn(async move { axum::serve(listener, router).await });
+
+    let own = json!({ "name": "demo", "version": "1.0.0", "repository": "github:example/demo", "files": ["word.txt"] }).to_string();
+    let files = [
+        ("package.json", own.as_str()),
+        (".github/workflows/release.yml", "jobs: { out: { steps: [run: cargo run -q > word.txt, run: npm publish] } }"),
+        ("Cargo.toml", &manifest("demo", "[dependencies]\nword = '1'\n")),
+        ("src/main.rs", "fn main() { println!(\"{}\", word::WORD) }"),
+    ];
+    committed(&repository, &files, 91);
+    git(&repository, &["tag", "v1.0.0"]);
+    let package = tarball(&[("package.json", &own), ("word.txt", "honest\n")]);
+    let registry = registry(vec![Listed::new("demo", "1.0.0", ago(90).leak(), package)], &Counted::default()).await;
+    bench.config.registries = [("npm".to_owned(), registry), ("cargo".to_owned(), format!("sparse+{crates}/"))].into();
+    let finding = bench.rebuild_package("pkg:npm/demo@1.0.0").await.unwrap();
+    assert!(finding.outcome.reproduces() && has_assist(&finding, "workflow-cargo"), "{:?} {:?}", finding.outcome, finding.assists);
+    let inputs = &finding.provenance.as_ref().unwrap().predicate.build_definition.resolved_dependencies;
+    assert!(inputs.iter().any(|one| one.uri.as_deref() == Some("pkg:cargo/word@1.0.0") && one.digest.is_some()));
+    assert!(finding.toolchain.iter().any(|tool| tool.name == "rustc"));
 }

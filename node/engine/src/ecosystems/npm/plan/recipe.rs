@@ -68,6 +68,12 @@ pub struct Action {
     pub inputs: BTreeMap<String, String>,
 }
 
+impl Chore {
+    pub(super) fn script(&self) -> Option<&str> {
+        if let Self::Script { text, .. } = self { Some(text) } else { None }
+    }
+}
+
 impl fmt::Display for Chore {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

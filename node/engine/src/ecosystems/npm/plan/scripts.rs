@@ -10,6 +10,8 @@ use quorate_registries::npm::PackageName;
 use quorate_registries::npm::packument::{is_address, version, word};
 use serde_json::Value;
 
+use super::Work;
+use super::recipe::Chore;
 use crate::ecosystem::assist;
 use crate::ecosystems::npm::source::siblings::Sibling;
 
@@ -250,6 +252,12 @@ pub fn is_delegated(manifest: &Value, steps: &[Step]) -> bool {
 /// Whether the steps start Go, or a program that may start it.
 pub(in crate::ecosystems::npm) fn starts_go(manifest: &Value, steps: &[Step]) -> bool {
     started(manifest, steps).any(|program| matches!(program, "go" | "make"))
+}
+
+/// Whether the steps start cargo, or the release workflow does. Tools that only wrap it are not given it: they compile for long.
+pub(in crate::ecosystems::npm) fn starts_cargo(manifest: &Value, work: &Work) -> bool {
+    let of_workflow = work.recipe.iter().flat_map(|recipe| &recipe.chores).filter_map(Chore::script).flat_map(str::lines);
+    of_workflow.flat_map(commands).filter_map(program).chain(started(manifest, &work.steps)).any(|program| program == "cargo")
 }
 
 /// The programs that the steps start.
