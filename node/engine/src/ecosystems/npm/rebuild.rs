@@ -130,11 +130,6 @@ impl<'a> Build<'a> {
         Self { dir, bench, seen: Vec::new(), failure: None, assists: lacking(dir).into_iter().collect() }
     }
 
-    /// Whether the source lacks published files, and the tree has them all by now.
-    pub(super) async fn has_missing_files(&self, work: &Work) -> Result<bool, BuildError> {
-        Ok(!work.missing.is_empty() && published_folder(self.dir, work).await?.1 == work.missing.len())
-    }
-
     /// Runs everything that makes files.
     pub(super) async fn run_scripts(&mut self, work: &Work) -> Result<(), BuildError> {
         let folder = inside(&work.folder);

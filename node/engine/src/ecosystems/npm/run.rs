@@ -175,12 +175,11 @@ impl Npm {
         let PackagePlan { work, bench, .. } = plan;
         let shared = in_use.as_ref().and_then(InUse::assist);
         let mut build = Build::new(build_dir, bench);
-        if shared.is_none() || !build.has_missing_files(work).await? {
-            build.run_scripts(work).await.inspect_err(|error| plan.remember(error))?;
-            if let Some(own) = in_use.take_if(|_| plan.shares_under(release).is_some()) {
-                let folder = work.folder.clone();
-                *in_use = Some(blocking(move || Ok(own.record_build(folder))).await?);
-            }
+        // Another package's script may have written other files into this one's folder than its own scripts do.
+        build.run_scripts(work).await.inspect_err(|error| plan.remember(error))?;
+        if let Some(own) = in_use.take_if(|_| plan.shares_under(release).is_some()) {
+            let folder = work.folder.clone();
+            *in_use = Some(blocking(move || Ok(own.record_build(folder))).await?);
         }
         let mut tarball = build.finish(work, &self.context.cache).await?;
         tarball.assists.extend(shared);

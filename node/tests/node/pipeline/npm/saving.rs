@@ -76,7 +76,7 @@ struct Workspace {
 }
 
 impl Workspace {
-    const PACKAGES: [&str; 4] = ["first", "second", "changed", "copy"];
+    const PACKAGES: [&str; 5] = ["first", "second", "changed", "copy", "stubbed"];
 
     async fn new() -> Self {
         let (mut bench, repository) = bench();
@@ -88,7 +88,8 @@ impl Workspace {
         let (mut files, mut listed) = (Vec::new(), vec![helper]);
         for name in Self::PACKAGES {
             let forge = if name == "copy" { "github:example/fork" } else { "github:example/demo" };
-            let scripts = json!({ "prepare": "for one in ../*; do (cd $one && node ../../build.js); done" });
+            let all = "for one in ../*; do (cd $one && node ../../build.js); done";
+            let scripts = json!({ "prepare": if name == "stubbed" { "mkdir -p dist && echo real > dist/index.js" } else { all } });
             let own = manifest(&json!({ "name": name, "repository": forge, "files": ["dist"], "scripts": scripts }));
             let built = if name == "changed" { TAMPERED } else { BUILT };
             listed.push(Listed::new(name, "1.0.0", PUBLISHED, tarball(&[("package.json", &own), ("dist/index.js", built)])));
@@ -124,6 +125,12 @@ async fn packages_of_one_commit_share_a_build_but_not_with_forks_or_second_build
         seen.push(workspace.rebuild(name).await);
     }
     assert_eq!(seen, [(true, None), (true, None), (true, Some("first".to_owned())), (false, None), (true, None)]);
+}
+
+#[tokio::test]
+async fn what_the_script_of_another_package_has_left_does_not_stand_for_a_build() {
+    let workspace = Workspace::new().await;
+    assert_eq!([workspace.rebuild("first").await, workspace.rebuild("stubbed").await], [(true, None), (false, None)]);
 }
 
 #[tokio::test]
