@@ -291,11 +291,12 @@ struct Harmless<'a> {
 impl Extent {
     fn of(Difference { class, member, executable, .. }: &Difference, Harmless { stamped, stray, notes }: &Harmless<'_>) -> Self {
         let is_data = (*executable == Executable::Data && is_inert(member, b"")) || stray.contains(&member.as_str());
+        let is_in_metadata = member.split_once('/').is_some_and(|(top, _)| top.ends_with(".dist-info"));
         match class {
             DifferenceClass::OnlyPublished | DifferenceClass::OnlyRebuilt | DifferenceClass::Content if is_data => Self::Data,
             DifferenceClass::Content if notes.contains(&member.as_str()) => Self::Data,
             // Plugins of the publisher's tools leave notes there.
-            DifferenceClass::OnlyPublished if *executable == Executable::Data && member.contains(".dist-info/") => Self::Data,
+            DifferenceClass::OnlyPublished if *executable == Executable::Data && is_in_metadata => Self::Data,
             DifferenceClass::OnlyPublished => Self::Unmade,
             // Release tools leave out hidden files, and set the version that the folder of a wheel's metadata is named after.
             DifferenceClass::OnlyRebuilt if member.contains("/.") || member.contains(".dist-info/") => Self::ReleaseTools,

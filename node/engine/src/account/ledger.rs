@@ -6,7 +6,7 @@ use quorate_proto::account::{Change, Effect, Origins};
 
 use super::baseline::Baseline;
 use super::inventory::{Declared, Field, Inventory, Member, Packer, REGISTRY_ENTRY, Role};
-use super::kinds::{extension, file_name, is_compiled, module_name};
+use super::kinds::{extension, file_name, is_compiled, module_name, namespace_of};
 use super::tree::Tree;
 use super::{rewrite, stray};
 
@@ -309,8 +309,14 @@ impl Evidence<'_> {
         is_new && ((self.tree.has_own_path(&hidden) && was_published()) || path.split_once("/node_modules/").is_some_and(is_beside_source))
     }
 
+    /// Whether a member is one of several start-up files for one namespace package. A build writes one.
+    fn is_second_of_namespace(&self, member: &Member) -> bool {
+        let count = |own| self.published.members.iter().filter(|other| namespace_of(&other.key) == Some(own)).count();
+        namespace_of(&member.key).is_some_and(|own| count(own) > 1)
+    }
+
     fn is_generated(&self, member: &Member, made: Option<&Member>) -> bool {
-        if self.takes_over_an_import(member) {
+        if self.takes_over_an_import(member) || (made.is_none() && self.is_second_of_namespace(member)) {
             return false;
         }
         let has_history = self.alike().next().is_some();

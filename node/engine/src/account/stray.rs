@@ -132,8 +132,14 @@ impl<'a> Reader<'a> {
         } else {
             // A name may be put together from its parts.
             let names_kind = ending != "." && ["\"", "'", "`", "*", "}"].iter().any(|before| self.has_word(&format!("{before}{ending}")));
-            self.has_word(file_name(&path)) || names_kind || lists_it
+            self.has_word(file_name(&path)) || names_kind || lists_it || self.imports_from_hidden_folder(&path)
         }
+    }
+
+    /// Whether it is a script that names the hidden folder of a module. Node.js needs no extension to import one.
+    fn imports_from_hidden_folder(&self, path: &str) -> bool {
+        let Some((top, _)) = path.split_once('/').filter(|(top, _)| top.starts_with('.')) else { return false };
+        module_name(path).is_some() && ["js", "cjs", "mjs"].contains(&extension(&self.member.path)) && self.names_module(top, "")
     }
 
     /// Whether it may go through the files of a folder: by a call, or by a pattern such as `steps/*`.

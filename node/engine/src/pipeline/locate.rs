@@ -77,6 +77,11 @@ impl Located {
         (!self.candidates.is_empty()).then(|| if self.candidates.iter().any(is_versioned) { Tie::Versioned } else { Tie::Nearest })
     }
 
+    /// Orders the answers of several repositories. One that has the package beats one where only another package has its version.
+    fn rank(&self) -> Option<(bool, bool)> {
+        self.tie().map(|tie| (self.manifest != Rewrite::Generated, tie == Tie::Versioned))
+    }
+
     /// Whether the commits can be built as this release.
     pub(super) fn has_recipe<E: Accounted>(&self) -> bool {
         self.manifest == Rewrite::Kept || (self.manifest == Rewrite::Stamped && E::STAMPS_VERSION)
@@ -144,11 +149,11 @@ impl Engine {
             if located.is_lacking() && !located.is_cut_short() {
                 Box::pin(self.loosen(&wanted, &mut located)).await?;
             }
-            if located.tie() == Some(Tie::Versioned) {
+            if located.tie() == Some(Tie::Versioned) && located.manifest != Rewrite::Generated {
                 return Ok(located);
             }
             misses.append(&mut located.misses);
-            if nearest.candidates.is_empty() {
+            if located.rank() > nearest.rank() {
                 nearest = located;
             }
         }

@@ -243,4 +243,8 @@ async fn a_start_up_file_is_not_new_for_the_python_in_its_name() {
         project.publish(("1.1", 1), COMPILED, &[], &[added]);
         assert_eq!(project.departures("1.1", COMPILED).await, expected);
     }
+    let mut project = Project::new();
+    project.publish(("1.0", 90), COMPILED, &[], &[("demo-1.0-py3.8-nspkg.pth", "import sys")]);
+    project.publish(("1.1", 1), COMPILED, &[], &[("demo-1.1-py3.8-nspkg.pth", "import sys"), ("demo-1.1-py3.9-nspkg.pth", "import os")]);
+    assert_eq!(project.departures("1.1", COMPILED).await, "unexplained-code");
 }

@@ -3,7 +3,7 @@
 use quorate_node::attest::Finding;
 use serde_json::{Value, json};
 
-use super::{EARLIER, INDEX, Listed, Package, ago, committed, manifest, tarball};
+use super::{EARLIER, INDEX, Listed, Package, ago, committed, git, manifest, tarball};
 use crate::pipeline::history::track::departures;
 
 const PAYLOAD: &str = "process.stderr.write('intruder');\n";
@@ -188,16 +188,16 @@ async fn a_file_that_an_install_script_finds_by_a_pattern_is_not_stray() {
 #[tokio::test]
 async fn leftovers_are_stray_unless_a_member_can_load_them() {
     let (mut package, fields) = (Package::honest(), json!({ "scripts": { "test": "true" }, "devDependencies": { "glob": "1" } }));
-    let index = ("index.js", "const tmp = 1;\ntry { require('./local'); } catch {}\n");
+    let index = ("index.js", "const tmp = 1;\ntry { require('./local'); require('./.cache/compiled'); } catch {}\n");
     let workflow = (".circleci/config.yml", "jobs: { test: npm test }\n");
     let untidy =
         [".env", ".idea/workspace.xml", ".site-metadata", "TODO", "coverage/lcov.info", "nohup.out", "test.js", "tmp.js", "yarn.lock"];
-    for (version, added) in [("1.2.0", &untidy[..]), ("1.3.0", &["local.js"])] {
+    for (version, added) in [("1.2.0", &untidy[..]), ("1.3.0", &["local.js"]), ("1.4.0", &[".cache/compiled.js"])] {
         package.tag(version, &[("package.json", &manifest(version, &fields)), index, workflow], 1);
         package.upload(version, &fields, &added.iter().map(|name| (*name, PAYLOAD)).chain([index, workflow]).collect::<Vec<_>>(), 1);
     }
     let stray = untidy.map(|name| format!("notable stray-member {name}")).join(", ");
-    assert_eq!(package.departures(["1.2.0", "1.3.0"]).await, [stray.as_str(), "unexplained-code"]);
+    assert_eq!(package.departures(["1.2.0", "1.3.0", "1.4.0"]).await, [stray.as_str(), "unexplained-code", "unexplained-code"]);
 }
 
 #[tokio::test]
@@ -212,4 +212,19 @@ async fn a_loaded_file_of_an_older_commit_is_downgraded_and_any_other_accuses() 
         package.upload(version, &fields, &[index, added], 1);
     }
     assert_eq!(package.departures(["1.1.0", "1.2.0"]).await, ["downgraded old-code old.js", "unexplained-code"]);
+}
+
+#[tokio::test]
+async fn a_tag_of_another_package_that_the_readme_links_to_excuses_no_release() {
+    let (mut package, readme) = (Package::new(), ("README.md", "See https://github.com/example/demo-cli\n"));
+    for (version, days) in EARLIER {
+        package.release(version, &Value::Null, &[INDEX, readme], days);
+    }
+    let other = package.repository.with_file_name("example+demo-cli");
+    std::fs::create_dir(&other).unwrap();
+    git(&other, &["init", "-q"]);
+    committed(&other, &[("package.json", r#"{ "name": "demo-cli", "version": "1.2.0" }"#)], 30);
+    git(&other, &["tag", "v1.2.0"]);
+    package.upload("1.2.0", &Value::Null, &[("index.js", PAYLOAD), readme], 1);
+    assert_eq!(package.departures(["1.2.0"]).await, ["no-commit"]);
 }
