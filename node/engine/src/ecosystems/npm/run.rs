@@ -116,8 +116,8 @@ impl Npm {
         }
         let root = build_dir.folder().to_owned();
         let (inputs, in_use) = if let Some(found) = found {
-            let into = root.clone();
-            let found = blocking(move || Ok(found.move_in(&into)?)).await?;
+            let (into, own) = (root.clone(), build_dir.source().join(&work.folder));
+            let found = blocking(move || Ok(found.move_in(&into, &own)?)).await?;
             build_dir.hand_over()?;
             (found.inputs().clone(), Some(blocking(move || Ok(found.in_use(root)?)).await?))
         } else {
@@ -175,7 +175,6 @@ impl Npm {
         let PackagePlan { work, bench, .. } = plan;
         let shared = in_use.as_ref().and_then(InUse::assist);
         let mut build = Build::new(build_dir, bench);
-        // Another package's script may have written other files into this one's folder than its own scripts do.
         build.run_scripts(work).await.inspect_err(|error| plan.remember(error))?;
         if let Some(own) = in_use.take_if(|_| plan.shares_under(release).is_some()) {
             let folder = work.folder.clone();

@@ -125,10 +125,15 @@ impl Installation {
     }
 
     /// Puts the files into a build directory that it fits. Blocks.
-    pub(super) fn move_in(self, root: &Path) -> io::Result<Self> {
+    ///
+    /// `own` is the package's folder in it. What other builds have written there may be a stub, so the package must make it itself.
+    pub(super) fn move_in(self, root: &Path, own: &Path) -> io::Result<Self> {
         self.added.move_in(&self.store.out(), root)?;
-        for layer in std::iter::once(self.store.folder().join(REWRITTEN)).chain((0..self.builds.len()).map(|at| self.layer(at))) {
-            Listing::of(&layer)?.copy(&layer, root)?;
+        let rewritten = self.store.folder().join(REWRITTEN);
+        Listing::of(&rewritten)?.copy(&rewritten, root)?;
+        let own = own.strip_prefix(root).map_err(io::Error::other)?;
+        for layer in (0..self.builds.len()).map(|at| self.layer(at)) {
+            Listing::of(&layer)?.without(own).copy(&layer, root)?;
         }
         Ok(self)
     }

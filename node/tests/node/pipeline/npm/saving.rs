@@ -89,7 +89,8 @@ impl Workspace {
         for name in Self::PACKAGES {
             let forge = if name == "copy" { "github:example/fork" } else { "github:example/demo" };
             let all = "for one in ../*; do (cd $one && node ../../build.js); done";
-            let scripts = json!({ "prepare": if name == "stubbed" { "mkdir -p dist && echo real > dist/index.js" } else { all } });
+            let scripts =
+                json!({ "prepare": if name == "stubbed" { "test -d dist || (mkdir dist && echo real > dist/index.js)" } else { all } });
             let own = manifest(&json!({ "name": name, "repository": forge, "files": ["dist"], "scripts": scripts }));
             let built = if name == "changed" { TAMPERED } else { BUILT };
             listed.push(Listed::new(name, "1.0.0", PUBLISHED, tarball(&[("package.json", &own), ("dist/index.js", built)])));

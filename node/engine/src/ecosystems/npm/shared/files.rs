@@ -100,6 +100,12 @@ impl Listing {
         Self(changed.map(|(path, entry)| (path.clone(), *entry)).collect())
     }
 
+    /// The entries outside a folder.
+    pub(super) fn without(mut self, folder: &Path) -> Self {
+        self.0.retain(|path, _| !path.starts_with(folder));
+        self
+    }
+
     /// Copies these entries from one root to another, in place of what is there.
     pub(super) fn copy(&self, from: &Path, to: &Path) -> io::Result<()> {
         let sizes = self.0.values().map(|entry| if let Entry::File(stamp) = entry { stamp.size_bytes } else { 0 });
