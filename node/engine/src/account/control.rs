@@ -24,7 +24,7 @@ use super::stray;
 pub(crate) use machine_code::differs_only_in_machine_code;
 pub use noise::Control;
 use pairing::{Counterparts, top};
-use text::{Surplus, words};
+use text::{Surplus, differs_only_in_commit_id, words};
 
 /// With more foreign pieces than this in the control, an injected one cannot be told from those of the recipe.
 const NOISE_MAX: usize = 8;
@@ -202,7 +202,8 @@ impl<'a> Scales<'a> {
         let foreign = surplus.as_ref().map_or(0, |surplus| surplus.foreign.len());
         let is_of_source = open.is_some_and(|open| !open.is_generated);
         let is_old = open.is_none() && foreign == 0 && !self.is_misplaced(member);
-        let heaviest = if self.lacks_a_step && surplus.is_some() && foreign == 0 { Weight::Unclear } else { Weight::New };
+        let is_rebased = !is_of_source && text(member).zip(text(other)).is_some_and(|(own, other)| differs_only_in_commit_id(own, other));
+        let heaviest = if is_rebased || (self.lacks_a_step && surplus.is_some() && foreign == 0) { Weight::Unclear } else { Weight::New };
         let weight = match (self.control.map(|control| control.noise(member)), surplus) {
             (_, None) if is_of_source => Weight::New,
             _ if is_of_source && foreign > 0 => Weight::New,

@@ -119,8 +119,12 @@ impl<'a, E: Accounted> Lineage<'a, E> {
             self.established = defined.map_or_else(|| self.named().to_vec(), |address| vec![address.clone()]);
             return Ok((self.in_named().await?, Address::Established));
         }
-        self.establish().await?;
-        let located = self.search(&self.established).await?;
+        let foremost = self.establish().await?;
+        let mut located = self.search(&self.established).await?;
+        while let Some(neighbour) = self.neighbour(&located, &foremost).await? {
+            self.established.retain(|address| !address.eq_ignore_ascii_case(&neighbour));
+            located = self.search(&self.established).await?;
+        }
         if located.tie() == Some(Tie::Versioned) {
             return Ok((located, Address::Established));
         }
@@ -140,7 +144,9 @@ impl<'a, E: Accounted> Lineage<'a, E> {
                 }
             }
         }
-        if let Some((address, there)) = Box::pin(self.in_announced()).await? {
+        let own_version = self.release.package.version().unwrap_or_default();
+        let is_next_major = self.predecessors().await?.first().is_some_and(|one| major(&one.precedent.version) != major(own_version));
+        if let Some((address, there)) = Box::pin(self.in_announced(is_next_major)).await? {
             // Earlier releases are looked for at the old address first.
             self.established.push(address);
             return Ok((there, if has_stood { Address::Established } else { Address::New }));
@@ -164,6 +170,15 @@ impl<'a, E: Accounted> Lineage<'a, E> {
             _ => Address::Established,
         };
         Ok((located, address))
+    }
+
+    /// The repository of a commit, if earlier releases only link to it and the predecessor is elsewhere. The owner's other projects have
+    /// tags too, and examples with the package's name.
+    async fn neighbour(&mut self, located: &Located, foremost: &[String]) -> Result<Option<String>, RebuildError> {
+        let is_linked = |address: &&String| has(&self.established, address) && !has(foremost, address);
+        let Some(address) = located.candidates.first().map(|found| &found.source.uri).filter(is_linked) else { return Ok(None) };
+        let is_elsewhere = self.predecessors().await?.first().is_some_and(|one| !one.precedent.repository.eq_ignore_ascii_case(address));
+        Ok(is_elsewhere.then(|| address.clone()))
     }
 
     /// The predecessors, the nearest first. The first call looks for them.
@@ -244,11 +259,14 @@ impl<'a, E: Accounted> Lineage<'a, E> {
         founders
     }
 
-    async fn establish(&mut self) -> Result<(), RebuildError> {
+    /// Finds the established addresses. Returns those that a release names first.
+    async fn establish(&mut self) -> Result<Vec<String>, RebuildError> {
         let mut established: Vec<String> = self.remembered.iter().map(|known| known.repository.clone()).collect();
+        let mut foremost = established.clone();
         for founder in self.founders() {
             let is_young = founder.published_at.zip(self.at()).is_some_and(|(own, at)| at < own.plus(ESTABLISHED));
             let Some(founder) = self.download(founder).await? else { continue };
+            foremost.extend(E::repositories(&founder.facts).first().cloned());
             for address in E::repositories(&founder.facts) {
                 if !has(&established, address) {
                     established.push(address.clone());
@@ -261,7 +279,7 @@ impl<'a, E: Accounted> Lineage<'a, E> {
         }
         established.sort_by_key(|address| self.named().iter().position(|named| named.eq_ignore_ascii_case(address)).unwrap_or(usize::MAX));
         self.established = established;
-        Ok(())
+        Ok(foremost)
     }
 
     /// Walks through releases until `count` have commits. `places` turns the addresses that one names into those to search.
@@ -355,6 +373,10 @@ pub(super) fn answered<T>(answer: Result<T, ResolveError>) -> Result<Option<T>, 
         Err(error) if error.is_temporary() => Err(error.into()),
         answer => Ok(answer.ok()),
     }
+}
+
+fn major(version: &str) -> &str {
+    version.split('.').next().unwrap_or_default()
 }
 
 /// The address of a repository's user or group.

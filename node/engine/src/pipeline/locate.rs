@@ -149,7 +149,7 @@ impl Engine {
             if located.is_lacking() && !located.is_cut_short() {
                 Box::pin(self.loosen(&wanted, &mut located)).await?;
             }
-            if located.tie() == Some(Tie::Versioned) && located.manifest != Rewrite::Generated {
+            if located.tie() == Some(Tie::Versioned) && located.manifest == Rewrite::Kept {
                 return Ok(located);
             }
             misses.append(&mut located.misses);

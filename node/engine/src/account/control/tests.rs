@@ -111,3 +111,11 @@ fn a_change_in_a_member_that_no_rebuild_makes_is_not_like_the_predecessor() {
     assert_eq!(weighed(control, release, None)[0], Weight::Unmade);
     assert_eq!(weighed(control, release, Some(control[0]))[0], Weight::Unclear);
 }
+
+#[test]
+fn only_the_id_of_a_commit_may_differ_after_a_rebase() {
+    let rebuilt = "version = '1.0'\n__commit_id__ = commit_id = 'g0123abc'\n";
+    let is_excused = |from, to| super::differs_only_in_commit_id(&rebuilt.replace(from, to), rebuilt);
+    assert!(is_excused("0123abc", "fed9876"));
+    assert!(!is_excused("1.0", "2.0") && !is_excused("abc'", "abc'; run('g1'") && !is_excused("__commit_id__ =", "run();"));
+}

@@ -58,3 +58,14 @@ fn is_separator(character: char) -> bool {
 fn has_digit(word: &str) -> bool {
     word.bytes().any(|byte| byte.is_ascii_digit())
 }
+
+/// Whether two version files differ only in the commit that they give the variable `commit_id`, as setuptools-scm writes it.
+pub(super) fn differs_only_in_commit_id(one: &str, other: &str) -> bool {
+    fn statement(line: &str) -> Option<&str> {
+        let (names, value) = line.rsplit_once(" = ").filter(|(names, _)| names.ends_with("commit_id"))?;
+        let id = value.strip_prefix(['\'', '"'])?.strip_suffix(['\'', '"'])?.strip_prefix('g')?;
+        id.bytes().all(|byte| byte.is_ascii_hexdigit()).then_some(names)
+    }
+    let is_alike = |(own, its): (&str, &str)| own == its || statement(own).is_some_and(|names| Some(names) == statement(its));
+    one.lines().count() == other.lines().count() && one.lines().zip(other.lines()).all(is_alike)
+}

@@ -61,15 +61,16 @@ impl<E: Accounted> Lineage<'_, E> {
         Ok(false)
     }
 
-    /// Finds the release where the README of an established repository says that the project has gone, or goes on.
-    pub(super) async fn in_announced(&self) -> Result<Option<(String, Located)>, RebuildError> {
+    /// Finds the release where the README of an established repository says that the project has gone, or where a next major
+    /// version goes on.
+    pub(super) async fn in_announced(&self, is_next_major: bool) -> Result<Option<(String, Located)>, RebuildError> {
         let mut addresses = Vec::new();
         for address in &self.established {
             let Some(upstream) = self.upstream(address).await? else { continue };
             for file in READMES {
                 let text = answered(upstream.at_tip(file).await)?.flatten().unwrap_or_default();
                 let text = String::from_utf8_lossy(&text);
-                let linked = announced(&text).into_iter().chain(successors(&text, address));
+                let linked = announced(&text).into_iter().chain(successors(&text, address).into_iter().filter(|_| is_next_major));
                 addresses.extend(linked.filter(|one| !has(&self.established, one)));
             }
         }

@@ -216,15 +216,17 @@ async fn a_loaded_file_of_an_older_commit_is_downgraded_and_any_other_accuses() 
 
 #[tokio::test]
 async fn a_tag_of_another_package_that_the_readme_links_to_excuses_no_release() {
-    let (mut package, readme) = (Package::new(), ("README.md", "See https://github.com/example/demo-cli\n"));
-    for (version, days) in EARLIER {
-        package.release(version, &Value::Null, &[INDEX, readme], days);
+    for manifest in [r#"{ "name": "demo-cli", "version": "1.2.0" }"#, r#"{ "name": "demo", "version": "0.0.0", "private": true }"#] {
+        let (mut package, readme) = (Package::new(), ("README.md", "See https://github.com/example/demo-cli\n"));
+        for (version, days) in EARLIER {
+            package.release(version, &Value::Null, &[INDEX, readme], days);
+        }
+        let other = package.repository.with_file_name("example+demo-cli");
+        std::fs::create_dir(&other).unwrap();
+        git(&other, &["init", "-q"]);
+        committed(&other, &[("package.json", manifest)], 30);
+        git(&other, &["tag", "v1.2.0"]);
+        package.upload("1.2.0", &Value::Null, &[("index.js", PAYLOAD), readme], 1);
+        assert_eq!(package.departures(["1.2.0"]).await, ["no-commit"], "{manifest}");
     }
-    let other = package.repository.with_file_name("example+demo-cli");
-    std::fs::create_dir(&other).unwrap();
-    git(&other, &["init", "-q"]);
-    committed(&other, &[("package.json", r#"{ "name": "demo-cli", "version": "1.2.0" }"#)], 30);
-    git(&other, &["tag", "v1.2.0"]);
-    package.upload("1.2.0", &Value::Null, &[("index.js", PAYLOAD), readme], 1);
-    assert_eq!(package.departures(["1.2.0"]).await, ["no-commit"]);
 }
