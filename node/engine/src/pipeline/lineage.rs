@@ -121,8 +121,10 @@ impl<'a, E: Accounted> Lineage<'a, E> {
         }
         let foremost = self.establish().await?;
         let mut located = self.search(&self.established).await?;
+        let mut neighbours = Vec::new();
         while let Some(neighbour) = self.neighbour(&located, &foremost).await? {
             self.established.retain(|address| !address.eq_ignore_ascii_case(&neighbour));
+            neighbours.push(neighbour);
             located = self.search(&self.established).await?;
         }
         if located.tie() == Some(Tie::Versioned) {
@@ -134,7 +136,8 @@ impl<'a, E: Accounted> Lineage<'a, E> {
         if let Some(named) = named.filter(|named| !has(&self.established, named)) {
             let has_moved = self.has_moved_to(named, &located).await?;
             // A registry token makes no repository beside the established one. That proves no move, but it is no sign of a theft.
-            let is_beside = self.established.iter().any(|old| owner(old).eq_ignore_ascii_case(owner(named)));
+            // Nor does it make a link in earlier releases.
+            let is_beside = has(&neighbours, named) || self.established.iter().any(|old| owner(old).eq_ignore_ascii_case(owner(named)));
             if has_moved || is_accepted || is_beside {
                 let there = self.search(std::slice::from_ref(named)).await?;
                 let may_be_there = is_accepted && (there.tie() == Some(Tie::Versioned) || there.obstacle().is_some());
@@ -177,6 +180,8 @@ impl<'a, E: Accounted> Lineage<'a, E> {
     async fn neighbour(&mut self, located: &Located, foremost: &[String]) -> Result<Option<String>, RebuildError> {
         let is_linked = |address: &&String| has(&self.established, address) && !has(foremost, address);
         let Some(address) = located.candidates.first().map(|found| &found.source.uri).filter(is_linked) else { return Ok(None) };
+        // The release's own order must not decide where its predecessor is found: a fork has the same tags.
+        self.established.sort_by_key(|address| !has(foremost, address));
         let is_elsewhere = self.predecessors().await?.first().is_some_and(|one| !one.precedent.repository.eq_ignore_ascii_case(address));
         Ok(is_elsewhere.then(|| address.clone()))
     }
@@ -375,8 +380,9 @@ pub(super) fn answered<T>(answer: Result<T, ResolveError>) -> Result<Option<T>, 
     }
 }
 
-fn major(version: &str) -> &str {
-    version.split('.').next().unwrap_or_default()
+/// The major version. Below 1.0 it includes the second number.
+fn major(version: &str) -> Vec<&str> {
+    version.split('.').take(if version.starts_with("0.") { 2 } else { 1 }).collect()
 }
 
 /// The address of a repository's user or group.

@@ -51,9 +51,10 @@ impl<E: Accounted> Lineage<'_, E> {
             for file in wanted.manifest.files() {
                 let text = answered(upstream.at_tip(&folder.join(file).to_string_lossy()).await)?.flatten().unwrap_or_default();
                 let text = String::from_utf8_lossy(&text);
-                let links: Vec<_> = text.split(['"', '\'', ' ', '\n']).filter_map(repository).collect();
+                let words = || text.split(['"', '\'', ' ', '\n']);
+                let links: Vec<_> = words().filter_map(repository).collect();
                 // A manifest that still names the old address only links to the other one.
-                if has(&links, named) && !has(&links, address) {
+                if has(&links, named) && !has(&links, address) && !words().any(|word| is_short_for(word, address)) {
                     return Ok(true);
                 }
             }
@@ -85,6 +86,12 @@ impl<E: Accounted> Lineage<'_, E> {
         }
         Ok(None)
     }
+}
+
+/// Whether a word is `owner/name` or `forge:owner/name` of this address, as npm allows.
+fn is_short_for(word: &str, address: &str) -> bool {
+    let path = word.rsplit(':').next().unwrap_or_default();
+    address.splitn(4, '/').nth(3).is_some_and(|own| own.eq_ignore_ascii_case(path))
 }
 
 /// The repositories in the paragraphs that announce a move, and in those that follow them.

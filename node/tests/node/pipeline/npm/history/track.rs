@@ -230,3 +230,17 @@ async fn a_tag_of_another_package_that_the_readme_links_to_excuses_no_release() 
         assert_eq!(package.departures(["1.2.0"]).await, ["no-commit"], "{manifest}");
     }
 }
+
+#[tokio::test]
+async fn a_fork_that_earlier_releases_name_as_their_homepage_verifies_nothing() {
+    let (mut package, fields) = (Package::new(), json!({ "homepage": "https://github.com/stranger/tools" }));
+    for (version, days) in EARLIER {
+        package.release(version, &fields, &[INDEX], days);
+    }
+    let fork = package.repository.with_file_name("stranger+tools");
+    git(&package.repository, &["clone", "-q", ".", fork.to_str().unwrap()]);
+    package.repository = fork;
+    package.release("1.2.0", &json!({ "repository": "github:stranger/tools" }), &[("index.js", PAYLOAD)], 1);
+    let finding = package.findings(["1.2.0"]).await.remove(0);
+    assert_eq!((finding.outcome.reproduces(), finding.account.unwrap().conclusion.name()), (false, "new-repository"));
+}
