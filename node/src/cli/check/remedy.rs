@@ -43,6 +43,7 @@ const ASSISTS: &[(&[&str], &str)] = &[
     (&["left-out-requirements"], "take all requirements from the registry, and not from other addresses"),
     (&["manager-version", "packer"], "no change is needed if `packageManager` names the package manager with its version"),
     (&["workflow-python", "workflow-node", "workflow-go"], "keep this version in the release workflow, where nodes read it"),
+    (&["workflow-cargo"], "no change is needed if every version of Rust gives the same files; nodes use the one that they have"),
     (
         &["workflow-commands", "workflow-action", "workflow-variables", "left-out-action"],
         "move this part of the release workflow into the package's own build",
