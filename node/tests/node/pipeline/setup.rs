@@ -134,6 +134,11 @@ impl Machine {
         std::fs::write(self.path("c/data/policy.toml"), change(policy)).unwrap();
         let log = std::fs::File::create(self.path("coordinator.log")).unwrap();
         let running = self.command("quorate-coordinator").args(["run", "--config", "c/coordinator.toml"]).stderr(log).spawn().unwrap();
+        let began = std::time::Instant::now();
+        while tokio::net::TcpStream::connect(("127.0.0.1", port)).await.is_err() {
+            assert!(began.elapsed().as_secs() < 120, "the coordinator does not listen: see coordinator.log");
+            tokio::time::sleep(std::time::Duration::from_millis(50)).await;
+        }
         (running, address)
     }
 
