@@ -58,7 +58,7 @@ pub struct Work {
     pub missing: Vec<String>,
     /// Scripts that these run, and that only check files. They are skipped.
     pub skipped: Vec<String>,
-    /// Whether the manifest's scripts call one of the skipped ones.
+    /// Whether [`Effort::Full`] would run more scripts.
     pub has_skipped_scripts: bool,
     /// Programs that the scripts start only to check files. They are skipped too.
     pub checkers: Vec<String>,
@@ -94,10 +94,29 @@ pub struct Work {
     pub assists: Vec<Assist>,
 }
 
+/// A script in the manifest of a folder, for whichever package it runs.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Call {
+    pub(super) folder: PathBuf,
+    pub(super) script: String,
+}
+
 impl Work {
     /// Whether anything runs before packing.
     pub fn is_built(&self) -> bool {
         !self.steps.is_empty() || self.recipe.is_some()
+    }
+
+    /// Where and with which script a step runs. `None` if the packer runs it itself.
+    pub(super) fn call(&self, step: &Step) -> Option<Call> {
+        let runs_prepack = self.packer.manager().is_some_and(|packer| packer.is_berry());
+        let folder = match &step.of {
+            Owner::Package if runs_prepack && step.script == "prepack" => return None,
+            Owner::Package | Owner::Publishing => &self.folder,
+            Owner::Workspace => &self.root,
+            Owner::Sibling(other) => other,
+        };
+        Some(Call { folder: folder.clone(), script: step.script.clone() })
     }
 
     /// The package manager besides npm that installs or packs. It is never two different ones.
@@ -177,7 +196,16 @@ fn without_shortcuts(facts: &Facts, project: &Project, folder: &Path, context: C
     let mut assists = Vec::new();
     let absent = facts.archive.members.keys().filter(|path| !context.source_files.all.contains(*path)).map(String::as_str);
     let (licences, missing): (Vec<_>, Vec<_>) = absent.partition(|path| project.licences.iter().any(|licence| licence == path));
-    let (steps, reserve) = chosen(project, &missing, &context, &mut assists);
+    let (mut steps, reserve) = chosen(project, &missing, &context, &mut assists);
+    let of_workspace = workspace_build(project, &steps).filter(|_| context.recipe.is_none() && folder != project.root);
+    if let Some(step) = of_workspace.clone().filter(|_| context.effort == Effort::Full) {
+        assists.push(assist(
+            "workspace-script",
+            &step.script,
+            "the package's own scripts gave other files, so the workspace was built first",
+        ));
+        steps.insert(0, step);
+    }
     let idle = if context.effort == Effort::Full { BTreeSet::new() } else { idle_scripts(project, &[&steps[..], &reserve].concat()) };
     let skipped = skipped(&idle, context.recipe.as_ref(), &mut assists);
     for name in &licences {
@@ -226,7 +254,7 @@ fn without_shortcuts(facts: &Facts, project: &Project, folder: &Path, context: C
         reserve,
         missing: missing.into_iter().map(str::to_owned).collect(),
         skipped,
-        has_skipped_scripts: !idle.is_empty(),
+        has_skipped_scripts: !idle.is_empty() || of_workspace.is_some(),
         checkers: Vec::new(),
         version,
         licences: licences.into_iter().map(str::to_owned).collect(),
@@ -286,6 +314,13 @@ fn chosen(project: &Project, missing: &[&str], context: &Context<'_>, assists: &
         own.splice(0..0, scripts::steps_of_siblings(&project.siblings, assists));
     }
     (own, reserve)
+}
+
+/// The workspace's script that builds everything, if the steps go without it. Packages may use each other without saying so.
+fn workspace_build(project: &Project, steps: &[Step]) -> Option<Step> {
+    let step = Step { script: "build".to_owned(), of: Owner::Workspace };
+    let is_alone = steps.iter().all(|step| step.of != Owner::Workspace) && !scripts::is_delegated(&project.manifest, steps);
+    scripts::script(project.workspace.as_ref()?, &step.script).filter(|_| is_alone && !steps.is_empty()).map(|_| step)
 }
 
 /// The first program of the steps that cannot work without a network. Other packages of the workspace may fail.

@@ -23,7 +23,7 @@ use crate::ecosystems::npm::plan::installer::Manager;
 use crate::ecosystems::npm::plan::packer::Packer;
 use crate::ecosystems::npm::plan::recipe::Chore;
 use crate::ecosystems::npm::plan::scripts::{Owner, Step};
-use crate::ecosystems::npm::plan::{Work, inside};
+use crate::ecosystems::npm::plan::{Call, Work, inside};
 use crate::ecosystems::npm::release::{manifest, read_members};
 use crate::rebuild::{BUILT_BYTES_MAX, Built, blocking, take_in};
 use crate::sandbox::{Exit, Mode, Network, wanted_host};
@@ -72,7 +72,7 @@ fs.writeFileSync(file, text.slice(0, end).replace(/\s+$/, '') + ',\n' + indent +
 /// Runs the scripts, then packs.
 pub async fn rebuild(build_dir: &BuildDir, bench: &Bench, work: &Work, cache: &Cache) -> Result<Built, BuildError> {
     let mut build = Build::new(build_dir, bench);
-    build.run_scripts(work).await?;
+    build.run_scripts(work, 0).await?;
     build.finish(work, cache).await
 }
 
@@ -122,16 +122,23 @@ pub(super) struct Build<'a> {
     seen: Vec<String>,
     /// The last failure of a command that the build may do without.
     failure: Option<Failure>,
+    /// The scripts whose files are in the tree, in order.
+    calls: Vec<Call>,
     assists: Vec<Assist>,
 }
 
 impl<'a> Build<'a> {
     pub(super) fn new(dir: &'a BuildDir, bench: &'a Bench) -> Self {
-        Self { dir, bench, seen: Vec::new(), failure: None, assists: lacking(dir).into_iter().collect() }
+        Self { dir, bench, seen: Vec::new(), failure: None, calls: Vec::new(), assists: lacking(dir).into_iter().collect() }
     }
 
-    /// Runs everything that makes files.
-    pub(super) async fn run_scripts(&mut self, work: &Work) -> Result<(), BuildError> {
+    /// The scripts that have made the tree. `None` if one has failed, or if something else has run.
+    pub(super) fn calls(&self, work: &Work) -> Option<Vec<Call>> {
+        (self.failure.is_none() && work.recipe.is_none()).then(|| self.calls.clone())
+    }
+
+    /// Runs everything that makes files. The tree already has those of the first `done` scripts.
+    pub(super) async fn run_scripts(&mut self, work: &Work, done: usize) -> Result<(), BuildError> {
         let folder = inside(&work.folder);
         if let Some(version) = &work.version {
             let args =
@@ -142,10 +149,10 @@ impl<'a> Build<'a> {
             let ended = self.chore(chore).await;
             self.bear(&chore.to_string(), ended)?;
         }
-        self.scripts(work, &work.steps).await?;
+        self.scripts(work, &work.steps, done).await?;
         if !work.reserve.is_empty() && published_folder(self.dir, work).await?.1 < work.missing.len() {
             self.assists.push(assist("build-script", "build", "some published files were missing after the scripts that publishing runs"));
-            self.scripts(work, &work.reserve).await?;
+            self.scripts(work, &work.reserve, 0).await?;
         }
         Ok(())
     }
@@ -183,21 +190,17 @@ impl<'a> Build<'a> {
         }
     }
 
-    async fn scripts(&mut self, work: &Work, steps: &[Step]) -> Result<(), BuildError> {
+    async fn scripts(&mut self, work: &Work, steps: &[Step], done: usize) -> Result<(), BuildError> {
         let own = self.bench.other.as_ref().filter(|_| work.install.as_ref().is_some_and(|install| install.manager.is_some()));
         let program = own.map_or_else(|| self.bench.build.npm_command().to_vec(), |own| own.command.clone());
         // Otherwise npm's own messages hide those of the script.
         let run: &[&str] = if own.is_some() { &["run"] } else { &["run", "--silent"] };
-        let runs_prepack = work.packer.manager().is_some_and(|packer| packer.is_berry());
-        for step in steps {
-            let words = [run, &[&step.script]].concat();
-            let folder = match &step.of {
-                Owner::Package if runs_prepack && step.script == "prepack" => continue,
-                Owner::Package | Owner::Publishing => &work.folder,
-                Owner::Workspace => &work.root,
-                Owner::Sibling(other) => other,
-            };
-            let ended = self.manager(&program, &inside(folder), &words).await;
+        for (at, (step, call)) in steps.iter().filter_map(|step| Some((step, work.call(step)?))).enumerate() {
+            self.calls.push(call.clone());
+            if at < done {
+                continue;
+            }
+            let ended = self.manager(&program, &inside(&call.folder), &[run, &[&call.script]].concat()).await;
             match step.of {
                 Owner::Package | Owner::Workspace => ended?,
                 Owner::Publishing | Owner::Sibling(_) => self.bear(&step.to_string(), ended)?,

@@ -116,10 +116,10 @@ impl Npm {
         }
         let root = build_dir.folder().to_owned();
         let (inputs, in_use) = if let Some(found) = found {
-            let (into, own) = (root.clone(), build_dir.source().join(&work.folder));
-            let found = blocking(move || Ok(found.move_in(&into, &own)?)).await?;
+            let (into, own) = (root.clone(), work.clone());
+            let (found, start) = blocking(move || Ok(found.move_in(&into, &own)?)).await?;
             build_dir.hand_over()?;
-            (found.inputs().clone(), Some(blocking(move || Ok(found.in_use(root)?)).await?))
+            (found.inputs().clone(), Some(blocking(move || Ok(found.in_use(root, start)?)).await?))
         } else {
             let installed = fetch::install(build_dir, bench, install, machine).await;
             let inputs = installed.inspect_err(|error| plan.remember(error)).map_err(|error| plan.discounted(error))?;
@@ -138,7 +138,7 @@ impl Npm {
         let mut in_use = locked(&turn.search.in_use).take();
         if turn.effort == Effort::Full {
             let build = tokio::time::timeout(FULL_BUILD_TIME_MAX, Box::pin(rebuild::rebuild(build_dir, bench, work, &self.context.cache)));
-            let summary = format!("with its tests, the build was stopped after {} seconds", FULL_BUILD_TIME_MAX.as_secs());
+            let summary = format!("with all scripts, the build was stopped after {} seconds", FULL_BUILD_TIME_MAX.as_secs());
             return build.await.map_err(|_| Failure::found(Phase::Build, summary))?;
         }
         let built = Box::pin(self.make(release, build_dir, plan, &mut in_use)).await;
@@ -175,10 +175,10 @@ impl Npm {
         let PackagePlan { work, bench, .. } = plan;
         let shared = in_use.as_ref().and_then(InUse::assist);
         let mut build = Build::new(build_dir, bench);
-        build.run_scripts(work).await.inspect_err(|error| plan.remember(error))?;
+        build.run_scripts(work, in_use.as_ref().map_or(0, InUse::scripts_done)).await.inspect_err(|error| plan.remember(error))?;
         if let Some(own) = in_use.take_if(|_| plan.shares_under(release).is_some()) {
-            let folder = work.folder.clone();
-            *in_use = Some(blocking(move || Ok(own.record_build(folder))).await?);
+            let calls = build.calls(work);
+            *in_use = Some(blocking(move || Ok(own.record_build(calls))).await?);
         }
         let mut tarball = build.finish(work, &self.context.cache).await?;
         tarball.assists.extend(shared);

@@ -1,7 +1,8 @@
 //! Carries an installation from one build to the next. SPEC build-npm: Shared work.
 //!
-//! The next attempt for a package gets the installed files as they were. Another package of the workspace also gets the files that
-//! scripts have made. Those are copied before anything that the published file decides is written into the tree.
+//! The next attempt for a package gets the installed files as they were. Another package of the workspace also gets the files of a
+//! build whose scripts it would run first itself, so it starts from the tree that it would have alone. Those files are copied before
+//! anything that the published file decides is written into the tree.
 
 mod files;
 
@@ -12,7 +13,7 @@ use std::path::{Path, PathBuf};
 use quorate_proto::result::{Assist, Tool};
 use quorate_proto::{Digest, Timestamp};
 
-use super::plan::{Install, InstalledBy, Work};
+use super::plan::{Call, Install, InstalledBy, Work};
 use super::proxy::Withheld;
 use super::rebuild::bench::Bench;
 use crate::build_dir::BuildDir;
@@ -23,6 +24,10 @@ use files::{Added, Listing};
 
 /// The folder of the store for files of the source that the installation has written anew.
 const REWRITTEN: &str = "rewritten";
+/// Folders of a workspace in which task runners keep outputs under the digests of their inputs. Any package may have them.
+const TASK_CACHES: [&str; 2] = [".nx", ".turbo"];
+/// Most builds whose files a store keeps.
+const LAYERS_MAX: usize = 4;
 
 /// Everything besides the source that decides which files are installed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,10 +54,27 @@ pub(super) struct Installation {
     added: Added,
     /// Holds the files.
     store: BuildDir,
-    /// The folders of the packages whose made files the store has, in the order of their builds.
-    builds: Vec<PathBuf>,
+    /// The builds whose files the store has, the newest last.
+    layers: Vec<Layer>,
     /// The names of the packages that have used it.
     users: BTreeSet<String>,
+}
+
+/// All files that the scripts of one build have made.
+#[derive(Debug)]
+struct Layer {
+    /// Names its folder in the store.
+    number: usize,
+    /// The scripts. `None` if the files do not show all that they have done.
+    calls: Option<Vec<Call>>,
+}
+
+/// What a build has got from earlier ones.
+#[derive(Debug, Default)]
+pub(super) struct Start {
+    files: Vec<Listing>,
+    /// The first scripts of the build, which have made these files.
+    calls: Vec<Call>,
 }
 
 /// An installation in a build directory.
@@ -60,10 +82,12 @@ pub(super) struct Installation {
 pub(super) struct InUse {
     installation: Installation,
     root: PathBuf,
-    /// The directory before the first script.
+    /// The directory without anything that scripts have made.
     listing: Listing,
-    /// The package's folder, once the store has the files that its scripts have made.
-    built: Option<PathBuf>,
+    /// The scripts that need not run.
+    done: Vec<Call>,
+    /// This build, once the store has its files.
+    built: Option<Layer>,
 }
 
 impl Terms {
@@ -99,8 +123,8 @@ impl Site {
         let added = listing.added(&self.listing)?;
         listing.changed(&self.listing, &added).copy(&root, &store.folder().join(REWRITTEN))?;
         let Self { terms, shape, .. } = self;
-        let installation = Installation { terms, shape, inputs, added, store, builds: Vec::new(), users: BTreeSet::new() };
-        Ok(InUse { installation, root, listing, built: None })
+        let installation = Installation { terms, shape, inputs, added, store, layers: Vec::new(), users: BTreeSet::new() };
+        Ok(InUse { installation, root, listing, done: Vec::new(), built: None })
     }
 }
 
@@ -125,22 +149,26 @@ impl Installation {
     }
 
     /// Puts the files into a build directory that it fits. Blocks.
-    ///
-    /// `own` is the package's folder in it. What other builds have written there may be a stub, so the package must make it itself.
-    pub(super) fn move_in(self, root: &Path, own: &Path) -> io::Result<Self> {
+    pub(super) fn move_in(self, root: &Path, work: &Work) -> io::Result<(Self, Start)> {
         self.added.move_in(&self.store.out(), root)?;
         let rewritten = self.store.folder().join(REWRITTEN);
         Listing::of(&rewritten)?.copy(&rewritten, root)?;
-        let own = own.strip_prefix(root).map_err(io::Error::other)?;
-        for layer in (0..self.builds.len()).map(|at| self.layer(at)) {
-            Listing::of(&layer)?.without(own).copy(&layer, root)?;
+        let (mut start, own) = (Start::default(), Vec::from_iter(work.steps.iter().filter_map(|step| work.call(step))));
+        let beginnings = self.layers.iter().filter_map(|layer| Some((layer, layer.calls.as_ref().filter(|calls| own.starts_with(calls))?)));
+        if let Some((layer, calls)) = beginnings.max_by_key(|(_, calls)| calls.len()) {
+            start.take(Listing::of(&self.folder_of(layer))?, &self.folder_of(layer), root)?;
+            start.calls.clone_from(calls);
         }
-        Ok(self)
+        if let Some(newest) = self.layers.last().map(|layer| self.folder_of(layer)) {
+            start.take(Listing::of(&newest)?.within(&TASK_CACHES.map(|name| work.root.join(name))), &newest, root)?;
+        }
+        Ok((self, start))
     }
 
     /// Begins its use in the build directory into which it has moved. Blocks.
-    pub(super) fn in_use(self, root: PathBuf) -> io::Result<InUse> {
-        Ok(InUse { installation: self, listing: Listing::of(&root)?, root, built: None })
+    pub(super) fn in_use(self, root: PathBuf, start: Start) -> io::Result<InUse> {
+        let listing = start.files.iter().fold(Listing::of(&root)?, Listing::without);
+        Ok(InUse { installation: self, listing, root, done: start.calls, built: None })
     }
 
     /// The files that were fetched for it.
@@ -148,8 +176,16 @@ impl Installation {
         &self.inputs
     }
 
-    fn layer(&self, at: usize) -> PathBuf {
-        self.store.folder().join(format!("built-{at}"))
+    fn folder_of(&self, layer: &Layer) -> PathBuf {
+        self.store.folder().join(format!("built-{}", layer.number))
+    }
+}
+
+impl Start {
+    fn take(&mut self, files: Listing, from: &Path, root: &Path) -> io::Result<()> {
+        files.copy(from, root)?;
+        self.files.push(files);
+        Ok(())
     }
 }
 
@@ -157,18 +193,30 @@ impl InUse {
     /// Names the builds whose files were in the tree from the start. `None` if the installation is the package's own.
     pub(super) fn assist(&self) -> Option<Assist> {
         let users: Vec<_> = self.installation.users.iter().map(String::as_str).collect();
-        let reason = "the build went on from the installed and built files of these packages of the same commit";
-        (!users.is_empty()).then(|| assist(SHARED_BUILD, &users.join(" "), reason))
+        let reason = match self.done.len() {
+            0 => "the build had the installation of these packages of the same commit".to_owned(),
+            count => {
+                format!("the build had the installation of these packages of the same commit, and the files of its first scripts ({count})")
+            }
+        };
+        (!users.is_empty()).then(|| assist(SHARED_BUILD, &users.join(" "), &reason))
     }
 
-    /// Copies the files that the scripts have made. If that fails, other packages make them again. Blocks.
-    pub(super) fn record_build(mut self, folder: PathBuf) -> Self {
+    /// The number of the first scripts whose files are in the tree.
+    pub(super) fn scripts_done(&self) -> usize {
+        self.done.len()
+    }
+
+    /// Copies the files that these scripts have made. If that fails, other packages make them again. Blocks.
+    pub(super) fn record_build(mut self, calls: Option<Vec<Call>>) -> Self {
         let Self { installation, root, listing, .. } = &self;
-        let layer = installation.layer(installation.builds.len());
-        let copied = remove_tree(&layer)
-            .and_then(|()| Listing::of(root))
-            .and_then(|now| now.changed(listing, &installation.added).copy(root, &layer));
-        self.built = copied.inspect_err(|error| tracing::debug!(%error, "cannot keep the files of a build")).ok().map(|()| folder);
+        let mut layer = Layer { number: installation.layers.last().map_or(0, |newest| newest.number + 1), calls };
+        let folder = installation.folder_of(&layer);
+        let copied = remove_tree(&folder).and_then(|()| Listing::of(root)).and_then(|now| {
+            layer.calls.take_if(|_| !now.is_told_by_changes(listing, &installation.added));
+            now.changed(listing, &installation.added).copy(root, &folder)
+        });
+        self.built = copied.inspect_err(|error| tracing::debug!(%error, "cannot keep the files of a build")).ok().map(|()| layer);
         self
     }
 
@@ -184,9 +232,13 @@ impl InUse {
 
     /// Takes the installation out of the build directory. Blocks.
     pub(super) fn move_out(self) -> io::Result<Installation> {
-        let Self { mut installation, root, listing, built } = self;
+        let Self { mut installation, root, listing, built, .. } = self;
         installation.added.move_out(&listing, &root, &installation.store.out())?;
-        installation.builds.extend(built);
+        installation.layers.extend(built);
+        if installation.layers.len() > LAYERS_MAX {
+            let oldest = installation.layers.remove(0);
+            remove_tree(&installation.folder_of(&oldest))?;
+        }
         Ok(installation)
     }
 }

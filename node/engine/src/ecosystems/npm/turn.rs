@@ -23,7 +23,7 @@ pub struct Turn {
     /// The same for all attempts for one source.
     pub(super) search: Arc<Search>,
     pub(super) took_shortcut: Flag,
-    /// Whether it has skipped scripts by their names.
+    /// Whether it has skipped scripts by their names, or the workspace's build.
     pub(super) skipped_scripts: Flag,
 }
 

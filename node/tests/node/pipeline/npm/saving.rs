@@ -69,32 +69,43 @@ async fn scripts_that_only_choose_files_get_only_the_packages_that_they_call() {
     assert_eq!(fetched(&finding), ["pkg:npm/chooser@1.0.0"]);
 }
 
-/// A workspace with a lock file, whose script builds all packages. `copy` names a fork that has the same commit.
+/// A workspace with a lock file. `copy` names a fork that has the same commit.
 struct Workspace {
     _bench: Bench,
     engine: Engine,
 }
 
 impl Workspace {
-    const PACKAGES: [&str; 5] = ["first", "second", "changed", "copy", "stubbed"];
+    const ALL: &str = "for one in ../*; do (cd $one && node ../../build.js); done && touch ../../made";
+    /// The packages, each with its script and the sibling that it declares.
+    const PACKAGES: [(&str, &str, Option<&str>); 8] = [
+        ("first", Self::ALL, None),
+        ("second", Self::ALL, None),
+        ("changed", Self::ALL, None),
+        ("copy", Self::ALL, None),
+        ("stubbed", "test -d dist || (mkdir dist && echo real > dist/index.js)", None),
+        ("outside", "node ../../build.js && { test -e ../../made || echo real > dist/index.js; }", None),
+        ("later", "test -e ../../made && node ../../build.js", Some("first")),
+        ("undeclared", "mkdir dist && { cat ../../built.js || echo empty; } > dist/index.js", None),
+    ];
 
     async fn new() -> Self {
         let (mut bench, repository) = bench();
         let helper = helper("1.0.0", BEFORE);
-        let root = json!({ "private": true, "workspaces": ["packages/*"], "devDependencies": { "helper": "1.0.0" } });
+        let scripts = json!({ "build": "node -e \"process.stdout.write(require('helper'))\" > built.js" });
+        let root = json!({ "private": true, "workspaces": ["packages/*"], "scripts": scripts, "devDependencies": { "helper": "1.0.0" } });
         let pinned =
             json!({ "version": "1.0.0", "resolved": "https://registry.example/helper/-/helper-1.0.0.tgz", "integrity": helper.integrity });
         let mut locked = json!({ "": root, "node_modules/helper": pinned });
         let (mut files, mut listed) = (Vec::new(), vec![helper]);
-        for name in Self::PACKAGES {
+        for (name, script, sibling) in Self::PACKAGES {
             let forge = if name == "copy" { "github:example/fork" } else { "github:example/demo" };
-            let all = "for one in ../*; do (cd $one && node ../../build.js); done";
-            let scripts =
-                json!({ "prepare": if name == "stubbed" { "test -d dist || (mkdir dist && echo real > dist/index.js)" } else { all } });
-            let own = manifest(&json!({ "name": name, "repository": forge, "files": ["dist"], "scripts": scripts }));
+            let (scripts, required) = (json!({ "prepare": script }), sibling.map_or(json!({}), |sibling| json!({ sibling: "1.0.0" })));
+            let own =
+                manifest(&json!({ "name": name, "repository": forge, "files": ["dist"], "scripts": scripts, "devDependencies": required }));
             let built = if name == "changed" { TAMPERED } else { BUILT };
             listed.push(Listed::new(name, "1.0.0", PUBLISHED, tarball(&[("package.json", &own), ("dist/index.js", built)])));
-            locked[format!("packages/{name}")] = json!({ "version": "1.0.0" });
+            locked[format!("packages/{name}")] = json!({ "version": "1.0.0", "devDependencies": required });
             locked[format!("node_modules/{name}")] = json!({ "resolved": format!("packages/{name}"), "link": true });
             files.push((format!("packages/{name}/package.json"), own));
         }
@@ -109,9 +120,13 @@ impl Workspace {
         Self { engine: Engine::new(bench.config.clone()).unwrap(), _bench: bench }
     }
 
+    async fn finding(&self, name: &str) -> Finding {
+        self.engine.rebuild(&Job::of(format!("pkg:npm/{name}@1.0.0").parse().unwrap()), &Silent).await.unwrap()
+    }
+
     /// Whether the package matches, and whose build it went on from.
     async fn rebuild(&self, name: &str) -> (bool, Option<String>) {
-        let finding = self.engine.rebuild(&Job::of(format!("pkg:npm/{name}@1.0.0").parse().unwrap()), &Silent).await.unwrap();
+        let finding = self.finding(name).await;
         assert!(finding.outcome.reproduces() || differs(&finding), "{name}: {:?}", finding.outcome);
         assert_eq!(fetched(&finding), ["pkg:npm/helper@1.0.0"], "{name}");
         (finding.outcome.reproduces(), finding.assists.into_iter().find(|assist| assist.name == "shared-build").map(|assist| assist.value))
@@ -131,7 +146,26 @@ async fn packages_of_one_commit_share_a_build_but_not_with_forks_or_second_build
 #[tokio::test]
 async fn what_the_script_of_another_package_has_left_does_not_stand_for_a_build() {
     let workspace = Workspace::new().await;
-    assert_eq!([workspace.rebuild("first").await, workspace.rebuild("stubbed").await], [(true, None), (false, None)]);
+    assert_eq!(workspace.rebuild("first").await, (true, None));
+    for name in ["stubbed", "outside"] {
+        assert_eq!(workspace.rebuild(name).await, (false, None), "{name}");
+    }
+}
+
+#[tokio::test]
+async fn a_package_goes_on_from_the_build_with_which_its_own_begins() {
+    let workspace = Workspace::new().await;
+    assert_eq!(workspace.rebuild("first").await, (true, None));
+    let finding = workspace.finding("later").await;
+    let shared = finding.assists.iter().find(|assist| assist.name == "shared-build").unwrap();
+    assert!(finding.outcome.reproduces() && shared.reason.ends_with("first scripts (1)"), "{:?} {shared:?}", finding.outcome);
+}
+
+#[tokio::test]
+async fn the_workspace_is_built_first_after_a_difference() {
+    let finding = Workspace::new().await.finding("undeclared").await;
+    assert_eq!((finding.outcome.reproduces(), assists(&finding)), (true, vec!["workspace-script"]), "{:?}", finding.outcome);
+    assert_eq!(attempts(&finding), ["as-of-publication", "as-of-publication effort=full"]);
 }
 
 #[tokio::test]

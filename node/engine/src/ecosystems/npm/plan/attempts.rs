@@ -50,7 +50,7 @@ pub enum Effort {
     Least,
     /// It skips only scripts whose names say that they check.
     Usual,
-    /// It runs those too.
+    /// It runs those too, and builds the whole workspace first.
     Full,
 }
 

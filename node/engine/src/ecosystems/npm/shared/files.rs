@@ -20,6 +20,8 @@ const SOURCE: &str = "src";
 const FOLDERS: [&str; 2] = [SOURCE, "tools"];
 /// The node makes this folder anew for each build.
 const GIT: &str = "src/.git";
+/// Folders in `node_modules` whose loss changes no build.
+const CACHES: [&str; 4] = [".cache", ".tmp", ".vite", ".vite-temp"];
 /// Most entries of a listing.
 const ENTRIES_MAX: usize = 500_000;
 /// Most bytes of one copy.
@@ -100,9 +102,22 @@ impl Listing {
         Self(changed.map(|(path, entry)| (path.clone(), *entry)).collect())
     }
 
-    /// The entries outside a folder.
-    pub(super) fn without(mut self, folder: &Path) -> Self {
-        self.0.retain(|path, _| !path.starts_with(folder));
+    /// Whether [`Self::changed`] has all that happened since `before`: nothing is gone, and `added` has gained only caches.
+    pub(super) fn is_told_by_changes(&self, before: &Self, added: &Added) -> bool {
+        let is_cache = |path: &Path| path.iter().any(|name| CACHES.iter().any(|cache| name == *cache));
+        let mut gained = self.0.keys().filter(|path| !before.0.contains_key(*path) && added.holds(path));
+        before.0.keys().all(|path| self.0.contains_key(path)) && gained.all(|path| is_cache(path))
+    }
+
+    /// The entries in these folders of the source.
+    pub(super) fn within(mut self, folders: &[PathBuf]) -> Self {
+        self.0.retain(|path, _| path.strip_prefix(SOURCE).is_ok_and(|inner| folders.iter().any(|folder| inner.starts_with(folder))));
+        self
+    }
+
+    /// The entries that another listing lacks.
+    pub(super) fn without(mut self, other: &Self) -> Self {
+        self.0.retain(|path, _| !other.0.contains_key(path));
         self
     }
 
