@@ -3,6 +3,7 @@
 //! Inside, every build on every machine has the same paths: `/build/src`, `/build/tools` and `/build/out`. Builds do not
 //! inherit the node's environment variables.
 
+pub(crate) mod git_trace;
 pub(crate) mod shelf;
 
 use std::collections::BTreeMap;
@@ -246,6 +247,9 @@ impl BuildDir {
             part("out", Path::new(OUT), Mode::ReadWrite),
         ]);
         let mut env = fixed_variables();
+        if git_trace::is_shallow(&self.source()) {
+            env.insert("GIT_TRACE".to_owned(), source.join(git_trace::TRACE).display().to_string());
+        }
         env.extend(task.variables);
         let command = Command {
             root: at.root.clone(),

@@ -447,6 +447,9 @@ pub const NEAREST_TOOLCHAIN: &str = "nearest-toolchain";
 /// The assist of a build that lacked an action of the release workflow.
 pub(crate) const LEFT_OUT_ACTION: &str = "left-out-action";
 
+/// The assist of a build that differs, and that asked git for a history which its checkout lacks.
+pub(crate) const NO_HISTORY: &str = "no-history";
+
 /// The assist of a build that went on from the files of another build.
 pub(crate) const SHARED_BUILD: &str = "shared-build";
 

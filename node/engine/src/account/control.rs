@@ -84,6 +84,8 @@ pub struct Scales<'a> {
     pub control: Option<&'a Control<'a>>,
     /// Whether the rebuild lacked a step of the release workflow. Such steps remove comments, or format code anew.
     pub(crate) lacks_a_step: bool,
+    /// The people and subjects of the commit's history, if the rebuild asked git for it in vain.
+    pub(crate) git_history: Option<&'a str>,
 }
 
 impl Weights {
@@ -145,6 +147,7 @@ impl<'a> Scales<'a> {
         let is_generated = |member: &&Member| member.role == Role::Plain && !self.evidence.tree.has_by_name(member);
         let generated: HashSet<_> = rebuilt.members.iter().filter(is_generated).map(top).collect();
         let vocabulary = LazyCell::new(|| self.vocabulary());
+        let of_history = LazyCell::new(|| words(self.git_history.unwrap_or_default()).collect::<HashSet<_>>());
         let other_bundles = other_bundles(published, &made);
         let mut members = BTreeMap::new();
         for (place, member) in published.members.iter().enumerate() {
@@ -167,7 +170,8 @@ impl<'a> Scales<'a> {
                 _ if is_unproven && bundled_folder(&member.path).is_some_and(|folder| other_bundles.contains(folder)) => Weight::Unclear,
                 // A file of the commit proves nothing in the place of a generated one.
                 Some(other) if is_unproven || (other.key == member.key && self.is_misplaced(member)) => {
-                    self.of_content((member, other), open, &|word| vocabulary.contains(word))
+                    let is_known = |word: &str| vocabulary.contains(word) || (self.may_lack_history(other) && of_history.contains(word));
+                    self.of_content((member, other), open, &is_known)
                 }
                 Some(other) if other.key == member.key => self.of_replaced(member, other),
                 _ if is_unproven => self.of_unmade(member, open, generated.contains(top(member))),
@@ -203,7 +207,8 @@ impl<'a> Scales<'a> {
         let is_of_source = open.is_some_and(|open| !open.is_generated);
         let is_old = open.is_none() && foreign == 0 && !self.is_misplaced(member);
         let is_rebased = !is_of_source && text(member).zip(text(other)).is_some_and(|(own, other)| differs_only_in_commit_id(own, other));
-        let heaviest = if is_rebased || (self.lacks_a_step && surplus.is_some() && foreign == 0) { Weight::Unclear } else { Weight::New };
+        let is_incomplete = self.lacks_a_step || self.may_lack_history(other);
+        let heaviest = if is_rebased || (is_incomplete && surplus.is_some() && foreign == 0) { Weight::Unclear } else { Weight::New };
         let weight = match (self.control.map(|control| control.noise(member)), surplus) {
             (_, None) if is_of_source => Weight::New,
             _ if is_of_source && foreign > 0 => Weight::New,
@@ -296,6 +301,11 @@ impl<'a> Scales<'a> {
     /// Whether the commit's file at the path of an unchanged member has changed since the control.
     fn takes_a_change_back(&self, member: &Member, rebuilt: &Member) -> bool {
         self.evidence.tree.originals.contains_key(&member.path) && self.control.is_some_and(|control| control.made_otherwise(rebuilt))
+    }
+
+    /// Whether the rebuild wrote this member, and may have written it otherwise with the commit's history.
+    fn may_lack_history(&self, rebuilt: &Member) -> bool {
+        self.git_history.is_some() && !self.evidence.tree.has_content(rebuilt)
     }
 
     fn is_misplaced(&self, member: &Member) -> bool {

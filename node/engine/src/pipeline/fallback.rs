@@ -21,9 +21,9 @@ use super::form::Form;
 use super::intermediates::before;
 use super::record::Record;
 use super::{Engine, Progress, RebuildError, Step, large_files, now, rank};
-use crate::build_dir::{BuildDir, BuildError, Cause, Failure, is_look_up};
+use crate::build_dir::{BuildDir, BuildError, Cause, Failure, git_trace, is_look_up};
 use crate::compare;
-use crate::ecosystem::{Described, Ecosystem, Given, Tried};
+use crate::ecosystem::{Described, Ecosystem, Given, NO_HISTORY, Tried, assist};
 use crate::fetch::Inputs;
 use crate::finding::Finding;
 use crate::intermediates::Before;
@@ -232,6 +232,9 @@ impl Engine {
                 record.lap("compare");
                 trial.intermediates = self.intermediates(before, setup.build_dir, target.release, &built).await;
                 record.lap("intermediates");
+                if matches!(compared.outcome, Outcome::Different { .. }) {
+                    trial.assists.extend(setup.lack_of_history());
+                }
                 Ok(trial.compared(built, compared))
             }
             Ok(Made::Repetition(earlier)) => Ok(earlier.clone()),
@@ -304,6 +307,14 @@ pub(super) async fn lay_out<E: Ecosystem>(
     }
     let (folder, manifest) = ecosystem.find(release, candidate, &tree)?;
     Ok(LaidOut { folder, manifest, time })
+}
+
+impl<E: Ecosystem> Setup<'_, E> {
+    /// Names what the build has asked git in vain.
+    fn lack_of_history(&self) -> Option<Assist> {
+        let asked = Vec::from_iter(git_trace::asked_for_history(&self.build_dir.source(), self.candidate.source.reference.is_some()));
+        (!asked.is_empty()).then(|| assist(NO_HISTORY, &asked.join(" "), "the build asks git about earlier commits, and had only its own"))
+    }
 }
 
 impl Trial {

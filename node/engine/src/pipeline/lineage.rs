@@ -8,6 +8,7 @@ use std::sync::OnceLock;
 use quorate_proto::order::way::BuildOverrides;
 use quorate_proto::{Purl, Timestamp};
 
+use self::moves::Lead;
 use super::baselines::CachedBaseline;
 use super::locate::{Located, Rewrite};
 use super::survey::published;
@@ -36,6 +37,8 @@ pub(super) struct Lineage<'a, E: Accounted> {
     remembered: Option<Precedent>,
     /// The addresses that earlier releases establish, best first.
     pub(super) established: Vec<String>,
+    /// Whether nothing but a link leads to the release's new repository. Whoever gets hold of any linked repository can use that.
+    pub(super) is_only_linked: bool,
     /// The predecessors, the nearest first, once they were needed.
     predecessors: Option<Vec<Predecessor>>,
     /// Whether the search for them met a pre-release without a versioned commit.
@@ -50,6 +53,7 @@ pub(super) struct Lineage<'a, E: Accounted> {
 pub(super) struct Ancestry {
     remembered: Option<Precedent>,
     established: Vec<String>,
+    is_only_linked: bool,
     predecessors: Option<Vec<Predecessor>>,
     has_unversioned_prerelease: bool,
     nearest: Option<Vec<Precedent>>,
@@ -89,6 +93,7 @@ impl<'a, E: Accounted> Lineage<'a, E> {
             history,
             remembered,
             established: Vec::new(),
+            is_only_linked: false,
             predecessors: None,
             has_unversioned_prerelease: false,
             nearest: None,
@@ -98,13 +103,13 @@ impl<'a, E: Accounted> Lineage<'a, E> {
 
     /// Continues with the answers of an earlier job for the same file.
     pub(super) fn with(self, ancestry: Ancestry) -> Self {
-        let Ancestry { remembered, established, predecessors, has_unversioned_prerelease, nearest } = ancestry;
-        Self { remembered, established, predecessors, has_unversioned_prerelease, nearest, ..self }
+        let Ancestry { remembered, established, is_only_linked, predecessors, has_unversioned_prerelease, nearest } = ancestry;
+        Self { remembered, established, is_only_linked, predecessors, has_unversioned_prerelease, nearest, ..self }
     }
 
     pub(super) fn into_ancestry(self) -> Ancestry {
-        let Self { remembered, established, predecessors, has_unversioned_prerelease, nearest, .. } = self;
-        Ancestry { remembered, established, predecessors, has_unversioned_prerelease, nearest }
+        let Self { remembered, established, is_only_linked, predecessors, has_unversioned_prerelease, nearest, .. } = self;
+        Ancestry { remembered, established, is_only_linked, predecessors, has_unversioned_prerelease, nearest }
     }
 
     /// Whether the package has no earlier release.
@@ -137,19 +142,21 @@ impl<'a, E: Accounted> Lineage<'a, E> {
             let has_moved = self.has_moved_to(named, &located).await?;
             // A registry token makes no repository beside the established one. That proves no move, but it is no sign of a theft.
             // Nor does it make a link in earlier releases.
-            let is_beside = has(&neighbours, named) || self.established.iter().any(|old| owner(old).eq_ignore_ascii_case(owner(named)));
-            if has_moved || is_accepted || is_beside {
+            let is_backed = has_moved || is_accepted || self.established.iter().any(|old| owner(old).eq_ignore_ascii_case(owner(named)));
+            if is_backed || has(&neighbours, named) {
                 let there = self.search(std::slice::from_ref(named)).await?;
                 let may_be_there = is_accepted && (there.tie() == Some(Tie::Versioned) || there.obstacle().is_some());
                 if has_moved || may_be_there || (there.tie() == Some(Tie::Versioned) && there.manifest == Rewrite::Kept) {
                     self.established.insert(0, named.clone());
+                    self.is_only_linked = !is_backed && !Box::pin(self.is_announced(named)).await?;
                     return Ok((there, if has_moved || has_stood { Address::Established } else { Address::New }));
                 }
             }
         }
         let own_version = self.release.package.version().unwrap_or_default();
         let is_next_major = self.predecessors().await?.first().is_some_and(|one| major(&one.precedent.version) != major(own_version));
-        if let Some((address, there)) = Box::pin(self.in_announced(is_next_major)).await? {
+        if let Some((Lead { address, is_only_linked }, there)) = Box::pin(self.in_readme(is_next_major)).await? {
+            self.is_only_linked = is_only_linked;
             // Earlier releases are looked for at the old address first.
             self.established.push(address);
             return Ok((there, if has_stood { Address::Established } else { Address::New }));

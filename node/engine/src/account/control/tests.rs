@@ -46,7 +46,9 @@ fn weighed(control: [&str; 2], release: [&str; 2], older: Option<&str>) -> [Weig
     let release = Rebuild { published: &published, rebuilt: &rebuilt, anomalies: &anomalies };
     let ledger = Ledger::of(&evidence);
     [Some(&control), None].map(|control| {
-        Scales { release, evidence: &evidence, ledger: &ledger, earlier: &earlier, control, lacks_a_step: false }.weigh().heaviest()
+        Scales { release, evidence: &evidence, ledger: &ledger, earlier: &earlier, control, lacks_a_step: false, git_history: None }
+            .weigh()
+            .heaviest()
     })
 }
 

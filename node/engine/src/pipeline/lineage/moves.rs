@@ -1,13 +1,18 @@
 //! Asks an established repository whether its project has moved. SPEC account: Earlier releases.
 
+use std::collections::HashSet;
+
 use super::{Lineage, answered, has};
 use crate::account::standing::Tie;
+use crate::account::tree::Tree;
 use crate::ecosystem::Accounted;
 use crate::pipeline::RebuildError;
 use crate::pipeline::locate::{Located, Rewrite};
+use crate::pipeline::survey::published;
 use crate::release::repository::repository;
 use crate::resolve::git::Miss;
 use crate::resolve::git::location::Location;
+use crate::resolve::{Candidate, ResolveError};
 
 /// The files in which a project announces a move.
 const READMES: [&str; 4] = ["README.md", "README.rst", "README", "readme.md"];
@@ -26,8 +31,15 @@ const ANNOUNCEMENTS: [&str; 12] = [
     "relocated",
     "transferred",
 ];
-/// Most announced addresses that are searched for a release.
-const ANNOUNCED_MAX: usize = 2;
+/// Most addresses from a README that are searched for a release.
+const LEADS_MAX: usize = 2;
+
+/// An address in a README at which the project may go on.
+pub(super) struct Lead {
+    pub(super) address: String,
+    /// Whether neither an announcement nor a new major version speaks for a move.
+    pub(super) is_only_linked: bool,
+}
 
 impl<E: Accounted> Lineage<'_, E> {
     /// Whether an established address redirects to `named`, or the package's manifest on its default branch names that address.
@@ -62,29 +74,66 @@ impl<E: Accounted> Lineage<'_, E> {
         Ok(false)
     }
 
-    /// Finds the release where the README of an established repository says that the project has gone, or where a next major
-    /// version goes on.
-    pub(super) async fn in_announced(&self, is_next_major: bool) -> Result<Option<(String, Located)>, RebuildError> {
-        let mut addresses = Vec::new();
+    /// Finds the release in a repository to which the README of an established one leads.
+    pub(super) async fn in_readme(&self, is_next_major: bool) -> Result<Option<(Lead, Located)>, RebuildError> {
+        let mut leads = self.leads(is_next_major).await?;
+        leads.retain(|lead| !has(&self.established, &lead.address));
+        for lead in leads.into_iter().take(LEADS_MAX) {
+            let there = self.search(std::slice::from_ref(&lead.address)).await?;
+            let is_meant = !lead.is_only_linked || self.declares(&lead.address);
+            let is_there = there.tie() == Some(Tie::Versioned)
+                && there.manifest == Rewrite::Kept
+                && (is_meant || self.continues_project(&there.candidates[0]).await?);
+            if is_there || (is_meant && has(self.named(), &lead.address) && there.obstacle().is_some()) {
+                return Ok(Some((lead, there)));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Whether the release names this address as its repository. It may link to others.
+    fn declares(&self, address: &str) -> bool {
+        self.named().first().is_some_and(|named| named.eq_ignore_ascii_case(address))
+    }
+
+    /// Whether a commit has code of the release, or its repository has the predecessor. An example may have the package's name too.
+    async fn continues_project(&self, found: &Candidate) -> Result<bool, RebuildError> {
+        let published = published::<E>(self.release).await?;
+        let tree = Tree::read(found, &published, E::PACKER).await.map_err(ResolveError::Git)?;
+        if published.members.iter().any(|member| member.is_code() && tree.has_content(member)) {
+            return Ok(true);
+        }
+        let Some((upstream, nearest)) = self.upstream(&found.source.uri).await?.zip(self.precedents().into_iter().next()) else {
+            return Ok(false);
+        };
+        Ok(answered(upstream.changed_files(&nearest.commit, &nearest.commit).await)?.flatten().is_some())
+    }
+
+    /// Whether the README of another established repository announces a move to this one.
+    pub(super) async fn is_announced(&self, address: &str) -> Result<bool, RebuildError> {
+        Ok(self.leads(false).await?.iter().any(|lead| !lead.is_only_linked && lead.address.eq_ignore_ascii_case(address)))
+    }
+
+    /// Each address once. Those that the release names come first, and mere links last.
+    async fn leads(&self, is_next_major: bool) -> Result<Vec<Lead>, RebuildError> {
+        let mut leads = Vec::new();
         for address in &self.established {
             let Some(upstream) = self.upstream(address).await? else { continue };
             for file in READMES {
                 let text = answered(upstream.at_tip(file).await)?.flatten().unwrap_or_default();
                 let text = String::from_utf8_lossy(&text);
-                let linked = announced(&text).into_iter().chain(successors(&text, address).into_iter().filter(|_| is_next_major));
-                addresses.extend(linked.filter(|one| !has(&self.established, one)));
+                let declared = links(&text).filter(|link| self.declares(link));
+                let found = (announced(&text).into_iter().map(|address| Lead { address, is_only_linked: false }))
+                    .chain(successors(&text, address).into_iter().map(|address| Lead { address, is_only_linked: !is_next_major }))
+                    .chain(declared.map(|address| Lead { address, is_only_linked: true }));
+                // No repository speaks for itself.
+                leads.extend(found.filter(|lead| !lead.address.eq_ignore_ascii_case(address)));
             }
         }
-        addresses.sort_by_key(|address| !has(self.named(), address));
-        addresses.dedup();
-        for address in addresses.into_iter().take(ANNOUNCED_MAX) {
-            let there = self.search(std::slice::from_ref(&address)).await?;
-            let may_be_there = has(self.named(), &address) && there.obstacle().is_some();
-            if may_be_there || (there.tie() == Some(Tie::Versioned) && there.manifest == Rewrite::Kept) {
-                return Ok(Some((address, there)));
-            }
-        }
-        Ok(None)
+        leads.sort_by_key(|lead| (!has(self.named(), &lead.address), lead.is_only_linked));
+        let mut seen = HashSet::new();
+        leads.retain(|lead| seen.insert(lead.address.to_ascii_lowercase()));
+        Ok(leads)
     }
 }
 

@@ -3,6 +3,7 @@
 
 mod compiled;
 mod control;
+mod git_history;
 mod oversized;
 mod predecessor;
 pub(super) mod programs;
@@ -58,6 +59,8 @@ struct PackageRoute<'a, E: Accounted> {
     rebuilt: Option<Inventory>,
     /// What its build lacked.
     shortfall: Option<Shortfall>,
+    /// The people and subjects of the commit's history, if its build asked git for that.
+    git_history: Option<String>,
     /// The weights of its differences.
     weighed: Option<Weighed>,
     /// The Go programs, if one of them differs.
@@ -95,6 +98,7 @@ impl<E: Accounted> Routed for E {
             built: None,
             rebuilt: None,
             shortfall: None,
+            git_history: None,
             weighed: None,
             other_programs: None,
             tracked: None,
@@ -280,6 +284,7 @@ impl<E: Accounted> PackageRoute<'_, E> {
             let path = self.engine.cache().get(rebuilt.digest).ok_or(std::io::ErrorKind::NotFound.into());
             let path = path.map_err(RebuildError::disk("reading the rebuilt file"))?;
             self.rebuilt = Some(inventory::<E>(&path, &self.target.release.file, &self.survey.published.version).await?);
+            self.git_history = Box::pin(self.history_for(&finding)).await?;
         }
         self.built = Some(finding);
         self.read_rebuild();
@@ -305,7 +310,8 @@ impl<E: Accounted> PackageRoute<'_, E> {
             self.shortfall = Shortfall::of(&self.survey, &self.ledger, &finding.outcome, rebuilt);
             facts.lacked = self.shortfall.as_ref().map(Shortfall::lacked);
             let of_other_tools = E::weight_of_other_tools(&self.survey.published, rebuilt, &finding.assists);
-            facts.of_other_tools = of_other_tools.or_else(|| self.weight_of_first_machine_code(finding, rebuilt)).map(Heaviest::from);
+            let of_first_release = || self.weight_of_first_machine_code(finding, rebuilt).or_else(|| self.weight_of_first_history());
+            facts.of_other_tools = of_other_tools.or_else(of_first_release).map(Heaviest::from);
             facts.end = self.survey.with_evidence(Some(rebuilt), |evidence| End::of_package(&finding.outcome, evidence, &self.ledger));
         }
         self.rebuild = Some(facts);

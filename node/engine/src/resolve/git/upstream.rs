@@ -104,6 +104,11 @@ impl Upstream {
         }
     }
 
+    /// The people and subjects of a commit and of its newest ancestors.
+    pub(crate) async fn log(&self, commit: &str) -> Result<String, ResolveError> {
+        self.repository().people_and_subjects(commit).await.map_err(|error| self.failure(error))
+    }
+
     /// Reads file contents, and fetches those that a copy lacks. `None` for one that is missing or has more than `limit` bytes.
     pub async fn contents(&self, ids: &[&str], limit: u64) -> Result<Vec<Option<Vec<u8>>>, ResolveError> {
         self.read(ids, limit).await.map_err(|error| self.failure(error))

@@ -18,6 +18,11 @@ pub const OWN: [&str; 7] = [
 ];
 
 impl Repository {
+    /// The people and subjects of a commit and of its 20,000 newest ancestors, a line for each.
+    pub(crate) async fn people_and_subjects(&self, commit: &str) -> Result<String, GitError> {
+        self.git(&["log", "--max-count=20000", "--format=%an %ae %cn %ce %s", commit, "--"]).await
+    }
+
     /// Whether the history of `tips` has this commit, or one with the same tree, as after a squash or a rebase.
     pub async fn contains(&self, tips: &[&str], commit: &Commit) -> Result<bool, GitError> {
         if tips.is_empty() {

@@ -191,13 +191,17 @@ async fn a_stray_member_keeps_a_rebuilt_wheel_from_being_verified() {
 }
 
 #[tokio::test]
-async fn a_move_that_the_old_repository_announces_is_notable() {
-    for (readme, expected) in [("Moved to", "notable new-repository https://github.com/heir/demo"), ("See also", "other-repository")] {
+async fn a_move_weighs_by_what_the_old_repository_says() {
+    for (readme, expected) in [
+        ("Moved to https://github.com/heir/demo", "notable new-repository https://github.com/heir/demo"),
+        ("See also https://github.com/heir/demo", "downgraded new-repository https://github.com/heir/demo"),
+        ("See also https://github.com/heir/other", "other-repository"),
+    ] {
         let mut project = Project::pure();
         let (old, new) = (project.bench.folder.path().join("example"), project.bench.folder.path().join("heir"));
         git(&old, &["clone", "-q", ".", new.to_str().unwrap()]);
         git(&new, &["remote", "remove", "origin"]);
-        committed(&old, &[("README.md", format!("{readme} https://github.com/heir/demo\n"))], 30);
+        committed(&old, &[("README.md", readme)], 30);
         project.tag("heir", "1.3", &[("demo/more.py", "y = 1\n")], 1);
         project.upload("1.3", PURE, wheel("heir", "1.3", &[("demo/more.py", "y = 1\n")]), 1);
         assert_eq!(project.departures("1.3", PURE).await, expected);

@@ -373,3 +373,37 @@ async fn only_foreign_words_accuse_if_an_action_of_the_workflow_cannot_be_had() 
     let expected = ["downgraded too-different, generated code index.js", "unexplained-code, changed code index.js"];
     assert_eq!(package.answers(["1.2.0", "1.3.0"]).await, expected);
 }
+
+/// Releases a build that writes a command's output into code. Returns the answer about a file with this code.
+async fn answer_with_output(command: &str, is_first: bool, code: &str) -> String {
+    let fields = |command: &str| json!({ "files": ["dist"], "scripts": { "prepare": format!("mkdir dist && {command} > dist/index.js") } });
+    let mut package = Package::new();
+    for (version, days) in EARLIER {
+        package.tag(version, &[("package.json", &manifest(version, &fields("echo 1")))], days);
+        git(&package.repository, &["commit", "-q", "--allow-empty", "-m", "quicker parser"]);
+        if !is_first {
+            package.upload(version, &fields("echo 1"), &[("dist/index.js", "1\n")], days);
+        }
+    }
+    package.tag("1.2.0", &[("package.json", &manifest("1.2.0", &fields(command)))], 1);
+    package.upload("1.2.0", &fields(command), &[("dist/index.js", code)], 1);
+    package.answers(["1.2.0"]).await.remove(0)
+}
+
+#[tokio::test]
+async fn what_a_build_takes_from_the_history_of_git_does_not_accuse() {
+    for (command, is_first, code) in [
+        ("git rev-list --count HEAD", false, "5\n"),
+        ("git rev-list --count HEAD", true, "5\n"),
+        ("git log --format=%s --grep=parser", false, "quicker parser\nquicker parser\n"),
+    ] {
+        assert_eq!(answer_with_output(command, is_first, code).await, "too-different, generated code index.js", "{command}");
+    }
+}
+
+#[tokio::test]
+async fn a_question_to_git_excuses_no_foreign_code() {
+    for (command, code) in [("git rev-list --count HEAD", "5\nconsole.log('intruder');\n"), ("git rev-list --count -1 HEAD", "5\n")] {
+        assert_eq!(answer_with_output(command, false, code).await, "unexplained-code, changed code index.js", "{command}");
+    }
+}

@@ -35,7 +35,7 @@ pub(super) struct Weighed {
 }
 
 /// A predecessor with its rebuild.
-struct BuiltControl {
+pub(super) struct BuiltControl {
     published: Inventory,
     rebuilt: Inventory,
     digest: Digest,
@@ -113,13 +113,14 @@ impl<E: Accounted> PackageRoute<'_, E> {
         all.filter(|(_, one)| one.baseline.has_top_folder == self.survey.published.has_top_folder).collect()
     }
 
-    fn weights(&self, earlier: &[Inventory], control: Option<&BuiltControl>) -> Weights {
+    pub(super) fn weights(&self, earlier: &[Inventory], control: Option<&BuiltControl>) -> Weights {
         let in_image = self.built.as_ref().and_then(ImageBuild::of);
         let is_proven = in_image.is_none() || control.is_some_and(|control| control.is_exact && control.in_image == in_image);
         let control = control.map(|control| Control::of(control.rebuild(), &self.survey.published, E::PACKER));
         let lacks_a_step = self.built.iter().flat_map(|built| &built.assists).any(|assist| assist.name == LEFT_OUT_ACTION);
         self.with_rebuild(|release, evidence| {
-            let mut weights = Scales { release, evidence, ledger: &self.ledger, earlier, control: control.as_ref(), lacks_a_step }.weigh();
+            let (ledger, control, git_history) = (&self.ledger, control.as_ref(), self.git_history.as_deref());
+            let mut weights = Scales { release, evidence, ledger, earlier, control, lacks_a_step, git_history }.weigh();
             if !is_proven {
                 weights.spare_machine_code(release, evidence);
             }

@@ -66,8 +66,9 @@ impl<E: Accounted> PackageRoute<'_, E> {
         };
         let address = self.survey.located.candidates.first().map_or("", |own| &own.source.uri);
         let has_moved = predecessors.first().is_none_or(|nearest| !nearest.repository.eq_ignore_ascii_case(address));
-        if self.survey.standing.address == Address::New && has_moved {
-            departures.push(Departure::new(Weight::Notable, DepartureKind::NewRepository).about(address));
+        if self.survey.standing.address == Address::New && (has_moved || self.lineage.is_only_linked) {
+            let weight = if self.lineage.is_only_linked { Weight::Downgraded } else { Weight::Notable };
+            departures.push(Departure::new(weight, DepartureKind::NewRepository).about(address));
         }
         for departure in &mut departures {
             Box::pin(self.name_commit(departure, &own)).await?;

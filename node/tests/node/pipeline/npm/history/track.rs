@@ -241,6 +241,22 @@ async fn a_fork_that_earlier_releases_name_as_their_homepage_verifies_nothing() 
     git(&package.repository, &["clone", "-q", ".", fork.to_str().unwrap()]);
     package.repository = fork;
     package.release("1.2.0", &json!({ "repository": "github:stranger/tools" }), &[("index.js", PAYLOAD)], 1);
-    let finding = package.findings(["1.2.0"]).await.remove(0);
-    assert_eq!((finding.outcome.reproduces(), finding.account.unwrap().conclusion.name()), (false, "new-repository"));
+    assert_eq!(
+        package.departures(["1.2.0"]).await,
+        ["downgraded new-repository https://github.com/stranger/tools, notable off-branch main"]
+    );
+}
+
+#[tokio::test]
+async fn a_release_in_a_linked_successor_is_not_accused() {
+    for (version, weight) in [("2.0.0", "notable"), ("1.2.0", "downgraded")] {
+        let mut package = Package::honest();
+        let next = package.repository.with_file_name("example+demo-next");
+        git(&package.repository, &["clone", "-q", ".", next.to_str().unwrap()]);
+        git(&next, &["remote", "remove", "origin"]);
+        committed(&package.repository, &[("README.md", "See https://github.com/example/demo-next\n")], 30);
+        package.repository = next;
+        package.release(version, &Value::Null, &[("index.js", "module.exports = 'next';\n")], 1);
+        assert_eq!(package.departures([version]).await, [format!("{weight} new-repository https://github.com/example/demo-next")]);
+    }
 }

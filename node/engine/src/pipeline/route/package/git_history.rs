@@ -1,0 +1,27 @@
+//! Handles a file that differs from a build which asked git for its history. SPEC account: The control.
+
+use super::PackageRoute;
+use crate::account::control::Weight;
+use crate::ecosystem::{Accounted, NO_HISTORY};
+use crate::finding::Finding;
+use crate::pipeline::RebuildError;
+use crate::pipeline::lineage::answered;
+
+impl<E: Accounted> PackageRoute<'_, E> {
+    /// The names and subjects that the publisher's build may have written into code. `None` if the build asked for none.
+    pub(super) async fn history_for(&self, finding: &Finding) -> Result<Option<String>, RebuildError> {
+        let has_asked = finding.assists.iter().any(|assist| assist.name == NO_HISTORY);
+        let Some(source) = finding.source.as_ref().filter(|_| has_asked) else { return Ok(None) };
+        let log = match self.lineage.upstream(&source.uri).await?.zip(source.commit.as_deref()) {
+            Some((upstream, commit)) => answered(upstream.log(commit).await)?,
+            None => None,
+        };
+        Ok(Some(log.unwrap_or_default()))
+    }
+
+    /// The weight of a release without a predecessor, if the missing history can explain its differences.
+    pub(super) fn weight_of_first_history(&self) -> Option<Weight> {
+        let is_unproven = self.survey.standing.predecessor.is_none() && self.git_history.is_some();
+        is_unproven.then(|| self.weights(&[], None).heaviest()).filter(|heaviest| *heaviest == Weight::Unclear)
+    }
+}
