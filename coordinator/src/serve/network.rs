@@ -22,8 +22,7 @@ pub(super) async fn network(State(app): State<App>) -> Result<Json<Network>, Api
     let digest = app.policy.digest();
     let read = move |store: &Store| {
         // A removal may bring back the bytes of an earlier policy, whose old leaf does not show that it is in force.
-        let last = store.last_policy_leaf()?;
-        let proof = store.policy_leaf(digest)?.filter(|leaf| *leaf == last).map_or(Ok(None), |leaf| store.proof(leaf))?;
+        let proof = store.leaf_if_last_policy(digest)?.map_or(Ok(None), |leaf| store.proof(leaf))?;
         Ok((proof.map(|proof| proof.to_string()), signed_list(store)?.map(|list| Digest::of(&list))))
     };
     let (proof, watch_list) = app.read(read).await?;

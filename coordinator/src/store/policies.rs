@@ -36,10 +36,10 @@ impl Store {
         Ok(policy.to_vec())
     }
 
-    /// Whether the log has this policy, and no other one after it.
-    pub(crate) fn is_last_policy(&self, digest: Digest) -> Result<bool, StoreError> {
-        let Some(own) = self.policy_leaf(digest)? else { return Ok(false) };
-        Ok(own == self.last_policy_leaf()?)
+    /// The leaf of this policy, if the log has no other one after it.
+    pub(crate) fn leaf_if_last_policy(&self, digest: Digest) -> Result<Option<u64>, StoreError> {
+        let Some(own) = self.policy_leaf(digest)? else { return Ok(None) };
+        Ok((own == self.last_policy_leaf()?).then_some(own))
     }
 
     /// The leaf of the last policy, or 0. No membership begins after it.

@@ -190,7 +190,7 @@ impl Writer {
 
     /// Makes a policy the last one of the log, which nodes follow. One that was in force before is logged again.
     pub(crate) fn put_in_force(&mut self, policy: &[u8]) -> Result<(), StoreError> {
-        if self.store.is_last_policy(Digest::of(policy))? {
+        if self.store.leaf_if_last_policy(Digest::of(policy))?.is_some() {
             return Ok(());
         }
         let mut batch = self.batch();

@@ -197,14 +197,9 @@ fn without_shortcuts(facts: &Facts, project: &Project, folder: &Path, context: C
     let absent = facts.archive.members.keys().filter(|path| !context.source_files.all.contains(*path)).map(String::as_str);
     let (licences, missing): (Vec<_>, Vec<_>) = absent.partition(|path| project.licences.iter().any(|licence| licence == path));
     let (mut steps, reserve) = chosen(project, &missing, &context, &mut assists);
-    let of_workspace = workspace_build(project, &steps).filter(|_| context.recipe.is_none() && folder != project.root);
-    if let Some(step) = of_workspace.clone().filter(|_| context.effort == Effort::Full) {
-        assists.push(assist(
-            "workspace-script",
-            &step.script,
-            "the package's own scripts gave other files, so the workspace was built first",
-        ));
-        steps.insert(0, step);
+    let may_build_workspace = may_build_workspace(project, folder, &steps, &context);
+    if may_build_workspace && context.effort == Effort::Full {
+        steps.insert(0, workspace_build(&mut assists));
     }
     let idle = if context.effort == Effort::Full { BTreeSet::new() } else { idle_scripts(project, &[&steps[..], &reserve].concat()) };
     let skipped = skipped(&idle, context.recipe.as_ref(), &mut assists);
@@ -254,7 +249,7 @@ fn without_shortcuts(facts: &Facts, project: &Project, folder: &Path, context: C
         reserve,
         missing: missing.into_iter().map(str::to_owned).collect(),
         skipped,
-        has_skipped_scripts: !idle.is_empty() || of_workspace.is_some(),
+        has_skipped_scripts: !idle.is_empty() || may_build_workspace,
         checkers: Vec::new(),
         version,
         licences: licences.into_iter().map(str::to_owned).collect(),
@@ -316,11 +311,16 @@ fn chosen(project: &Project, missing: &[&str], context: &Context<'_>, assists: &
     (own, reserve)
 }
 
-/// The workspace's script that builds everything, if the steps go without it. Packages may use each other without saying so.
-fn workspace_build(project: &Project, steps: &[Step]) -> Option<Step> {
-    let step = Step { script: "build".to_owned(), of: Owner::Workspace };
+/// Whether the workspace has a script `build` that the steps go without. Packages may use each other without saying so.
+fn may_build_workspace(project: &Project, folder: &Path, steps: &[Step], context: &Context<'_>) -> bool {
+    let has_script = project.workspace.as_ref().is_some_and(|workspace| scripts::script(workspace, "build").is_some());
     let is_alone = steps.iter().all(|step| step.of != Owner::Workspace) && !scripts::is_delegated(&project.manifest, steps);
-    scripts::script(project.workspace.as_ref()?, &step.script).filter(|_| is_alone && !steps.is_empty()).map(|_| step)
+    has_script && is_alone && !steps.is_empty() && context.recipe.is_none() && folder != project.root
+}
+
+fn workspace_build(assists: &mut Vec<Assist>) -> Step {
+    assists.push(assist("workspace-script", "build", "the package's own scripts gave other files, so the workspace was built first"));
+    Step { script: "build".to_owned(), of: Owner::Workspace }
 }
 
 /// The first program of the steps that cannot work without a network. Other packages of the workspace may fail.

@@ -119,7 +119,7 @@ impl Npm {
             let (into, own) = (root.clone(), work.clone());
             let (found, start) = blocking(move || Ok(found.move_in(&into, &own)?)).await?;
             build_dir.hand_over()?;
-            (found.inputs().clone(), Some(blocking(move || Ok(found.in_use(root, start)?)).await?))
+            (found.inputs().clone(), Some(blocking(move || Ok(found.in_use(root, &start)?)).await?))
         } else {
             let installed = fetch::install(build_dir, bench, install, machine).await;
             let inputs = installed.inspect_err(|error| plan.remember(error)).map_err(|error| plan.discounted(error))?;

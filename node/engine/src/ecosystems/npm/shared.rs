@@ -73,8 +73,8 @@ struct Layer {
 #[derive(Debug, Default)]
 pub(super) struct Start {
     files: Vec<Listing>,
-    /// The first scripts of the build, which have made these files.
-    calls: Vec<Call>,
+    /// The number of the build's first scripts that have made these files.
+    done: usize,
 }
 
 /// An installation in a build directory.
@@ -84,8 +84,8 @@ pub(super) struct InUse {
     root: PathBuf,
     /// The directory without anything that scripts have made.
     listing: Listing,
-    /// The scripts that need not run.
-    done: Vec<Call>,
+    /// The number of the first scripts that need not run.
+    done: usize,
     /// This build, once the store has its files.
     built: Option<Layer>,
 }
@@ -124,7 +124,7 @@ impl Site {
         listing.changed(&self.listing, &added).copy(&root, &store.folder().join(REWRITTEN))?;
         let Self { terms, shape, .. } = self;
         let installation = Installation { terms, shape, inputs, added, store, layers: Vec::new(), users: BTreeSet::new() };
-        Ok(InUse { installation, root, listing, done: Vec::new(), built: None })
+        Ok(InUse { installation, root, listing, done: 0, built: None })
     }
 }
 
@@ -153,11 +153,12 @@ impl Installation {
         self.added.move_in(&self.store.out(), root)?;
         let rewritten = self.store.folder().join(REWRITTEN);
         Listing::of(&rewritten)?.copy(&rewritten, root)?;
-        let (mut start, own) = (Start::default(), Vec::from_iter(work.steps.iter().filter_map(|step| work.call(step))));
+        let mut start = Start::default();
+        let own: Vec<_> = work.steps.iter().filter_map(|step| work.call(step)).collect();
         let beginnings = self.layers.iter().filter_map(|layer| Some((layer, layer.calls.as_ref().filter(|calls| own.starts_with(calls))?)));
         if let Some((layer, calls)) = beginnings.max_by_key(|(_, calls)| calls.len()) {
             start.take(Listing::of(&self.folder_of(layer))?, &self.folder_of(layer), root)?;
-            start.calls.clone_from(calls);
+            start.done = calls.len();
         }
         if let Some(newest) = self.layers.last().map(|layer| self.folder_of(layer)) {
             start.take(Listing::of(&newest)?.within(&TASK_CACHES.map(|name| work.root.join(name))), &newest, root)?;
@@ -166,9 +167,9 @@ impl Installation {
     }
 
     /// Begins its use in the build directory into which it has moved. Blocks.
-    pub(super) fn in_use(self, root: PathBuf, start: Start) -> io::Result<InUse> {
+    pub(super) fn in_use(self, root: PathBuf, start: &Start) -> io::Result<InUse> {
         let listing = start.files.iter().fold(Listing::of(&root)?, Listing::without);
-        Ok(InUse { installation: self, listing, root, done: start.calls, built: None })
+        Ok(InUse { installation: self, listing, root, done: start.done, built: None })
     }
 
     /// The files that were fetched for it.
@@ -193,7 +194,7 @@ impl InUse {
     /// Names the builds whose files were in the tree from the start. `None` if the installation is the package's own.
     pub(super) fn assist(&self) -> Option<Assist> {
         let users: Vec<_> = self.installation.users.iter().map(String::as_str).collect();
-        let reason = match self.done.len() {
+        let reason = match self.done {
             0 => "the build had the installation of these packages of the same commit".to_owned(),
             count => {
                 format!("the build had the installation of these packages of the same commit, and the files of its first scripts ({count})")
@@ -204,7 +205,7 @@ impl InUse {
 
     /// The number of the first scripts whose files are in the tree.
     pub(super) fn scripts_done(&self) -> usize {
-        self.done.len()
+        self.done
     }
 
     /// Copies the files that these scripts have made. If that fails, other packages make them again. Blocks.
