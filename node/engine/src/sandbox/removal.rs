@@ -3,13 +3,23 @@
 //! A folder 100,000 levels deep has a path that the kernel does not accept, and recursion would run out of descriptors
 //! or stack. A folder without permissions stops an ordinary user. So each folder gets its permissions back and is
 //! moved to the top before it is emptied. No path then has more than two names below the top.
+//!
+//! Several threads remove the folders of one depth. A file system that discards freed blocks at once takes milliseconds for each
+//! folder, and an installation of npm has tens of thousands.
 
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::thread;
 
 use rustix::fs::{FlockOperation, flock};
+
+/// Most threads of one removal. They wait for the disk, so the number of cores does not matter.
+const THREADS_MAX: usize = 16;
+/// Fewest folders that are worth a thread.
+const SHARE_MIN: usize = 4;
 
 /// Removes the folder `dir` and everything below it. Removes links without following them. Succeeds if `dir` does not
 /// exist. No build may be running in the tree: it could exchange folders for links meanwhile.
@@ -20,16 +30,13 @@ pub fn remove_tree(dir: &Path) -> io::Result<()> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
         Err(error) => return Err(error),
     }
-    open_up(dir)?;
-    let mut moved = Moved { top: dir.to_owned(), count: 0 };
-    let mut rest = vec![dir.to_owned()];
-    while let Some(folder) = rest.pop() {
-        moved.empty(&folder, &mut rest)?;
-        if folder != dir {
-            fs::remove_dir(&folder)?;
-        }
+    let top = Top { path: dir, moved: AtomicU64::new(0) };
+    let mut folders = Vec::new();
+    unless_gone(open_up(dir).and_then(|()| top.empty(dir, &mut folders)))?;
+    while !folders.is_empty() {
+        folders = top.remove_side_by_side(&folders)?;
     }
-    fs::remove_dir(dir)
+    unless_gone(fs::remove_dir(dir))
 }
 
 /// Locks a folder, which protects it from [`remove_abandoned`]. `None` if another process has the lock.
@@ -54,44 +61,68 @@ pub fn remove_abandoned(parent: &Path, prefix: &str) -> io::Result<()> {
     Ok(())
 }
 
-struct Moved {
-    top: PathBuf,
-    count: u64,
+/// The folder that is being removed.
+struct Top<'a> {
+    path: &'a Path,
+    moved: AtomicU64,
 }
 
-impl Moved {
-    /// Removes the files of a folder and moves its folders to the top, where they wait in `rest`.
-    fn empty(&mut self, folder: &Path, rest: &mut Vec<PathBuf>) -> io::Result<()> {
-        let children = fs::read_dir(folder)?.collect::<io::Result<Vec<_>>>()?;
-        for child in children {
+impl Top<'_> {
+    /// Like [`Self::remove`], with as many threads as are worth it and can be started.
+    fn remove_side_by_side(&self, folders: &[PathBuf]) -> io::Result<Vec<PathBuf>> {
+        let mut shares = folders.chunks(folders.len().div_ceil(THREADS_MAX).max(SHARE_MIN));
+        let own = shares.next().unwrap_or_default();
+        thread::scope(|scope| {
+            let start = |share| thread::Builder::new().spawn_scoped(scope, move || self.remove(share)).map_err(|_| share);
+            let others: Vec<_> = shares.map(start).collect();
+            let mut inner = self.remove(own)?;
+            for other in others {
+                inner.extend(match other {
+                    Ok(thread) => thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))?,
+                    Err(share) => self.remove(share)?,
+                });
+            }
+            Ok(inner)
+        })
+    }
+
+    /// Removes folders at the top. Returns the folders that were in them, which are now at the top.
+    fn remove(&self, folders: &[PathBuf]) -> io::Result<Vec<PathBuf>> {
+        let mut inner = Vec::new();
+        for folder in folders {
+            unless_gone(self.empty(folder, &mut inner).and_then(|()| fs::remove_dir(folder)))?;
+        }
+        Ok(inner)
+    }
+
+    /// Removes the files of a folder and moves its folders to the top, where they wait in `inner`.
+    fn empty(&self, folder: &Path, inner: &mut Vec<PathBuf>) -> io::Result<()> {
+        for child in fs::read_dir(folder)?.collect::<io::Result<Vec<_>>>()? {
             let path = child.path();
-            if !child.file_type()?.is_dir() {
-                fs::remove_file(&path)?;
-                continue;
-            }
-            // Moving a folder changes its `..`, for which it must be writable.
-            open_up(&path)?;
-            if folder == self.top {
-                rest.push(path);
-            } else {
-                let free = self.free_name();
-                fs::rename(&path, &free)?;
-                rest.push(free);
-            }
+            unless_gone(if child.file_type()?.is_dir() { self.lift(path).map(|path| inner.push(path)) } else { fs::remove_file(path) })?;
         }
         Ok(())
     }
 
-    /// An unused name at the top.
-    fn free_name(&mut self) -> PathBuf {
+    /// Moves a folder to an unused name at the top, unless it is there.
+    fn lift(&self, folder: PathBuf) -> io::Result<PathBuf> {
+        // Moving a folder changes its `..`, for which it must be writable.
+        open_up(&folder)?;
+        if folder.parent() == Some(self.path) {
+            return Ok(folder);
+        }
         loop {
-            self.count += 1;
-            let path = self.top.join(format!(".removed-{}", self.count));
-            if fs::symlink_metadata(&path).is_err() {
-                return path;
+            let free = self.path.join(format!(".removed-{}", self.moved.fetch_add(1, Ordering::Relaxed) + 1));
+            if fs::symlink_metadata(&free).is_err() {
+                return fs::rename(folder, &free).map(|()| free);
             }
         }
     }
+}
+
+/// A stopped job may still be removing its folder when the program removes the one around it. Each then misses what the other has taken.
+fn unless_gone(removed: io::Result<()>) -> io::Result<()> {
+    removed.or_else(|error| if error.kind() == io::ErrorKind::NotFound { Ok(()) } else { Err(error) })
 }
 
 /// Gives the owner full permissions. Ignores a refusal, as for another user's folder: the removal itself then shows
@@ -123,6 +154,22 @@ mod tests {
             fs::rename(&grown, &inner).unwrap();
         }
         remove_tree(&dir.path().join("tree")).unwrap();
+        assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 0);
+    }
+
+    #[test]
+    fn a_wide_tree_is_removed_whole_and_a_folder_that_is_gone_meanwhile_is_no_error() {
+        let dir = tempfile::tempdir().unwrap();
+        let tree = dir.path().join("tree");
+        for number in 0..THREADS_MAX * SHARE_MIN + 1 {
+            let folder = tree.join(format!("modules/{number}/lib"));
+            fs::create_dir_all(&folder).unwrap();
+            fs::write(folder.join("index.js"), "x").unwrap();
+        }
+        let top = Top { path: &tree, moved: AtomicU64::new(0) };
+        let inner = top.remove_side_by_side(&[tree.join("gone"), tree.join("modules")]).unwrap();
+        assert_eq!(inner.len(), THREADS_MAX * SHARE_MIN + 1);
+        remove_tree(&tree).unwrap();
         assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 0);
     }
 
