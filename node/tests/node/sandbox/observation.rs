@@ -86,15 +86,18 @@ async fn the_proxy_is_the_only_thing_reached_through_the_relay() {
     let listener = std::os::unix::net::UnixListener::bind(&socket).unwrap();
     std::thread::spawn(move || {
         for mut stream in listener.incoming().flatten() {
-            let mut request = String::new();
-            let _ = stream.read_to_string(&mut request);
-            let _ = stream.write_all(request.to_uppercase().repeat(50_000).as_bytes());
+            std::thread::spawn(move || {
+                let mut request = String::new();
+                let _ = stream.read_to_string(&mut request);
+                let _ = stream.write_all(request.to_uppercase().repeat(50_000).as_bytes());
+            });
         }
     });
     let program = "
 import socket as s
-for i in range(40):
-    c = s.create_connection(('127.0.0.1', 8118)); c.sendall(b'hello'); c.shutdown(s.SHUT_WR)
+# More at once than the relay carries: the last ones wait.
+for c in [s.create_connection(('127.0.0.1', 8118)) for i in range(50)]:
+    c.sendall(b'hello'); c.shutdown(s.SHUT_WR)
     n = 0
     while True:
         b = c.recv(65536)

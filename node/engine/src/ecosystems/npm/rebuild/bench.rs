@@ -10,6 +10,9 @@ use crate::ecosystems::npm::plan::installer::Manager;
 use crate::ecosystems::npm::proxy::PORT;
 use crate::sandbox::{Mode, Network};
 
+/// Connections of one installer to the proxy. The defaults of pnpm and yarn are above what the sandbox carries at once.
+const CONNECTIONS: &str = "8";
+
 /// A node and a package manager. Their paths are the same inside and outside of the sandbox.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Equipment {
@@ -95,7 +98,7 @@ fn variables(with: &Equipment) -> BTreeMap<String, String> {
         ("npm_config_progress", "false".to_owned()),
         ("npm_config_loglevel", "error".to_owned()),
         ("npm_config_fetch_retries", "1".to_owned()),
-        ("npm_config_maxsockets", "8".to_owned()),
+        ("npm_config_maxsockets", CONNECTIONS.to_owned()),
         ("npm_config_replace_registry_host", "always".to_owned()),
         ("NO_UPDATE_NOTIFIER", "1".to_owned()),
         // husky would install git hooks, which a packed file never contains.
@@ -125,6 +128,7 @@ fn variables_of(manager: &Manager, network: &Network) -> BTreeMap<String, String
             ("pnpm_config_registry", proxy),
             ("pnpm_config_fetch_retries", "0"),
             ("npm_config_fetch_retries", "0"),
+            ("pnpm_config_network_concurrency", CONNECTIONS),
             ("pnpm_config_update_notifier", "false"),
             ("pnpm_config_pm_on_fail", "ignore"),
             ("pnpm_config_runtime_on_fail", "ignore"),
@@ -144,6 +148,9 @@ fn variables_of(manager: &Manager, network: &Network) -> BTreeMap<String, String
         ],
         Manager::Yarn(_) => vec![("YARN_IGNORE_PATH", "1"), ("YARN_REGISTRY", proxy), ("YARN_DISABLE_SELF_UPDATE_CHECK", "true")],
     });
+    if matches!(manager, Manager::Yarn(version) if version.major >= 3) {
+        all.push(("YARN_NETWORK_CONCURRENCY", CONNECTIONS));
+    }
     if !is_offline {
         // The proxy refuses requirements from other hosts. Without this, asking for one would count as a violation.
         all.extend([("https_proxy", proxy), ("no_proxy", "127.0.0.1")]);
