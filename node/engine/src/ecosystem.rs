@@ -290,6 +290,11 @@ pub trait Ecosystem: Sync {
         None
     }
 
+    /// Names what the attempts for one source have left open, if the closest file differs.
+    fn left_open(&self, _tried: &[Tried<Self::Attempt>]) -> Option<Assist> {
+        None
+    }
+
     /// Plans one attempt. Downloads or builds toolchains if it needs them.
     fn plan(
         &self,
@@ -449,6 +454,9 @@ pub(crate) const LEFT_OUT_ACTION: &str = "left-out-action";
 
 /// The assist of a build that differs, and that asked git for a history which its checkout lacks.
 pub(crate) const NO_HISTORY: &str = "no-history";
+
+/// The assist of a build that differs and went without some scripts, if the build with all of them gave no file.
+pub(crate) const UNFINISHED_SCRIPTS: &str = "unfinished-scripts";
 
 /// The assist of a build that went on from the files of another build.
 pub(crate) const SHARED_BUILD: &str = "shared-build";

@@ -256,6 +256,10 @@ impl Ecosystem for Npm {
         })
     }
 
+    fn left_open(&self, tried: &[Tried<Turn>]) -> Option<Assist> {
+        turn::unfinished_scripts(tried)
+    }
+
     async fn plan(
         &self,
         release: &Release<Facts>,

@@ -211,6 +211,9 @@ impl Engine {
             manifest = Some(laid_out.manifest);
         }
         search.futile.note(&tried);
+        if let Some(closest) = search.best.as_mut().filter(|best| best.differs_with(&candidate.source)) {
+            closest.assists.extend(ecosystem.left_open(&tried));
+        }
         Ok(())
     }
 
@@ -408,6 +411,11 @@ impl Trial {
                 }
                 _ => false,
             }
+    }
+
+    /// Whether it has built this source, in whichever folder, to another file than the published one.
+    fn differs_with(&self, source: &Source) -> bool {
+        matches!(self.outcome, Outcome::Different { .. }) && (&self.source.uri, &self.source.commit) == (&source.uri, &source.commit)
     }
 
     fn description(&self) -> String {

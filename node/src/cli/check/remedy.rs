@@ -54,6 +54,7 @@ const ASSISTS: &[(&[&str], &str)] = &[
     ),
     (&["failed-step", "skipped-script"], "keep steps that need the network or a developer's machine out of the packing scripts"),
     (&["skipped-checks", "shared-build"], "no change is needed: this only saves the node time"),
+    (&["unfinished-scripts"], "make the published files in `build` or `prepack`, and declare the workspace packages that they need"),
     (&["no-history"], "write nothing from the history of git into published files, or commit it before the release"),
     (&["workspace-licence"], "commit a copy of the licence in the package's folder"),
     (&["build-image", "auditwheel"], "only nodes that have this build image will verify the file"),

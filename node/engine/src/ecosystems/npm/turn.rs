@@ -6,12 +6,12 @@ use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use quorate_proto::result::{Outcome, Phase};
+use quorate_proto::result::{Assist, Outcome, Phase};
 
 use super::plan::attempts::{self, Offers};
 use super::plan::{Attempt, Effort};
 use super::run::Search;
-use crate::ecosystem::Tried;
+use crate::ecosystem::{Tried, UNFINISHED_SCRIPTS, assist};
 
 /// An attempt, with what only its plan and its build can tell.
 #[derive(Clone, Debug)]
@@ -67,6 +67,13 @@ impl Turn {
         };
         Some(Self { attempt, effort, offers, search, took_shortcut: Flag::default(), skipped_scripts: Flag::default() })
     }
+}
+
+/// Says that the attempt with all scripts gave no file, if it was made.
+pub(super) fn unfinished_scripts(tried: &[Tried<Turn>]) -> Option<Assist> {
+    let full = tried.iter().find(|tried| tried.attempt.effort == Effort::Full && tried.outcome.rebuilt().is_none())?;
+    let reason = "the build went without tests or the workspace's build, and the attempt with them did not finish";
+    Some(assist(UNFINISHED_SCRIPTS, &full.attempt.to_string(), reason))
 }
 
 /// Whether an attempt took a shortcut and came to nothing.

@@ -310,7 +310,8 @@ impl<E: Accounted> PackageRoute<'_, E> {
             self.shortfall = Shortfall::of(&self.survey, &self.ledger, &finding.outcome, rebuilt);
             facts.lacked = self.shortfall.as_ref().map(Shortfall::lacked);
             let of_other_tools = E::weight_of_other_tools(&self.survey.published, rebuilt, &finding.assists);
-            let of_first_release = || self.weight_of_first_machine_code(finding, rebuilt).or_else(|| self.weight_of_first_history());
+            let of_first_release =
+                || self.weight_of_first_machine_code(finding, rebuilt).or_else(|| self.weight_of_first_with_a_lack(finding));
             facts.of_other_tools = of_other_tools.or_else(of_first_release).map(Heaviest::from);
             facts.end = self.survey.with_evidence(Some(rebuilt), |evidence| End::of_package(&finding.outcome, evidence, &self.ledger));
         }

@@ -407,3 +407,20 @@ async fn a_question_to_git_excuses_no_foreign_code() {
         assert_eq!(answer_with_output(command, false, code).await, "unexplained-code, changed code index.js", "{command}");
     }
 }
+
+#[tokio::test]
+async fn a_first_release_whose_tests_do_not_finish_is_accused_only_of_inserted_code() {
+    let answer = async |test: &str, code: &str| {
+        let scripts = json!({ "prepare": "npm test && mkdir dist && echo 'plain();' > dist/index.js", "test": test });
+        let fields = json!({ "files": ["dist"], "scripts": scripts });
+        let mut package = Package::new();
+        package.tag("1.2.0", &[("package.json", &manifest("1.2.0", &fields))], 1);
+        package.upload("1.2.0", &fields, &[("dist/index.js", code)], 1);
+        package.answers(["1.2.0"]).await.remove(0)
+    };
+    assert_eq!(answer("false", "bundled();\n").await, "too-different, generated code index.js");
+    // With this conclusion, the outcome `different` counts against the file.
+    for (test, code) in [("true", "bundled();\n"), ("false", "plain();\nintruder();\n")] {
+        assert_eq!(answer(test, code).await, "no-objection, changed code index.js", "{test}");
+    }
+}

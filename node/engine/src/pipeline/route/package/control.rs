@@ -14,7 +14,7 @@ use crate::account::control::{Control, Rebuild, Scales, Weight, Weights};
 use crate::account::inventory::Inventory;
 use crate::account::ledger::Evidence;
 use crate::account::memory::Precedent;
-use crate::ecosystem::{Accounted, Equipment, LEFT_OUT_ACTION};
+use crate::ecosystem::{Accounted, Equipment, LEFT_OUT_ACTION, NO_HISTORY, UNFINISHED_SCRIPTS};
 use crate::finding::Finding;
 use crate::pipeline::RebuildError;
 use crate::pipeline::fallback::{Sources, Target};
@@ -91,6 +91,13 @@ impl<E: Accounted> PackageRoute<'_, E> {
         let mut weighed = self.weighed.take().expect("the judge needs weights before a second build");
         self.with_rebuild(|release, _| weighed.weights.discount(release, others));
         self.weighed = Some(Weighed { wants_second_build: false, ..weighed });
+    }
+
+    /// The weight of a release without a predecessor, if what its build lacked can explain the differences.
+    pub(super) fn weight_of_first_with_a_lack(&self, finding: &Finding) -> Option<Weight> {
+        let has_lacked = finding.assists.iter().any(|assist| [NO_HISTORY, UNFINISHED_SCRIPTS, LEFT_OUT_ACTION].contains(&&*assist.name));
+        let is_unproven = self.survey.standing.predecessor.is_none() && has_lacked;
+        is_unproven.then(|| self.weights(&[], None).heaviest()).filter(|heaviest| *heaviest == Weight::Unclear)
     }
 
     /// Whether the node can rebuild the predecessor exactly. Builds it unless that was tried, or the caller wants no builds.

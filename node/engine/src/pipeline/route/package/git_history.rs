@@ -1,7 +1,6 @@
 //! Handles a file that differs from a build which asked git for its history. SPEC account: The control.
 
 use super::PackageRoute;
-use crate::account::control::Weight;
 use crate::ecosystem::{Accounted, NO_HISTORY};
 use crate::finding::Finding;
 use crate::pipeline::RebuildError;
@@ -17,11 +16,5 @@ impl<E: Accounted> PackageRoute<'_, E> {
             None => None,
         };
         Ok(Some(log.unwrap_or_default()))
-    }
-
-    /// The weight of a release without a predecessor, if the missing history can explain its differences.
-    pub(super) fn weight_of_first_history(&self) -> Option<Weight> {
-        let is_unproven = self.survey.standing.predecessor.is_none() && self.git_history.is_some();
-        is_unproven.then(|| self.weights(&[], None).heaviest()).filter(|heaviest| *heaviest == Weight::Unclear)
     }
 }
