@@ -108,7 +108,7 @@ impl Npm {
         turn.took_shortcut.raise_if(install.is_partial);
         let (root, terms) = (build_dir.folder().to_owned(), Terms::of(work, bench).expect("the work has an installation"));
         let site = if_possible(move || Site::of(&root, terms)).await;
-        let mut found = locked(&turn.search.last).take().filter(|last| site.as_ref().is_some_and(|site| last.is_same_as(site)));
+        let mut found = locked(&turn.search.last).take_if(|last| site.as_ref().is_some_and(|site| last.is_same_as(site)));
         if let (None, Some(site), Some(origin), Effort::Least) = (&found, &site, plan.shares_under(release), turn.effort) {
             turn.search.place.get_or_init(|| self.installations.queue(origin)).await;
             found = self.installations.take(origin, |other| other.serves(site, work, &machine.withheld));

@@ -10,7 +10,8 @@ use crate::ecosystems::npm::rebuild::bench::Program;
 /// The file that lists the locked versions which the registry lacks, below the tools folder.
 pub(in crate::ecosystems::npm) const LACKING: &str = "lacking";
 
-/// Runs pnpm with a store of its own. The store is in the source tree, because hard links do not cross mounts.
+/// Runs pnpm with a store of its own. The store is in the source tree, because hard links do not cross mounts. After a failure it stays
+/// for the next try.
 ///
 /// Versions that the registry lacks are marked as optional in the lock file during the installation, so that pnpm goes on without them.
 const PNPM: &str = r#"
@@ -23,7 +24,7 @@ if [ -n "$lacking" ]; then
   done
 fi
 "$@" --store-dir "$PWD/.quorate-store"; code=$?
-rm -rf .quorate-store
+[ $code != 0 ] || rm -rf .quorate-store
 [ -z "$lacking" ] || cp /build/tools/hidden-lock pnpm-lock.yaml
 exit $code
 "#;
