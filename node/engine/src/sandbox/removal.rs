@@ -161,7 +161,7 @@ mod tests {
     fn a_wide_tree_is_removed_whole_and_a_folder_that_is_gone_meanwhile_is_no_error() {
         let dir = tempfile::tempdir().unwrap();
         let tree = dir.path().join("tree");
-        for number in 0..THREADS_MAX * SHARE_MIN + 1 {
+        for number in 0..=THREADS_MAX * SHARE_MIN {
             let folder = tree.join(format!("modules/{number}/lib"));
             fs::create_dir_all(&folder).unwrap();
             fs::write(folder.join("index.js"), "x").unwrap();
