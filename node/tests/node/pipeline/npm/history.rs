@@ -424,3 +424,17 @@ async fn a_first_release_whose_tests_do_not_finish_is_accused_only_of_inserted_c
         assert_eq!(answer(test, code).await, "no-objection, changed code index.js", "{test}");
     }
 }
+
+#[tokio::test]
+async fn a_first_release_that_lacks_an_action_is_accused_only_of_inserted_generated_code() {
+    let fields = json!({ "files": ["dist"], "scripts": { "prepare": "mkdir dist && echo 'plain();' > dist/index.js" } });
+    let workflow = format!("jobs: {{ out: {{ steps: [uses: example/absent@{}, run: npm publish made] }} }}", "1".repeat(40));
+    for (code, expected) in
+        [("bundled();\n", "too-different, generated code index.js"), ("plain();\nintruder();\n", "no-objection, changed code index.js")]
+    {
+        let mut package = Package::new();
+        package.tag("1.2.0", &[("package.json", &manifest("1.2.0", &fields)), (".github/workflows/release.yml", &workflow)], 1);
+        package.upload("1.2.0", &fields, &[("dist/index.js", code)], 1);
+        assert_eq!(package.answers(["1.2.0"]).await, [expected]);
+    }
+}
