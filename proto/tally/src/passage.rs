@@ -9,10 +9,11 @@ use std::time::Duration;
 use quorate_proto::track_record::Weight;
 use quorate_proto::{Purl, Timestamp};
 
-use crate::conclusion::{Caveat, Details};
+use crate::conclusion::{Caveat, Conclusion, Details};
 use crate::decision::Decision;
 use crate::departure::Departed;
 use crate::policy::{Disposition, Exception, GateRules, Unknown};
+use crate::state::State;
 
 /// The facts about one file.
 #[derive(Clone, Copy, Debug)]
@@ -66,6 +67,8 @@ pub struct Tolerance<'a> {
     accepts_unknown: bool,
     /// Whether a file with [`Gap::Unexplained`] is accepted.
     accepts_unexplained: bool,
+    /// `--allow-unverified`.
+    accepts_unverified: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -315,13 +318,29 @@ impl From<Option<Timestamp>> for FileAge {
 impl<'a> Tolerance<'a> {
     /// The settings of the library, of `quorate verify`, and of an audit without options: only verified files pass.
     pub const fn of_check(rules: &'a GateRules, now: Timestamp) -> Self {
-        Self { rules, now, role: CallerRole::Check, published_until: None, accepts_unknown: false, accepts_unexplained: false }
+        Self {
+            rules,
+            now,
+            role: CallerRole::Check,
+            published_until: None,
+            accepts_unknown: false,
+            accepts_unexplained: false,
+            accepts_unverified: false,
+        }
     }
 
     /// The settings of the gate and of admission.
     pub fn of_gate(rules: &'a GateRules, now: Timestamp) -> Self {
         let accepts_unknown = rules.unknown == Unknown::Warn;
-        Self { rules, now, role: CallerRole::Gate, published_until: None, accepts_unknown, accepts_unexplained: true }
+        Self {
+            rules,
+            now,
+            role: CallerRole::Gate,
+            published_until: None,
+            accepts_unknown,
+            accepts_unexplained: true,
+            accepts_unverified: false,
+        }
     }
 
     /// Adds an audit's `--min-age`: a file that is not verified passes if it was published until this time, and is blocked otherwise.
@@ -334,6 +353,27 @@ impl<'a> Tolerance<'a> {
     #[must_use]
     pub const fn allowing_unknown(self) -> Self {
         Self { accepts_unknown: true, accepts_unexplained: true, ..self }
+    }
+
+    /// Adds an audit's `--allow-unverified`, which takes effect in [`Self::disposition_of`].
+    #[must_use]
+    pub const fn allowing_unverified(self) -> Self {
+        Self { accepts_unverified: true, ..self }
+    }
+
+    /// The disposition of a file under these settings. Apply it to each conclusion before [`decide`](crate::decision::decide).
+    ///
+    /// With [`Self::allowing_unverified`], a file that was examined but not verified meets the policy, provided that it could also pass
+    /// by its age. A notable file still waits, because [`decide_passage`] applies departures afterwards. With `--min-age` the age decides
+    /// instead.
+    pub fn disposition_of(self, file: &Conclusion) -> Disposition {
+        let is_allowed = self.accepts_unverified && self.published_until.is_none();
+        let is_unverified = matches!(file.state, State::Unverified | State::Unbuildable);
+        if is_allowed && is_unverified && file.disposition == Disposition::NotEnoughEvidence && file.details.may_pass_by_age() {
+            Disposition::Met
+        } else {
+            file.disposition
+        }
     }
 
     /// Adds admission's `--strict`: a file that no package explains waits.

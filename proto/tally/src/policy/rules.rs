@@ -236,7 +236,9 @@ impl Rules {
                 one == Conclusion::NotRebuilt || (one == Conclusion::NoRepository && self.allows_source(SourceKind::SourceDistribution))
             });
         let usual = self.consequence(if was_unbuildable { State::Unbuildable } else { verdict.state });
-        if verdict.is_downgraded() && verdict.state.is_undecided() {
+        // A payload can hide in a file that is downgraded or too different, so only a vouch or a matching rebuild lets it pass.
+        let is_too_different = verdict.votes.iter().any(|vote| vote.conclusion == Some(Conclusion::TooDifferent) && !vote.cleared);
+        if (verdict.is_downgraded() || is_too_different) && verdict.state.is_undecided() {
             return Consequence::Block;
         }
         // Leniency with files that nobody has decided about does not extend to accused ones.

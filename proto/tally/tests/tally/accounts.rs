@@ -173,6 +173,21 @@ fn leniency_with_undecided_files_passes_no_release_that_its_repository_lacks() {
 }
 
 #[test]
+fn a_lenient_policy_passes_no_file_that_is_too_different() {
+    for (rules, usual, too_different) in [
+        ("states.unverified = \"warn\"", "Pa Pa", "Ta Ta"),
+        ("states.unverified = \"warn\"", "C. C. Pa", "C. C. Ta"),
+        ("accept.states = [\"unverified\"]", "Pa Pa", "Ta Ta"),
+        ("states.pending = \"warn\"", "Pa", "Ta"),
+        ("states.unbuildable = \"warn\"", "+f +f Pa", "+f +f Ta"),
+    ] {
+        assert_eq!(Poll::of(5, rules, usual).answer().1, Disposition::Met, "{usual} under {rules}");
+        assert_eq!(Poll::of(5, rules, too_different).answer().1, Disposition::NotEnoughEvidence, "{too_different} under {rules}");
+    }
+    assert_eq!(Poll::of(5, "", "+i +i Ta").answer(), (State::Reproduced, Disposition::Met), "one vote holds no verified file");
+}
+
+#[test]
 fn a_vouch_names_the_accusation_or_the_rebuilt_file() {
     let by_file = Poll::of(1, &vouch("a"), "Ua Ua").after(0);
     assert_eq!((by_file.state, by_file.is_accused(), by_file.dissent().count()), (State::Explained, false, 0));

@@ -4,10 +4,12 @@ use std::time::Duration;
 
 use quorate_proto::track_record::Weight;
 use quorate_proto::{Purl, Timestamp};
-use quorate_tally::Disposition;
-use quorate_tally::conclusion::{Caveat, Details};
+use quorate_tally::conclusion::{Caveat, Conclusion, Details};
 use quorate_tally::passage::{FileAge, FileCase, Gap, Passage, Permission, Tolerance, decide_passage};
 use quorate_tally::policy::GateRules;
+use quorate_tally::{Disposition, State};
+
+use crate::fixture::click;
 
 const MANUAL: &str = include_str!("../../../../docs/spec/decision.md");
 
@@ -147,5 +149,45 @@ fn a_verified_file_with_an_old_result_passes_a_gate_that_has_just_seen_it() {
 fn a_file_without_an_age_neither_passes_nor_is_blocked_by_age() {
     for column in ["`--min-age`", "gate", "`wait_days = 0`"] {
         assert_eq!(word(&decide(&["undecided"], FileAge::NotConsidered, column)), "wait", "{column}");
+    }
+}
+
+fn undecided(state: State, caveat: Option<Caveat>, departure: Option<Weight>) -> Conclusion {
+    let details = Details { caveat, departure, public_since: Some(time(NEW)), ..Details::default() };
+    Conclusion { artifact: click(), state, disposition: Disposition::NotEnoughEvidence, published: None, reason: String::new(), details }
+}
+
+#[test]
+fn allowing_unverified_files_passes_only_those_that_could_pass_by_age() {
+    use Disposition::{Met, NotEnoughEvidence};
+    let rules = GateRules::default();
+    let tolerance = Tolerance::of_check(&rules, time(NOW)).allowing_unverified();
+    for (state, caveat, departure, disposition, expected) in [
+        (State::Unverified, None, None, Met, "pass"),
+        (State::Unbuildable, None, None, Met, "pass"),
+        (State::Unverified, Some(Caveat::OffBranch), None, Met, "pass"),
+        (State::Unverified, None, Some(Weight::Notable), Met, "wait"),
+        (State::Unverified, None, Some(Weight::Downgraded), NotEnoughEvidence, "wait"),
+        (State::Unverified, Some(Caveat::TooDifferent), None, NotEnoughEvidence, "wait"),
+        (State::Unverified, Some(Caveat::Accused), None, NotEnoughEvidence, "wait"),
+        (State::Pending, None, None, NotEnoughEvidence, "wait"),
+        (State::Inconclusive, None, None, NotEnoughEvidence, "wait"),
+    ] {
+        let file = undecided(state, caveat, departure);
+        assert_eq!(tolerance.disposition_of(&file), disposition, "{file:?}");
+        let case = FileCase::new(disposition, &file.details, FileAge::Since(time(NEW)));
+        assert_eq!(word(&decide_passage(case, tolerance)), expected, "{file:?}");
+    }
+    let violated = Conclusion { disposition: Disposition::Violated, ..undecided(State::Unverified, None, None) };
+    assert_eq!(tolerance.disposition_of(&violated), Disposition::Violated);
+}
+
+#[test]
+fn an_unverified_file_keeps_its_disposition_under_other_settings() {
+    let rules = GateRules::default();
+    let check = Tolerance::of_check(&rules, time(NOW));
+    let with_min_age = check.allowing_unverified().with_min_age(time(OLD));
+    for tolerance in [check, check.allowing_unknown(), with_min_age, Tolerance::of_gate(&rules, time(NOW))] {
+        assert_eq!(tolerance.disposition_of(&undecided(State::Unverified, None, None)), Disposition::NotEnoughEvidence, "{tolerance:?}");
     }
 }
