@@ -68,6 +68,9 @@ pub enum Weight {
 }
 
 /// What differs, the most telling first.
+///
+/// Verdicts contain the names and meanings of kinds, and earlier programs read a new kind as [`Self::Unknown`]. So each new kind must be
+/// listed in `LATER_KINDS` of the tally's `engine.rs`, with rules that no released program has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
@@ -124,6 +127,8 @@ pub enum DepartureKind {
     StrayMember,
     /// The package has no earlier release.
     FirstRelease,
+    /// The repository's history could not be read, so the checks that need it were not made.
+    HistoryNotRead,
     /// A kind that a later version has added.
     #[serde(other)]
     Unknown,
@@ -294,6 +299,9 @@ impl DepartureKind {
             Self::NewlyGenerated => "its commit generates new members",
             Self::StrayMember => "it has files that no commit has and nothing loads",
             Self::FirstRelease => "it is the package's first release",
+            Self::HistoryNotRead => {
+                "its repository's history could not be read, so its branch, committers and source changes were not checked"
+            }
             Self::Unknown => "it departs from earlier releases in a way that only a newer Quorate knows",
         }
     }

@@ -116,13 +116,13 @@ impl<'c> Case<'c, '_> {
     /// The vouches that excuse all departures of a result. `None` if it has no departure.
     pub(crate) fn excusing(&self, statement: &VerifiedStatement) -> Option<Vec<Terms<'c>>> {
         self.in_force.engine.track_record(statement.result())?.weight()?;
-        self.covering(departure_items(statement))
+        self.covering(departure_items(self.in_force.engine, statement))
     }
 
     /// The vouches that clear a result. For a downgraded file, vouches for members count only if they excuse its departures too.
     fn clear(&self, statement: &VerifiedStatement) -> Option<Vec<Terms<'c>>> {
         let items = match self.in_force.engine.track_record(statement.result()).and_then(TrackRecord::weight) {
-            Some(Weight::Downgraded) => with_departures(self.rules, statement).ok(),
+            Some(Weight::Downgraded) => with_departures(self.in_force.engine, self.rules, statement).ok(),
             _ => items(self.rules, statement).ok(),
         };
         self.covering(items)
@@ -201,7 +201,7 @@ impl Proposal {
         let mut sides: BTreeMap<BTreeSet<Item>, Side> = BTreeMap::new();
         for statement in statements {
             let is_its_vote = |vote: &Vote| vote.departure.is_some() && vote.results.contains(&statement.digest());
-            if let Some((seat, items)) = verdict.votes.iter().position(is_its_vote).zip(departure_items(statement)) {
+            if let Some((seat, items)) = verdict.votes.iter().position(is_its_vote).zip(departure_items(Engine::NEWEST, statement)) {
                 sides.entry(items).or_insert_with(|| Side::empty(policy.seats())).add(seat);
             }
         }
@@ -247,9 +247,9 @@ impl Proposal {
 }
 
 /// Lists everything that keeps a result from being a match, and the items of its departures.
-fn with_departures(rules: &Rules, statement: &VerifiedStatement) -> Result<BTreeSet<Item>, Obstacle> {
+fn with_departures(engine: Engine, rules: &Rules, statement: &VerifiedStatement) -> Result<BTreeSet<Item>, Obstacle> {
     let result = statement.result();
-    let mut all = departure_items(statement).ok_or(Obstacle::Departure)?;
+    let mut all = departure_items(engine, statement).ok_or(Obstacle::Departure)?;
     match result.account.as_ref().map(|account| account.plain_conclusion()) {
         Some(Conclusion::NoObjection) if result.outcome.reproduces() => {}
         // The signed conclusion of a downgraded file hides that it has no source.
@@ -267,7 +267,7 @@ fn unexcused<'s>(
 ) -> Result<BTreeSet<Item>, Obstacle> {
     let mut open = BTreeSet::new();
     for statement in results.filter(|one| one.result().account.as_ref().is_some_and(|account| account.departure().is_some())) {
-        open.extend(with_departures(rules, statement)?);
+        open.extend(with_departures(Engine::NEWEST, rules, statement)?);
     }
     open.retain(|item| !is_vouched(item));
     Ok(open)

@@ -3,6 +3,7 @@
 //! Operators agree by weight, not by kind. A verdict has the weight and a time, and its reader applies the age. Implements
 //! `docs/spec/tally.md`, section "Departures".
 
+use std::borrow::Cow;
 use std::cmp::Reverse;
 
 use quorate_proto::result::RebuildResult;
@@ -38,7 +39,7 @@ pub struct Departed {
 struct Departing<'s> {
     seat: usize,
     statement: &'s VerifiedStatement,
-    record: &'s TrackRecord,
+    record: Cow<'s, TrackRecord>,
     weight: Weight,
     /// Whether it can be part of a quorum. Its age, its grade and its operator's conduct can forbid that.
     is_counted: bool,
@@ -76,13 +77,13 @@ impl<'s> Case<'_, 's> {
         if !verdict.finding.as_ref().is_some_and(|finding| finding.conclusion.accuses()) {
             verdict.finding = self.finding_of(leading.statement);
         }
-        verdict.departure = Some(Departed { weight, public_since, alert, gist: self.gist(leading.record) });
+        verdict.departure = Some(Departed { weight, public_since, alert, gist: self.gist(&leading.record) });
     }
 
     /// The track record of a result, if it has departures and no vouch excuses them.
-    fn open_record(&self, statement: &'s VerifiedStatement) -> Option<&'s TrackRecord> {
+    fn open_record(&self, statement: &'s VerifiedStatement) -> Option<Cow<'s, TrackRecord>> {
         let record = self.in_force.engine.track_record(statement.result())?;
-        (record.weight().is_some() && self.excusing(statement).is_none()).then_some(record)
+        (record.weight().is_some() && self.excusing(statement).is_none()).then(|| self.in_force.engine.read_record(record))
     }
 
     fn departing(&self, votes: &[Vote]) -> Vec<Departing<'s>> {
@@ -92,7 +93,7 @@ impl<'s> Case<'_, 's> {
                 let record = self.open_record(statement)?;
                 let is_heard = !matches!(self.ballot(statement), Ballot::NotCounted { .. } | Ballot::Pending { .. });
                 let is_counted = is_heard && vote.ballot != Ballot::Equivocated;
-                Some(Departing { seat, statement, record, weight: record.weight()?, is_counted })
+                Some(Departing { seat, statement, weight: record.weight()?, record, is_counted })
             }));
         }
         all

@@ -3,6 +3,7 @@
 //! Every verdict names the version that it follows, and is computed again by that version. So a version stays here for as long as
 //! logs and bundles hold its verdicts. Implements `docs/spec/tally.md`, section "Versions of these rules".
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use quorate_proto::ArtifactId;
@@ -10,12 +11,15 @@ use quorate_proto::account::{Account, Conclusion};
 use quorate_proto::attested::Attested;
 use quorate_proto::declaration::{Declaration, VerifiedDeclaration};
 use quorate_proto::result::{Outcome, RebuildResult};
-use quorate_proto::track_record::TrackRecord;
+use quorate_proto::track_record::{DepartureKind, TrackRecord};
 use quorate_proto::verified::VerifiedStatement;
 
 use crate::circumstances::Circumstances;
 use crate::policy::Policy;
 use crate::verdict::Verdict;
+
+/// The kinds of departure that `quorate-tally/13` does not know, each with the first version that knows it.
+const LATER_KINDS: &[(DepartureKind, Engine)] = &[(DepartureKind::HistoryNotRead, Engine::V14)];
 
 /// A version of the rules.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -37,14 +41,16 @@ pub enum Engine {
     /// `quorate-tally/13`: the [track records](crate::departure) of accounts count, and policies may have version 6, with
     /// [joins](crate::policy::Join).
     V13,
+    /// `quorate-tally/14`: knows further [kinds of departure](DepartureKind), which earlier versions read as unknown.
+    V14,
 }
 
 impl Engine {
     /// All versions, the earliest first.
-    pub const ALL: [Self; 8] = [Self::V6, Self::V7, Self::V8, Self::V9, Self::V10, Self::V11, Self::V12, Self::V13];
+    pub const ALL: [Self; 9] = [Self::V6, Self::V7, Self::V8, Self::V9, Self::V10, Self::V11, Self::V12, Self::V13, Self::V14];
 
     /// The newest version.
-    pub const NEWEST: Self = Self::V13;
+    pub const NEWEST: Self = Self::V14;
 
     /// The name, as in verdicts.
     pub const fn name(self) -> &'static str {
@@ -57,6 +63,7 @@ impl Engine {
             Self::V11 => "quorate-tally/11",
             Self::V12 => "quorate-tally/12",
             Self::V13 => "quorate-tally/13",
+            Self::V14 => "quorate-tally/14",
         }
     }
 
@@ -85,6 +92,36 @@ impl Engine {
         result.account.as_deref()?.track_record.as_ref().filter(|_| self >= Self::V13)
     }
 
+    /// A kind of departure as the programs of this version read it.
+    pub(crate) fn read_kind(self, kind: DepartureKind) -> DepartureKind {
+        let is_later = LATER_KINDS.iter().any(|(later, since)| *later == kind && self < *since);
+        if is_later { DepartureKind::Unknown } else { kind }
+    }
+
+    /// A track record as the programs of this version read it. The departures keep the order in which they were signed.
+    pub(crate) fn read_record(self, record: &TrackRecord) -> Cow<'_, TrackRecord> {
+        if self.knows_all_kinds(record) {
+            return Cow::Borrowed(record);
+        }
+        let mut record = record.clone();
+        for departure in &mut record.departures {
+            departure.kind = self.read_kind(departure.kind);
+        }
+        Cow::Owned(record)
+    }
+
+    /// An account as the programs of this version read it.
+    pub(crate) fn read_account(self, account: &Account) -> Cow<'_, Account> {
+        match account.track_record.as_ref().map(|record| self.read_record(record)) {
+            Some(Cow::Owned(record)) => Cow::Owned(Account { track_record: Some(record), ..account.clone() }),
+            _ => Cow::Borrowed(account),
+        }
+    }
+
+    fn knows_all_kinds(self, record: &TrackRecord) -> bool {
+        record.departures.iter().all(|departure| self.read_kind(departure.kind) == departure.kind)
+    }
+
     /// This version and the earlier ones.
     pub(crate) fn up_to_this(self) -> impl Iterator<Item = Self> {
         Self::ALL.into_iter().filter(move |engine| *engine <= self)
@@ -100,8 +137,12 @@ impl Engine {
     ) -> Self {
         // Earlier programs cannot read the policy anyway. One version for all of its verdicts lets histories compare them.
         let earliest = Self::earliest_for(policy);
-        let has_track_record = || statements.iter().any(|result| Self::NEWEST.track_record(result.result()).is_some());
-        if earliest == Self::NEWEST || (earliest == Self::V12 && !has_track_record()) {
+        let mut records = statements.iter().filter_map(|result| Self::NEWEST.track_record(result.result()));
+        let is_earliest_enough = match earliest {
+            Self::V12 => records.next().is_none(),
+            _ => earliest >= Self::V13 && records.all(|record| earliest.knows_all_kinds(record)),
+        };
+        if is_earliest_enough {
             return earliest;
         }
         // The other versions differ only where one operator is enough, or something is revoked, retracted, renamed or ordered, or an
@@ -115,7 +156,7 @@ impl Engine {
         let by =
             |engine: Self| Verdict { engine: String::new(), ..engine.tally(policy, artifact, statements.iter().copied(), circumstances) };
         let newest = by(Self::NEWEST);
-        let earliest = if newest.votes.iter().any(|vote| vote.conclusion.is_some()) { Self::V12 } else { earliest };
+        let earliest = if newest.votes.iter().any(|vote| vote.conclusion.is_some()) { earliest.max(Self::V12) } else { earliest };
         let earliest = if newest.is_reproduced_for_one() { earliest.max(Self::V9) } else { earliest };
         Self::ALL.into_iter().find(|engine| *engine >= earliest && by(*engine) == newest).unwrap_or(Self::NEWEST)
     }

@@ -103,7 +103,7 @@ impl<'s> Case<'_, 's> {
     /// What a result's account says is new, as a verdict states it.
     pub(crate) fn headline(&self, statement: &VerifiedStatement) -> Option<String> {
         let (result, version) = (statement.result(), self.artifact.slot.package.version().unwrap_or_default());
-        let account = result.account.as_ref()?;
+        let account = self.in_force.engine.read_account(result.account.as_ref()?);
         let headline = match self.accepted_move(statement).and_then(|terms| terms.repository) {
             Some(address) => format!("{version} names the accepted repository {address}, and awaits a rebuild from there"),
             None if self.in_force.engine >= Engine::V13 => account.headline_with(version, &result.outcome, result.source.as_ref()),

@@ -13,6 +13,7 @@ use quorate_proto::verified::VerifiedStatement;
 use quorate_proto::{ArtifactSlot, Digest, PackageType};
 use serde::Serialize;
 
+use crate::engine::Engine;
 use crate::policy::Rules;
 
 /// The end of a name or an address that a node has shortened.
@@ -89,7 +90,7 @@ pub(crate) fn items(rules: &Rules, statement: &VerifiedStatement) -> Result<BTre
 /// Lists the items whose vouches make a result's departures usual. `None` if it has none, or if only a vouch for the file can do that.
 ///
 /// A hook can call any member. So the list has all unexplained members, and not only those that the departures name.
-pub(crate) fn departure_items(statement: &VerifiedStatement) -> Option<BTreeSet<Item>> {
+pub(crate) fn departure_items(engine: Engine, statement: &VerifiedStatement) -> Option<BTreeSet<Item>> {
     use DepartureKind as Kind;
     let (result, slot) = (statement.result(), &statement.artifact().slot);
     let account = result.account.as_deref()?;
@@ -97,7 +98,7 @@ pub(crate) fn departure_items(statement: &VerifiedStatement) -> Option<BTreeSet<
     let departures = Some(&account.track_record.as_ref()?.departures).filter(|all| (1..DEPARTURES_LISTED_MAX).contains(&all.len()))?;
     let mut items = BTreeSet::new();
     for departure in departures {
-        match departure.kind {
+        match engine.read_kind(departure.kind) {
             Kind::NewRepository => {
                 let built_from = result.source.as_ref().filter(|source| source.kind == SourceKind::Git).map(|source| &source.uri);
                 items.insert(repository(built_from.or(account.named_repository.as_ref())?).ok()?);

@@ -35,7 +35,8 @@ fn time(seconds: i64) -> Timestamp {
 
 /// One letter for each result. `=` rebuilt and as usual, `-` the same without a track record, `u` not verified and as usual. Notable:
 /// `H` rebuilt with a committed hook, `S` rebuilt and unsigned, `s` not verified and unsigned. Downgraded: `T` without a tag, `M` with a
-/// new member that a rebuild lacks, `P` with a start-up file and no repository.
+/// new member that a rebuild lacks, `P` with a start-up file and no repository. With a history that was not read, which is
+/// notable: `R` rebuilt, `r` not verified. `X` is rebuilt, and has a notable departure of an unknown kind.
 fn result(member: &Member, file: &ArtifactId, letter: char) -> RebuildResult {
     let usual = account(Conclusion::NoObjection, &[]);
     let compiled = account(Conclusion::NotRebuilt, &[]);
@@ -51,6 +52,9 @@ fn result(member: &Member, file: &ArtifactId, letter: char) -> RebuildResult {
         }
         'S' => (identical(file), departing(usual, vec![notable(DepartureKind::Unsigned)])),
         's' => (no_source(), departing(compiled, vec![notable(DepartureKind::Unsigned)])),
+        'R' => (identical(file), departing(usual, vec![notable(DepartureKind::HistoryNotRead)])),
+        'r' => (no_source(), departing(compiled, vec![notable(DepartureKind::HistoryNotRead)])),
+        'X' => (identical(file), departing(usual, vec![notable(DepartureKind::Unknown)])),
         'T' => (no_source(), departing(compiled, vec![downgraded(DepartureKind::NoTag)])),
         'M' => {
             let found = account(Conclusion::LikePredecessor, &[(Effect::AddedCode, "click/extra.py")]);
@@ -242,7 +246,7 @@ fn a_track_record_replaces_the_flag_about_the_branch() {
 
 #[test]
 fn the_proposed_vouch_clears_both_weights() {
-    for row in ["HH=", "ss", "TT", "Tuu", "MM", "PP"] {
+    for row in ["HH=", "ss", "RR", "rr", "TT", "Tuu", "MM", "PP"] {
         let release = Release::of(row);
         let vouched = release.verdict(&release.vouch(), 0);
         assert_eq!((vouched.departure, release.at_gate(&vouched, 0)), (None, Permission::Pass), "{row}");
@@ -277,4 +281,52 @@ fn only_a_policy_of_version_6_lets_verified_files_wait() {
     let release = Release { policy: Policy::parse(&text.replace("version = 5", "version = 6")).unwrap(), ..Release::of("==") };
     let verdict = release.verdict(&[], 0);
     assert_eq!([0, 1].map(|days| release.at_gate(&verdict, days)), [Permission::Wait, Permission::Pass]);
+}
+
+#[test]
+fn a_verdict_names_version_14_only_if_a_later_kind_changes_it() {
+    for version in ["version = 3", "version = 5", "version = 6"] {
+        for (row, engine) in [("RR", Engine::V14), ("r", Engine::V14), ("R==", Engine::V13), ("ss", Engine::V13), ("XX", Engine::V13)] {
+            let mut release = Release::of(row);
+            release.policy = Policy::parse(&release.policy.text().replace("version = 5", version)).unwrap();
+            assert_eq!(release.verdict(&[], 0).engine, engine.name(), "{row} under {version}");
+        }
+    }
+}
+
+#[test]
+fn version_14_gives_the_verdicts_of_version_13_for_the_kinds_that_both_know() {
+    for row in ["===", "--", "uu", "HS=", "suu", "TMu", "PP", "XX"] {
+        let release = Release::of(row);
+        let later = Engine::V14.tally(&release.policy, &release.file, &release.results, at(0));
+        let earlier = Engine::V13.tally(&release.policy, &release.file, &release.results, at(0));
+        assert_eq!(Verdict { engine: earlier.engine.clone(), ..later }, earlier, "{row}");
+    }
+}
+
+#[test]
+fn version_13_reads_an_unread_history_as_an_unknown_kind() {
+    let release = Release::changed("1.2.1", "RR", |result| {
+        let departures = &mut found(result).track_record.as_mut().unwrap().departures;
+        departures.push(Departure::new(Weight::Notable, DepartureKind::Unknown).about("main"));
+    });
+    let earlier = Engine::V13.tally(&release.policy, &release.file, &release.results, at(0));
+    let unknown = "it departs from earlier releases in a way that only a newer Quorate knows: main";
+    assert_eq!(earlier.headline().unwrap(), format!("1.2.1 is rebuilt from its tag, but {unknown}"));
+    assert_eq!(earlier.departure.unwrap().gist, Digest::of(br#"[["unknown",""],["unknown","main"]]"#));
+
+    let later = release.verdict(&[], 0);
+    let not_read = "its repository's history could not be read, so its branch, committers and source changes were not checked";
+    assert_eq!(later.headline().unwrap(), format!("1.2.1 is rebuilt from its tag, but {not_read}; {unknown}"));
+    assert_eq!(later.departure.unwrap().gist, Digest::of(br#"[["history-not-read",""],["unknown","main"]]"#));
+}
+
+#[test]
+fn version_13_counts_an_unread_history_and_an_unknown_kind_as_the_same_departure() {
+    // If the three departures counted as different, the smallest digest would decide. Each release has other digests.
+    for patch in 0..12 {
+        let release = Release::changed(&format!("1.2.{patch}"), "RXS", |_| {});
+        let earlier = Engine::V13.tally(&release.policy, &release.file, &release.results, at(0));
+        assert_eq!(earlier.departure.unwrap().gist, Digest::of(br#"[["unknown",""]]"#), "1.2.{patch}");
+    }
 }
