@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use quorate_proto::account::Conclusion;
+use quorate_proto::account::{Account, Conclusion};
 use quorate_proto::declaration::{Declaration, VerifiedDeclaration, VouchedMember};
 use quorate_proto::result::Outcome;
 use quorate_proto::track_record::{TrackRecord, Weight};
@@ -13,6 +13,7 @@ use quorate_proto::verified::VerifiedStatement;
 use quorate_proto::{ArtifactId, Digest, Purl, Timestamp};
 use serde::Serialize;
 
+use crate::assessor::{Assessor, ResultView};
 use crate::ballot::{Ballot, Vote};
 use crate::count::Case;
 use crate::engine::Engine;
@@ -87,53 +88,56 @@ impl<'c> Case<'c, '_> {
     pub(crate) fn clearing(&self, vote: &Vote) -> Option<Vec<Terms<'c>>> {
         self.in_force.package_vouches(self.circumstances.as_of).next()?;
         let latest = || self.selection.latest(&vote.operator, self.artifact.digest);
-        let against = latest().filter(|result| !self.names_against(result).is_empty());
-        let mut used = against.map(|result| self.clear(result)).collect::<Option<Vec<_>>>()?.concat();
+        let assessor = self.assessor();
+        let against = latest().map(ResultView::from).filter(|result| !assessor.names_against(*result).is_empty());
+        let mut used = against.map(|result| assessor.clear(result)).collect::<Option<Vec<_>>>()?.concat();
         if matches!(vote.ballot, Ballot::Unverified { .. }) {
             let mut unverified = latest().filter(|result| matches!(self.ballot(result), Ballot::Unverified { .. }));
-            used.extend(unverified.find_map(|result| self.clear(result))?);
+            used.extend(unverified.find_map(|result| assessor.clear(result.into()))?);
         }
         (!used.is_empty()).then_some(used)
     }
 
-    /// The vouch that accepts the repository for which a result accuses the file. Code that runs unasked stays accused.
-    pub(crate) fn accepted_move(&self, statement: &VerifiedStatement) -> Option<Terms<'c>> {
-        let named = other_repository(statement.result())?;
-        let is_calm = statement.result().account.as_ref()?.changes.iter().all(|change| !change.effect.runs_unasked());
-        self.in_force.package_vouches(self.circumstances.as_of).find(|terms| is_calm && terms.covers(&named))
-    }
-
     /// The vouches that accept the repositories of an operator's results.
     pub(crate) fn accepted_moves(&self, vote: &Vote) -> impl Iterator<Item = Terms<'c>> {
-        self.selection.latest(&vote.operator, self.artifact.digest).filter_map(|result| self.accepted_move(result))
+        self.selection.latest(&vote.operator, self.artifact.digest).filter_map(|result| self.assessor().accepted_move(result.into()))
     }
 
     /// The vouches that excuse the departures of an operator's results.
     pub(crate) fn excuses(&self, vote: &Vote) -> impl Iterator<Item = Terms<'c>> {
-        self.selection.latest(&vote.operator, self.artifact.digest).filter_map(|result| self.excusing(result)).flatten()
+        self.selection.latest(&vote.operator, self.artifact.digest).filter_map(|result| self.assessor().excusing(result.into())).flatten()
+    }
+}
+
+impl<'c> Assessor<'c> {
+    /// The vouch that accepts the repository for which a result accuses the file. Code that runs unasked stays accused.
+    pub(crate) fn accepted_move(&self, result: ResultView<'_>) -> Option<Terms<'c>> {
+        let named = other_repository(result)?;
+        let is_calm = result.account?.changes.iter().all(|change| !change.effect.runs_unasked());
+        self.in_force.package_vouches(self.as_of).find(|terms| is_calm && terms.covers(&named))
     }
 
     /// The vouches that excuse all departures of a result. `None` if it has no departure.
-    pub(crate) fn excusing(&self, statement: &VerifiedStatement) -> Option<Vec<Terms<'c>>> {
-        self.in_force.engine.track_record(statement.result())?.weight()?;
-        self.covering(departure_items(self.in_force.engine, statement))
+    pub(crate) fn excusing(&self, result: ResultView<'_>) -> Option<Vec<Terms<'c>>> {
+        self.in_force.engine.track_record(result)?.weight()?;
+        self.covering(departure_items(self.in_force.engine, result), result.artifact.digest)
     }
 
     /// The vouches that clear a result. For a downgraded file, vouches for members count only if they excuse its departures too.
-    fn clear(&self, statement: &VerifiedStatement) -> Option<Vec<Terms<'c>>> {
-        let items = match self.in_force.engine.track_record(statement.result()).and_then(TrackRecord::weight) {
-            Some(Weight::Downgraded) => with_departures(self.in_force.engine, self.rules, statement).ok(),
-            _ => items(self.rules, statement).ok(),
+    pub(crate) fn clear(&self, result: ResultView<'_>) -> Option<Vec<Terms<'c>>> {
+        let items = match self.in_force.engine.track_record(result).and_then(TrackRecord::weight) {
+            Some(Weight::Downgraded) => with_departures(self.in_force.engine, self.rules, result).ok(),
+            _ => items(self.rules, result).ok(),
         };
-        self.covering(items)
+        self.covering(items, result.artifact.digest)
     }
 
     /// For each item the first vouch that covers it, or else the first for the whole file.
-    fn covering(&self, items: Option<BTreeSet<Item>>) -> Option<Vec<Terms<'c>>> {
-        let valid = || self.in_force.package_vouches(self.circumstances.as_of);
+    fn covering(&self, items: Option<BTreeSet<Item>>, file: Digest) -> Option<Vec<Terms<'c>>> {
+        let valid = || self.in_force.package_vouches(self.as_of);
         let first = |item: &Item| valid().find(|terms| terms.covers(item));
         let by_items = items.and_then(|items| items.iter().map(first).collect::<Option<Vec<_>>>());
-        by_items.or_else(|| Some(vec![valid().find(|terms| terms.digest == Some(self.artifact.digest))?]))
+        by_items.or_else(|| Some(vec![valid().find(|terms| terms.digest == Some(file))?]))
     }
 }
 
@@ -201,7 +205,7 @@ impl Proposal {
         let mut sides: BTreeMap<BTreeSet<Item>, Side> = BTreeMap::new();
         for statement in statements {
             let is_its_vote = |vote: &Vote| vote.departure.is_some() && vote.results.contains(&statement.digest());
-            if let Some((seat, items)) = verdict.votes.iter().position(is_its_vote).zip(departure_items(Engine::NEWEST, statement)) {
+            if let Some((seat, items)) = verdict.votes.iter().position(is_its_vote).zip(departure_items(Engine::NEWEST, statement.into())) {
                 sides.entry(items).or_insert_with(|| Side::empty(policy.seats())).add(seat);
             }
         }
@@ -247,14 +251,13 @@ impl Proposal {
 }
 
 /// Lists everything that keeps a result from being a match, and the items of its departures.
-fn with_departures(engine: Engine, rules: &Rules, statement: &VerifiedStatement) -> Result<BTreeSet<Item>, Obstacle> {
-    let result = statement.result();
-    let mut all = departure_items(engine, statement).ok_or(Obstacle::Departure)?;
-    match result.account.as_ref().map(|account| account.plain_conclusion()) {
+fn with_departures(engine: Engine, rules: &Rules, result: ResultView<'_>) -> Result<BTreeSet<Item>, Obstacle> {
+    let mut all = departure_items(engine, result).ok_or(Obstacle::Departure)?;
+    match result.account.map(Account::plain_conclusion) {
         Some(Conclusion::NoObjection) if result.outcome.reproduces() => {}
         // The signed conclusion of a downgraded file hides that it has no source.
         Some(Conclusion::NoRepository | Conclusion::NotInRepository) => return Err(Obstacle::NoSource),
-        _ => all.extend(items(rules, statement)?),
+        _ => all.extend(items(rules, result)?),
     }
     Ok(all)
 }
@@ -267,7 +270,7 @@ fn unexcused<'s>(
 ) -> Result<BTreeSet<Item>, Obstacle> {
     let mut open = BTreeSet::new();
     for statement in results.filter(|one| one.result().account.as_ref().is_some_and(|account| account.departure().is_some())) {
-        open.extend(with_departures(Engine::NEWEST, rules, statement)?);
+        open.extend(with_departures(Engine::NEWEST, rules, statement.into())?);
     }
     open.retain(|item| !is_vouched(item));
     Ok(open)
@@ -280,12 +283,11 @@ fn unvouched<'s>(
     is_vouched: impl Fn(&Item) -> bool,
 ) -> Result<BTreeSet<Item>, Obstacle> {
     let mut open = BTreeSet::new();
-    for statement in results {
-        let result = statement.result();
-        let objects = result.account.as_ref().is_some_and(|account| account.conclusion != Conclusion::NoObjection);
+    for result in results.map(ResultView::from) {
+        let objects = result.account.is_some_and(|account| account.conclusion != Conclusion::NoObjection);
         match other_repository(result).filter(|named| !is_vouched(named)) {
             Some(named) => open.extend([named]),
-            None if objects || matches!(result.outcome, Outcome::Different { .. }) => open.extend(items(rules, statement)?),
+            None if objects || matches!(result.outcome, Outcome::Different { .. }) => open.extend(items(rules, result)?),
             None => {}
         }
     }

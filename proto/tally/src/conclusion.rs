@@ -52,8 +52,8 @@ pub struct Details {
     /// The weight of the departure that holds the file. A notable one stays here after its wait has ended.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub departure: Option<Weight>,
-    /// The time from which the file's wait counts: its publication, or else the first result. Absent unless it has a departure, or the
-    /// policy's version lets verified files wait.
+    /// The time from which the file's wait counts: its publication, or else the first result. A verdict gives one only if the file has a
+    /// departure, or the policy's version lets verified files wait.
     #[serde(rename = "publicSince", skip_serializing_if = "Option::is_none")]
     pub public_since: Option<Timestamp>,
 }
@@ -82,12 +82,9 @@ impl Conclusion {
         // A verdict does not show a differing result without an account while its vote has expired, or waits for a grade.
         let differs = |result: &RebuildResult| result.account.is_none() && matches!(result.outcome, Outcome::Different { .. });
         let disposition = policy.disposition(verdict);
-        let caveat = match (disposition, verdict.flags.contains(&Flag::OffBranch)) {
-            (Disposition::Met, false) => None,
-            _ if verdict.is_accused() || (verdict.vouches.is_empty() && voting().any(differs)) => Some(Caveat::Accused),
-            _ if verdict.is_too_different() || verdict.is_downgraded() => Some(Caveat::TooDifferent),
-            (_, is_off_branch) => is_off_branch.then_some(Caveat::OffBranch),
-        };
+        let is_accused = verdict.is_accused() || (verdict.vouches.is_empty() && voting().any(differs));
+        let is_too_different = verdict.is_too_different() || verdict.is_downgraded();
+        let caveat = Caveat::gravest(disposition, is_accused, is_too_different, verdict.flags.contains(&Flag::OffBranch));
         let sources = voting().filter_map(|result| Some(result.source.as_ref()?.kind)).collect();
         // The threshold from before a join is enough only for results from before it.
         let is_deciding = |one: &&&VerifiedStatement| match verdict.decided_before {
@@ -160,6 +157,16 @@ impl Details {
 }
 
 impl Caveat {
+    /// Chooses the caveat of a file. One that meets the policy has none, unless it is off its branch.
+    pub(crate) fn gravest(disposition: Disposition, is_accused: bool, is_too_different: bool, is_off_branch: bool) -> Option<Self> {
+        match disposition {
+            Disposition::Met if !is_off_branch => None,
+            _ if is_accused => Some(Self::Accused),
+            _ if is_too_different => Some(Self::TooDifferent),
+            _ => is_off_branch.then_some(Self::OffBranch),
+        }
+    }
+
     /// What it means for the file, for people.
     pub const fn meaning(self) -> &'static str {
         match self {

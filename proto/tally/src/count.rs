@@ -7,6 +7,7 @@ use quorate_proto::feed::EquivocationProof;
 use quorate_proto::verified::VerifiedStatement;
 use quorate_proto::{ArtifactId, Digest, OperatorId, Timestamp};
 
+use crate::assessor::{Assessor, ResultView};
 use crate::attribute::Attribute;
 use crate::ballot::{Ballot, Vote};
 use crate::circumstances::Circumstances;
@@ -117,6 +118,11 @@ pub(crate) struct Other {
 }
 
 impl<'c> Case<'c, '_> {
+    /// The rules and vouches that apply to each single result.
+    pub(crate) fn assessor(&self) -> Assessor<'c> {
+        Assessor { rules: self.rules, in_force: self.in_force, as_of: self.circumstances.as_of }
+    }
+
     /// Computes the verdict, and returns it with the count behind it.
     pub(crate) fn decided(&self) -> (Count<'c>, Verdict) {
         let (votes, outside) = (self.votes(), self.outside_votes());
@@ -176,7 +182,7 @@ impl<'c> Case<'c, '_> {
             let start = if equivocators.contains(&operator) { Ballot::Equivocated } else { Ballot::Absent };
             let latest = || self.selection.latest(&operator, self.artifact.digest);
             let gravity = |one: &Conclusion| (!one.accuses(), *one != Conclusion::TooDifferent, *one);
-            let conclusion = latest().filter_map(|result| self.conclusion(result)).min_by_key(gravity);
+            let conclusion = latest().filter_map(|result| self.assessor().conclusion(result.into())).min_by_key(gravity);
             // Nodes that speak against the file for different reasons do not cancel the accusation of one of them.
             let aligned = |ballot| match (ballot, conclusion) {
                 (Ballot::Different { .. }, Some(one)) if one.accuses() => Ballot::Different { rebuilt: accusation(one) },
@@ -199,15 +205,9 @@ impl<'c> Case<'c, '_> {
 
     /// The ballot of a single result, under the policy's rules and with its grade.
     pub(crate) fn ballot(&self, statement: &VerifiedStatement) -> Ballot {
-        match self.rules.ballot(self.in_force.engine, statement.result(), self.circumstances.as_of) {
+        match self.assessor().ballot(statement.into()) {
             objected @ Ballot::NotCounted { .. } => objected,
-            ballot => match self.rules.waits_for_grade(self.grades.grade(statement.digest())) {
-                Some(reason) => Ballot::Pending { reason },
-                None if self.accepted_move(statement).is_some() => {
-                    Ballot::Unverified { reason: Conclusion::NewRepository.name().to_owned() }
-                }
-                None => ballot,
-            },
+            ballot => self.rules.waits_for_grade(self.grades.grade(statement.digest())).map_or(ballot, |reason| Ballot::Pending { reason }),
         }
     }
 
@@ -222,9 +222,9 @@ impl<'c> Case<'c, '_> {
     /// The highest severity of an operator's differing results.
     fn severity(&self, vote: &Vote) -> Severity {
         let latest = self.selection.latest(&vote.operator, self.artifact.digest);
-        let results = latest.map(VerifiedStatement::result);
+        let results = latest.map(ResultView::from);
         results
-            .filter_map(|result| Severity::of_finding(&result.outcome, self.in_force.engine.account(result)))
+            .filter_map(|result| Severity::of_finding(result.outcome, self.in_force.engine.account(result)))
             .max()
             .unwrap_or(Severity::Medium)
     }
@@ -321,7 +321,8 @@ impl<'c> Count<'c> {
         if vote.conclusion.is_none() {
             return self.add_other(case, seat, vote, ballot);
         }
-        let names: BTreeSet<_> = case.differing(vote).flat_map(|result| case.names_against(result)).chain([ballot.to_owned()]).collect();
+        let names: BTreeSet<_> =
+            case.differing(vote).flat_map(|result| case.assessor().names_against(result.into())).chain([ballot.to_owned()]).collect();
         let (open, vouched): (Vec<_>, Vec<_>) =
             names.iter().partition(|name| case.in_force.vouches(name, case.circumstances.as_of).is_empty());
         for name in if vouched.is_empty() { open } else { vouched } {

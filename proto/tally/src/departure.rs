@@ -82,8 +82,9 @@ impl<'s> Case<'_, 's> {
 
     /// The track record of a result, if it has departures and no vouch excuses them.
     fn open_record(&self, statement: &'s VerifiedStatement) -> Option<Cow<'s, TrackRecord>> {
-        let record = self.in_force.engine.track_record(statement.result())?;
-        (record.weight().is_some() && self.excusing(statement).is_none()).then(|| self.in_force.engine.read_record(record))
+        let record = self.in_force.engine.track_record(statement.into())?;
+        (record.weight().is_some() && self.assessor().excusing(statement.into()).is_none())
+            .then(|| self.in_force.engine.read_record(record))
     }
 
     fn departing(&self, votes: &[Vote]) -> Vec<Departing<'s>> {
@@ -109,13 +110,15 @@ impl<'s> Case<'_, 's> {
 
     /// The end of the time in which a late commit or tag can still spare the publisher an alert.
     fn running_grace(&self, one: &Departing<'_>) -> Option<Timestamp> {
-        let end = grace_from_upload(one.statement.result(), self.rules.grace).filter(|_| one.record.has_grace_time())?;
+        let result = one.statement.result();
+        let end = grace_from_upload(result.registry.published_at, result.finished_at, self.rules.grace)
+            .filter(|_| one.record.has_grace_time())?;
         (self.circumstances.as_of? < end).then_some(end)
     }
 
     fn finding_of(&self, statement: &VerifiedStatement) -> Option<Finding> {
         let conclusion = statement.result().account.as_ref()?.plain_conclusion();
-        Some(Finding { conclusion, headline: self.headline(statement)?, result: statement.digest() })
+        Some(Finding { conclusion, headline: self.assessor().headline(statement.into())?, result: statement.digest() })
     }
 
     fn gist(&self, record: &TrackRecord) -> Digest {

@@ -62,7 +62,7 @@ impl<'c, 's> Case<'c, 's> {
 
     /// The last result of a node before each join, as long as the node has kept its stance since. So a repeated word costs no vote.
     fn early_results(&self, vote: &Vote, word: &'s VerifiedStatement) -> Vec<EarlyResult> {
-        let ballot = |result: &VerifiedStatement| self.rules.ballot(self.in_force.engine, result.result(), self.circumstances.as_of);
+        let ballot = |result: &VerifiedStatement| self.rules.ballot(self.in_force.engine, result.into(), self.circumstances.as_of);
         let stance = Stance::of(&ballot(word));
         // A vouch clears the word alone. The results before it may have found something else.
         let is_kept =

@@ -14,6 +14,7 @@ use quorate_proto::result::{Outcome, RebuildResult};
 use quorate_proto::track_record::{DepartureKind, TrackRecord};
 use quorate_proto::verified::VerifiedStatement;
 
+use crate::assessor::ResultView;
 use crate::circumstances::Circumstances;
 use crate::policy::Policy;
 use crate::verdict::Verdict;
@@ -83,13 +84,13 @@ impl Engine {
     }
 
     /// The account of a result, if these rules read accounts.
-    pub(crate) fn account(self, result: &RebuildResult) -> Option<&Account> {
-        result.account.as_deref().filter(|_| self >= Self::V12)
+    pub(crate) fn account(self, result: ResultView<'_>) -> Option<&Account> {
+        result.account.filter(|_| self >= Self::V12)
     }
 
     /// The track record of a result, if these rules read track records.
-    pub(crate) fn track_record(self, result: &RebuildResult) -> Option<&TrackRecord> {
-        result.account.as_deref()?.track_record.as_ref().filter(|_| self >= Self::V13)
+    pub(crate) fn track_record(self, result: ResultView<'_>) -> Option<&TrackRecord> {
+        result.account?.track_record.as_ref().filter(|_| self >= Self::V13)
     }
 
     /// A kind of departure as the programs of this version read it.
@@ -137,7 +138,7 @@ impl Engine {
     ) -> Self {
         // Earlier programs cannot read the policy anyway. One version for all of its verdicts lets histories compare them.
         let earliest = Self::earliest_for(policy);
-        let mut records = statements.iter().filter_map(|result| Self::NEWEST.track_record(result.result()));
+        let mut records = statements.iter().filter_map(|result| Self::NEWEST.track_record((*result).into()));
         let is_earliest_enough = match earliest {
             Self::V12 => records.next().is_none(),
             _ => earliest >= Self::V13 && records.all(|record| earliest.knows_all_kinds(record)),

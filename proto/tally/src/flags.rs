@@ -8,6 +8,7 @@ use quorate_proto::result::Source;
 use quorate_proto::verified::VerifiedStatement;
 use quorate_proto::{ArtifactId, Digest};
 
+use crate::assessor::ResultView;
 use crate::ballot::{Ballot, Vote};
 use crate::engine::Engine;
 use crate::grading::counted;
@@ -31,14 +32,18 @@ pub(crate) fn flags(engine: Engine, artifact: &ArtifactId, selection: &Selection
         flags.insert(Flag::SourceSplit);
     }
     let latest = votes.iter().flat_map(|vote| selection.latest(&vote.operator, artifact.digest));
-    for result in latest.map(VerifiedStatement::result) {
+    for result in latest.map(ResultView::from) {
         let Some(account) = engine.account(result) else { continue };
-        // A track record has this as a departure, which takes a quorum and raises no alert.
-        flags.extend((account.off_branch && engine.track_record(result).is_none()).then_some(Flag::OffBranch));
+        flags.extend(is_off_branch(engine, result).then_some(Flag::OffBranch));
         let flagged = account.attested.as_ref().filter(|attested| attested.is_flagged());
         flags.extend(flagged.map(|attested| if attested.contradicted { Flag::ProvenanceContradicted } else { Flag::ProvenanceDropped }));
     }
     flags
+}
+
+/// Whether a result raises [`Flag::OffBranch`]. A track record has this as a departure, which takes a quorum and raises no alert.
+pub(crate) fn is_off_branch(engine: Engine, result: ResultView<'_>) -> bool {
+    engine.account(result).is_some_and(|account| account.off_branch) && engine.track_record(result).is_none()
 }
 
 /// Selects the commitments that no result claims to open. Whether such a claim is true is checked elsewhere.

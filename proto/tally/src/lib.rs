@@ -17,6 +17,7 @@
 //!   ([`record`]).
 //! - The consumer's [`decision`] about a file, from [`advisories`] and the [`conclusion`] of each verdict, and whether the file
 //!   then passes, waits or is blocked ([`passage`]).
+//! - The conclusion of a scan on the user's own machine, which needs no keys or votes ([`local`]).
 //! - Verdicts on many files for use without a server ([`mod@pack`]).
 //! - Who builds which release in a large network ([`crew`]).
 //! - Weak policies: who could fool or block one ([`doctor`]).
@@ -24,6 +25,7 @@
 //! Out of scope: clocks (times are arguments), logs, networks, and trust in whoever collected the results.
 
 pub mod advisories;
+mod assessor;
 mod attribute;
 pub mod ballot;
 mod circumstances;
@@ -46,6 +48,7 @@ mod grading;
 mod groups;
 pub mod history;
 mod in_force;
+pub mod local;
 pub mod marks;
 pub mod outside;
 pub mod pack;

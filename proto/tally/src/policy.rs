@@ -45,6 +45,9 @@ pub const POLICY_BYTES_MAX: usize = 256 * 1024;
 
 const FORMAT: Format = Format { name: "quorate-policy", version: 6 };
 
+/// The text of [`Policy::without_operators`].
+const WITHOUT_OPERATORS: &str = "version = 5\nthreshold = 1\noperator = []\n";
+
 /// A valid policy.
 #[derive(Clone, Debug)]
 pub struct Policy {
@@ -78,6 +81,22 @@ pub enum Disposition {
 impl Policy {
     /// Parses and checks a policy.
     pub fn parse(text: &str) -> Result<Self, PolicyError> {
+        let policy = Self::read(text)?;
+        policy.check()?;
+        people::check(&policy.file)?;
+        Ok(policy)
+    }
+
+    /// The policy of a [local scan](crate::local) for a user who has none: no operators, advisories or vouches, and the default rules.
+    ///
+    /// No verdict can meet it, so [`Self::parse`] refuses its text.
+    #[expect(clippy::missing_panics_doc, reason = "the text is a constant, which a test reads")]
+    pub fn without_operators() -> Self {
+        Self::read(WITHOUT_OPERATORS).expect("the constant text is well-formed")
+    }
+
+    /// Parses a policy without checking that its rules can be met.
+    fn read(text: &str) -> Result<Self, PolicyError> {
         if text.len() > POLICY_BYTES_MAX {
             return Err(PolicyError::TooLarge { got: text.len(), limit: POLICY_BYTES_MAX });
         }
@@ -93,7 +112,7 @@ impl Policy {
         let voters = voters::voters(&file.operator)?;
         let rebuilders = voters::rebuilders(&file, &voters)?;
         let groups = voters::groups(&file, &voters, &rebuilders)?;
-        let policy = Self {
+        Ok(Self {
             enrolled: voters.iter().map(|voter| voter.operator).collect(),
             joins: joins::joins(&file, &voters, &groups[0]),
             groups,
@@ -105,10 +124,7 @@ impl Policy {
             voters,
             rebuilders,
             file,
-        };
-        policy.check()?;
-        people::check(&policy.file)?;
-        Ok(policy)
+        })
     }
 
     /// Checks that every rule can be met, and that every entry has an effect.

@@ -7,12 +7,12 @@ use std::collections::BTreeSet;
 use quorate_proto::account::{Account, Conclusion};
 use quorate_proto::comparison::{Difference, DifferenceClass, Side};
 use quorate_proto::declaration::VouchedMember;
-use quorate_proto::result::{DifferenceList, Outcome, RebuildResult, SourceKind};
+use quorate_proto::result::{DifferenceList, Outcome, SourceKind};
 use quorate_proto::track_record::{DEPARTURES_LISTED_MAX, Departure, DepartureKind};
-use quorate_proto::verified::VerifiedStatement;
 use quorate_proto::{ArtifactSlot, Digest, PackageType};
 use serde::Serialize;
 
+use crate::assessor::ResultView;
 use crate::engine::Engine;
 use crate::policy::Rules;
 
@@ -64,16 +64,16 @@ impl Obstacle {
 }
 
 /// Lists everything that keeps a result from being a match. The list is never empty.
-pub(crate) fn items(rules: &Rules, statement: &VerifiedStatement) -> Result<BTreeSet<Item>, Obstacle> {
-    let (result, slot) = (statement.result(), &statement.artifact().slot);
-    let account = result.account.as_deref();
+pub(crate) fn items(rules: &Rules, result: ResultView<'_>) -> Result<BTreeSet<Item>, Obstacle> {
+    let slot = &result.artifact.slot;
+    let account = result.account;
     check_source(rules, result)?;
     if has_own_anomaly(result) {
         return Err(Obstacle::Structure);
     }
     // The account of a Debian package is about its source archive, and not about the members of the file.
     let of_file = account.filter(|_| slot.package.kind() != Some(PackageType::Deb));
-    let mut items = match (&result.outcome, of_file) {
+    let mut items = match (result.outcome, of_file) {
         (Outcome::Different { .. }, None) if account.is_some_and(|account| account.conclusion.accuses()) => return Err(Obstacle::NoSource),
         (Outcome::Different { differences, .. }, _) => differing(slot, differences, of_file)?,
         // That a member is unchanged proves nothing: the predecessor may have brought it in.
@@ -90,17 +90,17 @@ pub(crate) fn items(rules: &Rules, statement: &VerifiedStatement) -> Result<BTre
 /// Lists the items whose vouches make a result's departures usual. `None` if it has none, or if only a vouch for the file can do that.
 ///
 /// A hook can call any member. So the list has all unexplained members, and not only those that the departures name.
-pub(crate) fn departure_items(engine: Engine, statement: &VerifiedStatement) -> Option<BTreeSet<Item>> {
+pub(crate) fn departure_items(engine: Engine, result: ResultView<'_>) -> Option<BTreeSet<Item>> {
     use DepartureKind as Kind;
-    let (result, slot) = (statement.result(), &statement.artifact().slot);
-    let account = result.account.as_deref()?;
+    let slot = &result.artifact.slot;
+    let account = result.account?;
     // A full list may have been cut short.
     let departures = Some(&account.track_record.as_ref()?.departures).filter(|all| (1..DEPARTURES_LISTED_MAX).contains(&all.len()))?;
     let mut items = BTreeSet::new();
     for departure in departures {
         match engine.read_kind(departure.kind) {
             Kind::NewRepository => {
-                let built_from = result.source.as_ref().filter(|source| source.kind == SourceKind::Git).map(|source| &source.uri);
+                let built_from = result.source.filter(|source| source.kind == SourceKind::Git).map(|source| &source.uri);
                 items.insert(repository(built_from.or(account.named_repository.as_ref())?).ok()?);
             }
             Kind::InstallScript
@@ -129,15 +129,15 @@ fn names_a_change(slot: &ArtifactSlot, account: &Account, departure: &Departure)
 }
 
 /// The repository that an accused release names instead of the established one.
-pub(crate) fn other_repository(result: &RebuildResult) -> Option<Item> {
-    let account = result.account.as_deref().filter(|account| account.conclusion == Conclusion::OtherRepository)?;
+pub(crate) fn other_repository(result: ResultView<'_>) -> Option<Item> {
+    let account = result.account.filter(|account| account.conclusion == Conclusion::OtherRepository)?;
     repository(account.named_repository.as_deref()?).ok()
 }
 
 /// Checks that a match with the result's source would have confirmed the file.
-fn check_source(rules: &Rules, result: &RebuildResult) -> Result<(), Obstacle> {
-    let kind = result.source.as_ref().map_or(SourceKind::Git, |source| source.kind);
-    let is_sourced = match result.account.as_ref().map(|account| account.conclusion) {
+fn check_source(rules: &Rules, result: ResultView<'_>) -> Result<(), Obstacle> {
+    let kind = result.source.map_or(SourceKind::Git, |source| source.kind);
+    let is_sourced = match result.account.map(|account| account.conclusion) {
         Some(Conclusion::OtherRepository) => return Err(Obstacle::NotRebuiltThere),
         Some(Conclusion::NoCommit | Conclusion::NotInRepository) => false,
         Some(Conclusion::NoRepository) => result.outcome.rebuilt().is_some(),
@@ -148,7 +148,7 @@ fn check_source(rules: &Rules, result: &RebuildResult) -> Result<(), Obstacle> {
 }
 
 /// Whether the published file has a fault that the rebuilt one lacks. Differences list such a fault only if no member differs.
-fn has_own_anomaly(result: &RebuildResult) -> bool {
+fn has_own_anomaly(result: ResultView<'_>) -> bool {
     let of = |side| result.anomalies.iter().filter(move |one| one.side == side).map(|one| (one.kind, &one.member));
     of(Side::Published).any(|fault| of(Side::Rebuilt).all(|other| other != fault))
 }
@@ -179,9 +179,9 @@ fn unexplained(slot: &ArtifactSlot, account: &Account) -> Result<Vec<Item>, Obst
 }
 
 /// The repository that the file was held against, unless that is the established one.
-fn new_repository(result: &RebuildResult, account: &Account) -> Result<Option<Item>, Obstacle> {
+fn new_repository(result: ResultView<'_>, account: &Account) -> Result<Option<Item>, Obstacle> {
     let is_new = account.conclusion == Conclusion::NewRepository || account.repository.is_none();
-    match &result.source {
+    match result.source {
         _ if !is_new => Ok(None),
         Some(source) if source.kind != SourceKind::Git => Ok(None),
         Some(source) => repository(&source.uri).map(Some),

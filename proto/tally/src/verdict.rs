@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_proto::account::Conclusion;
 use quorate_proto::track_record::Weight;
-use quorate_proto::{ArtifactId, Digest, Timestamp, is_hidden};
+use quorate_proto::{ArtifactId, Digest, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::attribute::Attribute;
 use crate::ballot::{Ballot, Vote};
 use crate::departure::Departed;
 use crate::engine::Engine;
-use crate::finding::Finding;
+use crate::finding::{Finding, printable};
 use crate::history::{History, Past, rules};
 use crate::outside::OutsideVote;
 use crate::severity::Severity;
@@ -249,8 +249,7 @@ impl Verdict {
 
     /// What is new about the release, on one line and without hidden characters.
     pub fn headline(&self) -> Option<String> {
-        let shown = |c: char| if is_hidden(c) || c.is_control() { char::REPLACEMENT_CHARACTER } else { c };
-        self.finding.as_ref().map(|finding| finding.headline.chars().map(shown).collect())
+        self.finding.as_ref().map(|finding| printable(&finding.headline))
     }
 
     /// The headline, if there is one, and the numbers behind the state.

@@ -7,6 +7,7 @@ use quorate_proto::result::{Outcome, RebuildResult};
 use quorate_proto::verified::VerifiedStatement;
 use quorate_proto::{ArtifactId, Digest, FileName, NodeId, OperatorId, Purl};
 
+use crate::assessor::ResultView;
 use crate::ballot::Ballot;
 use crate::engine::Engine;
 use crate::policy::Policy;
@@ -112,7 +113,8 @@ impl Answers {
     ) -> Self {
         let ballot = |word: &Word| {
             let statement = read(word.node, word.sequence).filter(|statement| !policy.excludes(statement))?;
-            let (rules, result) = (policy.rules_for(&statement.artifact().slot.package), statement.result());
+            let rules = policy.rules_for(&statement.artifact().slot.package);
+            let result = ResultView::from(&statement);
             // Sharing is about results that have just arrived, so none is too old.
             Some(rules.ballot(Engine::NEWEST, result, Some(result.finished_at)))
         };

@@ -6,10 +6,11 @@ use std::time::Duration;
 use quorate_proto::account::Conclusion;
 use quorate_proto::comparison::{Level, PassUse, Risk};
 use quorate_proto::outside::Agreement;
-use quorate_proto::result::{Assist, Outcome, RebuildResult, SourceKind};
+use quorate_proto::result::{Assist, Outcome, SourceKind};
 use quorate_proto::{PurlPattern, Timestamp};
 
 use super::file::{Accept, Allow, Consequence, PackageRule, PolicyFile};
+use crate::assessor::ResultView;
 use crate::attribute::Attribute;
 use crate::ballot::{Ballot, other_file};
 use crate::engine::Engine;
@@ -108,8 +109,8 @@ impl Rules {
     }
 
     /// Returns the conclusion of a result's account if it decides the ballot. `None`: the outcome decides.
-    pub(crate) fn deciding(&self, engine: Engine, result: &RebuildResult) -> Option<Conclusion> {
-        let (account, outcome) = (engine.account(result)?, &result.outcome);
+    pub(crate) fn deciding(&self, engine: Engine, result: ResultView<'_>) -> Option<Conclusion> {
+        let (account, outcome) = (engine.account(result)?, result.outcome);
         let conclusion = account.conclusion;
         match (conclusion, outcome) {
             (Conclusion::TooDifferent, _) if engine.track_record(result).is_some() => Some(account.plain_conclusion()),
@@ -131,7 +132,7 @@ impl Rules {
     }
 
     /// Computes the ballot of a single result at a time. Without a time every result is too old.
-    pub(crate) fn ballot(&self, engine: Engine, result: &RebuildResult, as_of: Option<Timestamp>) -> Ballot {
+    pub(crate) fn ballot(&self, engine: Engine, result: ResultView<'_>, as_of: Option<Timestamp>) -> Ballot {
         if let Some(days) = self.max_age_days
             && as_of.is_none_or(|now| is_older(result.finished_at, days, now))
         {
@@ -144,14 +145,14 @@ impl Rules {
             None => {}
         }
         let own_upload = SourceKind::SourceDistribution;
-        let matches_own_upload = result.outcome.reproduces() && result.source.as_ref().is_some_and(|source| source.kind == own_upload);
+        let matches_own_upload = result.outcome.reproduces() && result.source.is_some_and(|source| source.kind == own_upload);
         if engine >= Engine::V12 && self.version >= 5 && matches_own_upload && !self.allows_source(own_upload) {
             return Ballot::Unverified { reason: "source-distribution".to_owned() };
         }
         if let Some(reason) = self.objection(result) {
             return Ballot::NotCounted { reason };
         }
-        match (&result.outcome, other_file(&result.outcome)) {
+        match (result.outcome, other_file(result.outcome)) {
             (_, Some(rebuilt)) => Ballot::Different { rebuilt },
             (Outcome::Identical { .. }, _) => Ballot::Identical,
             (Outcome::Equivalent { level, .. }, _) => Ballot::Equivalent { level: *level },
@@ -183,9 +184,9 @@ impl Rules {
     }
 
     /// The reason why a result's build does not count. `None` if it counts.
-    pub(crate) fn objection(&self, result: &RebuildResult) -> Option<String> {
+    pub(crate) fn objection(&self, result: ResultView<'_>) -> Option<String> {
         // A failed build counts as failed, whatever its source was.
-        let source = result.source.as_ref().filter(|_| result.outcome.rebuilt().is_some());
+        let source = result.source.filter(|_| result.outcome.rebuilt().is_some());
         // Since version 5 a file that differs from its own upload is always accused, even where a match would prove nothing.
         let is_heard = |kind| {
             self.allows_source(kind) || (self.version >= 5 && kind == SourceKind::SourceDistribution && !result.outcome.reproduces())
@@ -196,7 +197,7 @@ impl Rules {
         if let Some(assist) = result.assists.iter().find(|assist| result.outcome.rebuilt().is_some() && !self.allows(assist)) {
             return Some(format!("assist {} is not allowed", assist.name.chars().take(64).collect::<String>()));
         }
-        match &result.outcome {
+        match result.outcome {
             Outcome::Equivalent { level, passes, .. } => self.objection_to_passes(*level, passes),
             _ => None,
         }

@@ -11,6 +11,7 @@ mod fixture;
 mod grades;
 mod history;
 mod joins;
+mod local;
 mod marks;
 mod names;
 mod pack;
