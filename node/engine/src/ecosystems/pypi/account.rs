@@ -1,19 +1,21 @@
 //! What Python's packers write into wheels and source distributions, and which of it makes something run. Does no I/O.
 
+mod declared;
 mod notes;
+mod python_tokens;
+mod requirement;
+mod settings;
+mod setup_cfg;
+mod setup_py;
 
 use quorate_normalize::ArchiveMember;
-use quorate_proto::Digest;
 use quorate_proto::account::Effect;
 use quorate_proto::comparison::Executable;
 use quorate_registries::pypi::project_name::normal_name;
 
 use crate::account::inventory::{Declared, Field, Inventory, Loading, Manifests, Member, Packer, Role, words};
 use crate::account::kinds::{extension, file_name, is_resource};
-use crate::source::recent::Recent;
 
-/// The first words of the lines that backends add to the manifests of a source distribution.
-const ADDED: [&str; 5] = ["egg_info", "tag_build", "tag_date", "tag_svn_revision", "version"];
 /// Folders of a source distribution that are no packages of their own.
 const NOT_INSTALLED: [&str; 7] = ["benchmarks", "doc", "docs", "examples", "scripts", "test", "tests"];
 /// Modules and folders that Python or a framework loads because of their names.
@@ -32,9 +34,6 @@ const BY_CONVENTION: [&str; 13] = [
     "versions",
     "wagtail_hooks.py",
 ];
-
-/// The requirements of recent manifests. Each dependency of a release asks for them, several times.
-static STATED: Recent<Option<String>> = Recent::new(64 << 10);
 
 /// The rules of Python's build backends.
 #[derive(Clone, Copy, Debug)]
@@ -96,7 +95,7 @@ impl Packer for PythonPacker {
             "entry_points.txt" if is_metadata => Role::Manifest(entry_points(&text())),
             _ if is_metadata && (member.executable == Executable::Data || extension(path) == "json") => Role::Metadata,
             "RECORD" | "WHEEL" if is_metadata => Role::Metadata,
-            _ if matches!(path, "setup.cfg" | "pyproject.toml") => Role::Manifest(settings(&text())),
+            _ if matches!(path, "setup.cfg" | "pyproject.toml") => Role::Manifest(settings::fields(path, &text())),
             _ if path == "setup.py" => Role::Hook(Effect::InstallScript),
             _ if extension(path) == "pth" && !installed.contains('/') => Role::Hook(Effect::StartupFile),
             _ if matches!(module, "sitecustomize" | "usercustomize") => Role::Hook(Effect::StartupFile),
@@ -112,36 +111,18 @@ impl Packer for PythonPacker {
     }
 
     fn is_source_manifest(&self, path: &str) -> bool {
-        matches!(path, "pyproject.toml" | "setup.cfg" | "setup.py") || (path.starts_with("req") && matches!(extension(path), "txt" | "in"))
+        let lists_requirements = path.starts_with("req") || (path.contains("requirements") && !path.contains('/'));
+        matches!(path, "pyproject.toml" | "setup.cfg" | "setup.py" | "entry_points.txt" | "entry_points.cfg")
+            || (lists_requirements && matches!(extension(path), "txt" | "in"))
     }
 
     fn declares(&self, source: &Manifests, field: &Field) -> Declared {
-        let stated = if field.effect == Effect::Dependency { stated_requirements(source) } else { None };
-        let texts: Vec<&str> = stated.as_deref().map_or_else(|| source.own.values().map(String::as_str).collect(), |text| vec![text]);
-        let is_there = |wanted: String| {
-            texts.iter().flat_map(|text| words(text)).any(|word| word.len() >= wanted.len() && normal_name(word) == wanted)
-        };
-        if words(&field.name).chain(words(&field.value)).map(normal_name).all(is_there) { Declared::Yes } else { Declared::No }
+        match field.effect {
+            Effect::Dependency => declared::dependency(source, field),
+            Effect::EntryPoint => declared::entry_point(source, field),
+            _ => settings::declares(source, field),
+        }
     }
-}
-
-/// The requirements as text, if `pyproject.toml` states them all. Otherwise code may take them from any of the manifests.
-fn stated_requirements(source: &Manifests) -> Option<String> {
-    let text = source.text("pyproject.toml");
-    let question = Digest::of(text.as_bytes());
-    STATED.get(question).unwrap_or_else(|| {
-        let stated = requirements_in(text);
-        STATED.keep(question, stated.clone(), stated.as_ref().map_or(0, String::len));
-        stated
-    })
-}
-
-fn requirements_in(pyproject: &str) -> Option<String> {
-    let manifest: toml::Table = toml::from_str(pyproject).ok()?;
-    let project = manifest.get("project")?;
-    let text = |key: &str| project.get(key).map(ToString::to_string).unwrap_or_default();
-    let is_stated = project.get("dependencies").is_some() && !text("dynamic").contains("dependencies");
-    is_stated.then(|| text("dependencies") + &text("optional-dependencies"))
 }
 
 /// The requirements in core metadata. `value_of` takes a field's value from its requirement.
@@ -176,13 +157,6 @@ fn entry_points(text: &str) -> Vec<Field> {
     pairs.map(|(name, value)| Field::new(Effect::EntryPoint, name.trim(), value.trim())).collect()
 }
 
-/// The lines of a manifest, which some backends write anew in their own layout.
-fn settings(text: &str) -> Vec<Field> {
-    let is_added = |line: &str| words(line).next().is_none_or(|first| ADDED.contains(&first)) && words(line).count() <= 2;
-    let lines = text.split(['\n', '\r']).filter(|line| !is_added(line));
-    lines.map(|line| Field::new(Effect::ChangedCode, line.trim(), "")).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -201,15 +175,5 @@ mod tests {
             let file = Inventory::of(&bytes, "demo-1.tar.gz", "1", &PythonPacker);
             assert_eq!(file.members.iter().find(|member| member.path == "uv.lock").map(|member| &member.role), Some(&expected));
         }
-    }
-
-    #[test]
-    fn a_manifest_in_another_layout_has_only_its_new_words_to_explain() {
-        let own = [("pyproject.toml".to_owned(), "requires = ['tool']\ndynamic = ['version']\n".to_owned())].into();
-        let source = Manifests { own, above: Vec::new() };
-        let fields = settings("requires = [\n  'tool',\n  'other',\n]\ndynamic = []\nversion = '1.0'\nversion = attr: a.b\n");
-        let new: Vec<_> =
-            fields.iter().filter(|field| PythonPacker.declares(&source, field) == Declared::No).map(|field| &field.name).collect();
-        assert_eq!(new, ["'other',", "version = attr: a.b"]);
     }
 }
