@@ -16,7 +16,7 @@ use crate::resolve::{Candidate, ResolveError};
 
 /// The files in which a project announces a move.
 const READMES: [&str; 4] = ["README.md", "README.rst", "README", "readme.md"];
-/// Parts of the words with which it does. A README links to many other repositories.
+/// The words and phrases with which it does. A README links to many other repositories.
 const ANNOUNCEMENTS: [&str; 12] = [
     "archived",
     "continues",
@@ -39,6 +39,17 @@ pub(super) struct Lead {
     pub(super) address: String,
     /// Whether neither an announcement nor a new major version speaks for a move.
     pub(super) is_only_linked: bool,
+}
+
+/// The way in which a README refers to another repository, the strongest first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Mention {
+    /// The address continues the old one, and the release is a new major version.
+    NextMajor,
+    /// The link is in or after a paragraph that announces a move.
+    Announcement,
+    /// Any other link.
+    Link,
 }
 
 impl<E: Accounted> Lineage<'_, E> {
@@ -77,15 +88,18 @@ impl<E: Accounted> Lineage<'_, E> {
     /// Finds the release in a repository to which the README of an established one leads.
     pub(super) async fn in_readme(&self, is_next_major: bool) -> Result<Option<(Lead, Located)>, RebuildError> {
         let mut leads = self.leads(is_next_major).await?;
-        leads.retain(|lead| !has(&self.established, &lead.address));
-        for lead in leads.into_iter().take(LEADS_MAX) {
-            let there = self.search(std::slice::from_ref(&lead.address)).await?;
-            let is_meant = !lead.is_only_linked || self.declares(&lead.address);
-            let is_there = there.tie() == Some(Tie::Versioned)
-                && there.manifest == Rewrite::Kept
-                && (is_meant || self.continues_project(&there.candidates[0]).await?);
-            if is_there || (is_meant && has(self.named(), &lead.address) && there.obstacle().is_some()) {
-                return Ok(Some((lead, there)));
+        leads.retain(|(address, _)| !has(&self.established, address));
+        for (address, mention) in leads.into_iter().take(LEADS_MAX) {
+            let there = self.search(std::slice::from_ref(&address)).await?;
+            let is_declared = self.declares(&address);
+            if there.tie() == Some(Tie::Versioned) && there.manifest == Rewrite::Kept {
+                // An announcement is only a text pattern, so the repository must also show that it continues the project.
+                let continues = mention == Mention::NextMajor || self.continues_project(&there.candidates[0]).await?;
+                if continues || is_declared {
+                    return Ok(Some((Lead { address, is_only_linked: mention == Mention::Link || !continues }, there)));
+                }
+            } else if (mention != Mention::Link || is_declared) && has(self.named(), &address) && there.obstacle().is_some() {
+                return Ok(Some((Lead { address, is_only_linked: mention == Mention::Link }, there)));
             }
         }
         Ok(None)
@@ -109,13 +123,21 @@ impl<E: Accounted> Lineage<'_, E> {
         Ok(answered(upstream.changed_files(&nearest.commit, &nearest.commit).await)?.flatten().is_some())
     }
 
-    /// Whether the README of another established repository announces a move to this one.
+    /// Whether the README of another established repository announces a move to this one, and this one continues the project.
     pub(super) async fn is_announced(&self, address: &str) -> Result<bool, RebuildError> {
-        Ok(self.leads(false).await?.iter().any(|lead| !lead.is_only_linked && lead.address.eq_ignore_ascii_case(address)))
+        let leads = self.leads(false).await?;
+        if !leads.iter().any(|(link, mention)| *mention == Mention::Announcement && link.eq_ignore_ascii_case(address)) {
+            return Ok(false);
+        }
+        match self.search(&[address.to_owned()]).await?.candidates.first() {
+            Some(found) => self.continues_project(found).await,
+            None => Ok(false),
+        }
     }
 
     /// Each address once. Those that the release names come first, and mere links last.
-    async fn leads(&self, is_next_major: bool) -> Result<Vec<Lead>, RebuildError> {
+    async fn leads(&self, is_next_major: bool) -> Result<Vec<(String, Mention)>, RebuildError> {
+        let of_successor = if is_next_major { Mention::NextMajor } else { Mention::Link };
         let mut leads = Vec::new();
         for address in &self.established {
             let Some(upstream) = self.upstream(address).await? else { continue };
@@ -123,16 +145,16 @@ impl<E: Accounted> Lineage<'_, E> {
                 let text = answered(upstream.at_tip(file).await)?.flatten().unwrap_or_default();
                 let text = String::from_utf8_lossy(&text);
                 let declared = links(&text).filter(|link| self.declares(link));
-                let found = (announced(&text).into_iter().map(|address| Lead { address, is_only_linked: false }))
-                    .chain(successors(&text, address).into_iter().map(|address| Lead { address, is_only_linked: !is_next_major }))
-                    .chain(declared.map(|address| Lead { address, is_only_linked: true }));
+                let found = (announced(&text).into_iter().map(|address| (address, Mention::Announcement)))
+                    .chain(successors(&text, address).into_iter().map(|address| (address, of_successor)))
+                    .chain(declared.map(|address| (address, Mention::Link)));
                 // No repository speaks for itself.
-                leads.extend(found.filter(|lead| !lead.address.eq_ignore_ascii_case(address)));
+                leads.extend(found.filter(|(link, _)| !link.eq_ignore_ascii_case(address)));
             }
         }
-        leads.sort_by_key(|lead| (!has(self.named(), &lead.address), lead.is_only_linked));
+        leads.sort_by_key(|(address, mention)| (!has(self.named(), address), *mention));
         let mut seen = HashSet::new();
-        leads.retain(|lead| seen.insert(lead.address.to_ascii_lowercase()));
+        leads.retain(|(address, _)| seen.insert(address.to_ascii_lowercase()));
         Ok(leads)
     }
 }
@@ -148,7 +170,7 @@ fn announced(readme: &str) -> Vec<String> {
     let readme = readme.replace('\r', "");
     let (mut addresses, mut follows) = (Vec::new(), false);
     for paragraph in readme.split("\n\n") {
-        let announces = ANNOUNCEMENTS.iter().any(|word| paragraph.to_lowercase().contains(word));
+        let announces = announces_move(paragraph);
         if announces || follows {
             addresses.extend(links(paragraph));
         }
@@ -156,6 +178,16 @@ fn announced(readme: &str) -> Vec<String> {
     }
     addresses.dedup();
     addresses
+}
+
+/// Whether a paragraph has one of the [`ANNOUNCEMENTS`] as whole words. Parts of URLs and of identifiers do not count.
+fn announces_move(paragraph: &str) -> bool {
+    let paragraph = paragraph.to_lowercase();
+    let prose = split_at_markup(&paragraph).filter(|piece| !piece.contains("://"));
+    let words = prose.flat_map(|piece| piece.split(|c: char| !c.is_alphanumeric() && !"-_".contains(c)));
+    let words: Vec<_> = words.map(|word| word.trim_matches(['-', '_'])).filter(|word| !word.is_empty()).collect();
+    let text = format!(" {} ", words.join(" "));
+    ANNOUNCEMENTS.iter().any(|phrase| text.contains(&format!(" {phrase} ")))
 }
 
 /// The linked repositories whose address continues `own`, as that of a next major version does. Only its owner can make one.
@@ -168,8 +200,11 @@ fn successors(readme: &str, own: &str) -> Vec<String> {
 }
 
 fn links(text: &str) -> impl Iterator<Item = String> {
-    let words = text.split(|c: char| c.is_whitespace() || "\"'<>()[]`*".contains(c));
-    words.filter_map(|word| repository(word.trim_end_matches(['.', ',', '!'])))
+    split_at_markup(text).filter_map(|word| repository(word.trim_end_matches(['.', ',', '!'])))
+}
+
+fn split_at_markup(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|c: char| c.is_whitespace() || "\"'<>()[]`*".contains(c))
 }
 
 #[cfg(test)]
@@ -189,5 +224,15 @@ mod tests {
         assert_eq!(announced("# demo\r\n\r\n**This project has moved** to [heir](https://github.com/heir/demo)."), heir);
         assert_eq!(announced("This repository is archived.\n\nSee https://github.com/heir/demo/tree/main/core"), heir);
         assert!(announced("We have moved to Rust.\n\nIt is fast.\n\nSee also https://github.com/heir/demo").is_empty());
+    }
+
+    #[test]
+    fn only_whole_words_announce_a_move() {
+        for text in ["The parser was removed.", "It now attempts more.", "Set `is_archived`.", "See https://example.org/moved/a."] {
+            assert!(announced(&format!("{text} Use https://github.com/other/tool")).is_empty(), "{text}");
+        }
+        for text in ["_Moved_:", "It is now\nhosted at", "ARCHIVED/read-only, see"] {
+            assert_eq!(announced(&format!("{text} https://github.com/heir/demo")), ["https://github.com/heir/demo"], "{text}");
+        }
     }
 }
