@@ -1,14 +1,18 @@
 //! Decides whether the change of a file repeats changes of another branch. Does no I/O.
 
+mod hunks;
+
 use std::collections::{BTreeMap, BTreeSet};
 
-use similar::{Algorithm, DiffTag, capture_diff_slices};
+use hunks::{Diff, has_substance};
 
 use crate::source::git::ancestry::ChangedFile;
 
 /// Extensions of documents, and beginnings of the names of those that are plain text.
 const DOCUMENTS: [&str; 9] = ["md", "mdx", "markdown", "rst", "adoc", "png", "jpg", "gif", "cff"];
 const PLAIN_DOCUMENTS: [&str; 8] = ["readme", "change", "history", "news", "release", "authors", "contributors", "licen"];
+/// Maximum number of hunks in a file that is compared. With more, the change counts as new.
+const HUNKS_MAX: usize = 1024;
 
 /// Texts by their object names. Binary and large files are missing.
 pub(super) type Texts = BTreeMap<String, String>;
@@ -24,41 +28,45 @@ pub(super) struct Backport<'a> {
     pub(super) texts: &'a Texts,
 }
 
-/// Adjacent lines that a change removes and adds.
-#[derive(Debug)]
-struct Hunk<'a> {
-    removed: Vec<&'a str>,
-    added: Vec<&'a str>,
-}
-
 impl Backport<'_> {
-    /// Whether the default branch has removed and added the same lines. An addition counts only as a whole, without the lines that
-    /// the default branch has dropped again.
+    /// Whether the default branch has each hunk of the change, whole and in the same place. Version bumps are ignored.
     pub(super) fn is_faithful(&self) -> bool {
-        let Some(own) = hunks(self.file, self.texts) else { return false };
-        let originals: Vec<_> = self.originals.iter().filter_map(|file| hunks(file, self.texts)).flatten().collect();
-        let set_of = |file: &ChangedFile| BTreeSet::from_iter(lines(file.after.as_deref(), self.texts).unwrap_or_default());
-        let (here, there) = (set_of(self.file), self.newest.map(set_of).unwrap_or_default());
-        let whole = originals.iter().filter(|hunk| hunk.added.iter().all(|line| here.contains(line) || !there.contains(line)));
-        let added: BTreeSet<_> = whole.flat_map(|hunk| &hunk.added).collect();
-        let removed: BTreeSet<_> = originals.iter().flat_map(|hunk| &hunk.removed).collect();
-        own.iter().all(|hunk| {
-            let is_bump = |old: &str, new: &str| is_version_bump(old, new, &self.file.path, self.version);
-            hunk.added.iter().all(|new| added.contains(new) || hunk.removed.iter().any(|old| is_bump(old, new)))
-                && hunk.removed.iter().all(|old| removed.contains(old) || hunk.added.iter().any(|new| is_bump(old, new)))
-        })
+        let without_bumps = |first: &ChangedFile, last: &ChangedFile| {
+            Some(diff(first, last, self.texts)?.ignoring(|old, new| is_version_bump(old, new, &self.file.path, self.version)))
+        };
+        let Some(own) = without_bumps(self.file, self.file).filter(|own| own.hunks.len() <= HUNKS_MAX) else { return false };
+        // A backport may combine a change with its later corrections, so spans of several commits count too.
+        let single = self.originals.iter().map(|original| (*original, *original));
+        let since_fork = self.originals.iter().map(|original| (self.file, *original));
+        let until_newest = self.originals.iter().filter_map(|original| Some((*original, self.newest?)));
+        let mut originals = single.chain(since_fork).chain(until_newest).filter_map(|(first, last)| without_bumps(first, last));
+        let mut missing = own.hunks.clone();
+        while !missing.is_empty() {
+            let Some(original) = originals.next() else { return false };
+            missing.retain(|hunk| !original.contains(&own, hunk));
+        }
+        true
     }
 }
 
-/// Whether some of `copies` together change exactly the lines that `file` changes.
+/// Whether some of `copies`, which are in the order of their commits, together have exactly the hunks of `file`.
 pub(super) fn is_repeated(file: &ChangedFile, copies: &[&ChangedFile], texts: &Texts) -> bool {
-    let changed = |file: &ChangedFile| {
-        let hunks = hunks(file, texts)?;
-        let signed = hunks.iter().flat_map(|hunk| [('-', &hunk.removed), ('+', &hunk.added)]);
-        Some(signed.flat_map(|(sign, lines)| lines.iter().map(move |line| (sign, *line))).collect::<BTreeSet<_>>())
-    };
-    let Some(own) = changed(file) else { return false };
-    own == copies.iter().filter_map(|copy| changed(copy)).filter(|copy| copy.is_subset(&own)).flatten().collect()
+    let Some(own) = diff(file, file, texts).filter(|own| own.hunks.len() <= HUNKS_MAX) else { return false };
+    let own_lines = changed_lines(&own);
+    let related = copies.iter().filter_map(|copy| Some((*copy, diff(copy, copy, texts)?)));
+    let (files, diffs): (Vec<_>, Vec<_>) = related.filter(|(_, copy)| changed_lines(copy).is_subset(&own_lines)).unzip();
+    let adds_nothing = |copy: &Diff<'_>| copy.hunks.iter().all(|hunk| own.contains(copy, hunk));
+    let are_complete = |parts: &[&Diff<'_>]| own.hunks.iter().all(|hunk| parts.iter().any(|part| part.contains(&own, hunk)));
+    // Commits that change adjacent lines give the release's hunks only together.
+    let mut spans = files.iter().enumerate().flat_map(|(at, first)| files[at + 1..].iter().filter_map(|last| diff(first, last, texts)));
+    are_complete(&diffs.iter().filter(|copy| adds_nothing(copy)).collect::<Vec<_>>())
+        || spans.any(|span| adds_nothing(&span) && are_complete(&[&span]))
+}
+
+/// The lines that a change removes (`-`) and adds (`+`), apart from lines of brackets.
+fn changed_lines<'a>(diff: &Diff<'a>) -> BTreeSet<(char, &'a str)> {
+    let sides = diff.hunks.iter().flat_map(|hunk| [('-', diff.removed(hunk)), ('+', diff.added(hunk))]);
+    sides.flat_map(|(sign, lines)| lines.iter().map(move |line| (sign, *line))).filter(|(_, line)| has_substance(line)).collect()
 }
 
 /// Whether a file is only for people to read.
@@ -87,16 +95,18 @@ fn without_versions(line: &str) -> Vec<&str> {
     parts
 }
 
-/// Compares the two states of a file. `None` if one of them is no text.
-fn hunks<'a>(file: &ChangedFile, texts: &'a Texts) -> Option<Vec<Hunk<'a>>> {
-    let (before, after) = (lines(file.before.as_deref(), texts)?, lines(file.after.as_deref(), texts)?);
-    let changes = capture_diff_slices(Algorithm::Myers, &before, &after).into_iter().filter(|change| change.tag() != DiffTag::Equal);
-    Some(changes.map(|change| Hunk { removed: before[change.old_range()].to_vec(), added: after[change.new_range()].to_vec() }).collect())
+/// Compares a file before the change `first` with the file after the change `last`. Returns `None` if either state is not a text.
+fn diff<'a>(first: &ChangedFile, last: &ChangedFile, texts: &'a Texts) -> Option<Diff<'a>> {
+    Some(Diff::new(&lines(&first.path, first.before.as_deref(), texts)?, &lines(&last.path, last.after.as_deref(), texts)?))
 }
 
-/// The lines of a text, without those that have only brackets: a comparison pairs these at random.
-fn lines<'a>(id: Option<&str>, texts: &'a Texts) -> Option<Vec<&'a str>> {
+/// The lines of a text that are not blank. JSON lines lose their final comma, because it depends only on the line that follows.
+fn lines<'a>(path: &str, id: Option<&str>, texts: &'a Texts) -> Option<Vec<&'a str>> {
     let text = id.map_or(Some(""), |id| texts.get(id).map(String::as_str))?;
-    let has_substance = |line: &&str| line.contains(|c: char| !c.is_whitespace() && !"{}[](),;".contains(c));
-    Some(text.lines().map(|line| line.trim_end().trim_end_matches(',')).filter(has_substance).collect())
+    let is_json = path.rsplit_once('.').is_some_and(|(_, extension)| extension == "json");
+    let lines = text.lines().map(str::trim_end).filter(|line| !line.is_empty());
+    Some(lines.map(|line| if is_json { line.trim_end_matches(',') } else { line }).collect())
 }
+
+#[cfg(test)]
+mod tests;
