@@ -4,6 +4,7 @@
 //! key.
 
 mod packet;
+mod structure;
 
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
@@ -27,6 +28,7 @@ pub struct SourceKeys {
 const OBJECT_BYTES_MAX: u64 = 1 << 20;
 const PGP: &str = "-----BEGIN PGP SIGNATURE-----";
 const SSH: &str = "-----BEGIN SSH SIGNATURE-----";
+const PGP_MESSAGE: &str = "-----BEGIN PGP MESSAGE-----";
 const X509: &str = "-----BEGIN SIGNED MESSAGE-----";
 
 /// A signature and the bytes that it signs.
@@ -62,12 +64,29 @@ pub fn named_key(bytes: &[u8], object: SignedObject) -> Option<(SignatureFormat,
     Some((signed.format, key(&signed)?))
 }
 
-/// Whether an object has a signature of any format, valid or not.
+/// Whether an object has a well-formed OpenPGP, SSH or X.509 signature. The signature is not verified.
 pub(super) fn is_signed(bytes: &[u8], object: SignedObject) -> bool {
-    let mut lines = bytes.split(|byte| *byte == b'\n');
+    // Names and messages may be in any encoding, but the armor is ASCII.
+    let text = String::from_utf8_lossy(bytes);
     match object {
-        SignedObject::Tag => lines.any(|line| [PGP, SSH, X509].iter().any(|begin| line == begin.as_bytes())),
-        SignedObject::Commit => lines.take_while(|line| !line.is_empty()).any(|line| line.starts_with(b"gpgsig")),
+        SignedObject::Tag => {
+            let start = [PGP, PGP_MESSAGE, SSH, X509].iter().filter_map(|begin| text.rfind(&format!("\n{begin}"))).max();
+            start.is_some_and(|at| is_well_formed(&text[at + 1..]))
+        }
+        SignedObject::Commit => {
+            let headers = text.split("\n\n").next().unwrap_or_default();
+            ["gpgsig ", "gpgsig-sha256 "].iter().any(|name| is_well_formed(&split_header(headers, name).0))
+        }
+    }
+}
+
+fn is_well_formed(armor: &str) -> bool {
+    let Some(bytes) = unarmored(armor) else { return false };
+    match armor.lines().next().map(str::trim) {
+        Some(PGP | PGP_MESSAGE) => packet::is_openpgp_signature(&bytes),
+        Some(SSH) => structure::is_ssh_signature(&bytes),
+        Some(X509) => structure::is_cms_signature(&bytes),
+        _ => false,
     }
 }
 
@@ -88,10 +107,15 @@ fn in_tag(bytes: &[u8]) -> Option<Signed> {
 /// Splits a commit object. Its signature is the header `gpgsig` with indented lines; everything else is signed.
 fn in_commit(bytes: &[u8]) -> Option<Signed> {
     let end = bytes.windows(2).position(|pair| pair == b"\n\n")? + 1;
-    let header = std::str::from_utf8(&bytes[..end]).ok()?;
+    let (armor, rest) = split_header(std::str::from_utf8(&bytes[..end]).ok()?, "gpgsig ");
+    signed(armor, [rest.as_bytes(), &bytes[end..]].concat())
+}
+
+/// Separates the value of the commit header that begins with `name` from the other headers.
+fn split_header(header: &str, name: &str) -> (String, String) {
     let (mut armor, mut rest, mut inside) = (String::new(), String::new(), false);
     for line in header.split_inclusive('\n') {
-        if let Some(first) = line.strip_prefix("gpgsig ") {
+        if let Some(first) = line.strip_prefix(name) {
             inside = true;
             armor.push_str(first);
         } else if let Some(more) = line.strip_prefix(' ').filter(|_| inside) {
@@ -101,7 +125,7 @@ fn in_commit(bytes: &[u8]) -> Option<Signed> {
             rest.push_str(line);
         }
     }
-    signed(armor, [rest.as_bytes(), &bytes[end..]].concat())
+    (armor, rest)
 }
 
 fn signed(armor: String, payload: Vec<u8>) -> Option<Signed> {
@@ -178,3 +202,6 @@ async fn run(program: &str, args: &[&std::ffi::OsStr], input: &[u8]) -> Option<(
     let output = tokio::time::timeout(std::time::Duration::from_secs(30), command.output()).await.ok()?.ok()?;
     Some((output.status.success(), String::from_utf8_lossy(&output.stdout).into_owned()))
 }
+
+#[cfg(test)]
+mod tests;

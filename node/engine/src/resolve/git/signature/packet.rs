@@ -27,6 +27,26 @@ pub(super) fn issuer(bytes: &[u8]) -> Option<String> {
     }
 }
 
+/// Whether the bytes begin with a complete OpenPGP signature packet of a known version.
+pub(super) fn is_openpgp_signature(bytes: &[u8]) -> bool {
+    // The value follows two bytes of the hash, and has at least a length and one byte.
+    signature_body(bytes).and_then(after_subpackets).is_some_and(|rest| rest.len() >= 5)
+}
+
+/// The part of a signature packet after its fixed fields and its two areas of subpackets.
+fn after_subpackets(body: &[u8]) -> Option<&[u8]> {
+    match body.first()? {
+        3 => body.get(17..),
+        4 | 5 => Some(counted(counted(body.get(4..)?)?.1)?.1),
+        // Version 6 gives the length of each area in four bytes.
+        6 => (0..2).try_fold(body.get(4..)?, |rest, _| {
+            let (length, rest) = rest.split_first_chunk()?;
+            rest.get(usize::try_from(u32::from_be_bytes(*length)).ok()?..)
+        }),
+        _ => None,
+    }
+}
+
 /// The content of the first packet. `None` if it is not a signature.
 fn signature_body(bytes: &[u8]) -> Option<&[u8]> {
     let head = *bytes.first()?;
