@@ -11,7 +11,7 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, fchown};
 use std::path::Path;
 
-use tempfile::{NamedTempFile, PersistError, TempPath};
+use tempfile::{NamedTempFile, TempPath};
 
 /// The beginning of every temporary name that this crate chooses.
 pub const UNFINISHED: &str = ".unfinished-";
@@ -34,7 +34,7 @@ pub enum Flush {
     Nothing,
     /// A power failure leaves the old content or the new one.
     Content,
-    /// A power failure leaves the new content.
+    /// A power failure leaves the new content. On Windows this is the same as [`Flush::Content`]: see [`sync_dir`].
     ContentAndName,
 }
 
@@ -98,15 +98,15 @@ impl Draft {
 
     /// Moves the file to `path`, in place of any file there.
     pub fn replace(self, path: &Path, flush: Flush) -> io::Result<()> {
-        self.finish(path, flush, |file| file.persist(path))
+        self.finish(path, flush, |file| rename_over(file, path))
     }
 
     /// Moves the file to `path`. An existing file is the error [`io::ErrorKind::AlreadyExists`].
     pub fn create(self, path: &Path, flush: Flush) -> io::Result<()> {
-        self.finish(path, flush, |file| file.persist_noclobber(path))
+        self.finish(path, flush, |file| Ok(file.persist_noclobber(path).map(drop)?))
     }
 
-    fn finish(self, path: &Path, flush: Flush, rename: impl FnOnce(NamedTempFile) -> Result<File, PersistError>) -> io::Result<()> {
+    fn finish(self, path: &Path, flush: Flush, rename: impl FnOnce(NamedTempFile) -> io::Result<()>) -> io::Result<()> {
         // The content must be on disk before the name is. Otherwise a power failure could leave an empty file.
         if flush != Flush::Nothing {
             self.file().sync_all()?;
@@ -115,6 +115,7 @@ impl Draft {
         if flush == Flush::ContentAndName { sync_dir(parent(path)) } else { Ok(()) }
     }
 
+    #[cfg_attr(not(unix), expect(clippy::unnecessary_wraps, clippy::match_single_binding, reason = "only Unix has modes"))]
     fn allowing(self, access: Access) -> io::Result<Self> {
         match access {
             #[cfg(unix)]
@@ -144,9 +145,15 @@ pub fn private_dir(dir: &Path) -> io::Result<()> {
     }
 }
 
-/// Makes new and changed names in `dir` durable.
+/// Creates a folder. It inherits the permissions of its parent, so it is private if it is in the user's profile.
+#[cfg(not(unix))]
+pub fn private_dir(dir: &Path) -> io::Result<()> {
+    fs::create_dir_all(dir)
+}
+
+/// Makes new and changed names in `dir` durable. Windows has no documented way to flush a folder, so there it only has to exist.
 pub fn sync_dir(dir: &Path) -> io::Result<()> {
-    File::open(dir)?.sync_all()
+    if cfg!(windows) { fs::metadata(dir).map(drop) } else { File::open(dir)?.sync_all() }
 }
 
 /// Removes temporary files of earlier runs. Only for a folder that no other process writes to.
@@ -173,6 +180,17 @@ pub fn found<T>(outcome: io::Result<T>) -> io::Result<Option<T>> {
     }
 }
 
+fn rename_over(mut file: NamedTempFile, path: &Path) -> io::Result<()> {
+    if cfg!(windows) {
+        // On Windows, `persist` fails while a reader has the old file open. The standard library can replace such a file.
+        fs::rename(file.path(), path)?;
+        file.disable_cleanup(true);
+    } else {
+        file.persist(path)?;
+    }
+    Ok(())
+}
+
 #[cfg_attr(not(unix), expect(unused_variables, reason = "only Unix has modes"))]
 fn open_new(path: &Path, access: Access) -> io::Result<File> {
     let mut options = File::options();
@@ -187,10 +205,12 @@ mod tests {
     #![expect(clippy::unwrap_used, reason = "tests")]
     use super::*;
 
+    #[cfg(unix)]
     fn mode(path: &Path) -> u32 {
         fs::metadata(path).unwrap().mode() & 0o777
     }
 
+    #[cfg(unix)]
     #[test]
     fn a_file_gets_the_mode_that_was_asked_for_or_that_of_its_predecessor() {
         let dir = tempfile::tempdir().unwrap();
@@ -203,6 +223,7 @@ mod tests {
         }
     }
 
+    #[cfg(unix)]
     #[test]
     fn a_leftover_link_is_not_followed_and_a_failed_write_leaves_nothing() {
         let dir = tempfile::tempdir().unwrap();
@@ -215,6 +236,7 @@ mod tests {
         assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1);
     }
 
+    #[cfg(unix)]
     #[test]
     fn a_new_private_folder_has_mode_700_and_an_existing_one_keeps_its_mode() {
         let dir = tempfile::tempdir().unwrap();
