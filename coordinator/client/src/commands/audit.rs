@@ -3,9 +3,7 @@
 mod check;
 #[cfg(unix)]
 pub(crate) mod images;
-#[cfg(unix)]
 mod index;
-#[cfg(unix)]
 mod times;
 
 use std::path::PathBuf;
@@ -17,6 +15,7 @@ use quorate_lockfile::project::{self, Item, Project};
 use quorate_lockfile::target::Names;
 use quorate_lockfile::{Entry, Reading};
 use quorate_proto::Timestamp;
+use quorate_registries::platform;
 use quorate_report::text::{Paint, json_line};
 use quorate_report::{Report, Row, RowState};
 use quorate_tally::advisories::Scope;
@@ -152,7 +151,6 @@ pub(crate) async fn run(verifier: &Verifier, args: &Args, format: FormatName, pa
         let report = comparison.mark(Report::under(Vec::new(), tolerance, verifier.policy().digest()));
         return Ok(Answer { stdout: report.render(format, paint), exit: conclude(args, &report)?, notes });
     }
-    #[cfg(unix)]
     take_mirrors(&mut items).await;
     notes.extend(verifier.notes());
     let advisories = verifier.advisories().await?;
@@ -163,7 +161,6 @@ pub(crate) async fn run(verifier: &Verifier, args: &Args, format: FormatName, pa
     let lacks_names: Vec<_> = items.iter().map(|item| item.entry.lacks_names()).collect();
     let judge = check::Checker { verifier, advisories: &advisories, target: &target };
     let checked = try_map(items.iter().zip(&names), async |(item, names)| judge.check(item, names).await).await?;
-    #[cfg(unix)]
     let checked = if args.options.min_age.is_some() { times::completed(&items, checked, &mut notes).await? } else { checked };
     let mut rows: Vec<_> = items.iter().zip(checked).map(|(item, (row, published))| row.under(tolerance, age(item, published))).collect();
     for (row, item) in rows.iter_mut().zip(&items) {
@@ -198,7 +195,6 @@ fn conclude(args: &Args, report: &Report) -> anyhow::Result<Exit> {
 }
 
 /// Lets the registries of this machine's clients count as the public ones.
-#[cfg(unix)]
 async fn take_mirrors(items: &mut [Item]) {
     let mirrors = quorate_registries::mirrors::for_items(items).await;
     for item in items {
@@ -210,13 +206,10 @@ async fn take_mirrors(items: &mut [Item]) {
 async fn names(args: &Args, items: &[Item]) -> anyhow::Result<Vec<Names>> {
     match &args.ask_index {
         None => Ok(vec![Names::new(); items.len()]),
-        #[cfg(unix)]
         Some(address) => {
             let index = index::Index::open(address.as_deref()).await?;
             try_map(items, async |item| if item.entry.lacks_names() { index.names(&item.entry).await } else { Ok(Names::new()) }).await
         }
-        #[cfg(not(unix))]
-        Some(_) => anyhow::bail!("--ask-index works on Linux and macOS: here, audit a lock file that names its files, such as pylock.toml"),
     }
 }
 
@@ -232,7 +225,7 @@ fn installed(installer: Installer) -> anyhow::Result<(PathBuf, Reading)> {
         Installer::Npm => ("npm", &["ls", "--all", "--json"]),
         Installer::Dpkg => ("dpkg-query", &["-W", "-f", "${binary:Package}\t${Version}\tSource: ${source:Package} (${source:Version})\n"]),
     };
-    let output = Command::new(program).args(arguments).output().with_context(|| format!("running `{program}`"))?;
+    let output = Command::new(platform::program(program)).args(arguments).output().with_context(|| format!("running `{program}`"))?;
     // npm prints the list and fails if one package lacks another.
     let has_failed = !output.status.success() && (output.stdout.is_empty() || program != "npm");
     anyhow::ensure!(!has_failed, "`{program}` failed: {}", String::from_utf8_lossy(&output.stderr).trim());

@@ -5,7 +5,7 @@ use std::fs;
 use std::io::Write as _;
 use std::path::Path;
 
-use anyhow::{Context as _, bail};
+use anyhow::Context as _;
 use quorate_proto::{Digest, SecretKey};
 
 use super::settings::user_folder;
@@ -55,7 +55,7 @@ fn refuse_exposed(path: &Path) -> anyhow::Result<()> {
     use std::os::unix::fs::PermissionsExt as _;
     let mode = fs::metadata(path)?.permissions().mode() & 0o777;
     if mode & 0o077 != 0 {
-        bail!("other users can read it (mode {mode:03o}): run chmod 600 on it");
+        anyhow::bail!("other users can read it (mode {mode:03o}): run chmod 600 on it");
     }
     Ok(())
 }

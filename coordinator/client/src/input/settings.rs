@@ -39,6 +39,7 @@ pub(crate) fn usual_policy() -> Option<PathBuf> {
 /// The folder `quorate` below the one that `variable` names, else below the usual one in the user's home.
 pub(crate) fn user_folder(variable: &str, usual: &str) -> Option<PathBuf> {
     // SPEC XDG base directories: a relative path in the environment is ignored.
-    let folder = |name| std::env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
-    Some(folder(variable).or_else(|| Some(folder("HOME")?.join(usual)))?.join("quorate"))
+    let named = std::env::var_os(variable).map(PathBuf::from).filter(|path| path.is_absolute());
+    let home = quorate_registries::platform::home().filter(|path| path.is_absolute());
+    Some(named.or_else(|| Some(home?.join(usual)))?.join("quorate"))
 }

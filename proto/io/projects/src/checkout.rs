@@ -156,7 +156,7 @@ impl Checkout {
 
     /// Git's name for the content of a file in the working tree.
     pub(crate) fn id_of(&self, path: &Path) -> Option<String> {
-        let id = run(&self.top, &["hash-object", "--no-filters", "--", path.to_str()?]).ok()?;
+        let id = run(&self.top, &["hash-object", "--no-filters", "--", dunce::simplified(path).to_str()?]).ok()?;
         Some(String::from_utf8_lossy(&id).trim().to_owned())
     }
 }
@@ -224,14 +224,16 @@ fn tree_of(top: &Path, revision: &str) -> Result<String, GitError> {
         return Ok(tree);
     }
     let is_shallow = run(top, &["rev-parse", "--is-shallow-repository"])?.starts_with(b"true");
-    let (top, revision) = (top.to_owned(), revision.to_owned());
+    let top = dunce::simplified(top).to_owned();
+    let revision = revision.to_owned();
     Err(if is_shallow { GitError::Shallow { top, revision } } else { GitError::Unknown { top, revision } })
 }
 
+/// On Windows, `canonicalize` returns paths such as `\\?\C:\project`. Git expects `C:\project`, so paths are simplified for it.
 fn git(folder: &Path, arguments: &[&str]) -> Command {
     let mut command = Command::new("git");
     // Its messages are told apart by their English words.
-    command.arg("-C").arg(folder).args(arguments).env("LC_ALL", "C").env("GIT_TERMINAL_PROMPT", "0");
+    command.arg("-C").arg(dunce::simplified(folder)).args(arguments).env("LC_ALL", "C").env("GIT_TERMINAL_PROMPT", "0");
     for variable in VARIABLES_OF_HOOKS {
         command.env_remove(variable);
     }

@@ -4,19 +4,21 @@
 //! a damaged file counts as missing. Locks prevent processes from deriving the same file at the same time.
 
 pub mod currency;
+mod files;
 pub mod memory;
 pub mod parts;
 mod site;
 
-use std::fs::{self, File, FileTimes};
+use std::fs::{self, File, TryLockError};
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use quorate_durable::{Access, Draft, Flush};
 use quorate_proto::Digest;
-use rustix::fs::FlockOperation;
 use sha2::{Digest as _, Sha256};
+
+use crate::owner;
 
 pub use currency::{Currency, Reuse};
 
@@ -76,8 +78,7 @@ impl Cache {
         let path = self.path(digest);
         match digest_of_file(&path) {
             Ok((got, size_bytes)) if got == digest => {
-                // Many file systems do not record each use by themselves.
-                let _ = File::open(&path).and_then(|file| file.set_times(FileTimes::new().set_accessed(SystemTime::now())));
+                let _ = files::record_use(&path);
                 Some((path, size_bytes))
             }
             Ok(_) => {
@@ -105,11 +106,17 @@ impl Cache {
     /// Gives a complete file the name of its digest.
     pub fn keep(&self, arrived: Arrived) -> io::Result<PathBuf> {
         let path = self.path(arrived.digest);
-        place(arrived.file, &path)?;
-        Ok(path)
+        match place(arrived.file, &path) {
+            // Windows may refuse to replace a file that another process has open. An intact file there has the same content.
+            Err(error) => self.get(arrived.digest).ok_or(error),
+            Ok(()) => Ok(path),
+        }
     }
 
     /// The path of a derived file. The caller makes sure that names are unique.
+    ///
+    /// Build names from a fixed prefix and [`Digest::to_hex`], because Windows and macOS ignore letter case, and Windows forbids
+    /// characters such as `:`. The same holds for the names of locks.
     pub fn derived(&self, name: &str) -> PathBuf {
         self.root.join("derived").join(name)
     }
@@ -126,12 +133,9 @@ impl Cache {
 
     /// The bytes of a derived file, under the same condition.
     pub fn own_derived_bytes(&self, name: &str) -> Option<Vec<u8>> {
-        use rustix::fs::{Mode, OFlags};
-        use std::os::unix::fs::MetadataExt as _;
-        let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
-        let mut file = File::from(rustix::fs::open(self.derived(name), flags, Mode::empty()).ok()?);
-        let meta = file.metadata().ok()?;
-        let is_own = meta.is_file() && meta.uid() == rustix::process::geteuid().as_raw() && meta.mode() & 0o022 == 0;
+        let mut file = files::open_regular(&self.derived(name)).ok()?;
+        let metadata = file.metadata().ok()?;
+        let is_own = owner::is_own(&metadata) && !owner::is_writable_by_others(&metadata);
         let mut bytes = Vec::new();
         is_own.then(|| file.read_to_end(&mut bytes)).and_then(Result::ok)?;
         Some(bytes)
@@ -183,26 +187,28 @@ impl Cache {
 
     /// Takes the lock `name` exclusively. Blocks, so async tasks must not call it.
     pub fn lock(&self, name: &str) -> io::Result<CacheLock> {
-        let file = File::create(self.root.join("locks").join(name))?;
-        rustix::fs::flock(&file, FlockOperation::LockExclusive)?;
+        let file = self.open_lock(name)?;
+        file.lock()?;
+        // The time only decides what is trimmed first, and only the owner of the lock file may set it.
+        let _ = file.set_modified(SystemTime::now());
         Ok(CacheLock { _file: file })
     }
 
     /// Takes the lock `name` together with other readers, and updates its time of use. Blocks, so async tasks must not call it.
     pub fn lock_shared(&self, name: &str) -> io::Result<CacheLock> {
-        let file = File::create(self.root.join("locks").join(name))?;
-        rustix::fs::flock(&file, FlockOperation::LockShared)?;
+        let file = self.open_lock(name)?;
+        file.lock_shared()?;
         file.set_modified(SystemTime::now())?;
         Ok(CacheLock { _file: file })
     }
 
     /// Takes the lock `name` exclusively if it is free. Does not update its time of use.
     pub fn try_lock(&self, name: &str) -> io::Result<Option<CacheLock>> {
-        let file = File::options().write(true).create(true).truncate(false).open(self.root.join("locks").join(name))?;
-        match rustix::fs::flock(&file, FlockOperation::NonBlockingLockExclusive) {
+        let file = self.open_lock(name)?;
+        match file.try_lock() {
             Ok(()) => Ok(Some(CacheLock { _file: file })),
-            Err(rustix::io::Errno::WOULDBLOCK) => Ok(None),
-            Err(error) => Err(error.into()),
+            Err(TryLockError::WouldBlock) => Ok(None),
+            Err(TryLockError::Error(error)) => Err(error),
         }
     }
 
@@ -210,6 +216,11 @@ impl Cache {
     pub fn locked_at(&self, name: &str) -> SystemTime {
         let modified = fs::metadata(self.root.join("locks").join(name)).and_then(|data| data.modified());
         modified.unwrap_or(SystemTime::UNIX_EPOCH)
+    }
+
+    /// Opens a lock file without truncating it, because on Windows a lock also forbids changes to the file's content.
+    fn open_lock(&self, name: &str) -> io::Result<File> {
+        File::options().write(true).create(true).truncate(false).open(self.root.join("locks").join(name))
     }
 
     fn draft(&self) -> io::Result<Draft> {
@@ -255,8 +266,7 @@ impl Incoming {
 }
 
 fn place(file: Draft, path: &Path) -> io::Result<()> {
-    use std::os::unix::fs::PermissionsExt as _;
-    file.file().set_permissions(fs::Permissions::from_mode(0o644))?;
+    owner::make_readable_by_all(file.file())?;
     file.replace(path, Flush::Nothing)
 }
 
@@ -317,6 +327,64 @@ mod tests {
         assert_eq!(texts, [true, false, true]);
     }
 
+    #[test]
+    fn a_file_can_be_stored_again_while_it_is_being_read() {
+        let dir = tempfile::tempdir().unwrap();
+        let cache = Cache::open(dir.path()).unwrap();
+        let (digest, path) = cache.put(b"content").unwrap();
+        let reader = File::open(&path).unwrap();
+        assert_eq!(cache.put(b"content").unwrap(), (digest, path));
+        assert_eq!(digest_of(reader).unwrap().0, digest);
+        assert_eq!(fs::read_dir(dir.path().join("incoming")).unwrap().count(), 0);
+    }
+
+    #[test]
+    fn trimming_keeps_the_file_that_was_used_last() {
+        let dir = tempfile::tempdir().unwrap();
+        let cache = Cache::open(dir.path()).unwrap();
+        let [used, unused] = [(b"old", 2), (b"new", 1)].map(|(content, age_hours)| {
+            let (digest, path) = cache.put(content).unwrap();
+            let then = SystemTime::now() - std::time::Duration::from_hours(age_hours);
+            File::options().write(true).open(path).unwrap().set_times(fs::FileTimes::new().set_accessed(then).set_modified(then)).unwrap();
+            digest
+        });
+        files::record_use(&cache.path(used)).unwrap();
+        cache.trim(3).unwrap();
+        assert!(cache.get(used).is_some());
+        assert!(cache.get(unused).is_none());
+    }
+
+    #[test]
+    fn shared_locks_exclude_only_an_exclusive_lock() {
+        let dir = tempfile::tempdir().unwrap();
+        let cache = Cache::open(dir.path()).unwrap();
+        let first = cache.lock_for_use().unwrap();
+        let second = cache.lock_for_use().unwrap();
+        assert!(cache.locked_at(IN_USE) > SystemTime::UNIX_EPOCH);
+        drop(first);
+        assert!(cache.try_lock_all().unwrap().is_none());
+        let _exclusive = cache.lock("other").unwrap();
+        assert!(cache.try_lock("other").unwrap().is_none());
+        drop(second);
+        // Blocks for a moment if another test is starting a program, which inherits the open lock file until it has started.
+        drop(cache.lock(IN_USE).unwrap());
+        assert!(cache.try_lock("free").unwrap().is_some());
+    }
+
+    #[test]
+    fn the_memory_folder_keeps_its_files_when_the_cache_is_emptied() {
+        let dir = tempfile::tempdir().unwrap();
+        let cache = Cache::open(dir.path()).unwrap();
+        cache.put_own_derived(&format!("sumdb-{}-ab", owner::user_id()), &[b"earlier"]).unwrap();
+        let memory = memory::MemoryFolder::open_in_cache(&cache).unwrap();
+        memory.write("note", b"first").unwrap();
+        memory.write("note", b"second").unwrap();
+        cache.trim(0).unwrap();
+        assert_eq!(memory.read("note").unwrap().unwrap(), b"second");
+        assert_eq!(memory.read("sumdb-ab").unwrap().unwrap(), b"earlier");
+    }
+
+    #[cfg(unix)]
     #[test]
     fn a_derived_file_that_another_user_could_have_written_is_not_used() {
         use std::os::unix::fs::PermissionsExt as _;

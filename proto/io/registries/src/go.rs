@@ -1,9 +1,12 @@
 //! Go's settings on this machine, from its variables and files: the module proxy, the checksum database, and the private modules.
 
+use std::path::PathBuf;
+
 use url::Url;
 
 use crate::address::{AddressError, parse};
 use crate::former::behind_gate;
+use crate::platform::directory_in;
 use crate::{answer, home, packaged, text_of};
 
 /// Which modules may be asked for where.
@@ -53,8 +56,16 @@ async fn variables<const N: usize>(names: [&str; N]) -> [String; N] {
     if let Some(values) = asked.and_then(|text| text.lines().map(str::to_owned).collect::<Vec<_>>().try_into().ok()) {
         return values;
     }
-    let file = home().map(|home| text_of(home.join(".config/go/env"))).unwrap_or_default();
+    let file = config_directory().map(|directory| text_of(directory.join("go/env"))).unwrap_or_default();
     names.map(|name| std::env::var(name).ok().or_else(|| assigned(&file, name).map(str::to_owned)).unwrap_or_default())
+}
+
+/// The directory below which `go env -w` stores its settings.
+fn config_directory() -> Option<PathBuf> {
+    if cfg!(windows) {
+        return directory_in("APPDATA");
+    }
+    Some(home()?.join(if cfg!(target_os = "macos") { "Library/Application Support" } else { ".config" }))
 }
 
 /// The value of a variable in a file such as `go.env`.

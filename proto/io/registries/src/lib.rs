@@ -1,7 +1,7 @@
 //! Reads package registries: those that this machine's package clients use, with their passwords.
 //!
 //! [`http`] fetches pages and files, [`cache`] keeps them, and [`integrity`] checks them. What is common to all registries stands here.
-//! How one ecosystem uses its registry is not known here.
+//! How one ecosystem uses its registry is not known here. [`owner`] and [`platform`] cover what differs between operating systems.
 //!
 //! No registry's address is built in. Each ecosystem has a file that asks its package client, or reads the client's files:
 //!
@@ -37,7 +37,9 @@ pub mod maven;
 pub mod mirrors;
 pub mod netrc;
 pub mod npm;
+pub mod owner;
 mod packaged;
+pub mod platform;
 pub mod pypi;
 pub mod secret;
 pub mod traffic;
@@ -45,23 +47,21 @@ pub mod traffic;
 pub use error::RegistryError;
 pub use http::{Body, Download, Http};
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Stdio;
 
 use tokio::process::Command;
 
-fn home() -> Option<PathBuf> {
-    std::env::var_os("HOME").map(PathBuf::from)
-}
+use crate::platform::home;
 
 fn text_of(path: impl AsRef<Path>) -> String {
     std::fs::read_to_string(path).unwrap_or_default()
 }
 
-/// What a package client prints. In the root folder, so that no project's settings change the answer.
+/// What a package client prints. It runs outside the project, so that no project's settings change the answer.
 async fn answer(program: &str, args: &[&str]) -> Option<String> {
-    let mut command = Command::new(program);
-    command.args(args).current_dir("/").stdin(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true);
+    let mut command = Command::new(platform::program(program));
+    command.args(args).current_dir(platform::neutral_directory()).stdin(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true);
     let output = command.output().await.ok().filter(|output| output.status.success())?;
     String::from_utf8(output.stdout).ok()
 }

@@ -7,8 +7,15 @@ use crate::{home, text_of};
 
 /// The passwords in the file `.netrc` of the home folder, or in the one that `NETRC` names.
 pub(crate) fn secrets() -> Vec<Secret> {
-    let path = std::env::var_os("NETRC").map(PathBuf::from).or_else(|| Some(home()?.join(".netrc")));
+    let path = std::env::var_os("NETRC").map(PathBuf::from).or_else(default_file);
     in_netrc(&path.map(text_of).unwrap_or_default(), None)
+}
+
+/// On Windows, clients also accept the name `_netrc`.
+fn default_file() -> Option<PathBuf> {
+    let home = home()?;
+    let usual = home.join(".netrc");
+    Some(if cfg!(windows) && !usual.exists() { home.join("_netrc") } else { usual })
 }
 
 /// Reads a `netrc` file. `scheme` is for machines that name none.

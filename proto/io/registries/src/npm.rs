@@ -17,6 +17,7 @@ use url::Url;
 
 use crate::address::{AddressError, parse, with_slash};
 use crate::former::{self, behind_gate};
+use crate::platform::directory_in;
 use crate::secret::{Place, Secret};
 use crate::{answer, home, packaged, text_of};
 
@@ -65,9 +66,20 @@ fn answer_in(text: &str) -> Option<String> {
 /// The settings in npm's files: first the machine's, then the user's, which count more.
 fn npmrc() -> Vec<(String, String)> {
     let named = |variable: &str| std::env::var_os(variable).or_else(|| std::env::var_os(variable.to_lowercase())).map(PathBuf::from);
-    let machine = named("NPM_CONFIG_GLOBALCONFIG").map_or_else(|| vec!["/etc/npmrc".into(), "/usr/etc/npmrc".into()], |path| vec![path]);
+    let machine = named("NPM_CONFIG_GLOBALCONFIG").map_or_else(global_npmrc_files, |path| vec![path]);
     let user = named("NPM_CONFIG_USERCONFIG").or_else(|| Some(home()?.join(".npmrc")));
     machine.into_iter().chain(user).flat_map(|path| settings(&text_of(path))).collect()
+}
+
+/// The places of npm's global configuration file in the usual installations of Node.js.
+fn global_npmrc_files() -> Vec<PathBuf> {
+    if cfg!(windows) {
+        directory_in("APPDATA").map(|directory| directory.join("npm/etc/npmrc")).into_iter().collect()
+    } else if cfg!(target_os = "macos") {
+        vec!["/usr/local/etc/npmrc".into(), "/opt/homebrew/etc/npmrc".into()]
+    } else {
+        vec!["/etc/npmrc".into(), "/usr/etc/npmrc".into()]
+    }
 }
 
 /// Reads the lines `name = value`, and replaces variables such as `${NAME}` in the values.

@@ -18,5 +18,7 @@ pub(crate) fn address(ecosystem: &str, client: &str) -> Result<Url, AddressError
 
 fn read() -> Option<BTreeMap<String, String>> {
     let program = std::env::current_exe().ok()?;
+    // uv and pipx put a symbolic link on the `PATH`, and macOS reports the link instead of its target.
+    let program = program.canonicalize().unwrap_or(program);
     toml::from_str(&text_of(program.parent()?.parent()?.join("share/quorate/registries.toml"))).ok()
 }

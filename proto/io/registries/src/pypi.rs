@@ -19,12 +19,16 @@ use tokio::process::Command;
 use url::Url;
 
 use crate::address::{AddressError, parse};
-use crate::answer;
 use crate::former::{self, behind_gate};
+use crate::platform::{self, directory_in};
 use crate::secret::{decoded, stripped};
+use crate::{answer, home};
 
 /// How long `keyring` may take. It could wait for somebody who unlocks it.
 const KEYRING_MAX: Duration = Duration::from_secs(20);
+
+/// The value of `PIP_CONFIG_FILE` that makes pip ignore all of its configuration files: Python's `os.devnull`.
+const NULL_DEVICE: &str = if cfg!(windows) { "nul" } else { "/dev/null" };
 
 /// The indexes of build requirements, and of packages whose package URL names no registry.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -139,15 +143,36 @@ pub async fn built_in(python: &Path) -> Option<String> {
     }
 }
 
+/// The output of pip, from the first interpreter that runs it successfully.
 async fn pip(python: &Path, args: &[&str]) -> Option<String> {
-    let mut command = Command::new(python);
+    for interpreter in interpreters(python) {
+        let mut command = pip_command(interpreter, args)?;
+        if let Some(output) = command.output().await.ok().filter(|output| output.status.success()) {
+            return String::from_utf8(output.stdout).ok().filter(|text| !text.trim().is_empty());
+        }
+    }
+    None
+}
+
+/// Runs pip outside the project, because `python -m pip` would execute a file `pip.py` in the working directory.
+fn pip_command(python: &Path, args: &[&str]) -> Option<Command> {
+    // Relative paths must keep their meaning in the other directory.
+    let is_bare_name = python.file_name() == Some(python.as_os_str());
+    let mut command = Command::new(if is_bare_name { platform::program(python) } else { std::path::absolute(python).ok()? });
     if args[0] == "install" {
         // Else the help text names the configured index.
-        command.env("PIP_CONFIG_FILE", "/dev/null").env_remove("PIP_INDEX_URL");
+        command.env("PIP_CONFIG_FILE", NULL_DEVICE).env_remove("PIP_INDEX_URL");
+    } else if let Some(file) = std::env::var_os("PIP_CONFIG_FILE").filter(|file| !file.is_empty() && file != NULL_DEVICE) {
+        command.env("PIP_CONFIG_FILE", std::path::absolute(file).ok()?);
     }
-    command.args(["-m", "pip"]).args(args).stdin(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true);
-    let output = command.output().await.ok().filter(|output| output.status.success())?;
-    String::from_utf8(output.stdout).ok().filter(|text| !text.trim().is_empty())
+    command.args(["-m", "pip"]).args(args).current_dir(platform::neutral_directory());
+    command.stdin(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true);
+    Some(command)
+}
+
+/// The programs to try for `python`. On Windows, the default `python3` is often missing or only a shortcut to the Microsoft Store.
+fn interpreters(python: &Path) -> Vec<&Path> {
+    if cfg!(windows) && python == Path::new("python3") { vec![Path::new("python"), Path::new("py"), python] } else { vec![python] }
 }
 
 async fn index(text: String, origin: &'static str) -> Result<Url, AddressError> {
@@ -161,7 +186,7 @@ async fn with_password(text: String, program: &Path) -> String {
     };
     let (user, bare) = (String::from_utf8_lossy(&decoded(url.username())).into_owned(), stripped(url.clone()));
     for service in [bare.as_str(), bare.authority()] {
-        let mut command = Command::new(program);
+        let mut command = Command::new(platform::program(program));
         command.args(["get", service, &user]).stdin(Stdio::null()).kill_on_drop(true);
         let output = tokio::time::timeout(KEYRING_MAX, command.output()).await.ok().and_then(Result::ok);
         let output = output.filter(|output| output.status.success()).and_then(|output| String::from_utf8(output.stdout).ok());
@@ -191,14 +216,21 @@ fn uv() -> Configured {
     let variable = |names: [&str; 2]| names.iter().find_map(|name| std::env::var(name).ok().filter(|text| !text.is_empty()));
     let main = variable(["UV_DEFAULT_INDEX", "UV_INDEX_URL"]);
     let extra = variable(["UV_INDEX", "UV_EXTRA_INDEX_URL"]).unwrap_or_default();
-    let home = std::env::var_os("XDG_CONFIG_HOME").map(PathBuf::from);
-    let home = home.or_else(|| Some(PathBuf::from(std::env::var_os("HOME")?).join(".config")));
-    let mut files = home.into_iter().chain([PathBuf::from("/etc")]).map(|folder| folder.join("uv/uv.toml"));
+    let mut files = uv_directories().into_iter().flatten().map(|directory| directory.join("uv/uv.toml"));
     let file = files.find_map(|path| std::fs::read_to_string(path).ok()).unwrap_or_default();
     let mut found = in_uv(&file);
     found.main = main.map(|text| UvIndex::parse(&text).address()).or(found.main);
     found.extra.splice(0..0, extra.split_whitespace().map(|text| UvIndex::parse(text).address()));
     found
+}
+
+/// The directories below which uv looks for the user's configuration and for the machine's.
+fn uv_directories() -> [Option<PathBuf>; 2] {
+    if cfg!(windows) {
+        return [directory_in("APPDATA"), directory_in("PROGRAMDATA")];
+    }
+    let user = std::env::var_os("XDG_CONFIG_HOME").map(PathBuf::from).or_else(|| Some(home()?.join(".config")));
+    [user, Some(PathBuf::from("/etc"))]
 }
 
 impl UvIndex {
@@ -281,6 +313,15 @@ mod tests {
         }
     }
 
+    #[test]
+    fn pip_runs_outside_the_project_although_its_interpreter_is_in_it() {
+        let project = std::env::current_dir().unwrap();
+        let command = pip_command(Path::new(".venv/bin/python"), &["config", "list"]).unwrap();
+        assert!(!command.as_std().get_current_dir().unwrap().starts_with(&project));
+        assert_eq!(Path::new(command.as_std().get_program()), project.join(".venv/bin/python"));
+    }
+
+    #[cfg(unix)]
     #[tokio::test]
     async fn keyring_knows_the_password_of_a_user() {
         let folder = tempfile::tempdir().unwrap();

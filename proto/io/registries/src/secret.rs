@@ -5,7 +5,6 @@
 //! only as a header for its own host. All HTTP clients of the process share the secrets.
 
 use std::fmt;
-use std::path::Path;
 use std::sync::{LazyLock, PoisonError, RwLock};
 
 use data_encoding::BASE64;
@@ -96,7 +95,7 @@ impl Secret {
 }
 
 fn of_clients() -> Vec<Secret> {
-    let apt = apt::secrets(Path::new("/etc/apt"));
+    let apt = crate::platform::unix_path("/etc/apt").map(apt::secrets).unwrap_or_default();
     [netrc::secrets(), npm::secrets(), cargo::secrets(), apt].concat()
 }
 

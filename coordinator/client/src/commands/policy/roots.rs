@@ -2,6 +2,8 @@
 
 use std::path::PathBuf;
 
+use anyhow::{Context as _, ensure};
+use quorate_provenance::{Roots, TufRepository};
 use quorate_tally::Policy;
 
 /// The options about trust roots.
@@ -26,11 +28,7 @@ pub(super) struct Refreshed {
     pub(super) after: Vec<String>,
 }
 
-#[cfg(unix)]
 pub(super) async fn refresh(args: &Args, own: &Policy) -> anyhow::Result<Refreshed> {
-    use anyhow::{Context as _, ensure};
-    use quorate_provenance::{Roots, TufRepository};
-
     ensure!(own.version() >= 5, "a policy of version {} cannot have trust roots: set `version = 5`", own.version());
     let mut roots = Roots::of(&own.signers())?;
     let before = roots.parts();
@@ -48,10 +46,4 @@ pub(super) async fn refresh(args: &Args, own: &Policy) -> anyhow::Result<Refresh
         roots.refresh(repository, &client).await.context("the policy stays as it is")?;
     }
     Ok(Refreshed { policy: own.with_trust_roots(&roots.texts())?, before, after: roots.parts() })
-}
-
-/// Only nodes verify provenance, and they run on Unix.
-#[cfg(not(unix))]
-pub(super) async fn refresh(_: &Args, _: &Policy) -> anyhow::Result<Refreshed> {
-    anyhow::bail!("this system cannot refresh trust roots: run the command on the machine of the node")
 }

@@ -2,12 +2,12 @@
 
 use std::fs;
 use std::io;
-use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use quorate_durable::{Access, Draft, Flush, UNFINISHED, found, private_dir};
 
 use super::Cache;
+use crate::owner::{is_own, user_id};
 
 /// The name of the folder in a data folder.
 const IN_DATA: &str = "memory";
@@ -28,7 +28,7 @@ pub struct MemoryFolder {
 impl MemoryFolder {
     /// The folder for programs without a data folder. It is in the cache, beside the parts that are trimmed.
     pub fn in_cache(cache: &Cache) -> Self {
-        Self { path: cache.root.join(format!("memory-{}", user())) }
+        Self { path: cache.root.join(format!("memory-{}", user_id())) }
     }
 
     /// Opens the folder of [`Self::in_cache`]. The first call carries over the files of earlier programs.
@@ -36,7 +36,7 @@ impl MemoryFolder {
         let folder = Self::in_cache(cache);
         private_dir(&folder.path)?;
         // Several users may share a cache, and another one could have made the folder first.
-        if fs::symlink_metadata(&folder.path)?.uid() != user() {
+        if !is_own(&fs::symlink_metadata(&folder.path)?) {
             return Err(io::Error::other(format!("{} belongs to another user; remove it", folder.path.display())));
         }
         folder.carry_over_once(cache, || former_files(cache))?;
@@ -125,7 +125,7 @@ fn former_files(cache: &Cache) -> io::Result<Vec<OldFile>> {
     for entry in fs::read_dir(cache.derived(""))? {
         let entry = entry?;
         let former_name = entry.file_name().to_string_lossy().into_owned();
-        let renamed = |kind: &&str| Some(format!("{kind}-{}", former_name.strip_prefix(&format!("{kind}-{}-", user()))?));
+        let renamed = |kind: &&str| Some(format!("{kind}-{}", former_name.strip_prefix(&format!("{kind}-{}-", user_id()))?));
         if let Some(name) = FORMER_KINDS.iter().find_map(renamed)
             && cache.own_derived_bytes(&former_name).is_some()
         {
@@ -133,8 +133,4 @@ fn former_files(cache: &Cache) -> io::Result<Vec<OldFile>> {
         }
     }
     Ok(files)
-}
-
-fn user() -> u32 {
-    rustix::process::geteuid().as_raw()
 }

@@ -9,9 +9,9 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use quorate_durable::{Access, Draft};
-use rustix::fs::{Mode, OFlags};
 use tokio::task::spawn_blocking;
 
+use super::files::open_regular;
 use super::parts::surplus;
 use super::{Arrived, Cache, place};
 
@@ -26,8 +26,7 @@ impl Cache {
     pub(crate) async fn borrow(&self, name: &str, limit: u64) -> Option<Arrived> {
         let (cache, path) = (self.clone(), self.site.as_ref()?.join(name));
         let copy = move || {
-            let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
-            let file = File::from(rustix::fs::open(path, flags, Mode::empty())?);
+            let file = open_regular(&path)?;
             let _ = file.set_times(FileTimes::new().set_accessed(SystemTime::now()));
             let (mut file, mut incoming, mut chunk) = (file.take(limit), cache.incoming()?, vec![0; 128 << 10]);
             loop {

@@ -13,7 +13,14 @@ const VARIABLES: [&str; 6] =
     ["SSL_CERT_FILE", "NODE_EXTRA_CA_CERTS", "PIP_CERT", "REQUESTS_CA_BUNDLE", "CARGO_HTTP_CAINFO", "GIT_SSL_CAINFO"];
 
 /// The system's own files on Debian and on Fedora.
+#[cfg(all(unix, not(target_os = "macos")))]
 const SYSTEM: [&str; 2] = ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt"];
+/// The system's own file.
+#[cfg(target_os = "macos")]
+const SYSTEM: [&str; 1] = ["/etc/ssl/cert.pem"];
+/// Windows keeps its authorities in a certificate store, not in a file.
+#[cfg(windows)]
+const SYSTEM: [&str; 0] = [];
 
 /// The certificates of the configuration, as PEM.
 static CONFIGURED: OnceLock<Vec<u8>> = OnceLock::new();
@@ -54,10 +61,29 @@ pub fn share_with_git(pem: &[u8], bundle: &Path) -> io::Result<()> {
     if pem.is_empty() && of_clients().is_empty() {
         return Ok(());
     }
-    let system = SYSTEM.iter().find_map(|path| fs::read(path).ok()).unwrap_or_default();
+    let system = system_pem();
     quorate_durable::replace(bundle, &[&system, pem, of_clients()].join(&b'\n'))?;
     let _ = BUNDLE.set(bundle.to_owned());
     Ok(())
+}
+
+#[cfg(unix)]
+fn system_pem() -> Vec<u8> {
+    SYSTEM.iter().find_map(|path| fs::read(path).ok()).unwrap_or_default()
+}
+
+#[cfg(windows)]
+fn system_pem() -> Vec<u8> {
+    let mut pem = Vec::new();
+    for certificate in rustls_native_certs::load_native_certs().certs {
+        pem.extend(b"-----BEGIN CERTIFICATE-----\n");
+        for line in data_encoding::BASE64.encode(&certificate).as_bytes().chunks(64) {
+            pem.extend(line);
+            pem.push(b'\n');
+        }
+        pem.extend(b"-----END CERTIFICATE-----\n");
+    }
+    pem
 }
 
 /// The value of `GIT_SSL_CAINFO`. Debian's git does not read `SSL_CERT_FILE`.

@@ -183,7 +183,7 @@ impl Copies {
 }
 
 fn file_name(of: Digest) -> String {
-    format!("{PREFIX}{}-{}", rustix::process::geteuid().as_raw(), of.to_hex())
+    format!("{PREFIX}{}-{}", crate::owner::user_id(), of.to_hex())
 }
 
 #[cfg(test)]
