@@ -162,7 +162,7 @@ async fn dispatch(command: Command) -> anyhow::Result<ExitCode> {
 
 /// The default cache folder: `quorate` in the user's cache folder. `None` if there is no home folder.
 fn cache_home() -> Option<PathBuf> {
-    user_folder("XDG_CACHE_HOME", ".cache", "quorate")
+    quorate_audit::user_folder("XDG_CACHE_HOME", ".cache")
 }
 
 /// The folder for data that the user keeps: `quorate` in the user's data folder. `None` if there is no home folder.

@@ -13,10 +13,11 @@ const GLOBAL: &str = "Global options";
 
 /// Begins `quorate --help`. Clap does not break lines, so all help texts fit into 100 columns as they are.
 const ABOUT: &str = "\
-Checks whether published packages can be rebuilt from their source.
+Checks whether published packages match their source.
 
-Independent operators rebuild packages and sign their results. This command fetches the results
-from a coordinator, verifies them, and applies your own policy. You need not trust the coordinator.";
+Start with `quorate scan`, which checks your project on this machine and needs no set-up. The other
+commands use a network of independent operators who rebuild packages and sign their results. They
+fetch the results from a coordinator, verify them, and apply your own policy.";
 
 /// Ends `quorate --help`.
 const AFTER_HELP: &str = "\
@@ -27,13 +28,14 @@ Exit codes:
   3  not enough evidence
 
 Examples:
+  quorate scan
   quorate verify click-8.1.8-py3-none-any.whl
   quorate explain click==8.1.8
   quorate affected --tool 'flit-core>=3.9,<3.11'";
 
 /// The groups in which `quorate --help` lists the commands.
 const GROUPS: [(&str, &[&str]); 3] = [
-    ("Check", &["verify", "explain", "audit", "compare", "bundle", "pack", "gate", "admission", "policy"]),
+    ("Check", &["scan", "verify", "explain", "audit", "compare", "bundle", "pack", "gate", "admission", "policy"]),
     ("Respond", &["watch", "affected", "what-if", "incident", "order", "advise", "vouch", "declare", "import"]),
     ("Audit the log", &["history", "monitor", "mirror"]),
 ];
@@ -41,6 +43,7 @@ const GROUPS: [(&str, &[&str]); 3] = [
 /// The command line.
 #[derive(Debug, Parser)]
 #[command(name = "quorate", version, about = ABOUT, after_help = AFTER_HELP)]
+#[command(mut_subcommand("scan", commands::scan::with_help))]
 pub(crate) struct Cli {
     #[command(subcommand)]
     pub(crate) command: Command,
@@ -73,6 +76,14 @@ impl Cli {
         )
     }
 
+    /// The definition of `quorate scan`, and what the user has typed for it. Call this only if that is the command.
+    pub(crate) fn typed_scan() -> (clap::Command, clap::ArgMatches) {
+        let program = Self::command();
+        let scan = program.find_subcommand("scan").expect("scan is a command").clone();
+        let (_, typed) = program.get_matches().remove_subcommand().expect("the command line was already parsed");
+        (scan, typed)
+    }
+
     /// Refuses a conflict with a value, which clap cannot declare.
     fn checked(self) -> Result<Self, clap::Error> {
         match &self.command {
@@ -87,6 +98,8 @@ impl Cli {
 /// The commands. Each is also listed in [`GROUPS`].
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
+    /// Compare your project's packages with their source, without a server
+    Scan(Box<commands::scan::Args>),
     /// Check whether a file or package meets your policy
     Verify(commands::verify::Args),
     /// Show what each operator found, what differs, and what is missing

@@ -19,6 +19,7 @@ pub(crate) mod monitor;
 pub(crate) mod order;
 pub(crate) mod pack;
 pub(crate) mod policy;
+pub(crate) mod scan;
 pub(crate) mod verify;
 pub(crate) mod vouch;
 pub(crate) mod watch;

@@ -18,21 +18,11 @@ pub(crate) fn hint(error: &anyhow::Error) -> Option<String> {
     fixed.map(str::to_owned).or_else(|| error.downcast_ref().and_then(QueryError::hint))
 }
 
-/// The lines that are printed below an error of an audit of dependency files. These can also be audited without a network.
-pub(crate) fn hint_for_audit(error: &anyhow::Error) -> Option<String> {
-    let usual = hint(error)?;
-    Some(match error.downcast_ref() {
-        Some(MissingSetting::Policy(_)) => {
-            format!("to audit without a network of operators, run `quorate-node audit --no-build`. It needs no policy\nhint: {usual}")
-        }
-        Some(MissingSetting::Server) | None => usual,
-    })
-}
-
 fn of_setting(missing: &MissingSetting) -> &'static str {
     match missing {
         MissingSetting::Policy(_) => {
-            "a policy lists the operators that you trust. Pass --policy FILE, set QUORATE_POLICY, or write one:\n\
+            "to check packages without a network of operators, run `quorate scan`. It needs no policy\n\
+             hint: a policy lists the operators that you trust. Pass --policy FILE, set QUORATE_POLICY, or write one:\n\
              \x20     quorate policy init --server https://quorate.example\n\
              \x20     quorate policy init --operator alpha=ed25519:… --operator bravo=ed25519:…"
         }

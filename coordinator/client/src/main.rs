@@ -1,6 +1,7 @@
 //! `quorate`: the command for people who use packages, and for those who respond to incidents.
 //!
-//! A shell around [`quorate_verify`], which recomputes every verdict from signed statements under the user's own policy.
+//! `scan` is a shell around [`quorate_scan`]. The other commands are a shell around [`quorate_verify`], which
+//! recomputes every verdict from signed statements under the user's own policy.
 //!
 //! [`cli`] lists the [`commands`]. Each of them takes [`input`] and produces [`output`], and some read the [`log`].
 
@@ -31,10 +32,10 @@ use crate::commands::what_if::{self, Alternatives};
 #[cfg(unix)]
 use crate::commands::{admission, gate};
 use crate::commands::{
-    advise, affected, audit, bundle, compare, declare, explain, history, import, incident, mirror, monitor, order, pack, verify, vouch,
-    watch,
+    advise, affected, audit, bundle, compare, declare, explain, history, import, incident, mirror, monitor, order, pack, scan, verify,
+    vouch, watch,
 };
-use crate::hint::{hint, hint_for_audit};
+use crate::hint::hint;
 use crate::input::settings::{self, current_policy, usual_policy};
 use crate::input::target::{Target, find_all};
 use crate::log::files::LogFiles;
@@ -51,11 +52,7 @@ fn main() -> ExitCode {
     let exit = match run(&cli) {
         Ok(answer) => answer.print(),
         Err(error) => {
-            let hint = match &cli.command {
-                Command::Audit(args) if args.is_of_files() => hint_for_audit(&error),
-                _ => hint(&error),
-            };
-            answer::report(&error, hint.as_deref());
+            answer::report(&error, hint(&error).as_deref());
             Exit::Failed
         }
     };
@@ -67,6 +64,7 @@ fn run(cli: &Cli) -> anyhow::Result<Answer> {
         // It passes many files on at the same time.
         #[cfg(unix)]
         Command::Gate(_) | Command::Admission(_) => tokio::runtime::Builder::new_multi_thread(),
+        Command::Scan(_) => tokio::runtime::Builder::new_multi_thread(),
         _ => tokio::runtime::Builder::new_current_thread(),
     };
     let runtime = runtime.enable_all().build().context("starting the async runtime")?;
@@ -78,6 +76,11 @@ async fn dispatch(setup: &Setup<'_>) -> anyhow::Result<Answer> {
     let (cli, paint) = (setup.cli, paint());
     let format = cli.format.plain();
     match &cli.command {
+        Command::Scan(args) if args.rebuild => {
+            let (command, typed) = Cli::typed_scan();
+            scan::rebuild::hand_over(&command, &typed).map(|replaced| match replaced {})
+        }
+        Command::Scan(args) => Box::pin(scan::run(args, paint)).await,
         Command::Verify(args) => {
             let (format, (trust, found)) = (format?, setup.find(args).await?);
             Ok(verify::answer(&trust, found, format, paint))

@@ -13,7 +13,9 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
+pub use BuildDir as Workshop;
 use quorate_proto::result::Phase;
+pub(crate) use quorate_rules::report::clip;
 
 use crate::sandbox::{self, Bind, Command, Exit, Finished, Limits, Mode, Network, Root, Sandbox, SandboxError, Violation};
 
@@ -63,7 +65,6 @@ pub(crate) struct System {
 }
 
 /// The former name of [`BuildDir`].
-pub use BuildDir as Workshop;
 
 /// One command to run in a build directory.
 #[derive(Debug)]
@@ -322,16 +323,6 @@ fn fixed_variables() -> BTreeMap<String, String> {
 fn tail(log: &str) -> String {
     let lines: Vec<_> = log.lines().filter(|line| !line.trim().is_empty()).collect();
     lines[lines.len().saturating_sub(SUMMARY_LINES_MAX)..].join("\n")
-}
-
-/// Cuts a text to `bytes_max` bytes and marks the cut with `…`.
-pub(crate) fn clip(text: &mut String, bytes_max: usize) {
-    const CUT: &str = " …";
-    if text.len() > bytes_max {
-        let at = (0..=bytes_max.saturating_sub(CUT.len())).rev().find(|at| text.is_char_boundary(*at)).unwrap_or(0);
-        text.truncate(at);
-        text.push_str(CUT);
-    }
 }
 
 /// Cuts a text, and replaces control characters, which could otherwise send commands to a reader's terminal.

@@ -3,41 +3,44 @@
 //! The pipeline decides what to try next and what a finding says. An ecosystem knows its registry, its archive format and
 //! its build tools. No ecosystem knows another one. `docs/ARCHITECTURE.md` says how to add one.
 
+mod accounted;
+
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::future::Future;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use quorate_proto::account::Conclusion;
-use quorate_proto::result::{Assist, NotAttemptedReason, Outcome, Phase, RegistryView, Tool};
-use quorate_proto::{Digest, FileName, PackageType, Purl, Timestamp};
-use quorate_registries::address::AddressError;
+pub use Context as Facilities;
+use quorate_inspect::Services;
+use quorate_inspect::definition::{self, Definitions, Settings};
+use quorate_inspect::git::GitAccess;
+use quorate_inspect::git::Wanted;
+use quorate_inspect::registry::{Artifact, PackageRegistry};
+pub use quorate_inspect::registry::{JUST_LISTED, ListError, Listed};
+use quorate_inspect::release::Release;
+use quorate_inspect::services::go_proxy;
+use quorate_inspect::source::{Candidate, LaidOut, ResolveError, SourceTier};
+use quorate_proto::result::{Assist, NotAttemptedReason, Outcome, Phase, Tool};
+use quorate_proto::{Digest, FileName, Purl};
 use quorate_registries::attestation::Attestation;
-use quorate_registries::cache::{Cache, Currency};
+use quorate_registries::cache::Cache;
 use quorate_registries::{Download, Http, RegistryError};
+use quorate_rules::contents::Contents;
+use quorate_rules::differences::DifferenceWeight;
+pub use quorate_rules::releases::NameAge;
 use serde_json::{Map, Value};
 
-use crate::account::control::Weight;
-use crate::account::history::History;
-use crate::account::inventory::{Field, Inventory, Packer};
-use crate::archive::address::ArchiveSettings;
-use crate::archive::debian::Debian;
 use crate::build_dir::{BuildDir, BuildError, Cause, Failure, Tools};
-use crate::definition::{self, Definitions, Settings};
+use crate::debian_archive::address::ArchiveSettings;
+use crate::debian_archive::debian::Debian;
 use crate::environment::ImageRule;
 use crate::fetch::Inputs;
 use crate::rebuild::Built;
-use crate::release::repository::repository;
-use crate::release::{ChoiceError, Release};
-use crate::resolve::git::Wanted;
-use crate::resolve::{Candidate, GitAccess, LaidOut, ResolveError, SourceTier};
 use crate::sandbox::{Limits, Sandbox};
 use crate::toolchain::download::{self, DownloadError, Downloads};
 use crate::toolchain::{Kind, Toolchain};
-
-/// The key of Go's module proxy among the configured registries.
-pub(crate) const GO_PROXY: &str = "go";
+pub use accounted::Accounted;
 
 /// Services and settings for every ecosystem. Cheap to clone.
 #[derive(Clone, Debug)]
@@ -76,17 +79,11 @@ pub struct Context {
 }
 
 /// The former name of [`Context`].
-pub use Context as Facilities;
 
 impl Context {
     /// Makes an empty build directory.
     pub(crate) fn build_dir(&self, limits: Limits) -> std::io::Result<BuildDir> {
         BuildDir::new(&self.work_dir, Tools { sandbox: self.sandbox.clone(), limits, decoys: self.decoys.clone() })
-    }
-
-    /// The configured proxy of Go modules, under either of its names.
-    pub(crate) fn go_proxy(&self) -> Option<&str> {
-        [GO_PROXY, PackageType::Golang.as_str()].into_iter().find_map(|key| self.registries.get(key)).map(String::as_str)
     }
 
     /// The source of cargo, Go, Java and Python.
@@ -116,23 +113,23 @@ impl Context {
         attestation: Option<&Attestation>,
         later: impl Future<Output = Vec<String>>,
     ) -> Result<Vec<Candidate>, ResolveError> {
-        let attested = match attestation {
-            Some(attestation) => match attestation.source(&self.http).await {
-                // Without the attested commit the node might build another one than its peers.
-                Err(error) if error.is_temporary() => return Err(error.into()),
-                answer => answer.ok().flatten(),
-            },
-            None => None,
-        };
-        let known = attested.and_then(|source| Some((repository(&source.repository)?, source.commit)));
-        let Some((address, commit)) = known else { return self.git.candidates_or_later(&wanted, later, &self.cache).await };
-        let others = wanted.repositories.iter().filter(|other| **other != address);
-        let repositories: Vec<_> = std::iter::once(&address).chain(others).cloned().collect();
-        let wanted = Wanted { repositories: &repositories, commit: Some(&commit), ..wanted };
-        let mut candidates = self.git.candidates_or_later(&wanted, later, &self.cache).await?;
-        // Other commits may contain more of the published files. Then the builds of both show the contradiction.
-        candidates.sort_by_key(|candidate| candidate.source.commit.as_ref() != Some(&commit));
-        Ok(candidates)
+        self.services().in_git(wanted, attestation, later).await
+    }
+
+    /// The configured proxy of Go modules, under either of its names.
+    pub(crate) fn go_proxy(&self) -> Option<&str> {
+        go_proxy(&self.registries)
+    }
+
+    /// The part of these settings that a source comparison needs.
+    pub(crate) fn services(&self) -> Services {
+        Services {
+            http: self.http.clone(),
+            cache: self.cache.clone(),
+            git: self.git.clone(),
+            registries: self.registries.clone(),
+            python: self.python.clone(),
+        }
     }
 }
 
@@ -144,45 +141,6 @@ pub enum ToolchainUse {
     Exact,
     /// Only the tools that are installed on this machine.
     Machine,
-}
-
-/// One published file in a registry's list.
-#[derive(Clone, Debug)]
-pub struct Listed<L> {
-    /// The file's name.
-    pub file: FileName,
-    /// The registry's entry, as the node saw it.
-    pub view: RegistryView,
-    /// Why the node does not rebuild the file. `None` if it does.
-    pub refusal: Option<NotAttemptedReason>,
-    /// Further details for the ecosystem's own use.
-    pub listing: L,
-}
-
-/// Why the published file could not be chosen.
-#[derive(Debug, thiserror::Error)]
-pub enum ListError {
-    /// The registry has no such file or version.
-    #[error("cannot choose the published file")]
-    Choice(#[from] ChoiceError),
-    /// The file cannot be downloaded, and the registry states no SHA-256 for it. A result must name a digest, so there can be
-    /// no result.
-    #[error("no digest of {url} is known, because its index states no SHA-256 and the file was not downloaded: {why}")]
-    NoDigest {
-        /// The file.
-        url: String,
-        /// Why the file was not downloaded.
-        why: String,
-    },
-    /// Go's settings keep the module away from the proxy.
-    #[error("{0} is private by GOPRIVATE or GONOPROXY, so the proxy is not asked: name its own with `?repository_url=`")]
-    Private(String),
-    /// No registry address is known.
-    #[error("cannot find the registry's address")]
-    Address(#[from] AddressError),
-    /// The registry failed.
-    #[error("the registry failed")]
-    Registry(#[from] RegistryError),
 }
 
 /// An attempt to build a candidate, with its outcome.
@@ -330,64 +288,26 @@ pub trait Ecosystem: Sync {
     ) -> impl Future<Output = Result<Built, BuildError>> + Send;
 }
 
-/// An ecosystem in which one token is enough to upload. Its releases are held against their repository and their predecessors.
-pub trait Accounted: Ecosystem<Listing: Clone> {
-    /// What its packing tools write.
-    const PACKER: &'static dyn Packer;
-    /// Whether its builds can give a source another version than the manifest has.
-    const STAMPS_VERSION: bool;
+/// An ecosystem whose releases are compared with their repository and their earlier releases before they are built.
+pub(crate) trait PackageEcosystem: Ecosystem<Listing: Clone, Facts: Clone> {
+    /// Reads the ecosystem's registry.
+    type Reader: PackageRegistry<Listing = Self::Listing, Facts = Self::Facts>;
 
-    /// The repositories that a release names, best first.
-    fn repositories(facts: &Self::Facts) -> &[String];
+    fn reader(&self) -> &Self::Reader;
 
-    /// Lists the package's other releases. Downloads none of them.
-    fn history(&self, release: &Release<Self::Facts>) -> impl Future<Output = Result<History<Listed<Self::Listing>>, ListError>> + Send;
-
-    /// Since when the registry has had the package that a dependency of the release installs.
-    fn age_of(&self, _release: &Release<Self::Facts>, _dependency: &Field) -> impl Future<Output = Result<NameAge, ListError>> + Send {
-        async { Ok(NameAge::Undated) }
+    /// A release in the form that the source comparison takes.
+    fn artifact(&self, release: &Release<Self::Facts>) -> Artifact {
+        Artifact::new(self.reader(), release.clone())
     }
 
-    /// Whether the registry has provenance for a file.
-    fn is_attested(_listing: &Self::Listing) -> bool {
-        false
-    }
-
-    /// The address of a file's provenance, if the registry's page has it.
-    fn listed_attestation(_listing: &Self::Listing) -> Option<Attestation> {
+    /// The weight of the differences, if other versions of the build tools explain all of them.
+    fn weight_of_other_tools(_published: &Contents, _rebuilt: &Contents, _assists: &[Assist]) -> Option<DifferenceWeight> {
         None
-    }
-
-    /// The fields that installers take from the registry's entry, and that the file's own manifest lacks.
-    fn only_indexed(_facts: &Self::Facts) -> &[Field] {
-        &[]
-    }
-
-    /// The weight of the differences, if a file differs from its rebuild only as other versions of the build tools would make it.
-    fn weight_of_other_tools(_published: &Inventory, _rebuilt: &Inventory, _assists: &[Assist]) -> Option<Weight> {
-        None
-    }
-
-    /// The conclusion that follows from [`Self::weight_of_other_tools`]. The engine does not call it.
-    #[doc(hidden)]
-    fn of_other_tools(published: &Inventory, rebuilt: &Inventory, assists: &[Assist]) -> Option<Conclusion> {
-        Self::weight_of_other_tools(published, rebuilt, assists).map(crate::account::conclusion::of_weight)
     }
 
     /// Whether the node can get the environment that a commit names for a file which it has refused as being for another platform.
     fn equipment(&self, _: &Release<Self::Facts>, _: &Candidate) -> impl Future<Output = Result<Equipment, BuildError>> + Send {
         async { Ok(Equipment::Unnamed) }
-    }
-
-    /// Describes a release to the search in repositories.
-    fn wanted<'a>(&self, release: &'a Release<Self::Facts>) -> impl Future<Output = Result<Wanted<'a>, ResolveError>> + Send;
-
-    /// The same without the members. An ecosystem need not read the release's archive for it.
-    fn wanted_without_members<'a>(
-        &self,
-        release: &'a Release<Self::Facts>,
-    ) -> impl Future<Output = Result<Wanted<'a>, ResolveError>> + Send {
-        async move { Ok(Wanted { members: Vec::new(), ..self.wanted(release).await? }) }
     }
 }
 
@@ -402,36 +322,6 @@ pub enum Equipment {
     /// It can.
     Available,
 }
-
-/// How long a registry has had a package.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum NameAge {
-    /// Since its first upload that is still listed.
-    Since(Timestamp),
-    /// The registry has no times.
-    Undated,
-    /// The registry does not have it, so anybody may register it. Or it comes from another place.
-    Unlisted,
-}
-
-impl NameAge {
-    /// The age of a package with uploads at these times.
-    pub(crate) fn of(uploads: impl IntoIterator<Item = Option<Timestamp>>) -> Self {
-        uploads.into_iter().min().map_or(Self::Unlisted, |first| first.map_or(Self::Undated, Self::Since))
-    }
-
-    /// The age of a package that could not be listed. A registry that may answer later gives no age.
-    pub(crate) fn of_failure(error: ListError) -> Result<Self, ListError> {
-        match &error {
-            ListError::Registry(cause) if cause.is_temporary() => Err(error),
-            _ => Ok(Self::Unlisted),
-        }
-    }
-}
-
-/// Accepts the page that [`Ecosystem::list`] has fetched for the same job.
-pub const JUST_LISTED: Currency = Currency::Within(Duration::from_hours(1));
 
 /// Refuses a definition that sets the time or a variable, which have no effect on `subject`.
 pub(crate) fn refuse_environment(settings: &Settings, subject: &str) -> Result<(), Failure> {

@@ -5,8 +5,8 @@
 
 pub mod cargo;
 pub mod deb;
-pub mod go;
-pub mod golang;
+pub mod go_modules;
+pub mod go_programs;
 pub mod maven;
 pub mod npm;
 pub(crate) mod oci;

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use quorate_inspect::git::repository::adopt::Head;
 use quorate_proto::result::Phase;
 
 use crate::build_dir::{BuildDir, BuildError, Failure};
 use crate::environment::Surroundings;
 use crate::proxy::{FetchedFile, describe};
-use crate::source::git::adopt::Head;
 
 /// Everything that a build gets besides its source.
 #[derive(Clone, Debug, Default)]

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+pub use quorate_inspect::registry::go::UNREAD_HISTORY;
 use quorate_proto::account::Account;
 use quorate_proto::build_witness::Intermediates;
 use quorate_proto::commitment::answer_digest;
@@ -12,9 +13,6 @@ use quorate_proto::statement::Subject;
 use quorate_proto::{ArtifactId, ArtifactSlot, Digest, FileName, Purl, Timestamp};
 use quorate_registries::traffic::Fetched;
 use serde::{Deserialize, Serialize};
-
-/// Part of a source's evidence if the track record lacks the departures that only the repository's history shows.
-pub const UNREAD_HISTORY: &str = "the history could not be read, so the commit's branch and people are not checked";
 
 /// The content of a result, without the parts that its signer adds.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -4,72 +4,66 @@
 //! about the release: a registry that does not answer, a version that does not exist, or a machine that cannot build.
 
 mod attested;
-mod baselines;
 mod bounds;
 mod defined;
 mod fallback;
-mod forges;
 mod form;
 mod images;
+mod inspector;
 mod intermediates;
 mod job;
+mod kept;
 mod large_files;
-mod lineage;
-mod locate;
 mod look_up;
 mod memory;
 mod ordered;
 mod record;
 mod rehearsal;
 mod route;
-mod source_changes;
-mod survey;
-mod surveyed;
 pub mod time_limit;
 mod unequipped;
-mod upgrade;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
+use quorate_inspect::definition::{DefinitionError, Definitions, Settings};
+pub use quorate_inspect::git::Forges;
+use quorate_inspect::git::GitAccess;
+pub use quorate_inspect::inspector::upgrade::Upgrade;
+pub use quorate_inspect::provenance::subject_digests;
+use quorate_inspect::release::Release;
+use quorate_inspect::source::ResolveError;
+use quorate_inspect::{InspectError, Inspector};
 use quorate_proto::comparison::Level;
 use quorate_proto::order::way::BuildOverrides;
 use quorate_proto::result::{NotAttemptedReason, Outcome};
 use quorate_proto::{Digest, FileName, PackageType, Purl, Timestamp};
 use quorate_registries::address::without_secret;
-use quorate_registries::cache::memory::MemoryFolder;
 use quorate_registries::cache::{Cache, Reuse};
 use quorate_registries::traffic;
 use quorate_registries::{Http, RegistryError};
 use tokio::sync::OnceCell;
 use url::Url;
 
-use crate::archive::address::ArchiveSettings;
-use crate::archive::debian::Debian;
 use crate::build_dir::BuildError;
-use crate::definition::{DefinitionError, Definitions, Settings};
+use crate::debian_archive::address::ArchiveSettings;
+use crate::debian_archive::debian::Debian;
 use crate::ecosystem::{Context, ListError, ToolchainUse};
 use crate::ecosystems::cargo::Crates;
 use crate::ecosystems::deb::Deb;
-use crate::ecosystems::go::BuildCaches;
-use crate::ecosystems::golang::Modules;
+use crate::ecosystems::go_modules::Modules;
+use crate::ecosystems::go_programs::BuildCaches;
 use crate::ecosystems::maven::Maven;
 use crate::ecosystems::npm::Npm;
 use crate::ecosystems::pypi::Pypi;
 use crate::environment::{EnvironmentError, Host, ImageRule, Surroundings};
 use crate::finding::Finding;
-use crate::release::Release;
-pub use crate::resolve::git::Forges;
-use crate::resolve::{GitAccess, ResolveError};
 use crate::sandbox::{self, Limits, Sandbox, SandboxError};
-pub use attested::subject_digests;
 use fallback::{Sources, Target};
 use record::Record;
 pub use rehearsal::{Place, Rehearsal};
 use route::{Routed, standalone};
-pub use upgrade::Upgrade;
 
 /// Settings of an engine.
 #[derive(Clone, Debug)]
@@ -251,6 +245,19 @@ impl From<ResolveError> for RebuildError {
     }
 }
 
+impl From<InspectError> for RebuildError {
+    fn from(error: InspectError) -> Self {
+        match error {
+            InspectError::Registry { package, source } => Self::Registry { package, source },
+            InspectError::List { package, source } => Self::List { package, source },
+            InspectError::Resolve(error) => Self::Resolve(error),
+            InspectError::Hidden(obstacle) => Self::Waiting(obstacle),
+            InspectError::Unsupported(package) => Self::Ecosystem(package),
+            InspectError::Disk { activity, source } => Self::Disk { activity, source },
+        }
+    }
+}
+
 /// The right reaction to an error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Disposition {
@@ -298,13 +305,9 @@ pub const KINDS: &[&str] = &{
 #[derive(Debug)]
 pub struct Engine {
     context: Context,
-    forges: Arc<Forges>,
+    inspector: Inspector,
     host: OnceCell<Surroundings>,
-    signers: attested::Accepted,
-    memory_folder: MemoryFolder,
-    /// Whether a trusted release becomes the precedent of its package.
-    remembers: bool,
-    surveys: surveyed::Surveys,
+    comparisons: kept::KeptComparisons,
     deb: Deb,
     npm: Npm,
     pypi: Pypi,
@@ -330,15 +333,12 @@ impl Engine {
 
     /// The same, with a folder of downloads that other machines use too: see [`Cache::sharing`].
     pub fn sharing(config: EngineConfig, site: Option<PathBuf>) -> Result<Self, RebuildError> {
-        config.git.admit_forges();
         std::fs::create_dir_all(&config.work_dir).map_err(RebuildError::disk(format!("making {}", config.work_dir.display())))?;
         let cache = Cache::open(&config.cache_dir).map_err(RebuildError::disk(format!("opening {}", config.cache_dir.display())))?;
         let cache = match site {
             Some(site) => cache.sharing(site.clone()).map_err(RebuildError::disk(format!("opening {}", site.display())))?,
             None => cache,
         };
-        let memory_folder = MemoryFolder::open_in_cache(&cache)
-            .map_err(RebuildError::disk(format!("opening the memory in {}", config.cache_dir.display())))?;
         let debian = match config.debian {
             DebianUse::Off => None,
             DebianUse::OfThisMachine => {
@@ -367,12 +367,9 @@ impl Engine {
             decoys: config.secrets,
         };
         Ok(Self {
-            forges: Arc::default(),
+            inspector: Inspector::new(context.services())?.with_definitions(context.definitions.clone()),
             host: OnceCell::new(),
-            signers: attested::Accepted::default(),
-            memory_folder,
-            remembers: true,
-            surveys: surveyed::Surveys::default(),
+            comparisons: kept::KeptComparisons::default(),
             deb: Deb::new(context.clone()),
             npm: Npm::new(context.clone()),
             pypi: Pypi::new(context.clone()),
@@ -433,10 +430,12 @@ impl Engine {
                 None => Box::pin(self.standalone(job, refusal, provenance, progress)).await,
             }
         };
-        let (examined, fetched) = traffic::counted(Box::pin(self.with_listings(&job.package, examine))).await;
+        let (examined, fetched) =
+            traffic::counted(Box::pin(self.inspector.with_listings(&job.package, examine, |finding| finding.account.as_deref()))).await;
         let (finding, since) = examined?;
-        if refusal.is_some() {
-            self.hand_on(&job.package, &finding, since);
+        let is_flagged = finding.account.as_ref().is_some_and(|account| account.conclusion.accuses());
+        if refusal.is_some() && !is_flagged && finding.source.as_ref().is_some_and(|source| source.reference.is_some()) {
+            self.inspector.share_listings(&job.package, since);
         }
         Ok(Finding { fetched, ..finding })
     }
@@ -469,7 +468,7 @@ impl Engine {
                 None => Err(RebuildError::Ecosystem(Box::new(job.package.clone()))),
             }
         };
-        self.scope(&job.package).run(infer).await
+        self.inspector.scope(&job.package).run(infer).await
     }
 
     async fn rebuild_as<E: Routed>(

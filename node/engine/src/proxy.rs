@@ -17,6 +17,7 @@ use axum::http::StatusCode;
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
 use futures::stream;
+pub(crate) use quorate_inspect::error::describe;
 use quorate_proto::{Digest, FileName};
 use quorate_registries::cache::Cache;
 use quorate_registries::traffic;
@@ -320,11 +321,6 @@ pub fn stream_of(file: tokio::fs::File) -> Body {
         chunk.truncate(count);
         Ok::<_, io::Error>((count > 0).then_some((chunk, file)))
     }))
-}
-
-/// Formats an error with its causes in one line.
-pub(crate) fn describe(error: &dyn std::error::Error) -> String {
-    error.source().map_or_else(|| error.to_string(), |cause| format!("{error}: {}", describe(cause)))
 }
 
 #[cfg(test)]

@@ -3,14 +3,14 @@
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
+use quorate_inspect::checkout::tree;
+use quorate_inspect::release::ARTIFACT_BYTES_MAX;
+use quorate_inspect::tarball::is_ours;
 use quorate_proto::result::{Assist, Phase};
 use quorate_proto::{Digest, FileName};
 use quorate_registries::cache::Cache;
 
 use crate::build_dir::{BuildDir, BuildError, Failure};
-use crate::release::ARTIFACT_BYTES_MAX;
-use crate::source::tree;
-use crate::source::unpack::is_ours;
 
 /// Largest file that a build may make, in bytes. It allows 64 MiB more than the largest published file, so that a slightly
 /// larger result can still be compared.

@@ -13,9 +13,9 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use quorate_inspect::checkout::tree;
 use quorate_proto::PackageType;
 
-use crate::source::tree;
 pub(crate) use commit::Texts;
 pub(crate) use scope::{inside, may_be_hint};
 

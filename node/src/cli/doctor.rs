@@ -74,11 +74,6 @@ pub(super) fn require_sandbox(config: &quorate_engine::sandbox::Config) -> anyho
     require("rebuild packages", &[doctor::bubblewrap(config), doctor::git()])
 }
 
-/// Fails with the remedy if git does not run.
-pub(super) fn require_git() -> anyhow::Result<()> {
-    require("read repositories", &[doctor::git()])
-}
-
 fn require(task: &str, findings: &[Finding]) -> anyhow::Result<()> {
     let missing: Vec<_> = findings.iter().filter(|finding| finding.found.is_err()).cloned().collect();
     anyhow::ensure!(missing.is_empty(), "nothing was checked\n{}", doctor::render_for(task, &missing).trim_end());

@@ -43,7 +43,7 @@ pub(crate) async fn run(args: Args) -> anyhow::Result<ExitCode> {
     let mut engine = args.engine.config(scratch.path());
     engine.work_dir = args.work_dir.map_or(Ok(engine.work_dir), std::path::absolute)?;
     engine.secrets.extend(args.join_file.map(std::path::absolute).transpose()?);
-    let forges = args.engine.forges()?;
+    let forges = args.engine.sources.forges()?;
     let (jobs, shared_cache, cache_bytes_max) = (args.jobs.get(), args.shared_cache, args.cache_bytes_max);
     let settings = Settings { line: line.parse()?, engine, forges, jobs, shared_cache, cache_bytes_max };
     Box::pin(worker::run_with_images(settings, args.engine.image_repositories())).await?;

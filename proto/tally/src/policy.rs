@@ -24,21 +24,20 @@ use quorate_proto::verified::VerifiedStatement;
 use quorate_proto::{ArtifactId, Digest, NodeId, OperatorId, Purl, RebuilderKey, SignerId, Timestamp};
 use serde::{Deserialize, Serialize};
 
+use crate::attribute::Attribute;
+use crate::clearing::Terms;
+use crate::groups::Group;
+use crate::verdict::Verdict;
 pub use error::PolicyError;
 pub(crate) use file::May;
 pub use file::{Advisory, Consequence, LogPolicy, Rebuilder};
+use file::{PackageVouch, PolicyFile, Revocation, Versioned, Vouch};
 pub use gate::{Exception, GateMode, GateRules, Unknown};
 pub use joins::Join;
 pub use members::{EditError, Taken};
 pub(crate) use people::is_within;
 pub(crate) use rules::Rules;
 pub use voters::Voter;
-
-use crate::attribute::Attribute;
-use crate::clearing::Terms;
-use crate::groups::Group;
-use crate::verdict::Verdict;
-use file::{PackageVouch, PolicyFile, Revocation, Versioned, Vouch};
 
 /// Largest policy, in bytes.
 pub const POLICY_BYTES_MAX: usize = 256 * 1024;

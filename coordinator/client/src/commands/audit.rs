@@ -26,7 +26,6 @@ use crate::output::answer::Answer;
 use crate::output::exit::Exit;
 use crate::output::format::FormatName;
 use crate::output::progress::try_map;
-
 pub(crate) use check::Candidates;
 
 /// The long help of the paths.
@@ -95,16 +94,7 @@ pub(crate) struct Args {
     pub(crate) results: Vec<PathBuf>,
 }
 
-impl Args {
-    /// Whether the audit is about dependency files alone.
-    pub(crate) fn is_of_files(&self) -> bool {
-        #[cfg(unix)]
-        if images::are_asked(self) {
-            return false;
-        }
-        self.installed.is_empty()
-    }
-}
+impl Args {}
 
 /// A package manager that lists what is installed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -187,13 +177,6 @@ fn age(item: &Item, published: Option<Timestamp>) -> FileAge {
     if Row::outside(&item.file, &item.entry).is_some() { FileAge::NotConsidered } else { published.into() }
 }
 
-/// Writes the files of `--report`, and returns the exit code.
-fn conclude(args: &Args, report: &Report) -> anyhow::Result<Exit> {
-    args.options.write_reports(report)?;
-    let known = [Exit::Met, Exit::NotEnoughEvidence, Exit::Violated];
-    Ok(known.into_iter().find(|exit| exit.code() == report.exit()).unwrap_or(Exit::Failed))
-}
-
 /// Lets the registries of this machine's clients count as the public ones.
 async fn take_mirrors(items: &mut [Item]) {
     let mirrors = quorate_registries::mirrors::for_items(items).await;
@@ -231,4 +214,10 @@ fn installed(installer: Installer) -> anyhow::Result<(PathBuf, Reading)> {
     anyhow::ensure!(!has_failed, "`{program}` failed: {}", String::from_utf8_lossy(&output.stderr).trim());
     let name = PathBuf::from(format!("installed by {program}"));
     Ok((name.clone(), project::parse(&name, &output.stdout)?))
+}
+
+/// Writes the files of `--report`, and returns the exit code.
+fn conclude(args: &Args, report: &Report) -> anyhow::Result<Exit> {
+    args.options.write_reports(report)?;
+    Ok(Exit::of_report(report))
 }

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+pub(crate) use quorate_audit::user_folder;
 use quorate_verify::{Server, Trust};
 
 /// A setting that the command needs, and that the user has not given.
@@ -34,12 +35,4 @@ pub(crate) fn current_policy() -> Option<PathBuf> {
 /// `$XDG_CONFIG_HOME/quorate/policy.toml`, else `~/.config/quorate/policy.toml`.
 pub(crate) fn usual_policy() -> Option<PathBuf> {
     Some(user_folder("XDG_CONFIG_HOME", ".config")?.join("policy.toml"))
-}
-
-/// The folder `quorate` below the one that `variable` names, else below the usual one in the user's home.
-pub(crate) fn user_folder(variable: &str, usual: &str) -> Option<PathBuf> {
-    // SPEC XDG base directories: a relative path in the environment is ignored.
-    let named = std::env::var_os(variable).map(PathBuf::from).filter(|path| path.is_absolute());
-    let home = quorate_registries::platform::home().filter(|path| path.is_absolute());
-    Some(named.or_else(|| Some(home?.join(usual)))?.join("quorate"))
 }

@@ -2,6 +2,7 @@
 
 use std::process::ExitCode;
 
+use quorate_report::Report;
 use quorate_tally::Disposition;
 
 /// The outcome of a command. Of several artifacts the greatest value decides.
@@ -26,6 +27,12 @@ impl Exit {
             Self::Failed => 2,
             Self::NotEnoughEvidence => 3,
         }
+    }
+
+    /// The exit code that a report asks for.
+    pub(crate) fn of_report(report: &Report) -> Self {
+        let outcomes = [Self::Met, Self::NotEnoughEvidence, Self::Violated];
+        outcomes.into_iter().find(|exit| exit.code() == report.exit()).unwrap_or(Self::Failed)
     }
 }
 

@@ -23,7 +23,7 @@ fn wrong_arguments_give_exit_code_2_and_advice() {
         (vec!["verify", "x", "--format", "xml"], "xml"),
         (vec!["frobnicate"], "frobnicate"),
         (vec!["verify", "x"], "hint: a policy lists the operators that you trust"),
-        (vec!["audit"], "hint: to audit without a network of operators, run `quorate-node audit --no-build`"),
+        (vec!["audit"], "hint: to check packages without a network of operators, run `quorate scan`"),
         (vec!["audit"], "hint: a policy lists the operators that you trust"),
         (vec!["verify", "x", "--policy", "/nonexistent"], "cannot be read"),
         (vec!["verify", "x", "--policy", &policy], "hint: pass --server URL"),

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::io::Read as _;
 use std::path::Path;
 
-use crate::source::tree;
+use quorate_inspect::checkout::tree;
 
 /// The file in the source tree to which git appends each command. A build can write it too, but a build comes from the commit.
 pub(super) const TRACE: &str = ".git/trace";

@@ -1,47 +1,44 @@
 //! Rebuilds crates. Each version of a crate has one `.crate` file, which cargo packs from a repository.
 
-pub mod account;
 mod amend;
 pub mod fetch;
-mod history;
 mod lock;
 pub mod plan;
 pub mod proxy;
 pub mod rebuild;
-pub mod release;
 pub mod resolve;
 pub mod toolchain;
-mod unpublished;
 pub mod watch;
 mod workflow;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
-use quorate_proto::result::{NotAttemptedReason, Phase};
-use quorate_proto::{FileName, PackageType, Purl, Timestamp};
+use quorate_inspect::definition::Field;
+use quorate_inspect::git::repository::GitError;
+use quorate_inspect::registry::cargo::CrateRegistry;
+pub use quorate_inspect::registry::cargo::{Listing, release};
+use quorate_inspect::registry::{PackageRegistry as _, Registry as _};
+use quorate_inspect::release::Release;
+use quorate_inspect::source::{Candidate, LaidOut, Material, ResolveError, SourceTier};
+use quorate_proto::result::Phase;
+use quorate_proto::{FileName, Purl};
 use quorate_registries::address;
 use quorate_registries::cache::Currency;
 use quorate_registries::cargo::index::{Line, Registry};
-use quorate_registries::cargo::{default_index, sparse};
 use quorate_registries::{Download, RegistryError};
+use release::{Facts, Published};
 use serde_json::{Value, json};
 use tokio::sync::OnceCell;
-use url::Url;
 
 use crate::build_dir::{BuildDir, BuildError, Failure};
-use crate::definition::Field;
+use crate::ecosystem::PackageEcosystem;
 use crate::ecosystem::{Context, Described, Ecosystem, Given, ListError, Listed, Tried, refuse_environment};
 use crate::fetch::Inputs;
 use crate::rebuild::Built;
-use crate::release::unpublished::Unpublished;
-use crate::release::{ChoiceError, Release};
-use crate::resolve::{Candidate, LaidOut, Material, ResolveError, SourceTier};
-use crate::source::git::GitError;
 use plan::{Attempt, Basis, BuildPlan, Checkout, Choice, IndexKind};
 use proxy::{TimeMachine, Withheld};
-use release::{Facts, Published, archive};
 use resolve::Manifest;
 use toolchain::{Cargo, Cargos, ToolchainError, words};
 pub(crate) use workflow::WorkflowCargo;
@@ -51,49 +48,27 @@ pub(crate) use workflow::WorkflowCargo;
 pub struct Crates {
     context: Context,
     cargos: Cargos,
-    index: OnceCell<Url>,
+    pub(crate) reader: CrateRegistry,
     /// Index lines of the crate `cargo`. They give the release date of each cargo version.
     releases: OnceCell<Vec<Line>>,
-    /// Files that count as uploaded.
-    pub(crate) unpublished: Vec<Unpublished>,
 }
-
-/// The index entry of one crate version.
-#[derive(Clone, Debug)]
-pub struct Listing {
-    line: Line,
-    newest: Option<Line>,
-    registry: Arc<Registry>,
-}
-
-/// Largest archive to download only to read its repository address.
-const NEWEST_BYTES_MAX: u64 = 16 << 20;
 
 impl Crates {
     /// Creates the ecosystem. Asks the registry and cargo nothing yet.
     pub fn new(context: Context) -> Self {
         let cargos = Cargos::new(context.clone());
-        Self { context, cargos, index: OnceCell::new(), releases: OnceCell::new(), unpublished: Vec::new() }
+        let reader = CrateRegistry::new(Arc::new(context.services()));
+        Self { context, cargos, reader, releases: OnceCell::new() }
+    }
+
+    /// The default registry.
+    pub async fn usual(&self) -> Result<Registry, address::AddressError> {
+        self.reader.usual().await
     }
 
     /// The versions of cargo that this machine has or can get.
     pub fn cargos(&self) -> &Cargos {
         &self.cargos
-    }
-
-    /// The default registry.
-    pub async fn usual(&self) -> Result<Registry, address::AddressError> {
-        let configured = self.context.registries.get(PackageType::Cargo.as_str()).map(String::as_str);
-        let index = self.index.get_or_try_init(|| default_index(configured)).await?;
-        Ok(Registry::new(self.context.http.clone(), index.clone()))
-    }
-
-    /// The registry that the package URL names, else the default one.
-    async fn registry(&self, package: &Purl) -> Result<Registry, address::AddressError> {
-        match package.qualifier("repository_url") {
-            Some(text) => Ok(Registry::new(self.context.http.clone(), sparse(text, "the package URL")?)),
-            None => self.usual().await,
-        }
     }
 
     /// Index lines that give the release date of each cargo version, from the artifact's own registry or else the
@@ -111,21 +86,20 @@ impl Crates {
         self.releases.get_or_try_init(|| async { look().await.ok_or(()) }).await.map_or(&[], Vec::as_slice)
     }
 
-    /// Repository addresses in the newest release of the crate. Empty if the registry fails: the build goes on without.
-    async fn later_repositories(&self, release: &Release<Facts>) -> Vec<String> {
-        let Some(line) = &release.facts.newest else { return Vec::new() };
-        let Ok(registry) = self.registry(&release.package).await else { return Vec::new() };
-        let Ok(download) = registry.download(line, NEWEST_BYTES_MAX, &self.context.cache).await else { return Vec::new() };
-        let read = tokio::task::spawn_blocking(move || archive::read(&download.path)).await;
-        read.ok().and_then(Result::ok).unwrap_or_default().repositories
-    }
-
     async fn cargo(&self, facts: &Facts, choice: &Choice) -> Result<Cargo, ToolchainError> {
         match choice {
             Choice::Nearest => self.cargos.nearest(facts.cargos.first().map(|version| version.minor), self.context.toolchains).await,
             Choice::Newest => self.cargos.nearest(None, self.context.toolchains).await,
             Choice::Version(version) => self.cargos.version(version.minor).await,
         }
+    }
+}
+
+impl PackageEcosystem for Crates {
+    type Reader = CrateRegistry;
+
+    fn reader(&self) -> &CrateRegistry {
+        &self.reader
     }
 }
 
@@ -141,45 +115,23 @@ impl Ecosystem for Crates {
     const GIVEN: Given = Given::Fetched;
 
     async fn list(&self, package: &Purl, wanted: Option<&FileName>) -> Result<Listed<Listing>, ListError> {
-        let registry = self.registry(package).await?;
-        let observed_at = Timestamp::from(SystemTime::now());
-        let lines = self.lines(&registry, package, Currency::Now).await?;
-        let line = release::choose(&lines, package, registry.index().as_str())?.clone();
-        let no_name = || ChoiceError::NoVersion(Box::new(package.clone()));
-        let file = line.file_name().ok_or_else(no_name)?;
-        if let Some(wanted) = wanted.filter(|wanted| **wanted != file) {
-            let unknown = ChoiceError::UnknownFile { package: Box::new(package.clone()), file: wanted.clone(), known: file.to_string() };
-            return Err(unknown.into());
-        }
-        let url = registry.address(&line).await?;
-        // A result that names a longer address would be invalid.
-        let refusal = (url.as_str().len() > URL_BYTES_MAX).then_some(NotAttemptedReason::UnsupportedKind);
-        let view = release::registry_view(&line, url.to_string(), observed_at);
-        Ok(Listed { file, view, refusal, listing: Listing { newest: release::newest(&lines, &line), line, registry: Arc::new(registry) } })
+        self.reader.list(package, wanted).await
     }
 
     async fn download(&self, listed: &Listed<Listing>, limit: u64) -> Result<Download, RegistryError> {
-        let Listing { line, registry, .. } = &listed.listing;
-        if let Some(own) = self.unpublished.iter().find(|own| own.digest == line.checksum) {
-            return Ok(own.download());
-        }
-        registry.download(line, limit, &self.context.cache).await
+        self.reader.download(listed, limit).await
     }
 
     async fn facts(&self, listed: Listed<Listing>, download: &Download) -> Facts {
-        let Listing { line, newest, registry } = listed.listing;
-        let path = download.path.clone();
-        let read = tokio::task::spawn_blocking(move || archive::read(&path)).await;
-        // An unreadable archive gives no hints, but the rebuild can still be tried.
-        let published = read.ok().and_then(Result::ok).unwrap_or_default();
-        let (releases, held) = (self.releases(&registry).await, self.cargos.held().await);
-        let cargos = plan::cargos(releases, line.published_at, &published.fingerprint, &held);
-        Facts { name: line.name, version: line.version, published, cargos, held, newest }
+        let releases = self.releases(listed.listing.client()).await;
+        let held = self.cargos.held().await;
+        let published_at = listed.listing.published_at();
+        let facts = self.reader.facts(listed, download).await;
+        Facts { cargos: plan::cargos(releases, published_at, &facts.published.fingerprint, &held), held, ..facts }
     }
 
     async fn candidates(&self, _tier: SourceTier, release: &Release<Facts>) -> Result<Vec<Candidate>, ResolveError> {
-        let Context { git, cache, .. } = &self.context;
-        git.candidates_or_later(&resolve::wanted(release).await, self.later_repositories(release), cache).await
+        self.reader.commits(release).await
     }
 
     fn find(&self, release: &Release<Facts>, candidate: &Candidate, tree: &Path) -> Result<(PathBuf, Manifest), ResolveError> {
@@ -254,7 +206,7 @@ impl Ecosystem for Crates {
     }
 
     async fn fetch(&self, release: &Release<Facts>, build_dir: &BuildDir, plan: &BuildPlan) -> Result<Inputs, BuildError> {
-        let registry = self.registry(&release.package).await.map_err(|error| BuildError::Registry(error.to_string()))?;
+        let registry = self.reader.client_for(&release.package).await.map_err(|error| BuildError::Registry(error.to_string()))?;
         let withheld = Withheld {
             name: release.facts.name.clone(),
             version: release.facts.version.clone(),
@@ -286,5 +238,8 @@ async fn lost_commit(checkout: &Checkout, published: &Published) -> Result<Optio
 
 /// How long cached index lines of the crate `cargo` may be used.
 const VERSIONS: Currency = Currency::Within(Duration::from_hours(24));
-/// Longest download address that a result can hold, in bytes.
-const URL_BYTES_MAX: usize = 2000;
+
+/// The packaging rules, under the path that callers already use.
+pub mod account {
+    pub use quorate_rules::packaging::cargo::CargoPackaging as CargoPacker;
+}

@@ -16,26 +16,26 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::SystemTime;
 
+use quorate_inspect::checkout::tree;
+use quorate_inspect::definition::Settings;
+use quorate_inspect::release::{ARTIFACT_BYTES_MAX, ChoiceError, Release};
+use quorate_inspect::source::{Candidate, LaidOut, Material, ResolveError, SourceTier};
 use quorate_proto::result::{Outcome, Phase, RegistryView};
 use quorate_proto::{Digest, FileName, PackageType, Purl, Timestamp};
 use quorate_registries::address::AddressError;
 use quorate_registries::cache::Currency;
 use quorate_registries::{Download, RegistryError};
+use quorate_rules::report::draft::AccountDraft;
 use serde_json::{Value, json};
 
-use crate::account::grounds::Grounds;
-use crate::archive::address::{self, Family};
-use crate::archive::index::{self, Binary, SourcePackage};
-use crate::archive::snapshot::{OF_THE_PAST, Wanted};
-use crate::archive::{OF_THE_HOUR, Suite};
 use crate::build_dir::{BuildDir, BuildError, Failure};
-use crate::definition::Settings;
+use crate::debian_archive::address::{self, Family};
+use crate::debian_archive::index::{self, Binary, SourcePackage};
+use crate::debian_archive::snapshot::{OF_THE_PAST, Wanted};
+use crate::debian_archive::{OF_THE_HOUR, Suite};
 use crate::ecosystem::{Context, Described, Ecosystem, Given, ListError, Listed, Tried};
 use crate::fetch::Inputs;
 use crate::rebuild::Built;
-use crate::release::{ARTIFACT_BYTES_MAX, ChoiceError, Release};
-use crate::resolve::{Candidate, LaidOut, Material, ResolveError, SourceTier};
-use crate::source::tree;
 use plan::{Attempt, BuildPlan, Parts, Versions};
 use proxy::OpenSuites;
 use release::{BuildInfo, Facts, OpenSuite};
@@ -66,7 +66,11 @@ impl Deb {
     }
 
     /// Compares a source archive with upstream's tag. `None` if there is no tag.
-    pub(crate) async fn compare_with_tag(&self, release: &Release<Facts>, candidate: &Candidate) -> Result<Option<Grounds>, ResolveError> {
+    pub(crate) async fn compare_with_tag(
+        &self,
+        release: &Release<Facts>,
+        candidate: &Candidate,
+    ) -> Result<Option<AccountDraft>, ResolveError> {
         let Material::Files(files) = &candidate.material else { return Ok(None) };
         Box::pin(upstream::compare(&release.facts.binary, files, &self.context.git, &self.context.cache)).await
     }

@@ -2,56 +2,53 @@
 //!
 //! See `docs/spec/build-npm.md`.
 
-pub mod account;
 mod action;
 pub mod environment;
 mod equip;
 pub mod fetch;
-mod history;
 pub mod plan;
 pub mod proxy;
 pub mod rebuild;
-pub mod release;
 pub mod resolve;
 mod run;
 mod shared;
 pub mod source;
 pub mod toolchain;
 mod turn;
-mod unpublished;
 pub mod watch;
 
 use std::collections::BTreeMap;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::Mutex;
-use std::time::SystemTime;
 
-use quorate_proto::result::{Assist, NotAttemptedReason, Phase};
-use quorate_proto::{Digest, FileName, PackageType, Purl, Timestamp};
-use quorate_registries::address::{self, AddressError};
+use quorate_inspect::checkout::tree;
+use quorate_inspect::definition::Field;
+use quorate_inspect::git::repository::adopt::Head;
+use quorate_inspect::registry::npm::NpmRegistry;
+pub use quorate_inspect::registry::npm::release;
+use quorate_inspect::registry::{PackageRegistry as _, Registry as _};
+use quorate_inspect::release::Release;
+use quorate_inspect::release::unpublished::Unpublished;
+use quorate_inspect::source::{Candidate, LaidOut, ResolveError, SourceTier};
+use quorate_proto::result::{Assist, Phase};
+use quorate_proto::{Digest, FileName, Purl, Timestamp};
+use quorate_registries::address::AddressError;
 use quorate_registries::attestation::Attestation;
-use quorate_registries::cache::{Currency, digest_of};
-use quorate_registries::npm::default_registry;
-use quorate_registries::npm::registry::Registry;
+use quorate_registries::cache::digest_of;
 use quorate_registries::{Download, RegistryError};
+use release::{Archive, Facts, Published};
 use serde_json::{Value, json};
-use tokio::sync::OnceCell;
-use url::Url;
 
 use crate::build_dir::shelf::{Origin, Shelf};
 use crate::build_dir::{BuildDir, BuildError, Failure, SOURCE};
-use crate::definition::Field;
+use crate::ecosystem::PackageEcosystem;
 use crate::ecosystem::{Context, Described, Ecosystem, Given, ListError, Listed, ToolchainUse, Tried, refuse_environment};
 use crate::ecosystems::cargo::WorkflowCargo;
-use crate::ecosystems::go::WorkflowGo;
+use crate::ecosystems::go_programs::WorkflowGo;
 use crate::fetch::{Inputs, check_out};
 use crate::rebuild::Built;
-use crate::release::Release;
-use crate::release::unpublished::Unpublished;
-use crate::resolve::{Candidate, LaidOut, ResolveError, SourceTier};
-use crate::source::git::adopt::Head;
-use crate::source::tree;
 use action::Located;
 use plan::attempts::{self, Offers};
 use plan::era::Zlib;
@@ -62,7 +59,6 @@ use plan::{Attempt, InstalledBy, SourceFiles, View, Work};
 use proxy::{Scope, TimeMachine, Withheld};
 use rebuild::bench::{Bench, Equipment};
 use rebuild::git_archive::GitArchive;
-use release::{Archive, Facts, Published};
 use shared::Installation;
 use source::Project;
 use source::lock::Pins;
@@ -72,13 +68,11 @@ pub use turn::Turn;
 #[derive(Debug)]
 pub struct Npm {
     context: Context,
-    registry: OnceCell<Url>,
+    pub(crate) reader: NpmRegistry,
     /// The zlib line of each artifact that was already tested, by the artifact's digest.
     replayed: Mutex<BTreeMap<Digest, Option<Zlib>>>,
     /// What packages of a workspace have left for the others.
     installations: Shelf<Installation>,
-    /// Files that count as uploaded.
-    pub(crate) unpublished: Vec<Unpublished>,
 }
 
 /// One way to make the package, with all details.
@@ -109,21 +103,14 @@ pub struct PackagePlan {
 impl Npm {
     /// Creates the ecosystem. Asks the registry nothing yet.
     pub fn new(context: Context) -> Self {
-        Self { context, registry: OnceCell::new(), replayed: Mutex::default(), installations: Shelf::default(), unpublished: Vec::new() }
+        let reader = NpmRegistry::new(Arc::new(context.services()));
+        Self { context, reader, replayed: Mutex::default(), installations: Shelf::default() }
     }
 
-    /// The registry that the package URL names, else the default one.
-    pub(crate) async fn registry(&self, package: &Purl) -> Result<Registry, AddressError> {
-        let http = self.context.http.clone();
-        match address::named_by(package) {
-            Some(named) => Ok(Registry::new(http, named?).with_scope(&package.namespace())),
-            None => Ok(Registry::new(http, self.default_registry().await?)),
-        }
-    }
-
-    async fn default_registry(&self) -> Result<Url, AddressError> {
-        let configured = self.context.registries.get(PackageType::Npm.as_str()).map(String::as_str);
-        Ok(self.registry.get_or_try_init(|| default_registry(configured)).await?.clone())
+    /// Treats these files as if this machine had run `npm publish` on them.
+    pub(crate) async fn assume_published(&mut self, files: Vec<Unpublished>) {
+        let machine = if files.is_empty() { None } else { environment::machine().await.ok() };
+        self.reader.assume_published(files, machine.map(|machine| machine.tools).unwrap_or_default());
     }
 
     async fn machine(&self, release: &Release<Facts>, work: &Work) -> Result<TimeMachine, BuildError> {
@@ -139,7 +126,7 @@ impl Npm {
             digest: release.digest,
             others: release.way.without.clone(),
         };
-        let registry = self.registry(&release.package).await.map_err(lost)?;
+        let registry = self.reader.client_for(&release.package).await.map_err(lost)?;
         let choices = work.install.as_ref().map(|install| install.choices.clone()).unwrap_or_default();
         Ok(TimeMachine { registry, cutoff: work.cutoff, pins, choices, scope, withheld, cache: self.context.cache.clone() })
     }
@@ -181,6 +168,14 @@ fn source_files(tree: &Path, folder: &Path, archive: &Archive) -> SourceFiles {
     source_files
 }
 
+impl PackageEcosystem for Npm {
+    type Reader = NpmRegistry;
+
+    fn reader(&self) -> &NpmRegistry {
+        &self.reader
+    }
+}
+
 impl Ecosystem for Npm {
     type Listing = Published;
     type Facts = Facts;
@@ -193,39 +188,21 @@ impl Ecosystem for Npm {
     const GIVEN: Given = Given::Fetched;
 
     async fn list(&self, package: &Purl, wanted: Option<&FileName>) -> Result<Listed<Published>, ListError> {
-        let registry = self.registry(package).await?;
-        let observed_at = Timestamp::from(SystemTime::now());
-        let packument = self.packument(package, Currency::Now).await?;
-        let published = release::choose(&packument, wanted, package, registry.base().as_str())?;
-        let view = release::registry_view(&published, observed_at);
-        let refusal = published.entry.integrity().is_empty().then_some(NotAttemptedReason::UnsupportedKind);
-        Ok(Listed { file: published.file.clone(), view, refusal, listing: published })
+        self.reader.list(package, wanted).await
     }
 
     async fn download(&self, listed: &Listed<Published>, limit: u64) -> Result<Download, RegistryError> {
-        let published = &listed.listing;
-        if let Some(own) = self.unpublished.iter().find(|own| own.file == listed.file && own.package.path() == published.name.as_str()) {
-            return Ok(own.download());
-        }
-        let registry = Registry::new(self.context.http.clone(), published.tarball.clone());
-        registry.download(&published.tarball, &published.entry.integrity(), limit, &self.context.cache).await
+        self.reader.download(listed, limit).await
     }
 
     async fn facts(&self, listed: Listed<Published>, download: &Download) -> Facts {
-        let path = download.path.clone();
-        let archive = tokio::task::spawn_blocking(move || release::read_archive(&path)).await;
-        let archive = archive.ok().and_then(Result::ok).unwrap_or_default();
-        let name = listed.listing.name.clone();
-        release::facts(name, &listed.listing, archive)
+        self.reader.facts(listed, download).await
     }
 
     async fn candidates(&self, tier: SourceTier, release: &Release<Facts>) -> Result<Vec<Candidate>, ResolveError> {
         let Context { http, cache, debian, .. } = &self.context;
         match (tier, debian) {
-            (SourceTier::Git, _) => {
-                let later = std::future::ready(release.facts.later_repository.iter().cloned().collect());
-                self.context.in_git(resolve::wanted(release).await, self.attestation(&release.facts), later).await
-            }
+            (SourceTier::Git, _) => self.reader.commits(release).await,
             (SourceTier::Debian, Some(debian)) => resolve::archived(debian, release, http, cache).await,
             (SourceTier::Debian, None) => Err(ResolveError::None("Debian source archives are turned off".to_owned())),
             (SourceTier::Index, _) => Err(ResolveError::None("npm registries have no source archives".to_owned())),
@@ -409,4 +386,9 @@ impl Ecosystem for Npm {
             BuildPlan::GitArchive(plan) => plan.rebuild(build_dir, &release.file, &self.context.cache).await,
         }
     }
+}
+
+/// The packaging rules, under the path that callers already use.
+pub mod account {
+    pub use quorate_rules::packaging::npm::NpmPackaging as NpmPacker;
 }

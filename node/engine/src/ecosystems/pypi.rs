@@ -1,27 +1,29 @@
 //! Rebuilds Python packages: wheels for every platform, source distributions, and compiled wheels in their build images.
 
-pub mod account;
 mod attempts;
 mod compressed;
 pub mod fetch;
 pub mod hints;
-mod history;
 mod image;
 mod interpreter;
 pub mod plan;
 pub mod proxy;
 pub mod rebuild;
-pub mod registry;
-pub mod release;
 pub mod resolve;
-mod unpublished;
 pub mod watch;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, SystemTime};
+use std::sync::Arc;
+use std::time::Duration;
 
-use pep440_rs::Version;
+use quorate_inspect::git::repository::remote::Depth;
+use quorate_inspect::registry::pypi::PypiIndex;
+use quorate_inspect::registry::pypi::manifest::Manifest;
+pub use quorate_inspect::registry::pypi::{Listing, index as registry, release};
+use quorate_inspect::registry::{PackageRegistry as _, Registry as _};
+use quorate_inspect::release::Release;
+use quorate_inspect::source::{Candidate, LaidOut, ResolveError, SourceTier};
 use quorate_proto::result::{NotAttemptedReason, Phase, SourceKind};
 use quorate_proto::{Digest, FileName, PackageType, Purl, Timestamp};
 use quorate_registries::address;
@@ -29,50 +31,35 @@ use quorate_registries::attestation::Attestation;
 use quorate_registries::cache::Currency;
 use quorate_registries::pypi::file_name::Distribution;
 use quorate_registries::pypi::simple::PublishedFile;
-use quorate_registries::pypi::{Indexes, default_index};
 use quorate_registries::{Download, RegistryError};
+use registry::Registry;
+use release::Facts;
 use serde_json::{Value, json};
 use tokio::sync::OnceCell;
 
 use crate::build_dir::{BuildDir, BuildError, Failure};
+use crate::ecosystem::Equipment;
+use crate::ecosystem::PackageEcosystem;
 use crate::ecosystem::{Context, Described, Ecosystem, Given, ListError, Listed, Tried, assist, tool};
 use crate::environment::{EnvironmentError, ImageRepository, Python};
 use crate::fetch::Inputs;
 use crate::rebuild::Built;
-use crate::release::unpublished::Unpublished;
-use crate::release::{ARTIFACT_BYTES_MAX, Release, without};
-use crate::resolve::{Candidate, LaidOut, ResolveError, SourceTier};
-use crate::source::git::remote::Depth;
-use crate::source::manifest::{self, Manifest};
+use crate::without;
 use crate::workflow;
 use hints::Hints;
 use interpreter::{Interpreter, Needs};
 use plan::{Attempt, Basis, BuildPlan, Generator, Toolchain};
 use proxy::{TimeMachine, Withheld};
-use registry::Registry;
-use release::{Facts, Metadata, Target};
 
 /// The `PyPI` ecosystem.
 #[derive(Debug)]
 pub struct Pypi {
     context: Context,
     python: OnceCell<Python>,
-    indexes: OnceCell<Indexes>,
+    pub(crate) reader: PypiIndex,
     images: image::Images,
     /// The repositories from which build images may be pulled.
     pub(crate) image_repositories: Vec<ImageRepository>,
-    /// Files that count as uploaded.
-    pub(crate) unpublished: Vec<Unpublished>,
-}
-
-/// Files of one release from a project's index page.
-#[derive(Clone, Debug)]
-pub struct Listing {
-    file: PublishedFile,
-    version: Version,
-    source_distribution: Option<PublishedFile>,
-    wheel: Option<PublishedFile>,
-    newest: Option<PublishedFile>,
 }
 
 /// What a source tree says about the build of one published file.
@@ -84,19 +71,15 @@ pub struct Source {
     compressed: Vec<PathBuf>,
 }
 
-/// Largest file to download only to find the source of another one.
-const ASIDE_BYTES_MAX: u64 = 16 << 20;
-
 impl Pypi {
     /// Creates the ecosystem. Asks the registry and Python nothing yet.
     pub fn new(context: Context) -> Self {
         Self {
+            reader: PypiIndex::new(Arc::new(context.services())),
             context,
             python: OnceCell::new(),
-            indexes: OnceCell::new(),
             images: image::Images::default(),
             image_repositories: Vec::new(),
-            unpublished: Vec::new(),
         }
     }
 
@@ -104,25 +87,10 @@ impl Pypi {
         self.python.get_or_try_init(|| Python::detect(&self.context.python)).await
     }
 
-    /// The registry that the package URL names, else the default one.
-    async fn registry(&self, package: &Purl) -> Result<Registry, address::AddressError> {
-        let indexes = match address::named_by(package) {
-            Some(named) => named?.into(),
-            None => self.default_index().await?,
-        };
-        Ok(Registry::of(self.context.http.clone(), indexes))
-    }
-
-    async fn default_index(&self) -> Result<Indexes, address::AddressError> {
-        let configured = self.context.registries.get(PackageType::Pypi.as_str()).map(String::as_str);
-        let found = self.indexes.get_or_try_init(|| default_index(configured, &self.context.python)).await;
-        Ok(found?.clone())
-    }
-
     /// The registries of build requirements: the artifact's own first, then the default one.
     pub(crate) async fn registries(&self, package: &Purl) -> Result<Vec<Registry>, address::AddressError> {
-        let mut all = vec![self.registry(package).await?];
-        if let Ok(indexes) = self.default_index().await {
+        let mut all = vec![self.reader.index_for(package).await?];
+        if let Ok(indexes) = self.reader.default_index().await {
             let usual = Registry::of(self.context.http.clone(), indexes);
             if all.iter().all(|own| own.index() != usual.index()) {
                 all.push(usual);
@@ -133,13 +101,12 @@ impl Pypi {
 
     /// The files of a release whose digests the index names.
     pub async fn files(&self, package: &Purl) -> Result<Vec<(FileName, Digest)>, ListError> {
-        let project = self.registry(package).await?.project(&release::project_of(package)?, Currency::Now).await?;
-        Ok(release::files_of(&project, package)?.into_iter().filter_map(|file| Some((file.name.clone(), file.sha256?))).collect())
+        self.reader.files(package).await
     }
 
     /// The files of a release with these digests, see [`release::rebuildable`].
     pub async fn pinned(&self, package: &Purl, digests: &BTreeSet<Digest>) -> Result<Vec<FileName>, ListError> {
-        let project = self.registry(package).await?.project(&release::project_of(package)?, Currency::Now).await?;
+        let project = self.reader.index_for(package).await?.project(&release::project_of(package)?, Currency::Now).await?;
         let files = release::files_of(&project, package)?;
         Ok(release::rebuildable(files.into_iter().filter(|file| file.sha256.is_some_and(|digest| digests.contains(&digest)))))
     }
@@ -156,37 +123,6 @@ impl Pypi {
         let last = project.files.iter().filter(is_it).filter_map(|file| file.uploaded_at).max()?;
         // Files from the moment itself are hidden, so it must be later than the last file.
         Some(last.plus(Duration::from_secs(1)))
-    }
-
-    /// The generator of the wheel that was published with a source distribution, which does not name one itself. `None` if
-    /// the registry fails.
-    async fn generator_beside(&self, wheel: Option<&PublishedFile>) -> Option<String> {
-        let download = self.get(wheel?, ARTIFACT_BYTES_MAX).await.ok()?;
-        metadata(download.path, Target::Wheel).await.generator
-    }
-
-    /// Repository addresses in the newest release. Empty if the registry fails.
-    async fn later_repositories(&self, release: &Release<Facts>) -> Vec<String> {
-        let Some(file) = &release.facts.newest else { return Vec::new() };
-        let Ok(target) = release::target_of(&file.name) else { return Vec::new() };
-        match self.get(file, ASIDE_BYTES_MAX).await {
-            Ok(download) => metadata(download.path, target).await.repositories,
-            Err(_) => Vec::new(),
-        }
-    }
-
-    /// The files of the release that tell its commit: the published one, and the source distribution beside it.
-    async fn telling(&self, release: &Release<Facts>) -> Result<Vec<(PathBuf, FileName)>, RegistryError> {
-        let mut files = vec![(release.path.clone(), release.file.clone())];
-        if let Some(file) = &release.facts.source_distribution {
-            match self.get(file, ASIDE_BYTES_MAX).await {
-                Ok(download) => files.push((download.path, file.name.clone())),
-                // Without this file, the search could prefer another commit.
-                Err(error) if error.is_temporary() => return Err(error),
-                Err(_) => {}
-            }
-        }
-        Ok(files)
     }
 
     async fn interpreter(&self, release: &Release<Facts>, hints: &Hints, toolchain: Toolchain) -> Result<Interpreter, BuildError> {
@@ -217,6 +153,18 @@ impl Pypi {
     }
 }
 
+impl PackageEcosystem for Pypi {
+    type Reader = PypiIndex;
+
+    fn reader(&self) -> &PypiIndex {
+        &self.reader
+    }
+
+    async fn equipment(&self, release: &Release<Facts>, candidate: &Candidate) -> Result<Equipment, BuildError> {
+        self.pinned_equipment(release, candidate).await
+    }
+}
+
 impl Ecosystem for Pypi {
     type Listing = Listing;
     type Facts = Facts;
@@ -229,54 +177,31 @@ impl Ecosystem for Pypi {
     const GIVEN: Given = Given::LaidOut;
 
     async fn list(&self, package: &Purl, wanted: Option<&FileName>) -> Result<Listed<Listing>, ListError> {
-        let registry = self.registry(package).await?;
-        let observed_at = Timestamp::from(SystemTime::now());
-        let project = self.project(package, Currency::Now).await?;
-        let files = release::files_of(&project, package)?;
-        let file = release::choose(&files, wanted, package, registry.index().as_str())?;
-        let is_large = file.size_bytes.is_some_and(|size| size > ARTIFACT_BYTES_MAX);
-        // The plan reports an image that is broken.
-        let has_image = !matches!(self.images.builder(&file.name, &self.context).await, Ok(None));
-        let refusal = release::target_of(&file.name).err().filter(|_| !has_image).or(is_large.then_some(NotAttemptedReason::TooLarge));
-        let source_distribution = release::source_distribution(&files, &file.name);
-        let wheel = release::sibling_wheel(&files, &file.name);
-        let version = release::version_of(package)?;
-        let newest = release::newest(&project, &version, ASIDE_BYTES_MAX);
-        Ok(Listed {
-            file: file.name.clone(),
-            view: release::registry_view(file, file.size_bytes.unwrap_or_default(), observed_at),
-            refusal,
-            listing: Listing { file: file.clone(), version, source_distribution, wheel, newest },
-        })
+        let mut listed = self.reader.list(package, wanted).await?;
+        // A compiled wheel can be rebuilt if the operator has configured its build image. The plan reports an image that is broken.
+        if !matches!(self.images.builder(&listed.file, &self.context).await, Ok(None)) {
+            listed.refusal = listed.listing.is_too_large().then_some(NotAttemptedReason::TooLarge);
+        }
+        Ok(listed)
     }
 
     async fn download(&self, listed: &Listed<Listing>, limit: u64) -> Result<Download, RegistryError> {
-        self.get(&listed.listing.file, limit).await
+        self.reader.download(listed, limit).await
     }
 
     async fn facts(&self, listed: Listed<Listing>, download: &Download) -> Facts {
-        let target = release::target_of(&listed.file).unwrap_or(Target::Wheel);
-        let mut metadata = metadata(download.path.clone(), target).await;
-        if target == Target::SourceDistribution {
-            metadata.generator = self.generator_beside(listed.listing.wheel.as_ref()).await;
-        }
-        let Listing { file, version, source_distribution, newest, .. } = listed.listing;
-        let attestation = release::attestation(&file);
-        Facts { version, target, metadata, source_distribution, newest, attestation }
+        self.reader.facts(listed, download).await
     }
 
     async fn candidates(&self, tier: SourceTier, release: &Release<Facts>) -> Result<Vec<Candidate>, ResolveError> {
         let Context { http, cache, debian, .. } = &self.context;
         match tier {
-            SourceTier::Git => {
-                let wanted = resolve::wanted(release, self.telling(release).await?).await;
-                self.context.in_git(wanted, self.attestation(&release.facts), self.later_repositories(release)).await
-            }
+            SourceTier::Git => self.reader.commits(release).await,
             SourceTier::Debian => match debian {
                 Some(debian) => resolve::archived(debian, release, http, cache).await,
                 None => Err(ResolveError::None("Debian source archives are turned off".to_owned())),
             },
-            SourceTier::Index if release.facts.source_distribution.iter().any(|file| self.unpublished(file).is_some()) => {
+            SourceTier::Index if release.facts.source_distribution.iter().any(|file| self.reader.unpublished(file).is_some()) => {
                 Err(ResolveError::None("the source distribution is not published yet".to_owned()))
             }
             SourceTier::Index => resolve::published(release, http, cache).await,
@@ -290,7 +215,7 @@ impl Ecosystem for Pypi {
     fn find(&self, release: &Release<Facts>, candidate: &Candidate, tree: &Path) -> Result<(PathBuf, Source), ResolveError> {
         let (folder, manifest) = match &candidate.directory {
             Some(folder) => (folder.clone(), Manifest::read(tree, folder)?),
-            None => manifest::find(tree, release.package.name(), &release.facts.version)?,
+            None => quorate_inspect::checkout::python_manifest::find(tree, release.package.name(), &release.facts.version)?,
         };
         let publications =
             if candidate.source.kind == SourceKind::Git { workflow::publications(tree, PackageType::Pypi) } else { Vec::new() };
@@ -404,11 +329,6 @@ impl Ecosystem for Pypi {
     }
 }
 
-async fn metadata(path: PathBuf, target: Target) -> Metadata {
-    let read = tokio::task::spawn_blocking(move || release::read_facts(&path, target));
-    read.await.ok().and_then(Result::ok).unwrap_or_default()
-}
-
 /// Says why a built file cannot stand for the published one, judged by their names. Comparing them would blame the release.
 fn wrong_file(built: &FileName, published: &FileName) -> Option<String> {
     let (got, wanted) = (Distribution::parse(built)?.version, Distribution::parse(published)?.version);
@@ -419,4 +339,9 @@ fn wrong_file(built: &FileName, published: &FileName) -> Option<String> {
         (true, false) => Some(format!("the build made the pure wheel {built}, and the published wheel is compiled")),
         _ => None,
     }
+}
+
+/// The packaging rules, under the path that callers already use.
+pub mod account {
+    pub use quorate_rules::packaging::pypi::PythonPackaging as PythonPacker;
 }

@@ -4,18 +4,19 @@ use std::collections::BTreeSet;
 use std::io::{self, Read as _};
 use std::path::Path;
 
+use quorate_inspect::checkout::tree;
+use quorate_inspect::release::ARTIFACT_BYTES_MAX;
+use quorate_inspect::tarball;
 use quorate_normalize::{ArchiveMember, published_diff};
 use quorate_proto::account::{Change, Effect, MemberDiff, Origins, Report};
+use quorate_rules::contents::file_kinds::{file_name, is_inert, is_stamped};
+use quorate_rules::contents::{PackageFile, Role};
+use quorate_rules::judge::case::Heaviest;
+use quorate_rules::report::{CHANGES_MAX, DIFF_BYTES_MAX, DIFFS_MAX};
 use tar::EntryType;
 
-use crate::account::case::Heaviest;
-use crate::account::inventory::{Member, Role};
-use crate::account::kinds::{file_name, is_inert, is_stamped};
-use crate::account::report::{CHANGES_MAX, DIFF_BYTES_MAX, DIFFS_MAX};
-use crate::ecosystems::go::binary::BuildInfo;
-use crate::ecosystems::go::pack::{self, Contents};
-use crate::release::ARTIFACT_BYTES_MAX;
-use crate::source::{tree, unpack};
+use crate::ecosystems::go_programs::binary::BuildInfo;
+use crate::ecosystems::go_programs::pack::{self, Contents};
 
 /// Most bytes of all members.
 const HELD_BYTES_MAX: u64 = 1 << 30;
@@ -26,7 +27,7 @@ const ADDED_MAX: usize = 5;
 #[derive(Debug)]
 pub(crate) struct ReleaseFile {
     /// The members, each with its path below the top folder.
-    pub(crate) members: Vec<Member>,
+    pub(crate) members: Vec<PackageFile>,
     pub(crate) is_archive: bool,
 }
 
@@ -41,8 +42,8 @@ pub(crate) struct FileComparison {
     pub(crate) report: Report,
 }
 
-fn member(packed: ArchiveMember, path: String) -> Member {
-    Member { key: path.clone(), path, unstamped: packed.digest, blobs: Vec::new(), role: Role::Plain, is_run: false, packed }
+fn member(packed: ArchiveMember, path: String) -> PackageFile {
+    PackageFile { key: path.clone(), path, unstamped: packed.digest, blobs: Vec::new(), role: Role::Plain, is_run: false, packed }
 }
 
 impl ReleaseFile {
@@ -69,14 +70,14 @@ impl ReleaseFile {
     }
 
     /// The Go programs.
-    pub(crate) fn programs(&self) -> Vec<(&Member, BuildInfo)> {
+    pub(crate) fn programs(&self) -> Vec<(&PackageFile, BuildInfo)> {
         self.members.iter().filter_map(|member| Some((member, BuildInfo::of(member.content())?))).collect()
     }
 
     /// Removes the folder that all members are in, unless the commit has it too.
     pub(crate) fn strip_top(&mut self, source: &Path) {
         let tops: BTreeSet<_> = self.members.iter().map(|member| member.path.split_once('/').map(|(top, _)| top)).collect();
-        let is_own = |member: &Member| original(source, &member.path).is_some();
+        let is_own = |member: &PackageFile| original(source, &member.path).is_some();
         if let ([Some(top)], false) = (&Vec::from_iter(tops)[..], self.members.iter().all(is_own)) {
             let length = top.len() + 1;
             self.members.iter_mut().for_each(|member| drop(member.path.drain(..length)));
@@ -155,7 +156,7 @@ pub(crate) fn pack(published: &Path, name: &str, contents: &Contents, source: &P
         return pack::wheel(published, contents);
     }
     let mut tar = tar::Builder::new(Vec::new());
-    let walked = unpack::walk(published, name, |entry| {
+    let walked = tarball::walk(published, name, |entry| {
         let (path, kind) = (entry.path()?.into_owned(), entry.header().entry_type());
         let (mut header, content) = (tar::Header::new_gnu(), contents.get(&*path.to_string_lossy()));
         let is_link = path

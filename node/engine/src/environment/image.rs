@@ -13,12 +13,12 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use quorate_images::{Location, Wanted, own_architecture};
+use quorate_inspect::tarball::{Limits, UnpackError};
 use quorate_proto::Digest;
 use quorate_proto::result::EnvironmentClass;
 use quorate_registries::cache::Cache;
 
 use super::{Inventory, InventoryTool, Rootfs, RootfsError, Surroundings};
-use crate::source::unpack::{Limits, UnpackError};
 pub(crate) use repository::repository_of;
 pub use repository::{ImageRepository, ImageRepositoryError};
 pub(crate) use rule::architecture;

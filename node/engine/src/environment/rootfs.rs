@@ -28,7 +28,7 @@ use self::extension::Extension;
 use super::cache_entry::CacheEntry;
 use super::inventory::{self, Inventory};
 use super::{EnvironmentError, clipped_tail};
-use crate::archive::debian::Debian;
+use crate::debian_archive::debian::Debian;
 use crate::proxy::FetchedFile;
 use crate::sandbox::{Scratch, find_in_path, remove_tree};
 

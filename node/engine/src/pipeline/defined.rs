@@ -3,14 +3,14 @@
 
 use std::mem;
 
+use quorate_inspect::definition::{Definition, Drift, Field, Override, Settings};
+use quorate_inspect::release::Release;
 use quorate_proto::result::Assist;
 
 use super::record::Record;
 use super::route::Routed;
 use super::{Engine, Found, Job, RebuildError, now};
-use crate::definition::{Definition, Drift, Field, Override, Settings};
 use crate::ecosystem::Ecosystem;
-use crate::release::Release;
 
 /// The name of an assist that reports an override.
 const DEFINITION: &str = "definition";

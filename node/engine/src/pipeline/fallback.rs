@@ -9,8 +9,10 @@
 mod futile;
 
 use std::fmt::Display;
-use std::path::PathBuf;
 
+use quorate_inspect::rebuilt;
+use quorate_inspect::release::Release;
+use quorate_inspect::source::{Candidate, LaidOut, ResolveError, SourceTier};
 use quorate_proto::Digest;
 use quorate_proto::build_witness::Intermediates;
 use quorate_proto::comparison::Anomaly;
@@ -22,15 +24,12 @@ use super::intermediates::before;
 use super::record::Record;
 use super::{Engine, Progress, RebuildError, Step, large_files, now, rank};
 use crate::build_dir::{BuildDir, BuildError, Cause, Failure, git_trace, is_look_up};
-use crate::compare;
 use crate::ecosystem::{Described, Ecosystem, Given, NO_HISTORY, Tried, assist};
 use crate::fetch::Inputs;
 use crate::finding::Finding;
 use crate::intermediates::Before;
 use crate::proxy::describe;
 use crate::rebuild::Built;
-use crate::release::Release;
-use crate::resolve::{Candidate, LaidOut, ResolveError, SourceTier};
 use futile::Futile;
 
 /// Most candidates of one tier that are built.
@@ -284,15 +283,8 @@ impl Engine {
         Ok(Made::File(built?, before))
     }
 
-    pub(super) async fn compared<F>(&self, release: &Release<F>, built: &Built) -> Result<compare::Comparison, RebuildError> {
-        let (published, digest, name) = (release.path.clone(), release.digest, release.file.to_string());
-        let rebuilt: Option<PathBuf> = self.cache().get(built.digest);
-        let task = tokio::task::spawn_blocking(move || {
-            let rebuilt = rebuilt.ok_or(std::io::ErrorKind::NotFound)?;
-            compare::compare(&published, digest, &rebuilt, &name)
-        });
-        let compared = task.await.map_err(std::io::Error::other).and_then(|compared| compared);
-        compared.map_err(RebuildError::disk("comparing the files"))
+    pub(super) async fn compared<F>(&self, release: &Release<F>, built: &Built) -> Result<rebuilt::Comparison, RebuildError> {
+        Ok(rebuilt::compare_cached(self.cache(), &release.with_facts(()), built.digest).await?)
     }
 }
 
@@ -382,7 +374,7 @@ impl Trial {
         self
     }
 
-    pub(super) fn compared(mut self, built: Built, compared: compare::Comparison) -> Self {
+    pub(super) fn compared(mut self, built: Built, compared: rebuilt::Comparison) -> Self {
         self.violations.extend(built.violations.iter().cloned());
         self.assists.extend(built.assists.iter().cloned());
         let is_built = compared.outcome.rebuilt().is_some();
@@ -547,7 +539,7 @@ mod tests {
             assists: Vec::new(),
         });
         let laid_out = LaidOut { folder: PathBuf::new(), manifest: (), time: None };
-        let material = crate::resolve::Material::Archive { path: PathBuf::new(), name: String::new() };
+        let material = quorate_inspect::source::Material::Archive { path: PathBuf::new(), name: String::new() };
         let candidate = Candidate { source, material, time: None, fetched_from: None, directory: None, lacks: Vec::new() };
         Trial { built, outcome, ..Trial::of(&candidate, &laid_out) }
     }

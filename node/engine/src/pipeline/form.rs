@@ -6,6 +6,8 @@
 
 use std::fmt::Display;
 
+use quorate_inspect::release::Release;
+use quorate_inspect::source::Candidate;
 use quorate_normalize::{Limits, normal_form};
 use quorate_proto::Digest;
 use quorate_proto::result::{Assist, Outcome};
@@ -14,9 +16,7 @@ use super::fallback::{Target, lay_out};
 use super::{Engine, RebuildError};
 use crate::build_dir::BuildDir;
 use crate::ecosystem::{Ecosystem, assist};
-use crate::release::Release;
-use crate::resolve::Candidate;
-use crate::source::line_endings::{self, Published, Rewritten};
+use crate::line_endings::{self, Published, Rewritten};
 
 /// Most files that an assist names.
 const NAMES_MAX: usize = 8;

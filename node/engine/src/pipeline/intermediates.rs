@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use quorate_inspect::release::ARTIFACT_BYTES_MAX;
+use quorate_inspect::release::Release;
 use quorate_normalize::{Limits, content_digests};
 use quorate_proto::Digest;
 use quorate_proto::build_witness::Intermediates;
@@ -13,8 +15,6 @@ use crate::build_dir::BuildDir;
 use crate::ecosystem::{Given, SHARED_BUILD};
 use crate::intermediates::{Before, Unrecorded};
 use crate::rebuild::Built;
-use crate::release::ARTIFACT_BYTES_MAX;
-use crate::release::Release;
 
 /// Packages that a build makes beside the wanted one, by file ending. They are published too, so their contents are not
 /// secret.

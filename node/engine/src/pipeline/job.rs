@@ -1,12 +1,10 @@
 //! Finds the file of a job: in the qualifier `file_name` of its package URL, or among the files of its release.
 
+use quorate_inspect::release::ChoiceError;
+use quorate_inspect::release::chosen_file;
 use quorate_proto::{Digest, FileName, Purl};
 
 use super::{Engine, Job, RebuildError};
-use crate::release::ChoiceError;
-
-/// The qualifier that chooses one file of a release.
-const FILE_NAME: &str = "file_name";
 
 impl Engine {
     /// The files of a Python release, with the digests that its index names.
@@ -20,19 +18,9 @@ impl Job {
     /// The job with the file that its package URL chooses. The qualifier is removed, because results on a file count together
     /// only if they name the release in the same way.
     pub fn with_chosen_file(self) -> Result<Self, RebuildError> {
-        let Some(text) = self.package.qualifier(FILE_NAME) else { return Ok(self) };
-        let package = Box::new(self.package.clone());
-        let refused = |source: ChoiceError| RebuildError::List { package: package.clone(), source: source.into() };
-        let chosen: FileName = text.parse().map_err(|_| refused(ChoiceError::InvalidFile { package: package.clone() }))?;
-        if let Some(wanted) = self.file.filter(|wanted| *wanted != chosen) {
-            return Err(refused(ChoiceError::TwoFiles { package: package.clone(), wanted }));
-        }
-        Ok(Self {
-            package: self.package.without_qualifier(FILE_NAME),
-            file: Some(chosen),
-            artifact_path: self.artifact_path,
-            way: self.way,
-        })
+        let refused = |source: ChoiceError| RebuildError::List { package: Box::new(self.package.clone()), source: source.into() };
+        let (package, file) = chosen_file(&self.package, self.file.clone()).map_err(refused)?;
+        Ok(Self { package, file, ..self })
     }
 }
 

@@ -4,11 +4,10 @@
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use quorate_inspect::tarball::UNPACKED_BYTES_MAX;
 use quorate_normalize::Limits;
 use quorate_proto::Digest;
-
-use crate::resolve::git::lfs;
-use crate::source::unpack::UNPACKED_BYTES_MAX;
+use quorate_rules::git::lfs;
 
 /// Largest pointer, and most bytes of published contents that are held.
 const POINTER_BYTES_MAX: u64 = 200;

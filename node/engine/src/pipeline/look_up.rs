@@ -1,37 +1,38 @@
 //! Asks the registry about the file of a job, downloads it and reads its facts.
 
-use quorate_proto::result::{NotAttemptedReason, Outcome, RegistryView};
+use quorate_inspect::definition::Field;
+use quorate_inspect::registry::fetch::Fetched;
+use quorate_inspect::release::{ARTIFACT_BYTES_MAX, Release};
+use quorate_proto::result::RegistryView;
+use quorate_registries::Download;
 use quorate_registries::cache::digest_of_file;
-use quorate_registries::{Download, RegistryError};
 
 use super::record::Record;
 use super::route::Routed;
 use super::{Engine, Found, Job, RebuildError};
-use crate::definition::Field;
-use crate::ecosystem::{Ecosystem, ListError, Listed};
-use crate::release::{ARTIFACT_BYTES_MAX, Release};
 
 impl Engine {
     pub(super) async fn look_up<E: Routed>(&self, ecosystem: &E, job: &Job, record: &Record) -> Result<Found<E::Facts>, RebuildError> {
         let failed = |source| RebuildError::List { package: Box::new(job.package.clone()), source };
         let listed = ecosystem.list(&job.package, job.file.as_ref()).await.map_err(failed)?;
         let package = ecosystem.named(&job.package, &listed);
-        let mut view = listed.view.clone();
-        let ended = |outcome: Outcome, view: RegistryView| match view.index_checksum {
-            Some(digest) => Ok(Found::Ended(Box::new(record.finding(package.clone(), listed.file.clone(), digest, view, outcome)))),
-            // A result must name the digest of the published file.
-            None => Err(failed(ListError::NoDigest { url: view.url, why: words(&outcome) })),
-        };
         let refusal = listed.refusal;
-        let is_read = |reason: &_| E::ACCOUNTS_UNBUILT && *reason != NotAttemptedReason::TooLarge && view.index_checksum.is_some();
-        if let Some(reason) = refusal.filter(|reason| !is_read(reason)) {
-            return ended(Outcome::NotAttempted { reason }, view);
-        }
-        let download = match self.published(ecosystem, job, &listed).await? {
-            Ok(download) => download,
-            Err(error) => return ended(unavailable(&error), view),
+        let reason_to_skip = if E::ACCOUNTS_UNBUILT { listed.reason_to_skip() } else { refusal };
+        let fetched = match (reason_to_skip, &job.artifact_path) {
+            (Some(reason), _) => Fetched::skipped(&job.package, &listed, reason)?,
+            (None, Some(path)) => {
+                let (digest, size_bytes) = digest_of_file(path).map_err(RebuildError::disk(format!("reading {}", path.display())))?;
+                Fetched::File(Download { path: path.clone(), digest, size_bytes })
+            }
+            (None, None) => Fetched::of(&job.package, &listed, ecosystem.download(&listed, ARTIFACT_BYTES_MAX).await)?,
         };
-        view.size_bytes = download.size_bytes;
+        let download = match fetched {
+            Fetched::File(download) => download,
+            Fetched::Unavailable { digest, outcome } => {
+                return Ok(Found::Ended(Box::new(record.finding(package, listed.file, digest, listed.view, *outcome))));
+            }
+        };
+        let view = RegistryView { size_bytes: download.size_bytes, ..listed.view.clone() };
         let release = Release {
             package: package.clone(),
             file: listed.file.clone(),
@@ -44,38 +45,5 @@ impl Engine {
         };
         let refusal = refusal.or(ecosystem.refusal(&release.facts));
         Ok(Found::Release(Box::new(release), refusal))
-    }
-
-    /// Gets the published file. An inner error is about the artifact and becomes a finding. An outer error is temporary.
-    async fn published<E: Ecosystem>(
-        &self,
-        ecosystem: &E,
-        job: &Job,
-        listed: &Listed<E::Listing>,
-    ) -> Result<Result<Download, RegistryError>, RebuildError> {
-        if let Some(path) = &job.artifact_path {
-            let activity = || RebuildError::disk(format!("reading {}", path.display()));
-            let (digest, size_bytes) = digest_of_file(path).map_err(activity())?;
-            return Ok(Ok(Download { path: path.clone(), digest, size_bytes }));
-        }
-        match ecosystem.download(listed, ARTIFACT_BYTES_MAX).await {
-            Err(source) if source.is_temporary() => Err(RebuildError::Registry { package: Box::new(job.package.clone()), source }),
-            other => Ok(other),
-        }
-    }
-}
-
-fn unavailable(error: &RegistryError) -> Outcome {
-    match error {
-        RegistryError::TooLarge { .. } => Outcome::NotAttempted { reason: NotAttemptedReason::TooLarge },
-        error => Outcome::ArtifactUnavailable { summary: crate::proxy::describe(error) },
-    }
-}
-
-/// Describes why nothing was rebuilt.
-fn words(outcome: &Outcome) -> String {
-    match outcome {
-        Outcome::ArtifactUnavailable { summary } => summary.clone(),
-        outcome => outcome.class().to_owned(),
     }
 }

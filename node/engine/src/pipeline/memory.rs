@@ -3,11 +3,11 @@
 use std::path::Path;
 
 use quorate_images::Location;
+use quorate_inspect::memory::{Memory, Origin, OriginMemory};
 use quorate_proto::Purl;
 use quorate_registries::cache::memory::MemoryFolder;
 
 use super::{Engine, Job, RebuildError};
-use crate::account::memory::{Memory, Origin, OriginMemory, Precedent};
 
 impl Job {
     /// The name under which its package is remembered, for [`Engine::memory`] and [`Engine::origin_memory`].
@@ -26,29 +26,23 @@ impl Engine {
     /// and images, and the head of Go's checksum database. The first use of a data folder carries over what the cache has.
     ///
     /// Without this call the engine keeps them in its cache folder. Trimming leaves them there, but deleting the cache does not.
-    pub fn with_data_dir(mut self, data_dir: &Path) -> Result<Self, RebuildError> {
+    pub fn with_data_dir(self, data_dir: &Path) -> Result<Self, RebuildError> {
         let failed = RebuildError::disk(format!("opening the memory in {}", data_dir.display()));
-        self.memory_folder = MemoryFolder::open_in_data(data_dir, self.cache()).map_err(failed)?;
-        self.golang.remember_in(self.memory_folder.clone());
-        Ok(self)
+        let folder = MemoryFolder::open_in_data(data_dir, self.cache()).map_err(failed)?;
+        Ok(Self { inspector: self.inspector.with_memory(folder), ..self })
     }
 
     /// What the engine remembers of the earlier releases of a package.
     pub fn memory(&self, package: &Purl) -> Memory<'_> {
-        Memory::in_folder(&self.memory_folder, package, self.context.registries.get(package.package_type()).map(String::as_str))
+        self.inspector.memory(package)
     }
 
     /// What the engine remembers of the earlier releases of a release file or image.
     pub fn origin_memory(&self, package: &Purl) -> OriginMemory<'_> {
-        OriginMemory::in_folder(&self.memory_folder, package)
+        self.inspector.origin_memory(package)
     }
 
-    /// The remembered release of a package. A disk that fails is an error, because the package would look new.
-    pub(super) fn recall_precedent(&self, package: &Purl) -> Result<Option<Precedent>, RebuildError> {
-        self.memory(package).read().map_err(RebuildError::disk("reading the remembered release"))
-    }
-
-    /// The same for a release file or image.
+    /// The remembered release of a release file or image. A disk that fails is an error, because the file would look new.
     pub(super) fn recall_origin(&self, package: &Purl) -> Result<Option<Origin>, RebuildError> {
         self.origin_memory(package).read().map_err(RebuildError::disk("reading the remembered release"))
     }

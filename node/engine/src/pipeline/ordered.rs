@@ -10,7 +10,7 @@ use super::fallback::Trial;
 use super::record::Record;
 use crate::environment::Inventory;
 use crate::finding::Finding;
-use crate::release::without::named;
+use crate::without::named;
 
 impl Record {
     /// Finds a release that an attempt has and must not use: a tool, a fetched file, or a package of the system.

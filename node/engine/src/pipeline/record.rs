@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
+use quorate_inspect::release::Release;
 use quorate_proto::provenance::{BuildDefinition, BuildMetadata, Provenance, ProvenanceBuilder, ResourceDescriptor, RunDetails};
 use quorate_proto::result::{EnvironmentClass, Outcome, RegistryView, Source, Tool};
 use quorate_proto::statement::{DigestSet, Subject};
@@ -15,7 +16,6 @@ use super::fallback::Trial;
 use crate::environment::Surroundings;
 use crate::finding::{Finding, FoundProvenance, builder};
 use crate::rebuild::Built;
-use crate::release::Release;
 
 /// Most tools that a result lists. The provenance lists all.
 const TOOLS_LISTED_MAX: usize = 48;

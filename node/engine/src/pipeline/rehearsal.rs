@@ -1,20 +1,13 @@
 //! Examines files before their upload, as a node will after it. The ecosystems add them to their registry's real pages.
 
-use std::path::Path;
-
+use quorate_inspect::release::unpublished::Unpublished;
+use quorate_inspect::release::{ARTIFACT_BYTES_MAX, ChoiceError};
 use quorate_proto::{Digest, PackageType};
 use quorate_registries::RegistryError;
-use quorate_registries::cache::digest_of_file;
 
-use super::{Engine, Job, Progress, RebuildError, now};
+use super::{Engine, Job, Progress, RebuildError};
 use crate::ecosystem::{Ecosystem, ListError};
-use crate::ecosystems::cargo::Crates;
-use crate::ecosystems::npm::Npm;
-use crate::ecosystems::pypi::Pypi;
 use crate::finding::Finding;
-use crate::release::unpublished::{Identity, Unpublished, UnpublishedError};
-use crate::release::{ARTIFACT_BYTES_MAX, ChoiceError};
-use crate::resolve::git::{VersionRule, tags};
 
 /// An engine that treats some files as uploaded, and remembers no release. Its findings must not be signed.
 #[derive(Debug)]
@@ -37,32 +30,11 @@ pub enum Place {
     Taken(Digest),
 }
 
-impl Unpublished {
-    /// Reads which release a file is. It counts as uploaded now.
-    pub fn read(path: &Path) -> Result<Self, UnpublishedError> {
-        let identify = match path.extension().and_then(|ending| ending.to_str()) {
-            Some("whl" | "gz") => Pypi::identify,
-            Some("tgz") => Npm::identify,
-            Some("crate") => Crates::identify,
-            _ => return Err(UnpublishedError::Kind),
-        };
-        let (digest, size_bytes) = digest_of_file(path)?;
-        let Identity { package, file } = identify(path)?;
-        Ok(Self { package, file, path: std::path::absolute(path)?, digest, size_bytes, published_at: now() })
-    }
-
-    /// The tag among these that a node takes for the release's.
-    pub fn tag_among<'a>(&self, all: &'a [String]) -> Option<&'a str> {
-        let rule = if self.package.kind() == Some(PackageType::Pypi) { VersionRule::Pep440 } else { VersionRule::Semver };
-        let names = [self.package.path(), self.package.name().to_owned()];
-        tags::matching(all.iter().map(String::as_str), &names, self.package.version()?, rule).first().copied()
-    }
-
-    fn job(&self) -> Job {
-        // Registries differ in their names for a release's only file.
-        let file = Some(self.file.clone()).filter(|_| !self.package.has_one_file());
-        Job { file, artifact_path: Some(self.path.clone()), ..Job::of(self.package.clone()) }
-    }
+/// The job that examines an unpublished file.
+fn job_for(unpublished: &Unpublished) -> Job {
+    // Registries differ in their names for a release's only file.
+    let file = Some(unpublished.file.clone()).filter(|_| !unpublished.package.has_one_file());
+    Job { file, artifact_path: Some(unpublished.path.clone()), ..Job::of(unpublished.package.clone()) }
 }
 
 impl Rehearsal {
@@ -82,16 +54,16 @@ impl Rehearsal {
             let lacking = files.iter().zip(&places).filter(|(_, place)| !matches!(place, Place::Taken(_)));
             lacking.map(|(file, _)| file).filter(|file| file.package.kind() == Some(kind)).cloned().collect()
         };
-        engine.pypi.unpublished = lacking(PackageType::Pypi);
-        engine.npm.unpublished = lacking(PackageType::Npm);
-        engine.cargo.unpublished = lacking(PackageType::Cargo);
-        engine.remembers = false;
+        engine.pypi.reader.assume_published(lacking(PackageType::Pypi));
+        engine.npm.assume_published(lacking(PackageType::Npm)).await;
+        engine.cargo.reader.assume_published(lacking(PackageType::Cargo));
+        engine.inspector = engine.inspector.without_remembering();
         Ok((Self { engine }, places))
     }
 
     /// Examines one of the files.
     pub async fn examine(&self, file: &Unpublished, progress: &dyn Progress) -> Result<Finding, RebuildError> {
-        self.engine.rebuild(&file.job(), progress).await
+        self.engine.rebuild(&job_for(file), progress).await
     }
 
     /// The cache. It has the rebuilt file of a finding under its digest.
@@ -101,7 +73,7 @@ impl Rehearsal {
 }
 
 async fn place(ecosystem: &impl Ecosystem, file: &Unpublished) -> Result<Place, ListError> {
-    let listed = match ecosystem.list(&file.package, file.job().file.as_ref()).await {
+    let listed = match ecosystem.list(&file.package, job_for(file).file.as_ref()).await {
         Ok(listed) => listed,
         Err(ListError::Choice(ChoiceError::UnknownVersion { .. } | ChoiceError::UnknownFile { .. })) => return Ok(Place::Free),
         Err(ListError::Registry(RegistryError::NotFound { url, .. })) => return Ok(Place::NoPackage { page: url.to_string() }),

@@ -1,4 +1,4 @@
-//! Takes a release to its finding: asks the [judge](crate::account::judge), and collects what it needs. SPEC account: The judge.
+//! Takes a release to its finding: asks the judge, and collects what it needs. SPEC account: The judge.
 //!
 //! Each kind of file has a route. A route only collects facts and evidence, and chooses no conclusion.
 
@@ -9,17 +9,15 @@ pub(super) mod standalone;
 
 use quorate_proto::Digest;
 use quorate_proto::result::Outcome;
+use quorate_rules::judge::case::{Case, RebuildFacts};
+use quorate_rules::judge::{Judgement, Need, Ruling, judge};
+use quorate_rules::report::draft::AccountDraft;
 
 use super::fallback::Target;
 use super::record::Record;
 use super::{Engine, Job, RebuildError};
-use crate::account::case::{Case, RebuildFacts};
-use crate::account::grounds::Grounds;
-use crate::account::judge::{Judgement, Need, Ruling, Withheld, judge};
 use crate::ecosystem::Ecosystem;
 use crate::finding::Finding;
-
-const DOWNGRADED: &str = "the rebuild matches, but the release is downgraded";
 
 /// An ecosystem whose releases have a route.
 pub(super) trait Routed: Ecosystem + Sized {
@@ -57,7 +55,7 @@ trait Route: Send {
     fn reason(&self, ruling: Ruling) -> String;
 
     /// The evidence for the account. `None` if the file gets no account.
-    fn grounds(self, ruling: Ruling, outcome: &Outcome) -> impl Future<Output = Result<Option<Grounds>, RebuildError>> + Send;
+    fn draft(self, ruling: Ruling, outcome: &Outcome) -> impl Future<Output = Result<Option<AccountDraft>, RebuildError>> + Send;
 }
 
 /// Collects facts until the judge rules, and makes the finding.
@@ -75,12 +73,11 @@ async fn conclude(mut route: impl Route, record: &mut Record) -> Result<Finding,
         }
     };
     let mut finding = Box::pin(route.finding(ruling, record)).await?;
-    if let Some(withheld) = ruling.withheld {
-        let reason = if withheld == Withheld::Downgraded { DOWNGRADED.to_owned() } else { route.reason(ruling) };
-        withhold(&mut finding, withheld, reason);
+    if let Some(outcome) = ruling.withheld_outcome(|| route.reason(ruling)) {
+        withhold(&mut finding, outcome);
     }
-    if let Some(grounds) = Box::pin(route.grounds(ruling, &finding.outcome)).await? {
-        let (account, evidence) = grounds.ruled(ruling).account(ruling.signed());
+    if let Some(draft) = Box::pin(route.draft(ruling, &finding.outcome)).await? {
+        let (account, evidence) = draft.ruled(ruling).account(ruling.signed());
         finding.account = Some(Box::new(account));
         finding.blobs.extend(evidence);
     }
@@ -89,13 +86,13 @@ async fn conclude(mut route: impl Route, record: &mut Record) -> Result<Finding,
 }
 
 /// Replaces the outcome of a rebuild, and removes everything that describes the rebuilt file.
-fn withhold(finding: &mut Finding, withheld: Withheld, summary: String) {
+fn withhold(finding: &mut Finding, outcome: Outcome) {
     if let Outcome::Different { differences, .. } = &finding.outcome {
         finding.blobs.retain(|blob| Some(Digest::of(blob)) != differences.report);
     }
     finding.provenance = None;
     finding.intermediates = None;
-    finding.outcome = withheld.outcome(summary);
+    finding.outcome = outcome;
 }
 
 /// The facts that the finding of a rebuild tells.

@@ -7,6 +7,7 @@ use std::io::{self, Read as _};
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
+use quorate_inspect::checkout::tree::reset_modes;
 use quorate_proto::result::Tool;
 use quorate_proto::{Digest, Timestamp};
 use quorate_registries::address::{AddressError, below};
@@ -19,7 +20,6 @@ use super::choice::{Product, is_release_of, numbers};
 use super::index::{self, Package};
 use super::package::{self, Place};
 use super::{FILES, How, Kind, Provenance, Toolchain, ToolchainCache, channel};
-use crate::source::tree::reset_modes;
 
 /// The key of a mirror among the configured registries.
 pub const REGISTRY: &str = "conda";

@@ -8,11 +8,11 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
 use memchr::memmem;
+use quorate_inspect::tarball::meter::Meter;
+use quorate_inspect::tarball::{ENTRIES_MAX, UNPACKED_BYTES_MAX};
 use rattler_conda_types::package::{FileMode, PathsJson};
 
 use super::choice::Product;
-use crate::source::meter::Meter;
-use crate::source::unpack::{ENTRIES_MAX, UNPACKED_BYTES_MAX};
 
 /// The window of zstd's highest level.
 const WINDOW_BYTES_MAX: u64 = 128 << 20;

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use quorate_inspect::git::repository::Repository;
+use quorate_inspect::git::repository::command::GitError;
+use quorate_inspect::git::repository::objects::EntryKind;
 use quorate_proto::PackageType;
 
 use super::{FILE_BYTES_MAX, FOLDER, Publication, is_yaml, publications_in, text_of, workflows_among};
-use crate::source::git::Repository;
-use crate::source::git::command::GitError;
-use crate::source::git::objects::EntryKind;
 
 /// Most files that are read. Those near the top come first.
 const TEXTS_MAX: usize = 512;

@@ -10,6 +10,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use quorate_lockfile::target::Names;
 use quorate_proto::{Digest, Purl, Timestamp};
+use quorate_scan::failure::Failure;
 use serde::{Deserialize, Serialize};
 
 /// The wait after the first try. Each further one is twice as long.
@@ -38,14 +39,6 @@ struct Wait {
     failure: Option<String>,
     #[serde(default)]
     is_outage: bool,
-}
-
-/// Why a try gave no result.
-#[derive(Clone)]
-pub(super) struct Failure {
-    pub(super) text: String,
-    /// Whether a registry, a forge or this machine failed. That says nothing about the package, so no option lets it pass.
-    pub(super) is_outage: bool,
 }
 
 /// A try that left a package without a lasting result.

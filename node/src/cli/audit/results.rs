@@ -19,11 +19,11 @@ use quorate_proto::entry::VerifiedEntry;
 use quorate_proto::result::{NotAttemptedReason, Outcome, RebuildResult, SourceKind};
 use quorate_proto::verified::{FeedItem, VerifiedStatement};
 use quorate_proto::{ArtifactId, Digest, OperatorId, Purl, SecretKey, Timestamp};
+use quorate_scan::advice::Advice;
+use quorate_scan::findings::Evidence;
 use quorate_tally::conclusion::Conclusion;
 use quorate_tally::{Circumstances, Policy, State, tally_as_of};
 
-use super::advisories::Advice;
-use super::review::Evidence;
 use crate::cli::operator::{CERTIFICATE_DAYS_MAX, certificate};
 
 /// Most members that the reason of a difference names.
@@ -55,7 +55,7 @@ struct Signed {
 
 impl Results {
     /// Opens the folder, and makes the keys if it has none. The vouches of `advice` count in all verdicts.
-    pub(super) fn open(dir: &Path, advice: Option<&Advice>) -> anyhow::Result<Self> {
+    pub(super) fn open(dir: &Path, advice: &Advice) -> anyhow::Result<Self> {
         std::fs::create_dir_all(dir)?;
         let root = own_key(&dir.join("operator.key"), |_| Ok(()))?;
         let key = own_key(&dir.join("node.key"), |key| feed::begin(dir, &key.node_id()))?;
@@ -69,17 +69,15 @@ impl Results {
         let (certificate, _) = certificate(&root, own.node, CERTIFICATE_DAYS_MAX)?;
         let text = format!("version = 5\nthreshold = 1\n\n[[operator]]\nname = {:?}\nkey = \"{operator}\"\n", name());
         let policy = Policy::parse(&text).context("making the policy of this operator")?;
-        let (policy, vouches) = match advice {
-            Some(advice) => (policy.with_vouches_of(&advice.policy), advice.vouches.clone()),
-            None => (policy, Vec::new()),
-        };
+        let policy = policy.with_vouches_of(&advice.policy);
+        let vouches = advice.vouches.clone();
         let items = feeds.own_items(0, usize::MAX)?;
         let signed = items.into_iter().filter_map(|item| Signed::verify(item, operator)).collect();
         Ok(Self { feeds: Some(feeds), blobs, key, operator, certificate, policy, vouches, signed: Mutex::new(signed) })
     }
 
     /// Reads the results that audits have stored in a folder, and leaves it unlocked. `None` if it has none, or stays locked.
-    pub(super) fn read(dir: &Path, advice: Option<&Advice>) -> anyhow::Result<Option<Self>> {
+    pub(super) fn read(dir: &Path, advice: &Advice) -> anyhow::Result<Option<Self>> {
         if !dir.join("node.key").exists() {
             return Ok(None);
         }
@@ -91,11 +89,6 @@ impl Results {
         }
         eprintln!("note: the results of earlier builds are not used, because another audit runs");
         Ok(None)
-    }
-
-    /// The new repositories that the user's reviewers have accepted.
-    pub(super) fn accepted_moves(&self) -> Vec<(Purl, String)> {
-        self.policy.accepted_moves(&self.vouches, SystemTime::now().into())
     }
 
     /// Whose provenance verifies.
@@ -187,7 +180,7 @@ impl Results {
     }
 
     /// The last result about a file of the release.
-    pub(super) fn last(&self, package: &Purl, digest: Digest) -> Option<RebuildResult> {
+    fn last(&self, package: &Purl, digest: Digest) -> Option<RebuildResult> {
         let is_it = |one: &&Signed| one.statement.artifact().digest == digest && one.statement.artifact().slot.is_of(package);
         self.signed().iter().rfind(is_it).map(|one| one.statement.result().clone())
     }
@@ -197,7 +190,14 @@ impl Results {
         let result = self.last(package, digest)?;
         let blob = |digest: Option<Digest>| self.blobs.get(digest?).ok().flatten();
         let differences = if let Outcome::Different { differences, .. } = &result.outcome { blob(differences.report) } else { None };
-        Some(Evidence { account: blob(result.account.as_ref().and_then(|account| account.report)), differences, result })
+        let report = blob(result.account.as_ref().and_then(|account| account.report));
+        Some(Evidence {
+            outcome: result.outcome,
+            source: result.source,
+            account: result.account.map(|account| *account),
+            report,
+            differences,
+        })
     }
 
     fn conclusion(&self, artifact: &ArtifactId) -> Conclusion {

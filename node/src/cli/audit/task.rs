@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
-use quorate_engine::ecosystem::ListError;
-use quorate_engine::pipeline::time_limit::{OutOfTime, within};
+use quorate_engine::pipeline::time_limit::within;
+use quorate_engine::pipeline::{self, Step};
 use quorate_engine::pipeline::{Disposition, Engine, Job, RebuildError};
 use quorate_lockfile::Entry;
 use quorate_node::attest::Finding;
@@ -13,14 +13,17 @@ use quorate_proto::account::{Account, Conclusion};
 use quorate_proto::result::Outcome;
 use quorate_proto::track_record::Weight;
 use quorate_proto::{Digest, Purl, Timestamp};
-use quorate_registries::RegistryError;
 use quorate_report::{Facts, Row, Substitute};
+use quorate_scan::failure::{Failure, out_of_time};
+use quorate_scan::files;
+use quorate_scan::findings::Findings as _;
+use quorate_scan::progress::Line;
 use quorate_tally::advisories::Advisories;
 
 use super::first::Sighting;
-use super::known::{Audit, Depth};
-use super::memo::{Failure, Try};
-use super::progress::Line;
+use super::known::Audit;
+use super::memo::Try;
+use crate::cli::rebuild::word;
 
 /// One package, however many files name it.
 pub(super) struct Task {
@@ -40,6 +43,15 @@ pub(super) struct Task {
     failure: Option<anyhow::Error>,
 }
 
+/// Shows the steps of a rebuild in the line of its package.
+struct StepLine(Line);
+
+impl pipeline::Progress for StepLine {
+    fn step(&self, step: Step, _detail: &str) {
+        self.0.show(word(step));
+    }
+}
+
 impl Task {
     pub(super) fn new(audit: Arc<Audit>, package: Purl, entries: Vec<Entry>) -> Self {
         let (builds, words, sighting) = (Vec::new(), BTreeSet::new(), Sighting::Stored);
@@ -48,7 +60,7 @@ impl Task {
 
     /// Whether each installed file has a lasting result.
     pub(super) fn is_settled(&self) -> bool {
-        let may_have_more = self.entries.iter().any(|entry| entry.has_several_files() && entry.sha256().is_empty());
+        let may_have_more = files::may_have_unpinned(&self.entries);
         let is_known = self.audit.has(&self.package, &self.installed()) && !self.audit.lacks_bytes(&self.package);
         is_known && (!may_have_more || self.audit.memo.is_listed(&self.package, now()))
     }
@@ -63,12 +75,12 @@ impl Task {
         self.builds.is_empty() && self.substitute().is_none()
     }
 
-    /// The first pass. Signs the accounts that no build can change. Without builds it signs all, with a key that is thrown away.
+    /// The first pass. Signs the accounts that no build can change.
     pub(super) async fn account(mut self, engine: Arc<Engine>, _line: Line) -> Self {
         let began = Instant::now();
         let ended = tokio::time::timeout(self.audit.time_limit, self.account_files(&engine)).await;
         self.spent = began.elapsed();
-        if let Err(error) = ended.unwrap_or_else(|_| Err(self.stopped())) {
+        if let Err(error) = ended.unwrap_or_else(|_| Err(out_of_time(self.audit.time_limit))) {
             self.sighting = self.sighting.clone().max(Sighting::Failed);
             self.failure = Some(error);
         }
@@ -77,7 +89,7 @@ impl Task {
 
     /// The second pass. Each result is signed and on disk before the next build begins.
     pub(super) async fn build(mut self, engine: Arc<Engine>, line: Line) -> Self {
-        let line = Arc::new(line);
+        let line = Arc::new(StepLine(line));
         for job in std::mem::take(&mut self.builds) {
             let finding = self.rebuild(job, &engine, &line).await;
             if let Err(error) = finding.and_then(|finding| self.sign(finding)) {
@@ -96,16 +108,16 @@ impl Task {
     }
 
     /// Rebuilds one file in the time that the package has left.
-    async fn rebuild(&mut self, job: Job, engine: &Arc<Engine>, line: &Arc<Line>) -> anyhow::Result<Finding> {
+    async fn rebuild(&mut self, job: Job, engine: &Arc<Engine>, line: &Arc<StepLine>) -> anyhow::Result<Finding> {
         let (began, engine, line) = (Instant::now(), Arc::clone(engine), Arc::clone(line));
         let ended = within(self.audit.time_limit.saturating_sub(self.spent), async move { engine.rebuild(&job, &*line).await }).await;
         self.spent += began.elapsed();
-        Ok(ended.map_err(|_| self.stopped())??)
+        Ok(ended.map_err(|_| out_of_time(self.audit.time_limit))??)
     }
 
     /// The job for a pinned source distribution without a result, if the installed wheel is unverified as usual.
     fn substitute(&self) -> Option<Job> {
-        let audit = Some(&self.audit).filter(|audit| !audit.allows_unverified && audit.depth == Depth::Build)?;
+        let audit = Some(&self.audit).filter(|audit| !audit.allows_unverified)?;
         let known = audit.conclusions(&self.package);
         let facts = Facts { policy: audit.results.policy(), advisories: &Advisories::default(), known: &known };
         let name = self.entries.iter().filter(|entry| self.failure.is_none() && entry.has_several_files()).find_map(|entry| {
@@ -120,8 +132,10 @@ impl Task {
     /// Notes when the package is to be tried again. Returns its outcomes in a few words, and why it has no result.
     pub(super) fn close(&self) -> (String, Option<Failure>) {
         let cause = self.failure.as_ref().and_then(anyhow::Error::downcast_ref::<RebuildError>);
-        let is_outage = cause.is_some_and(|cause| !is_about_the_package(cause));
-        let failure = self.failure.as_ref().map(|error| Failure { text: format!("{error:#}"), is_outage });
+        let failure = self.failure.as_ref().map(|error| match cause {
+            Some(cause) => Failure { text: format!("{error:#}"), is_outage: is_outage(cause) },
+            None => Failure::of(error),
+        });
         // The user mends this machine, and runs the command again at once.
         let is_own_fault = matches!(cause, Some(RebuildError::Sandbox(_) | RebuildError::Environment(_) | RebuildError::Disk { .. }));
         if is_own_fault || self.is_settled() {
@@ -138,7 +152,7 @@ impl Task {
         for job in self.jobs(engine).await? {
             let finding = match engine.account(&job).await {
                 Ok(finding) => finding,
-                Err(error) if error.disposition() == Disposition::Reject || self.audit.depth == Depth::Account => return Err(error.into()),
+                Err(error) if error.disposition() == Disposition::Reject => return Err(error.into()),
                 // The second pass asks again, and also takes a source from Debian.
                 Err(_) => {
                     self.sighting = self.sighting.clone().max(Sighting::Failed);
@@ -150,7 +164,7 @@ impl Task {
             let sighting = if is_final { Sighting::of_result(&finding) } else { Sighting::before_build(&finding) };
             self.weight = (self.weight.0 || sighting != Sighting::AllSource, self.weight.1 + finding.registry.size_bytes);
             self.sighting = self.sighting.clone().max(sighting);
-            if is_final || self.audit.depth == Depth::Account {
+            if is_final {
                 self.sign(finding)?;
             } else {
                 self.builds.push(job);
@@ -161,34 +175,18 @@ impl Task {
 
     /// One job for each installed file without a lasting result.
     async fn jobs(&self, engine: &Engine) -> anyhow::Result<Vec<Job>> {
-        let (audit @ Audit { memo, .. }, usual) = (&*self.audit, Job::of(self.package.clone()));
-        let named: BTreeSet<_> = self.entries.iter().flat_map(Entry::maven_files).collect();
-        if !named.is_empty() {
-            return named.iter().map(|name| Ok(Job { file: Some(name.parse()?), ..usual.clone() })).collect();
-        }
-        if self.package.kind() != Some(quorate_proto::PackageType::Pypi) || self.package.qualifier("file_name").is_some() {
-            return Ok(vec![usual]);
-        }
-        let files = engine.python_files(&self.package).await?;
-        memo.listed(&self.package, files.iter().map(|(name, digest)| (*digest, name.to_string())).collect(), now());
-        let installed = self.installed();
-        if files.is_empty() && self.entries.iter().all(|entry| entry.sha256().is_empty()) {
-            // The index names no digests, or lacks the version. The engine finds out which.
-            return Ok(if audit.has(&self.package, &installed) { Vec::new() } else { vec![usual] });
-        }
-        anyhow::ensure!(!installed.is_empty(), "none of its files can be installed on the target");
-        let files: Vec<_> = files.into_iter().filter(|(_, digest)| installed.contains(digest)).collect();
-        anyhow::ensure!(!files.is_empty(), "its registry has none of the pinned files that would be installed");
-        let open = files.into_iter().filter(|(_, digest)| !audit.has(&self.package, &[*digest].into()));
-        Ok(open.map(|(name, _)| Job { file: Some(name), ..usual.clone() }).collect())
+        let chosen = if let Some(chosen) = files::without_index(&self.package, &self.entries)? {
+            chosen
+        } else {
+            let listed = engine.python_files(&self.package).await?;
+            self.audit.memo.listed(&self.package, listed.iter().map(|(name, digest)| (*digest, name.to_string())).collect(), now());
+            files::among_listed(listed, &self.entries, &self.installed(), |digests| self.audit.has(&self.package, digests))?
+        };
+        Ok(chosen.into_iter().map(|file| Job { file, ..Job::of(self.package.clone()) }).collect())
     }
 
     fn sign(&mut self, finding: Finding) -> anyhow::Result<()> {
-        if let Outcome::ArtifactUnavailable { summary } = &finding.outcome {
-            anyhow::bail!("its registry does not serve the file: {summary}");
-        }
-        let is_looked_at = self.audit.depth == Depth::Build || finding.account.is_some();
-        anyhow::ensure!(is_looked_at, "it has no account, so only a build can tell anything: leave out --no-build");
+        files::require_available(&finding.outcome)?;
         let accusation = finding.account.as_ref().map(|account| account.conclusion).filter(|conclusion| conclusion.accuses());
         self.words.insert(accusation.map_or(finding.outcome.class(), Conclusion::name));
         self.words.extend(finding.account.as_deref().and_then(Account::departure).map(Weight::name));
@@ -198,27 +196,21 @@ impl Task {
 
     /// The digests of the files to judge. Empty if the release has one file, and that is not pinned by SHA-256.
     fn installed(&self) -> BTreeSet<Digest> {
-        let of = |entry: &Entry| if entry.has_several_files() { self.audit.choice(entry).installed } else { entry.sha256() };
-        self.entries.iter().flat_map(of).collect()
+        files::installed(&self.entries, |entry| self.audit.choice(entry))
     }
 
     fn settings(&self) -> Digest {
         let pinned: Vec<_> = self.entries.iter().map(Entry::sha256).collect();
-        Digest::of(format!("{} {:?} {pinned:?}", self.audit.settings, self.audit.target.name()).as_bytes())
-    }
-
-    fn stopped(&self) -> anyhow::Error {
-        anyhow::anyhow!("{}: pass a longer --time-limit", OutOfTime(self.audit.time_limit))
+        Digest::of(format!("{} {:?} {pinned:?}", self.audit.settings, self.audit.project.target.name()).as_bytes())
     }
 }
 
-/// Whether the registry lacks the package, or the user's own settings keep it from being examined.
-fn is_about_the_package(error: &RebuildError) -> bool {
+/// Whether the check itself failed, as opposed to a registry that lacks the package or a setting that hides its repository.
+fn is_outage(error: &RebuildError) -> bool {
     match error {
-        RebuildError::List { source: ListError::Registry(error), .. } => matches!(error, RegistryError::NotFound { .. }),
-        RebuildError::List { source, .. } => !matches!(source, ListError::Address(_)),
-        RebuildError::Waiting(_) | RebuildError::Ecosystem(_) | RebuildError::Lacking(_) => true,
-        _ => false,
+        RebuildError::List { source, .. } => source.is_outage(),
+        RebuildError::Waiting(_) | RebuildError::Ecosystem(_) | RebuildError::Lacking(_) => false,
+        _ => true,
     }
 }
 

@@ -17,6 +17,7 @@
 
 mod against;
 mod file;
+mod folder;
 pub mod list;
 mod moment;
 mod options;
@@ -25,6 +26,7 @@ mod text;
 
 pub use against::ListIndex;
 pub use file::write_file;
+pub use folder::user_folder;
 pub use moment::{Moment, MomentError};
 pub use options::AuditOptions;
 pub use selection::{Comparison, Installed, Selection};

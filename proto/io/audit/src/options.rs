@@ -18,7 +18,7 @@ use crate::moment::Moment;
 use crate::text::text_of;
 
 /// The options of both audits.
-#[derive(Debug, clap::Args)]
+#[derive(Clone, Debug, clap::Args)]
 #[group(skip)]
 #[non_exhaustive]
 pub struct AuditOptions {

@@ -37,7 +37,7 @@ pub(crate) fn directory_in(variable: &str) -> Option<PathBuf> {
 }
 
 /// The working directory for package clients: one that only an administrator can write to, so that no project's files affect them.
-pub(crate) fn neutral_directory() -> PathBuf {
+pub fn neutral_directory() -> PathBuf {
     let windows = directory_in("SystemRoot").filter(|_| cfg!(windows));
     windows.unwrap_or_else(|| PathBuf::from("/"))
 }

@@ -10,6 +10,8 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 
+use quorate_inspect::git::repository::GitError;
+use quorate_inspect::git::repository::adopt::stage_all;
 use quorate_proto::result::Phase;
 
 use crate::build_dir::{BuildDir, BuildError, Cause, Failure, OUT, SOURCE, TOOLS, Task};
@@ -20,8 +22,6 @@ use crate::fetch::Inputs;
 use crate::proxy::{Proxy, Served, blame_or};
 use crate::rebuild::blocking;
 use crate::sandbox::{Mode, Network};
-use crate::source::git::GitError;
-use crate::source::git::adopt::stage_all;
 
 /// The proxy's port inside the sandbox.
 pub const PORT: u16 = 3141;

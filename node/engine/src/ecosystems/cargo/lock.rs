@@ -7,10 +7,10 @@ use std::io;
 use std::path::Path;
 
 use flate2::read::GzDecoder;
+use quorate_inspect::checkout::tree;
+use quorate_inspect::tarball::is_ours;
 
 use super::release::archive;
-use crate::source::tree;
-use crate::source::unpack::is_ours;
 
 /// Files in the tools folder: the crate of the rehearsal, the published lock file, and the crate that was packed alone with it.
 pub(super) const REHEARSED: &str = "rehearsed.crate";

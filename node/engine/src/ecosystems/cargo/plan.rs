@@ -6,6 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::path::PathBuf;
 
+use quorate_inspect::git::Submodule;
+use quorate_inspect::git::repository::Repository;
 use quorate_proto::Timestamp;
 use quorate_proto::comparison::{DifferenceClass, Level};
 use quorate_proto::result::{Assist, Outcome, Phase};
@@ -17,8 +19,6 @@ use crate::ecosystems::cargo::lock;
 use crate::ecosystems::cargo::release::Facts;
 use crate::ecosystems::cargo::release::fingerprint::Fingerprint;
 use crate::ecosystems::cargo::toolchain::{Cargo, nearest};
-use crate::resolve::git::Submodule;
-use crate::source::git::Repository;
 
 mod manifests;
 

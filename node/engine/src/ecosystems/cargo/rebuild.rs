@@ -3,6 +3,7 @@
 use std::fs::File;
 use std::io;
 
+use quorate_inspect::tarball::is_ours;
 use quorate_proto::FileName;
 use quorate_proto::result::Phase;
 use quorate_registries::cache::Cache;
@@ -14,7 +15,6 @@ use crate::ecosystems::cargo::lock;
 use crate::ecosystems::cargo::plan::{BuildPlan, Checkout};
 use crate::rebuild::{Built, blocking, store};
 use crate::sandbox::{Mode, Network};
-use crate::source::unpack::is_ours;
 
 /// Where cargo writes the `.crate` file, below the output folder.
 const PACKED: &str = "target/package";

@@ -1,22 +1,19 @@
-//! Describes a crate release to the git search: its commit, its manifests and its members.
+//! Finds a crate in a source tree.
 //!
 //! Manifests show which folder of a tree holds the crate. They can inherit values from their workspace.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use quorate_inspect::checkout::tree;
+use quorate_inspect::registry::cargo::search::{self, FILE};
+pub use quorate_inspect::registry::cargo::search::{CargoManifest, named, wanted};
+use quorate_inspect::source::ResolveError;
 use quorate_registries::cargo::index::CrateName;
 use semver::Version;
-use serde::Deserialize;
 
 use crate::ecosystems::cargo::release::Facts;
-use crate::release::Release;
-use crate::resolve::ResolveError;
-use crate::resolve::git::{ManifestRule, Named, PublishedMember, VersionRule, Wanted, tar_members};
-use crate::source::tree;
 
-/// The manifest's name.
-const FILE: &str = "Cargo.toml";
 const MANIFEST_BYTES_MAX: u64 = 2 << 20;
 /// Limits for one tree: manifests to read, folders to visit, and their depth.
 const MANIFESTS_MAX: usize = 2000;
@@ -39,50 +36,6 @@ pub struct Manifest {
     pub has_lock: bool,
     /// Every crate that any manifest of the tree depends on.
     pub dependencies: BTreeSet<CrateName>,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct CargoToml {
-    package: Option<PackageTable>,
-    project: Option<PackageTable>,
-    workspace: Option<WorkspaceTable>,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct PackageTable {
-    name: Option<String>,
-    version: Option<toml::Value>,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct WorkspaceTable {
-    package: PackageTable,
-}
-
-/// Reads name and version from a manifest; `None` if it describes no package. `workspace` is the manifest from
-/// which it may inherit. Cargo reads a missing version as 0.0.0.
-pub fn named(bytes: &[u8], workspace: Option<&[u8]>) -> Option<Named> {
-    let parsed = parse(bytes)?;
-    let package = parsed.package.or(parsed.project)?;
-    let own_workspace = parsed.workspace;
-    let inherited = || {
-        let above = own_workspace.or_else(|| parse(workspace?)?.workspace)?;
-        above.package.version?.as_str().map(str::to_owned)
-    };
-    let version = match package.version {
-        Some(toml::Value::String(version)) => Some(version),
-        Some(toml::Value::Table(table)) if table.get("workspace").and_then(toml::Value::as_bool) == Some(true) => inherited(),
-        Some(_) => None,
-        None => Some("0.0.0".to_owned()),
-    };
-    Some(Named { name: package.name, version })
-}
-
-fn parse(bytes: &[u8]) -> Option<CargoToml> {
-    toml::from_str(&String::from_utf8_lossy(bytes)).ok()
 }
 
 /// Finds the crate in a tree. Looks in the folder `shown`, then in the one that the published file names, then
@@ -120,7 +73,7 @@ pub fn find(facts: &Facts, tree: &Path, shown: Option<&Path>) -> Result<(PathBuf
 fn workspace_of(folder: &Path, manifests: &[(PathBuf, Vec<u8>)]) -> PathBuf {
     let is_workspace = |above: &&Path| {
         let own = manifests.iter().find(|(folder, _)| folder == above);
-        own.and_then(|(_, bytes)| parse(bytes)).is_some_and(|parsed| parsed.workspace.is_some())
+        own.is_some_and(|(_, bytes)| search::is_workspace(bytes))
     };
     folder.ancestors().find(is_workspace).unwrap_or(folder).to_owned()
 }
@@ -175,70 +128,10 @@ fn collect(table: &toml::Table, depth_left: usize, names: &mut BTreeSet<CrateNam
     }
 }
 
-/// Describes the release to the git search.
-pub async fn wanted(release: &Release<Facts>) -> Wanted<'_> {
-    let path = release.path.clone();
-    // If the file cannot be read, candidates are ordered only by how they were found.
-    let members = tokio::task::spawn_blocking(move || members(&path)).await.unwrap_or_default();
-    Wanted { members, ..without_members(release) }
-}
-
-pub(super) fn without_members(release: &Release<Facts>) -> Wanted<'_> {
-    let Facts { name, version, published, .. } = &release.facts;
-    Wanted {
-        repositories: &published.repositories,
-        directory: published.folder.as_deref(),
-        commit: published.commit.as_deref(),
-        names: vec![name.clone()],
-        version: version.to_string(),
-        published_at: release.registry.published_at,
-        members: Vec::new(),
-        versions: VersionRule::Semver,
-        manifest: &CargoManifest,
-        settings: &release.settings,
-    }
-}
-
-/// Members that cargo copies unchanged. The original manifest gets the name that it has in the repository.
-fn members(path: &Path) -> Vec<PublishedMember> {
-    let copied = |member: PublishedMember| match member.path.as_str() {
-        "Cargo.toml" | "Cargo.lock" | ".cargo_vcs_info.json" => None,
-        "Cargo.toml.orig" => Some(PublishedMember { path: FILE.to_owned(), ..member }),
-        _ => Some(member),
-    };
-    tar_members(path, "crate.tar.gz").into_iter().filter_map(copied).collect()
-}
-
-/// Reads name and version from `Cargo.toml`, including inherited values.
-#[derive(Clone, Copy, Debug)]
-pub struct CargoManifest;
-
-impl ManifestRule for CargoManifest {
-    fn files(&self) -> &[&str] {
-        &[FILE]
-    }
-
-    fn read(&self, _file: &str, bytes: &[u8], workspace: Option<&[u8]>) -> Option<Named> {
-        named(bytes, workspace)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     #![expect(clippy::unwrap_used, reason = "tests")]
     use super::*;
-
-    #[test]
-    fn a_version_is_inherited_from_the_workspace() {
-        let own = b"[package]\nname = 'a'\nversion.workspace = true\n";
-        let above = b"[workspace.package]\nversion = '1.2.3'\n";
-        let version = |workspace: Option<&[u8]>| named(own, workspace).unwrap().version;
-        assert_eq!(version(Some(above)).as_deref(), Some("1.2.3"));
-        assert_eq!(version(None), None);
-        assert_eq!(named(b"[workspace]\n", None), None);
-        assert_eq!(named(b"[package]\nname = 'a'\n", None).unwrap().version.as_deref(), Some("0.0.0"));
-        assert_eq!(named(b"\xff not toml", None), None);
-    }
 
     #[test]
     fn the_crate_of_a_workspace_is_found_by_its_name_and_version() {

@@ -9,9 +9,9 @@ use std::io::{self, BufReader, Read};
 use std::path::Path;
 
 use flate2::read::MultiGzDecoder;
+use quorate_inspect::tarball::{self, UnpackError};
 
-use crate::archive::index::Binary;
-use crate::source::unpack::{self, UnpackError};
+use crate::debian_archive::index::Binary;
 
 /// Longest entry, in bytes. Debian's own have about 300.
 const ENTRY_BYTES_MAX: usize = 4096;
@@ -59,7 +59,7 @@ pub fn entry(deb: &Path, binary: &Binary) -> Result<Option<Entry>, UnpackError> 
     let names = ["changelog.Debian", "changelog"].map(|name| [format!("{name}.{}.gz", binary.architecture), format!("{name}.gz")]);
     let names: Vec<_> = names.iter().flatten().map(|name| format!("{folder}/{name}")).collect();
     let (mut newest, mut found) = (0, None);
-    unpack::walk_tar(data(deb)?, unpack::Limits::default(), |member| {
+    tarball::walk_tar(data(deb)?, tarball::Limits::default(), |member| {
         newest = newest.max(member.header().mtime().unwrap_or(0));
         let path = member.path()?.into_owned();
         let is_changelog = names.iter().any(|name| Path::new(name) == path.strip_prefix("./").unwrap_or(&path));
@@ -91,7 +91,7 @@ fn data(deb: &Path) -> io::Result<Box<dyn Read>> {
         match field(0..16)?.trim_end_matches('/') {
             "data.tar" => return Ok(Box::new(file.take(size.into()))),
             "data.tar.gz" => return Ok(Box::new(MultiGzDecoder::new(file.take(size.into())))),
-            "data.tar.xz" => return Ok(Box::new(unpack::xz(file.take(size.into())))),
+            "data.tar.xz" => return Ok(Box::new(tarball::xz(file.take(size.into())))),
             // Members begin at even places.
             _ => file.seek_relative(i64::from(size) + i64::from(size % 2))?,
         }

@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 
 use quorate_proto::result::Assist;
 
-use crate::archive::index::SourcePackage;
+use crate::debian_archive::index::SourcePackage;
 use crate::ecosystem::assist;
 use crate::ecosystems::deb::binary_only::{Entry, Origin};
 use crate::ecosystems::deb::release::{BuildInfo, Facts};

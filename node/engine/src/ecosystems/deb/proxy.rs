@@ -19,7 +19,7 @@ use quorate_registries::cache::Cache;
 use quorate_registries::{Http, RegistryError};
 use url::Url;
 
-use crate::archive::index::Binary;
+use crate::debian_archive::index::Binary;
 use crate::ecosystems::deb::release::{OpenSuite, file_name, package_url};
 use crate::proxy::{FetchedFile, Recorder, ServeError, stream_of};
 

@@ -3,16 +3,16 @@
 use std::collections::BTreeMap;
 use std::io;
 
+use quorate_inspect::rebuilt::compare;
+use quorate_inspect::release::Release;
 use quorate_proto::FileName;
 use quorate_proto::result::{Outcome, Phase};
 use quorate_registries::cache::Cache;
 
 use crate::build_dir::{BuildDir, BuildError, BuildRoot, Failure, Task};
-use crate::compare::compare;
 use crate::ecosystems::deb::plan::{BuildPlan, PLACE};
 use crate::ecosystems::deb::release::Facts;
 use crate::rebuild::{Built, blocking, store};
-use crate::release::Release;
 use crate::sandbox::{Mode, Network, Root};
 
 /// Environment variables of Debian's own builders. `dpkg-buildpackage` sets `SOURCE_DATE_EPOCH` from the changelog.

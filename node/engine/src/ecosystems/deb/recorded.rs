@@ -9,11 +9,11 @@ use quorate_proto::result::Phase;
 use quorate_registries::{Http, RegistryError};
 use url::Url;
 
-use crate::archive::Suite;
-use crate::archive::address::below;
-use crate::archive::index::Binary;
-use crate::archive::snapshot::{OF_THE_PAST, Snapshots, Wanted};
 use crate::build_dir::{BuildError, Failure};
+use crate::debian_archive::Suite;
+use crate::debian_archive::address::below;
+use crate::debian_archive::index::Binary;
+use crate::debian_archive::snapshot::{OF_THE_PAST, Snapshots, Wanted};
 use crate::ecosystems::deb::proxy::OpenSuites;
 use crate::ecosystems::deb::release::{self, BUILDINFO_BYTES_MAX, BuildInfo, OpenSuite};
 use crate::proxy::describe;

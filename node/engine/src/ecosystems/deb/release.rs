@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
+use quorate_inspect::release::ChoiceError;
 use quorate_proto::result::NotAttemptedReason;
 use quorate_proto::{Digest, FileName, Purl, Timestamp};
 use quorate_registries::apt::{paragraphs, value};
@@ -11,10 +12,9 @@ use quorate_registries::cache::{Cache, Currency};
 use quorate_registries::http::date::rfc2822;
 use quorate_registries::{Http, RegistryError};
 
-use crate::archive::index::{self, Binary};
-use crate::archive::{Signed, Suite};
+use crate::debian_archive::index::{self, Binary};
+use crate::debian_archive::{Signed, Suite};
 use crate::ecosystems::deb::binary_only::{self, Entry};
-use crate::release::ChoiceError;
 
 /// Largest `.buildinfo` file, in bytes.
 pub(super) const BUILDINFO_BYTES_MAX: u64 = 4 << 20;

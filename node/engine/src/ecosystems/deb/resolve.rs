@@ -1,15 +1,15 @@
 //! Finds the source of a Debian package in the signed `Sources` index.
 
+use quorate_inspect::release::Release;
+use quorate_inspect::source::{Candidate, Material, ResolveError, SOURCE_BYTES_MAX};
 use quorate_proto::FileName;
 use quorate_proto::result::{FoundBy, SourceKind};
 use quorate_registries::Http;
 use quorate_registries::cache::Cache;
 
-use crate::archive::index::{self, SourcePackage};
-use crate::archive::{OF_THE_HOUR, Suite};
+use crate::debian_archive::index::{self, SourcePackage};
+use crate::debian_archive::{OF_THE_HOUR, Suite};
 use crate::ecosystems::deb::release::{Facts, package_url};
-use crate::release::Release;
-use crate::resolve::{Candidate, Material, ResolveError, SOURCE_BYTES_MAX};
 
 /// The name of the index of source packages.
 const SOURCES: &str = "main/source/Sources.xz";

@@ -8,20 +8,21 @@ mod scripts;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
+use quorate_inspect::git::GitAccess;
+use quorate_inspect::git::repository::{Entry, EntryKind};
+use quorate_inspect::git::{TaggedTree, blob_id};
+use quorate_inspect::source::ResolveError;
 use quorate_normalize::{ArchiveMember, Limits, published_diff};
 use quorate_proto::account::{Account, CHANGES_LISTED_MAX, Change, Effect, MemberDiff, Origins, Report};
 use quorate_proto::{Digest, FileName};
 use quorate_registries::cache::Cache;
+use quorate_rules::judge::case::{Case, FileForm, Unexplained};
+use quorate_rules::judge::source_status::{CommitMatch, CommitPresence, SourceStatus};
+use quorate_rules::judge::{Judgement, judge};
+use quorate_rules::report::draft::AccountDraft;
 
-use crate::account::case::{Case, FileForm, Unexplained};
-use crate::account::grounds::Grounds;
-use crate::account::judge::{Judgement, judge};
-use crate::account::standing::{Presence, Standing, Tie};
-use crate::archive::index::Binary;
-use crate::archive::sources_index;
-use crate::resolve::git::{TaggedTree, blob_id};
-use crate::resolve::{GitAccess, ResolveError};
-use crate::source::git::{Entry, EntryKind};
+use crate::debian_archive::index::Binary;
+use crate::debian_archive::sources_index;
 
 /// Most bytes of an archive's members that are held in memory. The largest members are left out first.
 const HELD_BYTES_MAX: u64 = 512 << 20;
@@ -75,9 +76,9 @@ pub async fn account(
 }
 
 /// The facts of a package before its rebuild, given the comparison with the tag if there was one.
-pub(crate) fn case(grounds: Option<&Grounds>) -> Case {
+pub(crate) fn case(grounds: Option<&AccountDraft>) -> Case {
     let changes = grounds.map(|grounds| &grounds.report.changes[..]).unwrap_or_default();
-    let standing = Standing::alone(Presence::Commit(Tie::Versioned));
+    let standing = SourceStatus::alone(CommitPresence::Commit(CommitMatch::Versioned));
     Case { unexplained: Unexplained::of_changes(changes), ..Case::of(FileForm::Debian, standing) }
 }
 
@@ -87,7 +88,7 @@ pub(super) async fn compare(
     files: &[(FileName, PathBuf)],
     git: &GitAccess,
     cache: &Cache,
-) -> Result<Option<Grounds>, ResolveError> {
+) -> Result<Option<AccountDraft>, ResolveError> {
     let Some(original) = part(files, ".orig.tar") else { return Ok(None) };
     let version = sources_index::upstream(&binary.source_version).0.replace('~', "-");
     for address in addresses(files).await? {
@@ -104,12 +105,12 @@ pub(super) async fn compare(
         let accused: Vec<_> = scripts.iter().filter(|script| script.effect.accuses()).map(|script| script.member.blob.as_str()).collect();
         let committed = in_history(&accused, &address, git, cache).await?;
         scripts.retain(|script| !committed.contains(&script.member.blob));
-        return Ok(Some(Grounds {
+        return Ok(Some(AccountDraft {
             repository: Some(address),
             commit: Some(pairing.tree.commit.clone()),
             members: pairing.origins(&members, &committed),
             report: report(scripts),
-            ..Grounds::default()
+            ..AccountDraft::default()
         }));
     }
     Ok(None)

@@ -12,12 +12,12 @@ use quorate_proto::{Digest, Purl, Timestamp};
 use tokio::task::spawn_blocking;
 use url::Url;
 
-use crate::archive::index::{self, Binary};
-use crate::archive::release::{Named, ReleaseFile};
-use crate::archive::signature::{self, SignatureError};
 use crate::changes::listing::{Artifact, Currency, Listing, Page, Position, Rest};
 use crate::changes::problem::{Kind, Problem};
 use crate::changes::wire::{Ask, Wire};
+use crate::debian_archive::index::{self, Binary};
+use crate::debian_archive::release::{Named, ReleaseFile};
+use crate::debian_archive::signature::{self, SignatureError};
 
 const IN_RELEASE_BYTES_MAX: u64 = 8 << 20;
 

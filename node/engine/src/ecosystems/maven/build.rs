@@ -3,20 +3,22 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use quorate_inspect::checkout::unpack::unpack;
+use quorate_inspect::registry::maven::repository::is_plain;
+use quorate_inspect::release::Release;
+use quorate_inspect::tarball::UNPACKED_BYTES_MAX;
 use quorate_proto::result::Phase;
+use quorate_rules::packaging::maven::pom::Coordinates;
 
 use super::plan::{Build, MAVEN};
 use super::proxy::{self, PORT};
-use super::repository::{Coordinates, is_plain};
 use super::{Facts, Listing, Part};
 use crate::build_dir::{BuildDir, BuildError, Failure, OUT, SOURCE, TOOLS, Task};
 use crate::ecosystem::{Context, NEAREST_TOOLCHAIN, assist};
 use crate::fetch::{Inputs, check_out};
 use crate::proxy::{FetchedFile, Proxy, Served, blame_or, describe};
 use crate::rebuild::{Built, blocking, store};
-use crate::release::Release;
 use crate::sandbox::{Mode, Network};
-use crate::source::unpack::{UNPACKED_BYTES_MAX, unpack};
 
 /// Path of the copy inside the sandbox. It disappears when the command ends.
 const REHEARSAL: &str = "/tmp/src";

@@ -1,10 +1,11 @@
 //! Reads the fields of a `.buildspec` of Reproducible Central. Such a file is a shell script, and is never run.
 
+use quorate_inspect::registry::maven::repository::is_plain;
 use quorate_registries::RegistryError;
 use quorate_registries::address::{self, below, with_slash};
 use quorate_registries::cache::Currency;
+use quorate_rules::packaging::maven::pom::Coordinates;
 
-use super::repository::{Coordinates, is_plain};
 use crate::build_dir::BuildError;
 use crate::ecosystem::Context;
 use crate::proxy::describe;

@@ -2,15 +2,14 @@
 
 use std::path::{Path, PathBuf};
 
+use quorate_inspect::registry::maven::jar::jdk_version;
 use quorate_proto::result::{Assist, Phase, Tool};
+use quorate_rules::packaging::maven::OTHER_JDK;
 
-use super::jar::jdk_version;
 use crate::build_dir::{BuildError, Failure};
 use crate::ecosystem::{Context, NEAREST_TOOLCHAIN, assist, tool};
 use crate::toolchain::Kind;
 
-/// The assist of a build with another major version of the JDK.
-pub(super) const OTHER_JDK: &str = "other-jdk";
 /// The major versions with long support.
 pub(super) const USUAL: [u16; 5] = [8, 11, 17, 21, 25];
 /// Where distributions install JDKs.

@@ -3,22 +3,23 @@
 use std::fmt;
 use std::path::{Path, PathBuf};
 
+use quorate_inspect::checkout::tree;
+use quorate_inspect::definition::Field;
+use quorate_inspect::git::repository::adopt::Head;
+use quorate_inspect::release::Release;
+use quorate_inspect::source::{Candidate, LaidOut};
 use quorate_proto::result::{Assist, Outcome, Phase};
+use quorate_rules::packaging::maven::OTHER_JDK;
+use quorate_rules::packaging::maven::pom::{POM, POM_BYTES_MAX, Pom};
+use quorate_rules::packaging::maven::{MANIFEST, POM_WRITERS};
 use serde_json::json;
 
-use super::account::{MANIFEST, POM_WRITERS};
 use super::hints::Hints;
 use super::jdk::{Jdk, USUAL};
-use super::pom::{POM, POM_BYTES_MAX, Pom};
 use super::{Facts, Part};
 use crate::build_dir::{BuildError, Cause, Failure};
-use crate::definition::Field;
 use crate::ecosystem::{Context, Described, Tried, assist, refuse_environment};
-use crate::release::Release;
-use crate::resolve::{Candidate, LaidOut};
-use crate::source::git::adopt::Head;
-use crate::source::line_endings::converted;
-use crate::source::tree;
+use crate::line_endings::converted;
 
 /// The usual Maven, and the last one with the old defaults for plugins without a version.
 pub(super) const MAVEN: &str = "3.9.9";
@@ -181,7 +182,7 @@ pub(super) async fn plan(
         |seconds: i64| format!("GMT{}{:02}:{:02}", if seconds < 0 { '-' } else { '+' }, seconds.abs() / 3600, seconds.abs() / 60 % 60);
     let (zone, umask) = (published.zone.map(offset).or(hints.zone), published.umask.or(hints.umask).unwrap_or(USUAL_UMASK));
     let has_crlf = (published.has_crlf && !pom.contains(&b'\r')) || hints.has_crlf;
-    let unstated = || assist(super::jdk::OTHER_JDK, &format!("java {}", jdk.tool.version), "the file does not say which JDK built it");
+    let unstated = || assist(OTHER_JDK, &format!("java {}", jdk.tool.version), "the file does not say which JDK built it");
     let assists = [
         if stated.is_some() { jdk.assist(&wanted) } else { Some(unstated()) },
         zone.as_ref().map(|zone| assist("time-zone", zone, "the times of the published members are of this zone")),

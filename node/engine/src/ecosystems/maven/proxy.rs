@@ -7,13 +7,14 @@ use axum::body::Bytes;
 use axum::extract::State;
 use axum::http::Uri;
 use axum::response::Response;
+use quorate_inspect::registry::maven::repository::{METADATA, Repository};
 use quorate_proto::{Digest, PackageType};
 use quorate_registries::RegistryError;
 use quorate_registries::address::below;
 use quorate_registries::cache::Currency;
+use quorate_rules::packaging::maven::pom::Coordinates;
 use sha1::Digest as _;
 
-use super::repository::{Coordinates, METADATA, Repository};
 use crate::proxy::{FetchedFile, Recorder, ServeError};
 
 /// The proxy's port inside the sandbox.
@@ -46,7 +47,8 @@ async fn answer(State(shown): State<Arc<Shown>>, uri: Uri) -> Response {
 
 impl Shown {
     async fn file(&self, path: &str) -> Result<Option<Bytes>, ServeError> {
-        let is_served = path.split('/').all(super::repository::is_plain) && !path.to_lowercase().starts_with(&self.withheld.to_lowercase());
+        let is_served = path.split('/').all(quorate_inspect::registry::maven::repository::is_plain)
+            && !path.to_lowercase().starts_with(&self.withheld.to_lowercase());
         let Some(((folder, name), url)) = path.rsplit_once('/').zip(below(&self.repository.base, path)).filter(|_| is_served) else {
             return Ok(None);
         };

@@ -2,13 +2,14 @@
 
 pub mod index;
 
+use quorate_inspect::registry::maven::repository::artifact_of;
+use quorate_inspect::registry::maven::repository::{METADATA, is_prerelease, versions_in};
 use quorate_proto::Purl;
 use quorate_registries::address::below;
+use quorate_rules::packaging::maven::pom::{POM_BYTES_MAX, Pom};
 use tokio::task::spawn_blocking;
 use url::Url;
 
-use super::pom::{POM_BYTES_MAX, Pom};
-use super::repository::{Coordinates, METADATA, is_prerelease, versions_in};
 use crate::changes::listing::{Artifact, Currency, Listing, Page, Position};
 use crate::changes::problem::{Kind, Problem};
 use crate::changes::wire::{Answer, Ask, Wire};
@@ -53,7 +54,7 @@ impl Repository {
     /// release is taken to have those that the newest POM implies.
     pub async fn look(&self, wire: &Wire, package: &Purl, validator: Option<String>) -> Result<Option<(Listing, Option<String>)>, Problem> {
         let invalid = || Problem::malformed(format!("{package} does not name a valid artifact"));
-        let artifact = Coordinates::artifact_of(package).ok_or_else(invalid)?;
+        let artifact = artifact_of(package).ok_or_else(invalid)?;
         let ask = |path: String| below(&self.base, &path).map(|url| Ask::get(url, "text/xml", POM_BYTES_MAX)).ok_or_else(invalid);
         let Answer::Body(body) = wire.ask(&Ask { validator, ..ask(artifact.folder() + METADATA)? }).await? else { return Ok(None) };
         let versions = versions_in(&body.bytes).ok_or_else(|| Problem::malformed(format!("{} is no list of versions", body.url)))?;

@@ -4,6 +4,10 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
+use quorate_inspect::checkout::tree;
+use quorate_inspect::git::address::repository;
+use quorate_inspect::git::repository::Repository;
+use quorate_inspect::source::ResolveError;
 use quorate_proto::result::{Assist, Phase, Tool};
 use serde_json::Value;
 
@@ -11,10 +15,6 @@ use crate::build_dir::{BuildDir, BuildError, Failure, TOOLS};
 use crate::ecosystem::{Context, LEFT_OUT_ACTION, assist, tool};
 use crate::ecosystems::npm::plan::recipe::{Action, Recipe};
 use crate::proxy::describe;
-use crate::release::repository::repository;
-use crate::resolve::ResolveError;
-use crate::source::git::Repository;
-use crate::source::tree;
 
 /// The folder of the actions, below the tools folder. Each has a folder with the name of its commit.
 const FOLDER: &str = "actions";

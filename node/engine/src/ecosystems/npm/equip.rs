@@ -3,6 +3,8 @@
 use std::io;
 use std::sync::PoisonError;
 
+use quorate_inspect::definition::Field;
+use quorate_inspect::release::Release;
 use quorate_proto::result::{Assist, Phase};
 use quorate_registries::npm::registry::Registry;
 use semver::Version;
@@ -20,11 +22,9 @@ use super::release::Facts;
 use super::source::Project;
 use super::toolchain::{Source, ToolchainError, entry_point, is_native, tool};
 use crate::build_dir::{BuildError, Failure};
-use crate::definition::Field;
 use crate::ecosystem::{NEAREST_TOOLCHAIN, ToolchainUse, assist};
 use crate::ecosystems::cargo::WorkflowCargo;
-use crate::ecosystems::go::WorkflowGo;
-use crate::release::Release;
+use crate::ecosystems::go_programs::WorkflowGo;
 use crate::toolchain::{Kind, Toolchain};
 use crate::workflow::Tool;
 
@@ -120,7 +120,7 @@ impl Npm {
             let machine_only = assist(NEAREST_TOOLCHAIN, &words, "only the node and npm of this machine are allowed");
             return Ok((Bench::new(own.clone(), own), None, vec![machine_only]));
         }
-        let base = self.default_registry().await.map_err(|error| BuildError::Registry(error.to_string()))?;
+        let base = self.reader.default_registry().await.map_err(|error| BuildError::Registry(error.to_string()))?;
         let source = Source { registry: Registry::new(self.context.http.clone(), base), cache: self.context.cache.clone() };
         let (pairs, zlib) = if release.way.newest_tools {
             (vec![era::of_day(date)], None)

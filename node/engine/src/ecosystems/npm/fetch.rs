@@ -9,6 +9,7 @@ use std::io;
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::Path;
 
+use quorate_inspect::checkout::tree;
 use quorate_proto::result::Phase;
 use serde_json::json;
 
@@ -19,7 +20,6 @@ use crate::ecosystems::npm::rebuild::bench::{Bench, Equipment};
 use crate::fetch::Inputs;
 use crate::proxy::{Proxy, blame_or};
 use crate::sandbox::{Exit, Mode, Network};
-use crate::source::tree;
 
 /// The folder for copies of the files in [`Work::kept`], below the tools folder.
 pub const KEPT: &str = "kept";

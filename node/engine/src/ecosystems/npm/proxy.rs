@@ -27,7 +27,7 @@ use url::Url;
 
 use crate::ecosystems::npm::source::lock::{Choices, Pins};
 use crate::proxy::{FetchedFile, Recorder, ServeError, stream_of};
-use crate::release::without;
+use crate::without;
 use view::visible;
 
 /// The proxy's port inside the sandbox.

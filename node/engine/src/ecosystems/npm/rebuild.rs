@@ -9,6 +9,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use flate2::read::MultiGzDecoder;
+use quorate_inspect::checkout::tree;
 use quorate_proto::FileName;
 use quorate_proto::result::{Assist, Phase};
 use quorate_registries::cache::Cache;
@@ -27,7 +28,6 @@ use crate::ecosystems::npm::plan::{Call, Work, inside};
 use crate::ecosystems::npm::release::{manifest, read_members};
 use crate::rebuild::{BUILT_BYTES_MAX, Built, blocking, take_in};
 use crate::sandbox::{Exit, Mode, Network, wanted_host};
-use crate::source::tree;
 use bench::{Bench, Equipment};
 
 /// Most times that pnpm packs. It writes the requirements of a workspace in the order in which it happens to have read their versions.

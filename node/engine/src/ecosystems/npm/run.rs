@@ -4,6 +4,7 @@ use std::io;
 use std::sync::Mutex;
 use std::time::Duration;
 
+use quorate_inspect::release::Release;
 use quorate_proto::result::Phase;
 use tokio::sync::{OnceCell, OwnedMutexGuard};
 
@@ -19,7 +20,6 @@ use crate::build_dir::shelf::{Origin, locked};
 use crate::build_dir::{BuildDir, BuildError, Cause, Failure, is_look_up};
 use crate::fetch::Inputs;
 use crate::rebuild::{Built, blocking};
-use crate::release::Release;
 
 /// Longest build with the project's tests. They must not hold up the answer about a file that differs.
 const FULL_BUILD_TIME_MAX: Duration = Duration::from_mins(2);

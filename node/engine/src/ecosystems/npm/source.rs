@@ -6,6 +6,8 @@ pub mod siblings;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use quorate_inspect::checkout::tree;
+use quorate_inspect::source::ResolveError;
 use quorate_proto::PackageType;
 use quorate_registries::npm::PackageName;
 use quorate_registries::npm::packument::{version, word};
@@ -14,8 +16,6 @@ use serde_json::Value;
 
 use crate::ecosystems::npm::plan::installer::declared_in;
 use crate::ecosystems::npm::release::manifest as release_manifest;
-use crate::resolve::ResolveError;
-use crate::source::tree;
 use crate::workflow::{Publication, publications};
 use lock::{Lock, LockKind};
 use siblings::Sibling;

@@ -6,6 +6,8 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use quorate_inspect::checkout::unpack::unpack;
+use quorate_inspect::tarball::UnpackError;
 use quorate_proto::result::Tool;
 use quorate_registries::cache::{Cache, Currency};
 use quorate_registries::npm::PackageName;
@@ -15,7 +17,6 @@ use quorate_registries::{Download, RegistryError};
 use semver::Version;
 use tokio::task::spawn_blocking;
 
-use crate::source::unpack::{self, UnpackError};
 use crate::toolchain::{How, Kind, Provenance, Toolchain, ToolchainCache};
 
 /// Largest tarball of a toolchain, in bytes.
@@ -126,7 +127,7 @@ fn unpacked(
     }
     let staging = toolchains.stage()?;
     let folder = staging.folder();
-    unpack::unpack(&download.path, "toolchain.tgz", &folder)?;
+    unpack(&download.path, "toolchain.tgz", &folder)?;
     if kind == Kind::Node {
         // Keep only `bin`. Headers and manuals are not used and take much space.
         for extra in fs::read_dir(&folder)?.flatten().filter(|entry| entry.file_name() != "bin") {

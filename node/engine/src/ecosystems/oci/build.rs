@@ -7,6 +7,8 @@ use std::path::{Path, PathBuf};
 
 use quorate_images::layer::Limits;
 use quorate_images::{Image, ImageError, Location, Registry, Tree, Wanted};
+use quorate_inspect::checkout::tree;
+use quorate_inspect::definition::{Field, Settings};
 use quorate_proto::result::{Phase, Tool};
 use serde_json::json;
 
@@ -14,14 +16,12 @@ use super::containerfile::{self, Containerfile, Steered};
 use super::context::Given;
 use super::proxy::{self, Registries};
 use crate::build_dir::{BuildDir, BuildError, BuildRoot, Failure, SOURCE, Task};
-use crate::definition::{Field, Settings};
 use crate::ecosystem::{Context, Described, assist, tool};
 use crate::ecosystems::npm::proxy::PORT;
 use crate::fetch::Inputs;
 use crate::proxy::{FetchedFile, Proxy, blame_or};
 use crate::rebuild::blocking;
 use crate::sandbox::{Mode, Network, Root, find_in_path};
-use crate::source::tree;
 
 const BUILD: &str = include_str!("build.sh");
 const NAMES: [&str; 2] = ["Containerfile", "Dockerfile"];

@@ -8,13 +8,13 @@ use quorate_proto::account::{Change, Effect, Origins};
 use quorate_proto::comparison::{Difference, DifferenceClass, Executable, Level, PassUse, Risk};
 use quorate_proto::result::{DIFFERENCES_LISTED_MAX, DifferenceList, Outcome, RebuiltFile};
 use quorate_proto::{Digest, NormalDigest, Purl};
+use quorate_rules::contents::file_kinds::is_inert;
+use quorate_rules::judge::case::Heaviest;
+use quorate_rules::report::{CHANGES_MAX, NAME_BYTES_MAX};
 use serde_json::{Value, json};
 
 use super::Plan;
 use super::containerfile::Steered;
-use crate::account::case::Heaviest;
-use crate::account::kinds::is_inert;
-use crate::account::report::{CHANGES_MAX, NAME_BYTES_MAX};
 use crate::build_dir::clip;
 
 /// Logs and caches of package managers. Only folders, and files that cannot run, are left out.

@@ -7,10 +7,9 @@ use std::path::Path;
 
 use ignore::gitignore::{Gitignore, GitignoreBuilder};
 use quorate_images::Tree;
+use quorate_inspect::checkout::tree;
 use quorate_proto::Digest;
 use quorate_registries::cache::digest_of_file;
-
-use crate::source::tree;
 
 /// Largest file of rules that is read.
 const RULES_BYTES_MAX: u64 = 1 << 20;

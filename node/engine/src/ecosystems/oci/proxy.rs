@@ -12,7 +12,7 @@ use quorate_registries::RegistryError;
 use quorate_registries::address::with_slash;
 use url::Url;
 
-use crate::archive::address::archives;
+use crate::debian_archive::address::archives;
 use crate::ecosystem::Context;
 use crate::ecosystems::deb::release::package_url;
 use crate::ecosystems::npm::proxy::{PORT, Scope};
@@ -77,7 +77,7 @@ impl Registries {
             Some(pypi::proxy::TimeMachine { registries, cutoff, withheld, http: http.clone(), cache: cache.clone() })
         };
         let npm = async {
-            let registry = node.registry(&PackageType::Npm.purl(NOBODY, None).ok()?).await.ok()?;
+            let registry = node.reader.client_for(&PackageType::Npm.purl(NOBODY, None).ok()?).await.ok()?;
             let withheld =
                 npm::proxy::Withheld { name: NOBODY.parse().ok()?, version: semver::Version::new(0, 0, 0), digest, others: Vec::new() };
             Some(npm::proxy::TimeMachine {
@@ -98,7 +98,7 @@ impl Registries {
         let Self { pypi, npm, go, context } = self;
         let python = pypi.map(|machine| machine.routes(recorder.clone())).unwrap_or_default();
         let node = npm.map(|machine| machine.routes(recorder.clone())).unwrap_or_default();
-        let modules = crate::ecosystems::go::proxy::routes(go, context.http.clone(), recorder.clone());
+        let modules = crate::ecosystems::go_programs::proxy::routes(go, context.http.clone(), recorder.clone());
         let archives = archives(context.registries.get(PackageType::Deb.as_str()).map(String::as_str), &context.deb);
         python.merge(node).nest_service("/-/go", modules).layer(from_fn_with_state(Arc::new(Apt { archives, context, recorder }), proxied))
     }

@@ -1,5 +1,6 @@
 //! Chooses the next way to build a candidate from the outcomes so far. Pure.
 
+use quorate_inspect::release::Release;
 use quorate_proto::comparison::{DifferenceClass, Level};
 use quorate_proto::result::{Outcome, Phase, SourceKind};
 
@@ -8,7 +9,6 @@ use super::plan::{Attempt, Generator, Route, Toolchain};
 use super::release::{Facts, Target};
 use crate::build_dir::Cause;
 use crate::ecosystem::Tried;
-use crate::release::Release;
 
 /// Whether another setuptools may help: `bdist_wheel` wrote the wheel, which does not name setuptools, and only generated
 /// metadata differs.
@@ -132,7 +132,7 @@ mod tests {
             digest: Digest::of(b""),
             path: PathBuf::new(),
             registry: RegistryView { url: String::new(), size_bytes: 0, index_checksum: None, published_at: None, observed_at: now },
-            settings: crate::definition::Settings::new(),
+            settings: quorate_inspect::definition::Settings::new(),
             way: BuildOverrides::default(),
             facts: Facts {
                 version: "1.0".parse().unwrap(),

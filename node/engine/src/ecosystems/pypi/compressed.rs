@@ -9,8 +9,7 @@ use std::path::{Path, PathBuf};
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
-
-use crate::source::tree;
+use quorate_inspect::checkout::tree;
 
 const DATA: [&str; 5] = ["json", "xml", "csv", "tsv", "txt"];
 const MANIFEST_BYTES_MAX: u64 = 1 << 20;

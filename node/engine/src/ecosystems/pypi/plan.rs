@@ -15,19 +15,19 @@ use std::str::FromStr as _;
 
 use pep440_rs::Version;
 use pep508_rs::{Requirement, VerbatimUrl, VersionOrUrl};
+use quorate_inspect::definition::{Field, Settings};
+use quorate_inspect::git::repository::adopt::Head;
+use quorate_inspect::git::repository::remote::Depth;
+use quorate_inspect::registry::pypi::manifest::{BuildSystem, Manifest};
+use quorate_inspect::source::LaidOut;
 use quorate_proto::result::{Assist, SourceKind};
 use quorate_proto::{Digest, Timestamp};
 
-use crate::definition::{Field, Settings};
 use crate::ecosystem::assist;
 use crate::ecosystems::pypi::hints::Script;
 use crate::ecosystems::pypi::image::Builder;
 use crate::ecosystems::pypi::release::{Metadata, Names, Target};
 use crate::environment::Python;
-use crate::resolve::LaidOut;
-use crate::source::git::adopt::Head;
-use crate::source::git::remote::Depth;
-use crate::source::manifest::{BuildSystem, Manifest};
 pub use generator::{Generator, Pin};
 
 /// Limits for build requirements. All of them together must fit in one command line.

@@ -7,6 +7,8 @@ mod old_setuptools;
 use std::io;
 use std::path::PathBuf;
 
+use quorate_inspect::checkout::unpack::unpack;
+use quorate_inspect::tarball::{UnpackError, is_ours};
 use quorate_proto::result::Phase;
 use quorate_registries::cache::Cache;
 
@@ -14,7 +16,6 @@ use crate::build_dir::{BuildDir, BuildError, Failure};
 use crate::ecosystems::pypi::plan::{BuildPlan, Route};
 use crate::ecosystems::pypi::release::Target;
 use crate::rebuild::{Built, blocking, store};
-use crate::source::unpack::{self, UnpackError, is_ours};
 use backend::Hook;
 
 /// Runs a planned build. `fetch` has prepared the inputs.
@@ -45,7 +46,7 @@ async fn lay_out_again(build_dir: &BuildDir, sdist: &Built, cache: &Cache) -> Re
     let (cache, digest, name) = (cache.clone(), sdist.digest, sdist.name.clone());
     blocking(move || {
         let path = cache.get(digest).ok_or_else(|| BuildError::Disk(io::ErrorKind::NotFound.into()))?;
-        unpack::unpack(&path, name.as_str(), &source).map(|_| ()).map_err(|error| match error {
+        unpack(&path, name.as_str(), &source).map(|_| ()).map_err(|error| match error {
             UnpackError::Io(error) if is_ours(&error) => BuildError::Disk(error),
             error => BuildError::Failed(Failure::found(Phase::Build, format!("the source distribution cannot be unpacked: {error}"))),
         })

@@ -7,12 +7,12 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
+use quorate_inspect::tarball::{Limits, UnpackError};
 use quorate_proto::Digest;
 use quorate_registries::cache::digest_of_file;
 use sha2::{Digest as _, Sha256};
 
 use super::{ImageError, PATH};
-use crate::source::unpack::{Limits, UnpackError};
 
 /// Top folders that builds do not see.
 const UNSEEN: [&str; 6] = ["dev", "home", "proc", "run", "sys", "tmp"];

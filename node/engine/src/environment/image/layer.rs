@@ -12,9 +12,8 @@ use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::{Component, Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
 
+use quorate_inspect::tarball::{Limits, UnpackError, walk_tar};
 use tar::{Entry, EntryType};
-
-use crate::source::unpack::{Limits, UnpackError, walk_tar};
 
 /// Begins the name of an entry that removes a file of the lower layers.
 const WHITEOUT: &[u8] = b".wh.";

@@ -3,13 +3,13 @@
 use std::path::PathBuf;
 
 use quorate_images::{Location, Reference, Registry};
+use quorate_inspect::tarball::UnpackError;
 use quorate_proto::Digest;
 use quorate_registries::cache::Cache;
 
 use super::repository::repository_of;
 use super::{Image, ImageError, RECIPE, Stated, unpack, wanted};
 use crate::environment::{Rootfs, RootfsError};
-use crate::source::unpack::UnpackError;
 
 /// The file beside a root with what its image states, so that the root serves without the layers and the registry.
 const STATED: &str = "image.json";

@@ -1,19 +1,19 @@
 //! The route of a Debian package. It has a signed source and no uploader, so its source archive is compared with upstream's tag.
 
+use quorate_inspect::error::answered;
+use quorate_inspect::source::{Candidate, ResolveError, SourceTier};
 use quorate_proto::result::{Outcome, Source};
+use quorate_rules::judge::case::Case;
+use quorate_rules::judge::{Need, Ruling};
+use quorate_rules::report::draft::AccountDraft;
 
 use super::{Route, Routed, conclude, facts_of};
-use crate::account::case::Case;
-use crate::account::grounds::Grounds;
-use crate::account::judge::{Need, Ruling};
 use crate::ecosystem::Ecosystem;
 use crate::ecosystems::deb::{Deb, upstream};
 use crate::finding::Finding;
 use crate::pipeline::fallback::{Sources, Target};
-use crate::pipeline::lineage::answered;
 use crate::pipeline::record::Record;
 use crate::pipeline::{Engine, RebuildError, Step};
-use crate::resolve::{Candidate, ResolveError, SourceTier};
 
 struct DebianRoute<'a> {
     engine: &'a Engine,
@@ -23,7 +23,7 @@ struct DebianRoute<'a> {
     /// The source package that was compared with the tag.
     source: Option<Source>,
     /// What that comparison has shown. `None` if upstream has no tag.
-    grounds: Option<Grounds>,
+    draft: Option<AccountDraft>,
     built: Option<Finding>,
 }
 
@@ -35,19 +35,19 @@ impl Routed for Deb {
         progress.step(Step::Resolve, SourceTier::Index.name());
         let candidates = ecosystem.candidates(SourceTier::Index, release).await;
         let first = candidates.as_ref().ok().and_then(|candidates| candidates.first()).cloned();
-        let grounds = match &first {
+        let draft = match &first {
             Some(candidate) => answered(ecosystem.compare_with_tag(release, candidate).await)?.flatten(),
             None => None,
         };
         record.lap("account");
         let source = first.map(|first| first.source);
-        conclude(DebianRoute { engine, target, candidates: Some(candidates), source, grounds, built: None }, record).await
+        conclude(DebianRoute { engine, target, candidates: Some(candidates), source, draft, built: None }, record).await
     }
 }
 
 impl Route for DebianRoute<'_> {
     fn case(&self) -> Case {
-        Case { rebuild: self.built.as_ref().map(facts_of), ..upstream::case(self.grounds.as_ref()) }
+        Case { rebuild: self.built.as_ref().map(facts_of), ..upstream::case(self.draft.as_ref()) }
     }
 
     fn obstacle(&self) -> Option<&str> {
@@ -75,7 +75,7 @@ impl Route for DebianRoute<'_> {
         "the source archive differs from upstream's tag".to_owned()
     }
 
-    async fn grounds(self, _: Ruling, _: &Outcome) -> Result<Option<Grounds>, RebuildError> {
-        Ok(self.grounds)
+    async fn draft(self, _: Ruling, _: &Outcome) -> Result<Option<AccountDraft>, RebuildError> {
+        Ok(self.draft)
     }
 }

@@ -5,25 +5,25 @@ mod file;
 mod image;
 
 use quorate_images::Image;
+use quorate_inspect::definition::Field;
+use quorate_inspect::git::address::repository;
+use quorate_inspect::memory::Origin;
+use quorate_inspect::release::Release;
 use quorate_proto::Purl;
 use quorate_proto::account::{Origins, Report};
 use quorate_proto::result::{NotAttemptedReason, Outcome};
 use quorate_provenance::Subject;
+use quorate_rules::judge::case::{Case, FileForm, RebuildFacts, Weighing};
+use quorate_rules::judge::source_status::{CommitMatch, CommitPresence, SourceStatus};
+use quorate_rules::judge::{Need, Ruling};
+use quorate_rules::report::draft::AccountDraft;
 
 use super::{Route, conclude, facts_of};
-use crate::account::case::{Case, FileForm, RebuildFacts, Weighing};
-use crate::account::grounds::Grounds;
-use crate::account::judge::{Need, Ruling};
-use crate::account::memory::Origin;
-use crate::account::standing::{Presence, Standing, Tie};
-use crate::definition::Field;
 use crate::ecosystem::assist;
 use crate::finding::Finding;
 use crate::pipeline::attested::{since_origin, with_provenance};
 use crate::pipeline::record::Record;
 use crate::pipeline::{Engine, Job, Progress, RebuildError, Step, now, ordered};
-use crate::release::Release;
-use crate::release::repository::repository;
 use commit::{FoundCommit, NoCommit};
 use image::ImageBuild;
 
@@ -97,7 +97,7 @@ impl Engine {
         let release = &published.release;
         let remembered = self.recall_origin(&release.package)?;
         let repository = self.repository_of(job, &published, remembered.as_ref());
-        let claim = self.claim_for(&published.documents, published.subject(), repository.as_deref());
+        let claim = self.inspector.claim_for(&published.documents, published.subject(), repository.as_deref());
         progress.step(Step::Resolve, repository.as_deref().unwrap_or("none"));
         let commit = Box::pin(self.commit_of(job, &published, repository.as_deref(), claim.as_ref())).await?;
         let committed_at = commit.as_ref().ok().and_then(|commit| commit.candidate.time);
@@ -118,7 +118,7 @@ impl Engine {
         if let Some(repository) = repository.filter(|_| finding.outcome.reproduces() && job.way.is_usual()) {
             let version = job.package.version().unwrap_or_default().to_owned();
             let provenance = claim.as_ref().map(|claim| claim.attested.state);
-            self.keep_origin(&release.package, &Origin { repository, version, committed_at, provenance })?;
+            self.keep_origin(&release.package, &Origin::new(repository, version, committed_at, provenance))?;
         }
         let earlier = remembered.filter(|known| known.precedes(committed_at));
         if let Some(attested) = since_origin(earlier.as_ref(), claim.map(|claim| claim.attested)) {
@@ -149,12 +149,12 @@ impl Published {
 
 impl Route for StandaloneRoute<'_> {
     fn case(&self) -> Case {
-        let presence = self.commit.as_ref().map_or_else(|lack| lack.presence, |_| Presence::Commit(Tie::Versioned));
+        let presence = self.commit.as_ref().map_or_else(|lack| lack.presence, |_| CommitPresence::Commit(CommitMatch::Versioned));
         Case {
             is_hidden: self.obstacle().is_some(),
             rebuild: self.made.as_ref().map(|made| made.facts),
             weighing: self.made.as_ref().and_then(|made| made.weighing),
-            ..Case::of(FileForm::Copy, Standing::alone(presence))
+            ..Case::of(FileForm::Copy, SourceStatus::alone(presence))
         }
     }
 
@@ -189,17 +189,17 @@ impl Route for StandaloneRoute<'_> {
         }
     }
 
-    async fn grounds(self, _: Ruling, _: &Outcome) -> Result<Option<Grounds>, RebuildError> {
-        let mut grounds = Grounds { repository: self.repository, ..Grounds::default() };
+    async fn draft(self, _: Ruling, _: &Outcome) -> Result<Option<AccountDraft>, RebuildError> {
+        let mut draft = AccountDraft { repository: self.repository, ..AccountDraft::default() };
         if let Ok(commit) = self.commit {
-            grounds.commit = commit.candidate.source.commit;
-            grounds.off_branch = commit.is_off_branch;
+            draft.commit = commit.candidate.source.commit;
+            draft.off_branch = commit.is_off_branch;
         }
         if let Some(made) = self.made {
-            grounds.members = made.members;
-            grounds.report = made.report;
+            draft.members = made.members;
+            draft.report = made.report;
         }
-        Ok(Some(grounds))
+        Ok(Some(draft))
     }
 }
 

@@ -7,12 +7,12 @@ use std::io;
 use std::path::Path;
 
 use futures::StreamExt as _;
+use quorate_inspect::git::repository::adopt::commit_all;
 use quorate_registries::cargo::index::CrateName;
 
 use crate::build_dir::BuildError;
 use crate::ecosystems::cargo::proxy::{Page, TimeMachine};
 use crate::proxy::{FetchedFile, describe};
-use crate::source::git::adopt::commit_all;
 
 /// Most crates of an index. The rest is left out, and cargo then reports the crate that it misses.
 const CRATES_MAX: usize = 1500;

@@ -4,6 +4,7 @@ use std::io::{self, Read};
 use std::path::Path;
 
 use flate2::read::GzDecoder;
+use quorate_inspect::tarball::meter::Meter;
 use quorate_proto::Digest;
 use quorate_registries::cache::Currency;
 use serde::Deserialize;
@@ -12,7 +13,6 @@ use url::Url;
 use super::{How, Kind, Provenance, Toolchain, ToolchainCache, ToolchainError, cached_of, keep};
 use crate::ecosystem::Context;
 use crate::proxy::describe;
-use crate::source::meter::Meter;
 
 /// The variable that rustup uses for the same purpose.
 const SERVER: &str = "RUSTUP_DIST_SERVER";

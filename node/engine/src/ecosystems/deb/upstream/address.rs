@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::release::repository::repository;
+use quorate_inspect::git::address::repository;
 
 /// Most repositories that are asked for one source package.
 const ADDRESSES_MAX: usize = 3;

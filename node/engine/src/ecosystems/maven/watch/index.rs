@@ -9,9 +9,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, BufRead, BufReader, Read};
 
 use flate2::read::MultiGzDecoder;
+use quorate_inspect::registry::maven::repository::artifact_of;
+use quorate_inspect::registry::maven::repository::is_plain;
 use quorate_proto::Purl;
 
-use super::super::repository::{Coordinates, is_plain};
 use crate::changes::listing::{Change, Page, Position, Rest};
 
 const VERSION: u8 = 1;
@@ -90,7 +91,7 @@ pub fn changes(chunk: &[u8], since: &Position) -> io::Result<Vec<Change>> {
     }
     let mut versions: BTreeMap<Purl, BTreeSet<String>> = BTreeMap::new();
     for (name, version) in releases {
-        if let Some(package) = Purl::of("maven", &name, None).ok().filter(|package| Coordinates::artifact_of(package).is_some()) {
+        if let Some(package) = Purl::of("maven", &name, None).ok().filter(|package| artifact_of(package).is_some()) {
             versions.entry(package).or_default().insert(version);
         }
     }

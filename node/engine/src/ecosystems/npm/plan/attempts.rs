@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use quorate_inspect::source::Material;
 use quorate_proto::comparison::{DifferenceClass, Level};
 use quorate_proto::result::{Outcome, Phase};
 
@@ -11,7 +12,6 @@ use crate::build_dir::Cause;
 use crate::ecosystem::{ToolchainUse, Tried};
 use crate::ecosystems::npm::release::Facts;
 use crate::ecosystems::npm::source::IGNORE_FILE;
-use crate::resolve::Material;
 
 /// Most versions of node and npm to try: if nothing has to be built, and if scripts run.
 const PACKED_MAX: usize = 4;

@@ -1,5 +1,8 @@
 //! Packs a commit with `git archive`. Some publishers upload such an archive as it is, without npm.
 
+use quorate_inspect::git::repository::adopt::Head;
+use quorate_inspect::git::repository::remote::Depth;
+use quorate_inspect::source::{Candidate, Material};
 use quorate_proto::FileName;
 use quorate_registries::cache::Cache;
 use serde_json::{Value, json};
@@ -10,10 +13,7 @@ use crate::ecosystem::{Described, assist};
 use crate::ecosystems::npm::release::Archive;
 use crate::fetch::{Inputs, check_out};
 use crate::rebuild::{Built, store};
-use crate::resolve::{Candidate, Material};
 use crate::sandbox::{Mode, Network};
-use crate::source::git::adopt::Head;
-use crate::source::git::remote::Depth;
 
 /// Packs the head of the source tree. `gzip -n` writes neither a name nor a time.
 const PACK: &str = r#"

@@ -3,9 +3,10 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use quorate_inspect::checkout::tree;
+
 use crate::ecosystems::npm::release::manifest;
 use crate::ecosystems::npm::source::MANIFEST_BYTES_MAX;
-use crate::source::tree;
 
 /// Usual names of such folders.
 const NAMES: [&str; 8] = ["build", "dist", "lib", "npm", "npmDist", "out", "package", "pkg"];

@@ -9,11 +9,11 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 
+use quorate_inspect::checkout::tree;
 use quorate_proto::Digest;
 use sha2::{Digest as _, Sha256};
 
 use crate::sandbox::remove_tree;
-use crate::source::tree;
 
 const SOURCE: &str = "src";
 /// The folders that an installation writes to.

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use quorate_inspect::checkout::tree;
+use quorate_inspect::source::ResolveError;
 use quorate_registries::npm::packument::word;
 use serde_json::Value;
 
 use super::{MANIFEST_BYTES_MAX, folders};
 use crate::ecosystems::npm::release::manifest as release_manifest;
-use crate::resolve::ResolveError;
-use crate::source::tree;
 
 /// A package of the same workspace.
 #[derive(Clone, Debug, PartialEq)]

@@ -8,6 +8,7 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
+use quorate_inspect::checkout::unpack::unpack;
 use quorate_proto::Digest;
 use quorate_proto::result::Phase;
 use quorate_registries::cache::Cache;
@@ -18,7 +19,6 @@ use crate::ecosystems::pypi::rebuild::backend::python_variables;
 use crate::environment::Python;
 use crate::rebuild::{blocking, store};
 use crate::sandbox::{Mode, Network, remove_tree};
-use crate::source::unpack::unpack;
 
 const INSTALL: &str = include_str!("install.py");
 const ARCHIVE: &str = "environment.tar";

@@ -6,6 +6,9 @@ use std::sync::Arc;
 
 use pep440_rs::{Operator, VersionSpecifiers};
 use quorate_images::{Location, Reference};
+use quorate_inspect::registry::pypi::ASIDE_BYTES_MAX;
+use quorate_inspect::release::Release;
+use quorate_inspect::source::{Candidate, Material};
 use quorate_proto::result::{Assist, Phase, Tool};
 use quorate_registries::RegistryError;
 use quorate_registries::cache::Currency;
@@ -18,13 +21,11 @@ use super::tags::Tags;
 use super::{Builder, python_in};
 use crate::build_dir::{BuildError, Failure};
 use crate::ecosystem::{Equipment, MISSING_IMAGE, assist, tool};
+use crate::ecosystems::pypi::Pypi;
 use crate::ecosystems::pypi::registry::Registry;
 use crate::ecosystems::pypi::release::Facts;
-use crate::ecosystems::pypi::{ASIDE_BYTES_MAX, Pypi};
 use crate::environment::{Image, repository_of};
 use crate::proxy::describe;
-use crate::release::Release;
-use crate::resolve::{Candidate, Material};
 use crate::workflow::Texts;
 
 /// An image that a release pins.
@@ -130,7 +131,7 @@ impl Pypi {
 
     /// The table of the newest of these versions that the publisher could have had, from the default registry.
     async fn table(&self, release: &Release<Facts>, versions: &VersionSpecifiers) -> Result<(Table, Tool), Unpinned> {
-        let index = self.default_index().await.map_err(|error| Unpinned::Unknown(describe(&error)))?;
+        let index = self.reader.default_index().await.map_err(|error| Unpinned::Unknown(describe(&error)))?;
         let registry = Registry::of(self.context.http.clone(), index);
         let uploaded_at = release.registry.published_at;
         let project = registry.project(&NAME.parse().expect("a valid name"), Currency::before(uploaded_at)).await?;

@@ -1,10 +1,10 @@
 //! Chooses a setuptools for old releases: one of their time, if it can be made to run. Pure.
 
+use quorate_inspect::registry::pypi::manifest::BuildSystem;
 use quorate_proto::Timestamp;
 use quorate_proto::result::Assist;
 
 use crate::ecosystem::assist;
-use crate::source::manifest::BuildSystem;
 
 /// The day after the release of setuptools 35.0.2, the oldest that can be made to run on present versions of Python.
 const SETUPTOOLS_BEGIN: i64 = 1_493_337_600;

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use quorate_inspect::registry::pypi::manifest::BuildSystem;
 use quorate_proto::result::Assist;
 
 use super::Basis;
 use crate::ecosystem::assist;
-use crate::source::manifest::BuildSystem;
 
 /// The `config_settings` for the backend's hooks.
 pub(super) fn settings(basis: &Basis<'_>, build: &BuildSystem, assists: &mut Vec<Assist>) -> BTreeMap<String, Vec<String>> {

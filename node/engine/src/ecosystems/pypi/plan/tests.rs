@@ -69,7 +69,7 @@ fn untagged() -> Head {
     let folder = tempfile::tempdir().unwrap();
     std::fs::create_dir(folder.path().join("objects")).unwrap();
     std::fs::write(folder.path().join("HEAD"), "").unwrap();
-    let repository = crate::source::git::Repository::open(folder.path()).unwrap();
+    let repository = quorate_inspect::git::repository::Repository::open(folder.path()).unwrap();
     Head { repository, commit: "1".repeat(40), tag: None, depth: Depth::Tips }
 }
 

@@ -11,7 +11,7 @@ use quorate_registries::pypi::simple::PublishedFile;
 use serde_json::json;
 
 use super::Withheld;
-use crate::release::without;
+use crate::without;
 
 const JSON: &str = "application/vnd.pypi.simple.v1+json";
 

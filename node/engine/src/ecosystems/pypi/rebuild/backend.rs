@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use quorate_inspect::checkout::tree;
+use quorate_inspect::tarball::is_ours;
 use quorate_proto::FileName;
 use quorate_proto::result::Phase;
 use serde::{Deserialize, Serialize};
@@ -11,8 +13,6 @@ use crate::ecosystems::pypi::plan::BuildPlan;
 use crate::ecosystems::pypi::rebuild::names::{Changed, RENAME, Wanted};
 use crate::ecosystems::pypi::rebuild::old_setuptools::OLD_SETUPTOOLS;
 use crate::sandbox::{Mode, Network, SandboxError};
-use crate::source::tree;
-use crate::source::unpack::is_ours;
 
 /// The file into which the runner writes the hook's answer.
 const ANSWER: &str = "answer.json";

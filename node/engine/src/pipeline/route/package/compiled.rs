@@ -1,16 +1,16 @@
 //! Handles files that are compiled in the publisher's build image. SPEC account: Machine code from a build image.
 
+use quorate_inspect::release::Release;
+use quorate_inspect::source::Candidate;
 use quorate_proto::result::NotAttemptedReason;
+use quorate_rules::contents::Contents;
+use quorate_rules::differences::{DifferenceWeight, differs_only_in_machine_code};
 
 use super::PackageRoute;
 use super::control::only_published;
-use crate::account::control::{Weight, differs_only_in_machine_code};
-use crate::account::inventory::Inventory;
-use crate::ecosystem::{Accounted, BUILD_IMAGE, Equipment, UNCERTAIN_SETTINGS};
+use crate::ecosystem::{BUILD_IMAGE, Equipment, PackageEcosystem, UNCERTAIN_SETTINGS};
 use crate::finding::Finding;
 use crate::pipeline::RebuildError;
-use crate::release::Release;
-use crate::resolve::Candidate;
 
 /// A build in a build image. An exact control proves the recipe only for a build that is equal to it in this respect.
 #[derive(Debug, PartialEq, Eq)]
@@ -26,7 +26,7 @@ impl ImageBuild {
     }
 }
 
-impl<E: Accounted> PackageRoute<'_, E> {
+impl<E: PackageEcosystem> PackageRoute<'_, E> {
     /// Whether a release's own commit leads to an environment that lifts its refusal.
     pub(super) async fn equipment(
         &self,
@@ -41,11 +41,11 @@ impl<E: Accounted> PackageRoute<'_, E> {
     }
 
     /// The weight of a release without a predecessor, and so without a control, if only its machine code differs.
-    pub(super) fn weight_of_first_machine_code(&self, finding: &Finding, rebuilt: &Inventory) -> Option<Weight> {
-        let is_unproven = self.survey.standing.predecessor.is_none() && ImageBuild::of(finding).is_some();
+    pub(super) fn weight_of_first_machine_code(&self, finding: &Finding, rebuilt: &Contents) -> Option<DifferenceWeight> {
+        let is_unproven = self.comparison.status.predecessor.is_none() && ImageBuild::of(finding).is_some();
         let is_spared = is_unproven
             && only_published(finding).is_empty()
-            && self.survey.with_evidence(Some(rebuilt), |evidence| differs_only_in_machine_code(&finding.outcome, evidence));
-        is_spared.then_some(Weight::Unclear)
+            && self.comparison.with_evidence(Some(rebuilt), |evidence| differs_only_in_machine_code(&finding.outcome, evidence));
+        is_spared.then_some(DifferenceWeight::Unclear)
     }
 }

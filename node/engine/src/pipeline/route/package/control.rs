@@ -2,42 +2,44 @@
 
 use std::collections::BTreeSet;
 
+use quorate_inspect::comparison::account::ControlResult;
+use quorate_inspect::comparison::{contents_of, read_contents};
+use quorate_inspect::memory::PreviousRelease;
+use quorate_inspect::registry::PackageRegistry as _;
 use quorate_proto::Digest;
 use quorate_proto::comparison::{AnomalyKind, Side};
 use quorate_proto::result::SourceKind;
+use quorate_rules::contents::Contents;
+use quorate_rules::differences::{ControlBuild, DifferenceWeight, DifferenceWeights, Differences, Rebuild};
+use quorate_rules::judge::case::{Heaviest, Weighing};
+use quorate_rules::origins::Evidence;
 
 use super::PackageRoute;
 use super::compiled::ImageBuild;
 use super::predecessor::ControlSource;
-use crate::account::case::{Heaviest, Weighing};
-use crate::account::control::{Control, Rebuild, Scales, Weight, Weights};
-use crate::account::inventory::Inventory;
-use crate::account::ledger::Evidence;
-use crate::account::memory::Precedent;
-use crate::ecosystem::{Accounted, Equipment, LEFT_OUT_ACTION, NO_HISTORY, UNFINISHED_SCRIPTS};
+use crate::ecosystem::{Equipment, LEFT_OUT_ACTION, NO_HISTORY, PackageEcosystem, UNFINISHED_SCRIPTS};
 use crate::finding::Finding;
 use crate::pipeline::RebuildError;
 use crate::pipeline::fallback::{Sources, Target};
-use crate::pipeline::survey::{Controlled, inventory, published};
 
 /// Maximum number of predecessors that are built until one gives a file.
 const CONTROLS_MAX: usize = 2;
 
 /// The weights of the differences, with what they are based on.
 pub(super) struct Weighed {
-    pub(super) weights: Weights,
+    pub(super) weights: DifferenceWeights,
     /// The published files of the predecessors, if they could change the weights.
-    earlier: Vec<Inventory>,
+    earlier: Vec<Contents>,
     has_tried_control: bool,
     /// Whether another build could change the weights, and none has been tried.
     wants_second_build: bool,
-    pub(super) control: Option<Controlled>,
+    pub(super) control: Option<ControlResult>,
 }
 
 /// A predecessor with its rebuild.
 pub(super) struct BuiltControl {
-    published: Inventory,
-    rebuilt: Inventory,
+    published: Contents,
+    rebuilt: Contents,
     digest: Digest,
     is_exact: bool,
     /// How it was built, if that was in a build image.
@@ -55,15 +57,15 @@ impl Weighed {
     }
 }
 
-impl<E: Accounted> PackageRoute<'_, E> {
+impl<E: PackageEcosystem> PackageRoute<'_, E> {
     /// Weighs the differences without a control.
     pub(super) async fn weigh(&self) -> Result<Weighed, RebuildError> {
         let mut weights = self.weights(&[], None);
         let mut earlier = Vec::new();
         // Earlier files only make a difference lighter, and large ones take long to read.
-        if !matches!(weights.heaviest(), Weight::Packing | Weight::Unmade) {
-            for (_, precedent) in self.alike_predecessors() {
-                earlier.extend(self.published_before(precedent).await?);
+        if !matches!(weights.heaviest(), DifferenceWeight::Packing | DifferenceWeight::Unmade) {
+            for (_, previous_release) in self.alike_predecessors() {
+                earlier.extend(self.comparison.contents_before(previous_release).await?);
             }
             weights = self.weights(&earlier, None);
         }
@@ -74,10 +76,10 @@ impl<E: Accounted> PackageRoute<'_, E> {
     pub(super) async fn weigh_with_control(&mut self) -> Result<(), RebuildError> {
         let mut weighed = self.weighed.take().expect("the judge needs weights before a control");
         weighed.has_tried_control = true;
-        for (predecessor, precedent) in self.alike_predecessors().into_iter().take(CONTROLS_MAX) {
-            if let Some(built) = Box::pin(self.build_control(precedent)).await? {
+        for (predecessor, previous_release) in self.alike_predecessors().into_iter().take(CONTROLS_MAX) {
+            if let Some(built) = Box::pin(self.build_control(previous_release)).await? {
                 weighed.weights = self.weights(&weighed.earlier, Some(&built));
-                weighed.control = Some(Controlled { predecessor, digest: built.digest, is_exact: built.is_exact });
+                weighed.control = Some(ControlResult { predecessor, digest: built.digest, is_exact: built.is_exact });
                 break;
             }
         }
@@ -87,17 +89,17 @@ impl<E: Accounted> PackageRoute<'_, E> {
     }
 
     /// Weighs the differences again, with further rebuilds of the release.
-    pub(super) fn weigh_with_others(&mut self, others: &[Inventory]) {
+    pub(super) fn weigh_with_others(&mut self, others: &[Contents]) {
         let mut weighed = self.weighed.take().expect("the judge needs weights before a second build");
         self.with_rebuild(|release, _| weighed.weights.discount(release, others));
         self.weighed = Some(Weighed { wants_second_build: false, ..weighed });
     }
 
     /// The weight of a release without a predecessor, if what its build lacked can explain the differences.
-    pub(super) fn weight_of_first_with_a_lack(&self, finding: &Finding) -> Option<Weight> {
+    pub(super) fn weight_of_first_with_a_lack(&self, finding: &Finding) -> Option<DifferenceWeight> {
         let has_lacked = finding.assists.iter().any(|assist| [NO_HISTORY, UNFINISHED_SCRIPTS, LEFT_OUT_ACTION].contains(&&*assist.name));
-        let is_unproven = self.survey.standing.predecessor.is_none() && has_lacked;
-        is_unproven.then(|| self.weights(&[], None).heaviest()).filter(|heaviest| *heaviest == Weight::Unclear)
+        let is_unproven = self.comparison.status.predecessor.is_none() && has_lacked;
+        is_unproven.then(|| self.weights(&[], None).heaviest()).filter(|heaviest| *heaviest == DifferenceWeight::Unclear)
     }
 
     /// Whether the node can rebuild the predecessor exactly. Builds it unless that was tried, or the caller wants no builds.
@@ -105,9 +107,10 @@ impl<E: Accounted> PackageRoute<'_, E> {
         if let Some(weighed) = self.weighed.as_ref().filter(|weighed| weighed.has_tried_control) {
             return Ok(weighed.control.is_some_and(|control| control.is_exact));
         }
-        let is_built = |precedent: &Precedent| precedent.baseline.habits().is_some_and(|habits| habits.platform.is_none());
+        let is_built =
+            |previous_release: &PreviousRelease| previous_release.baseline.habits().is_some_and(|habits| habits.platform.is_none());
         match self.alike_predecessors().first() {
-            Some((_, nearest)) if self.target.deferral.is_none() && self.survey.located.has_recipe::<E>() && is_built(nearest) => {
+            Some((_, nearest)) if self.target.deferral.is_none() && self.comparison.has_recipe() && is_built(nearest) => {
                 Ok(self.build_control(nearest).await?.is_some_and(|control| control.is_exact))
             }
             _ => Ok(false),
@@ -115,19 +118,19 @@ impl<E: Accounted> PackageRoute<'_, E> {
     }
 
     /// The predecessors whose file is of the same kind, each with its place among all.
-    fn alike_predecessors(&self) -> Vec<(usize, &Precedent)> {
-        let all = self.survey.predecessors.iter().enumerate();
-        all.filter(|(_, one)| one.baseline.has_top_folder == self.survey.published.has_top_folder).collect()
+    fn alike_predecessors(&self) -> Vec<(usize, &PreviousRelease)> {
+        let all = self.comparison.previous.iter().enumerate();
+        all.filter(|(_, one)| one.baseline.has_top_folder == self.comparison.published.has_top_folder).collect()
     }
 
-    pub(super) fn weights(&self, earlier: &[Inventory], control: Option<&BuiltControl>) -> Weights {
+    pub(super) fn weights(&self, earlier: &[Contents], control: Option<&BuiltControl>) -> DifferenceWeights {
         let in_image = self.built.as_ref().and_then(ImageBuild::of);
         let is_proven = in_image.is_none() || control.is_some_and(|control| control.is_exact && control.in_image == in_image);
-        let control = control.map(|control| Control::of(control.rebuild(), &self.survey.published, E::PACKER));
+        let control = control.map(|control| ControlBuild::of(control.rebuild(), &self.comparison.published, E::Reader::PACKAGING));
         let lacks_a_step = self.built.iter().flat_map(|built| &built.assists).any(|assist| assist.name == LEFT_OUT_ACTION);
         self.with_rebuild(|release, evidence| {
-            let (ledger, control, git_history) = (&self.ledger, control.as_ref(), self.git_history.as_deref());
-            let mut weights = Scales { release, evidence, ledger, earlier, control, lacks_a_step, git_history }.weigh();
+            let (origins, control, git_history) = (&self.origins, control.as_ref(), self.git_history.as_deref());
+            let mut weights = Differences { release, evidence, ledger: origins, earlier, control, lacks_a_step, git_history }.weigh();
             if !is_proven {
                 weights.spare_machine_code(release, evidence);
             }
@@ -138,15 +141,15 @@ impl<E: Accounted> PackageRoute<'_, E> {
     fn with_rebuild<T>(&self, apply: impl FnOnce(Rebuild<'_>, &Evidence<'_>) -> T) -> T {
         let (finding, rebuilt) = self.built.as_ref().zip(self.rebuilt.as_ref()).expect("the judge weighs only a rebuild that differs");
         let anomalies = only_published(finding);
-        let release = Rebuild { published: &self.survey.published, rebuilt, anomalies: &anomalies };
-        self.survey.with_evidence(Some(rebuilt), |evidence| apply(release, evidence))
+        let release = Rebuild { published: &self.comparison.published, rebuilt, anomalies: &anomalies };
+        self.comparison.with_evidence(Some(rebuilt), |evidence| apply(release, evidence))
     }
 
     /// Builds a predecessor from its commit, with the attempts that any release gets. `None` if that gives no file.
-    async fn build_control(&self, precedent: &Precedent) -> Result<Option<BuiltControl>, RebuildError> {
-        let Some(source) = self.control_source(precedent, Some(precedent.file.clone())).await? else { return Ok(None) };
+    async fn build_control(&self, previous_release: &PreviousRelease) -> Result<Option<BuiltControl>, RebuildError> {
+        let Some(source) = self.control_source(previous_release, Some(previous_release.file.clone())).await? else { return Ok(None) };
         let ControlSource { release, refusal, mut located, mut record } = source;
-        if release.digest != precedent.digest || !located.has_recipe::<E>() {
+        if release.digest != previous_release.digest || !located.has_recipe(E::Reader::STAMPS_VERSION) {
             return Ok(None);
         }
         if refusal.is_some() && self.equipment(&release, refusal, located.candidates.first()).await? != Equipment::Available {
@@ -161,10 +164,10 @@ impl<E: Accounted> PackageRoute<'_, E> {
         // A match may have needed passes. What they remove is not a difference.
         let made = if finding.outcome.reproduces() { release.digest } else { digest };
         let Some(path) = self.engine.cache().get(made) else { return Ok(None) };
-        let rebuilt = inventory::<E>(&path, &release.file, &precedent.version).await?;
+        let rebuilt = read_contents(&path, &release.file, &previous_release.version, E::Reader::PACKAGING).await?;
         let is_exact = finding.outcome.reproduces();
         Ok(Some(BuiltControl {
-            published: published::<E>(&release).await?,
+            published: contents_of(&ecosystem.artifact(&release)).await?,
             rebuilt,
             digest,
             is_exact,

@@ -4,29 +4,31 @@
 
 mod packing;
 
-pub(in crate::pipeline::route) use packing::with_go;
-
+use quorate_inspect::comparison::SourceComparison;
+use quorate_inspect::comparison::account::ControlResult;
+use quorate_inspect::comparison::read_contents;
+use quorate_inspect::registry::PackageRegistry as _;
+use quorate_inspect::source::{Candidate, LaidOut, Material, ResolveError};
 use quorate_proto::PackageType;
 use quorate_proto::account::Effect;
 use quorate_proto::result::{NotAttemptedReason, Outcome, Phase};
+use quorate_rules::contents::file_kinds::{file_name, is_compiled};
+use quorate_rules::contents::{Field, PackageFile};
+use quorate_rules::judge::Ruling;
+use quorate_rules::judge::case::{Heaviest, Weighing};
+use quorate_rules::judge::source_status::CommitMatch;
+use quorate_rules::origins::{Evidence, FileOrigins};
 
 use super::PackageRoute;
-use crate::account::case::{Heaviest, Weighing};
-use crate::account::inventory::{Field, Member};
-use crate::account::judge::Ruling;
-use crate::account::kinds::{file_name, is_compiled};
-use crate::account::ledger::{Evidence, Ledger};
-use crate::account::standing::Tie;
 use crate::build_dir::{BuildError, Failure};
-use crate::ecosystem::Accounted;
-use crate::ecosystems::go::binary::BuildInfo;
-use crate::ecosystems::go::{Compiled, Request};
+use crate::ecosystem::PackageEcosystem;
+use crate::ecosystems::go_programs::binary::BuildInfo;
+use crate::ecosystems::go_programs::{Compiled, Request};
 use crate::finding::Finding;
 use crate::pipeline::fallback::{Target, Trial};
 use crate::pipeline::record::Record;
-use crate::pipeline::survey::{Controlled, Survey, published};
 use crate::pipeline::{Engine, RebuildError, Step, now};
-use crate::resolve::{Candidate, LaidOut, Material, ResolveError};
+pub(in crate::pipeline::route) use packing::with_go;
 
 /// Maximum number of programs in one file. Each takes about a minute.
 pub(in crate::pipeline::route) const PROGRAMS_MAX: usize = 16;
@@ -44,7 +46,7 @@ pub(super) struct OtherPrograms {
     candidate: Candidate,
     compiled: Compiled,
     pub(super) weighing: Weighing,
-    pub(super) control: Option<Controlled>,
+    pub(super) control: Option<ControlResult>,
 }
 
 impl OtherPrograms {
@@ -59,17 +61,19 @@ impl OtherPrograms {
     }
 }
 
-impl<E: Accounted> PackageRoute<'_, E> {
+impl<E: PackageEcosystem> PackageRoute<'_, E> {
     /// `None` if the file has no Go programs, or if other members keep it from being verified.
     pub(super) async fn compile_programs(&self, record: &mut Record) -> Result<Option<Programs>, RebuildError> {
-        let Self { engine, target, survey, ledger, .. } = self;
-        if survey.standing.tie() != Some(Tie::Versioned) || !target.may_compile() {
+        let Self { engine, target, comparison, origins, .. } = self;
+        if comparison.status.commit_match() != Some(CommitMatch::Versioned) || !target.may_compile() {
             return Ok(None);
         }
-        let Some((candidate, programs)) = survey.located.candidates.first().zip(programs_of(survey, ledger)) else { return Ok(None) };
-        let is_explained = are_others_explained(survey, ledger);
-        let has_packer = target.release.package.kind() == Some(PackageType::Npm) && survey.located.has_recipe::<E>();
-        if !is_explained && (!has_packer || ledger.has_new_code()) {
+        let Some((candidate, programs)) = comparison.located.candidates.first().zip(programs_of(comparison, origins)) else {
+            return Ok(None);
+        };
+        let is_explained = are_others_explained(comparison, origins);
+        let has_packer = target.release.package.kind() == Some(PackageType::Npm) && comparison.has_recipe();
+        if !is_explained && (!has_packer || origins.has_new_code()) {
             return Ok(None);
         }
         if let Some(reason) = target.deferral {
@@ -77,7 +81,7 @@ impl<E: Accounted> PackageRoute<'_, E> {
             return Ok(Some(Programs::Ended(Box::new(Finding { source: Some(candidate.source.clone()), ..deferred }))));
         }
         target.progress.step(Step::Build, "Go programs");
-        let compiled = engine.compile(&Request { candidate, version: &survey.published.version, programs: &programs }).await?;
+        let compiled = engine.compile(&Request { candidate, version: &comparison.published.version, programs: &programs }).await?;
         record.lap("build");
         let trial = match compiled {
             Err(failure) => failed(candidate, failure),
@@ -85,7 +89,7 @@ impl<E: Accounted> PackageRoute<'_, E> {
                 let packed = if has_packer { engine.packed_by_ecosystem(target, candidate, &compiled, record).await? } else { None };
                 match packed.filter(|trial| trial.built.is_some() || !is_explained) {
                     Some(trial) => trial,
-                    None if is_explained => engine.packed_by_node(target.release, candidate, &survey.published, &compiled).await?,
+                    None if is_explained => engine.packed_by_node(target.release, candidate, &comparison.published, &compiled).await?,
                     None => return Ok(None),
                 }
             }
@@ -106,8 +110,8 @@ impl<E: Accounted> PackageRoute<'_, E> {
             None => Heaviest::Unclear,
             Some(earlier) if !earlier.is_identical() => Heaviest::Irreproducible,
             Some(earlier) => {
-                programs.control = Some(Controlled { predecessor: 0, digest: earlier.programs[0].digest, is_exact: true });
-                let published = programs_of(&self.survey, &self.ledger).unwrap_or_default();
+                programs.control = Some(ControlResult { predecessor: 0, digest: earlier.programs[0].digest, is_exact: true });
+                let published = programs_of(&self.comparison, &self.origins).unwrap_or_default();
                 let is_built_alike =
                     earlier.recipe == programs.compiled.recipe && !names_another_commit(&programs.candidate, &published).await?;
                 if is_built_alike { Heaviest::NewCode } else { Heaviest::Unclear }
@@ -127,7 +131,7 @@ impl<E: Accounted> PackageRoute<'_, E> {
     ) -> Result<Finding, RebuildError> {
         let OtherPrograms { candidate, compiled, .. } = programs;
         let trial = if ruling.conclusion.accuses() {
-            self.engine.packed_by_node(self.target.release, candidate, &self.survey.published, compiled).await?
+            self.engine.packed_by_node(self.target.release, candidate, &self.comparison.published, compiled).await?
         } else {
             let paths = programs.paths().join(", ");
             let summary =
@@ -139,15 +143,16 @@ impl<E: Accounted> PackageRoute<'_, E> {
 
     /// Compiles the predecessor's program of this name. `None` if it has none, or if its build fails.
     async fn earlier_program(&self, path: &str) -> Result<Option<Compiled>, RebuildError> {
-        let Some(precedent) = self.survey.predecessors.first() else { return Ok(None) };
+        let Some(previous_release) = self.comparison.previous.first() else { return Ok(None) };
         // The file for the same platform.
-        let file = self.target.release.file.as_str().replacen(&self.survey.published.version, &precedent.version, 1).parse().ok();
-        let Some(source) = self.control_source(precedent, file).await? else { return Ok(None) };
-        let inventory = published::<E>(&source.release).await?;
-        let alike = inventory.members.iter().filter(|member| file_name(&member.path) == file_name(path));
+        let file =
+            self.target.release.file.as_str().replacen(&self.comparison.published.version, &previous_release.version, 1).parse().ok();
+        let Some(source) = self.control_source(previous_release, file).await? else { return Ok(None) };
+        let contents = read_contents(&source.release.path, &source.release.file, &previous_release.version, E::Reader::PACKAGING).await?;
+        let alike = contents.members.iter().filter(|member| file_name(&member.path) == file_name(path));
         let Some(program) = alike.filter_map(as_program).max_by_key(|(member, _)| member.path == path) else { return Ok(None) };
         let Some(candidate) = source.located.candidates.first() else { return Ok(None) };
-        Ok(self.engine.compile(&Request { candidate, version: &precedent.version, programs: &[program] }).await?.ok())
+        Ok(self.engine.compile(&Request { candidate, version: &previous_release.version, programs: &[program] }).await?.ok())
     }
 }
 
@@ -169,7 +174,7 @@ impl Engine {
     }
 }
 
-impl<E: Accounted> Target<'_, E> {
+impl<E: PackageEcosystem> Target<'_, E> {
     /// Go compiles for every platform. Any other reason against a build holds.
     fn may_compile(&self) -> bool {
         matches!(self.release.package.kind(), Some(PackageType::Npm | PackageType::Pypi))
@@ -178,38 +183,38 @@ impl<E: Accounted> Target<'_, E> {
 }
 
 /// The machine code that the commit lacks, if there is some and all of it is Go programs.
-fn programs_of<'a>(survey: &'a Survey, ledger: &Ledger) -> Option<Vec<(&'a Member, BuildInfo)>> {
-    let unproven = ledger.unproven.iter().map(|place| &survey.published.members[*place]);
+fn programs_of<'a>(comparison: &'a SourceComparison, origins: &FileOrigins) -> Option<Vec<(&'a PackageFile, BuildInfo)>> {
+    let unproven = origins.unproven.iter().map(|place| &comparison.published.members[*place]);
     let programs: Vec<_> = unproven.filter(|member| is_compiled(&member.path, member.content())).map(as_program).collect::<Option<_>>()?;
     (1..=PROGRAMS_MAX).contains(&programs.len()).then_some(programs)
 }
 
-fn as_program(member: &Member) -> Option<(&Member, BuildInfo)> {
+fn as_program(member: &PackageFile) -> Option<(&PackageFile, BuildInfo)> {
     Some((member, BuildInfo::of(member.content())?))
 }
 
 /// Whether the commit alone explains all members but the compiled ones. Release tools may add entry points that name these members,
 /// unless the predecessors show that such an entry point is new.
-fn are_others_explained(survey: &Survey, ledger: &Ledger) -> bool {
-    let alone = survey.with_evidence(None, |evidence| Ledger::of(&Evidence { baselines: &[], ..*evidence }));
-    let members = &survey.published.members;
+fn are_others_explained(comparison: &SourceComparison, origins: &FileOrigins) -> bool {
+    let alone = comparison.with_evidence(None, |evidence| FileOrigins::of(&Evidence { baselines: &[], ..*evidence }));
+    let members = &comparison.published.members;
     let is_harmless = |field: &Field| {
         let module = field.value.split(':').next().unwrap_or_default().replace('.', "/");
         let paths = [field.value.clone(), format!("{module}.py"), format!("{module}/__init__.py")];
         field.effect == Effect::EntryPoint && members.iter().any(|member| paths.contains(&member.path))
     };
-    let is_explained = |member: &Member| {
+    let is_explained = |member: &PackageFile| {
         let is_open = |field: &&Field| alone.open.iter().any(|open| open.change.member == member.packed.name && open.is_about(field));
         match member.fields() {
             [] => is_compiled(&member.path, member.content()),
             fields => fields.iter().filter(is_open).all(is_harmless),
         }
     };
-    alone.unproven.iter().all(|place| is_explained(&members[*place])) && (survey.predecessors.is_empty() || !ledger.has_new_code())
+    alone.unproven.iter().all(|place| is_explained(&members[*place])) && (comparison.previous.is_empty() || !origins.has_new_code())
 }
 
 /// Whether a program says that it comes from another commit of the repository. Some projects compile before they commit the version.
-async fn names_another_commit(candidate: &Candidate, programs: &[(&Member, BuildInfo)]) -> Result<bool, ResolveError> {
+async fn names_another_commit(candidate: &Candidate, programs: &[(&PackageFile, BuildInfo)]) -> Result<bool, ResolveError> {
     let Material::Commit { repository, commit, .. } = &candidate.material else { return Ok(false) };
     let named = programs.iter().map(|(_, info)| info.setting("vcs.revision"));
     let others: Vec<_> =

@@ -4,18 +4,17 @@ use quorate_proto::Timestamp;
 use quorate_proto::result::SourceKind;
 
 use super::PackageRoute;
-use crate::ecosystem::{Accounted, assist};
+use crate::ecosystem::{PackageEcosystem, assist};
 use crate::finding::Finding;
 use crate::pipeline::fallback::{Sources, Target};
 use crate::pipeline::record::Record;
-use crate::pipeline::survey::inventory;
 use crate::pipeline::{Found, Job, RebuildError};
 
-impl<E: Accounted> PackageRoute<'_, E> {
+impl<E: PackageEcosystem> PackageRoute<'_, E> {
     /// Tries the tool versions of the control, and then the same ones again. A match takes the place of the first rebuild.
     pub(super) async fn build_again(&mut self, record: &mut Record) -> Result<(), RebuildError> {
         let weighed = self.weighed.as_ref().expect("the judge needs weights before a second build");
-        let of_control = weighed.control.and_then(|control| self.survey.predecessors[control.predecessor].published_at);
+        let of_control = weighed.control.and_then(|control| self.comparison.previous[control.predecessor].published_at);
         let mut others = Vec::new();
         for tools_until in of_control.map(Some).into_iter().chain([None]) {
             let Some(finding) = Box::pin(self.build_with_tools(tools_until, record)).await? else { continue };
@@ -24,7 +23,7 @@ impl<E: Accounted> PackageRoute<'_, E> {
                 return self.take(finding).await;
             }
             if let Some(path) = finding.outcome.rebuilt().and_then(|rebuilt| self.engine.cache().get(rebuilt.digest)) {
-                others.push(inventory::<E>(&path, &self.target.release.file, &self.survey.published.version).await?);
+                others.push(self.rebuilt_contents(&path).await?);
             }
         }
         self.weigh_with_others(&others);
@@ -39,7 +38,7 @@ impl<E: Accounted> PackageRoute<'_, E> {
         (again.settings, again.way) = (release.settings.clone(), release.way.clone());
         again.registry.published_at = until.or(release.registry.published_at);
         let commit = self.built.as_ref().and_then(|first| first.source.as_ref()?.commit.as_ref());
-        let candidates = self.survey.located.candidates.iter().filter(|one| one.source.commit.as_ref() == commit).cloned().collect();
+        let candidates = self.comparison.located.candidates.iter().filter(|one| one.source.commit.as_ref() == commit).cloned().collect();
         let target = Target { release: &again, ..*self.target };
         let mut finding = self.engine.search(&target, Sources { first: Some(Ok(candidates)), fallbacks: &[] }, record).await?;
         finding.registry = release.registry.clone();

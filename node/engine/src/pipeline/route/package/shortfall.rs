@@ -1,13 +1,12 @@
 //! Recognises a build that lacked a part of the source or a compiler. SPEC account: The control.
 
+use quorate_inspect::comparison::SourceComparison;
+use quorate_inspect::source::Lack;
 use quorate_proto::result::Outcome;
-
-use crate::account::case::Lacked;
-use crate::account::inventory::Inventory;
-use crate::account::kinds::file_name;
-use crate::account::ledger::Ledger;
-use crate::pipeline::survey::Survey;
-use crate::resolve::Lack;
+use quorate_rules::contents::Contents;
+use quorate_rules::contents::file_kinds::file_name;
+use quorate_rules::judge::case::Lacked;
+use quorate_rules::origins::FileOrigins;
 
 /// What a build lacked.
 pub(super) enum Shortfall {
@@ -19,14 +18,14 @@ pub(super) enum Shortfall {
 
 impl Shortfall {
     /// `None` if the build lacked nothing that the published file has.
-    pub(super) fn of(survey: &Survey, ledger: &Ledger, outcome: &Outcome, rebuilt: &Inventory) -> Option<Self> {
+    pub(super) fn of(comparison: &SourceComparison, origins: &FileOrigins, outcome: &Outcome, rebuilt: &Contents) -> Option<Self> {
         let Outcome::Different { differences, .. } = outcome else { return None };
         let is_published = |lack: &&Lack| {
             let (Lack::Submodule(path) | Lack::LargeFile(path) | Lack::Content(path)) = lack;
             differences.members.iter().any(|one| one.member.split('/').any(|part| part == file_name(path)))
         };
-        let own = survey.located.candidates.first()?;
-        let compiler = (ledger.compiled > 0 && !rebuilt.has_compiled()).then_some(Self::Compiler(ledger.compiled));
+        let own = comparison.located.candidates.first()?;
+        let compiler = (origins.compiled > 0 && !rebuilt.has_compiled()).then_some(Self::Compiler(origins.compiled));
         own.lacks.iter().find(is_published).cloned().map(Self::Source).or(compiler)
     }
 

@@ -1,17 +1,17 @@
 //! Finds the commit of a release file or image in its repository.
 
+use quorate_inspect::definition::Field;
+use quorate_inspect::git::address::repository;
+use quorate_inspect::git::miss::of_search;
+use quorate_inspect::git::repository::GitError;
+use quorate_inspect::git::{Miss, Revisions};
+use quorate_inspect::source::{Candidate, ResolveError};
 use quorate_proto::result::{FoundBy, is_commit};
 use quorate_provenance::Claim;
+use quorate_rules::judge::source_status::CommitPresence;
 
 use super::Published;
-use crate::account::standing::Presence;
-use crate::definition::Field;
 use crate::pipeline::{Engine, Job, RebuildError};
-use crate::release::repository::repository;
-use crate::resolve::git::miss::of_search;
-use crate::resolve::git::{Miss, Revisions};
-use crate::resolve::{Candidate, ResolveError};
-use crate::source::git::GitError;
 
 /// The commit of a release.
 pub(super) struct FoundCommit {
@@ -22,19 +22,19 @@ pub(super) struct FoundCommit {
 
 /// Why a release has no commit.
 pub(super) struct NoCommit {
-    pub(super) presence: Presence,
+    pub(super) presence: CommitPresence,
     pub(super) reason: String,
     /// Whether the reason is a setting of this node.
     pub(super) is_hidden: bool,
 }
 
 impl NoCommit {
-    fn found(presence: Presence, reason: String) -> Self {
+    fn found(presence: CommitPresence, reason: String) -> Self {
         Self { presence, reason, is_hidden: false }
     }
 
     fn hidden(reason: String) -> Self {
-        Self { presence: Presence::Unsearched, reason, is_hidden: true }
+        Self { presence: CommitPresence::Unsearched, reason, is_hidden: true }
     }
 }
 
@@ -49,7 +49,7 @@ impl Engine {
     ) -> Result<Result<FoundCommit, NoCommit>, RebuildError> {
         let Some(address) = address else {
             let reason = "nothing names its repository: pass its provenance, or write a definition".to_owned();
-            return Ok(Err(NoCommit::found(Presence::NoRepository, reason)));
+            return Ok(Err(NoCommit::found(CommitPresence::NoRepository, reason)));
         };
         let is_known = repository(address).is_some() || published.release.settings.contains_key(&Field::Repository);
         let opened = if is_known {
@@ -63,7 +63,7 @@ impl Engine {
                 return Ok(Err(NoCommit::hidden(misses.to_string())));
             }
             Err(error) if error.is_temporary() => return Err(error.into()),
-            Err(error) => return Ok(Err(NoCommit::found(Presence::Unsearched, format!("git: {}", crate::proxy::describe(&error))))),
+            Err(error) => return Ok(Err(NoCommit::found(CommitPresence::Unsearched, format!("git: {}", crate::proxy::describe(&error))))),
         };
         let wanted = wanted_commits(job, published, claim, &revisions);
         Ok(match self.first_of(&revisions, &wanted).await.map_err(|error| of_search(address, error))? {
@@ -73,7 +73,7 @@ impl Engine {
             }
             None => {
                 let reason = format!("git: no-commit: no branch or tag of {address} has the commit of this release");
-                Err(NoCommit::found(Presence::Absent, reason))
+                Err(NoCommit::found(CommitPresence::Absent, reason))
             }
         })
     }

@@ -3,21 +3,25 @@
 use std::io;
 use std::path::Path;
 
+use quorate_inspect::definition::Field;
+use quorate_inspect::git::address::repository;
+use quorate_inspect::release::{ARTIFACT_BYTES_MAX, Release};
+use quorate_inspect::source::{Candidate, LaidOut, Material, ResolveError};
+use quorate_inspect::tarball::is_ours;
 use quorate_proto::FileName;
 use quorate_proto::account::{Change, Effect};
 use quorate_proto::result::{NotAttemptedReason, Outcome, Phase, RegistryView};
 use quorate_provenance::DOCUMENT_BYTES_MAX;
 use quorate_registries::cache::{Currency, digest_of_file};
 use quorate_registries::{Download, RegistryError, address};
+use quorate_rules::judge::case::{End, Heaviest, Weighing};
 use url::Url;
 
 use super::{Made, Published, StandaloneRoute, plain};
-use crate::account::case::{End, Heaviest, Weighing};
 use crate::build_dir::Failure;
-use crate::definition::Field;
 use crate::ecosystem::assist;
-use crate::ecosystems::go::pack::Contents;
-use crate::ecosystems::go::{Compiled, Request};
+use crate::ecosystems::go_programs::pack::Contents;
+use crate::ecosystems::go_programs::{Compiled, Request};
 use crate::ecosystems::release_file::{FileComparison, ReleaseFile, pack};
 use crate::finding::Finding;
 use crate::pipeline::fallback::Trial;
@@ -25,10 +29,6 @@ use crate::pipeline::record::Record;
 use crate::pipeline::route::package::programs::{PROGRAMS_MAX, with_go};
 use crate::pipeline::{Engine, Job, RebuildError, Step, now, subject_digests};
 use crate::rebuild::Built;
-use crate::release::repository::repository;
-use crate::release::{ARTIFACT_BYTES_MAX, Release};
-use crate::resolve::{Candidate, LaidOut, Material, ResolveError};
-use crate::source::unpack::is_ours;
 
 impl Engine {
     pub(super) async fn published_file(&self, job: &Job) -> Result<Published, RebuildError> {

@@ -2,23 +2,23 @@
 
 use quorate_images::layer::Limits;
 use quorate_images::{Image, Location, Registry, Tree, Wanted, architecture, own_architecture};
+use quorate_inspect::definition::Field;
+use quorate_inspect::rebuilt::Comparison;
+use quorate_inspect::release::Release;
+use quorate_inspect::source::{Candidate, LaidOut};
 use quorate_proto::Timestamp;
 use quorate_proto::account::Report;
 use quorate_proto::result::{NotAttemptedReason, Outcome, RegistryView};
+use quorate_rules::judge::case::{Heaviest, Weighing};
 
 use super::{Made, Published, StandaloneRoute, plain};
-use crate::account::case::{Heaviest, Weighing};
 use crate::build_dir::{BuildDir, BuildError};
-use crate::compare::Comparison;
-use crate::definition::Field;
 use crate::ecosystems::oci::{Builder, Compared, Listing, Plan, Registries};
 use crate::fetch::Inputs;
 use crate::pipeline::fallback::Trial;
 use crate::pipeline::record::Record;
 use crate::pipeline::{Engine, Job, RebuildError, Step, now};
 use crate::rebuild::Built;
-use crate::release::Release;
-use crate::resolve::{Candidate, LaidOut};
 
 /// The first build of an image, with everything that its control needs.
 pub(super) struct ImageBuild {

@@ -5,26 +5,26 @@ use std::io;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
+use quorate_inspect::checkout::tree;
+use quorate_inspect::release::Release;
+use quorate_inspect::source::{Candidate, LaidOut};
+use quorate_inspect::tarball::is_ours;
 use quorate_proto::result::Phase;
 use quorate_registries::cache::Cache;
+use quorate_rules::contents::{Contents, REGISTRY_ENTRY};
 
-use crate::account::inventory::{Inventory, REGISTRY_ENTRY};
 use crate::build_dir::Failure;
-use crate::ecosystem::{Accounted, Tried, assist};
-use crate::ecosystems::go::pack::{self, Contents};
-use crate::ecosystems::go::{Compiled, Program};
+use crate::ecosystem::{PackageEcosystem, Tried, assist};
+use crate::ecosystems::go_programs::pack;
+use crate::ecosystems::go_programs::{Compiled, Program};
 use crate::pipeline::fallback::{Setup, Target, Trial};
 use crate::pipeline::record::Record;
 use crate::pipeline::{Engine, RebuildError, rank};
 use crate::rebuild::Built;
-use crate::release::Release;
-use crate::resolve::{Candidate, LaidOut};
-use crate::source::tree;
-use crate::source::unpack::is_ours;
 
 impl Engine {
     /// Puts the programs into the package's folder, and builds as for any other release. `None` if no attempt could begin.
-    pub(super) async fn packed_by_ecosystem<E: Accounted>(
+    pub(super) async fn packed_by_ecosystem<E: PackageEcosystem>(
         &self,
         target: &Target<'_, E>,
         candidate: &Candidate,
@@ -59,10 +59,10 @@ impl Engine {
         &self,
         release: &Release<F>,
         candidate: &Candidate,
-        published: &Inventory,
+        published: &Contents,
         compiled: &Compiled,
     ) -> Result<Trial, RebuildError> {
-        let mut contents = Contents::new();
+        let mut contents = pack::Contents::new();
         for member in published.members.iter().filter(|member| member.path != REGISTRY_ENTRY) {
             let content = match compiled.programs.iter().find(|program| program.path == member.path) {
                 Some(program) => {

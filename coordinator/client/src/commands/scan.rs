@@ -1,0 +1,110 @@
+//! `quorate scan`: compares a project's packages with their source, on this machine. It needs no policy and no server.
+
+pub(crate) mod rebuild;
+
+use std::path::PathBuf;
+
+use quorate_report::text::Paint;
+use quorate_scan::{Invocation, ScanOptions, SourceOptions};
+
+use crate::output::answer::Answer;
+use crate::output::exit::Exit;
+use crate::output::format::FormatName;
+use rebuild::RebuildOptions;
+
+/// The first lines of `quorate scan --help`, which must fit on one screen together with the common options.
+const ABOUT: &str = "\
+Compare each package with its git repository and its earlier releases, without running its code.
+
+Examples:
+  quorate scan                       every locked package in this project
+  quorate scan --since origin/main   only what this branch adds or upgrades
+  quorate scan npm:chalk@5.3.0       one package; without a version, the newest";
+
+const EXIT_CODES: &str = "\
+Exit codes:
+  0  no findings
+  1  a package is suspect, has an advisory, or does not have its pinned hash
+  2  wrong arguments, or the scan failed
+  3  a package is held for review, or could not be checked";
+
+/// The options that come first in the help, in this order. All others are listed under [`HEADINGS`].
+const COMMON: [&str; 6] = ["since", "rebuild", "exclude", "accept", "format", "report"];
+
+/// The headings of the other options. Any option that is not listed here belongs to the last heading.
+const HEADINGS: [(&str, &[&str]); 4] = [
+    ("Selecting packages", &["platform", "python", "all_files", "mirror", "against"]),
+    ("Accepting findings", &["baseline", "allow_unknown", "min_age", "policy", "pack"]),
+    ("Speed and cache", &["jobs", "time_limit", "cache_dir", "refresh"]),
+    ("Registries and repositories", &[]),
+];
+
+#[derive(Debug, clap::Args)]
+#[command(before_help = ABOUT, after_help = EXIT_CODES, help_template = "{before-help}{usage-heading} {usage}\n\n{all-args}{after-help}")]
+pub(crate) struct Args {
+    #[command(flatten)]
+    options: ScanOptions,
+    /// Also rebuild the packages in a sandbox (Linux, needs quorate-node)
+    #[arg(long)]
+    pub(crate) rebuild: bool,
+    /// Report format: human, json, sarif, junit, markdown or csv
+    #[arg(long, value_enum, default_value = "human", hide_possible_values = true, hide_default_value = true)]
+    format: FormatName,
+    /// Policy whose advisories and approvals count, if you have one
+    #[arg(long, value_name = "FILE")]
+    policy: Option<PathBuf>,
+    #[command(flatten)]
+    sources: SourceOptions,
+    #[command(flatten)]
+    _for_rebuilds: RebuildOptions,
+    /// Accepted because `quorate-node audit` has it. A scan builds nothing by default
+    #[arg(long, hide = true, conflicts_with = "rebuild")]
+    no_build: bool,
+    /// Accepted because `quorate-node audit` has it. A scan never requires a rebuild
+    #[arg(long, hide = true)]
+    allow_unverified: bool,
+    /// Hides the global option, because a scan asks no coordinator
+    #[arg(long, hide = true, alias = "coordinator")]
+    server: Option<String>,
+}
+
+/// Sorts the options of the command under their headings, and words the shared ones for a scan.
+pub(crate) fn with_help(command: clap::Command) -> clap::Command {
+    let command = command
+        .mut_arg("files", |arg| arg.value_name("TARGET").help("Directories, lock files, SBOMs or packages [default: this directory]"))
+        .mut_arg("since", |arg| arg.help("Check only what was added or changed since this git revision"))
+        .mut_arg("exclude", |arg| arg.help("Skip files that match this `.gitignore` pattern; can be repeated"))
+        .mut_arg("platform", |arg| arg.help("Check what this platform installs, such as macos-arm64"))
+        .mut_arg("python", |arg| arg.help("Check what this Python installs, such as 3.12").hide_default_value(true))
+        .mut_arg("all_files", |arg| arg.help("Check every pinned file, not only what this machine installs"))
+        .mut_arg("allow_unknown", |arg| arg.help("Pass packages that have no result, unless their check failed"))
+        .mut_arg("min_age", |arg| arg.help("Fail unverified packages that are younger than this, such as 14d"));
+    // Clap lists headings in the order in which it meets them, and moves an option to the end when the option is changed.
+    let listed = |id: &str| COMMON.contains(&id) || HEADINGS.iter().any(|(_, ids)| ids.contains(&id));
+    let ids = |heading: Option<&str>| -> Vec<String> {
+        let options = command.get_arguments().filter(|arg| !arg.is_positional() && arg.get_help_heading() == heading);
+        options.map(|arg| arg.get_id().to_string()).filter(|id| !listed(id)).collect()
+    };
+    let mut order: Vec<(Option<&str>, String)> = COMMON.iter().map(|id| (None, (*id).to_owned())).collect();
+    for (heading, own) in HEADINGS {
+        let own = if own.is_empty() { ids(None) } else { own.iter().map(|id| (*id).to_owned()).collect() };
+        order.extend(own.into_iter().map(|id| (Some(heading), id)));
+    }
+    order.extend(ids(Some(rebuild::HEADING)).into_iter().map(|id| (Some(rebuild::HEADING), id)));
+    order.into_iter().enumerate().fold(command, |command, (place, (heading, id))| {
+        // Without long texts, `--help` keeps each option on one line. The manual has the details.
+        command.mut_arg(id, |arg| arg.help_heading(heading).display_order(place).long_help(None))
+    })
+}
+
+/// Runs the scan, and writes the files of `--report`.
+pub(crate) async fn run(args: &Args, paint: Paint) -> anyhow::Result<Answer> {
+    let format = args.format.of_audit()?;
+    let invocation =
+        Invocation { command: "quorate scan", options: &args.options, sources: &args.sources, policy: args.policy.as_ref(), format };
+    let Some(report) = quorate_scan::scan(invocation, &()).await? else {
+        return Ok(Answer { stdout: String::new(), notes: Vec::new(), exit: Exit::Met });
+    };
+    args.options.audit.write_reports(&report)?;
+    Ok(Answer { stdout: report.render(format, paint), notes: Vec::new(), exit: Exit::of_report(&report) })
+}

@@ -1,0 +1,63 @@
+//! Writes a source to disk for a rebuild, and reads files from the result.
+//!
+//! Strangers chose every name in a source, and only Linux lets us open such names safely. So this module exists only on Linux, and a
+//! source comparison never uses it.
+
+pub mod python_manifest;
+pub mod tree;
+pub mod unpack;
+
+use std::path::Path;
+
+use crate::git::Submodule;
+use crate::git::repository::GitError;
+use crate::git::repository::adopt::Head;
+use crate::git::repository::remote::Depth;
+use crate::source::{Candidate, Material, ResolveError};
+use crate::tarball::UNPACKED_BYTES_MAX;
+
+impl Candidate {
+    /// Writes the candidate's files to the empty folder `into`. Returns the candidate's time, if it has one.
+    pub async fn lay_out(&self, into: &Path) -> Result<Option<i64>, ResolveError> {
+        match &self.material {
+            Material::Commit { repository, commit, submodules } => {
+                let mut bytes_left = repository.export(commit, into, UNPACKED_BYTES_MAX).await?;
+                for submodule in submodules {
+                    bytes_left = submodule.lay_out(into, bytes_left).await?;
+                }
+                Ok(self.time)
+            }
+            Material::Archive { path, name } => {
+                let (path, name, into) = (path.clone(), name.clone(), into.to_owned());
+                let unpacked = tokio::task::spawn_blocking(move || unpack::unpack(&path, &name, &into)).await;
+                Ok(self.time.or(unpacked.map_err(std::io::Error::other)??.newest))
+            }
+            Material::Files(files) => {
+                let copies = files.iter().map(|(name, path)| (path.clone(), into.join(name.as_str()))).collect::<Vec<_>>();
+                let copy = move || copies.iter().try_for_each(|(from, to)| std::fs::copy(from, to).map(|_| ()));
+                tokio::task::spawn_blocking(copy).await.map_err(std::io::Error::other)??;
+                Ok(self.time)
+            }
+        }
+    }
+
+    /// The head of a checkout with its tag and without history. `None` unless the candidate is a commit.
+    pub fn head(&self) -> Option<Head> {
+        let Material::Commit { repository, commit, .. } = &self.material else { return None };
+        Some(Head { repository: repository.clone(), commit: commit.clone(), tag: self.source.reference.clone(), depth: Depth::Tips })
+    }
+}
+
+impl Submodule {
+    /// Writes its files into the tree of the release.
+    async fn lay_out(&self, tree: &Path, bytes_left: u64) -> Result<u64, ResolveError> {
+        let occupied = || ResolveError::None(format!("submodule {} has the same path as another file", self.path));
+        let folder = tree::make_folder(tree, Path::new(&self.path))?.ok_or_else(occupied)?;
+        Ok(self.repository.export(&self.commit, &folder, bytes_left).await?)
+    }
+
+    /// Makes its folder in the tree of the release a repository, as in a clone. The tree must be one already.
+    pub async fn adopt(&self, tree: &Path) -> Result<(), GitError> {
+        self.repository.adopt(&self.commit, &tree.join(&self.path)).await
+    }
+}

@@ -1,0 +1,275 @@
+//! Compares a PyPI, npm, cargo or Maven package with its commit and its previous releases.
+//!
+//! The result is a [`SourceComparison`]. It never changes: a step that learns more returns a new one. A scan concludes from it directly,
+//! and the rebuild engine adds the evidence of its builds first.
+
+pub mod account;
+mod baselines;
+mod commit;
+mod history;
+pub mod locate;
+pub mod observe;
+mod source_changes;
+
+use std::path::Path;
+use std::sync::{Arc, Mutex, OnceLock};
+
+use quorate_proto::attested::Attested;
+use quorate_proto::{Digest, FileName};
+use quorate_rules::contents::{Contents, PackagingRules};
+use quorate_rules::judge::case::{Case, FileForm, Signals, Unexplained};
+use quorate_rules::judge::source_status::{CommitMatch, RepositoryStatus, SourceStatus};
+use quorate_rules::origins::commit_files::CommitFiles;
+use quorate_rules::origins::{Evidence, FileOrigins};
+use quorate_rules::releases::baseline::Baseline;
+
+use crate::error::InspectError;
+use crate::git::Upstream;
+use crate::inspector::Inspector;
+use crate::memory::PreviousRelease;
+use crate::registry::Artifact;
+use crate::source::Candidate;
+use baselines::CachedBaseline;
+use commit::LookBack;
+use history::{ReleaseHistory, previous_release};
+use locate::{Located, Rewrite};
+use observe::KnownDescent;
+
+/// The typical memory that a file takes apart from its content, in bytes.
+const FILE_OVERHEAD_BYTES: usize = 2 << 10;
+
+/// Everything that is known about a package without building it.
+#[derive(Clone)]
+pub struct SourceComparison {
+    inspector: Inspector,
+    artifact: Artifact,
+    history: Arc<ReleaseHistory>,
+    /// The files of the package.
+    pub published: Arc<Contents>,
+    /// The result of the search for the release's commit.
+    pub located: Located,
+    /// The files of the release's commit, or else of the previous release's commit.
+    commit_files: Arc<CommitFiles>,
+    /// How the release is tied to its repository.
+    pub status: SourceStatus,
+    /// The previous releases, the nearest first. Empty if the commit alone explains the package.
+    pub previous: Arc<[PreviousRelease]>,
+    /// The previous release, if no release has a commit. The files that it had are not new.
+    previous_upload: Option<Arc<Baseline>>,
+    /// The origin of each file.
+    pub origins: FileOrigins,
+    /// The setting on this machine that may hide the release's commit.
+    pub obstacle: Option<String>,
+    /// This release as later ones would be compared with it. `None` unless the established repository has its version.
+    as_previous: Option<Arc<PreviousRelease>>,
+    /// Whether the uploader could choose the commit, and chose one that is older than the previous release's.
+    is_rollback: bool,
+    /// Set if the previous release had provenance. The release's own provenance replaces this record if it verifies.
+    dropped_provenance: Option<Attested>,
+    /// Whether the previous releases were searched for.
+    has_looked_back: bool,
+    /// The contents of the first earlier package that was read, with its digest. Several rules need the nearest one.
+    previous_contents: OnceLock<(Digest, Arc<Contents>)>,
+    /// The commits since the previous release, so that a rebuild does not ask git for them again.
+    descent: Arc<Mutex<Option<KnownDescent>>>,
+}
+
+/// The input of [`SourceComparison::read`].
+struct Search {
+    inspector: Inspector,
+    artifact: Artifact,
+    history: Arc<ReleaseHistory>,
+    published: Arc<Contents>,
+    located: Located,
+    repository: RepositoryStatus,
+}
+
+impl Inspector {
+    /// Finds a package's commit, and compares the package with it.
+    pub async fn compare(&self, artifact: Artifact) -> Result<SourceComparison, InspectError> {
+        let mut history = ReleaseHistory::of(self, &artifact).await?;
+        let published = Arc::new(contents_of(&artifact).await?);
+        let (located, repository) = Box::pin(history.locate()).await?;
+        let search = Search { inspector: self.clone(), artifact, history: Arc::new(history), published, located, repository };
+        Box::pin(SourceComparison::read(search, LookBack::IfUnexplained)).await
+    }
+}
+
+impl SourceComparison {
+    /// The same comparison with the previous releases, even if the commit alone explains the package.
+    pub async fn with_previous_releases(&self) -> Result<Self, InspectError> {
+        let search = Search {
+            inspector: self.inspector.clone(),
+            artifact: self.artifact.clone(),
+            history: Arc::clone(&self.history),
+            published: Arc::clone(&self.published),
+            located: self.located.clone(),
+            repository: self.status.address,
+        };
+        let comparison = Box::pin(Self::read(search, LookBack::Always)).await?;
+        Ok(Self { descent: Arc::clone(&self.descent), ..comparison })
+    }
+
+    async fn read(search: Search, look_back: LookBack) -> Result<Self, InspectError> {
+        let Search { inspector, artifact, history, published, located, repository } = search;
+        let packaging = artifact.packaging;
+        let commit_files = commit::read_tree(&history, &located, &published, packaging, look_back).await?;
+        let is_rollback = commit::is_rollback(&history, &located).await?;
+        let is_versioned = located.commit_match() == Some(CommitMatch::Versioned);
+
+        let mut as_previous = None;
+        if let Some(own) =
+            located.candidates.first().filter(|_| is_versioned && !is_rollback && repository == RepositoryStatus::Established)
+        {
+            let baseline = Baseline::of(&published, &commit_files, packaging);
+            CachedBaseline::of(&inspector.services.cache, &artifact.release, own).write(&baseline)?;
+            as_previous = Some(Arc::new(previous_release(&artifact.release, own, CommitMatch::Versioned, baseline)));
+        }
+
+        let dropped_provenance = Box::pin(inspector.dropped_provenance(&artifact, &history.releases, &history.established)).await?;
+        let previous = history.known_previous();
+        let baselines: Vec<_> = previous.iter().map(|release| &release.baseline).collect();
+        let origins = FileOrigins::of(&Evidence {
+            packer: packaging,
+            published: &published,
+            tree: &commit_files,
+            baselines: &baselines,
+            rebuilt: None,
+        });
+        Ok(Self {
+            status: status(&located, repository, previous.first(), history.releases.is_prerelease, is_rollback),
+            obstacle: obstacle(&inspector, &artifact, &located).filter(|_| !is_versioned),
+            has_looked_back: look_back == LookBack::Always || !previous.is_empty() || !origins.open.is_empty(),
+            inspector,
+            artifact,
+            history,
+            published,
+            located,
+            commit_files: Arc::new(commit_files),
+            previous: previous.into(),
+            previous_upload: None,
+            origins,
+            as_previous,
+            is_rollback,
+            dropped_provenance,
+            previous_contents: OnceLock::new(),
+            descent: Arc::default(),
+        })
+    }
+
+    /// The facts that the judge reads, before any rebuild and before the risk signals are known.
+    pub fn case(&self) -> Case {
+        Case {
+            is_hidden: self.obstacle.is_some(),
+            has_looked_back: self.has_looked_back,
+            unexplained: Unexplained::of(&self.origins),
+            track: Signals::Unread,
+            ..Case::of(FileForm::Package, self.status)
+        }
+    }
+
+    /// Applies a function to everything that can explain a file of the package.
+    pub fn with_evidence<T>(&self, rebuilt: Option<&Contents>, apply: impl FnOnce(&Evidence<'_>) -> T) -> T {
+        let baselines: Vec<_> = self.previous.iter().map(|release| &release.baseline).chain(self.previous_upload.as_deref()).collect();
+        let packaging = self.artifact.packaging;
+        apply(&Evidence { packer: packaging, published: &self.published, tree: &self.commit_files, baselines: &baselines, rebuilt })
+    }
+
+    /// The release's commit, if the repository gives it this version.
+    pub fn versioned_commit(&self) -> Option<&Candidate> {
+        self.located.candidates.first().filter(|_| self.status.commit_match() == Some(CommitMatch::Versioned))
+    }
+
+    /// Whether the commit that was found can be built as this release.
+    pub fn has_recipe(&self) -> bool {
+        self.located.has_recipe(self.artifact.stamps_version)
+    }
+
+    /// Whether a tag names the commit, in the established repository. No later push can then give the release a better commit.
+    pub fn is_tagged(&self) -> bool {
+        self.as_previous.is_some() && self.located.candidates.first().is_some_and(|own| own.source.reference.is_some())
+    }
+
+    /// Opens a repository with its history. Returns `None` if the history cannot be read.
+    pub async fn repository(&self, url: &str) -> Result<Option<Upstream>, InspectError> {
+        self.history.upstream(url).await
+    }
+
+    /// Lists the files of an earlier release. Returns `None` if the cache no longer has its package.
+    pub async fn contents_before(&self, release: &PreviousRelease) -> Result<Option<Contents>, InspectError> {
+        let Some(path) = self.inspector.services.cache.get(release.digest) else { return Ok(None) };
+        read_contents(&path, &release.file, &release.version, self.artifact.packaging).await.map(Some)
+    }
+
+    /// Like [`Self::contents_before`], but the first release that is asked for is only read once.
+    async fn shared_contents_before(&self, release: &PreviousRelease) -> Result<Option<Arc<Contents>>, InspectError> {
+        if let Some((_, contents)) = self.previous_contents.get().filter(|(digest, _)| *digest == release.digest) {
+            return Ok(Some(Arc::clone(contents)));
+        }
+        let Some(contents) = self.contents_before(release).await?.map(Arc::new) else { return Ok(None) };
+        self.previous_contents.get_or_init(|| (release.digest, Arc::clone(&contents)));
+        Ok(Some(contents))
+    }
+
+    /// Drops what is cheap to read again, so that many comparisons can wait for their rebuilds.
+    #[must_use]
+    pub fn shrunk(self) -> Self {
+        Self { previous_contents: OnceLock::new(), ..self }
+    }
+
+    /// Estimates the memory that a [shrunk](Self::shrunk) comparison takes, in bytes.
+    pub fn size_bytes(&self) -> usize {
+        let files = self.published.members.iter().map(|file| FILE_OVERHEAD_BYTES + file.content().len());
+        files.sum::<usize>() + self.commit_files.size_bytes()
+    }
+}
+
+fn status(
+    located: &Located,
+    repository: RepositoryStatus,
+    previous: Option<&PreviousRelease>,
+    is_prerelease: bool,
+    is_rollback: bool,
+) -> SourceStatus {
+    let predecessor = previous.map(|release| release.tie);
+    let has_manifest = located.manifest == Rewrite::Kept;
+    let is_versioned = located.commit_match() == Some(CommitMatch::Versioned);
+    let is_usually_unversioned = is_prerelease || predecessor == Some(CommitMatch::Nearest);
+    let commit = located.candidates.first().and_then(|own| own.source.commit.as_ref());
+    SourceStatus {
+        presence: commit::presence(located),
+        address: repository,
+        predecessor,
+        has_manifest,
+        may_be_unversioned: is_usually_unversioned && commit != previous.map(|release| &release.commit),
+        is_believable: !is_rollback && (is_versioned || is_usually_unversioned || predecessor.is_none() || has_manifest),
+    }
+}
+
+/// The setting on this machine that may hide a better commit than the one that was found.
+fn obstacle(inspector: &Inspector, artifact: &Artifact, located: &Located) -> Option<String> {
+    let repository = located.candidates.first().map(|own| &own.source.uri);
+    let ended = repository.filter(|repository| inspector.services.git.ends_before(repository, artifact.release.registry.published_at));
+    located.obstacle().or(ended.map(|repository| format!("mirror-ends: the mirror of {repository} ends before the release")))
+}
+
+/// Lists the files of a published package, together with the fields that only its registry entry has.
+pub async fn contents_of(artifact: &Artifact) -> Result<Contents, InspectError> {
+    let release = &artifact.release;
+    let contents = read_contents(&release.path, &release.file, release.package.version().unwrap_or_default(), artifact.packaging).await?;
+    Ok(contents.with_entry(artifact.registry.only_indexed()))
+}
+
+/// Lists the files of the package at `path`.
+pub async fn read_contents(
+    path: &Path,
+    file: &FileName,
+    version: &str,
+    packaging: &'static dyn PackagingRules,
+) -> Result<Contents, InspectError> {
+    let path = path.to_owned();
+    let file = file.clone();
+    let version = version.to_owned();
+    let read = tokio::task::spawn_blocking(move || Ok(Contents::of(&std::fs::read(path)?, file.as_str(), &version, packaging))).await;
+    read.map_err(std::io::Error::other).flatten().map_err(InspectError::disk("listing the files of a package"))
+}

@@ -1,0 +1,123 @@
+//! Writes the evidence of a comparison once the judge has ruled, and remembers a trusted release for later comparisons.
+
+use quorate_proto::Digest;
+use quorate_proto::account::{CHANGES_LISTED_MAX, Predecessor};
+use quorate_proto::result::Outcome;
+use quorate_rules::contents::Contents;
+use quorate_rules::judge::Ruling;
+use quorate_rules::judge::source_status::RepositoryStatus;
+use quorate_rules::origins::FileOrigins;
+use quorate_rules::report::draft::AccountDraft;
+use quorate_rules::report::report;
+use quorate_rules::report::versionless::unstamped;
+
+use super::SourceComparison;
+use super::locate::Rewrite;
+use super::observe::RiskSignals;
+use crate::error::InspectError;
+
+/// Why a package cannot be verified if its registry entry installs or runs more than its own manifest says.
+pub const ONLY_INDEXED: &str = "no source has what the registry's entry adds to the file";
+
+/// The judge's ruling, with the facts that it was based on.
+pub struct Ruled<'a> {
+    /// The ruling.
+    pub ruling: Ruling,
+    /// The outcome of the rebuild, or the reason why there was none.
+    pub outcome: &'a Outcome,
+    /// The origin of each file, including what a rebuild has shown.
+    pub origins: &'a FileOrigins,
+    /// The rebuilt package, if it differs.
+    pub rebuilt: Option<&'a Contents>,
+    /// The control build, if there was one.
+    pub control: Option<ControlResult>,
+    /// The risk signals. The judge does not ask for them if it flags the release anyway.
+    pub signals: Option<RiskSignals>,
+    /// Whether a rebuild is possible and has only been put off.
+    pub awaits_rebuild: bool,
+}
+
+/// The result of a control build of a previous release.
+#[derive(Clone, Copy, Debug)]
+pub struct ControlResult {
+    /// The position of that release among the previous releases.
+    pub predecessor: usize,
+    /// The SHA-256 of the rebuilt package.
+    pub digest: Digest,
+    /// Whether it matches the published package of that release.
+    pub is_exact: bool,
+}
+
+impl SourceComparison {
+    /// Collects the evidence for a ruling. If the release can be trusted, it is also remembered.
+    pub async fn account(&self, ruled: Ruled<'_>) -> Result<AccountDraft, InspectError> {
+        self.remember(&ruled)?;
+        let Ruled { ruling, outcome, origins, rebuilt, control, signals, .. } = ruled;
+        let earlier = match self.previous.first() {
+            Some(nearest) if !origins.open.is_empty() => self.shared_contents_before(nearest).await?,
+            _ => None,
+        };
+        let (report, unstamped) = self.with_evidence(rebuilt, |evidence| {
+            let report = report(origins, ruling.conclusion, evidence, earlier.as_deref());
+            let unstamped = unstamped(evidence, origins, &report.changes[..report.changes.len().min(CHANGES_LISTED_MAX)], outcome);
+            (report, unstamped)
+        });
+        let source = self.located.candidates.first().map(|own| &own.source).filter(|_| !ruling.conclusion.awaits_commit());
+        let nearest = self.previous.get(control.map_or(0, |control| control.predecessor));
+        let repository = source.map(|source| &source.uri).or(nearest.map(|nearest| &nearest.repository));
+        let repository = repository.filter(|_| self.status.address != RepositoryStatus::New).cloned();
+        let named = self.history.named().first();
+        Ok(AccountDraft {
+            named_repository: named.filter(|named| repository.as_ref().is_none_or(|own| !own.eq_ignore_ascii_case(named))).cloned(),
+            repository,
+            commit: source.and_then(|source| source.commit.clone()),
+            off_branch: signals.as_ref().is_some_and(|signals| signals.is_off_branch),
+            predecessor: nearest.map(|nearest| Predecessor {
+                version: nearest.version.clone(),
+                digest: nearest.digest,
+                commit: nearest.commit.clone(),
+                releases_with_commit: u32::try_from(self.previous.len()).unwrap_or(u32::MAX),
+                control: control.map(|control| control.digest),
+            }),
+            members: origins.origins,
+            compiled: origins.compiled,
+            unstamped,
+            attested: self.dropped_provenance.clone(),
+            track_record: Some(signals.map(|signals| signals.record).unwrap_or_default()),
+            report,
+            ..AccountDraft::default()
+        })
+    }
+
+    /// Remembers the release, so that later ones can be compared with it even if an attacker deletes it from the registry.
+    fn remember(&self, ruled: &Ruled<'_>) -> Result<(), InspectError> {
+        // A pending rebuild may still flag the generated code, which later releases would then inherit as usual.
+        let has_pending_code = ruled.awaits_rebuild && ruled.origins.has_open_code();
+        let is_trusted = !ruled.ruling.conclusion.accuses() && !ruled.ruling.is_downgraded && !has_pending_code;
+        match self.as_previous.as_deref().filter(|_| is_trusted && self.inspector.remembers) {
+            Some(release) => {
+                self.inspector.memory(&self.artifact.release.package).keep(release).map_err(InspectError::disk("remembering the release"))
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// The outcome for a release that the judge has flagged without asking for a rebuild.
+    pub fn outcome_without_source(&self) -> Outcome {
+        // If the release has its commit, only the registry entry can be the reason.
+        let summary = if self.versioned_commit().is_some() { ONLY_INDEXED.to_owned() } else { self.why_no_source() };
+        Outcome::SourceUnavailable { summary }
+    }
+
+    /// Explains why the release has no source that could be built.
+    pub fn why_no_source(&self) -> String {
+        let located = &self.located;
+        match located.candidates.first().filter(|_| located.misses.is_empty()) {
+            Some(own) if located.manifest == Rewrite::Generated => {
+                format!("git: {} has this version, but no manifest of this package: release tools write it", own.source.uri)
+            }
+            Some(nearest) => format!("git: no-commit: no commit of {} has the published contents", nearest.source.uri),
+            None => format!("git: {}", located.summary()),
+        }
+    }
+}

@@ -1,0 +1,97 @@
+//! Reads the commit that a release is compared with, and finds out how far that commit can be trusted.
+
+use std::collections::BTreeSet;
+
+use quorate_proto::result::FoundBy;
+use quorate_rules::contents::{Contents, PackagingRules};
+use quorate_rules::judge::source_status::{CommitMatch, CommitPresence};
+use quorate_rules::origins::commit_files::CommitFiles;
+use quorate_rules::origins::{Evidence, FileOrigins};
+
+use super::history::ReleaseHistory;
+use super::locate::Located;
+use crate::error::{InspectError, answered};
+use crate::git::Miss;
+use crate::source::ResolveError;
+
+/// When the previous releases are fetched.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum LookBack {
+    /// Only if the commit alone does not explain the package.
+    IfUnexplained,
+    /// Always, because a rebuild differs from the package.
+    Always,
+}
+
+pub(super) fn presence(located: &Located) -> CommitPresence {
+    match located.commit_match() {
+        Some(commit_match) => CommitPresence::Commit(commit_match),
+        None if located.misses.iter().all(|miss| *miss == Miss::NoAddress) => CommitPresence::NoRepository,
+        None if located.is_cut_short() || located.is_unread() => CommitPresence::Unsearched,
+        None => CommitPresence::Absent,
+    }
+}
+
+/// Reads the release's commit, or else the predecessor's. Looks for the predecessors if the commit does not explain every member.
+pub(super) async fn read_tree(
+    history: &ReleaseHistory,
+    located: &Located,
+    published: &Contents,
+    packaging: &dyn PackagingRules,
+    look_back: LookBack,
+) -> Result<CommitFiles, InspectError> {
+    let own = located.candidates.first();
+    let nearest = match own {
+        Some(own) => Some(own.clone()),
+        None => history.predecessors().await?.first().and_then(|predecessor| predecessor.candidate.clone()),
+    };
+    let mut tree = match &nearest {
+        Some(candidate) => CommitFiles::read(candidate, published, packaging).await.map_err(ResolveError::Git)?,
+        None => CommitFiles::default(),
+    };
+    if located.commit_match() == Some(CommitMatch::Versioned) {
+        tree.accept_version();
+    }
+    let alone = FileOrigins::of(&Evidence { packer: packaging, published, tree: &tree, baselines: &[], rebuilt: None });
+    if look_back == LookBack::IfUnexplained && alone.open.is_empty() && tree.displaced.is_empty() {
+        return Ok(tree);
+    }
+    let home = history.predecessors().await?.first().map(|predecessor| predecessor.previous_release.repository.clone());
+    let is_named = located.commit_match() == Some(CommitMatch::Versioned)
+        && own.is_some_and(|own| matches!(own.source.found_by, FoundBy::Tag | FoundBy::PublisherCommit));
+    let Some(address) = nearest.map(|nearest| nearest.source.uri).or(home) else { return Ok(tree) };
+    let precedents = history.known_previous();
+    let baselines: Vec<_> = precedents.iter().map(|previous_release| &previous_release.baseline).collect();
+    if !is_named {
+        // The node has chosen the commit itself, and may have chosen a neighbour.
+        tree.elsewhere = in_other_commits(history, &address, published, &tree).await?;
+    } else if FileOrigins::of(&Evidence { packer: packaging, published, tree: &tree, baselines: &baselines, rebuilt: None }).has_new_code()
+    {
+        tree.former = in_other_commits(history, &address, published, &tree).await?;
+    }
+    Ok(tree)
+}
+
+/// Whether the uploader could choose the commit, and it is older than the predecessor's.
+pub(super) async fn is_rollback(history: &ReleaseHistory, located: &Located) -> Result<bool, InspectError> {
+    let Some(own) = located.candidates.first() else { return Ok(false) };
+    let is_named_by_uploader = own.source.found_by == FoundBy::PublisherCommit && own.source.reference.is_none();
+    if located.commit_match() == Some(CommitMatch::Versioned) && !is_named_by_uploader {
+        return Ok(false);
+    }
+    let before = history.predecessors().await?.first().and_then(|nearest| nearest.candidate.as_ref());
+    Ok(before.is_some_and(|before| own.time < before.time))
+}
+
+/// The contents of members that `tree` lacks, and that any commit has.
+async fn in_other_commits(
+    history: &ReleaseHistory,
+    address: &str,
+    published: &Contents,
+    tree: &CommitFiles,
+) -> Result<BTreeSet<String>, InspectError> {
+    let Some(upstream) = history.upstream(address).await? else { return Ok(BTreeSet::new()) };
+    let lacking = published.members.iter().filter(|member| !tree.has_content(member));
+    let blobs: Vec<_> = lacking.flat_map(|member| &member.blobs).map(String::as_str).collect();
+    Ok(answered(upstream.holding(&blobs).await)?.unwrap_or_default())
+}

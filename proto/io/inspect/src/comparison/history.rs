@@ -1,0 +1,376 @@
+//! Finds a package's established repository, the release's commit in it, and its predecessors. SPEC account: Earlier releases.
+
+mod earlier;
+mod moves;
+
+use std::time::SystemTime;
+
+use quorate_proto::Timestamp;
+use quorate_rules::judge::source_status::{CommitMatch, RepositoryStatus};
+use quorate_rules::origins::commit_files::CommitFiles;
+use quorate_rules::releases::baseline::Baseline;
+use quorate_rules::releases::{ESTABLISHED, ONE_UPLOAD, OtherRelease, ReleaseList};
+use tokio::sync::OnceCell;
+
+use super::baselines::CachedBaseline;
+use super::locate::{Located, Rewrite};
+use crate::comparison::contents_of;
+use crate::definition::Field;
+use crate::error::InspectError;
+use crate::git::PublishedMember;
+use crate::git::{Upstream, Wanted};
+use crate::inspector::Inspector;
+use crate::memory::PreviousRelease;
+use crate::registry::{Artifact, ListedFile};
+use crate::release::release_of;
+use crate::release::{ARTIFACT_BYTES_MAX, Release};
+use crate::source::{Candidate, ResolveError};
+use moves::Lead;
+
+/// How many predecessors a release is held against.
+const PREDECESSORS: usize = 3;
+
+/// Another release of the package, as the registry lists it.
+type Listing = OtherRelease<Box<dyn ListedFile>>;
+
+/// The earlier releases of a package, as seen from one release. It fetches each of them only when it is first needed.
+pub(super) struct ReleaseHistory {
+    inspector: Inspector,
+    artifact: Artifact,
+    pub(super) releases: ReleaseList<Box<dyn ListedFile>>,
+    /// An earlier release that this machine remembers, even if the registry no longer lists it.
+    remembered: Option<PreviousRelease>,
+    /// The repositories that earlier releases establish as the package's own, the best first.
+    pub(super) established: Vec<String>,
+    /// Whether nothing but a link leads to the release's new repository. Anybody who takes over a linked repository could cause that.
+    pub(super) is_only_linked: bool,
+    /// The previous releases, the nearest first.
+    previous: OnceCell<Walk>,
+    /// Only the nearest previous release, which is cheaper to find.
+    nearest: OnceCell<Walk>,
+    /// The files of the release in the form that the search for its commit needs.
+    files: OnceCell<Vec<PublishedMember>>,
+}
+
+/// What a walk through earlier releases has found.
+struct Walk {
+    found: Vec<Predecessor>,
+    has_unversioned_prerelease: bool,
+}
+
+impl Walk {
+    fn releases(&self) -> Vec<PreviousRelease> {
+        self.found.iter().map(|found| found.previous_release.clone()).collect()
+    }
+}
+
+/// A predecessor, with its commit if that is at hand.
+pub(super) struct Predecessor {
+    pub(super) previous_release: PreviousRelease,
+    pub(super) candidate: Option<Candidate>,
+}
+
+impl ReleaseHistory {
+    /// Lists the other releases of a package.
+    pub(super) async fn of(inspector: &Inspector, artifact: &Artifact) -> Result<Self, InspectError> {
+        let release = &artifact.release;
+        let releases = artifact.registry.history().await.map_err(InspectError::list(&release.package))?;
+        // A disk that fails is an error, because the package would otherwise look new.
+        let remembered = inspector.memory(&release.package).read().map_err(InspectError::disk("reading the remembered release"))?;
+        let remembered = remembered.filter(|known| {
+            let is_beside = Some(&*known.version) == release.package.version() && releases.others.iter().any(|other| other.order.is_eq());
+            known.file != release.file && !is_beside && known.published_at <= release.registry.published_at
+        });
+        Ok(Self {
+            inspector: inspector.clone(),
+            artifact: artifact.clone(),
+            releases,
+            remembered,
+            established: Vec::new(),
+            is_only_linked: false,
+            previous: OnceCell::new(),
+            nearest: OnceCell::new(),
+            files: OnceCell::new(),
+        })
+    }
+
+    /// Whether the package has no earlier release.
+    pub(super) fn is_first(&self) -> bool {
+        self.remembered.is_none() && !self.releases.has_deleted && self.releases.founders(self.at()).is_empty()
+    }
+
+    /// Finds the release's commit, and judges the address that the release names.
+    pub(super) async fn locate(&mut self) -> Result<(Located, RepositoryStatus), InspectError> {
+        let defined = self.artifact.release.settings.get(&Field::Repository);
+        if defined.is_some() || self.is_first() {
+            self.established = defined.map_or_else(|| self.named().to_vec(), |address| vec![address.clone()]);
+            return Ok((self.in_named().await?, RepositoryStatus::Established));
+        }
+        let foremost = self.establish().await?;
+        let mut located = self.search(&self.established).await?;
+        let mut neighbours = Vec::new();
+        while let Some(neighbour) = self.neighbour(&located, &foremost).await? {
+            self.established.retain(|address| !address.eq_ignore_ascii_case(&neighbour));
+            neighbours.push(neighbour);
+            located = self.search(&self.established).await?;
+        }
+        if located.commit_match() == Some(CommitMatch::Versioned) {
+            return Ok((located, RepositoryStatus::Established));
+        }
+        let named = self.named().first().cloned();
+        let named = named.as_ref();
+        let has_stood = self.at().is_some_and(|at| at.plus(ESTABLISHED) <= Timestamp::from(SystemTime::now()));
+        let is_accepted = named.is_some_and(|named| self.inspector.definitions.moves.accept(&self.artifact.release.package, named));
+        if let Some(named) = named.filter(|named| !has(&self.established, named)) {
+            let has_moved = self.has_moved_to(named, &located).await?;
+            // A registry token makes no repository beside the established one. That proves no move, but it is no sign of a theft.
+            // Nor does it make a link in earlier releases.
+            let is_backed = has_moved || is_accepted || self.established.iter().any(|old| owner(old).eq_ignore_ascii_case(owner(named)));
+            if is_backed || has(&neighbours, named) {
+                let there = self.search(std::slice::from_ref(named)).await?;
+                let may_be_there = is_accepted && (there.commit_match() == Some(CommitMatch::Versioned) || there.obstacle().is_some());
+                if has_moved || may_be_there || (there.commit_match() == Some(CommitMatch::Versioned) && there.manifest == Rewrite::Kept) {
+                    self.established.insert(0, named.clone());
+                    self.is_only_linked = !is_backed && !Box::pin(self.is_announced(named)).await?;
+                    return Ok((there, if has_moved || has_stood { RepositoryStatus::Established } else { RepositoryStatus::New }));
+                }
+            }
+        }
+        let own_version = self.artifact.release.package.version().unwrap_or_default();
+        let is_next_major =
+            self.predecessors().await?.first().is_some_and(|one| major(&one.previous_release.version) != major(own_version));
+        if let Some((Lead { address, is_only_linked }, there)) = Box::pin(self.in_readme(is_next_major)).await? {
+            self.is_only_linked = is_only_linked;
+            // Earlier releases are looked for at the old address first.
+            self.established.push(address);
+            return Ok((there, if has_stood { RepositoryStatus::Established } else { RepositoryStatus::New }));
+        }
+        let home = self.predecessors().await?.first().map(|nearest| nearest.previous_release.repository.clone());
+        let is_other = !is_accepted && named.is_some_and(|named| !has(&self.established, named) && !has(home.as_slice(), named));
+        let located = match &home {
+            // Only the predecessor's repository can lack the release, whatever keeps this node from other ones.
+            Some(home) if self.established != [home.as_str()] => self.search(std::slice::from_ref(home)).await?,
+            None if located.commit_match().is_none() && located.obstacle().is_none() => {
+                let mut elsewhere = self.in_named().await?;
+                elsewhere.misses.extend(located.misses.into_iter().filter(|_| is_other || named.is_none()));
+                elsewhere
+            }
+            _ => located,
+        };
+        let is_new = located.candidates.first().is_some_and(|found| !has(&self.established, &found.source.uri)) && !has_stood;
+        let address = match home {
+            Some(_) if is_other && !is_new => RepositoryStatus::Other,
+            _ if is_new => RepositoryStatus::New,
+            _ => RepositoryStatus::Established,
+        };
+        Ok((located, address))
+    }
+
+    /// The repository of a commit, if earlier releases only link to it and the predecessor is elsewhere. The owner's other projects have
+    /// tags too, and examples with the package's name.
+    async fn neighbour(&mut self, located: &Located, foremost: &[String]) -> Result<Option<String>, InspectError> {
+        let is_linked = |address: &&String| has(&self.established, address) && !has(foremost, address);
+        let Some(address) = located.candidates.first().map(|found| &found.source.uri).filter(is_linked) else { return Ok(None) };
+        // The release's own order must not decide where its predecessor is found: a fork has the same tags.
+        self.established.sort_by_key(|address| !has(foremost, address));
+        let is_elsewhere =
+            self.predecessors().await?.first().is_some_and(|one| !one.previous_release.repository.eq_ignore_ascii_case(address));
+        Ok(is_elsewhere.then(|| address.clone()))
+    }
+
+    /// The previous releases, the nearest first. The first call searches for them.
+    pub(super) async fn predecessors(&self) -> Result<&[Predecessor], InspectError> {
+        Ok(&self.previous.get_or_try_init(|| Box::pin(self.find_predecessors(PREDECESSORS))).await?.found)
+    }
+
+    /// The previous releases if they were searched for, and otherwise none.
+    pub(super) fn known_previous(&self) -> Vec<PreviousRelease> {
+        self.previous.get().map(Walk::releases).unwrap_or_default()
+    }
+
+    async fn find_predecessors(&self, count: usize) -> Result<Walk, InspectError> {
+        let earlier = || self.releases.predecessors(self.at());
+        let mut walk = Box::pin(self.walk(earlier(), count, |_| self.established.clone())).await?;
+        // Releases that have taken the place of deleted ones are no measure.
+        let is_unversioned = walk.found.iter().all(|one| one.previous_release.tie == CommitMatch::Nearest);
+        if let Some(previous_release) = self.remembered.clone().filter(|_| is_unversioned || self.founders().is_empty()) {
+            walk.found = vec![Predecessor { previous_release, candidate: None }];
+        }
+        // A repository that is not established yet verifies nothing, but it can still lack a release.
+        if walk.found.is_empty() {
+            let unestablished = |named: &[String]| named.iter().filter(|one| !has(&self.established, one)).cloned().collect();
+            walk = Box::pin(self.walk(earlier(), count, unestablished)).await?;
+        }
+        Ok(walk)
+    }
+
+    /// The repository with its history. `None` if that is too large, or if there is no repository.
+    pub(super) async fn upstream(&self, address: &str) -> Result<Option<Upstream>, InspectError> {
+        answered(self.inspector.services.git.upstream(address, self.at(), &self.inspector.services.cache).await)
+    }
+
+    pub(super) fn named(&self) -> &[String] {
+        self.artifact.registry.repositories()
+    }
+
+    fn at(&self) -> Option<Timestamp> {
+        self.artifact.release.registry.published_at
+    }
+
+    /// Describes the release to the search for its commit.
+    async fn wanted(&self) -> Result<Wanted<'_>, ResolveError> {
+        let registry = &self.artifact.registry;
+        let files = self.files.get_or_try_init(async || registry.wanted().await.map(|wanted| wanted.members)).await?;
+        Ok(Wanted { members: files.clone(), ..registry.wanted_without_members().await })
+    }
+
+    async fn search(&self, addresses: &[String]) -> Result<Located, InspectError> {
+        let wanted = self.wanted().await?;
+        Box::pin(self.inspector.locate(&wanted, self.artifact.registry.attestation(), addresses)).await
+    }
+
+    /// Searches where the release, its attestation or a later release points.
+    async fn in_named(&self) -> Result<Located, InspectError> {
+        let located = Located::of(self.artifact.registry.commits().await)?;
+        if !located.is_lacking() || self.artifact.release.settings.contains_key(&Field::Repository) {
+            return Ok(located);
+        }
+        Ok(Located { misses: located.misses, ..self.search(self.named()).await? })
+    }
+
+    /// The releases that establish the repository. Deleting a release does not make a later one the package's first.
+    fn founders(&self) -> Vec<&Listing> {
+        let mut founders = self.releases.founders(self.at());
+        let is_in_time = |founder: &OtherRelease<_>, known: &PreviousRelease| {
+            founder.published_at.zip(known.published_at).is_none_or(|(own, known_at)| {
+                let is_beside = founder.version == known.version && own <= known_at.plus(ONE_UPLOAD);
+                own <= known_at || is_beside || Some(own.plus(ESTABLISHED)) <= self.at()
+            })
+        };
+        founders.retain(|founder| self.remembered.as_ref().is_none_or(|known| is_in_time(founder, known)));
+        founders
+    }
+
+    /// Finds the established addresses. Returns those that a release names first.
+    async fn establish(&mut self) -> Result<Vec<String>, InspectError> {
+        let mut established: Vec<String> = self.remembered.iter().map(|known| known.repository.clone()).collect();
+        let mut foremost = established.clone();
+        for founder in self.founders() {
+            let is_young = founder.published_at.zip(self.at()).is_some_and(|(own, at)| at < own.plus(ESTABLISHED));
+            let Some(founder) = self.download(founder).await? else { continue };
+            foremost.extend(founder.registry.repositories().first().cloned());
+            for address in founder.registry.repositories() {
+                if !has(&established, address) {
+                    established.push(address.clone());
+                }
+            }
+            // Of a young package only the first address counts.
+            if (is_young && !established.is_empty()) || self.named().first().is_some_and(|named| has(&established, named)) {
+                break;
+            }
+        }
+        established.sort_by_key(|address| self.named().iter().position(|named| named.eq_ignore_ascii_case(address)).unwrap_or(usize::MAX));
+        self.established = established;
+        Ok(foremost)
+    }
+
+    /// Walks through releases until `count` have commits. `places` turns the addresses that one names into those to search.
+    async fn walk(&self, releases: Vec<&Listing>, count: usize, places: impl Fn(&[String]) -> Vec<String>) -> Result<Walk, InspectError> {
+        let (mut versioned, mut nearest, mut unread) = (Vec::new(), Vec::new(), 0);
+        let mut has_unversioned_prerelease = false;
+        for other in releases {
+            if versioned.len() == count || unread == PREDECESSORS {
+                break;
+            }
+            let Some(artifact) = self.download(other).await? else { continue };
+            // Without members the first commit of the version ends the search, and that is close enough here.
+            let wanted = artifact.registry.wanted_without_members().await;
+            let located =
+                self.inspector.locate(&wanted, artifact.registry.attestation(), &places(artifact.registry.repositories())).await?;
+            unread += usize::from(located.is_unread());
+            has_unversioned_prerelease |= other.is_prerelease && located.commit_match() != Some(CommitMatch::Versioned);
+            match (located.commit_match(), located.candidates.into_iter().next()) {
+                (Some(commit_match @ CommitMatch::Versioned), Some(candidate)) => {
+                    versioned.push((artifact.clone(), candidate, commit_match))
+                }
+                (Some(commit_match), Some(candidate)) => nearest.push((artifact.clone(), candidate, commit_match)),
+                _ => {}
+            }
+        }
+        // Any upload has a nearest commit. Such releases count only where the package has no others, and the oldest is among them.
+        if nearest.len() > PREDECESSORS {
+            nearest.drain(PREDECESSORS - 1..nearest.len() - 1);
+        }
+        let mut found = Vec::new();
+        for (artifact, candidate, commit_match) in if versioned.is_empty() { nearest } else { versioned } {
+            let cached = CachedBaseline::of(&self.inspector.services.cache, &artifact.release, &candidate);
+            let baseline = if let Some(baseline) = cached.read() {
+                baseline
+            } else {
+                let published = contents_of(&artifact).await?;
+                let tree = CommitFiles::read(&candidate, &published, self.artifact.packaging).await.map_err(ResolveError::Git)?;
+                let baseline = Baseline::of(&published, &tree, self.artifact.packaging);
+                cached.write(&baseline)?;
+                baseline
+            };
+            found.push(Predecessor {
+                previous_release: previous_release(&artifact.release, &candidate, commit_match, baseline),
+                candidate: Some(candidate),
+            });
+        }
+        Ok(Walk { found, has_unversioned_prerelease })
+    }
+
+    /// Downloads another release. Returns `None` if the registry no longer serves it.
+    async fn download(&self, other: &Listing) -> Result<Option<Artifact>, InspectError> {
+        let Some(package) = release_of(&self.artifact.release.package, &other.version) else { return Ok(None) };
+        match other.file.download(ARTIFACT_BYTES_MAX).await {
+            Ok(download) => Ok(Some(other.file.read(package, download).await)),
+            Err(error) if error.is_temporary() && !error.is_contradiction() => Err(InspectError::registry(&package)(error)),
+            Err(_) => Ok(None),
+        }
+    }
+}
+
+/// Describes a release with a commit for later releases.
+pub(super) fn previous_release(
+    release: &Release<()>,
+    candidate: &Candidate,
+    commit_match: CommitMatch,
+    baseline: Baseline,
+) -> PreviousRelease {
+    PreviousRelease {
+        version: release.package.version().unwrap_or_default().to_owned(),
+        file: release.file.clone(),
+        digest: release.digest,
+        published_at: release.registry.published_at,
+        repository: candidate.source.uri.clone(),
+        commit: candidate.source.commit.clone().unwrap_or_default(),
+        tag: candidate.source.reference.clone(),
+        tie: commit_match,
+        baseline,
+    }
+}
+
+/// The answer of a repository. `None` if it will never give one.
+pub(super) fn answered<T>(answer: Result<T, ResolveError>) -> Result<Option<T>, InspectError> {
+    match answer {
+        Err(error) if error.is_temporary() => Err(error.into()),
+        answer => Ok(answer.ok()),
+    }
+}
+
+/// The major version. Below 1.0 it includes the second number.
+fn major(version: &str) -> Vec<&str> {
+    version.split('.').take(if version.starts_with("0.") { 2 } else { 1 }).collect()
+}
+
+/// The address of a repository's user or group.
+fn owner(address: &str) -> &str {
+    address.rsplit_once('/').map_or(address, |(owner, _)| owner)
+}
+
+/// Forges ignore the case of names.
+fn has(addresses: &[String], wanted: &str) -> bool {
+    addresses.iter().any(|address| address.eq_ignore_ascii_case(wanted))
+}

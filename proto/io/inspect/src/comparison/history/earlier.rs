@@ -1,0 +1,81 @@
+//! Finds the earlier releases that only a track record needs. SPEC track-record: Earlier releases.
+
+use quorate_rules::judge::source_status::CommitMatch;
+use quorate_rules::origins::commit_files::CommitFiles;
+use quorate_rules::releases::baseline::Baseline;
+use quorate_rules::signals::package::source::Prereleases;
+
+use super::Listing;
+use super::{ReleaseHistory, has};
+use crate::comparison::contents_of;
+use crate::error::InspectError;
+use crate::memory::PreviousRelease;
+
+/// An earlier release, without its commit.
+pub(crate) struct Upload {
+    pub(crate) version: String,
+    pub(crate) baseline: Baseline,
+    /// Whether it names the same established repository as the release.
+    pub(crate) names_repository: bool,
+}
+
+impl ReleaseHistory {
+    /// The previous releases if they were already searched for, and otherwise only the nearest one.
+    ///
+    /// `home` is the release's own repository, if that counts as established. Earlier releases may be there although they do not name it.
+    pub(crate) async fn known_or_nearest(&self, home: Option<&String>) -> Result<Vec<PreviousRelease>, InspectError> {
+        let walk = match self.previous.get() {
+            Some(walk) => walk,
+            None => self.nearest.get_or_try_init(|| self.find_predecessors(1)).await?,
+        };
+        match home.filter(|home| walk.found.is_empty() && !has(&self.established, home)) {
+            Some(home) => Ok(self.walk(self.releases.predecessors(self.at()), 1, |_| vec![home.clone()]).await?.releases()),
+            None => Ok(walk.releases()),
+        }
+    }
+
+    /// Up to `count` much older releases that are tied to their commits as the nearest predecessor is. Empty if that is one of them.
+    pub(crate) async fn anchors(&self, count: usize, nearest: &PreviousRelease) -> Result<Vec<PreviousRelease>, InspectError> {
+        let mut anchors = self.releases.anchors(self.at());
+        anchors.truncate(anchors.iter().position(|one| one.version == nearest.version).unwrap_or(anchors.len()));
+        let found = self.walk(anchors, count, |_| self.established.clone()).await?.found.into_iter().map(|one| one.previous_release);
+        Ok(found.filter(|one| one.tie == CommitMatch::Versioned || nearest.tie == CommitMatch::Nearest).collect())
+    }
+
+    /// The nearest release that the registry still serves.
+    pub(crate) async fn nearest_upload(&self) -> Result<Option<Upload>, InspectError> {
+        for other in self.releases.predecessors(self.at()) {
+            if let Some(upload) = self.upload(other).await? {
+                return Ok(Some(upload));
+            }
+        }
+        Ok(None)
+    }
+
+    /// The founders that the registry still serves.
+    pub(crate) async fn founding_uploads(&self) -> Result<Vec<Upload>, InspectError> {
+        let mut uploads = Vec::new();
+        for founder in self.founders() {
+            uploads.extend(self.upload(founder).await?);
+        }
+        Ok(uploads)
+    }
+
+    pub(crate) fn prereleases(&self) -> Prereleases {
+        if !self.releases.is_prerelease || !self.previous.get().is_some_and(|walk| walk.has_unversioned_prerelease) {
+            Prereleases::No
+        } else if self.releases.has_established_prereleases(self.at()) {
+            Prereleases::Established
+        } else {
+            Prereleases::Recent
+        }
+    }
+
+    async fn upload(&self, other: &Listing) -> Result<Option<Upload>, InspectError> {
+        let Some(artifact) = self.download(other).await? else { return Ok(None) };
+        let baseline = Baseline::of(&contents_of(&artifact).await?, &CommitFiles::default(), self.artifact.packaging);
+        let names_repository =
+            artifact.registry.repositories().iter().any(|named| has(self.named(), named) && has(&self.established, named));
+        Ok(Some(Upload { version: other.version.clone(), baseline, names_repository }))
+    }
+}

@@ -1,0 +1,245 @@
+//! Asks an established repository whether its project has moved. SPEC account: Earlier releases.
+
+use std::collections::HashSet;
+use std::path::Path;
+
+use quorate_rules::judge::source_status::CommitMatch;
+use quorate_rules::origins::commit_files::CommitFiles;
+
+use super::{ReleaseHistory, has};
+use crate::comparison::contents_of;
+use crate::comparison::locate::{Located, Rewrite};
+use crate::error::InspectError;
+use crate::error::answered;
+use crate::git::Miss;
+use crate::git::address::repository;
+use crate::git::location::Location;
+use crate::source::{Candidate, ResolveError};
+
+/// The files in which a project announces a move.
+const READMES: [&str; 4] = ["README.md", "README.rst", "README", "readme.md"];
+/// The words and phrases with which it does. A README links to many other repositories.
+const ANNOUNCEMENTS: [&str; 12] = [
+    "archived",
+    "continues",
+    "migrated",
+    "moved",
+    "new home",
+    "new location",
+    "now at",
+    "now hosted",
+    "now lives",
+    "now maintained",
+    "relocated",
+    "transferred",
+];
+/// Most addresses from a README that are searched for a release.
+const LEADS_MAX: usize = 2;
+
+/// An address in a README at which the project may go on.
+pub(super) struct Lead {
+    pub(super) address: String,
+    /// Whether neither an announcement nor a new major version speaks for a move.
+    pub(super) is_only_linked: bool,
+}
+
+/// The way in which a README refers to another repository, the strongest first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Mention {
+    /// The address continues the old one, and the release is a new major version.
+    NextMajor,
+    /// The link is in or after a paragraph that announces a move.
+    Announcement,
+    /// Any other link.
+    Link,
+}
+
+impl ReleaseHistory {
+    /// Whether an established address redirects to `named`, or the package's manifest on its default branch names that address.
+    pub(super) async fn has_moved_to(&self, named: &str, located: &Located) -> Result<bool, InspectError> {
+        let is_named = |text: &str| repository(text).is_some_and(|address| address.eq_ignore_ascii_case(named));
+        if located.misses.iter().any(|miss| matches!(miss, Miss::Moved { to, .. } if is_named(to))) {
+            return Ok(true);
+        }
+        let wanted = self.wanted().await?;
+        let folder = located.candidates.first().and_then(|nearest| nearest.directory.clone()).unwrap_or_default();
+        // A link between two folders is a mirror's redirect.
+        let mirror = |address: &str| match self.inspector.services.git.location(address)? {
+            Location::Folder(folder) => folder.canonicalize().ok(),
+            Location::Forge(_) => None,
+        };
+        for address in &self.established {
+            let Some(upstream) = self.upstream(address).await? else { continue };
+            if upstream.moved().is_some_and(is_named) || mirror(address).is_some_and(|old| mirror(named) == Some(old)) {
+                return Ok(true);
+            }
+            for file in wanted.manifest.files() {
+                let text = answered(upstream.at_tip(&path_in(&folder, file)).await)?.flatten().unwrap_or_default();
+                let text = String::from_utf8_lossy(&text);
+                let words = || text.split(['"', '\'', ' ', '\n']);
+                let links: Vec<_> = words().filter_map(repository).collect();
+                // A manifest that still names the old address only links to the other one.
+                if has(&links, named) && !has(&links, address) && !words().any(|word| is_short_for(word, address)) {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(false)
+    }
+
+    /// Finds the release in a repository to which the README of an established one leads.
+    pub(super) async fn in_readme(&self, is_next_major: bool) -> Result<Option<(Lead, Located)>, InspectError> {
+        let mut leads = self.leads(is_next_major).await?;
+        leads.retain(|(address, _)| !has(&self.established, address));
+        for (address, mention) in leads.into_iter().take(LEADS_MAX) {
+            let there = self.search(std::slice::from_ref(&address)).await?;
+            let is_declared = self.declares(&address);
+            if there.commit_match() == Some(CommitMatch::Versioned) && there.manifest == Rewrite::Kept {
+                // An announcement is only a text pattern, so the repository must also show that it continues the project.
+                let continues = mention == Mention::NextMajor || self.continues_project(&there.candidates[0]).await?;
+                if continues || is_declared {
+                    return Ok(Some((Lead { address, is_only_linked: mention == Mention::Link || !continues }, there)));
+                }
+            } else if (mention != Mention::Link || is_declared) && has(self.named(), &address) && there.obstacle().is_some() {
+                return Ok(Some((Lead { address, is_only_linked: mention == Mention::Link }, there)));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Whether the release names this address as its repository. It may link to others.
+    fn declares(&self, address: &str) -> bool {
+        self.named().first().is_some_and(|named| named.eq_ignore_ascii_case(address))
+    }
+
+    /// Whether a commit has code of the release, or its repository has the predecessor. An example may have the package's name too.
+    async fn continues_project(&self, found: &Candidate) -> Result<bool, InspectError> {
+        let published = contents_of(&self.artifact).await?;
+        let tree = CommitFiles::read(found, &published, self.artifact.packaging).await.map_err(ResolveError::Git)?;
+        if published.members.iter().any(|member| member.is_code() && tree.has_content(member)) {
+            return Ok(true);
+        }
+        let Some((upstream, nearest)) = self.upstream(&found.source.uri).await?.zip(self.known_previous().into_iter().next()) else {
+            return Ok(false);
+        };
+        Ok(answered(upstream.changed_files(&nearest.commit, &nearest.commit).await)?.flatten().is_some())
+    }
+
+    /// Whether the README of another established repository announces a move to this one, and this one continues the project.
+    pub(super) async fn is_announced(&self, address: &str) -> Result<bool, InspectError> {
+        let leads = self.leads(false).await?;
+        if !leads.iter().any(|(link, mention)| *mention == Mention::Announcement && link.eq_ignore_ascii_case(address)) {
+            return Ok(false);
+        }
+        match self.search(&[address.to_owned()]).await?.candidates.first() {
+            Some(found) => self.continues_project(found).await,
+            None => Ok(false),
+        }
+    }
+
+    /// Each address once. Those that the release names come first, and mere links last.
+    async fn leads(&self, is_next_major: bool) -> Result<Vec<(String, Mention)>, InspectError> {
+        let of_successor = if is_next_major { Mention::NextMajor } else { Mention::Link };
+        let mut leads = Vec::new();
+        for address in &self.established {
+            let Some(upstream) = self.upstream(address).await? else { continue };
+            for file in READMES {
+                let text = answered(upstream.at_tip(file).await)?.flatten().unwrap_or_default();
+                let text = String::from_utf8_lossy(&text);
+                let declared = links(&text).filter(|link| self.declares(link));
+                let found = (announced(&text).into_iter().map(|address| (address, Mention::Announcement)))
+                    .chain(successors(&text, address).into_iter().map(|address| (address, of_successor)))
+                    .chain(declared.map(|address| (address, Mention::Link)));
+                // No repository speaks for itself.
+                leads.extend(found.filter(|(link, _)| !link.eq_ignore_ascii_case(address)));
+            }
+        }
+        leads.sort_by_key(|(address, mention)| (!has(self.named(), address), *mention));
+        let mut seen = HashSet::new();
+        leads.retain(|(address, _)| seen.insert(address.to_ascii_lowercase()));
+        Ok(leads)
+    }
+}
+
+/// The path of a file in a directory of a commit. Git separates paths with slashes on every system.
+fn path_in(directory: &Path, file: &str) -> String {
+    if directory.as_os_str().is_empty() { file.to_owned() } else { format!("{}/{file}", directory.display()) }
+}
+
+/// Whether a word is `owner/name` or `forge:owner/name` of this address, as npm allows.
+fn is_short_for(word: &str, address: &str) -> bool {
+    let path = word.rsplit(':').next().unwrap_or_default();
+    address.splitn(4, '/').nth(3).is_some_and(|own| own.eq_ignore_ascii_case(path))
+}
+
+/// The repositories in the paragraphs that announce a move, and in those that follow them.
+fn announced(readme: &str) -> Vec<String> {
+    let readme = readme.replace('\r', "");
+    let (mut addresses, mut follows) = (Vec::new(), false);
+    for paragraph in readme.split("\n\n") {
+        let announces = announces_move(paragraph);
+        if announces || follows {
+            addresses.extend(links(paragraph));
+        }
+        follows = announces;
+    }
+    addresses.dedup();
+    addresses
+}
+
+/// Whether a paragraph has one of the [`ANNOUNCEMENTS`] as whole words. Parts of URLs and of identifiers do not count.
+fn announces_move(paragraph: &str) -> bool {
+    let paragraph = paragraph.to_lowercase();
+    let prose = split_at_markup(&paragraph).filter(|piece| !piece.contains("://"));
+    let words = prose.flat_map(|piece| piece.split(|c: char| !c.is_alphanumeric() && !"-_".contains(c)));
+    let words: Vec<_> = words.map(|word| word.trim_matches(['-', '_'])).filter(|word| !word.is_empty()).collect();
+    let text = format!(" {} ", words.join(" "));
+    ANNOUNCEMENTS.iter().any(|phrase| text.contains(&format!(" {phrase} ")))
+}
+
+/// The linked repositories whose address continues `own`, as that of a next major version does. Only its owner can make one.
+fn successors(readme: &str, own: &str) -> Vec<String> {
+    let continues = |link: &String| {
+        let rest = link.split_at_checked(own.len()).filter(|(start, _)| start.eq_ignore_ascii_case(own)).map(|(_, rest)| rest);
+        rest.is_some_and(|rest| !rest.is_empty() && !rest.contains('/'))
+    };
+    links(readme).filter(continues).collect()
+}
+
+fn links(text: &str) -> impl Iterator<Item = String> {
+    split_at_markup(text).filter_map(|word| repository(word.trim_end_matches(['.', ',', '!'])))
+}
+
+fn split_at_markup(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|c: char| c.is_whitespace() || "\"'<>()[]`*".contains(c))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{announced, successors};
+
+    #[test]
+    fn a_successor_has_the_owner_and_the_name_of_the_old_repository() {
+        let links = ["own/demo", "own/tool", "own-next/demo", "thief/demo-next", "own/demo.next/tree/main"];
+        let readme = links.map(|link| format!("[see](https://github.com/{link})")).join(" ");
+        assert_eq!(successors(&readme, "https://github.com/Own/Demo"), ["https://github.com/own/demo.next"]);
+    }
+
+    #[test]
+    fn a_link_alone_announces_no_move() {
+        let heir = ["https://github.com/heir/demo"];
+        assert_eq!(announced("# demo\r\n\r\n**This project has moved** to [heir](https://github.com/heir/demo)."), heir);
+        assert_eq!(announced("This repository is archived.\n\nSee https://github.com/heir/demo/tree/main/core"), heir);
+        assert!(announced("We have moved to Rust.\n\nIt is fast.\n\nSee also https://github.com/heir/demo").is_empty());
+    }
+
+    #[test]
+    fn only_whole_words_announce_a_move() {
+        for text in ["The parser was removed.", "It now attempts more.", "Set `is_archived`.", "See https://example.org/moved/a."] {
+            assert!(announced(&format!("{text} Use https://github.com/other/tool")).is_empty(), "{text}");
+        }
+        for text in ["_Moved_:", "It is now\nhosted at", "ARCHIVED/read-only, see"] {
+            assert_eq!(announced(&format!("{text} https://github.com/heir/demo")), ["https://github.com/heir/demo"], "{text}");
+        }
+    }
+}

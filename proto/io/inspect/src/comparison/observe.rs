@@ -1,0 +1,337 @@
+//! Collects the facts from which [`detect`] finds a package's risk signals: earlier releases, commits and the ages of new dependencies.
+//!
+//! This module only decides what is worth fetching. It raises no signal itself.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, PoisonError};
+
+use quorate_proto::attested::Standing;
+use quorate_proto::track_record::{Departure, DepartureKind, TrackRecord};
+use quorate_rules::contents::Contents;
+use quorate_rules::judge::source_status::{CommitMatch, RepositoryStatus};
+use quorate_rules::origins::FileOrigins;
+use quorate_rules::releases::NameAge;
+use quorate_rules::releases::baseline::Baseline;
+use quorate_rules::releases::habits::Habits;
+use quorate_rules::signals::package::source::{Lost, SourceFacts};
+use quorate_rules::signals::package::{
+    Backing, CONSTANT_MIN, CommitHistory, EarlierReleases, NewRepository, PackageHistory, Reference, Upload,
+};
+use quorate_rules::signals::source_changes::SourceChanges;
+use quorate_rules::signals::{Observations, detect};
+
+use super::SourceComparison;
+use super::source_changes::source_changes;
+use crate::error::{InspectError, answered};
+use crate::git::{Descent, Released, Upstream};
+use crate::memory::PreviousRelease;
+use crate::registry::ListError;
+
+/// The maximum number of new dependencies that are looked up. Any further ones count as young.
+const DEPENDENCIES_MAX: usize = 64;
+
+/// What is known about a package's files, with or without a rebuild.
+#[derive(Clone, Copy)]
+pub struct Files<'a> {
+    /// The origin of each file.
+    pub origins: &'a FileOrigins,
+    /// The rebuilt package, if it differs from the published one.
+    pub rebuilt: Option<&'a Contents>,
+    /// Whether a rebuild has verified the package.
+    pub is_verified: bool,
+}
+
+/// The collected facts about a package's history.
+pub struct Observed<'a> {
+    package: Package<'a>,
+    /// `None` for a package's first release.
+    history: Option<PackageHistory>,
+}
+
+/// The risk signals of a package.
+#[derive(Debug)]
+pub struct RiskSignals {
+    /// The signals, in the format that nodes sign.
+    pub record: TrackRecord,
+    pub(super) is_off_branch: bool,
+    /// The previous release, if neither it nor this release has a commit.
+    previous_upload: Option<Baseline>,
+}
+
+/// The commits since a previous release, together with the question that they answer.
+pub(super) struct KnownDescent {
+    /// The release's commit, followed by those of the previous releases.
+    commits: Vec<String>,
+    descent: Option<Descent>,
+}
+
+/// What all comparisons with earlier releases have in common.
+struct Package<'a> {
+    comparison: &'a SourceComparison,
+    files: Files<'a>,
+    habits: Habits,
+    backing: Backing,
+    commits: CommitHistory,
+    /// The release's repository, unless its history cannot be read.
+    repository: Option<Upstream>,
+    descent: Option<Descent>,
+}
+
+impl SourceComparison {
+    /// Collects the facts for the risk signals.
+    pub async fn observe<'a>(&'a self, files: Files<'a>) -> Result<Observed<'a>, InspectError> {
+        let mut package = Package::of(self, files);
+        if self.history.is_first() {
+            return Ok(Observed { package, history: None });
+        }
+        let home = self.located.candidates.first().filter(|_| self.status.address == RepositoryStatus::Established);
+        let previous = Box::pin(self.history.known_or_nearest(home.map(|own| &own.source.uri))).await?;
+        Box::pin(package.read_commits(&previous)).await?;
+        let earlier = if previous.is_empty() {
+            Box::pin(package.releases_without_commits()).await?
+        } else {
+            Box::pin(package.releases_with_commits(&previous)).await?
+        };
+        let registry = &self.artifact.release.registry;
+        let history = PackageHistory {
+            dependency_ages: package.dependency_ages(&earlier).await?,
+            earlier,
+            uploaded_at: registry.published_at.unwrap_or(registry.observed_at),
+            new_repository: self.new_repository(previous.first()),
+        };
+        Ok(Observed { package, history: Some(history) })
+    }
+
+    /// The comparison with what the search for risk signals has found, if that changes it.
+    ///
+    /// A previous release without a commit proves nothing, but the files that it had are not new.
+    pub fn with_previous_upload(&self, signals: &RiskSignals) -> Option<Self> {
+        let comparison = Self { previous_upload: Some(Arc::new(signals.previous_upload.clone()?)), ..self.clone() };
+        Some(Self { origins: comparison.with_evidence(None, FileOrigins::of), ..comparison })
+    }
+
+    fn new_repository(&self, previous: Option<&PreviousRelease>) -> Option<NewRepository> {
+        let url = self.located.candidates.first().map_or("", |own| &own.source.uri);
+        let has_moved = previous.is_none_or(|release| !release.repository.eq_ignore_ascii_case(url));
+        let is_only_linked = self.history.is_only_linked;
+        let is_new = self.status.address == RepositoryStatus::New && (has_moved || is_only_linked);
+        is_new.then(|| NewRepository { url: url.to_owned(), is_only_linked })
+    }
+}
+
+impl Observed<'_> {
+    /// Whether a control build of the previous release could add a signal.
+    pub fn depends_on_control_build(&self) -> bool {
+        self.history.as_ref().is_some_and(|history| self.package.with_upload(|upload| upload.depends_on_control_build(history)))
+    }
+
+    /// Adds the fact that the previous release could be rebuilt exactly.
+    pub fn add_exact_control_build(&mut self) {
+        if let Some(PackageHistory { earlier: EarlierReleases::WithCommits { source, .. }, .. }) = &mut self.history {
+            source.is_control_exact = true;
+        }
+    }
+
+    /// Finds the risk signals, and the commits that introduced them.
+    pub async fn signals(self) -> Result<RiskSignals, InspectError> {
+        let Self { package, history } = self;
+        let mut record = match &history {
+            Some(history) => package.with_upload(|upload| detect(Observations::Package(upload, history))),
+            None => detect(Observations::FirstRelease),
+        };
+        for signal in &mut record.departures {
+            Box::pin(package.name_commit(signal)).await?;
+        }
+        let has_no_source = package.comparison.status.commit_match().is_none() && package.files.rebuilt.is_none();
+        let previous_upload = match history.map(|history| history.earlier) {
+            Some(EarlierReleases::WithoutCommits { mut previous, .. }) if has_no_source => previous.baselines.pop(),
+            _ => None,
+        };
+        Ok(RiskSignals { record, is_off_branch: package.commits.is_off_branch(), previous_upload })
+    }
+}
+
+impl<'a> Package<'a> {
+    fn of(comparison: &'a SourceComparison, files: Files<'a>) -> Self {
+        let backing = match comparison.located.candidates.first() {
+            _ if files.is_verified => Backing::Rebuild,
+            Some(_) if comparison.status.address == RepositoryStatus::Established => Backing::Commit,
+            _ => Backing::None,
+        };
+        let habits = comparison.as_previous.as_ref().and_then(|own| own.baseline.habits().cloned());
+        let habits = habits.unwrap_or_else(|| Habits::of(&comparison.published, comparison.artifact.packaging));
+        Self { comparison, files, habits, backing, commits: CommitHistory::NotCompared, repository: None, descent: None }
+    }
+
+    fn with_upload<T>(&self, apply: impl FnOnce(Upload<'_>) -> T) -> T {
+        self.comparison.with_evidence(self.files.rebuilt, |evidence| {
+            apply(Upload { evidence, origins: self.files.origins, habits: &self.habits, backing: self.backing, commits: &self.commits })
+        })
+    }
+
+    /// Reads the commits between the previous releases and this one.
+    async fn read_commits(&mut self, previous: &[PreviousRelease]) -> Result<(), InspectError> {
+        let comparison = self.comparison;
+        let Some((own, nearest)) = comparison.located.candidates.first().zip(previous.first()) else { return Ok(()) };
+        self.repository = comparison.repository(&own.source.uri).await?;
+        if let Some((repository, commit)) = self.repository.as_ref().zip(own.source.commit.as_deref()) {
+            let released = Released { commit, version: &comparison.published.version, tag: own.source.reference.as_deref() };
+            let directory = own.directory.as_ref().map(|directory| directory.to_string_lossy()).unwrap_or_default();
+            self.descent = self.descent_in(repository, released, previous, &directory).await?;
+        }
+        let is_named = (comparison.versioned_commit().is_some() || self.files.is_verified) && nearest.tie == CommitMatch::Versioned;
+        self.commits = match &self.descent {
+            None => CommitHistory::NotRead,
+            Some(descent) if is_named => CommitHistory::Read(descent.facts()),
+            Some(descent) => CommitHistory::OfClosestCommit(descent.facts()),
+        };
+        Ok(())
+    }
+
+    async fn descent_in(
+        &self,
+        repository: &Upstream,
+        own: Released<'_>,
+        previous: &[PreviousRelease],
+        directory: &str,
+    ) -> Result<Option<Descent>, InspectError> {
+        let known = || self.comparison.descent.lock().unwrap_or_else(PoisonError::into_inner);
+        let earlier: Vec<_> =
+            previous.iter().map(|one| Released { commit: &one.commit, version: &one.version, tag: one.tag.as_deref() }).collect();
+        let commits: Vec<_> = [own].iter().chain(&earlier).map(|release| release.commit.to_owned()).collect();
+        if let Some(known) = known().as_ref().filter(|known| known.commits == commits) {
+            return Ok(known.descent.clone());
+        }
+        let descent = answered(repository.descent(own, &earlier, directory).await)?;
+        *known() = Some(KnownDescent { commits, descent: descent.clone() });
+        Ok(descent)
+    }
+
+    async fn releases_with_commits(&self, releases: &[PreviousRelease]) -> Result<EarlierReleases, InspectError> {
+        let comparison = self.comparison;
+        let nearest = &releases[0];
+        let previous = self.reference(releases).await?;
+        let has_changed_code = self.with_upload(|upload| upload.has_changed_code(&previous));
+        let is_tagged = comparison.located.candidates.iter().any(|own| own.source.reference.is_some());
+        let source = SourceFacts {
+            source_status: comparison.status,
+            prereleases: comparison.history.prereleases(),
+            is_rollback: comparison.is_rollback,
+            lost: Lost {
+                tag: !is_tagged && releases.iter().all(|release| release.tag.is_some()),
+                provenance: has_changed_code && self.has_lost_provenance().await?,
+            },
+            is_control_exact: false,
+        };
+        let older = if self.has_unchecked_code() { Box::pin(self.older_reference(nearest)).await? } else { None };
+        Ok(EarlierReleases::WithCommits { version: nearest.version.clone(), previous, older, source })
+    }
+
+    /// Fetches much older releases. One is enough, unless the question is whether a file was constant.
+    async fn older_reference(&self, nearest: &PreviousRelease) -> Result<Option<Reference>, InspectError> {
+        let mut older = None;
+        for count in [1, CONSTANT_MIN] {
+            let releases = Box::pin(self.comparison.history.anchors(count, nearest)).await?;
+            if releases.is_empty() {
+                break;
+            }
+            let reference = older.insert(self.reference(&releases).await?);
+            if count == CONSTANT_MIN || !self.with_upload(|upload| upload.may_have_swapped_file(reference)) {
+                break;
+            }
+        }
+        Ok(older)
+    }
+
+    async fn releases_without_commits(&self) -> Result<EarlierReleases, InspectError> {
+        let history = &self.comparison.history;
+        let Some(nearest) = Box::pin(history.nearest_upload()).await? else { return Ok(EarlierReleases::Deleted) };
+        let founders = if self.backing == Backing::Rebuild { Vec::new() } else { Box::pin(history.founding_uploads()).await? };
+        Ok(EarlierReleases::WithoutCommits {
+            version: nearest.version,
+            previous: Reference::without_commit(nearest.baseline),
+            founders: founders.into_iter().map(|founder| Reference::without_commit(founder.baseline)).collect(),
+            has_lost_commit: self.comparison.versioned_commit().is_some() && nearest.names_repository,
+        })
+    }
+
+    /// Reads as much about the nearest of these releases as can affect a signal.
+    async fn reference(&self, releases: &[PreviousRelease]) -> Result<Reference, InspectError> {
+        let comparison = self.comparison;
+        let baselines = releases.iter().map(|release| release.baseline.clone()).collect();
+        let mut reference = Reference { baselines, changes: Some(SourceChanges::default()), contents: None };
+        let has_removed_modules = || self.with_upload(|upload| upload.has_removed_modules(&reference));
+        if self.backing == Backing::Rebuild || !(self.has_unchecked_code() || self.habits.platform.is_some() || has_removed_modules()) {
+            return Ok(reference);
+        }
+        let nearest = &releases[0];
+        let commit = comparison.located.candidates.first().and_then(|own| own.source.commit.as_deref());
+        let changes = match (&self.repository, commit) {
+            (Some(repository), Some(commit)) => {
+                source_changes(repository, [&nearest.commit, commit], [&nearest.version, &comparison.published.version]).await?
+            }
+            (None, Some(_)) => SourceChanges::unknown(),
+            (_, None) => SourceChanges::default(),
+        };
+        if !changes.has_changed_build() || comparison.versioned_commit().is_none() {
+            reference.contents = comparison.shared_contents_before(nearest).await?;
+        }
+        Ok(Reference { changes: Some(changes), ..reference })
+    }
+
+    #[expect(clippy::redundant_closure_for_method_calls, reason = "the path of a method is not general over the upload's lifetime")]
+    fn has_unchecked_code(&self) -> bool {
+        self.backing != Backing::Rebuild && self.with_upload(|upload| upload.has_unchecked_code())
+    }
+
+    async fn dependency_ages(&self, earlier: &EarlierReleases) -> Result<BTreeMap<String, NameAge>, InspectError> {
+        let mut ages = BTreeMap::new();
+        let (EarlierReleases::WithCommits { previous, .. } | EarlierReleases::WithoutCommits { previous, .. }) = earlier else {
+            return Ok(ages);
+        };
+        let artifact = &self.comparison.artifact;
+        for dependency in self.with_upload(|upload| upload.new_dependencies(previous)).into_iter().take(DEPENDENCIES_MAX) {
+            let age = match artifact.registry.age_of(&dependency).await {
+                Err(ListError::Registry(error)) if error.is_temporary() => {
+                    return Err(InspectError::list(&artifact.release.package)(error.into()));
+                }
+                age => age.unwrap_or(NameAge::Unlisted),
+            };
+            ages.insert(dependency.name, age);
+        }
+        Ok(ages)
+    }
+
+    /// Whether the previous release has provenance, and this release has none that verifies.
+    async fn has_lost_provenance(&self) -> Result<bool, InspectError> {
+        let SourceComparison { inspector, artifact, located, dropped_provenance, .. } = self.comparison;
+        if dropped_provenance.is_none() {
+            return Ok(false);
+        }
+        let Some(attestation) = artifact.registry.attestation() else { return Ok(true) };
+        let repository = located.candidates.first().map(|own| own.source.uri.as_str());
+        Ok(inspector.provenance_of(attestation, &artifact.release, repository).await?.state != Standing::Verified)
+    }
+
+    /// Adds to a signal the commit that introduced its install script, start-up file or dependency.
+    async fn name_commit(&self, signal: &mut Departure) -> Result<(), InspectError> {
+        let is_addition = signal.kind.runs_unasked() || signal.kind == DepartureKind::YoungDependency;
+        let Some((repository, descent)) = self.repository.as_ref().zip(self.descent.as_ref()).filter(|_| is_addition) else {
+            return Ok(());
+        };
+        let subject = signal.subject.clone().unwrap_or_default();
+        let places: Vec<(&str, Option<&str>)> = if self.comparison.published.members.iter().any(|file| file.path == subject) {
+            vec![(&subject, None)]
+        } else {
+            let name = subject.rsplit(':').next();
+            self.comparison.commit_files.manifests.own.keys().map(|path| (path.as_str(), name)).collect()
+        };
+        for (path, text) in places {
+            if let Some((commit, by_newcomer)) = answered(repository.introduced(descent, path, text).await)?.flatten() {
+                *signal = signal.clone().in_commit(&commit, by_newcomer);
+                break;
+            }
+        }
+        Ok(())
+    }
+}

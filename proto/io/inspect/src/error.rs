@@ -1,0 +1,93 @@
+//! The errors of an inspection. None of them is evidence about the release itself.
+
+use quorate_proto::Purl;
+use quorate_registries::RegistryError;
+
+use crate::registry::ListError;
+use crate::source::ResolveError;
+
+/// Why a release could not be inspected.
+#[derive(Debug, thiserror::Error)]
+pub enum InspectError {
+    /// A download from the registry failed.
+    #[error("cannot download the published file of {package}")]
+    Registry {
+        /// The release.
+        package: Box<Purl>,
+        /// The cause.
+        #[source]
+        source: RegistryError,
+    },
+    /// The registry does not list the release, or could not be asked.
+    #[error("cannot find {package} in its registry")]
+    List {
+        /// The release.
+        package: Box<Purl>,
+        /// The cause.
+        #[source]
+        source: ListError,
+    },
+    /// The repository could not be reached or stored.
+    #[error("cannot get the source")]
+    Resolve(#[source] Box<ResolveError>),
+    /// The user's settings hide the repository: cloning is off, or its mirror ends before the release.
+    #[error("no result, because the repository cannot be asked: {0}")]
+    Hidden(String),
+    /// Packages of this type have no source comparison.
+    #[error("only a rebuild can check {0}: a source comparison supports PyPI, npm, cargo, Go and Maven")]
+    Unsupported(Box<Purl>),
+    /// A file or directory on this machine could not be read or written.
+    #[error("{activity} failed")]
+    Disk {
+        /// The step that failed.
+        activity: String,
+        /// The cause.
+        #[source]
+        source: std::io::Error,
+    },
+}
+
+impl InspectError {
+    /// Whether a registry, a git host or this machine failed. Such an error says nothing about the package, so no option lets it pass.
+    pub fn is_outage(&self) -> bool {
+        match self {
+            Self::List { source, .. } => source.is_outage(),
+            Self::Hidden(_) | Self::Unsupported(_) => false,
+            Self::Registry { .. } | Self::Resolve(_) | Self::Disk { .. } => true,
+        }
+    }
+
+    pub(crate) fn registry(package: &Purl) -> impl Fn(RegistryError) -> Self + use<'_> {
+        |source| Self::Registry { package: Box::new(package.clone()), source }
+    }
+
+    pub(crate) fn list(package: &Purl) -> impl Fn(ListError) -> Self + use<'_> {
+        |source| Self::List { package: Box::new(package.clone()), source }
+    }
+
+    pub(crate) fn disk(activity: impl Into<String>) -> impl FnOnce(std::io::Error) -> Self {
+        let activity = activity.into();
+        move |source| Self::Disk { activity, source }
+    }
+}
+
+impl From<ResolveError> for InspectError {
+    fn from(error: ResolveError) -> Self {
+        Self::Resolve(Box::new(error))
+    }
+}
+
+/// Separates a repository's permanent failure, which becomes `None`, from a temporary one, which stays an error so that it is retried.
+///
+/// Callers must not treat `None` as a clean answer.
+pub fn answered<T>(answer: Result<T, ResolveError>) -> Result<Option<T>, InspectError> {
+    match answer {
+        Err(error) if error.is_temporary() => Err(error.into()),
+        answer => Ok(answer.ok()),
+    }
+}
+
+/// Formats an error with all of its causes on one line.
+pub fn describe(error: &dyn std::error::Error) -> String {
+    error.source().map_or_else(|| error.to_string(), |cause| format!("{error}: {}", describe(cause)))
+}

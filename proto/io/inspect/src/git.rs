@@ -1,0 +1,468 @@
+//! Finds the commits that may be the source of a release, best first. Serves every ecosystem.
+//!
+//! Searches in this order, and stops when a commit explains every published file:
+//! 1. the commit that the publisher names, if a branch or tag contains it or a commit with the same tree;
+//! 2. tags of the version, in all usual spellings;
+//! 3. the history of the manifest;
+//! 4. commits that contain the published files.
+//!
+//! Nothing is built. The manifests of each commit must fit the release ([`package`]). The commits are sorted by how many
+//! published files they contain byte for byte ([`order`]). The result says how the commit was found, and with which
+//! evidence.
+//!
+//! This module knows nothing about archives, registries or builds.
+
+pub mod address;
+pub mod location;
+mod members;
+pub mod mirror;
+pub mod miss;
+pub mod order;
+pub mod package;
+pub mod repository;
+pub mod signature;
+pub mod tags;
+pub mod version;
+
+mod access;
+mod blobs;
+mod content;
+mod descent;
+mod fetched;
+mod forges;
+mod history;
+mod host;
+mod inspect;
+mod lacks;
+mod listing;
+mod pause;
+mod revisions;
+pub mod scope;
+mod submodules;
+mod target;
+mod upstream;
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use quorate_proto::Timestamp;
+use quorate_proto::result::{FoundBy, SOURCE_EVIDENCE_CHARS_MAX, Source, SourceKind, is_commit};
+use quorate_registries::cache::{Cache, Reuse};
+
+use crate::definition::{Field, Settings};
+use crate::source::{Candidate, Material, ResolveError};
+use address::Forge;
+pub(crate) use descent::SINCE_MAX;
+pub use descent::{Descent, Released};
+pub use forges::{ForgeHost, Forges, ForgesError, PublicRepository, TokenFile};
+use inspect::{CommitInspector, InspectedCommit};
+pub use location::{Direct, Mirror, MirrorError};
+pub use members::{MEMBERS_BYTES_MAX, tar_members};
+pub use mirror::MirrorEnd;
+pub use miss::{Miss, Misses};
+pub use order::{PublishedMember, blob_id};
+pub use package::{ManifestRule, Named};
+pub use repository::ancestry::ChangedFile;
+use repository::history::OWN;
+use repository::{GitError, Tag};
+pub use revisions::Revisions;
+pub use signature::SourceKeys;
+pub use submodules::Submodule;
+use target::Target;
+pub use upstream::{TaggedTree, Upstream};
+pub use version::VersionRule;
+
+/// Most repositories that are searched for one release.
+const REPOSITORIES_MAX: usize = 3;
+/// Most commits of a repository that become candidates.
+const CANDIDATES_MAX: usize = 4;
+/// Most commits that are inspected from the manifest's history, and from the search by content.
+const FOUND_MAX: usize = 8;
+/// Most rounds of the search by content.
+const CONTENT_ROUNDS_MAX: usize = 3;
+/// Most published members that are compared.
+pub const MEMBERS_MAX: usize = 5_000;
+
+/// Settings for reaching repositories, and the keys of trusted signers.
+#[derive(Clone, Debug, Default)]
+pub struct GitAccess {
+    /// Mirrors for addresses with a prefix. The longest matching prefix wins.
+    pub mirrors: Vec<Mirror>,
+    /// The times at which mirrors end. A mirror without one counts as current.
+    pub mirror_ends: Vec<MirrorEnd>,
+    /// Self-hosted forges, in addition to the public ones.
+    pub forges: Vec<Forge>,
+    /// Whether to clone from the forge if an address has no mirror.
+    pub direct: Direct,
+    /// Trusted keys for signatures of tags and commits.
+    pub keys: SourceKeys,
+    /// Whether a stored list of a forge's branches and tags may be used instead of asking again.
+    pub reuse: Reuse,
+}
+
+/// The release to find, in terms that every ecosystem has.
+#[derive(Clone)]
+pub struct Wanted<'a> {
+    /// Possible addresses of the repository, best first: `https://forge/owner/name`.
+    pub repositories: &'a [String],
+    /// The folder in the repository that the publisher names, if any.
+    pub directory: Option<&'a str>,
+    /// The commit that the publisher names, if any.
+    pub commit: Option<&'a str>,
+    /// The package name as in manifests, then other forms that tags may use: `@scope/name`, `name`.
+    pub names: Vec<String>,
+    /// The version, in the ecosystem's spelling.
+    pub version: String,
+    /// When the artifact was published.
+    pub published_at: Option<Timestamp>,
+    /// Members of the published archive that may be unchanged files of the repository. At most [`MEMBERS_MAX`].
+    pub members: Vec<PublishedMember>,
+    /// The ecosystem's rules for comparing versions.
+    pub versions: VersionRule,
+    /// Reads the ecosystem's manifests.
+    pub manifest: &'a dyn ManifestRule,
+    /// Values from a reviewed definition, which replace the search.
+    pub settings: &'a Settings,
+}
+
+impl Wanted<'_> {
+    /// Whether `name` is the name of the wanted package.
+    pub fn is_named(&self, name: &str) -> bool {
+        self.names.first().is_none_or(|own| self.versions.is_same_name(own, name))
+    }
+}
+
+impl GitAccess {
+    /// Finds commits that may be the source, best first, in the first repository that has any.
+    ///
+    /// Repositories move, and old releases still name the old address. So if none of the named repositories has the source,
+    /// this tries the addresses in `later`, which later releases name. An old copy may have a similar commit. Commits that were
+    /// found only by content therefore come after those that a later address has by other ways.
+    pub async fn candidates_or_later(
+        &self,
+        wanted: &Wanted<'_>,
+        later: impl Future<Output = Vec<String>>,
+        cache: &Cache,
+    ) -> Result<Vec<Candidate>, ResolveError> {
+        let is_similar = |candidate: &Candidate| candidate.source.found_by == FoundBy::Content;
+        let is_defined = wanted.settings.contains_key(&Field::Repository);
+        let (mut misses, similar) = match self.candidates(wanted, cache).await {
+            Err(ResolveError::Missing(Misses(misses))) if !is_defined => (misses, Vec::new()),
+            Ok(candidates) if !is_defined && candidates.iter().all(is_similar) => (Vec::new(), candidates),
+            other => return other,
+        };
+        let is_new = |address: &String| wanted.repositories.iter().all(|own| !own.eq_ignore_ascii_case(address));
+        let later: Vec<_> = later.await.into_iter().filter(is_new).collect();
+        match self.candidates_among(&later, wanted, cache).await {
+            Ok(found) if !similar.is_empty() => Ok(found.into_iter().filter(|found| !is_similar(found)).chain(similar).collect()),
+            Err(ResolveError::Missing(_)) if !similar.is_empty() => Ok(similar),
+            Err(ResolveError::Missing(Misses(more))) => {
+                misses.extend(more);
+                Err(ResolveError::Missing(Misses(misses)))
+            }
+            other => other,
+        }
+    }
+
+    /// Finds commits that may be the source, best first, in the first repository named by the release that has any.
+    pub async fn candidates(&self, wanted: &Wanted<'_>, cache: &Cache) -> Result<Vec<Candidate>, ResolveError> {
+        let own = wanted.settings.get(&Field::Repository).map(std::slice::from_ref);
+        match self.candidates_among(own.unwrap_or(wanted.repositories), wanted, cache).await {
+            Err(ResolveError::Missing(Misses(misses))) if misses.is_empty() => Err(Miss::NoAddress.into()),
+            other => other,
+        }
+    }
+
+    async fn candidates_among(&self, addresses: &[String], wanted: &Wanted<'_>, cache: &Cache) -> Result<Vec<Candidate>, ResolveError> {
+        let mut wanted = wanted.clone();
+        if let Some(directory) = wanted.settings.get(&Field::Directory) {
+            wanted.directory = Some(directory);
+        }
+        let mut misses = Vec::new();
+        let mut other = None;
+        for address in addresses.iter().take(REPOSITORIES_MAX) {
+            match Box::pin(self.candidates_at(address, &wanted, cache)).await {
+                Ok(candidates) => return Ok(candidates),
+                Err(ResolveError::Missing(Misses(more))) => {
+                    misses.extend(more);
+                    misses.extend(self.early_end(address, wanted.published_at).map(|at| Miss::MirrorEnds { address: address.clone(), at }));
+                }
+                // The right repository may be the one that does not answer, so no later one takes its place.
+                Err(error) if error.is_temporary() => return Err(error),
+                Err(error) => other = Some(error),
+            }
+        }
+        Err(other.unwrap_or(ResolveError::Missing(Misses(misses))))
+    }
+
+    async fn candidates_at(&self, address: &str, wanted: &Wanted<'_>, cache: &Cache) -> Result<Vec<Candidate>, ResolveError> {
+        let target = self.open(address, wanted, cache).await?;
+        let inspector = CommitInspector::new(target.blobs.clone(), wanted);
+        let mut search = Search { target, inspector, found: Vec::new(), misses: Vec::new() };
+        search.run().await?;
+        // This ends the search, and with it the lock on the repository's copy.
+        let mut candidates = search.candidates(&self.keys).await?;
+        for candidate in candidates.iter_mut().filter(|candidate| !candidate.lacks.is_empty()) {
+            self.add_submodules(candidate, &wanted.members, cache).await?;
+        }
+        Ok(candidates)
+    }
+}
+
+/// A commit that may be the source.
+struct Found {
+    inspection: Arc<InspectedCommit>,
+    by: FoundBy,
+    tag: Option<Tag>,
+}
+
+/// The search in one repository.
+struct Search<'a> {
+    target: Target,
+    inspector: CommitInspector<'a>,
+    found: Vec<Found>,
+    misses: Vec<Miss>,
+}
+
+impl Search<'_> {
+    /// Runs all steps. If one ends at a limit, the commits that were found before are still candidates. A busy forge decides nothing.
+    async fn run(&mut self) -> Result<(), ResolveError> {
+        let Err(error) = self.steps().await else { return Ok(()) };
+        match miss::of_search(&self.target.address, error) {
+            ResolveError::Missing(Misses(more)) => self.misses.extend(more),
+            error => return Err(error),
+        }
+        if self.found.is_empty() { Err(ResolveError::Missing(Misses(std::mem::take(&mut self.misses)))) } else { Ok(()) }
+    }
+
+    async fn steps(&mut self) -> Result<(), GitError> {
+        let wanted = self.inspector.wanted;
+        if let Some(commit) = wanted.settings.get(&Field::Commit) {
+            return self.named(commit, FoundBy::Definition).await;
+        }
+        // Tags are read first, because they need no history.
+        self.tagged().await?;
+        if let Some(commit) = wanted.commit {
+            self.named(commit, FoundBy::PublisherCommit).await?;
+        }
+        if self.is_settled() {
+            return Ok(());
+        }
+        self.target.fetch_history().await?;
+        self.inspector.restart_clock();
+        let found = history::commits(&mut self.inspector).await;
+        self.take(found, FoundBy::ManifestHistory, "the history of its manifests").await?;
+        // Each round looks only for files that the best commit so far does not explain.
+        for _ in 0..CONTENT_ROUNDS_MAX {
+            let best = self.best().map(|found| Arc::clone(&found.inspection));
+            if self.is_settled() {
+                break;
+            }
+            let found = content::commits(&mut self.inspector, best.as_ref().map(|inspection| &inspection.fit)).await;
+            self.take(found, FoundBy::Content, "its contents").await?;
+            if self.best().map(|found| found.inspection.fit.matched) == best.map(|inspection| inspection.fit.matched) {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Step 1: the commit that the publisher or a reviewer names.
+    async fn named(&mut self, commit: &str, by: FoundBy) -> Result<(), GitError> {
+        let mut inspection = None;
+        if is_commit(commit) {
+            let is_tagged = self.found.iter().any(|found| found.inspection.commit.id == commit);
+            if by == FoundBy::Definition || is_tagged || self.target.is_tip(commit) {
+                self.target.fetch_commit(commit).await?;
+            } else if self.is_foreign(commit).await? {
+                self.misses.insert(0, Miss::ForeignCommit { address: self.target.address.clone(), commit: commit.to_owned() });
+                return Ok(());
+            }
+            self.inspector.restart_clock();
+            inspection = self.inspect(commit).await?;
+        }
+        let Some(inspection) = inspection else {
+            self.misses.push(Miss::MissingCommit { address: self.target.address.clone(), commit: commit.chars().take(100).collect() });
+            return Ok(());
+        };
+        match &inspection.package {
+            Ok(_) => self.add(inspection, by, None),
+            Err(why) => self.misses.push(Miss::WrongCommit { commit: commit.to_owned(), why: why.to_string() }),
+        }
+        Ok(())
+    }
+
+    /// Whether the repository has the commit, but outside of the project's own history.
+    async fn is_foreign(&self, commit: &str) -> Result<bool, GitError> {
+        self.target.fetch_history().await?;
+        match self.target.fetch_commit(commit).await {
+            // The history lacks the commit, and a stranger can make it as large as they like.
+            Err(GitError::TooLong { .. }) => return Ok(true),
+            fetched => fetched?,
+        }
+        let repository = self.target.repository();
+        let Some(commit) = repository.find_commit(commit).await? else { return Ok(false) };
+        Ok(!repository.contains(&OWN, &commit).await?)
+    }
+
+    /// Step 2: tags of the version.
+    async fn tagged(&mut self) -> Result<(), GitError> {
+        let wanted = self.inspector.wanted;
+        let tags = self.target.tags(&wanted.names, &wanted.version, wanted.versions).await?;
+        self.target.fetch_tags(&tags).await?;
+        self.inspector.restart_clock();
+        for tag in tags {
+            let inspection = self.inspect(&tag.commit).await?;
+            match inspection.as_ref().map(|inspection| (&inspection.package, inspection)) {
+                Some((Ok(_), inspection)) => self.add(Arc::clone(inspection), FoundBy::Tag, Some(tag)),
+                Some((Err(why @ package::Contradiction::OtherPackages(_)), _)) => {
+                    self.misses.push(Miss::NoManifest { tag: tag.name, why: why.to_string() });
+                }
+                Some((Err(why), _)) => self.misses.push(Miss::MovedTag { tag: tag.name, why: why.to_string() }),
+                None => self.misses.push(Miss::MovedTag { tag: tag.name, why: "leads to no commit".to_owned() }),
+            }
+        }
+        Ok(())
+    }
+
+    /// Inspects the commits that a search found. A search that takes too long ends only its own step.
+    async fn take(&mut self, found: Result<Vec<String>, GitError>, by: FoundBy, what: &str) -> Result<(), GitError> {
+        let found = match found {
+            Ok(found) => found,
+            Err(GitError::TooLong { .. } | GitError::TooLarge { .. }) => {
+                self.misses.push(Miss::TooLong { address: self.target.address.clone(), why: what.to_owned() });
+                return Ok(());
+            }
+            Err(error) => return Err(error),
+        };
+        for id in found.into_iter().take(FOUND_MAX) {
+            let Some(inspection) = self.inspect(&id).await? else { continue };
+            // A commit found by content was chosen because it matches. So it must also state the release's name and version,
+            // or match in more files than it differs.
+            let is_it = inspection.package.as_ref().is_ok_and(|package| {
+                by != FoundBy::Content || package.sureness == package::Sureness::NameAndVersion || inspection.fit.is_telling()
+            });
+            if is_it {
+                self.add(inspection, by, None);
+            }
+        }
+        Ok(())
+    }
+
+    /// Inspects a commit. Returns `None` if the repository does not have it.
+    async fn inspect(&mut self, commit: &str) -> Result<Option<Arc<InspectedCommit>>, GitError> {
+        match self.inspector.inspect(commit).await {
+            Ok(inspection) => Ok(Some(inspection)),
+            Err(error) if matches!(error, GitError::Failed { .. }) && !error.is_temporary() => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Adds a commit. A commit that was found twice keeps the stronger way.
+    fn add(&mut self, inspection: Arc<InspectedCommit>, by: FoundBy, tag: Option<Tag>) {
+        match self.found.iter_mut().find(|found| found.inspection.commit.id == inspection.commit.id) {
+            Some(known) => (known.by, known.tag) = (known.by.min(by), known.tag.take().or(tag)),
+            None => self.found.push(Found { inspection, by, tag }),
+        }
+    }
+
+    fn best(&self) -> Option<&Found> {
+        self.found.iter().max_by_key(|found| (found.inspection.fit.matched, std::cmp::Reverse(found.by)))
+    }
+
+    /// Whether the best commit so far explains every published file that exists in its tree.
+    fn is_settled(&self) -> bool {
+        self.best().is_some_and(|best| best.inspection.fit.is_whole())
+    }
+
+    async fn candidates(mut self, keys: &SourceKeys) -> Result<Vec<Candidate>, ResolveError> {
+        let published = self.inspector.wanted.published_at.map(Timestamp::unix_seconds);
+        // One day (86,400 s) allows for clocks that differ, and for publishers who commit after they have published.
+        let is_late = |inspection: &InspectedCommit| published.is_some_and(|at| inspection.commit.committed_at > at.saturating_add(86_400));
+        if self.found.is_empty() {
+            // Whoever names a commit wants no other.
+            let is_named = self.inspector.wanted.settings.contains_key(&Field::Commit);
+            let late = if is_named { Ok(None) } else { history::late(&mut self.inspector).await };
+            match late.map_err(|error| miss::of_search(&self.target.address, error))? {
+                Some(next) if next.package.is_ok() && next.fit.is_whole() && !is_late(&next) => {
+                    self.add(next, FoundBy::ManifestHistory, None);
+                }
+                late => {
+                    let (address, version) = (self.target.address, self.inspector.wanted.version.clone());
+                    self.misses.push(late.map_or(Miss::NoCommit { address, version: version.clone() }, |late| late_commit(&late, version)));
+                    return Err(ResolveError::Missing(Misses(self.misses)));
+                }
+            }
+        }
+        let is_younger = |found: &Found| is_late(&found.inspection);
+        let best = self.best().map_or((0, 0), |best| (best.inspection.fit.matched, best.inspection.fit.slack()));
+        // Commits that match clearly fewer files come last. Among the others, the stronger way of finding wins.
+        let shortfall =
+            |found: &Found| if found.inspection.fit.matched + best.1 >= best.0 { 0 } else { best.0 - found.inspection.fit.matched };
+        let sureness = |found: &Found| found.inspection.package.as_ref().map(|package| package.sureness).ok();
+        let matched = |found: &Found| std::cmp::Reverse(found.inspection.fit.matched);
+        self.found.sort_by_key(|found| (shortfall(found), is_younger(found), found.by, matched(found), sureness(found)));
+        self.found.truncate(CANDIDATES_MAX);
+        let mut candidates = Vec::new();
+        for found in &self.found {
+            candidates
+                .push(self.candidate(found, is_younger(found), keys).await.map_err(|error| miss::of_search(&self.target.address, error))?);
+        }
+        Ok(candidates)
+    }
+
+    async fn candidate(&self, found: &Found, is_younger: bool, keys: &SourceKeys) -> Result<Candidate, GitError> {
+        let (repository, commit) = (self.target.repository(), &found.inspection.commit);
+        self.target.blobs.complete(&commit.id).await?;
+        let tag_object = found.tag.as_ref().filter(|tag| tag.object != commit.id).map(|tag| tag.object.as_str());
+        let signature = signature::of(repository, tag_object, &commit.id, keys).await?;
+        let directory = found.inspection.package.as_ref().map(|package| package.directory.clone()).ok();
+        let source = Source {
+            kind: SourceKind::Git,
+            uri: self.target.address.clone(),
+            commit: Some(commit.id.clone()),
+            tree: Some(commit.tree.clone()),
+            reference: found.tag.as_ref().map(|tag| format!("refs/tags/{}", tag.name)),
+            directory: directory.clone().filter(|directory| !directory.is_empty()),
+            digest: None,
+            found_by: found.by,
+            evidence: self.evidence(found, is_younger, tag_object),
+            signature,
+        };
+        let material = Material::Commit { repository: repository.clone(), commit: commit.id.clone(), submodules: Vec::new() };
+        let lacks = lacks::of(repository, &commit.id, &self.inspector.wanted.members).await?;
+        let directory = directory.map(PathBuf::from);
+        Ok(Candidate { source, material, time: Some(commit.committed_at), fetched_from: None, directory, lacks })
+    }
+
+    /// Whether only a later release names this repository.
+    fn is_later(&self) -> bool {
+        let wanted = self.inspector.wanted;
+        !wanted.repositories.contains(&self.target.address) && !wanted.settings.contains_key(&Field::Repository)
+    }
+
+    fn evidence(&self, found: &Found, is_younger: bool, tag_object: Option<&str>) -> Option<String> {
+        let is_found_otherwise = !matches!(found.by, FoundBy::PublisherCommit | FoundBy::Tag);
+        let is_warning = |miss: &Miss| matches!(miss, Miss::ForeignCommit { .. } | Miss::TooLong { .. });
+        let against = self.misses.iter().filter(|miss| is_found_otherwise || is_warning(miss)).map(ToString::to_string);
+        let words = [
+            found.inspection.fit.words(),
+            tag_object.map(|id| format!("tag object {id}")),
+            is_younger.then(|| "the commit is younger than the published file".to_owned()),
+            self.target.moved.as_ref().map(|to| format!("the repository is now {to}")),
+            self.is_later().then(|| "a later release names the repository, this one does not".to_owned()),
+        ];
+        let words: Vec<_> = words.into_iter().flatten().chain(against).collect();
+        Some(words.join("; ").chars().take(SOURCE_EVIDENCE_CHARS_MAX).collect::<String>()).filter(|text| !text.is_empty())
+    }
+}
+
+/// Names a commit of the version that is no candidate, because it is younger than the release.
+fn late_commit(inspection: &InspectedCommit, version: String) -> Miss {
+    Miss::LateCommit {
+        commit: inspection.commit.id.clone(),
+        version,
+        at: Timestamp::from_unix_seconds(inspection.commit.committed_at),
+        fit: inspection.fit.words().map(|words| format!(", and {words}")).unwrap_or_default(),
+    }
+}

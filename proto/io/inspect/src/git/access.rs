@@ -1,0 +1,233 @@
+//! Asks a forge about one repository. Decides whether the token is sent, and whether "private" or "gone" is believed.
+//! Implements `docs/forges.md`.
+//!
+//! Forges throttle with the same statuses by which they deny a repository. So a denial counts only while the forge shows a
+//! repository that is known to be public. A token may be able to read private repositories. So it is sent only for those that
+//! the forge also shows without it.
+
+use std::time::Duration;
+
+use quorate_proto::Timestamp;
+use quorate_registries::cache::{Cache, Currency};
+use quorate_registries::secret::redacted;
+
+use super::host::{DENIALS, Failure, FailureKind, Host};
+use super::listing::on_same_host;
+use super::scope;
+use crate::git::repository::GitError;
+use crate::git::repository::exchange::Login;
+use crate::git::repository::remote::{self, Advertised};
+use crate::notes::{Note, now};
+
+/// How long a repository counts as public after the forge has shown it without a token.
+const PUBLIC_FOR: Duration = Duration::from_hours(1);
+/// The same, while the forge shows no repository at all without a token.
+const PUBLIC_IN_NEED_FOR: Duration = Duration::from_hours(30 * 24);
+/// Most public repositories of a host that are remembered, and that are asked after a denial.
+const WITNESSES_MAX: usize = 3;
+
+const UNPROVEN: &str = "; that may be throttling, because the forge shows no public repository either. \
+                        Name one with `source.git_public_repositories` or `--git-public-repository`, or give the node a token";
+const TOKEN_WITHHELD: &str = "; the token was not sent, because the repository may be private. If the token can read only public ones, \
+                              name the host in `source.git_all_public` or `--git-all-public`";
+const TOKEN_REFUSED: &str = "; check whether the token has expired";
+
+/// One repository on a forge, or on a mirror that has an address.
+#[derive(Clone, Copy)]
+pub(super) struct Access<'a> {
+    pub(super) url: &'a str,
+    pub(super) cache: &'a Cache,
+}
+
+impl<'a> Access<'a> {
+    /// Lists the branches and tags. An error that says "private" or "gone" has been confirmed.
+    pub(super) async fn list(self) -> Result<Advertised, GitError> {
+        let Some(host) = Host::of(self.url, self.cache) else { return remote::advertised(self.url).await };
+        if let Some(message) = scope::denial(self.url) {
+            return Err(GitError::Forge { command: "ls-remote".to_owned(), message });
+        }
+        match Box::pin(self.request(&host, || remote::advertised(self.url))).await {
+            Ok((advertised, _)) => Ok(advertised),
+            Err(failure) if failure.kind == FailureKind::Denied => Err(Box::pin(self.weigh(&host, failure)).await),
+            Err(failure) => Err(failure.error),
+        }
+    }
+
+    /// The address to which the forge redirects.
+    pub(super) async fn redirection(self) -> Option<String> {
+        let host = Host::of(self.url, self.cache)?;
+        let login = Box::pin(self.login(&host)).await;
+        host.send(login.as_ref(), async { Ok(remote::redirection(self.url).await) }).await.ok().flatten()
+    }
+
+    /// Whether a redirect to another host may be the forge's answer to everybody, as a notice of a block is. A forge that has moved
+    /// is believed after a day.
+    pub(super) async fn may_send_all_away(self) -> bool {
+        let Some(host) = Host::of(self.url, self.cache).filter(|host| !self.witnesses(host).is_empty()) else { return false };
+        Box::pin(self.answering_witness(&host, None)).await.is_none() && !self.denial_note().count_refusal(now())
+    }
+
+    /// Downloads from a repository that the forge has listed. So a denial is temporary here.
+    pub(super) async fn download<F: Future<Output = Result<(), GitError>>>(self, command: impl Fn() -> F) -> Result<(), GitError> {
+        match (self.try_download(command).await, Host::of(self.url, self.cache)) {
+            (Err(failure), Some(host)) if failure.kind != FailureKind::Settled => Err(host.pause(&failure, None, "")),
+            (done, _) => done.map_err(|failure| failure.error),
+        }
+    }
+
+    /// Downloads from a repository that may have gone or moved.
+    pub(super) async fn try_download<F: Future<Output = Result<(), GitError>>>(self, command: impl Fn() -> F) -> Result<(), Failure> {
+        let Some(host) = Host::of(self.url, self.cache) else { return Ok(Box::pin(command()).await?) };
+        let ((), login) = Box::pin(self.request(&host, command)).await?;
+        host.relax(login.as_ref());
+        Ok(())
+    }
+
+    /// Runs a command with the token, if that may be sent, and again without it if the forge rejects it. Also returns the token used.
+    async fn request<T, F>(self, host: &Host, command: impl Fn() -> F) -> Result<(T, Option<Login>), Failure>
+    where
+        F: Future<Output = Result<T, GitError>>,
+    {
+        let login = self.login(host).await;
+        let failure = match host.send(login.as_ref(), Box::pin(command())).await {
+            Ok(answer) => {
+                self.note_answer(host, login.as_ref());
+                return Ok((answer, login));
+            }
+            Err(failure) => failure,
+        };
+        // Organisations can forbid tokens with a 403, although their repositories are public.
+        let is_rejection = failure.status.is_some_and(|status| status == 403 || DENIALS.contains(&status));
+        let Some(login) = login.filter(|_| is_rejection) else { return Err(failure) };
+        if host.has_long_pause(Some(&login)) {
+            return Err(failure);
+        }
+        if failure.status == Some(401) {
+            tracing::warn!(host = %host.origin, "the forge answers its token with status 401{TOKEN_REFUSED}");
+        }
+        match host.send(None, Box::pin(command())).await {
+            Ok(answer) => {
+                if failure.status == Some(401) {
+                    host.reject(&login);
+                }
+                // The fault was the token's, so the host's pause must not grow.
+                host.relax(Some(&login));
+                self.note_answer(host, None);
+                Ok((answer, None))
+            }
+            Err(_) if scope::forges().is_all_public(&host.origin) => Err(failure),
+            Err(anonymous) => Err(anonymous),
+        }
+    }
+
+    /// The token, if there is one and the repository is public.
+    async fn login(self, host: &Host) -> Option<Login> {
+        let (forges, has_password) = (scope::forges(), redacted(self.url) != self.url);
+        let login = forges.login(&host.origin).filter(|login| !has_password && !host.rejects(login))?;
+        if forges.is_all_public(&host.origin) || self.was_public_within(PUBLIC_FOR) {
+            return Some(login);
+        }
+        let Err(failure) = self.greet(host, None).await else { return Some(login) };
+        if !self.was_public_within(PUBLIC_IN_NEED_FOR) {
+            return None;
+        }
+        let is_throttled = match failure.kind {
+            FailureKind::Settled => true,
+            FailureKind::Redirected => false,
+            FailureKind::Denied => !self.witnesses(host).is_empty() && self.answering_witness(host, None).await.is_none(),
+        };
+        if !is_throttled {
+            self.public_note().remove();
+        }
+        is_throttled.then_some(login)
+    }
+
+    /// Returns the error of a denial if that can be believed, and otherwise a temporary one.
+    async fn weigh(self, host: &Host, failure: Failure) -> GitError {
+        let (forges, login) = (scope::forges(), failure.login.as_ref());
+        let is_token_refused = login.is_some() && failure.status == Some(401);
+        let (is_believed, advice) = match self.answering_witness(host, login).await {
+            // Throttling may have ended or begun between two requests, so both are repeated.
+            Some(witness) => {
+                let is_denied = self.greet(host, login).await.is_err_and(|again| again.kind == FailureKind::Denied);
+                (is_denied && Access { url: &witness, cache: self.cache }.greet(host, login).await.is_ok(), "")
+            }
+            None if is_token_refused => (false, TOKEN_REFUSED),
+            None => {
+                // A small forge may have no public repository that the node could know.
+                let has_lasted = forges.public_at(&host.origin).is_empty() && self.denial_note().count_refusal(now());
+                (has_lasted, if login.is_none() && forges.login(&host.origin).is_some() { TOKEN_WITHHELD } else { UNPROVEN })
+            }
+        };
+        if !is_believed {
+            return host.pause(&failure, None, advice);
+        }
+        self.public_note().remove();
+        if let GitError::Forge { message, .. } = &failure.error {
+            scope::note_denial(self.url, message);
+        }
+        failure.error
+    }
+
+    /// Other repositories of the host that are known to be public.
+    fn witnesses(self, host: &Host) -> Vec<String> {
+        let read: Vec<String> = self.witness_note(host).read().unwrap_or_default();
+        let all = scope::forges().public_at(&host.origin).into_iter().chain(read);
+        let own = redacted(self.url);
+        let others = all.filter(|other| !other.trim_end_matches(".git").eq_ignore_ascii_case(own.trim_end_matches(".git")));
+        others.filter_map(|other| on_same_host(self.url, &other)).take(WITNESSES_MAX).collect()
+    }
+
+    /// The first of them that the forge shows now.
+    async fn answering_witness(self, host: &Host, login: Option<&Login>) -> Option<String> {
+        for witness in self.witnesses(host) {
+            let access = Access { url: &witness, cache: self.cache };
+            match access.greet(host, login).await.map_err(|failure| failure.kind) {
+                Ok(()) => return Some(witness),
+                Err(FailureKind::Settled) => break,
+                Err(FailureKind::Denied | FailureKind::Redirected) => {}
+            }
+        }
+        None
+    }
+
+    /// Asks in one request whether the forge shows the repository.
+    async fn greet(self, host: &Host, login: Option<&Login>) -> Result<(), Failure> {
+        host.send(login, Box::pin(remote::greet(self.url))).await?;
+        self.note_answer(host, login);
+        Ok(())
+    }
+
+    /// Remembers that the forge has shown the repository.
+    fn note_answer(self, host: &Host, login: Option<&Login>) {
+        self.denial_note().remove();
+        if login.is_none() {
+            self.public_note().write(&now());
+        } else if !scope::forges().is_all_public(&host.origin) {
+            return;
+        }
+        let (note, own) = (self.witness_note(host), redacted(self.url));
+        let mut witnesses: Vec<String> = note.read().unwrap_or_default();
+        if !witnesses.contains(&own) {
+            witnesses.insert(0, own);
+            witnesses.truncate(WITNESSES_MAX);
+            note.write(&witnesses);
+        }
+    }
+
+    fn was_public_within(self, age: Duration) -> bool {
+        self.public_note().read::<Timestamp>().is_some_and(|at| Currency::Within(age).allows(at, now()))
+    }
+
+    fn public_note(self) -> Note<'a> {
+        Note::of(self.cache, "public", self.url)
+    }
+
+    fn denial_note(self) -> Note<'a> {
+        Note::of(self.cache, "denied", self.url)
+    }
+
+    fn witness_note(self, host: &Host) -> Note<'a> {
+        Note::of(self.cache, "witnesses", &host.origin)
+    }
+}

@@ -1,0 +1,107 @@
+//! Finds the repository's address in a longer address from a package's metadata. Does no I/O.
+//!
+//! Publishers write these addresses. Only those of public forges, and of forges that the operator admits, count as repositories.
+
+use std::collections::BTreeSet;
+use std::sync::{PoisonError, RwLock};
+
+use quorate_registries::secret::redacted;
+use quorate_rules::git::url::RepositoryUrl;
+use url::Url;
+
+/// The forges that the operator has admitted. The set belongs to the process, so that parsers of metadata need no configuration.
+static ADMITTED: RwLock<BTreeSet<Forge>> = RwLock::new(BTreeSet::new());
+
+/// A self-hosted forge: a host name, or the beginning of its repositories' addresses.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Deserialize)]
+#[serde(try_from = "String")]
+pub struct Forge(Url);
+
+/// A text that is not a valid [`Forge`].
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[error("`{0}` is not a valid forge: expected a host or an address without a password, such as git.example or https://git.example:8443/")]
+pub struct ForgeError(String);
+
+impl std::str::FromStr for Forge {
+    type Err = ForgeError;
+
+    fn from_str(text: &str) -> Result<Self, ForgeError> {
+        let url = if text.contains("://") { Url::parse(text) } else { Url::parse(&format!("https://{text}")) };
+        let url = url.ok().filter(|url| is_web(url) && !text.contains(['@', '?', '#', '*']) && !text.starts_with('/'));
+        url.map(Self).ok_or_else(|| ForgeError(redacted(text)))
+    }
+}
+
+impl TryFrom<String> for Forge {
+    type Error = ForgeError;
+
+    fn try_from(text: String) -> Result<Self, ForgeError> {
+        text.parse()
+    }
+}
+
+impl Forge {
+    /// Makes [`repository`] recognise this forge's addresses.
+    pub fn admit(self) {
+        ADMITTED.write().unwrap_or_else(PoisonError::into_inner).insert(self);
+    }
+
+    /// The address of the repository at `path`, if `url` belongs to this forge. Scheme and port are the operator's.
+    fn address(&self, url: &Url, path: &str) -> Option<String> {
+        let is_here = url.host_str()?.eq_ignore_ascii_case(self.0.host_str()?)
+            && (!is_web(url) || url.port().is_none() || url.port() == self.0.port());
+        let is_below = format!("/{path}").to_lowercase().starts_with(&self.0.path().to_lowercase());
+        (is_here && is_below).then(|| format!("{}/{path}", self.0.origin().ascii_serialization()))
+    }
+}
+
+/// Reduces an address to `https://forge/owner/name`, where the owner may have subgroups. Returns `None` for an unknown host.
+pub fn repository(url: &str) -> Option<String> {
+    match RepositoryUrl::parse(url)? {
+        RepositoryUrl::Public(repository) => Some(repository),
+        RepositoryUrl::SelfHosted { url, path } => {
+            ADMITTED.read().unwrap_or_else(PoisonError::into_inner).iter().find_map(|forge| forge.address(&url, &path))
+        }
+    }
+}
+
+fn is_web(url: &Url) -> bool {
+    ["https", "http"].contains(&url.scheme())
+}
+
+#[cfg(test)]
+mod tests {
+    #![expect(clippy::unwrap_used, reason = "tests")]
+    use super::*;
+
+    #[test]
+    fn a_gitlab_path_keeps_its_subgroups_and_loses_its_page() {
+        for end in ["", "/", ".git", "/-/tree/main/x.git", "/issues", "/blob/main/README.md", "#readme"] {
+            assert_eq!(repository(&format!("git+https://gitlab.com/o/group/n{end}")).unwrap(), "https://gitlab.com/o/group/n", "{end}");
+        }
+        assert_eq!(repository("https://gitlab.com/o/src/n.git").unwrap(), "https://gitlab.com/o/src/n");
+        assert_eq!(repository("https://github.com/o/n/discussions").unwrap(), "https://github.com/o/n");
+        for path in ["o", "o/-/issues", "groups/o/-/issues", "o/g/.git", "o/%2e%2e%2f/n"] {
+            assert_eq!(repository(&format!("https://gitlab.com/{path}")), None, "{path}");
+        }
+    }
+
+    #[test]
+    fn a_self_hosted_forge_counts_only_as_far_as_it_is_admitted() {
+        let address = "https://own.example:8443/team/n";
+        assert_eq!(repository(address), None);
+        "own.example:8443/team/".parse::<Forge>().unwrap().admit();
+        for url in [address, "ssh://git@own.example:22/team/n.git", "http://own.example/team/n/src/branch/main"] {
+            assert_eq!(repository(url).unwrap(), address, "{url}");
+        }
+        for url in ["https://own.example:9/team/n", "https://own.example:8443/other/n", "https://own.example.other.example/team/n"] {
+            assert_eq!(repository(url), None, "{url}");
+        }
+        "plain.example".parse::<Forge>().unwrap().admit();
+        assert_eq!(repository("git://plain.example/n.git").unwrap(), "https://plain.example/n.git");
+        assert_eq!(repository("https://plain.example/n"), None);
+        for text in ["", "https://", "/srv/git", "file:///srv", "*.example", "https://me:secret@own.example"] {
+            assert!(!text.parse::<Forge>().unwrap_err().to_string().contains("secret"));
+        }
+    }
+}

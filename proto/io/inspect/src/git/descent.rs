@@ -1,0 +1,240 @@
+//! Finds out how the commit of a release stands to those of its predecessors. Implements the repository's side of
+//! `docs/spec/track-record.md`.
+//!
+//! This module and [`branch`] ask git. [`facts`] turns the answers into departures, and [`backport`] compares changes; both are pure.
+//! A release that descends from its predecessor on the default branch needs only the first questions.
+
+mod branch;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use quorate_proto::result::{SignedObject, is_commit};
+use quorate_proto::track_record::TrackRecord;
+use quorate_proto::track_record::{Departure, Person};
+use quorate_rules::signals::commits::merge_among;
+use quorate_rules::signals::commits::{CommitFacts, Signing};
+use quorate_rules::signals::{Observations, detect};
+
+use super::signature::is_signed;
+use super::upstream::{FILE_BYTES_MAX, Upstream};
+use crate::git::repository::ancestry::{Authored, Identity, Span};
+use crate::git::repository::{GitError, Tag};
+use crate::source::ResolveError;
+
+/// Most commits since the predecessor whose people are read.
+pub(crate) const SINCE_MAX: usize = 2_000;
+/// Commits up to the predecessor that are searched for known people: at first, and if somebody is not among them.
+const KNOWN_STEPS: [usize; 2] = [200, 200_000];
+/// Most changes of a file that are searched for a text.
+const EDITS_MAX: usize = 64;
+/// How many releases make a habit.
+const HABIT: usize = 3;
+
+/// A release and its commit.
+#[derive(Clone, Copy, Debug)]
+pub struct Released<'a> {
+    /// The commit's full object name.
+    pub commit: &'a str,
+    /// The version.
+    pub version: &'a str,
+    /// The tag, with or without `refs/tags/`.
+    pub tag: Option<&'a str>,
+}
+
+/// How the commit of a release stands to those of its predecessors.
+#[derive(Clone, Debug, Default)]
+pub struct Descent {
+    /// The departures. All are notable.
+    pub departures: Vec<Departure>,
+    /// Who has committed or tagged since the predecessor, the new people first.
+    pub people: Vec<Person>,
+    /// The number of commits since the predecessor that change the package.
+    pub(crate) commits: usize,
+    /// Whether the commit is off the branch of the predecessors.
+    pub is_off_branch: bool,
+    commit: String,
+    earlier: Vec<String>,
+    folder: String,
+    /// The commits since the predecessor that somebody new made.
+    by_newcomers: BTreeSet<String>,
+    facts: Arc<CommitFacts>,
+}
+
+impl Descent {
+    /// What git has said about the commits, as the rules read it.
+    pub(crate) fn facts(&self) -> Arc<CommitFacts> {
+        Arc::clone(&self.facts)
+    }
+}
+
+/// What the commit and the tag of a release state.
+#[derive(Clone, Debug, Default)]
+struct Marks {
+    is_present: bool,
+    is_signed: bool,
+    tagger: Option<Identity>,
+}
+
+impl Upstream {
+    /// Compares a release with one to three predecessors, the nearest first. `folder` is the package's, and empty at the top.
+    pub async fn descent(&self, own: Released<'_>, earlier: &[Released<'_>], folder: &str) -> Result<Descent, ResolveError> {
+        let earlier: Vec<_> = earlier.iter().copied().filter(|one| is_commit(one.commit)).collect();
+        if earlier.is_empty() || !is_commit(own.commit) {
+            return Ok(Descent::default());
+        }
+        let facts = Box::pin(self.facts(own, &earlier, folder)).await.map_err(|error| self.failure(error))?;
+        let TrackRecord { departures, people, .. } = detect(Observations::Commits(&facts));
+        Ok(Descent {
+            departures,
+            people,
+            commits: facts.relevant().count(),
+            is_off_branch: facts.off_branch.is_some(),
+            commit: own.commit.to_owned(),
+            earlier: earlier.iter().map(|one| one.commit.to_owned()).collect(),
+            folder: folder.to_owned(),
+            by_newcomers: facts.by_newcomers(),
+            facts: Arc::new(facts),
+        })
+    }
+
+    /// Finds the commit since the predecessor that added a file whose path ends with `path`, or that added `text` to it.
+    /// Also returns whether a newcomer made that commit. Files in the package's folder come first.
+    pub async fn introduced(&self, descent: &Descent, path: &str, text: Option<&str>) -> Result<Option<(String, bool)>, ResolveError> {
+        if descent.earlier.is_empty() {
+            return Ok(None);
+        }
+        let found = self.introduction(descent, path, text).await.map_err(|error| self.failure(error))?;
+        Ok(found.map(|commit| (commit.clone(), descent.by_newcomers.contains(&commit))))
+    }
+
+    async fn introduction(&self, descent: &Descent, path: &str, text: Option<&str>) -> Result<Option<String>, GitError> {
+        let bases: Vec<_> = descent.earlier.iter().map(String::as_str).collect();
+        let span = Span { tip: &descent.commit, bases: &bases, count_max: SINCE_MAX };
+        let escaped: String = path.chars().flat_map(|c| "*?[\\".contains(c).then_some('\\').into_iter().chain([c])).collect();
+        let mut edits = self.repository().edits(span, &[&format!(":(glob)**/{escaped}")]).await?;
+        edits.retain(|edit| edit.file.after.is_some() && (text.is_some() || edit.file.before.is_none()));
+        // The oldest comes first: a later merge repeats its change.
+        edits.reverse();
+        edits.sort_by_key(|edit| (!std::path::Path::new(&edit.file.path).starts_with(&descent.folder), edit.file.path.len()));
+        edits.truncate(EDITS_MAX);
+        let Some(text) = text else { return Ok(edits.into_iter().next().map(|edit| edit.commit)) };
+        let texts = self.texts(&edits.iter().map(|edit| &edit.file).collect::<Vec<_>>()).await?;
+        let count = |id: &Option<String>| id.as_ref().and_then(|id| texts.get(id)).map_or(0, |content| content.matches(text).count());
+        Ok(edits.into_iter().find(|edit| count(&edit.file.after) > count(&edit.file.before)).map(|edit| edit.commit))
+    }
+
+    async fn facts(&self, own: Released<'_>, earlier: &[Released<'_>], folder: &str) -> Result<CommitFacts, GitError> {
+        let bases: Vec<_> = earlier.iter().map(|one| one.commit).collect();
+        let span = Span { tip: own.commit, bases: &bases, count_max: SINCE_MAX };
+        let all = [&[own], earlier].concat();
+        let in_folder = async { if folder.is_empty() { Ok(None) } else { self.repository().touching(span, folder).await.map(Some) } };
+        let (mut marks, since, in_folder, is_merged) =
+            tokio::try_join!(self.marks(&all), self.repository().authored(span, &[]), in_folder, self.is_merged(own.commit))?;
+        let own_marks = marks.remove(0);
+        for (one, marks) in earlier.iter().zip(&mut marks) {
+            if self.is_left_over(one.commit).await? {
+                *marks = Marks::default();
+            }
+        }
+        let present: Vec<_> = earlier.iter().zip(&marks).filter(|(_, marks)| marks.is_present).map(|(one, _)| *one).collect();
+        let mut facts = CommitFacts { commit: own.commit.to_owned(), since, in_folder, tagger: own_marks.tagger, ..CommitFacts::default() };
+
+        facts.known.taggers = marks.iter().filter_map(|marks| Some(marks.tagger.as_ref()?.mail.clone())).collect();
+        for count_max in KNOWN_STEPS {
+            facts.known.committers = self.mails(&present, count_max).await?;
+            if !facts.has_stranger() {
+                break;
+            }
+        }
+        if is_merged && facts.new_committer().is_some() {
+            facts.merge = self.merge_of(own.commit).await?;
+        }
+        if !own_marks.is_signed && marks.iter().all(|marks| marks.is_signed) && self.was_signed_before(earlier).await? {
+            facts.signing = Signing::Dropped;
+        }
+        let is_child = own.commit == bases[0] || facts.since.iter().any(|commit| commit.parents.iter().any(|parent| parent == bases[0]));
+        if !marks[0].is_present || (!is_child && self.has_rewritten(own, earlier).await?) {
+            facts.rewritten = Some(earlier[0].version.to_owned());
+        }
+        if !is_merged {
+            facts.off_branch = self.off_branch(own, &present).await?;
+        }
+        Ok(facts)
+    }
+
+    async fn mails(&self, releases: &[Released<'_>], count_max: usize) -> Result<Arc<BTreeSet<String>>, GitError> {
+        self.repository().mails(&releases.iter().map(|one| one.commit).collect::<Vec<_>>(), count_max).await
+    }
+
+    /// Reads the commits and tags of releases, all at once.
+    async fn marks(&self, releases: &[Released<'_>]) -> Result<Vec<Marks>, GitError> {
+        let names = releases.iter().flat_map(|one| {
+            let tag = one.tag_name().filter(|tag| !tag.contains(char::is_whitespace));
+            [one.commit.to_owned(), tag.map_or_else(|| one.commit.to_owned(), |tag| format!("refs/tags/{tag}"))]
+        });
+        let names: Vec<_> = names.collect();
+        let objects = self.repository().objects(&names.iter().map(String::as_str).collect::<Vec<_>>(), FILE_BYTES_MAX).await?;
+        let marks = releases.iter().zip(objects.chunks_exact(2)).map(|(release, pair)| {
+            // A tag says something only about the commit that it names.
+            let tag = pair[1].as_deref().filter(|tag| tag.starts_with(format!("object {}\n", release.commit).as_bytes()));
+            let commit = pair[0].as_deref();
+            Marks {
+                is_present: commit.is_some(),
+                is_signed: commit.is_some_and(|commit| is_signed(commit, SignedObject::Commit))
+                    || tag.is_some_and(|tag| is_signed(tag, SignedObject::Tag)),
+                tagger: tag.and_then(tagger),
+            }
+        });
+        Ok(marks.collect())
+    }
+
+    /// Whether the releases before a single predecessor were signed, too.
+    async fn was_signed_before(&self, earlier: &[Released<'_>]) -> Result<bool, GitError> {
+        let [only] = earlier else { return Ok(true) };
+        let tags = self.repository().tags().await?;
+        Ok(self.marks(&only.preceding(&tags)).await?.iter().all(|marks| marks.is_signed))
+    }
+
+    /// The merge by which the default branch got a commit. `None` if the commit was made on that branch.
+    async fn merge_of(&self, commit: &str) -> Result<Option<Authored>, GitError> {
+        let Some(tip) = self.tip() else { return Ok(None) };
+        let span = Span { tip, bases: &[commit], count_max: branch::LATER_MAX };
+        Ok(merge_among(self.repository().authored(span, &["--ancestry-path"]).await?, tip, commit))
+    }
+}
+
+impl<'a> Released<'a> {
+    fn tag_name(&self) -> Option<&'a str> {
+        self.tag.map(|tag| tag.strip_prefix("refs/tags/").unwrap_or(tag))
+    }
+
+    /// The releases that complete a habit with this one: those of the next lower tags of the same form.
+    fn preceding<'t>(&self, tags: &'t [Tag]) -> Vec<Released<'t>> {
+        let Some(prefix) = self.tag_name().and_then(|tag| tag.strip_suffix(self.version.trim_start_matches('v'))) else {
+            return Vec::new();
+        };
+        let releases = tags.iter().filter_map(|tag| {
+            let version = tag.name.strip_prefix(prefix).filter(|rest| rest.split('.').all(|part| part.parse::<u64>().is_ok()))?;
+            Some(Released { commit: &tag.commit, version, tag: Some(&tag.name) })
+        });
+        let mut lower: Vec<_> = releases.filter(|one| one.numbers() < self.numbers()).collect();
+        lower.sort_by_key(|one| std::cmp::Reverse(one.numbers()));
+        lower.truncate(HABIT - 1);
+        lower
+    }
+
+    /// The leading numbers of the version, which every ecosystem orders alike.
+    fn numbers(&self) -> Vec<u64> {
+        let leading = self.version.trim_start_matches('v').split(|c: char| !c.is_ascii_digit() && c != '.').next().unwrap_or_default();
+        leading.split('.').map_while(|part| part.parse().ok()).collect()
+    }
+}
+
+/// Reads the header `tagger NAME <MAIL> TIME` of a tag object.
+fn tagger(tag: &[u8]) -> Option<Identity> {
+    let text = String::from_utf8_lossy(tag);
+    let line = text.lines().take_while(|line| !line.is_empty()).find_map(|line| line.strip_prefix("tagger "))?;
+    let (name, rest) = line.split_once('<')?;
+    Some(Identity::new(name, rest.split_once('>')?.0))
+}

@@ -1,0 +1,252 @@
+//! The operator's settings for forges: tokens, repositories that are known to be public, and the file with the ends of mirrors.
+//!
+//! The settings hold no secret. A token is read at each use, so a renewed one needs no restart.
+
+use std::path::{Path, PathBuf};
+
+use quorate_registries::secret::redacted;
+use url::Url;
+
+use crate::git::repository::exchange::Login;
+
+/// The usual variables for tokens: the variable, its forge, and variables that name another forge for it.
+const VARIABLES: [(&str, &str, &[&str]); 5] = [
+    ("GH_TOKEN", "github.com", &["GITHUB_SERVER_URL"]),
+    ("GITHUB_TOKEN", "github.com", &["GITHUB_SERVER_URL"]),
+    ("GITLAB_TOKEN", "gitlab.com", &["GITLAB_HOST", "CI_SERVER_URL"]),
+    ("CODEBERG_TOKEN", "codeberg.org", &[]),
+    ("BITBUCKET_TOKEN", "bitbucket.org", &[]),
+];
+
+/// A public repository of each public forge.
+const WELL_KNOWN: [&str; 8] = [
+    "https://github.com/git/git.git",
+    "https://gitlab.com/gitlab-org/gitlab-runner.git",
+    "https://codeberg.org/forgejo/forgejo.git",
+    "https://bitbucket.org/atlassian/aui.git",
+    "https://gitlab.gnome.org/GNOME/glib.git",
+    "https://gitlab.freedesktop.org/mesa/mesa.git",
+    "https://salsa.debian.org/apt-team/apt.git",
+    "https://invent.kde.org/frameworks/kcoreaddons.git",
+];
+
+/// Settings for forges. The default has no tokens.
+#[derive(Clone, Debug, Default)]
+pub struct Forges {
+    files: Vec<TokenFile>,
+    variables: Vec<(ForgeHost, &'static str)>,
+    all_public: Vec<ForgeHost>,
+    public: Vec<PublicRepository>,
+    mirror_ends_file: Option<PathBuf>,
+}
+
+/// A host that is reached over HTTPS: `forge.example` or `https://forge.example:8443`.
+#[derive(Clone, Debug, PartialEq, Eq, serde::Deserialize)]
+#[serde(try_from = "String")]
+pub struct ForgeHost(String);
+
+/// The file with the token for a host: `HOST=FILE`. The file has the token, or `USER:TOKEN`.
+#[derive(Clone, Debug, PartialEq, Eq, serde::Deserialize)]
+#[serde(try_from = "String")]
+pub struct TokenFile {
+    host: ForgeHost,
+    /// The file.
+    pub path: PathBuf,
+}
+
+/// The address of a repository that anybody can clone.
+#[derive(Clone, Debug, PartialEq, Eq, serde::Deserialize)]
+#[serde(try_from = "String")]
+pub struct PublicRepository(String);
+
+/// A setting for forges that cannot be used. No message quotes what may be a token.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum ForgesError {
+    /// The text is not a valid [`ForgeHost`].
+    #[error("expected a host such as forge.example or https://forge.example:8443, without a path: tokens are sent only over HTTPS")]
+    Host,
+    /// The text is not a valid [`TokenFile`].
+    #[error("expected HOST=FILE, such as forge.example=forge.token")]
+    Rule,
+    /// The text is not a valid [`PublicRepository`].
+    #[error("`{0}` is not a valid repository: expected an address without a password, such as https://forge.example/owner/name.git")]
+    Repository(String),
+    /// The file of a token cannot be used.
+    #[error("the token file for {host} cannot be used: {reason}; name a file whose only line is the token")]
+    File {
+        /// The token's host.
+        host: String,
+        /// The fault of the file.
+        reason: String,
+    },
+}
+
+impl Forges {
+    /// Settings with the tokens in the forges' usual variables, such as `GITHUB_TOKEN`.
+    pub fn of_environment() -> Self {
+        Self { variables: variables(|name| std::env::var(name).ok()), ..Self::default() }
+    }
+
+    /// Adds tokens from files, which come before those from variables. Fails if a file has no token.
+    pub fn with_tokens(mut self, files: &[TokenFile]) -> Result<Self, ForgesError> {
+        for file in files {
+            file.login()?;
+        }
+        self.files.extend_from_slice(files);
+        Ok(self)
+    }
+
+    /// Adds hosts on which everything that the token can read may be published.
+    #[must_use]
+    pub fn with_all_public(mut self, hosts: &[ForgeHost]) -> Self {
+        self.all_public.extend_from_slice(hosts);
+        self
+    }
+
+    /// Adds repositories that show whether their forge answers.
+    #[must_use]
+    pub fn with_public(mut self, repositories: &[PublicRepository]) -> Self {
+        self.public.extend_from_slice(repositories);
+        self
+    }
+
+    /// Sets the file that has a [`MirrorEnd`](super::MirrorEnd) on each line.
+    #[must_use]
+    pub fn with_mirror_ends_file(self, path: Option<PathBuf>) -> Self {
+        Self { mirror_ends_file: path, ..self }
+    }
+
+    pub(super) fn mirror_ends_file(&self) -> Option<&Path> {
+        self.mirror_ends_file.as_deref()
+    }
+
+    /// The token for `origin`, which is a scheme with a host and a port.
+    pub(super) fn login(&self, origin: &str) -> Option<Login> {
+        if let Some(file) = self.files.iter().find(|file| file.host.0 == origin) {
+            return file.login().inspect_err(|error| tracing::warn!(%error, "the forge is asked without a token")).ok();
+        }
+        let (host, variable) = self.variables.iter().find(|(host, _)| host.0 == origin)?;
+        host.login(&std::env::var(variable).ok()?)
+    }
+
+    pub(super) fn is_all_public(&self, origin: &str) -> bool {
+        self.all_public.iter().any(|host| host.0 == origin)
+    }
+
+    /// The repositories at `origin` that the operator names or that are well known.
+    pub(super) fn public_at(&self, origin: &str) -> Vec<String> {
+        let all = self.public.iter().map(|repository| repository.0.as_str()).chain(WELL_KNOWN);
+        all.filter(|address| address.strip_prefix(origin).is_some_and(|path| path.starts_with('/'))).map(str::to_owned).collect()
+    }
+}
+
+/// The variables that have a token, each with its forge. On a self-hosted forge, CI sets the same variables as on the public one.
+fn variables(value: impl Fn(&str) -> Option<String>) -> Vec<(ForgeHost, &'static str)> {
+    let set = |name: &str| value(name).filter(|text| !text.is_empty());
+    let with_host = |(variable, usual, others): (&'static str, &str, &[&str])| {
+        set(variable)?;
+        let host = others.iter().find_map(|name| set(name)).unwrap_or_else(|| usual.to_owned());
+        Some((host.parse().ok()?, variable))
+    };
+    VARIABLES.into_iter().filter_map(with_host).collect()
+}
+
+impl ForgeHost {
+    /// Reads `TOKEN` or `USER:TOKEN`. `None` if the text cannot be a token.
+    fn login(&self, text: &str) -> Option<Login> {
+        // Bitbucket wants its own name for the user. Other forges take GitHub's.
+        let user = if self.0 == "https://bitbucket.org" { "x-token-auth" } else { "x-access-token" };
+        let (user, token) = text.trim().split_once(':').unwrap_or((user, text.trim()));
+        (!token.is_empty() && token.bytes().all(|byte| byte.is_ascii_graphic())).then(|| Login::new(&self.0, user, token))
+    }
+}
+
+impl TokenFile {
+    fn login(&self) -> Result<Login, ForgesError> {
+        let unusable = |reason: String| ForgesError::File { host: self.host.0.clone(), reason };
+        let text = std::fs::read_to_string(&self.path).map_err(|error| unusable(error.to_string()))?;
+        self.host.login(&text).ok_or_else(|| unusable("it is empty, or has spaces or several lines".to_owned()))
+    }
+}
+
+impl std::str::FromStr for ForgeHost {
+    type Err = ForgesError;
+
+    fn from_str(text: &str) -> Result<Self, ForgesError> {
+        let url = if text.contains("://") { Url::parse(text) } else { Url::parse(&format!("https://{text}")) };
+        // Git would read a `*` as a pattern of hosts.
+        let url = url.ok().filter(|url| url.scheme() == "https" && url.path() == "/" && !text.contains(['@', '*', '?', '#']));
+        url.map(|url| Self(url.origin().ascii_serialization())).ok_or(ForgesError::Host)
+    }
+}
+
+impl std::str::FromStr for TokenFile {
+    type Err = ForgesError;
+
+    fn from_str(text: &str) -> Result<Self, ForgesError> {
+        let (host, path) = text.split_once('=').filter(|(_, path)| !path.is_empty()).ok_or(ForgesError::Rule)?;
+        Ok(Self { host: host.parse()?, path: path.into() })
+    }
+}
+
+impl std::str::FromStr for PublicRepository {
+    type Err = ForgesError;
+
+    fn from_str(text: &str) -> Result<Self, ForgesError> {
+        let url = Url::parse(text).ok().filter(|url| ["https", "http"].contains(&url.scheme()) && url.path() != "/" && !text.contains('@'));
+        url.map(|url| Self(url.into())).ok_or_else(|| ForgesError::Repository(redacted(text)))
+    }
+}
+
+impl TryFrom<String> for ForgeHost {
+    type Error = ForgesError;
+
+    fn try_from(text: String) -> Result<Self, ForgesError> {
+        text.parse()
+    }
+}
+
+impl TryFrom<String> for TokenFile {
+    type Error = ForgesError;
+
+    fn try_from(text: String) -> Result<Self, ForgesError> {
+        text.parse()
+    }
+}
+
+impl TryFrom<String> for PublicRepository {
+    type Error = ForgesError;
+
+    fn try_from(text: String) -> Result<Self, ForgesError> {
+        text.parse()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_token_is_only_for_one_host_over_https() {
+        for text in ["http://forge.example", "forge.example/team", "*.example", "me:secret@forge.example", ""] {
+            assert!(text.parse::<ForgeHost>().is_err(), "{text}");
+        }
+        assert_eq!("Forge.example:443".parse::<ForgeHost>().ok(), Some(ForgeHost("https://forge.example".to_owned())));
+    }
+
+    #[test]
+    fn the_token_of_a_self_hosted_forge_is_not_for_the_public_one() {
+        let hosts = |server: &str| {
+            let value = |name: &str| match name {
+                "GITHUB_TOKEN" => Some("token".to_owned()),
+                "GITHUB_SERVER_URL" => Some(server.to_owned()),
+                _ => None,
+            };
+            variables(value).into_iter().map(|(host, _)| host.0).collect::<Vec<_>>()
+        };
+        assert_eq!(hosts(""), ["https://github.com"]);
+        assert_eq!(hosts("https://forge.example"), ["https://forge.example"]);
+        assert_eq!(hosts("http://forge.example"), [""; 0]);
+    }
+}

@@ -1,0 +1,80 @@
+//! Inspects commits. Each commit is inspected once, even if several searches find it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use super::Wanted;
+use super::blobs::Blobs;
+use super::order::{self, Fit};
+use super::package::{self, Contradiction, Package};
+use crate::git::repository::{Commit, EntryKind, GitError};
+
+/// Time limit for all searches in one repository.
+const SEARCH_MAX: Duration = Duration::from_mins(4);
+
+/// The parts of the wanted release that a commit contains.
+#[derive(Debug)]
+pub(super) struct InspectedCommit {
+    pub(super) commit: Commit,
+    /// The wanted package, or why this commit cannot be its source.
+    pub(super) package: Result<Package, Contradiction>,
+    pub(super) fit: Fit,
+}
+
+/// Inspects the commits of one repository, and remembers the results.
+pub(super) struct CommitInspector<'a> {
+    pub(super) blobs: Blobs,
+    pub(super) wanted: &'a Wanted<'a>,
+    inspected: BTreeMap<String, Arc<InspectedCommit>>,
+    until: Instant,
+}
+
+impl<'a> CommitInspector<'a> {
+    pub(super) fn new(blobs: Blobs, wanted: &'a Wanted<'a>) -> Self {
+        Self { blobs, wanted, inspected: BTreeMap::new(), until: Instant::now() + SEARCH_MAX }
+    }
+
+    /// Inspects the commit that a revision leads to.
+    pub(super) async fn inspect(&mut self, revision: &str) -> Result<Arc<InspectedCommit>, GitError> {
+        if let Some(inspection) = self.inspected.get(revision) {
+            return Ok(Arc::clone(inspection));
+        }
+        self.check_time()?;
+        let commit = self.blobs.repository.commit(revision).await?;
+        let entries = self.blobs.repository.entries(&commit.id).await?;
+        if self.blobs.is_partial() {
+            let is_manifest = |path: &str| path.rsplit('/').next().is_some_and(|file| self.wanted.manifest.files().contains(&file));
+            let manifests = entries.iter().filter(|entry| entry.kind != EntryKind::Submodule && is_manifest(&entry.path));
+            let ids: Vec<_> = manifests.map(|entry| entry.id.as_str()).collect();
+            self.blobs.fetch(&ids).await?;
+        }
+        let package = package::find(&self.blobs.repository, &entries, self.wanted).await?;
+        let directory = package.as_ref().map_or("", |package| &package.directory);
+        let inspection = Arc::new(InspectedCommit { fit: order::fit(&self.wanted.members, &entries, directory), package, commit });
+        for name in [revision.to_owned(), inspection.commit.id.clone()] {
+            self.inspected.insert(name, Arc::clone(&inspection));
+        }
+        Ok(inspection)
+    }
+
+    /// Fails if no time is left.
+    pub(super) fn check_time(&self) -> Result<(), GitError> {
+        if self.left().is_zero() { Err(GitError::TooLong { command: "search".to_owned(), limit: SEARCH_MAX }) } else { Ok(()) }
+    }
+
+    /// Starts the time limit again. Copying from a forge has its own limit.
+    pub(super) fn restart_clock(&mut self) {
+        self.until = Instant::now() + SEARCH_MAX;
+    }
+
+    /// The time that is left of [`SEARCH_MAX`].
+    pub(super) fn left(&self) -> Duration {
+        self.until.saturating_duration_since(Instant::now())
+    }
+
+    /// Whether a commit has the wanted package and version.
+    pub(super) async fn holds(&mut self, revision: &str) -> Result<bool, GitError> {
+        Ok(self.inspect(revision).await?.package.is_ok())
+    }
+}

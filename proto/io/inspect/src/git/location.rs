@@ -1,0 +1,258 @@
+//! Locates repositories: on a mirror, or on a forge. Decides which redirects are followed.
+//!
+//! If a mirror rule matches an address, no other place is asked for that repository.
+
+use std::path::{Path, PathBuf};
+
+use quorate_proto::Timestamp;
+use quorate_registries::cache::{Cache, Reuse};
+
+use super::access::Access;
+use super::listing::{self, ForgeListing};
+pub use super::mirror::{Mirror, MirrorError};
+use super::miss::{self, Miss};
+use super::target::{self, Target};
+use super::{GitAccess, Wanted, scope};
+use crate::git::address::{Forge, repository};
+use crate::git::repository::{GitError, Repository};
+use crate::source::ResolveError;
+
+/// Most redirects that are followed. A renamed project on GitLab needs two.
+const REDIRECTS_MAX: usize = 3;
+
+/// Whether to contact forges.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Direct {
+    /// Use only mirrors.
+    #[default]
+    Never,
+    /// Clone from the forge if an address has no mirror.
+    Clone,
+}
+
+impl Direct {
+    /// The environment variable that switches cloning off, whatever flags and configuration say.
+    pub const VARIABLE: &str = "QUORATE_GIT_DIRECT";
+
+    /// This setting, unless the environment forbids cloning. Every value but `clone` does, so a misspelled `never` contacts nobody.
+    #[must_use]
+    pub fn unless_forbidden(self) -> Self {
+        if std::env::var_os(Self::VARIABLE).is_some_and(|value| !value.is_empty() && value != "clone") { Self::Never } else { self }
+    }
+}
+
+/// The place from which a repository is read.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Location {
+    /// A folder of this machine.
+    Folder(PathBuf),
+    /// The address of a forge.
+    Forge(String),
+}
+
+/// How old a forge's list of branches and tags may be.
+#[derive(Clone, Copy)]
+pub(super) enum Age {
+    /// It was made since the job began. Only such a list can show that a tag is missing.
+    OfJob,
+    /// It may also be that of the release's account, or be much younger than a release of this time.
+    Serving(Option<Timestamp>),
+}
+
+impl GitAccess {
+    /// Makes [`repository`] recognise the addresses of the configured forges, and those that a mirror rule covers.
+    pub fn admit_forges(&self) {
+        let mirrored = self.mirrors.iter().filter(|mirror| mirror.prefix.contains("://")).filter_map(|mirror| mirror.prefix.parse().ok());
+        mirrored.chain(self.forges.iter().cloned()).for_each(Forge::admit);
+    }
+
+    /// Applies the mirror rules to an address. Returns `None` if no rule fits and forges may not be contacted.
+    pub fn location(&self, address: &str) -> Option<Location> {
+        let Some(mirror) = self.mirror(address) else {
+            return (self.direct == Direct::Clone).then(|| Location::Forge(address.to_owned()));
+        };
+        let location = mirror.place_of(address)?;
+        let is_address = ["https://", "http://", "file://"].iter().any(|scheme| location.starts_with(scheme));
+        Some(if is_address { Location::Forge(location) } else { Location::Folder(PathBuf::from(location)) })
+    }
+
+    /// Opens the repository at an address. Contacts no forge if a stored list is recent enough and the copy has the release.
+    pub(super) async fn open(&self, address: &str, wanted: &Wanted<'_>, cache: &Cache) -> Result<Target, ResolveError> {
+        let target = self.find(address, Age::Serving(wanted.published_at), cache).await?;
+        if !target.is_stored || target.has_wanted(wanted).await? {
+            scope::note_use(&target);
+            return Ok(target);
+        }
+        drop(target);
+        self.find(address, Age::OfJob, cache).await.inspect(scope::note_use)
+    }
+
+    /// Opens the repository at an address if it has a commit, which is copied from a forge if necessary.
+    pub async fn with_commit(&self, address: &str, commit: &str, cache: &Cache) -> Result<Option<Repository>, ResolveError> {
+        // A commit never changes, so any stored list will do if the copy has it.
+        for age in [Age::Serving(Some(Timestamp::from_unix_seconds(0))), Age::OfJob] {
+            let target = match self.find(address, age, cache).await {
+                Err(ResolveError::Missing(_)) => break,
+                target => target?,
+            };
+            if target.is_stored && !target.has(commit).await? {
+                continue;
+            }
+            scope::note_use(&target);
+            let copied = async {
+                target.fetch_commit(commit).await?;
+                target.blobs.complete(commit).await?;
+                target.has(commit).await
+            };
+            return match copied.await {
+                Err(error) if error.is_temporary() && !matches!(error, GitError::TooLong { .. }) => Err(error.into()),
+                copied => Ok(matches!(copied, Ok(true)).then(|| target.repository().clone())),
+            };
+        }
+        Ok(None)
+    }
+
+    /// Opens the repository at an address. Uses stored answers that are recent enough for a release of this time.
+    pub(super) async fn locate(&self, address: &str, published_at: Option<Timestamp>, cache: &Cache) -> Result<Target, ResolveError> {
+        self.find(address, Age::Serving(published_at), cache).await.inspect(scope::note_use)
+    }
+
+    /// Finds the repository behind mirror rules and redirects.
+    pub(super) async fn find(&self, address: &str, age: Age, cache: &Cache) -> Result<Target, ResolveError> {
+        // An update during the search must not make the mirror look newer than what was searched.
+        self.stated_end(address);
+        let mut current = address.to_owned();
+        let mut location = self.location(address).ok_or_else(|| Miss::NoMirror(address.to_owned()))?;
+        // A redirect is stored only if it led to a repository.
+        let mut answers = Vec::new();
+        for _ in 0..=REDIRECTS_MAX {
+            let url = match location {
+                Location::Folder(folder) => return local(address, &current, &folder, cache).await,
+                Location::Forge(url) => url,
+            };
+            // Jobs that wait here together share the next listing, and none can set the copy back to an older one.
+            let lock = target::lock(&url, cache).await?;
+            let access = Access { url: &url, cache };
+            let stored = ForgeListing::load(&url, cache).filter(|listing| self.may_use(listing, age));
+            let is_stored = stored.as_ref().is_some_and(|listing| !listing.is_since(scope::began()));
+            let listing = match stored {
+                Some(listing) => listing,
+                None => Box::pin(ForgeListing::fetch(address, access)).await.inspect(|listing| answers.push(listing.clone()))?,
+            };
+            if let Some(to) = &listing.moved {
+                let refused = || Miss::Moved { address: address.to_owned(), to: to.trim_end_matches(".git").to_owned() };
+                (current, location) = self.redirected(&current, &url, to).ok_or_else(refused)?;
+                continue;
+            }
+            if listing.state.is_empty() {
+                return Err(Miss::Empty(address.to_owned()).into());
+            }
+            answers.iter().try_for_each(|answer| answer.save(cache))?;
+            let mut target = Target::copy(address, access, listing.state, lock).await?;
+            target.moved = Some(current).filter(|current| !current.eq_ignore_ascii_case(address));
+            target.is_stored = is_stored;
+            return Ok(target);
+        }
+        Err(Miss::Unreadable { address: address.to_owned(), why: format!("more than {REDIRECTS_MAX} redirects") }.into())
+    }
+
+    fn may_use(&self, listing: &ForgeListing, age: Age) -> bool {
+        let is_kept = self.reuse == Reuse::Kept;
+        let serves = match age {
+            Age::OfJob => false,
+            Age::Serving(published_at) => listing.is_since(scope::accounted()) || (is_kept && listing.is_current(published_at)),
+        };
+        serves || listing.is_since(scope::began()) || (is_kept && listing.only_adds_ending())
+    }
+
+    /// The repository's address and location after `url`, which stands for `address`, has redirected. `None` if the redirect is not
+    /// followed: it leads to an unknown host, or from a mirror to a forge.
+    fn redirected(&self, address: &str, url: &str, to: &str) -> Option<(String, Location)> {
+        let mirror = self.mirror(address);
+        let Some(nearby) = listing::on_same_host(url, to) else {
+            let new = repository(to).filter(|new| mirror.is_none() || self.mirror(new).is_some())?;
+            return self.location(&new).map(|location| (new, location));
+        };
+        let new = mirror.map_or_else(|| repository(to), |mirror| repository(&mirror.address_of(to, address)?));
+        let new = new.unwrap_or_else(|| address.to_owned());
+        let has_other_rule = self.mirror(&new).is_some_and(|rule| Some(rule) != mirror);
+        let location = if has_other_rule { self.location(&new)? } else { Location::Forge(nearby) };
+        Some((new, location))
+    }
+}
+
+/// Opens a mirror folder. `current` is the repository's address after redirects.
+async fn local(address: &str, current: &str, folder: &Path, cache: &Cache) -> Result<Target, ResolveError> {
+    let repository = in_any_case(folder).and_then(|folder| Repository::open(&folder));
+    let repository = repository.ok_or_else(|| Miss::NoMirrorFolder(address.to_owned()))?;
+    let (references, origin) = tokio::join!(repository.references(), repository.origin());
+    if references.map_err(|error| miss::of(address, error))?.is_empty() {
+        return Err(Miss::Empty(address.to_owned()).into());
+    }
+    let moved = origin.and_then(|origin| elsewhere(current, &origin));
+    let mut target = Target::folder(address, repository, cache);
+    target.moved = moved.or_else(|| (current != address).then(|| current.to_owned()));
+    Ok(target)
+}
+
+/// Finds a folder without regard to upper and lower case, because forges treat names that way.
+pub(super) fn in_any_case(path: &Path) -> Option<PathBuf> {
+    let mut found = PathBuf::new();
+    for part in path.components() {
+        let next = found.join(part);
+        if next.symlink_metadata().is_ok() {
+            found = next;
+            continue;
+        }
+        let wanted = part.as_os_str().to_str()?;
+        let beside = if found.as_os_str().is_empty() { Path::new(".") } else { &found };
+        let names = std::fs::read_dir(beside).ok()?.flatten().filter_map(|entry| entry.file_name().into_string().ok());
+        found.push(names.filter(|name| name.eq_ignore_ascii_case(wanted)).min()?);
+    }
+    Some(found)
+}
+
+/// Returns the address from which a mirror was made, if it is another repository than the requested one. Removes user
+/// names and passwords.
+pub fn elsewhere(address: &str, origin: &str) -> Option<String> {
+    let bare = |text: &str| {
+        let url = url::Url::parse(text).ok()?;
+        let path = url.path().trim_end_matches('/').trim_end_matches(".git").to_owned();
+        Some((url.host_str()?.trim_start_matches("www.").to_lowercase(), path))
+    };
+    let ((host, path), asked) = (bare(origin)?, bare(address)?);
+    let is_same = (host.as_str(), path.to_lowercase()) == (asked.0.as_str(), asked.1.to_lowercase());
+    // The host came from another scheme, so the new address may not be valid.
+    let moved = format!("https://{host}{path}");
+    (!is_same && url::Url::parse(&moved).is_ok()).then_some(moved)
+}
+
+#[cfg(test)]
+mod tests {
+    #![expect(clippy::unwrap_used, reason = "tests")]
+    use super::*;
+
+    #[test]
+    fn the_longest_prefix_wins() {
+        let access = GitAccess {
+            mirrors: ["https://github.com/=/mirrors/{owner}+{name}/repo", "https://github.com/pallets/=https://git.example/{owner}/{name}"]
+                .map(|rule| rule.parse().unwrap())
+                .into(),
+            ..GitAccess::default()
+        };
+        assert_eq!(access.location("https://github.com/o/n"), Some(Location::Folder("/mirrors/o+n/repo".into())));
+        assert_eq!(access.location("https://github.com/pallets/click"), Some(Location::Forge("https://git.example/pallets/click".into())));
+        assert_eq!(access.location("https://gitlab.com/o/n"), None);
+        let access = GitAccess { direct: Direct::Clone, ..access };
+        assert_eq!(access.location("https://gitlab.com/o/n"), Some(Location::Forge("https://gitlab.com/o/n".into())));
+    }
+
+    #[test]
+    fn a_mirror_of_another_address_says_so_without_its_password() {
+        let asked = "https://github.com/old/demo";
+        assert_eq!(elsewhere(asked, "https://user:secret@github.com/new/demo.git").as_deref(), Some("https://github.com/new/demo"));
+        assert_eq!(elsewhere(asked, "https://github.com/Old/Demo.git"), None);
+        assert_eq!(elsewhere(asked, "/srv/mirrors/demo"), None);
+        assert_eq!(elsewhere(asked, "odd://f\u{fffd}rge.example/demo"), None);
+    }
+}

@@ -1,0 +1,155 @@
+//! Runs the git command line on repositories of this machine and of forges.
+//!
+//! [`command`] runs git safely, [`objects`] reads many objects at once, [`remote`] talks to forges, [`answer`] reads their
+//! refusals.
+
+#[cfg(target_os = "linux")]
+pub mod adopt;
+pub mod ancestry;
+pub mod answer;
+pub mod command;
+mod damage;
+pub(crate) mod exchange;
+#[cfg(target_os = "linux")]
+mod export;
+mod filters;
+pub mod history;
+pub mod objects;
+pub mod remote;
+pub mod submodules;
+#[cfg(target_os = "linux")]
+mod tip;
+
+use std::path::{Path, PathBuf};
+
+pub use command::GitError;
+use command::{Call, words};
+pub use objects::{Entry, EntryKind, Logged};
+
+/// A repository on this machine, identified by its git directory.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Repository {
+    git_dir: PathBuf,
+}
+
+/// A tag and its commit.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Tag {
+    /// The name, without `refs/tags/`.
+    pub name: String,
+    /// The object that the tag names: a tag object, or the commit itself.
+    pub object: String,
+    /// The commit that the tag leads to. In odd repositories it may be another kind of object.
+    pub commit: String,
+}
+
+/// The metadata of a commit.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Commit {
+    /// The commit's object name.
+    pub id: String,
+    /// The object name of its tree.
+    pub tree: String,
+    /// The commit time, in Unix seconds.
+    pub committed_at: i64,
+}
+
+impl Repository {
+    /// Opens the repository at `path`: a bare one, or a work tree with a `.git` folder.
+    pub fn open(path: &Path) -> Option<Self> {
+        let inner = path.join(".git");
+        let git_dir = if inner.is_dir() { inner } else { path.to_owned() };
+        (git_dir.join("HEAD").is_file() && git_dir.join("objects").is_dir()).then_some(Self { git_dir })
+    }
+
+    /// The git directory.
+    pub fn path(&self) -> &Path {
+        &self.git_dir
+    }
+
+    /// Lists all tags.
+    pub async fn tags(&self) -> Result<Vec<Tag>, GitError> {
+        let format = "--format=%(refname) %(objectname) %(*objectname)";
+        let text = self.git(&["for-each-ref", format, "refs/tags"]).await?;
+        Ok(tags_in(&text))
+    }
+
+    /// Reads a commit's metadata. Follows tags.
+    pub async fn commit(&self, revision: &str) -> Result<Commit, GitError> {
+        let revision = format!("{revision}^{{commit}}");
+        let text = self.git(&["show", "-s", "--no-show-signature", "--format=%H %T %ct", "--end-of-options", &revision]).await?;
+        let mut words = text.split_whitespace();
+        let parsed = (|| Some((words.next()?, words.next()?, words.next()?.parse().ok()?)))();
+        let (id, tree, committed_at) =
+            parsed.ok_or_else(|| GitError::Failed { command: "show".to_owned(), message: format!("unexpected output {text:?}") })?;
+        Ok(Commit { id: id.to_owned(), tree: tree.to_owned(), committed_at })
+    }
+
+    async fn git(&self, args: &[&str]) -> Result<String, GitError> {
+        Call::new(&words(args)).within(&self.git_dir).text().await
+    }
+}
+
+/// Rejects trees that are larger than an archive may be.
+pub mod fits {
+    use super::GitError;
+    use crate::tarball::{ENTRIES_MAX, UNPACKED_BYTES_MAX};
+
+    fn too_large(what: &'static str, limit: u64) -> GitError {
+        GitError::TooLarge { command: "ls-tree".to_owned(), what, limit }
+    }
+
+    /// Rejects a tree with too many files.
+    pub fn entries(count: usize) -> Result<(), GitError> {
+        if count > ENTRIES_MAX { Err(too_large("entries", ENTRIES_MAX as u64)) } else { Ok(()) }
+    }
+
+    /// The error for a tree whose files have too many bytes.
+    pub fn too_many_bytes() -> GitError {
+        too_large("bytes", UNPACKED_BYTES_MAX)
+    }
+
+    /// Rejects a tree that is too large, by its listing with sizes, before any file is written. Returns its size in bytes.
+    pub fn listing(listing: &str) -> Result<u64, GitError> {
+        entries(listing.split_terminator('\0').take(ENTRIES_MAX + 1).count())?;
+        // `mode type object size<TAB>path`; a submodule's size is a hyphen.
+        let size = |entry: &str| entry.split('\t').next()?.split_whitespace().nth(3)?.parse::<u64>().ok();
+        let bytes = listing.split_terminator('\0').filter_map(size).fold(0_u64, u64::saturating_add);
+        if bytes > UNPACKED_BYTES_MAX { Err(too_many_bytes()) } else { Ok(bytes) }
+    }
+}
+
+/// Parses the output of `for-each-ref --format='%(refname) %(objectname) %(*objectname)'`.
+pub fn tags_in(text: &str) -> Vec<Tag> {
+    text.lines().filter_map(tag_of_line).collect()
+}
+
+fn tag_of_line(line: &str) -> Option<Tag> {
+    let mut words = line.split(' ');
+    let name = words.next()?.strip_prefix("refs/tags/")?.to_owned();
+    let (object, peeled) = (words.next()?, words.next().unwrap_or_default());
+    let commit = if peeled.is_empty() { object } else { peeled }.to_owned();
+    Some(Tag { name, object: object.to_owned(), commit })
+}
+
+/// Asks git for its version, which shows that git is installed.
+pub async fn version() -> Result<String, GitError> {
+    Call::new(&words(&["version"])).text().await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tarball::{ENTRIES_MAX, UNPACKED_BYTES_MAX};
+
+    #[test]
+    fn a_commit_that_would_fill_the_disk_is_rejected_by_its_listing() {
+        let blob = |size: &str, name: &str| format!("100644 blob 0000000000000000000000000000000000000000 {size:>7}\t{name}\0");
+        assert!(fits::listing(&(blob("12", "a") + &blob("-", "b"))).is_ok());
+        let half = (UNPACKED_BYTES_MAX / 2 + 1).to_string();
+        let two = blob(&half, "a") + &blob(&half, "a b\tc");
+        assert!(matches!(fits::listing(&two), Err(GitError::TooLarge { what: "bytes", .. })));
+        let many = blob("1", "a").repeat(ENTRIES_MAX + 1);
+        assert!(matches!(fits::listing(&many), Err(GitError::TooLarge { what: "entries", .. })));
+    }
+}

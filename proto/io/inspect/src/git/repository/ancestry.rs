@@ -1,0 +1,149 @@
+//! Reads who made commits, how they descend from each other, and what they change. Needs no file contents.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use quorate_proto::Digest;
+pub use quorate_rules::git::{Authored, ChangedFile, Identity};
+
+use super::command::{Call, words};
+use super::history::OWN;
+use super::{GitError, Repository};
+use crate::recent::Recent;
+
+/// One line for each commit. Texts are cut, so that no commit can fill the output.
+const AUTHORED: &str =
+    "--format=%H%x00%P%x00%<(200,trunc)%an%x00%<(200,trunc)%ae%x00%<(200,trunc)%cn%x00%<(200,trunc)%ce%x00%<(400,trunc)%s";
+/// Options that list changed files with their object names.
+const RAW: [&str; 5] = ["--raw", "-z", "--no-abbrev", "--no-renames", "--ignore-submodules=none"];
+
+/// The mail addresses in recently read histories.
+static MAILS: Recent<Arc<BTreeSet<String>>> = Recent::new(4 << 20);
+
+/// The change of one file by one commit.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Edit {
+    /// The commit's object name.
+    pub commit: String,
+    /// The commit time, in Unix seconds.
+    pub committed_at: i64,
+    /// The file, before and after.
+    pub file: ChangedFile,
+}
+
+/// The commits that `tip` has and `bases` lack.
+#[derive(Clone, Copy, Debug)]
+pub struct Span<'a> {
+    /// The newest commit.
+    pub tip: &'a str,
+    /// Commits whose history is left out. Missing ones are ignored.
+    pub bases: &'a [&'a str],
+    /// Most commits that are listed, the newest first.
+    pub count_max: usize,
+}
+
+impl Repository {
+    /// Lists commits with their people. `options` select among them.
+    pub async fn authored(&self, span: Span<'_>, options: &[&str]) -> Result<Vec<Authored>, GitError> {
+        let text = self.walk(span, &[&[AUTHORED], options].concat(), &[]).await?;
+        Ok(text.lines().filter_map(authored).collect())
+    }
+
+    /// Lists the commits that change something in a folder.
+    pub async fn touching(&self, span: Span<'_>, folder: &str) -> Result<BTreeSet<String>, GitError> {
+        let text = self.walk(span, &["--format=%H"], &[&format!(":(literal){folder}")]).await?;
+        Ok(text.lines().map(str::to_owned).collect())
+    }
+
+    /// Lists the changes of the files that these pathspecs select, children first. A merge is compared with its first parent.
+    pub async fn edits(&self, span: Span<'_>, pathspecs: &[&str]) -> Result<Vec<Edit>, GitError> {
+        let options = ["--format=%H %ct", "--full-history", "--date-order", "--root", "--diff-merges=first-parent"];
+        Ok(edits_in(&self.walk(span, &[&options[..], &RAW].concat(), pathspecs).await?))
+    }
+
+    /// Lists the files that differ between two commits.
+    pub async fn changed_files(&self, from: &str, to: &str) -> Result<Vec<ChangedFile>, GitError> {
+        let text = self.git(&[&["diff-tree", "-r"], &RAW[..], &["--end-of-options", from, to, "--"]].concat()).await?;
+        Ok(edits_in(&text).into_iter().map(|edit| edit.file).collect())
+    }
+
+    /// The mail addresses of authors and committers in the newest `count_max` commits of these histories.
+    pub async fn mails(&self, tips: &[&str], count_max: usize) -> Result<Arc<BTreeSet<String>>, GitError> {
+        let question = Digest::of(format!("{:?}", (&self.git_dir, tips, count_max)).as_bytes());
+        if let Some(mails) = MAILS.get(question) {
+            return Ok(mails);
+        }
+        let mut mails = BTreeSet::new();
+        if !tips.is_empty() {
+            let options = ["log", "--format=%ae%n%ce", &format!("--max-count={count_max}"), "--end-of-options"];
+            let text = self.git(&[&options, tips, &["--"]].concat()).await?;
+            mails.extend(text.lines().collect::<BTreeSet<_>>().into_iter().map(|mail| Identity::new("", mail).mail));
+        }
+        let mails = Arc::new(mails);
+        MAILS.keep(question, Arc::clone(&mails), mails.iter().map(|mail| mail.len() + size_of::<String>()).sum());
+        Ok(mails)
+    }
+
+    /// The newest common ancestor of two commits. `None` if they are unrelated, or if one is missing.
+    pub async fn merge_base(&self, one: &str, other: &str) -> Result<Option<String>, GitError> {
+        match self.git(&["merge-base", "--end-of-options", one, other]).await {
+            Ok(text) => Ok(Some(text.trim().to_owned())),
+            Err(error) if error.is_temporary() => Err(error),
+            Err(_) => Ok(None),
+        }
+    }
+
+    /// Whether `ancestor` is `commit` or in its history.
+    pub async fn descends(&self, commit: &str, ancestor: &str) -> Result<bool, GitError> {
+        Ok(self.merge_base(commit, ancestor).await?.as_deref() == Some(ancestor))
+    }
+
+    /// The name of one of the project's own branches that has this commit.
+    pub async fn branch_with(&self, commit: &str) -> Result<Option<String>, GitError> {
+        let own: Vec<_> = OWN.into_iter().filter(|option| *option != "--tags").collect();
+        let names = [&["rev-parse", "--symbolic"], &own[..]].concat();
+        let having = ["for-each-ref", "--format=%(refname:lstrip=2)", &format!("--contains={commit}"), "refs/heads", "refs/remotes"];
+        let (names, having) = tokio::try_join!(self.git(&names), self.git(&having))?;
+        let names: BTreeSet<_> = names.lines().collect();
+        let branch = having.lines().find(|name| names.contains(name) && !name.ends_with("/HEAD"));
+        Ok(branch.map(|name| name.strip_prefix("origin/").unwrap_or(name).to_owned()))
+    }
+
+    async fn walk(&self, span: Span<'_>, options: &[&str], pathspecs: &[&str]) -> Result<String, GitError> {
+        let count = format!("--max-count={}", span.count_max);
+        let bases: Vec<_> = span.bases.iter().map(|base| format!("^{base}")).collect();
+        let bases: Vec<_> = bases.iter().map(String::as_str).collect();
+        let args =
+            [&["log", "--no-color", "--ignore-missing", &count], options, &["--end-of-options", span.tip], &bases, &["--"], pathspecs];
+        Call::new(&words(&args.concat())).within(&self.git_dir).text().await
+    }
+}
+
+/// Parses a line in the format [`AUTHORED`].
+fn authored(line: &str) -> Option<Authored> {
+    let mut fields = line.split('\0');
+    Some(Authored {
+        id: fields.next()?.to_owned(),
+        parents: fields.next()?.split_whitespace().map(str::to_owned).collect(),
+        author: Identity::new(fields.next()?, fields.next()?),
+        committer: Identity::new(fields.next()?, fields.next()?),
+        subject: fields.next()?.trim().to_owned(),
+    })
+}
+
+/// Parses records that end in NUL: `commit time`, or `:mode mode object object status` and then a path.
+fn edits_in(text: &str) -> Vec<Edit> {
+    let (mut records, mut edits) = (text.split('\0'), Vec::new());
+    let (mut commit, mut committed_at) = ("", 0);
+    while let Some(record) = records.next().map(str::trim_start) {
+        if record.starts_with(':') {
+            let mut ids = record.split(' ').skip(2).map(|id| id.bytes().any(|digit| digit != b'0').then(|| id.to_owned()));
+            let path = records.next().unwrap_or_default().to_owned();
+            let file = ChangedFile { path, before: ids.next().flatten(), after: ids.next().flatten() };
+            edits.push(Edit { commit: commit.to_owned(), committed_at, file });
+        } else if let Some((id, time)) = record.split_once(' ') {
+            (commit, committed_at) = (id, time.parse().unwrap_or_default());
+        }
+    }
+    edits
+}

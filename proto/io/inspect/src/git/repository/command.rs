@@ -1,0 +1,361 @@
+//! Runs git safely: with limits on time and output, and without prompts.
+//!
+//! The repositories are untrusted, so git runs no hooks, ignores replaced objects, and uses only the listed protocols. It also reads
+//! neither the system's nor the user's configuration, so settings such as `core.autocrlf` cannot change a result.
+//!
+//! [`GitError::is_temporary`] decides from git's messages whether the network, this machine or the repository is at fault.
+
+use std::ffi::OsStr;
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::time::Duration;
+
+use quorate_registries::platform;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::process::Command;
+use tokio::time::timeout;
+
+use super::answer::Answer;
+use super::{damage, exchange};
+
+
+
+
+/// Default time limit of a git command.
+pub(super) const GIT_MAX: Duration = Duration::from_mins(10);
+
+/// The maximum size of a command's standard output.
+const ANSWER_BYTES_MAX: u64 = 64 << 20;
+/// How much of standard error is kept. It includes the trace of all HTTP requests.
+const COMPLAINT_BYTES_MAX: u64 = 1 << 20;
+
+/// Environment variables that git inherits: only those needed to reach the network.
+const KEPT: &[&str] = &[
+    "PATH",
+    "http_proxy",
+    "https_proxy",
+    "HTTP_PROXY",
+    "HTTPS_PROXY",
+    "no_proxy",
+    "NO_PROXY",
+    "all_proxy",
+    "ALL_PROXY",
+    "SSL_CERT_FILE",
+    "SSL_CERT_DIR",
+    // On Windows, name resolution and temporary files need these.
+    "SystemRoot",
+    "TEMP",
+    "TMP",
+];
+
+/// The environment of every git command. Git for Windows understands `/dev/null` too.
+const FIXED: &[(&str, &str)] = &[
+    ("GIT_TERMINAL_PROMPT", "0"),
+    ("GIT_CONFIG_NOSYSTEM", "1"),
+    ("GIT_CONFIG_GLOBAL", "/dev/null"),
+    ("GIT_ATTR_NOSYSTEM", "1"),
+    ("GIT_NO_REPLACE_OBJECTS", "1"),
+    ("GIT_OPTIONAL_LOCKS", "0"),
+    // A partial clone would otherwise fetch missing objects from a URL in the repository's own configuration.
+    ("GIT_NO_LAZY_FETCH", "1"),
+    // No passwords and no ssh: both could use the operator's own credentials.
+    ("GIT_ASKPASS", "/bin/false"),
+    ("GIT_SSH_COMMAND", "/bin/false"),
+    // Git's HTTP client would read passwords from `.netrc` in the home directory.
+    ("HOME", if cfg!(windows) { "NUL" } else { "/nonexistent" }),
+    ("LC_ALL", "C"),
+    ("TZ", "UTC"),
+    // By default git stores each tag as a file of that name, which fails where file names ignore case or some are forbidden. Git 2.45
+    // and later can store them in a table instead. Earlier versions ignore this variable.
+    ("GIT_DEFAULT_REF_FORMAT", if cfg!(target_os = "linux") { "files" } else { "reftable" }),
+];
+
+/// The configuration of every git command. It overrides that of a mirror.
+const SETTINGS: &[&str] = &[
+    "core.hooksPath=/dev/null",
+    // A mirror's own configuration could name a program here, which git would run.
+    "core.fsmonitor=false",
+    "core.attributesFile=/dev/null",
+    // These four have other defaults on Windows or macOS. A commit must have the same files everywhere.
+    "core.autocrlf=false",
+    "core.eol=lf",
+    "core.ignoreCase=false",
+    "core.precomposeUnicode=false",
+    "core.symlinks=true",
+    "core.protectHFS=true",
+    // Repositories may have file names that only Windows forbids. Such names are written to disk only on Linux, for a rebuild.
+    "core.protectNTFS=false",
+    // Mirrors may belong to another user. That is safe here, because no hook or configured program runs.
+    "safe.directory=*",
+    "protocol.allow=never",
+    "protocol.https.allow=always",
+    "protocol.http.allow=always",
+    "protocol.file.allow=always",
+    "credential.helper=",
+    "gc.auto=0",
+    // A redirect could lead to a host in this machine's own network.
+    "http.followRedirects=false",
+    "advice.detachedHead=false",
+    "log.showSignature=false",
+    "core.quotePath=false",
+];
+
+/// A git command that failed.
+#[derive(Debug, thiserror::Error)]
+pub enum GitError {
+    /// Git could not be started, or its output could not be read.
+    #[error("cannot run git {command}")]
+    Run {
+        /// The subcommand.
+        command: String,
+        /// The cause.
+        #[source]
+        source: std::io::Error,
+    },
+    /// Git ended with an error in a repository on this machine.
+    #[error("git {command} failed: {message}")]
+    Failed {
+        /// The subcommand.
+        command: String,
+        /// Git's error message.
+        message: String,
+    },
+    /// A request to a git host failed. [`Answer`] tells a definite refusal from a network error.
+    #[error("git {command} failed: {message}")]
+    Forge {
+        /// The subcommand.
+        command: String,
+        /// Git's error message.
+        message: String,
+    },
+    /// Git exceeded the time limit.
+    #[error("git {command} took longer than {} seconds", limit.as_secs())]
+    TooLong {
+        /// The subcommand.
+        command: String,
+        /// The time limit.
+        limit: Duration,
+    },
+    /// The output or the repository is too large.
+    #[error("git {command}: more than {limit} {what}")]
+    TooLarge {
+        /// The subcommand.
+        command: String,
+        /// The unit that is limited.
+        what: &'static str,
+        /// The limit.
+        limit: u64,
+    },
+}
+
+/// Phrases in git's error messages that show a problem with this machine, such as a full disk, and not with the repository.
+const MACHINE_WORDS: &[&str] = &[
+    "No space left",
+    "Disk quota",
+    "Input/output error",
+    "out of memory",
+    "Cannot allocate memory",
+    "Too many open files",
+    "Read-only file system",
+    "Resource temporarily unavailable",
+];
+
+impl GitError {
+    /// Whether a retry may succeed without a change of the repository.
+    pub fn is_temporary(&self) -> bool {
+        match self {
+            Self::Run { .. } | Self::TooLong { .. } => true,
+            Self::Failed { message, .. } => MACHINE_WORDS.iter().any(|words| message.contains(words)),
+            Self::Forge { message, .. } => Answer::in_message(message).is_none(),
+            Self::TooLarge { .. } => false,
+        }
+    }
+}
+
+/// One git command.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Call<'a> {
+    /// The git directory, if the command needs one.
+    git_dir: Option<&'a Path>,
+    args: &'a [&'a OsStr],
+    input: &'a [u8],
+    envs: &'a [(&'a str, &'a OsStr)],
+    limit: Duration,
+    reach: Reach,
+}
+
+/// The repositories that a command may contact.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Reach {
+    /// No other repository, so that a partial clone cannot fetch missing objects on its own.
+    Here,
+    /// Other repositories on this machine.
+    Beside,
+    /// A git host or a mirror, by https, http or file.
+    Forge,
+}
+
+impl Reach {
+    /// The protocols that git may use, for `GIT_ALLOW_PROTOCOL`.
+    fn protocols(self) -> &'static str {
+        match self {
+            Self::Here => "none",
+            Self::Beside => "file",
+            Self::Forge => "https:http:file",
+        }
+    }
+}
+
+impl<'a> Call<'a> {
+    pub(super) fn new(args: &'a [&'a OsStr]) -> Self {
+        Self { git_dir: None, args, input: &[], envs: &[], limit: GIT_MAX, reach: Reach::Here }
+    }
+
+    pub(super) fn within(self, git_dir: &'a Path) -> Self {
+        Self { git_dir: Some(git_dir), ..self }
+    }
+
+    pub(super) fn input(self, input: &'a [u8]) -> Self {
+        Self { input, ..self }
+    }
+
+    pub(super) fn envs(self, envs: &'a [(&'a str, &'a OsStr)]) -> Self {
+        Self { envs, ..self }
+    }
+
+    pub(super) fn limit(self, limit: Duration) -> Self {
+        Self { limit, ..self }
+    }
+
+    pub(super) fn reaching(self, reach: Reach) -> Self {
+        Self { reach, ..self }
+    }
+
+    /// The subcommand, for error messages.
+    fn name(&self) -> String {
+        let mut words = self.args.iter().filter_map(|arg| arg.to_str());
+        words.find(|arg| !arg.starts_with('-') && !arg.contains(['/', '='])).unwrap_or_default().to_owned()
+    }
+
+    fn command(&self) -> Command {
+        let mut command = Command::new(program());
+        command.env_clear().envs(std::env::vars_os().filter(|(key, _)| is_kept(key))).envs(FIXED.iter().copied());
+        command.envs(quorate_registries::http::authorities::for_git().map(|file| ("GIT_SSL_CAINFO", file)));
+        command.env("GIT_ALLOW_PROTOCOL", self.reach.protocols());
+        command.envs(self.envs.iter().copied());
+        if self.reach == Reach::Forge {
+            command.envs(exchange::variables());
+        }
+        for setting in SETTINGS {
+            command.args(["-c", setting]);
+        }
+        if let Some(git_dir) = self.git_dir {
+            command.arg("--git-dir").arg(git_dir);
+        }
+        command.args(self.args).current_dir(platform::neutral_directory()).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
+        command
+    }
+
+    /// Runs the command and returns its standard output.
+    pub(super) async fn bytes(self) -> Result<Vec<u8>, GitError> {
+        let (name, reach) = (self.name(), self.reach);
+        let (success, answer, complaint) = self.ended().await?;
+        let complaint = String::from_utf8_lossy(&complaint);
+        // Some commands report a damaged object as missing, and succeed.
+        if let Some(report) = self.git_dir.and_then(|git_dir| damage::note(git_dir, &complaint)) {
+            let source = std::io::Error::other(format!("the copy of the repository is damaged, and the next try replaces it: {report}"));
+            return Err(GitError::Run { command: name, source });
+        }
+        if success {
+            return Ok(answer);
+        }
+        let said: Vec<_> = complaint.lines().filter(|line| !exchange::is_trace(line)).collect();
+        let message = said.join("\n").trim().chars().take(500).collect();
+        Err(match reach {
+            Reach::Forge => GitError::Forge { command: name, message },
+            Reach::Here | Reach::Beside => GitError::Failed { command: name, message },
+        })
+    }
+
+    /// Runs the command and returns its standard output as text.
+    pub(super) async fn text(self) -> Result<String, GitError> {
+        Ok(String::from_utf8_lossy(&self.bytes().await?).into_owned())
+    }
+
+    /// Runs the command. Returns whether it succeeded, its standard output and its standard error.
+    pub(super) async fn ended(self) -> Result<(bool, Vec<u8>, Vec<u8>), GitError> {
+        let name = self.name();
+        let failed = |source| GitError::Run { command: name.clone(), source };
+        let run = timeout(self.limit, ended(self.command(), self.input)).await;
+        let (status, answer, complaint) =
+            run.map_err(|_| GitError::TooLong { command: name.clone(), limit: self.limit })?.map_err(failed)?;
+        if answer.len() as u64 > ANSWER_BYTES_MAX {
+            return Err(GitError::TooLarge { command: name, what: "bytes of output", limit: ANSWER_BYTES_MAX });
+        }
+        let complaint = if self.reach == Reach::Forge { exchange::note(&complaint) } else { complaint };
+        Ok((status.success(), answer, complaint))
+    }
+}
+
+/// Whether git inherits this environment variable. Windows ignores case in their names, and usually spells `PATH` as `Path`.
+fn is_kept(variable: &OsStr) -> bool {
+    KEPT.iter().any(|kept| variable == *kept || (cfg!(windows) && variable.eq_ignore_ascii_case(kept)))
+}
+
+/// Finds the full path of git.
+///
+/// Given a bare name and a changed environment, the standard library starts a program by forking this whole process, which takes longer
+/// than most git commands.
+#[cfg(unix)]
+fn program() -> PathBuf {
+    let is_program = |path: &PathBuf| path.is_absolute() && path.is_file() && rustix::fs::access(path, rustix::fs::Access::EXEC_OK).is_ok();
+    let folders = std::env::var_os("PATH").unwrap_or_default();
+    std::env::split_paths(&folders).map(|folder| folder.join("git")).find(is_program).unwrap_or_else(|| "git".into())
+}
+
+/// Finds the full path of git.
+#[cfg(not(unix))]
+fn program() -> PathBuf {
+    platform::program("git")
+}
+
+/// Runs a command. Reads at most one byte more than the limit. Then the pipe closes, which ends the command.
+async fn ended(mut command: Command, input: &[u8]) -> std::io::Result<(std::process::ExitStatus, Vec<u8>, Vec<u8>)> {
+    let mut child = command.spawn()?;
+    let (Some(mut stdin), Some(stdout), Some(mut stderr)) = (child.stdin.take(), child.stdout.take(), child.stderr.take()) else {
+        return Err(std::io::Error::other("git was started without pipes"));
+    };
+    let (mut answer, mut complaint) = (Vec::new(), Vec::new());
+    let asking = async move {
+        // A command that has read enough closes its input. That is not an error.
+        let _ = stdin.write_all(input).await;
+        Ok(())
+    };
+    let answering = async {
+        let mut stdout = stdout.take(ANSWER_BYTES_MAX + 1);
+        stdout.read_to_end(&mut answer).await.map(drop)
+    };
+    let complaining = async {
+        (&mut stderr).take(COMPLAINT_BYTES_MAX).read_to_end(&mut complaint).await?;
+        tokio::io::copy(&mut stderr, &mut tokio::io::sink()).await.map(drop)
+    };
+    tokio::try_join!(asking, answering, complaining)?;
+    Ok((child.wait().await?, answer, complaint))
+}
+
+/// Converts texts to command arguments.
+pub(super) fn words<'a>(texts: &[&'a str]) -> Vec<&'a OsStr> {
+    texts.iter().map(|text| OsStr::new(*text)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_full_disk_says_nothing_about_a_repository_on_it() {
+        let said = |message: &str| GitError::Failed { command: "show".to_owned(), message: message.to_owned() }.is_temporary();
+        assert!(said("error: unable to write file: No space left on device"));
+        assert!(!said("fatal: bad object 1111111111111111111111111111111111111111"));
+    }
+}

@@ -1,0 +1,169 @@
+//! Reads many objects of a repository at once: trees, file contents and commits.
+//!
+//! One git process serves many objects, with records that end in NUL. So the cost depends on the requested objects, not on
+//! the size of the repository.
+
+use std::time::Duration;
+
+use quorate_proto::Digest;
+pub use quorate_rules::git::{Entry, EntryKind};
+
+use super::command::{Call, GitError, words};
+use super::{Repository, fits};
+use crate::recent::Recent;
+
+/// A commit from `git log`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Logged {
+    /// The commit's object name.
+    pub id: String,
+    /// The commit time, in Unix seconds.
+    pub committed_at: i64,
+    /// Its first parent, if it has any.
+    pub parent: Option<String>,
+}
+
+/// Most bytes of all objects that are read together.
+const OBJECTS_BYTES_MAX: u64 = 48 << 20;
+
+/// What recent searches through a history have found.
+static SEARCHES: Recent<Vec<Logged>> = Recent::new(4 << 20);
+
+impl Repository {
+    /// Lists every file of a commit.
+    pub async fn entries(&self, commit: &str) -> Result<Vec<Entry>, GitError> {
+        let args = ["ls-tree", "-r", "-z", "--full-tree", "--end-of-options", commit];
+        let listing = Call::new(&words(&args)).within(&self.git_dir).text().await?;
+        let entries = listed(&listing);
+        fits::entries(entries.len())?;
+        Ok(entries)
+    }
+
+    /// Returns the sizes of objects, with `None` for those that the repository does not have.
+    pub async fn sizes(&self, ids: &[&str]) -> Result<Vec<Option<u64>>, GitError> {
+        if ids.is_empty() {
+            return Ok(Vec::new());
+        }
+        let args = words(&["cat-file", "--batch-check=%(objectsize)", "--buffer"]);
+        let text = Call::new(&args).within(&self.git_dir).input(lines(ids).as_bytes()).text().await?;
+        let mut sizes: Vec<_> = text.lines().map(|line| line.parse().ok()).collect();
+        sizes.resize(ids.len(), None);
+        Ok(sizes)
+    }
+
+    /// Reads objects, in the requested order. Returns `None` for objects that are missing, have more than `limit` bytes, or
+    /// come after [`OBJECTS_BYTES_MAX`] is used up.
+    pub async fn objects(&self, ids: &[&str], limit: u64) -> Result<Vec<Option<Vec<u8>>>, GitError> {
+        let mut left = OBJECTS_BYTES_MAX;
+        let is_taken: Vec<bool> = self
+            .sizes(ids)
+            .await?
+            .into_iter()
+            .map(|size| {
+                let taken = size.is_some_and(|size| size <= limit.min(left));
+                left -= if taken { size.unwrap_or(0) } else { 0 };
+                taken
+            })
+            .collect();
+        let taken: Vec<&str> = ids.iter().zip(&is_taken).filter(|(_, taken)| **taken).map(|(id, _)| *id).collect();
+        if taken.is_empty() {
+            return Ok(vec![None; ids.len()]);
+        }
+        let args = words(&["cat-file", "--batch=%(objectsize)", "--buffer"]);
+        let answer = Call::new(&args).within(&self.git_dir).input(lines(&taken).as_bytes()).bytes().await?;
+        let mut rest = answer.as_slice();
+        Ok(is_taken.into_iter().map(|taken| taken.then(|| next_object(&mut rest)).flatten()).collect())
+    }
+
+    /// Reads one object. Returns `None` if it is missing or has more than `limit` bytes.
+    pub async fn object(&self, id: &str, limit: u64) -> Result<Option<Vec<u8>>, GitError> {
+        Ok(self.objects(&[id], limit).await?.pop().flatten())
+    }
+
+    /// Runs `git log` with these arguments, for at most `limit`. The answer is used again while the history is the same.
+    pub async fn log(&self, args: &[&str], limit: Duration) -> Result<Vec<Logged>, GitError> {
+        let fixed =
+            ["log", "--no-show-signature", "--no-color", "--no-ext-diff", "--no-textconv", "--no-renames", "--format=%H %ct %P", "-s"];
+        let all = [&fixed[..], args].concat();
+        // A copy gets more history without a change of its branches and tags.
+        let [head, shallow] = ["HEAD", "shallow"].map(|name| std::fs::read(self.git_dir.join(name)).ok());
+        let question = Digest::of(format!("{:?}", (&self.git_dir, &all, self.references().await?, head, shallow)).as_bytes());
+        if let Some(found) = SEARCHES.get(question) {
+            return Ok(found);
+        }
+        let text = Call::new(&words(&all)).within(&self.git_dir).limit(limit).text().await?;
+        let found = logged(&text);
+        SEARCHES.keep(question, found.clone(), 2 * text.len());
+        Ok(found)
+    }
+
+    /// Lists all branches and tags with their objects, as text. Compare two texts to see whether anything changed.
+    pub async fn references(&self) -> Result<String, GitError> {
+        Call::new(&words(&["for-each-ref", "--format=%(objectname) %(refname)"])).within(&self.git_dir).text().await
+    }
+
+    /// The address from which this repository was cloned, if its configuration has one.
+    pub async fn origin(&self) -> Option<String> {
+        let text = Call::new(&words(&["config", "--local", "--get", "remote.origin.url"])).within(&self.git_dir).text().await.ok()?;
+        Some(text.trim().to_owned()).filter(|url| !url.is_empty())
+    }
+}
+
+fn lines(ids: &[&str]) -> String {
+    ids.iter().flat_map(|id| [id, "\n"]).collect()
+}
+
+/// Takes the next object from the output of `cat-file --batch=%(objectsize)`. A record is `size LF content LF` or
+/// `name missing LF`. Leaves the rest in `rest`.
+pub fn next_object(rest: &mut &[u8]) -> Option<Vec<u8>> {
+    let end = rest.iter().position(|byte| *byte == b'\n')?;
+    let size: Option<usize> = std::str::from_utf8(&rest[..end]).ok()?.parse().ok();
+    *rest = &rest[end + 1..];
+    let size = size?;
+    let content = rest.get(..size)?.to_vec();
+    *rest = rest.get(size + 1..)?;
+    Some(content)
+}
+
+/// Parses the output of `ls-tree -r -z`.
+pub fn listed(listing: &str) -> Vec<Entry> {
+    listing.split_terminator('\0').filter_map(entry).collect()
+}
+
+/// Parses a record: `mode type object<TAB>path`.
+fn entry(record: &str) -> Option<Entry> {
+    let (fields, path) = record.split_once('\t')?;
+    let mut fields = fields.split(' ');
+    let (mode, _, id) = (fields.next()?, fields.next()?, fields.next()?);
+    let kind = match mode {
+        "100755" => EntryKind::Executable,
+        "120000" => EntryKind::Link,
+        "160000" => EntryKind::Submodule,
+        _ => EntryKind::File,
+    };
+    Some(Entry { kind, id: id.to_owned(), path: path.to_owned() })
+}
+
+/// Parses the output of `log --format='%H %ct %P'`.
+pub fn logged(text: &str) -> Vec<Logged> {
+    text.lines().filter_map(commit).collect()
+}
+
+fn commit(line: &str) -> Option<Logged> {
+    let mut words = line.split_whitespace();
+    Some(Logged { id: words.next()?.to_owned(), committed_at: words.next()?.parse().ok()?, parent: words.next().map(str::to_owned) })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_record_with_a_wrong_length_gives_nothing() {
+        let mut rest = &b"3\nabc\n0\n\nx missing\n99\nab\n"[..];
+        assert_eq!(next_object(&mut rest).as_deref(), Some(&b"abc"[..]));
+        assert_eq!(next_object(&mut rest).as_deref(), Some(&b""[..]));
+        assert_eq!(next_object(&mut rest), None);
+        assert_eq!(next_object(&mut rest), None);
+    }
+}

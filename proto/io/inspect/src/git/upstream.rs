@@ -1,0 +1,157 @@
+//! A project's repository for questions that need no manifest: what its history holds, and which files a tag has.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_proto::Timestamp;
+use quorate_registries::cache::Cache;
+
+use super::blobs::Blobs;
+use super::target::{self, Target};
+use super::{ChangedFile, GitAccess, VersionRule, miss};
+use crate::git::repository::history::OWN;
+use crate::git::repository::{Entry, EntryKind, GitError, Repository};
+use crate::source::ResolveError;
+
+/// Largest file that is read to be compared or searched.
+pub(super) const FILE_BYTES_MAX: u64 = 1 << 20;
+
+/// A repository with the history of its branches and tags. It holds no lock between calls.
+#[derive(Clone, Debug)]
+pub struct Upstream {
+    address: String,
+    moved: Option<String>,
+    blobs: Blobs,
+    /// The newest commit of the default branch.
+    tip: Option<String>,
+    /// Whether its maker holds the lock of the copy all the time.
+    is_locked: bool,
+}
+
+/// The files of a tag.
+#[derive(Clone, Debug)]
+pub struct TaggedTree {
+    /// A repository on this machine with their contents.
+    pub repository: Repository,
+    /// The tag's commit.
+    pub commit: String,
+    /// Its files.
+    pub entries: Vec<Entry>,
+}
+
+impl GitAccess {
+    /// Reads the tags that mean `version` of a project with one of these names, best first. Needs no history.
+    pub async fn tagged(&self, address: &str, names: &[String], version: &str, cache: &Cache) -> Result<Vec<TaggedTree>, ResolveError> {
+        let target = self.locate(address, None, cache).await?;
+        // This rule allows any number of parts, and most spellings of pre-releases.
+        let tags = target.tags(names, version, VersionRule::Pep440).await?;
+        target.fetch_tags(&tags).await?;
+        let mut trees = Vec::new();
+        for tag in tags {
+            let repository = target.repository().clone();
+            let Some(commit) = repository.find_commit(&tag.commit).await? else { continue };
+            target.blobs.complete(&commit.id).await?;
+            trees.push(TaggedTree { entries: repository.entries(&commit.id).await?, repository, commit: commit.id });
+        }
+        Ok(trees)
+    }
+
+    /// Opens the repository at `address`, in a state that is recent enough for a release of this time.
+    ///
+    /// Fails with [`Miss::TooLong`](super::Miss::TooLong) if the history is too large to be copied.
+    pub async fn upstream(&self, address: &str, published_at: Option<Timestamp>, cache: &Cache) -> Result<Upstream, ResolveError> {
+        let target = self.locate(address, published_at, cache).await?;
+        let upstream = Upstream::within(&target).await.map_err(|error| miss::of_search(address, error))?;
+        Ok(Upstream { is_locked: false, ..upstream })
+    }
+}
+
+impl Upstream {
+    /// Copies the history of an open repository. The result relies on the lock of `target`.
+    pub(super) async fn within(target: &Target) -> Result<Self, GitError> {
+        target.fetch_history().await?;
+        let tip = target.default_tip().await?;
+        Ok(Self { address: target.address.clone(), moved: target.moved.clone(), blobs: target.blobs.clone(), tip, is_locked: true })
+    }
+
+    /// The repository's new address: the target of a redirect, or the origin of a mirror folder.
+    pub fn moved(&self) -> Option<&str> {
+        self.moved.as_deref()
+    }
+
+    /// Selects the blobs that some commit of a branch or tag has.
+    pub async fn holding(&self, blobs: &[&str]) -> Result<BTreeSet<String>, ResolveError> {
+        self.blobs.in_history(blobs).await.map_err(|error| self.failure(error))
+    }
+
+    /// Reads a file of at most 1 MiB at the tip of the default branch.
+    pub async fn at_tip(&self, path: &str) -> Result<Option<Vec<u8>>, ResolveError> {
+        let Some(tip) = &self.tip else { return Ok(None) };
+        let entries = self.blobs.repository.entries(tip).await.map_err(|error| self.failure(error))?;
+        let file = entries.iter().find(|entry| entry.path == path && matches!(entry.kind, EntryKind::File | EntryKind::Executable));
+        let Some(file) = file else { return Ok(None) };
+        Ok(self.contents(&[&file.id], FILE_BYTES_MAX).await?.pop().flatten())
+    }
+
+    /// Lists the files and submodules that differ between two commits. `None` if the repository lacks one of the commits.
+    pub async fn changed_files(&self, from: &str, to: &str) -> Result<Option<Vec<ChangedFile>>, ResolveError> {
+        if self.is_left_over(from).await.map_err(|error| self.failure(error))? {
+            return Ok(None);
+        }
+        match self.repository().changed_files(from, to).await {
+            Ok(files) => Ok(Some(files)),
+            Err(error @ GitError::Failed { .. }) if !error.is_temporary() => Ok(None),
+            Err(error) => Err(self.failure(error)),
+        }
+    }
+
+    /// The people and subjects of a commit and of its newest ancestors.
+    pub async fn log(&self, commit: &str) -> Result<String, ResolveError> {
+        self.repository().people_and_subjects(commit).await.map_err(|error| self.failure(error))
+    }
+
+    /// Reads file contents, and fetches those that a copy lacks. `None` for one that is missing or has more than `limit` bytes.
+    pub async fn contents(&self, ids: &[&str], limit: u64) -> Result<Vec<Option<Vec<u8>>>, ResolveError> {
+        self.read(ids, limit).await.map_err(|error| self.failure(error))
+    }
+
+    /// Reads both states of changed files, by their object names. Leaves out those that are large or no text.
+    pub(super) async fn texts(&self, files: &[&ChangedFile]) -> Result<BTreeMap<String, String>, GitError> {
+        let ids: BTreeSet<_> = files.iter().flat_map(|file| [file.before.as_deref(), file.after.as_deref()]).flatten().collect();
+        let ids = Vec::from_iter(ids);
+        let contents = ids.iter().zip(self.read(&ids, FILE_BYTES_MAX).await?);
+        Ok(contents.filter_map(|(id, content)| Some(((*id).to_owned(), String::from_utf8(content?).ok()?))).collect())
+    }
+
+    async fn read(&self, ids: &[&str], limit: u64) -> Result<Vec<Option<Vec<u8>>>, GitError> {
+        if let Some(url) = self.blobs.url.as_ref().filter(|_| self.blobs.is_partial()) {
+            let lock = async { if self.is_locked { Ok(None) } else { target::lock(url, &self.blobs.cache).await.map(Some) } };
+            let _lock = lock.await.map_err(|source| GitError::Run { command: "fetch".to_owned(), source })?;
+            // The commit of a submodule is in another repository, and a forge refuses the whole request for it.
+            let known = self.blobs.lacking_in_history(ids).await?;
+            self.blobs.fetch(&known.iter().map(String::as_str).collect::<Vec<_>>()).await?;
+        }
+        self.repository().objects(ids, limit).await
+    }
+
+    pub(super) fn repository(&self) -> &Repository {
+        &self.blobs.repository
+    }
+
+    /// Whether a copy has a commit only from before a force push or a deletion. A new copy would lack it.
+    pub(super) async fn is_left_over(&self, commit: &str) -> Result<bool, GitError> {
+        if self.blobs.url.is_none() {
+            return Ok(false);
+        }
+        let Some(commit) = self.repository().find_commit(commit).await? else { return Ok(false) };
+        Ok(!self.repository().contains(&OWN, &commit).await?)
+    }
+
+    /// The newest commit of the default branch.
+    pub(super) fn tip(&self) -> Option<&str> {
+        self.tip.as_deref()
+    }
+
+    pub(super) fn failure(&self, error: GitError) -> ResolveError {
+        miss::of_search(&self.address, error)
+    }
+}

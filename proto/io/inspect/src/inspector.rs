@@ -1,0 +1,209 @@
+//! Takes a release from its registry to its conclusion, without a build.
+
+mod listings;
+pub mod module;
+mod oversized;
+mod package;
+pub mod upgrade;
+
+use std::sync::Arc;
+
+use futures::future::BoxFuture;
+use quorate_proto::result::{NotAttemptedReason, Outcome};
+use quorate_proto::{ArtifactId, ArtifactSlot, Digest, FileName, PackageType, Purl};
+use quorate_registries::address::without_secret;
+use quorate_registries::cache::memory::MemoryFolder;
+
+use crate::definition::Definitions;
+use crate::error::InspectError;
+use crate::git::Forges;
+use crate::inspection::Inspection;
+use crate::memory::{Memory, OriginMemory};
+use crate::provenance::TrustedSigners;
+use crate::registry::cargo::CrateRegistry;
+use crate::registry::fetch::{Fetched, release_in};
+use crate::registry::go::{GoEnvSource, ModuleProxy};
+use crate::registry::maven::MavenRepository;
+use crate::registry::npm::NpmRegistry;
+use crate::registry::pypi::PypiIndex;
+use crate::registry::{Artifact, PackageRegistry, Registry};
+use crate::release::{ARTIFACT_BYTES_MAX, Release, chosen_file};
+use crate::services::Services;
+
+/// Inspects releases. Clones share their caches and their reviewed settings.
+#[derive(Clone, Debug)]
+pub struct Inspector {
+    pub(crate) services: Arc<Services>,
+    pub(crate) definitions: Arc<Definitions>,
+    pub(crate) signers: Arc<TrustedSigners>,
+    /// Whether a trusted release is remembered as the previous release of its package.
+    pub(crate) remembers: bool,
+    forges: Arc<Forges>,
+    memory_folder: MemoryFolder,
+    pypi: PypiIndex,
+    npm: NpmRegistry,
+    cargo: CrateRegistry,
+    go: ModuleProxy,
+    maven: MavenRepository,
+}
+
+/// The result of asking a registry for a release.
+enum Found<F> {
+    /// The file is on this machine. The second value says why it cannot be rebuilt, if it cannot.
+    Release(Box<Release<F>>, Option<NotAttemptedReason>),
+    /// The file cannot be had. The inspection says why.
+    Unavailable(Box<Inspection>),
+}
+
+impl Inspector {
+    /// Creates an inspector that remembers earlier releases in the cache. It makes no request yet.
+    pub fn new(services: Services) -> Result<Self, InspectError> {
+        services.git.admit_forges();
+        let memory_folder =
+            MemoryFolder::open_in_cache(&services.cache).map_err(InspectError::disk("opening the remembered releases in the cache"))?;
+        let services = Arc::new(services);
+        Ok(Self {
+            definitions: Arc::default(),
+            signers: Arc::default(),
+            remembers: true,
+            forges: Arc::default(),
+            memory_folder,
+            pypi: PypiIndex::new(Arc::clone(&services)),
+            npm: NpmRegistry::new(Arc::clone(&services)),
+            cargo: CrateRegistry::new(Arc::clone(&services)),
+            go: ModuleProxy::new(Arc::clone(&services), None),
+            maven: MavenRepository::new(Arc::clone(&services)),
+            services,
+        })
+    }
+
+    /// Sets the tokens and other settings for git hosts. Without this call, the inspector has no token.
+    #[must_use]
+    pub fn with_forges(self, forges: Forges) -> Self {
+        Self { forges: Arc::new(forges), ..self }
+    }
+
+    /// Sets the reviewed definitions, which can name the repository, commit or directory of a release.
+    #[must_use]
+    pub fn with_definitions(self, definitions: Definitions) -> Self {
+        Self { definitions: Arc::new(definitions), ..self }
+    }
+
+    /// Remembers earlier releases in this directory instead of the cache.
+    #[must_use]
+    pub fn with_memory(self, memory_folder: MemoryFolder) -> Self {
+        Self { memory_folder, ..self }
+    }
+
+    /// Sets the source of Go's default settings, for machines on which Go is not installed.
+    #[must_use]
+    pub fn with_go_env(self, source: GoEnvSource) -> Self {
+        Self { go: ModuleProxy::new(Arc::clone(&self.services), Some(source)), ..self }
+    }
+
+    /// Stops remembering releases. Use this for files that are not really published.
+    #[must_use]
+    pub fn without_remembering(self) -> Self {
+        Self { remembers: false, ..self }
+    }
+
+    /// Sets the new repositories that reviewers have accepted, each with its package. Releases that name one are searched for there.
+    pub fn accept_moves(&self, moves: Vec<(Purl, String)>) {
+        self.definitions.moves.replace(moves);
+    }
+
+    /// What this machine remembers about the earlier releases of a package.
+    pub fn memory(&self, package: &Purl) -> Memory<'_> {
+        Memory::in_folder(&self.memory_folder, package, self.services.registries.get(package.package_type()).map(String::as_str))
+    }
+
+    /// What this machine remembers about the earlier releases of a release file or container image.
+    pub fn origin_memory(&self, package: &Purl) -> OriginMemory<'_> {
+        OriginMemory::in_folder(&self.memory_folder, package)
+    }
+
+    /// Lists the files of a Python release, with the digests that its index states.
+    pub async fn python_files(&self, package: &Purl) -> Result<Vec<(FileName, Digest)>, InspectError> {
+        let package = &without_secret(package);
+        self.pypi.files(package).await.map_err(InspectError::list(package))
+    }
+
+    /// Finds the version that a package client would install if no version is asked for.
+    pub async fn newest_version(&self, package: &Purl) -> Result<String, InspectError> {
+        let package = &without_secret(package);
+        let newest = match package.kind() {
+            Some(PackageType::Pypi) => self.pypi.newest_version(package).await,
+            Some(PackageType::Npm) => self.npm.newest_version(package).await,
+            Some(PackageType::Cargo) => self.cargo.newest_version(package).await,
+            Some(PackageType::Golang) => self.go.newest_version(package).await,
+            Some(PackageType::Maven) => self.maven.newest_version(package).await,
+            Some(PackageType::Deb) | None => return Err(InspectError::Unsupported(Box::new(package.clone()))),
+        };
+        newest.map_err(InspectError::list(package))
+    }
+
+    /// Compares one published file with its repository and its earlier releases. Without `file`, the ecosystem chooses the file.
+    ///
+    /// The future is boxed so that the inspection is compiled once, in this crate, instead of in every caller.
+    pub fn inspect<'a>(&'a self, package: &'a Purl, file: Option<FileName>) -> BoxFuture<'a, Result<Inspection, InspectError>> {
+        Box::pin(async move {
+            let (package, file) = chosen_file(&without_secret(package), file).map_err(|error| InspectError::list(package)(error.into()))?;
+            let inspect = || Box::pin(self.inspect_once(&package, file.as_ref()));
+            let (inspection, _) = self.with_listings(&package, inspect, |inspection| inspection.account.as_ref()).await?;
+            Ok(inspection)
+        })
+    }
+
+    async fn inspect_once(&self, package: &Purl, file: Option<&FileName>) -> Result<Inspection, InspectError> {
+        match package.kind() {
+            Some(PackageType::Pypi) => Box::pin(self.inspect_in(&self.pypi, package, file)).await,
+            Some(PackageType::Npm) => Box::pin(self.inspect_in(&self.npm, package, file)).await,
+            Some(PackageType::Cargo) => Box::pin(self.inspect_in(&self.cargo, package, file)).await,
+            Some(PackageType::Maven) => Box::pin(self.inspect_in(&self.maven, package, file)).await,
+            Some(PackageType::Golang) => match Box::pin(self.look_up(&self.go, package, file)).await? {
+                Found::Release(release, _) => Ok(self.inspect_module(&self.go, &release).await?.inspection),
+                Found::Unavailable(inspection) => Ok(*inspection),
+            },
+            Some(PackageType::Deb) | None => Err(InspectError::Unsupported(Box::new(package.clone()))),
+        }
+    }
+
+    async fn inspect_in<R: PackageRegistry>(
+        &self,
+        registry: &R,
+        package: &Purl,
+        file: Option<&FileName>,
+    ) -> Result<Inspection, InspectError> {
+        match self.look_up(registry, package, file).await? {
+            Found::Release(release, refusal) => Box::pin(self.inspect_package(Artifact::new(registry, *release), refusal)).await,
+            Found::Unavailable(inspection) if inspection.outcome == (Outcome::NotAttempted { reason: NotAttemptedReason::TooLarge }) => {
+                Ok(Inspection { account: Box::pin(self.account_of_oversized(registry, package, file)).await?, ..*inspection })
+            }
+            Found::Unavailable(inspection) => Ok(*inspection),
+        }
+    }
+
+    /// Finds and downloads a release's file, and applies the release's definition if it has one.
+    async fn look_up<R: Registry>(&self, registry: &R, package: &Purl, file: Option<&FileName>) -> Result<Found<R::Facts>, InspectError> {
+        let listed = registry.list(package, file).await.map_err(InspectError::list(package))?;
+        let fetched = match listed.reason_to_skip() {
+            Some(reason) => Fetched::skipped(package, &listed, reason)?,
+            None => Fetched::of(package, &listed, registry.download(&listed, ARTIFACT_BYTES_MAX).await)?,
+        };
+        let package = registry.canonical_name(package);
+        match fetched {
+            Fetched::Unavailable { digest, outcome } => {
+                let artifact = ArtifactId { slot: ArtifactSlot { package, file: listed.file }, digest };
+                Ok(Found::Unavailable(Box::new(Inspection::new(artifact, listed.view, *outcome))))
+            }
+            Fetched::File(download) => {
+                let refusal = listed.refusal;
+                let mut release = release_in(registry, package, listed, download).await;
+                let overrides = self.definitions.find(&release.package, &release.file).into_iter().flat_map(|found| &found.overrides);
+                release.settings = overrides.map(|change| (change.field.clone(), change.to.clone())).collect();
+                let refusal = refusal.or(R::refusal(&release.facts));
+                Ok(Found::Release(Box::new(release), refusal))
+            }
+        }
+    }
+}

@@ -1,0 +1,104 @@
+//! Verifies the provenance that publishers attach to their packages. The rules are specified in `docs/spec/provenance.md`.
+
+use std::path::Path;
+use std::sync::{Arc, LazyLock, Mutex, PoisonError};
+
+use data_encoding::HEXLOWER;
+use quorate_proto::attested::{Attested, Signers, Standing};
+use quorate_proto::{Digest, Purl};
+use quorate_provenance::{Claim, Subject, Trust, TrustError, examine_for};
+use quorate_registries::attestation::Attestation;
+use quorate_rules::releases::ReleaseList;
+use sha2::{Digest as _, Sha512};
+
+use crate::error::{InspectError, describe};
+use crate::inspector::Inspector;
+use crate::registry::{Artifact, ListedFile};
+use crate::release::Release;
+
+static PINNED: LazyLock<Trust> = LazyLock::new(|| Trust::of(&Signers::default()).expect("the pinned trust roots are valid"));
+
+/// The signers that a policy trusts. Without a policy, the built-in trust roots apply.
+#[derive(Debug, Default)]
+pub(crate) struct TrustedSigners(Mutex<Option<(Signers, Arc<Trust>)>>);
+
+impl Inspector {
+    /// Replaces the signers whose provenance verifies. After an error, the ones before stay.
+    pub fn accept_signers(&self, signers: &Signers) -> Result<(), TrustError> {
+        let mut accepted = self.signers.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if *signers == Signers::default() {
+            *accepted = None;
+        } else if accepted.as_ref().is_none_or(|(known, _)| known != signers) {
+            *accepted = Some((signers.clone(), Arc::new(Trust::of(signers)?)));
+        }
+        Ok(())
+    }
+
+    /// Reads and verifies the best provenance of a file in these documents. `repository` is that of the package, if it is known.
+    pub fn claim_for(&self, documents: &[impl AsRef<[u8]>], subject: Subject<'_>, repository: Option<&str>) -> Option<Claim> {
+        let accepted = self.signers.0.lock().unwrap_or_else(PoisonError::into_inner).as_ref().map(|(_, trust)| Arc::clone(trust));
+        documents.first().and_then(|_| examine_for(documents, subject, accepted.as_deref().unwrap_or_else(|| &PINNED), repository))
+    }
+
+    /// Verifies the provenance that a registry lists for a file.
+    pub async fn provenance_of(
+        &self,
+        attestation: &Attestation,
+        release: &Release<()>,
+        repository: Option<&str>,
+    ) -> Result<Attested, InspectError> {
+        Ok(match self.listed_document(attestation, &release.package).await? {
+            Ok(document) => {
+                let digests = subject_digests(&release.path, release.digest).await;
+                let subject = Subject { name: release.file.as_str(), digests: &digests };
+                self.claim_for(&[document], subject, repository).expect("a document always gives a claim").attested
+            }
+            Err(detail) => Attested { state: Standing::Hint, detail, repository: None, commit: None, contradicted: false },
+        })
+    }
+
+    /// Downloads the provenance that a registry lists. The inner error says why there will never be any. An outer error is
+    /// temporary, so the job is tried again.
+    async fn listed_document(&self, attestation: &Attestation, package: &Purl) -> Result<Result<Vec<u8>, String>, InspectError> {
+        match attestation.document(&self.services.http).await {
+            Ok(Some(document)) => Ok(Ok(document.into())),
+            Ok(None) => Ok(Err("the registry lists it, but did not serve it".to_owned())),
+            Err(source) if source.is_temporary() => Err(InspectError::Registry { package: Box::new(package.clone()), source }),
+            Err(error) => Ok(Err(describe(&error))),
+        }
+    }
+
+    /// Records that a release has dropped its provenance, if the previous release had provenance that verifies.
+    ///
+    /// The caller replaces the record if the release's own provenance verifies. `established` are the package's known repositories.
+    pub(crate) async fn dropped_provenance(
+        &self,
+        artifact: &Artifact,
+        releases: &ReleaseList<Box<dyn ListedFile>>,
+        established: &[String],
+    ) -> Result<Option<Attested>, InspectError> {
+        let release = &artifact.release;
+        let predecessors = releases.predecessors(release.registry.published_at);
+        let Some(before) = predecessors.first().filter(|before| before.file.is_attested()) else { return Ok(None) };
+        let dropped = Attested::dropped(&before.version);
+        if artifact.registry.attestation().is_none() {
+            return Ok(Some(dropped));
+        }
+        let Some(attestation) = before.file.attestation() else { return Ok(None) };
+        let Ok(document) = self.listed_document(&attestation, &release.package).await? else { return Ok(None) };
+        let subject = Subject { name: before.file.name().as_str(), digests: &[attestation.digest] };
+        let verifies_for =
+            |repository| self.claim_for(&[&document], subject, repository).is_some_and(|claim| claim.attested.state == Standing::Verified);
+        let was_verified = match established {
+            [] => verifies_for(None),
+            established => established.iter().any(|repository| verifies_for(Some(repository.as_str()))),
+        };
+        Ok(was_verified.then_some(dropped))
+    }
+}
+
+/// The digests by which provenance may name a file: its SHA-256, and the SHA-512 that npm uses.
+pub async fn subject_digests(path: &Path, sha256: Digest) -> Vec<String> {
+    let sha512 = tokio::fs::read(path).await.map(|bytes| HEXLOWER.encode(&Sha512::digest(bytes)));
+    [sha256.to_hex()].into_iter().chain(sha512).collect()
+}

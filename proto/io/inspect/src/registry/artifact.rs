@@ -1,0 +1,135 @@
+//! A downloaded package of any ecosystem. Hiding the ecosystem here lets the source comparison be written, and compiled, only once.
+
+use std::sync::Arc;
+
+use futures::FutureExt as _;
+use futures::future::BoxFuture;
+use quorate_proto::{FileName, Purl};
+use quorate_registries::attestation::Attestation;
+use quorate_registries::{Download, RegistryError};
+use quorate_rules::contents::{Field, PackagingRules};
+use quorate_rules::releases::{NameAge, OtherRelease, ReleaseList};
+
+use super::fetch::release_in;
+use super::{ListError, Listed, PackageRegistry};
+use crate::git::Wanted;
+use crate::release::Release;
+use crate::source::{Candidate, ResolveError};
+
+/// A downloaded package, together with the registry that it came from. Cloning it is cheap.
+#[derive(Clone)]
+pub struct Artifact {
+    /// The release, without the facts that only its ecosystem understands.
+    pub release: Arc<Release<()>>,
+    /// What the ecosystem's packaging tools write, and what its installers run.
+    pub packaging: &'static dyn PackagingRules,
+    pub(crate) stamps_version: bool,
+    pub(crate) registry: Arc<dyn InRegistry>,
+}
+
+/// The methods of [`PackageRegistry`], applied to one release.
+pub(crate) trait InRegistry: Send + Sync {
+    fn repositories(&self) -> &[String];
+    fn attestation(&self) -> Option<&Attestation>;
+    fn only_indexed(&self) -> &[Field];
+    fn history(&self) -> BoxFuture<'_, Result<ReleaseList<Box<dyn ListedFile>>, ListError>>;
+    fn age_of<'a>(&'a self, dependency: &'a Field) -> BoxFuture<'a, Result<NameAge, ListError>>;
+    fn wanted(&self) -> BoxFuture<'_, Result<Wanted<'_>, ResolveError>>;
+    fn wanted_without_members(&self) -> BoxFuture<'_, Wanted<'_>>;
+    fn commits(&self) -> BoxFuture<'_, Result<Vec<Candidate>, ResolveError>>;
+}
+
+/// A file of another release, which has not been downloaded yet.
+pub(crate) trait ListedFile: Send + Sync {
+    fn name(&self) -> &FileName;
+    fn is_attested(&self) -> bool;
+    fn attestation(&self) -> Option<Attestation>;
+    fn download(&self, limit: u64) -> BoxFuture<'_, Result<Download, RegistryError>>;
+    /// Reads the downloaded file as the release `package`.
+    fn read(&self, package: Purl, download: Download) -> BoxFuture<'_, Artifact>;
+}
+
+impl Artifact {
+    /// Combines a release with its registry.
+    pub fn new<R: PackageRegistry>(registry: &R, release: Release<R::Facts>) -> Self {
+        Self {
+            release: Arc::new(release.with_facts(())),
+            packaging: R::PACKAGING,
+            stamps_version: R::STAMPS_VERSION,
+            registry: Arc::new(Downloaded { registry: registry.clone(), release }),
+        }
+    }
+}
+
+struct Downloaded<R: PackageRegistry> {
+    registry: R,
+    release: Release<R::Facts>,
+}
+
+impl<R: PackageRegistry> InRegistry for Downloaded<R> {
+    fn repositories(&self) -> &[String] {
+        R::repositories(&self.release.facts)
+    }
+
+    fn attestation(&self) -> Option<&Attestation> {
+        R::attestation(&self.release.facts)
+    }
+
+    fn only_indexed(&self) -> &[Field] {
+        R::only_indexed(&self.release.facts)
+    }
+
+    fn history(&self) -> BoxFuture<'_, Result<ReleaseList<Box<dyn ListedFile>>, ListError>> {
+        let erase = |OtherRelease { version, order, is_prerelease, published_at, file }| {
+            let file: Box<dyn ListedFile> = Box::new(NotDownloaded { registry: self.registry.clone(), listed: file });
+            OtherRelease { version, order, is_prerelease, published_at, file }
+        };
+        Box::pin(async move {
+            let ReleaseList { others, is_prerelease, has_deleted } = self.registry.history(&self.release).await?;
+            Ok(ReleaseList { others: others.into_iter().map(erase).collect(), is_prerelease, has_deleted })
+        })
+    }
+
+    fn age_of<'a>(&'a self, dependency: &'a Field) -> BoxFuture<'a, Result<NameAge, ListError>> {
+        self.registry.age_of(&self.release, dependency).boxed()
+    }
+
+    fn wanted(&self) -> BoxFuture<'_, Result<Wanted<'_>, ResolveError>> {
+        self.registry.wanted(&self.release).boxed()
+    }
+
+    fn wanted_without_members(&self) -> BoxFuture<'_, Wanted<'_>> {
+        self.registry.wanted_without_members(&self.release).boxed()
+    }
+
+    fn commits(&self) -> BoxFuture<'_, Result<Vec<Candidate>, ResolveError>> {
+        self.registry.commits(&self.release).boxed()
+    }
+}
+
+struct NotDownloaded<R: PackageRegistry> {
+    registry: R,
+    listed: Listed<R::Listing>,
+}
+
+impl<R: PackageRegistry> ListedFile for NotDownloaded<R> {
+    fn name(&self) -> &FileName {
+        &self.listed.file
+    }
+
+    fn is_attested(&self) -> bool {
+        R::is_attested(&self.listed.listing)
+    }
+
+    fn attestation(&self) -> Option<Attestation> {
+        R::listed_attestation(&self.listed.listing)
+    }
+
+    fn download(&self, limit: u64) -> BoxFuture<'_, Result<Download, RegistryError>> {
+        self.registry.download(&self.listed, limit).boxed()
+    }
+
+    fn read(&self, package: Purl, download: Download) -> BoxFuture<'_, Artifact> {
+        Box::pin(async move { Artifact::new(&self.registry, release_in(&self.registry, package, self.listed.clone(), download).await) })
+    }
+}

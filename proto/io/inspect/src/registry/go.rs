@@ -1,0 +1,197 @@
+//! Holds Go modules against their repositories. A module is a selection of a commit's files, so nothing is built and no code runs.
+//! Implements `docs/spec/build-golang.md`.
+
+mod archive;
+mod comparison;
+mod database;
+mod files;
+mod history;
+pub mod module;
+mod page;
+mod place;
+mod search;
+mod versions;
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::SystemTime;
+
+use futures::future::BoxFuture;
+use quorate_proto::result::RegistryView;
+use quorate_proto::{FileName, Purl};
+use quorate_registries::address::{self, AddressError, with_slash};
+use quorate_registries::go::{Settings, assigned, default_proxy};
+use quorate_registries::{Download, RegistryError};
+use tokio::sync::OnceCell;
+use url::Url;
+
+use super::no_release;
+use crate::registry::Registry;
+use crate::registry::{ListError, Listed};
+use crate::release::ChoiceError;
+use crate::services::Services;
+use archive::Archive;
+pub(crate) use database::Recorded;
+use module::Module;
+
+/// Part of a source's evidence if the repository's history could not be read.
+pub const UNREAD_HISTORY: &str = "the history could not be read, so the commit's branch and people are not checked";
+
+/// Largest small answer of a proxy, in bytes.
+pub const PAGE_BYTES_MAX: u64 = 1 << 20;
+
+/// Gets the text of Go's `go.env` file on a machine that has no Go. Returns `None` if it cannot be had.
+pub type GoEnvSource = Arc<dyn Fn() -> BoxFuture<'static, Option<String>> + Send + Sync>;
+
+/// Reads the Go module proxy that a package URL names, or else the default one.
+#[derive(Clone)]
+pub struct ModuleProxy {
+    services: Arc<Services>,
+    proxy: Arc<OnceCell<Url>>,
+    settings: Arc<OnceCell<Settings>>,
+    go_env_source: Option<GoEnvSource>,
+    /// The text of Go's `go.env`, once it was needed.
+    go_env: Arc<OnceCell<String>>,
+}
+
+impl fmt::Debug for ModuleProxy {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ModuleProxy").field("proxy", &self.proxy).finish_non_exhaustive()
+    }
+}
+
+/// A module version on a proxy.
+#[derive(Clone, Debug)]
+pub struct Listing {
+    module: Module,
+    proxy: Url,
+    zip: Url,
+}
+
+/// A published module.
+#[derive(Debug)]
+pub struct Facts {
+    listing: Listing,
+    /// Its files, or why they cannot be read.
+    archive: Result<Archive, String>,
+}
+
+impl ModuleProxy {
+    /// Creates the reader, without making any request. `go_env_source` supplies Go's defaults if Go is not installed.
+    pub fn new(services: Arc<Services>, go_env_source: Option<GoEnvSource>) -> Self {
+        Self { services, proxy: Arc::default(), settings: Arc::default(), go_env_source, go_env: Arc::default() }
+    }
+
+    /// The proxy that serves the module at `path`. The name of a private module is never sent to the default proxy.
+    async fn proxy_for(&self, package: &Purl, path: &str) -> Result<Url, ListError> {
+        let proxy = match address::named_by(package) {
+            Some(named) => named?,
+            None if self.settings().await.uses_proxy(path) => self.proxy.get_or_try_init(|| self.usual_proxy()).await?.clone(),
+            None => return Err(ListError::Private(path.to_owned())),
+        };
+        Ok(with_slash(proxy))
+    }
+
+    /// The version that a package client installs if none is asked for.
+    pub(crate) async fn newest_version(&self, package: &Purl) -> Result<String, ListError> {
+        let path = module::path_of(package).ok_or_else(|| ChoiceError::NoProject(Box::new(package.clone())))?;
+        let versions = self.versions(&path, &self.proxy_for(package, &path).await?).await?;
+        versions
+            .into_iter()
+            .max_by_key(|version| version.pre.is_empty())
+            .map(|version| format!("v{version}"))
+            .ok_or_else(|| no_release(package))
+    }
+
+    async fn usual_proxy(&self) -> Result<Url, AddressError> {
+        match default_proxy(crate::services::go_proxy(&self.services.registries)).await {
+            // Somebody who has switched the proxy off does not want the default.
+            Err(unknown @ AddressError::Unknown { .. }) if self.is_without_go().await => {
+                let list = self.default_of("GOPROXY").await.ok_or(unknown)?;
+                address::parse(list.split([',', '|']).next().unwrap_or_default(), "Go's defaults")
+            }
+            found => found,
+        }
+    }
+
+    async fn settings(&self) -> &Settings {
+        self.settings.get_or_init(Settings::of_this_machine).await
+    }
+
+    async fn is_without_go(&self) -> bool {
+        self.settings().await.database.is_empty() && std::env::var_os("GOPROXY").is_none()
+    }
+
+    /// One of Go's default settings. Quorate has no registry addresses built in, so it reads them from Go's own files.
+    async fn default_of(&self, variable: &str) -> Option<String> {
+        let source = self.go_env_source.as_ref()?;
+        let text = self.go_env.get_or_try_init(async || source().await.ok_or(())).await.ok()?;
+        assigned(text, variable).map(str::to_owned)
+    }
+}
+
+impl Registry for ModuleProxy {
+    type Listing = Listing;
+    type Facts = Facts;
+
+    async fn list(&self, package: &Purl, wanted: Option<&FileName>) -> Result<Listed<Listing>, ListError> {
+        let module = Module::of(package)?;
+        let proxy = self.proxy_for(package, &module.path).await?;
+        let invalid = || ChoiceError::NoVersion(Box::new(package.clone()));
+        let (file, zip) = (module.file_name().ok_or_else(invalid)?, module.on(&proxy, "zip").ok_or_else(invalid)?);
+        if let Some(wanted) = wanted.filter(|wanted| **wanted != file) {
+            return Err(
+                ChoiceError::UnknownFile { package: Box::new(package.clone()), file: wanted.clone(), known: file.to_string() }.into()
+            );
+        }
+        let listing = Listing { module, proxy, zip };
+        listing.info(&self.services).await?;
+        // The time in `.info` is that of the commit, which its author chooses.
+        let (url, observed_at) = (listing.zip.to_string(), SystemTime::now().into());
+        let view = RegistryView { url, size_bytes: 0, index_checksum: None, published_at: None, observed_at };
+        Ok(Listed { file, view, refusal: None, listing })
+    }
+
+    async fn download(&self, listed: &Listed<Listing>, limit: u64) -> Result<Download, RegistryError> {
+        self.services.http.download(&listed.listing.zip, None, limit, &self.services.cache).await
+    }
+
+    async fn facts(&self, listed: Listed<Listing>, download: &Download) -> Facts {
+        let path = download.path.clone();
+        let read = tokio::task::spawn_blocking(move || Archive::read(&path)).await;
+        Facts { listing: listed.listing, archive: read.map_err(std::io::Error::other).flatten().map_err(|error| error.to_string()) }
+    }
+}
+
+/// What a proxy says about a version. All of it is only a hint.
+#[derive(Debug, Default, serde::Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+struct Info {
+    time: Option<quorate_proto::Timestamp>,
+    origin: Option<Origin>,
+}
+
+#[derive(Debug, Default, serde::Deserialize)]
+#[serde(default)]
+struct Origin {
+    #[serde(rename = "URL")]
+    url: String,
+    #[serde(rename = "Subdir")]
+    folder: String,
+    #[serde(rename = "Hash")]
+    commit: String,
+}
+
+impl Listing {
+    async fn info(&self, services: &Services) -> Result<Info, RegistryError> {
+        let Some(url) = self.module.on(&self.proxy, "info") else { return Ok(Info::default()) };
+        Ok(serde_json::from_slice(&services.http.lasting(&url, PAGE_BYTES_MAX).await?).unwrap_or_default())
+    }
+}
+
+impl Facts {
+    /// The module's sum, or why its zip cannot be read.
+    pub(crate) fn sum(&self) -> Result<quorate_proto::ModuleSum, &String> {
+        self.archive.as_ref().map(Archive::sum)
+    }
+}

@@ -1,0 +1,50 @@
+//! Selects the files of a commit that Go puts into a module's zip. Does no I/O.
+
+use std::collections::HashSet;
+
+use crate::git::repository::{Entry, EntryKind};
+
+pub(super) const MANIFEST: &str = "go.mod";
+const LICENSE: &str = "LICENSE";
+
+/// The module's folder with a slash at its end, or empty. A major version may have a folder of its own.
+pub(super) fn base(entries: &[Entry], folder: &str, major: Option<&str>) -> String {
+    let base = if folder.is_empty() { String::new() } else { format!("{folder}/") };
+    let own = major.map(|major| format!("{base}{major}/"));
+    own.filter(|own| entries.iter().any(|entry| entry.path.strip_prefix(own) == Some(MANIFEST))).unwrap_or(base)
+}
+
+/// The files with their paths in the module, in the order of the zip. `manifest` is the text of the module's `go.mod`.
+pub(super) fn of_module(entries: &[Entry], base: &str, manifest: &str) -> Vec<(String, Entry)> {
+    let is_file = |entry: &&Entry| matches!(entry.kind, EntryKind::File | EntryKind::Executable);
+    let own = || entries.iter().filter(is_file).filter_map(|entry| Some((entry.path.strip_prefix(base)?, entry)));
+    let others = own().filter_map(|(path, _)| path.rsplit_once('/')).filter(|(_, name)| name.eq_ignore_ascii_case(MANIFEST));
+    let others: HashSet<_> = others.map(|(folder, _)| folder).collect();
+    let is_recent = is_since_1_24(manifest);
+    let is_left_out = |path: &str| {
+        is_vendored(path, is_recent) || path == ".hg_archival.txt" || path.match_indices('/').any(|(at, _)| others.contains(&path[..at]))
+    };
+    let mut files: Vec<_> = own().filter(|(path, _)| !is_left_out(path)).map(|(path, entry)| (path.to_owned(), entry.clone())).collect();
+    if !base.is_empty() && entries.iter().all(|entry| entry.path.strip_prefix(base) != Some(LICENSE)) {
+        files.extend(entries.iter().find(|entry| entry.path == LICENSE).map(|entry| (LICENSE.to_owned(), entry.clone())));
+    }
+    files
+}
+
+fn is_since_1_24(manifest: &str) -> bool {
+    let mut versions = manifest.lines().filter_map(|line| line.trim().strip_prefix("go")?.trim_start().strip_prefix("1."));
+    let minor = versions.next().and_then(|rest| rest.split(|c: char| !c.is_ascii_digit()).next()?.parse::<u32>().ok());
+    minor.is_some_and(|minor| minor >= 24)
+}
+
+fn is_vendored(path: &str, is_recent: bool) -> bool {
+    const INNER: &str = "/vendor/";
+    let rest = match (path.strip_prefix("vendor/"), path.find(INNER)) {
+        (Some("modules.txt"), _) => return is_recent,
+        (Some(rest), _) => rest.as_bytes(),
+        // Before 1.24 Go looked from the wrong place, and the sums of those modules must stay.
+        (None, Some(at)) => &path.as_bytes()[if is_recent { at } else { 0 } + INNER.len()..],
+        (None, None) => return false,
+    };
+    rest.contains(&b'/')
+}

@@ -1,0 +1,260 @@
+//! Finds out how a module departs from its earlier versions. SPEC build-golang: Track record.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_proto::Timestamp;
+use quorate_proto::track_record::{Departure, DepartureKind, TrackRecord};
+use quorate_rules::contents::file_kinds::{extension, is_inert};
+use quorate_rules::releases::SETTLED;
+use quorate_rules::signals::capability::Capability;
+use quorate_rules::signals::capability::used_by;
+use quorate_rules::signals::go::{GoModule, ModuleCommit, ModuleHistory, ModuleTag};
+use quorate_rules::signals::{Observations, detect};
+
+use super::archive::{Archive, File};
+use super::files::MANIFEST;
+use super::search::{Compared, Search};
+use super::versions::{Predecessors, served};
+use super::{Listing, ModuleProxy};
+use crate::git::repository::GitError;
+use crate::git::{ChangedFile, Descent, Released, Upstream};
+use crate::release::ARTIFACT_BYTES_MAX;
+use crate::source::ResolveError;
+
+/// Largest file of the predecessor that is read.
+const FILE_BYTES_MAX: u64 = 8 << 20;
+
+/// A module version among the others on its proxy.
+pub(super) struct Past<'a> {
+    pub(super) modules: &'a ModuleProxy,
+    pub(super) listing: &'a Listing,
+    /// The time of its commit, and at the latest now.
+    pub(super) at: Timestamp,
+    pub(super) predecessors: Option<Predecessors>,
+}
+
+/// What a repository's history shows since the previous version.
+struct History<'a> {
+    changes: Changes<'a>,
+    new_capabilities: Vec<NewCapability>,
+    young_dependencies: Vec<String>,
+}
+
+/// Something that a module's code does for the first time.
+struct NewCapability {
+    capability: Capability,
+    /// The path of a file that does it.
+    path: String,
+    /// The text in that file which shows it.
+    text: &'static str,
+}
+
+/// An earlier state of the module in its repository.
+struct Earlier {
+    commit: String,
+    version: String,
+    tag: Option<String>,
+}
+
+impl Past<'_> {
+    /// Finds the risk signals of a module that has no commit. `uncommitted_code` are the paths of its code that no branch or tag has.
+    pub(super) fn without_commit(&self, uncommitted_code: Vec<String>) -> TrackRecord {
+        self.detect(ModuleCommit::Missing { uncommitted_code })
+    }
+
+    /// Finds the risk signals of a module whose commit is `own`. `named` is the commit that its version names.
+    pub(super) async fn with_commit(
+        &self,
+        search: &Search<'_>,
+        own: &Compared<'_>,
+        named: Option<&Compared<'_>>,
+    ) -> Result<TrackRecord, ResolveError> {
+        let was_tagged = self.since().is_some_and(|version| search.tag_of(&version).is_some());
+        let tag = match named {
+            Some(tagged) if tagged.tag.is_some() => ModuleTag::Present { differing_code: differing_code(search, tagged) },
+            None if was_tagged => ModuleTag::Removed,
+            _ => ModuleTag::NotExpected,
+        };
+        let history = match Box::pin(self.read_history(search, own)).await {
+            Ok(history) => history,
+            // A refusal may end, so the inspection is tried again. A history that is too large or too slow will stay so.
+            Err(ResolveError::Git(error)) if error.is_temporary() && !matches!(error, GitError::TooLong { .. }) => return Err(error.into()),
+            Err(
+                ResolveError::Git(GitError::TooLarge { .. } | GitError::TooLong { .. } | GitError::Forge { .. }) | ResolveError::Missing(_),
+            ) => return Ok(self.detect(ModuleCommit::Found { tag, history: ModuleHistory::NotRead })),
+            Err(error) => return Err(error),
+        };
+        let Some(History { changes, new_capabilities, young_dependencies }) = history else {
+            return Ok(self.detect(ModuleCommit::Found { tag, history: ModuleHistory::NoPreviousCommit }));
+        };
+        let history = ModuleHistory::Read {
+            commits: changes.descent.facts(),
+            new_capabilities: new_capabilities.iter().map(|found| (found.capability, found.path.clone())).collect(),
+            young_dependencies,
+        };
+        let mut record = self.detect(ModuleCommit::Found { tag, history });
+        for signal in &mut record.departures {
+            changes.name_commit(signal, &new_capabilities).await?;
+        }
+        Ok(record)
+    }
+
+    fn detect(&self, commit: ModuleCommit) -> TrackRecord {
+        let module = GoModule { previous_version: self.since(), is_pseudo_version: self.listing.module.is_pseudo(), commit };
+        detect(Observations::GoModule(&module))
+    }
+
+    /// Reads what has happened since the previous version. Returns `None` if the repository has no commit of an earlier version.
+    async fn read_history<'s>(&self, search: &'s Search<'s>, own: &'s Compared<'s>) -> Result<Option<History<'s>>, ResolveError> {
+        let earlier = self.earlier(search, own).await?;
+        let Some(nearest) = earlier.first() else { return Ok(None) };
+        let upstream = search.revisions.upstream().await?;
+        let released = Released { commit: &own.commit.id, version: &search.module.version, tag: own.tag.map(|tag| &*tag.name) };
+        // A pseudo-version has no tag, so it cannot be compared with the signatures of earlier tags.
+        let before = earlier.iter().map(|one| Released {
+            commit: &one.commit,
+            version: &one.version,
+            tag: one.tag.as_deref().filter(|_| !search.module.is_pseudo()),
+        });
+        let descent = upstream.descent(released, &before.collect::<Vec<_>>(), own.base.trim_end_matches('/')).await?;
+        let files = upstream.changed_files(&nearest.commit, &own.commit.id).await?.unwrap_or_default();
+        let changes = Changes { search, own, upstream, descent, files };
+        let new_capabilities = changes.capabilities().await?;
+        let young_dependencies = self.young_dependencies(&changes).await?;
+        Ok(Some(History { changes, new_capabilities, young_dependencies }))
+    }
+
+    /// The requirements that `go.mod` has gained, and that are less than 30 days old.
+    async fn young_dependencies(&self, changes: &Changes<'_>) -> Result<Vec<String>, ResolveError> {
+        let path = format!("{}{MANIFEST}", changes.own.base);
+        let Some(file) = changes.files.iter().find(|file| file.path == path) else { return Ok(Vec::new()) };
+        let mut manifests = [String::new(), String::new()];
+        for (text, id) in manifests.iter_mut().zip([&file.before, &file.after]) {
+            let content = changes.upstream.contents(id.as_deref().as_slice(), FILE_BYTES_MAX).await?.pop().flatten();
+            *text = String::from_utf8_lossy(&content.unwrap_or_default()).into_owned();
+        }
+        Ok(self.modules.young_requirements(self.listing, [&manifests[0], &manifests[1]], self.at).await?)
+    }
+
+    fn since(&self) -> Option<String> {
+        self.predecessors.as_ref().map(|predecessors| predecessors.nearest.module.version.clone())
+    }
+
+    /// The commits of the predecessors. Empty if there is no predecessor, or if the repository lacks the nearest one.
+    async fn earlier(&self, search: &Search<'_>, own: &Compared<'_>) -> Result<Vec<Earlier>, ResolveError> {
+        let Some(predecessors) = &self.predecessors else {
+            if !search.module.is_pseudo() {
+                return Ok(Vec::new());
+            }
+            // Every commit of a module without tags is a version.
+            let settled = self.at.unix_seconds().saturating_sub(SETTLED.as_secs().cast_signed());
+            let commit = search.revisions.ancestor_at(&own.commit, settled).await?;
+            return Ok(commit.into_iter().map(|commit| Earlier { version: commit[..12].to_owned(), commit, tag: None }).collect());
+        };
+        let Some(commit) = self.commit_of(predecessors, search).await? else { return Ok(Vec::new()) };
+        let version = predecessors.nearest.module.version.clone();
+        let nearest = Earlier { commit, tag: search.tag_of(&version).map(|tag| tag.name.clone()), version };
+        let further = predecessors.further.iter().filter_map(|version| {
+            let tag = search.tag_of(version)?;
+            Some(Earlier { commit: tag.commit.clone(), version: version.clone(), tag: Some(tag.name.clone()) })
+        });
+        Ok([nearest].into_iter().chain(further).collect())
+    }
+
+    /// The commit that the proxy has stored as the nearest predecessor. Its tag alone proves nothing: a new owner can set any.
+    async fn commit_of(
+        &self,
+        Predecessors { nearest, info, .. }: &Predecessors,
+        search: &Search<'_>,
+    ) -> Result<Option<String>, ResolveError> {
+        let tagged = search.tag_of(&nearest.module.version).map(|tag| tag.commit.clone());
+        if tagged.is_some() && tagged.as_ref() == info.origin.as_ref().map(|origin| &origin.commit) {
+            return Ok(tagged);
+        }
+        let services = &self.modules.services;
+        let Some(download) = served(services.http.download(&nearest.zip, None, ARTIFACT_BYTES_MAX, &services.cache).await)? else {
+            return Ok(tagged);
+        };
+        let read = tokio::task::spawn_blocking(move || Archive::read(&download.path)).await.map_err(std::io::Error::other)?;
+        let Ok(archive) = read else { return Ok(tagged) };
+        let search = Search { module: &nearest.module, archive: &archive, ..*search };
+        let has_code = |one: &&Compared<'_>| one.lacking.iter().all(|file| is_inert(&file.name, &archive.content(file)));
+        let named = search.named().await?;
+        if let Some(named) = named.as_ref().filter(has_code) {
+            return Ok(Some(named.commit.id.clone()));
+        }
+        let other = search.by_content(named.as_ref(), info.time.map(Timestamp::unix_seconds)).await?;
+        Ok(other.as_ref().filter(has_code).map(|other| other.commit.id.clone()))
+    }
+}
+
+/// The files that have changed since the predecessor.
+struct Changes<'a> {
+    search: &'a Search<'a>,
+    own: &'a Compared<'a>,
+    upstream: Upstream,
+    descent: Descent,
+    files: Vec<ChangedFile>,
+}
+
+impl Changes<'_> {
+    /// What the module's code does for the first time. Reads more than the changed files only if these do anything.
+    async fn capabilities(&self) -> Result<Vec<NewCapability>, ResolveError> {
+        let (prefix, changed) = (self.search.module.prefix(), self.files.iter().map(|file| &*file.path).collect::<BTreeSet<_>>());
+        let (mut new, mut kept) = (BTreeMap::new(), Vec::new());
+        let used = |path: &str, file: &File| used_by(path, &self.search.archive.content(file));
+        for (name, entry, published) in self.own.files.iter().filter(|(name, ..)| is_go(name)) {
+            let (Some(path), Some(file)) = (name.strip_prefix(&prefix), published) else { continue };
+            if changed.contains(&*entry.path) {
+                new.extend(used(path, file).into_iter().map(|(capability, text)| (capability, (path, text))));
+            } else {
+                kept.push((path, *file));
+            }
+        }
+        for (path, file) in kept {
+            if new.is_empty() {
+                break;
+            }
+            let old = used(path, file);
+            new.retain(|capability, _| !old.contains_key(capability));
+        }
+        let own: BTreeSet<_> = self.own.files.iter().map(|(_, entry, _)| &entry.path).collect();
+        let replaced =
+            self.files.iter().filter(|file| !new.is_empty() && is_go(&file.path) && (file.after.is_none() || own.contains(&file.path)));
+        let (paths, ids): (Vec<_>, Vec<_>) =
+            replaced.filter_map(|file| Some((file.path.strip_prefix(&self.own.base)?, file.before.as_deref()?))).unzip();
+        for (path, content) in paths.into_iter().zip(self.upstream.contents(&ids, FILE_BYTES_MAX).await?) {
+            let old = used_by(path, &content.unwrap_or_default());
+            new.retain(|capability, _| !old.contains_key(capability));
+        }
+        Ok(new.into_iter().map(|(capability, (path, text))| NewCapability { capability, path: path.to_owned(), text }).collect())
+    }
+
+    /// Adds to a signal the commit that introduced its capability or dependency. The signal stands even if that commit cannot be found.
+    async fn name_commit(&self, signal: &mut Departure, new_capabilities: &[NewCapability]) -> Result<(), ResolveError> {
+        let subject = signal.subject.as_deref().unwrap_or_default();
+        let (path, text) = match new_capabilities.iter().find(|found| found.capability.used_in(&found.path) == subject) {
+            Some(found) => (found.path.as_str(), found.text),
+            None if signal.kind == DepartureKind::YoungDependency => (MANIFEST, subject),
+            None => return Ok(()),
+        };
+        match self.upstream.introduced(&self.descent, path, Some(text)).await {
+            Ok(Some((commit, by_newcomer))) => *signal = signal.clone().in_commit(&commit, by_newcomer),
+            Err(error) if error.is_temporary() => return Err(error),
+            Ok(None) | Err(_) => {}
+        }
+        Ok(())
+    }
+}
+
+/// The paths of the code files in which a tag and the module differ.
+fn differing_code(search: &Search<'_>, tagged: &Compared<'_>) -> Vec<String> {
+    let lacking = tagged.lacking.iter().filter(|file| !is_inert(&file.name, &search.archive.content(file))).map(|file| &file.name);
+    let further = tagged.files.iter().filter(|(name, _, equal)| equal.is_none() && !is_inert(name, &[])).map(|(name, ..)| name);
+    let (names, prefix) = (lacking.chain(further).collect::<BTreeSet<_>>(), search.module.prefix());
+    names.iter().map(|name| name.trim_start_matches(&prefix).to_owned()).collect()
+}
+
+fn is_go(path: &str) -> bool {
+    extension(path) == "go"
+}

@@ -1,0 +1,112 @@
+//! Reads from a published file how it was built. The uploader wrote all of it, so it only chooses among harmless settings.
+
+use std::fs::File;
+use std::io::Read as _;
+use std::path::Path;
+
+use quorate_normalize::jar_manifest;
+use quorate_rules::contents::file_kinds::{extension, file_name};
+use quorate_rules::packaging::maven::class::Class;
+use quorate_rules::packaging::maven::pom::{POM, POM_BYTES_MAX};
+use quorate_rules::packaging::maven::stated_jdk;
+use quorate_rules::packaging::maven::version_at;
+use quorate_rules::packaging::maven::{MANIFEST, SOURCES};
+use zip::{ExtraField, ZipArchive};
+
+use super::Part;
+use crate::git::{MEMBERS_BYTES_MAX, MEMBERS_MAX, PublishedMember};
+
+/// Time zones are up to 14 hours from UTC, in steps of a quarter of an hour. A zip's own times have steps of two seconds.
+const ZONE_SECONDS_MAX: i64 = 14 * 3600;
+const ZONE_STEP: i64 = 900;
+/// The format of the class files of Java 0.
+const FORMAT_BASE: u16 = 44;
+
+/// Facts from the bytes of a published file.
+#[derive(Clone, Debug, Default)]
+pub struct Published {
+    /// The JDK's version as far as it is stated, such as `17` or `8.0.281`.
+    pub jdk: Option<String>,
+    /// The oldest JDK that can compile its classes.
+    pub jdk_min: u16,
+    pub maven: Option<String>,
+    /// Seconds by which the publisher's clock was ahead of UTC.
+    pub zone: Option<i64>,
+    pub umask: Option<u32>,
+    /// Whether its sources were checked out with CR LF, and whether Java wrote lines so.
+    pub has_crlf: bool,
+    pub writes_crlf: bool,
+    /// Whether its manifest was made from an earlier one.
+    pub was_packed_twice: bool,
+    /// The members that may be files of the repository.
+    pub members: Vec<PublishedMember>,
+}
+
+impl Published {
+    /// An unreadable file gives no facts. `stamp` is the time that its POM gives all members.
+    pub fn read(path: &Path, part: Option<Part>, stamp: Option<i64>) -> Self {
+        let mut own = Self::default();
+        if part == Some(Part::Pom) {
+            own.has_crlf = std::fs::read(path).is_ok_and(|text| text.contains(&b'\r'));
+        } else if let Some(mut zip) = File::open(path).ok().and_then(|file| ZipArchive::new(file).ok()) {
+            let mut left = MEMBERS_BYTES_MAX;
+            for index in 0..zip.len().min(MEMBERS_MAX) {
+                let Ok(mut member) = zip.by_index(index) else { continue };
+                let (name, mut content) = (String::from_utf8_lossy(member.name_raw()).into_owned(), Vec::new());
+                if member.is_dir() || member.by_ref().take(POM_BYTES_MAX.min(left)).read_to_end(&mut content).is_err() {
+                    continue;
+                }
+                left -= content.len() as u64;
+                let exact = member
+                    .extra_data_fields()
+                    .find_map(|field| if let ExtraField::ExtendedTimestamp(it) = field { it.mod_time() } else { None });
+                let local = member.last_modified().and_then(seconds);
+                own.zone = own.zone.or(exact.map(i64::from).into_iter().chain(stamp).find_map(|utc| zone(local? - utc)));
+                if extension(&name) == "class" || SOURCES.contains(&extension(&name)) {
+                    own.umask = own.umask.or(member.unix_mode().map(|mode| !mode & 0o066));
+                }
+                own.note(&name, &content);
+            }
+        }
+        own
+    }
+
+    fn note(&mut self, name: &str, content: &[u8]) {
+        let text = String::from_utf8_lossy(content);
+        let maven = |text: &str| text.split_once("Apache Maven 3.").and_then(|(_, rest)| Some(format!("3.{}", version_at(rest)?)));
+        match (name.starts_with("META-INF/maven/").then(|| file_name(name)), extension(name)) {
+            _ if name == MANIFEST => {
+                let main = jar_manifest(content).and_then(|sections| sections.into_iter().next()).unwrap_or_default();
+                let field = |wanted: &str| main.iter().find(|(name, _)| name.eq_ignore_ascii_case(wanted)).map(|(_, value)| value.as_str());
+                self.jdk = stated_jdk(content).map(|version| jdk_version(&version));
+                self.maven = self.maven.take().or_else(|| maven(field("Created-By")?));
+                self.was_packed_twice = field("Originally-Created-By").is_some();
+            }
+            (Some("pom.properties"), _) => {
+                (self.maven, self.writes_crlf) = (self.maven.take().or_else(|| maven(&text)), text.contains('\r'));
+            }
+            (Some(POM), _) => self.has_crlf = text.contains('\r'),
+            (_, "class") => {
+                self.jdk_min = self.jdk_min.max(Class::parse(content).map_or(0, |class| class.format.saturating_sub(FORMAT_BASE)));
+            }
+            (_, extension) if SOURCES.contains(&extension) => self.members.push(PublishedMember::of(name, content, false)),
+            _ => {}
+        }
+    }
+}
+
+/// Writes `1.8.0_281` as `8.0.281`.
+pub fn jdk_version(text: &str) -> String {
+    text.strip_prefix("1.").unwrap_or(text).replace('_', ".")
+}
+
+fn seconds(time: zip::DateTime) -> Option<i64> {
+    let [month, day, hour, minute, second] = [time.month(), time.day(), time.hour(), time.minute(), time.second()].map(u8::cast_signed);
+    let time = jiff::civil::DateTime::new(time.year().cast_signed(), month, day, hour, minute, second, 0).ok()?;
+    Some(jiff::tz::Offset::UTC.to_timestamp(time).ok()?.as_second())
+}
+
+fn zone(ahead: i64) -> Option<i64> {
+    let zone = (ahead + 2).div_euclid(ZONE_STEP) * ZONE_STEP;
+    (zone != 0 && zone.abs() <= ZONE_SECONDS_MAX && (ahead - zone).abs() <= 2).then_some(zone)
+}

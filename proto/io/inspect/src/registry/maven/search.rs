@@ -1,0 +1,76 @@
+//! Finds the repository that a POM names, and recognises a release among the POMs of a commit.
+
+use quorate_rules::packaging::maven::pom::{Coordinates, GRADLE, POM, Pom, filled, may_be};
+
+use crate::git::address::repository;
+use crate::git::{ManifestRule, Named};
+
+/// Apache's own git servers. GitHub has their repositories under the same names.
+const APACHE: [&str; 2] = ["gitbox.apache.org/repos/asf", "git-wip-us.apache.org/repos/asf"];
+
+/// Finds the release in the POMs of a commit. A tree of Gradle may be any package.
+impl ManifestRule for Coordinates {
+    fn files(&self) -> &[&str] {
+        &[POM, GRADLE[0], GRADLE[1]]
+    }
+
+    fn read(&self, file: &str, bytes: &[u8], _: Option<&[u8]>) -> Option<Named> {
+        if file != POM {
+            return Some(Named::default());
+        }
+        let Pom { own, properties, .. } = Pom::parse(bytes)?;
+        let [group, artifact] = [&own.group, &own.artifact].map(|text| filled(text, &properties));
+        let is_own = may_be(&group, &self.group) && may_be(&artifact, &self.artifact) && !artifact.starts_with('$');
+        let name = if is_own { self.artifact.clone() } else { format!("{group}:{artifact}") };
+        // The command line sets such a version.
+        Some(Named { name: Some(name), version: Some(own.version).filter(|version| !version.contains("${")) })
+    }
+}
+
+/// The repositories that a POM names, the best first.
+pub(super) fn repositories(pom: &Pom) -> Vec<String> {
+    let mut all: Vec<_> = pom.addresses.iter().filter_map(|text| repository_in(text)).collect();
+    all.dedup_by(|one, other| one.eq_ignore_ascii_case(other));
+    all
+}
+
+fn repository_in(text: &str) -> Option<String> {
+    let text = text.trim_start_matches("scm:").trim_start_matches("git:").trim_start_matches("//");
+    let rest = text.split_once("://").map_or(text, |(_, rest)| rest);
+    if let Some(name) = APACHE.iter().find_map(|server| rest.strip_prefix(server)) {
+        return repository(&format!(
+            "https://github.com/apache/{}",
+            name.trim_start_matches("?p=").trim_start_matches('/').split(';').next()?
+        ));
+    }
+    // As in `git@forge:owner/name`, also behind `ssh://`.
+    let rest = rest.split_once('@').map_or(rest, |(_, rest)| rest);
+    repository(&format!("https://{rest}")).or_else(|| repository(&format!("https://{}", rest.replacen(':', "/", 1))))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_usual_spellings_of_a_repository_are_read() {
+        for text in [
+            "scm:git:git@github.com:apache/demo.git",
+            "scm:git:ssh://git@github.com:apache/demo.git",
+            "scm:git:git://github.com/apache/demo.git",
+            "scm:git://github.com/apache/demo",
+            "https://github.com/apache/demo/tree/main/core",
+            "scm:git:http://gitbox.apache.org/repos/asf/demo.git",
+            "https://gitbox.apache.org/repos/asf?p=demo.git;a=summary",
+        ] {
+            assert_eq!(repository_in(text).as_deref(), Some("https://github.com/apache/demo"), "{text}");
+        }
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn no_text_makes_the_reader_panic(text in "([$][{]|[}&:é/@]|project[.]version|scm:git:|[a-z]){0,20}") {
+            proptest::prop_assert_eq!(repository_in(&text), None);
+        }
+    }
+}

@@ -1,0 +1,179 @@
+//! Reads Python package indexes such as PyPI.
+
+mod history;
+pub mod index;
+pub mod manifest;
+pub mod release;
+pub mod search;
+mod unpublished;
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::SystemTime;
+
+use pep440_rs::Version;
+use quorate_proto::result::NotAttemptedReason;
+use quorate_proto::{Digest, FileName, PackageType, Purl, Timestamp};
+use quorate_registries::cache::Currency;
+use quorate_registries::pypi::file_name::Distribution;
+use quorate_registries::pypi::simple::PublishedFile;
+use quorate_registries::pypi::{Indexes, default_index};
+use quorate_registries::{Download, RegistryError, address};
+use tokio::sync::OnceCell;
+
+use super::no_release;
+use super::{ListError, Listed, Registry};
+use crate::release::unpublished::Unpublished;
+use crate::release::{ARTIFACT_BYTES_MAX, Release};
+use crate::services::Services;
+use release::{Facts, Metadata, Target};
+
+/// Largest file to download only to find the source of another one.
+pub const ASIDE_BYTES_MAX: u64 = 16 << 20;
+
+/// Reads the Python package index that a package URL names, or else the default one.
+#[derive(Clone, Debug)]
+pub struct PypiIndex {
+    services: Arc<Services>,
+    indexes: Arc<OnceCell<Indexes>>,
+    unpublished: Arc<[Unpublished]>,
+}
+
+/// Files of one release from a project's index page.
+#[derive(Clone, Debug)]
+pub struct Listing {
+    file: PublishedFile,
+    version: Version,
+    source_distribution: Option<PublishedFile>,
+    wheel: Option<PublishedFile>,
+    newest: Option<PublishedFile>,
+}
+
+impl PypiIndex {
+    /// Creates the reader, without making any request.
+    pub fn new(services: Arc<Services>) -> Self {
+        Self { services, indexes: Arc::default(), unpublished: Arc::default() }
+    }
+
+    /// Treats these files as if they had been uploaded, so that a maintainer can check them before publishing.
+    pub fn assume_published(&mut self, files: Vec<Unpublished>) {
+        self.unpublished = files.into();
+    }
+
+    /// The registry that the package URL names, else the default one.
+    pub async fn index_for(&self, package: &Purl) -> Result<index::Registry, address::AddressError> {
+        let indexes = match address::named_by(package) {
+            Some(named) => named?.into(),
+            None => self.default_index().await?,
+        };
+        Ok(index::Registry::of(self.services.http.clone(), indexes))
+    }
+
+    pub async fn default_index(&self) -> Result<Indexes, address::AddressError> {
+        let configured = self.services.configured(PackageType::Pypi);
+        let found = self.indexes.get_or_try_init(|| default_index(configured, &self.services.python)).await;
+        Ok(found?.clone())
+    }
+
+    /// The version that a package client installs if none is asked for.
+    pub(crate) async fn newest_version(&self, package: &Purl) -> Result<String, ListError> {
+        let project = self.project(package, Currency::Now).await?;
+        let versions = project.files.iter().filter_map(|file| Some(Distribution::parse(&file.name)?.version));
+        versions
+            .max_by_key(|version| (!version.any_prerelease(), version.clone()))
+            .map(|version| version.to_string())
+            .ok_or_else(|| no_release(package))
+    }
+
+    /// The files of a release whose digests the index names.
+    pub async fn files(&self, package: &Purl) -> Result<Vec<(FileName, Digest)>, ListError> {
+        let project = self.index_for(package).await?.project(&release::project_of(package)?, Currency::Now).await?;
+        Ok(release::files_of(&project, package)?.into_iter().filter_map(|file| Some((file.name.clone(), file.sha256?))).collect())
+    }
+
+    /// The generator of the wheel that was published with a source distribution, which does not name one itself. `None` if
+    /// the registry fails.
+    async fn generator_beside(&self, wheel: Option<&PublishedFile>) -> Option<String> {
+        let download = self.get(wheel?, ARTIFACT_BYTES_MAX).await.ok()?;
+        metadata(download.path, Target::Wheel).await.generator
+    }
+
+    /// Repository addresses in the newest release. Empty if the registry fails.
+    async fn later_repositories(&self, release: &Release<Facts>) -> Vec<String> {
+        let Some(file) = &release.facts.newest else { return Vec::new() };
+        let Ok(target) = release::target_of(&file.name) else { return Vec::new() };
+        match self.get(file, ASIDE_BYTES_MAX).await {
+            Ok(download) => metadata(download.path, target).await.repositories,
+            Err(_) => Vec::new(),
+        }
+    }
+
+    /// The files of the release that tell its commit: the published one, and the source distribution beside it.
+    async fn telling(&self, release: &Release<Facts>) -> Result<Vec<(PathBuf, FileName)>, RegistryError> {
+        let mut files = vec![(release.path.clone(), release.file.clone())];
+        if let Some(file) = &release.facts.source_distribution {
+            match self.get(file, ASIDE_BYTES_MAX).await {
+                Ok(download) => files.push((download.path, file.name.clone())),
+                // Without this file, the search could prefer another commit.
+                Err(error) if error.is_temporary() => return Err(error),
+                Err(_) => {}
+            }
+        }
+        Ok(files)
+    }
+}
+
+impl Registry for PypiIndex {
+    type Listing = Listing;
+    type Facts = Facts;
+
+    async fn list(&self, package: &Purl, wanted: Option<&FileName>) -> Result<Listed<Listing>, ListError> {
+        let registry = self.index_for(package).await?;
+        let observed_at = Timestamp::from(SystemTime::now());
+        let project = self.project(package, Currency::Now).await?;
+        let files = release::files_of(&project, package)?;
+        let file = release::choose(&files, wanted, package, registry.index().as_str())?;
+        let refusal = release::target_of(&file.name).err().or(is_too_large(file).then_some(NotAttemptedReason::TooLarge));
+        let source_distribution = release::source_distribution(&files, &file.name);
+        let wheel = release::sibling_wheel(&files, &file.name);
+        let version = release::version_of(package)?;
+        let newest = release::newest(&project, &version, ASIDE_BYTES_MAX);
+        Ok(Listed {
+            file: file.name.clone(),
+            view: release::registry_view(file, file.size_bytes.unwrap_or_default(), observed_at),
+            refusal,
+            listing: Listing { file: file.clone(), version, source_distribution, wheel, newest },
+        })
+    }
+
+    async fn download(&self, listed: &Listed<Listing>, limit: u64) -> Result<Download, RegistryError> {
+        self.get(&listed.listing.file, limit).await
+    }
+
+    async fn facts(&self, listed: Listed<Listing>, download: &Download) -> Facts {
+        let target = release::target_of(&listed.file).unwrap_or(Target::Wheel);
+        let mut metadata = metadata(download.path.clone(), target).await;
+        if target == Target::SourceDistribution {
+            metadata.generator = self.generator_beside(listed.listing.wheel.as_ref()).await;
+        }
+        let Listing { file, version, source_distribution, newest, .. } = listed.listing;
+        let attestation = release::attestation(&file);
+        Facts { version, target, metadata, source_distribution, newest, attestation }
+    }
+}
+
+impl Listing {
+    /// Whether the index states a size that is too large to download.
+    pub fn is_too_large(&self) -> bool {
+        is_too_large(&self.file)
+    }
+}
+
+fn is_too_large(file: &PublishedFile) -> bool {
+    file.size_bytes.is_some_and(|size| size > ARTIFACT_BYTES_MAX)
+}
+
+async fn metadata(path: PathBuf, target: Target) -> Metadata {
+    let read = tokio::task::spawn_blocking(move || release::read_facts(&path, target));
+    read.await.ok().and_then(Result::ok).unwrap_or_default()
+}

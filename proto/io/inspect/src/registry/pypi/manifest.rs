@@ -1,0 +1,153 @@
+//! Reads the package name, version and build system from `pyproject.toml`, `setup.cfg` and `setup.py`.
+//!
+//! Reads only values that are written out. It runs no code of the tree.
+
+use std::io;
+
+use pep440_rs::Version;
+use quorate_registries::pypi::project_name::normal_name;
+use serde::Deserialize;
+
+/// Facts about a package, from the manifests of its source tree.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Manifest {
+    /// The normalised package name, if a manifest states it.
+    pub name: Option<String>,
+    /// The package version, if a manifest states it.
+    pub version: Option<String>,
+    /// The build system.
+    pub build: BuildSystem,
+    /// The text of all manifests, to find out which version tools the package uses.
+    pub text: String,
+}
+
+/// The `[build-system]` table of PEP 518, or the defaults of PEP 517.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BuildSystem {
+    /// Packages to install before the build.
+    pub requires: Vec<String>,
+    /// The Python object that builds, such as `flit_core.buildapi`.
+    pub backend: String,
+    /// Folders of the tree that contain the backend itself.
+    pub backend_path: Vec<String>,
+}
+
+/// Why a manifest cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub enum ManifestError {
+    /// A manifest could not be read.
+    #[error("cannot read {0} of the source")]
+    Io(&'static str, #[source] io::Error),
+    /// `pyproject.toml` is not valid TOML, or has values of a wrong type.
+    #[error("pyproject.toml is not valid: {0}")]
+    Malformed(String),
+    /// The source belongs to another package.
+    #[error("the source belongs to package {got}, not {expected}")]
+    OtherPackage {
+        /// The name in the source.
+        got: String,
+        /// The name that was asked for.
+        expected: String,
+    },
+    /// The source has another version.
+    #[error("the source has version {got}, not {expected}")]
+    OtherVersion {
+        /// The version in the source.
+        got: String,
+        /// The version that was asked for.
+        expected: Version,
+    },
+    /// The source has no Python package.
+    #[error("the source contains no Python package")]
+    NoPackage,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "kebab-case", default)]
+struct PyProject {
+    build_system: Option<Table>,
+    project: Named,
+    tool: Tools,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "kebab-case", default)]
+struct Table {
+    requires: Vec<String>,
+    build_backend: Option<String>,
+    backend_path: Vec<String>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Named {
+    name: Option<String>,
+    version: Option<toml::Value>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Tools {
+    poetry: Named,
+}
+
+impl Default for BuildSystem {
+    fn default() -> Self {
+        Self { requires: vec!["setuptools>=40.8.0".to_owned(), "wheel".to_owned()], backend: LEGACY.to_owned(), backend_path: Vec::new() }
+    }
+}
+
+const LEGACY: &str = "setuptools.build_meta:__legacy__";
+
+impl Manifest {
+    /// Parses the three files. Pass an empty text for a missing one.
+    pub fn parse(pyproject: &str, setup_cfg: &str, setup_py: &str) -> Result<Self, ManifestError> {
+        let parsed: PyProject = toml::from_str(pyproject).map_err(|error| ManifestError::Malformed(error.message().to_owned()))?;
+        let [project, poetry] = [parsed.project, parsed.tool.poetry];
+        let build = parsed.build_system.map_or_else(BuildSystem::default, |table| BuildSystem {
+            requires: table.requires,
+            backend: table.build_backend.unwrap_or_else(|| LEGACY.to_owned()),
+            backend_path: table.backend_path,
+        });
+        let version = project.version.or(poetry.version).and_then(|version| version.as_str().map(str::to_owned));
+        Ok(Self {
+            name: project.name.or(poetry.name).or_else(|| cfg_value(setup_cfg, "name")).map(|name| normal_name(&name)),
+            // Many projects write version 0 or 0.0.0 and let a tool set the real one at release.
+            version: version.or_else(|| cfg_value(setup_cfg, "version")).filter(|version| version != "0" && version != "0.0.0"),
+            build,
+            text: format!("{pyproject}\n{setup_cfg}\n{setup_py}"),
+        })
+    }
+
+    /// Rejects a source whose manifest names another package or version.
+    pub fn check(&self, name: &str, version: &Version) -> Result<(), ManifestError> {
+        if let Some(got) = self.name.as_ref().filter(|got| *got != name) {
+            return Err(ManifestError::OtherPackage { got: got.clone(), expected: name.to_owned() });
+        }
+        let parsed = self.version.as_ref().and_then(|text| text.parse::<Version>().ok());
+        match (parsed, &self.version) {
+            (Some(parsed), Some(got)) if parsed != *version => {
+                Err(ManifestError::OtherVersion { got: got.clone(), expected: version.clone() })
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+/// Reads a key of `[metadata]` in `setup.cfg`. Values with `attr:` or `file:` need code or other files, so they count as
+/// absent.
+fn cfg_value(text: &str, key: &str) -> Option<String> {
+    let mut in_metadata = false;
+    for line in text.lines() {
+        if line.starts_with('[') {
+            in_metadata = line.trim() == "[metadata]";
+        } else if let Some((name, value)) = line.split_once('=').filter(|_| in_metadata)
+            && name.trim() == key
+        {
+            let value = value.trim();
+            let is_static = !value.is_empty() && !value.starts_with("attr:") && !value.starts_with("file:");
+            return is_static.then(|| value.to_owned());
+        }
+    }
+    None
+}

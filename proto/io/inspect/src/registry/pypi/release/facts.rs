@@ -1,0 +1,350 @@
+//! Reads from a published file how it was made: generator, repository and times.
+
+use std::fs;
+use std::io::{Cursor, Read};
+use std::path::Path;
+
+use flate2::read::GzDecoder;
+use zip::ZipArchive;
+
+use crate::tarball::{entry_name, top_file_name};
+use super::Target;
+use super::names::Names;
+use super::scm::ScmNotes;
+use super::setuptools::{self, Traces};
+use crate::git::address::repository;
+use crate::tarball::meter::Meter;
+
+
+
+
+/// Most bytes to read of an archive.
+const ARCHIVE_BYTES_MAX: u64 = 512 << 20;
+/// Most bytes to read of a member.
+const MEMBER_BYTES_MAX: u64 = 8 << 20;
+/// Most members of a wheel.
+const MEMBERS_MAX: usize = 100_000;
+/// Most members of a wheel that are searched for notes of setuptools-scm.
+const NOTES_MAX: usize = 32;
+
+/// Facts about how a published file was made.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Metadata {
+    /// The `Generator:` field of a wheel, such as `flit 3.10.1`.
+    pub generator: Option<String>,
+    /// Possible addresses of the repository, best first.
+    pub repositories: Vec<String>,
+    /// The versions of setuptools that can have written the metadata, such as `>=57,<62`.
+    pub setuptools: Option<String>,
+    /// Older versions of setuptools to try if those give other metadata, such as `<41.4`.
+    pub setuptools_hint: Option<&'static str>,
+    /// Parts of names that depend on the publisher's tools.
+    pub names: Names,
+    /// The time of all members, in Unix seconds; `None` if they differ.
+    pub uniform_time: Option<i64>,
+    /// The `Requires-Python` field.
+    pub requires_python: Option<String>,
+    /// The members of a wheel that end in `.gz`.
+    pub compressed: Vec<String>,
+    /// What setuptools-scm has noted about the publisher's checkout.
+    pub scm: ScmNotes,
+}
+
+/// Reasons why a published file cannot be read.
+#[derive(Debug, thiserror::Error)]
+pub enum FactsError {
+    /// The disk failed.
+    #[error("reading the published file failed")]
+    Disk(#[source] std::io::Error),
+    /// The file is not an archive of the kind that its name says.
+    #[error("the published file is not a valid {0}")]
+    Malformed(&'static str),
+}
+
+/// Reads the facts of a published file.
+pub fn read_facts(path: &Path, target: Target) -> Result<Metadata, FactsError> {
+    match target {
+        Target::Wheel => {
+            let mut bytes = Vec::new();
+            let file = fs::File::open(path).map_err(FactsError::Disk)?;
+            file.take(ARCHIVE_BYTES_MAX).read_to_end(&mut bytes).map_err(FactsError::Disk)?;
+            wheel_facts(&bytes).ok_or(FactsError::Malformed("wheel"))
+        }
+        Target::SourceDistribution => {
+            let file = fs::File::open(path).map_err(FactsError::Disk)?;
+            sdist_facts(GzDecoder::new(file)).ok_or(FactsError::Malformed("source distribution"))
+        }
+    }
+}
+
+/// The members of a wheel and their contents, up to `count_max` members and `bytes_max` bytes. Skips members that are
+/// packed in an unusual way.
+pub fn wheel_members(path: &Path, count_max: usize, bytes_max: u64) -> Option<Vec<(String, Vec<u8>)>> {
+    let mut bytes = Vec::new();
+    fs::File::open(path).ok()?.take(ARCHIVE_BYTES_MAX).read_to_end(&mut bytes).ok()?;
+    members_of(&bytes, count_max, bytes_max)
+}
+
+/// Does the same as [`wheel_members`] for a wheel in memory.
+pub fn members_of(bytes: &[u8], count_max: usize, bytes_max: u64) -> Option<Vec<(String, Vec<u8>)>> {
+    let mut left = bytes_max;
+    let mut members = Vec::new();
+    let (mut zip, names) = open_wheel(bytes)?;
+    for (index, name) in names.into_iter().enumerate().filter(|(_, name)| !name.ends_with('/')).take(count_max) {
+        let Some(content) = content(&mut zip, index) else { continue };
+        let Some(rest) = left.checked_sub(content.len() as u64) else { break };
+        left = rest;
+        members.push((name, content));
+    }
+    Some(members)
+}
+
+/// Reads the facts of a wheel.
+pub fn wheel_facts(bytes: &[u8]) -> Option<Metadata> {
+    let (mut zip, names) = open_wheel(bytes)?;
+    let times: Vec<_> = (0..zip.len()).map(|index| zip.by_index_data(index).ok()?.last_modified()).collect();
+    let first = *times.first()?;
+    let mut scm = ScmNotes::default();
+    for (index, path) in names.iter().map(Path::new).enumerate().filter(|(_, path)| ScmNotes::may_be_in(path)).take(NOTES_MAX) {
+        scm.see(path, &content(&mut zip, index).unwrap_or_default());
+    }
+    let dist_info = || names.iter().map(|name| name.split_once('/').filter(|(dir, _)| dir.ends_with(".dist-info")).map(|(_, file)| file));
+    let mut in_dist_info = |name: &str| {
+        let content = content(&mut zip, dist_info().position(|file| file == Some(name))?)?;
+        Some(String::from_utf8_lossy(&content).into_owned())
+    };
+    let metadata = in_dist_info("METADATA").unwrap_or_default();
+    let has_licence = dist_info().flatten().any(setuptools::is_licence);
+    Some(Metadata {
+        generator: in_dist_info("WHEEL").and_then(|text| fields(&text, "generator").next()),
+        repositories: repositories(&metadata),
+        setuptools: setuptools::bounds(Traces {
+            metadata: &metadata,
+            entry_points: in_dist_info("entry_points.txt").as_deref(),
+            target: Target::Wheel,
+            has_licence,
+        }),
+        setuptools_hint: setuptools::hint(&metadata),
+        names: Names::of_wheel(names.iter().map(String::as_str)),
+        uniform_time: first.filter(|_| times.iter().all(|time| *time == first)).and_then(unix_seconds),
+        requires_python: requires_python(&metadata),
+        compressed: names.iter().filter(|name| Path::new(name).extension().is_some_and(|ending| ending == "gz")).cloned().collect(),
+        scm,
+    })
+}
+
+/// What a wheel needs to run.
+#[derive(Debug)]
+pub struct WheelNeeds {
+    /// Its `Requires-Python`.
+    pub python: Option<String>,
+    /// Each `Requires-Dist`.
+    pub projects: Vec<String>,
+}
+
+/// Reads the requirements of a wheel. `None` unless it has exactly one `METADATA`.
+pub fn wheel_needs(path: &Path) -> Option<WheelNeeds> {
+    let metadata = wheel_metadata(path)?;
+    Some(WheelNeeds { python: requires_python(&metadata), projects: fields(&metadata, "requires-dist").collect() })
+}
+
+/// Reads the `METADATA` of a wheel. `None` unless it has exactly one.
+pub(crate) fn wheel_metadata(path: &Path) -> Option<String> {
+    let bytes = fs::read(path).ok()?;
+    let (mut zip, names) = open_wheel(&bytes)?;
+    let is_metadata = |name: &str| name.split_once('/').is_some_and(|(dir, file)| dir.ends_with(".dist-info") && file == "METADATA");
+    let found: Vec<_> = (0..names.len()).filter(|index| is_metadata(&names[*index])).collect();
+    let [index] = found[..] else { return None };
+    String::from_utf8(content(&mut zip, index)?).ok()
+}
+
+fn requires_python(metadata: &str) -> Option<String> {
+    fields(metadata, "requires-python").next().filter(|text| text.len() <= 200 && text.is_ascii())
+}
+
+type Wheel<'a> = ZipArchive<Cursor<&'a [u8]>>;
+
+/// Opens a wheel and lists the names of its members. Manipulated archives are detected later, by the comparison.
+fn open_wheel(bytes: &[u8]) -> Option<(Wheel<'_>, Vec<String>)> {
+    let zip = ZipArchive::new(Cursor::new(bytes)).ok().filter(|zip| zip.len() <= MEMBERS_MAX)?;
+    let names = zip.file_names_raw().map(|name| String::from_utf8_lossy(name).into_owned()).collect();
+    Some((zip, names))
+}
+
+fn content(zip: &mut Wheel<'_>, index: usize) -> Option<Vec<u8>> {
+    let mut content = Vec::new();
+    zip.by_index(index).ok()?.take(MEMBER_BYTES_MAX).read_to_end(&mut content).ok()?;
+    Some(content)
+}
+
+/// Reads the facts of a source distribution from its uncompressed tar.
+pub fn sdist_facts(tar: impl Read) -> Option<Metadata> {
+    let (reader, meter) = Meter::before(tar.take(ARCHIVE_BYTES_MAX), ARCHIVE_BYTES_MAX);
+    let mut archive = tar::Archive::new(reader);
+    let mut metadata = Metadata::default();
+    let mut times = std::collections::BTreeSet::new();
+    let mut entries = archive.entries().ok()?;
+    let (mut has_licence, mut own) = (false, None);
+    loop {
+        meter.headers();
+        let Some(entry) = entries.next() else { break };
+        let mut entry = entry.ok()?;
+        meter.content(entry.size()).ok()?;
+        if times.len() < 2 {
+            times.insert(entry.header().mtime().ok()?);
+        }
+        let path = entry_name(&entry);
+        metadata.names.see_in_source_distribution(&path);
+        if top_file_name(&path) == Some("PKG-INFO") {
+            let mut text = Vec::new();
+            (&mut entry).take(MEMBER_BYTES_MAX).read_to_end(&mut text).ok()?;
+            let text = String::from_utf8_lossy(&text).into_owned();
+            metadata.repositories = repositories(&text);
+            own = Some(text);
+        } else if ScmNotes::may_be_in(&path) {
+            let mut content = Vec::new();
+            (&mut entry).take(MEMBER_BYTES_MAX).read_to_end(&mut content).ok()?;
+            metadata.scm.see(&path, &content);
+        }
+        has_licence |=
+            top_file_name(&path).is_some_and(setuptools::is_licence);
+        std::io::copy(&mut entry, &mut std::io::sink()).ok()?;
+    }
+    let own = own.unwrap_or_default();
+    metadata.requires_python = requires_python(&own);
+    // A source distribution has its entry points in a folder that every tool names in its own way.
+    metadata.setuptools =
+        setuptools::bounds(Traces { metadata: &own, entry_points: None, target: Target::SourceDistribution, has_licence });
+    metadata.setuptools_hint = setuptools::hint(&own);
+    metadata.uniform_time = times.first().filter(|_| times.len() == 1).and_then(|time| i64::try_from(*time).ok());
+    Some(metadata)
+}
+
+/// The values of a field in an RFC 822 header.
+pub(crate) fn fields<'a>(text: &'a str, name: &'a str) -> impl Iterator<Item = String> + 'a {
+    let header = text.lines().take_while(|line| !line.is_empty());
+    header.filter_map(move |line| {
+        let (key, value) = line.split_once(':')?;
+        key.eq_ignore_ascii_case(name).then(|| value.trim().to_owned())
+    })
+}
+
+/// Possible repository addresses: links labelled as source first, then the home page, then the others.
+fn repositories(metadata: &str) -> Vec<String> {
+    let mut ranked = Vec::new();
+    for url in fields(metadata, "project-url") {
+        let Some((label, url)) = url.split_once(',') else { continue };
+        let label: String = label.to_lowercase().chars().filter(char::is_ascii_alphanumeric).collect();
+        let rank = match label.as_str() {
+            "source" | "sourcecode" | "repository" | "code" | "github" | "gitlab" | "git" | "repo" => 0,
+            "homepage" | "home" => 1,
+            _ => 2,
+        };
+        ranked.push((rank, url.trim().to_owned()));
+    }
+    ranked.extend(fields(metadata, "home-page").map(|url| (1, url)));
+    ranked.extend(fields(metadata, "download-url").map(|url| (2, url)));
+    ranked.sort_by_key(|(rank, _)| *rank);
+    let mut seen = std::collections::BTreeSet::new();
+    ranked.into_iter().filter_map(|(_, url)| repository(&url)).filter(|url| seen.insert(url.to_lowercase())).collect()
+}
+
+/// Reads the time of a member as UTC. Builds with a fixed `SOURCE_DATE_EPOCH` write it like this.
+fn unix_seconds(time: zip::DateTime) -> Option<i64> {
+    let [month, day, hour, minute, second] = [time.month(), time.day(), time.hour(), time.minute(), time.second()].map(u8::cast_signed);
+    let civil = jiff::civil::DateTime::new(time.year().cast_signed(), month, day, hour, minute, second, 0).ok()?;
+    Some(jiff::tz::Offset::UTC.to_timestamp(civil).ok()?.as_second())
+}
+
+#[cfg(test)]
+mod tests {
+    #![expect(clippy::unwrap_used, reason = "tests")]
+    use super::*;
+    use std::io::Write as _;
+
+    fn wheel(times: [u16; 2]) -> Vec<u8> {
+        let mut writer = zip::ZipWriter::new(Cursor::new(Vec::new()));
+        let contents = [
+            "Wheel-Version: 1.0\nGenerator: flit 3.10.1\n",
+            "Name: demo\nProject-URL: Source, https://github.com/o/demo/\n\nGenerator: no\n",
+        ];
+        for ((name, year), text) in ["WHEEL", "METADATA"].into_iter().zip(times).zip(contents) {
+            let time = zip::DateTime::from_date_and_time(year, 12, 21, 18, 38, 40).unwrap();
+            let options = zip::write::SimpleFileOptions::default().last_modified_time(time);
+            writer.start_file(format!("demo-1.0.dist-info/{name}"), options).unwrap();
+            writer.write_all(text.as_bytes()).unwrap();
+        }
+        writer.finish().unwrap().into_inner()
+    }
+
+    #[test]
+    fn a_wheel_names_its_generator_its_repository_and_its_time() {
+        let metadata = wheel_facts(&wheel([2024, 2024])).unwrap();
+        assert_eq!(metadata.generator.as_deref(), Some("flit 3.10.1"));
+        assert_eq!(metadata.repositories, ["https://github.com/o/demo"]);
+        assert_eq!(metadata.uniform_time, Some(1_734_806_320));
+        assert_eq!(wheel_facts(&wheel([2024, 2023])).unwrap().uniform_time, None);
+    }
+
+    #[test]
+    fn a_long_name_of_megabytes_ends_the_reading_of_facts() {
+        let mut header = tar::Header::new_gnu();
+        header.set_entry_type(tar::EntryType::GNULongName);
+        header.set_size(3 << 20);
+        header.set_cksum();
+        let mut builder = tar::Builder::new(flate2::write::GzEncoder::new(tempfile::tempfile().unwrap(), flate2::Compression::fast()));
+        builder.append(&header, std::io::repeat(b'a').take(3 << 20)).unwrap();
+        let mut file = builder.into_inner().unwrap().finish().unwrap();
+        std::io::Seek::rewind(&mut file).unwrap();
+        assert_eq!(sdist_facts(GzDecoder::new(file)), None);
+    }
+
+    #[test]
+    fn a_hole_of_exabytes_ends_the_reading_of_facts() {
+        let mut header = tar::Header::new_gnu();
+        let fields = header.as_gnu_mut().unwrap();
+        let size = [0x80, 0, 0, 0, 0x40, 0, 0, 0, 0, 0, 0, 0];
+        (fields.realsize, fields.sparse[0].offset, fields.sparse[0].numbytes) = (size, size, *b"00000000000\0");
+        header.set_entry_type(tar::EntryType::GNUSparse);
+        header.set_path("demo-1.0/a").unwrap();
+        header.set_size(0);
+        header.set_cksum();
+        let mut builder = tar::Builder::new(Vec::new());
+        builder.append(&header, std::io::empty()).unwrap();
+        assert_eq!(sdist_facts(builder.into_inner().unwrap().as_slice()), None);
+    }
+
+    #[test]
+    fn bytes_that_are_no_wheel_are_refused() {
+        assert_eq!(wheel_facts(b"PK"), None);
+        let whole = wheel([2024, 2024]);
+        for cut in 0..whole.len() {
+            let _ = wheel_facts(&whole[..cut]);
+        }
+    }
+
+    #[test]
+    fn a_folded_licence_with_blank_lines_does_not_end_the_header() {
+        let text = "License: Copyright\n        \n        All rights\nProject-URL: source, https://github.com/o/demo\n\nProject-URL: source, https://github.com/o/no\n";
+        assert_eq!(repositories(text), ["https://github.com/o/demo"]);
+    }
+
+    #[test]
+    fn the_address_labelled_as_source_comes_first() {
+        let text = "Home-page: https://example.org\nProject-URL: Documentation, https://github.com/o/docs/wiki\nProject-URL: Source Code, https://github.com/o/real.git\nProject-URL: Funding, https://github.com/sponsors/o\n";
+        assert_eq!(repositories(text), ["https://github.com/o/real", "https://github.com/o/docs"]);
+        assert_eq!(repository("https://github.com/-upload/x"), None);
+        assert_eq!(repository("https://gitlab.attacker.example/o/x"), None);
+        assert_eq!(repository("https://gitlab.gnome.org/o/x").as_deref(), Some("https://gitlab.gnome.org/o/x"));
+    }
+
+    #[test]
+    fn members_of_a_wheel_are_read_within_limits() {
+        let sizes = |count_max, bytes_max| -> Vec<_> {
+            members_of(&wheel([2024, 2024]), count_max, bytes_max).unwrap().iter().map(|(_, content)| content.len()).collect()
+        };
+        assert_eq!(sizes(9, 1000), [42, 74]);
+        assert_eq!(sizes(1, 1000), [42]);
+        assert_eq!(sizes(9, 100), [42]);
+    }
+}

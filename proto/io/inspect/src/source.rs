@@ -1,0 +1,247 @@
+//! Finds the source of a release: a list of candidates, the most trustworthy first.
+//!
+//! A source can come from three places, called tiers: the project's repository, a signed Debian source archive, and the
+//! published source distribution. The next tier is tried only if the earlier ones did not reproduce the file.
+//!
+//! Cheap checks (right package, right version) come before any build. The result says *how* the source was found.
+
+use std::path::PathBuf;
+
+pub use SourceTier as Rung;
+use quorate_proto::result::{FoundBy, Source, SourceKind};
+use quorate_proto::{Digest, FileName};
+use quorate_registries::RegistryError;
+use quorate_rules::origins::commit_files::{CommitListing, CommitReader};
+
+use crate::git::Submodule;
+use crate::git::repository::{GitError, Repository};
+use crate::registry::pypi::manifest::ManifestError;
+use crate::tarball::{self, UnpackError};
+
+/// Largest accepted source archive, in bytes.
+pub const SOURCE_BYTES_MAX: u64 = 512 << 20;
+
+/// A place to look for sources. The most trustworthy comes first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SourceTier {
+    /// A commit of the project's repository.
+    Git,
+    /// A Debian source archive.
+    Debian,
+    /// A source that the registry publishes beside the artifact: a source distribution or a signed source package.
+    Index,
+}
+
+/// The former name of [`SourceTier`].
+
+impl SourceTier {
+    /// A short name for people.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Git => "git",
+            Self::Debian => "Debian source archive",
+            Self::Index => "published source",
+        }
+    }
+}
+
+/// A possible source.
+#[derive(Clone, Debug)]
+pub struct Candidate {
+    /// The source as the result names it.
+    pub source: Source,
+    /// Its files.
+    pub material: Material,
+    /// The time of the commit or archive in Unix seconds, if it has one.
+    pub time: Option<i64>,
+    /// The address that served its bytes, if it differs from the source's own.
+    pub fetched_from: Option<String>,
+    /// The package's folder in the source, if the search found it. Empty for the top folder.
+    pub directory: Option<PathBuf>,
+    /// Parts that the source references but does not contain.
+    pub lacks: Vec<Lack>,
+}
+
+impl Candidate {
+    /// A candidate that is downloaded, and that its digest identifies.
+    pub fn downloaded(kind: SourceKind, uri: String, digest: Digest, found_by: FoundBy, material: Material) -> Self {
+        let digest = Some(digest);
+        let source = Source {
+            kind,
+            uri,
+            commit: None,
+            tree: None,
+            reference: None,
+            directory: None,
+            digest,
+            found_by,
+            evidence: None,
+            signature: None,
+        };
+        Self { source, material, time: None, fetched_from: None, directory: None, lacks: Vec::new() }
+    }
+}
+
+/// A part that a source references but does not contain.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Lack {
+    /// A submodule at this path. It belongs to another repository.
+    #[error("submodule {0} is missing")]
+    Submodule(String),
+    /// A file whose content is in large-file storage (git-lfs).
+    #[error("large-file content of {0} is missing")]
+    LargeFile(String),
+    /// A file whose content the repository does not have.
+    #[error("the repository lacks the content of {0}")]
+    Content(String),
+}
+
+impl Lack {
+    /// The same part, seen from above the folder `path`.
+    pub(crate) fn below(self, path: &str) -> Self {
+        let below = |inner| format!("{path}/{inner}");
+        match self {
+            Self::Submodule(inner) => Self::Submodule(below(inner)),
+            Self::LargeFile(inner) => Self::LargeFile(below(inner)),
+            Self::Content(inner) => Self::Content(below(inner)),
+        }
+    }
+}
+
+/// The files of a candidate, on this machine.
+#[derive(Clone, Debug)]
+pub enum Material {
+    /// A commit of a repository on this machine.
+    Commit {
+        /// The repository.
+        repository: Repository,
+        /// The commit.
+        commit: String,
+        /// Its submodules, as far as they could be had. A submodule comes before those inside of it.
+        submodules: Vec<Submodule>,
+    },
+    /// An archive on this machine.
+    Archive {
+        /// Its path.
+        path: PathBuf,
+        /// Its name. The ending tells the compression.
+        name: String,
+    },
+    /// Named files that the build itself unpacks, such as the parts of a Debian source package.
+    Files(Vec<(FileName, PathBuf)>),
+}
+
+/// A candidate after its files were written to a folder.
+#[derive(Clone, Debug)]
+pub struct LaidOut<M> {
+    /// The folder of the package inside the tree; empty for the tree itself.
+    pub folder: PathBuf,
+    /// Facts about the package, from its manifests.
+    pub manifest: M,
+    /// The candidate's time in Unix seconds, if it has one.
+    pub time: Option<i64>,
+}
+
+/// Why a tier or a candidate gave no usable source.
+#[derive(Debug, thiserror::Error)]
+pub enum ResolveError {
+    /// There is no source. The text says why.
+    #[error("{0}")]
+    None(String),
+    /// No repository has the source. Each has a named reason.
+    #[error(transparent)]
+    Missing(crate::git::Misses),
+    /// The source could not be downloaded.
+    #[error("cannot download the source")]
+    Registry(#[from] RegistryError),
+    /// An index lists the source, and its registry does not have it.
+    #[error("the registry does not have the source that it lists")]
+    Absent(#[source] RegistryError),
+    /// Git failed.
+    #[error("cannot read the source repository")]
+    Git(#[from] GitError),
+    /// An archive could not be unpacked.
+    #[error("cannot unpack the source archive")]
+    Unpack(#[from] UnpackError),
+    /// The source does not belong to this release.
+    #[error("the source does not fit the release")]
+    Manifest(#[from] ManifestError),
+    /// A signed index of Debian is not valid or cannot be read.
+    #[error("cannot use Debian's source index")]
+    Debian(#[from] DebianError),
+    /// The source could not be written to disk.
+    #[error("cannot write the source to disk")]
+    Disk(#[from] std::io::Error),
+}
+
+impl ResolveError {
+    /// The error of a download that an index lists.
+    pub fn of_listed(error: RegistryError) -> Self {
+        if matches!(error, RegistryError::NotFound { .. }) { Self::Absent(error) } else { Self::Registry(error) }
+    }
+
+    /// Whether a registry contradicts its own index: see [`RegistryError::is_contradiction`].
+    pub fn is_contradiction(&self) -> bool {
+        matches!(self, Self::Registry(error) | Self::Absent(error) if error.is_contradiction())
+    }
+
+    /// Whether the network, a registry or this machine is at fault, so that a retry may succeed.
+    pub fn is_temporary(&self) -> bool {
+        match self {
+            Self::Absent(_) | Self::Disk(_) => true,
+            Self::Registry(error) => error.is_temporary(),
+            Self::Git(error) => error.is_temporary(),
+            Self::Unpack(error) => error.is_ours(),
+            Self::Manifest(ManifestError::Io(_, error)) => tarball::is_ours(error),
+            Self::None(_) | Self::Missing(_) | Self::Manifest(_) | Self::Debian(_) => false,
+        }
+    }
+
+    /// Chooses one of two errors. A temporary one wins, because a retry might still find a source.
+    pub fn or(self, other: Self) -> Self {
+        if other.is_temporary() && !self.is_temporary() { other } else { self }
+    }
+}
+
+/// Reasons why Debian's archive cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub enum DebianError {
+    /// The machine has no mirror or no keys.
+    #[error("{0}")]
+    Absent(String),
+}
+
+impl CommitReader for Candidate {
+    type Error = GitError;
+
+    async fn listing(&self) -> Result<Option<CommitListing>, GitError> {
+        let Material::Commit { repository, commit, submodules } = &self.material else { return Ok(None) };
+        let directory = self.directory.as_ref().map(|directory| directory.display().to_string());
+        let mut listing = CommitListing { entries: repository.entries(commit).await?, submodules: Vec::new(), directory };
+        for submodule in submodules {
+            listing.submodules.push((submodule.path.clone(), submodule.repository.entries(&submodule.commit).await?));
+        }
+        Ok(Some(listing))
+    }
+
+    async fn contents(&self, ids: &[&str], bytes_max: u64) -> Result<Vec<Option<Vec<u8>>>, GitError> {
+        match &self.material {
+            Material::Commit { repository, .. } => repository.objects(ids, bytes_max).await,
+            Material::Archive { .. } | Material::Files(_) => Ok(vec![None; ids.len()]),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_temporary_error_wins_over_a_final_one() {
+        let none = || ResolveError::None("none".to_owned());
+        let full = || ResolveError::Disk(std::io::ErrorKind::StorageFull.into());
+        let broken = ResolveError::Unpack(UnpackError::Io(std::io::Error::other("corrupt")));
+        assert!(full().is_temporary() && none().or(full()).is_temporary() && full().or(none()).is_temporary());
+        assert!(!none().is_temporary() && !broken.is_temporary() && !none().or(broken).is_temporary());
+    }
+}

@@ -1,0 +1,60 @@
+//! The user's policy and pack, whose advisories, vouches and verdicts an audit obeys.
+
+use std::io::Read as _;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::SystemTime;
+
+use anyhow::Context as _;
+use quorate_proto::Purl;
+use quorate_proto::declaration::VerifiedDeclaration;
+use quorate_tally::advisories::Advisories;
+use quorate_tally::pack::PACK_BYTES_MAX;
+use quorate_tally::policy::POLICY_BYTES_MAX;
+use quorate_tally::{Pack, Policy};
+
+/// The user's policy, with the signed advisories and vouches that it accepts.
+pub struct Advice {
+    /// The policy.
+    pub policy: Policy,
+    /// The signed advisories in the pack.
+    pub advisories: Arc<Advisories>,
+    /// The signed approvals in the pack.
+    pub vouches: Vec<Arc<VerifiedDeclaration>>,
+    /// The offline verdict database.
+    pub pack: Option<Pack>,
+}
+
+impl Advice {
+    /// Reads the policy and the offline verdict database. A user without a policy gets an empty one.
+    pub(crate) fn load(policy: Option<&PathBuf>, pack: Option<&PathBuf>) -> anyhow::Result<Self> {
+        // CI services set a variable without a value to an empty text.
+        let named = || std::env::var_os("QUORATE_POLICY").filter(|path| !path.is_empty()).map(PathBuf::from);
+        let usual = || Some(quorate_audit::user_folder("XDG_CONFIG_HOME", ".config")?.join("policy.toml")).filter(|path| path.exists());
+        let Some(path) = policy.cloned().or_else(named).or_else(usual) else {
+            anyhow::ensure!(pack.is_none(), "a pack needs the policy that it was made under: pass --policy FILE");
+            return Ok(Self { policy: Policy::without_operators(), advisories: Arc::default(), vouches: Vec::new(), pack: None });
+        };
+        let policy = read(&path, POLICY_BYTES_MAX, |bytes| Ok(Policy::parse(&String::from_utf8(bytes)?)?))?;
+        let pack = pack.map(|path| read(path, PACK_BYTES_MAX, |bytes| Ok(Pack::open(bytes, &policy)?))).transpose()?;
+        let vouches = pack.as_ref().map(Pack::vouches).transpose().context("reading the vouches of the pack")?.unwrap_or_default();
+        let signed = pack.as_ref().and_then(Pack::advisories);
+        if signed.is_none() && Advisories::can_be_signed(&policy) {
+            eprintln!("note: advisories in a log are not checked: make a pack with `quorate pack`, and pass it with --pack");
+        }
+        Ok(Self { policy, advisories: signed.unwrap_or_default(), vouches, pack })
+    }
+
+    /// The new repositories that the user's reviewers have accepted, each with its package.
+    pub fn accepted_moves(&self) -> Vec<(Purl, String)> {
+        self.policy.accepted_moves(&self.vouches, SystemTime::now().into())
+    }
+}
+
+/// Reads one byte more than allowed, so that `parse` refuses a file that is too long.
+fn read<T>(path: &Path, bytes_max: usize, parse: impl FnOnce(Vec<u8>) -> anyhow::Result<T>) -> anyhow::Result<T> {
+    let reading = || format!("reading `{}`", path.display());
+    let mut bytes = Vec::new();
+    std::fs::File::open(path).and_then(|file| file.take(bytes_max as u64 + 1).read_to_end(&mut bytes)).with_context(reading)?;
+    parse(bytes).with_context(reading)
+}

@@ -1,0 +1,57 @@
+//! Holds the results of a scan's comparisons, and answers the report's questions about them.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use quorate_lockfile::target::Names;
+use quorate_proto::{Digest, Purl};
+use quorate_report::Look;
+use quorate_tally::conclusion::Conclusion;
+
+use crate::failure::Failure;
+use crate::findings::{Evidence, Findings};
+use crate::given::Given;
+
+/// Everything that a scan knows about its packages.
+pub(super) struct Compared {
+    pub(super) releases: BTreeMap<Purl, ComparedRelease>,
+    pub(super) given: Arc<Given>,
+    /// The results of earlier rebuilds on this machine.
+    pub(super) earlier: Option<Box<dyn Findings>>,
+}
+
+/// The results about one release.
+pub(super) struct ComparedRelease {
+    pub(super) package: Purl,
+    /// The files that its registry lists.
+    pub(super) names: Names,
+    pub(super) files: Vec<(Conclusion, Evidence)>,
+    /// Why one of its files has no result.
+    pub(super) failure: Option<Failure>,
+}
+
+impl Compared {
+    fn own_evidence(&self, package: &Purl, digest: Digest) -> Option<&Evidence> {
+        let files = &self.releases.get(package)?.files;
+        files.iter().find(|(file, _)| file.artifact.digest == digest).map(|(_, evidence)| evidence)
+    }
+}
+
+impl Findings for Compared {
+    fn conclusions(&self, package: &Purl) -> Vec<Conclusion> {
+        let own = self.releases.get(package).into_iter().flat_map(|release| &release.files);
+        self.given.with(package, own.map(|(conclusion, _)| conclusion.clone()).collect())
+    }
+
+    fn evidence(&self, package: &Purl, digest: Digest) -> Option<Evidence> {
+        self.own_evidence(package, digest).cloned().or_else(|| self.earlier.as_ref()?.evidence(package, digest))
+    }
+
+    fn file_names(&self, package: &Purl) -> Names {
+        self.releases.get(package).map(|release| release.names.clone()).unwrap_or_default()
+    }
+
+    fn look(&self, package: &Purl, digest: Digest) -> Option<Look> {
+        self.own_evidence(package, digest)?.account.as_ref().map(Look::of)
+    }
+}

@@ -1,0 +1,32 @@
+//! Scans the packages of a project: the code behind `quorate scan` and `quorate-node audit`.
+//!
+//! A scan needs no key, no server and no sandbox. [`scan`] runs these steps:
+//!
+//! 1. [`project`] reads the dependency files, and selects the packages to check.
+//! 2. [`check`] has `quorate-inspect` compare each package with its repository and its earlier releases.
+//! 3. `quorate_tally::local` turns each comparison into a conclusion, and applies the user's approvals.
+//! 4. `rows` applies advisories, cooldowns and `.quorate-accepted`, and makes the lines of the report.
+//!
+//! An audit with rebuilds replaces steps 2 and 3 with its own [`Findings`](findings::Findings), and shares the others.
+//!
+//! This crate is internal: see "Libraries" in `CONTRIBUTING.md`.
+#![cfg_attr(doc, doc(hidden))]
+
+mod accepted;
+pub mod advice;
+pub mod check;
+pub mod concurrent;
+pub mod failure;
+pub mod files;
+pub mod findings;
+pub mod given;
+mod named;
+pub mod options;
+mod pins;
+pub mod progress;
+pub mod project;
+mod review;
+mod rows;
+
+pub use check::{Extension, scan};
+pub use options::{Invocation, ScanOptions, SourceOptions};

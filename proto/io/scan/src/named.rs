@@ -1,0 +1,74 @@
+//! Reads the packages that are named on the command line, such as `npm:chalk@5.3.0`.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::Context as _;
+use quorate_inspect::Inspector;
+use quorate_lockfile::Entry;
+use quorate_lockfile::project::Item;
+use quorate_lockfile::release::{Releases, ReleasesError};
+use quorate_proto::Purl;
+use quorate_proto::version::Versions;
+
+/// What reports show in place of a dependency file for such a package.
+const COMMAND_LINE: &str = "command line";
+
+/// Separates the arguments that name packages from those that name paths. An existing path always counts as a path.
+pub(crate) fn split(arguments: &[PathBuf]) -> anyhow::Result<(Vec<Releases>, Vec<PathBuf>)> {
+    let mut packages = Vec::new();
+    let mut paths = Vec::new();
+    for argument in arguments {
+        match argument.to_str().filter(|_| !argument.exists()).map(|text| (text, text.parse::<Releases>())) {
+            Some((_, Ok(package))) => packages.push(package),
+            Some((text, Err(error))) if !looks_like_path(text, &error) => {
+                return Err(error).with_context(|| format!("`{text}` is neither a file nor a package"));
+            }
+            _ => paths.push(argument.clone()),
+        }
+    }
+    Ok((packages, paths))
+}
+
+/// Whether an argument that names no package is more likely a missing file than a package without its registry.
+fn looks_like_path(text: &str, error: &ReleasesError) -> bool {
+    let has_file_extension = Path::new(text).extension().is_some() && !text.contains('@');
+    let has_directory = text.contains(['/', '\\']) && !text.starts_with('@');
+    matches!(error, ReleasesError::Registry(_)) && (text == "-" || has_file_extension || has_directory)
+}
+
+/// Makes the item for a named package. Without a version, the registry is asked for the newest one.
+pub(crate) async fn item(named: Releases, inspector: &Inspector) -> anyhow::Result<Item> {
+    let Releases { package, versions } = named;
+    let version = match versions {
+        Versions::One(version) => version,
+        Versions::Any => inspector.newest_version(&package).await?,
+        _ => anyhow::bail!("a scan checks one release of {package}, not a range: name one version, or none for the newest"),
+    };
+    let release = Purl::of(package.package_type(), &package.path(), Some(&version))?;
+    let release = package.qualifier("repository_url").into_iter().fold(release, Purl::in_repository);
+    let entry = Entry { name: Some(package.path()), version: Some(version), purl: Some(release), ..Entry::default() };
+    Ok(Item { file: COMMAND_LINE.to_owned(), entry: entry.respelt() })
+}
+
+#[cfg(test)]
+mod tests {
+    #![expect(clippy::unwrap_used, reason = "tests")]
+    use super::*;
+
+    #[test]
+    fn an_argument_is_a_package_only_if_it_names_its_registry_and_is_not_a_file() {
+        let arguments = ["npm:chalk@5.3.0", "npm:@types/node", "pypi:click==8.1.8", "Cargo.toml", "web/missing.lock", "missing.txt", "-"];
+        let (packages, paths) = split(&arguments.map(PathBuf::from)).unwrap();
+        let packages: Vec<_> = packages.iter().map(|named| named.package.path()).collect();
+        assert_eq!(packages, ["chalk", "@types/node", "click"]);
+        assert_eq!(paths, ["Cargo.toml", "web/missing.lock", "missing.txt", "-"].map(PathBuf::from));
+    }
+
+    #[test]
+    fn a_bare_package_name_gets_advice() {
+        for text in ["chalk", "chalk@5.3.0", "@types/node"] {
+            let error = format!("{:#}", split(&[text.into()]).unwrap_err());
+            assert!(error.contains("does not say which registry"), "{text}: {error}");
+        }
+    }
+}

@@ -1,0 +1,75 @@
+//! The command-line options that `quorate scan` and `quorate-node audit` share.
+
+mod sources;
+
+use std::num::NonZeroUsize;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use quorate_audit::AuditOptions;
+use quorate_report::Format;
+
+use crate::accepted::Acceptance;
+pub use sources::SourceOptions;
+
+/// The options that say what is scanned, and how the result is reported.
+#[derive(Debug, clap::Args)]
+#[group(skip)]
+#[non_exhaustive]
+pub struct ScanOptions {
+    /// The options that `quorate audit` has too.
+    #[command(flatten)]
+    pub audit: AuditOptions,
+    /// Add a reviewed finding to `.quorate-accepted`; can be repeated
+    #[arg(long, value_name = "FINDING", exclusive = true)]
+    pub(crate) accept: Vec<Acceptance>,
+    /// Number of packages to work on at once [default: number of cores]
+    #[arg(long, value_name = "N")]
+    jobs: Option<NonZeroUsize>,
+    /// Time limit for each package, in seconds
+    #[arg(long, value_name = "S", default_value = "1800")]
+    time_limit: u64,
+    /// Offline verdict database from `quorate pack`; its packages are skipped
+    #[arg(long, value_name = "FILE")]
+    pub(crate) pack: Option<PathBuf>,
+}
+
+/// What a scan needs to know about the command that started it.
+#[derive(Clone, Copy, Debug)]
+pub struct Invocation<'a> {
+    /// The command as users type it, such as `quorate scan`. Reports use it in their advice.
+    pub command: &'static str,
+    /// What to scan.
+    pub options: &'a ScanOptions,
+    /// Where to find registries and repositories.
+    pub sources: &'a SourceOptions,
+    /// The file that `--policy` names.
+    pub policy: Option<&'a PathBuf>,
+    /// The format of the report on standard output.
+    pub format: Format,
+}
+
+impl ScanOptions {
+    /// The number of packages to rebuild at once.
+    pub fn jobs(&self) -> usize {
+        self.jobs.or_else(|| std::thread::available_parallelism().ok()).map_or(1, NonZeroUsize::get)
+    }
+
+    /// The number of packages to compare at once. It is higher than [`Self::jobs`], because a comparison often waits for a server.
+    pub fn comparisons_at_once(&self) -> usize {
+        self.jobs().saturating_mul(2)
+    }
+
+    /// The time limit for all work on one package.
+    pub const fn time_limit(&self) -> Duration {
+        Duration::from_secs(self.time_limit)
+    }
+}
+
+impl Invocation<'_> {
+    /// Whether any report lists the commits of each upgrade, which takes further requests.
+    pub(crate) fn shows_commits(self) -> bool {
+        let mut formats = self.options.audit.report.iter().map(|(format, _)| *format).chain([self.format]);
+        formats.any(|format| matches!(format, Format::Markdown | Format::Json))
+    }
+}

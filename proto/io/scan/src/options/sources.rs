@@ -1,0 +1,160 @@
+//! The command-line options that say where registries, repositories and the cache are.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use anyhow::Context as _;
+use quorate_inspect::definition::Definitions;
+use quorate_inspect::git::address::Forge;
+use quorate_inspect::git::{Direct, ForgeHost, Forges, GitAccess, Mirror, MirrorEnd, PublicRepository, TokenFile};
+use quorate_inspect::{Inspector, Services};
+use quorate_lockfile::target::Python;
+use quorate_registries::Http;
+use quorate_registries::cache::{Cache, Reuse};
+
+/// The default of `--python`.
+const PYTHON: &str = "python3";
+
+/// The types that `--registry` accepts. `conda`, `deb` and `buildspecs` only matter for rebuilds.
+const REGISTRY_TYPES: [&str; 9] = ["cargo", "deb", "golang", "maven", "npm", "pypi", "conda", "go", "buildspecs"];
+
+/// The options that say where registries, repositories and the cache are.
+#[derive(Debug, clap::Args)]
+#[group(skip)]
+#[non_exhaustive]
+pub struct SourceOptions {
+    /// Read repositories from a mirror, as PREFIX=TEMPLATE; can be repeated
+    ///
+    /// Example: `https://github.com/=/mirrors/{owner}+{name}/repo`
+    #[arg(long, value_name = "RULE")]
+    git_mirror: Vec<Mirror>,
+    /// When a mirror was last updated, as TIME or PREFIX=TIME; can be repeated
+    ///
+    /// A newer release that its mirror lacks gets no result, instead of
+    /// being flagged. Example: `https://github.com/owner/name=2026-07-24`
+    #[arg(long, value_name = "END", verbatim_doc_comment)]
+    git_mirror_ends: Vec<MirrorEnd>,
+    /// File with one value of --git-mirror-ends on each line
+    #[arg(long, value_name = "FILE")]
+    git_mirror_ends_file: Option<PathBuf>,
+    /// Allow cloning from this self-hosted git host; can be repeated
+    #[arg(long, value_name = "HOST")]
+    git_forge: Vec<Forge>,
+    /// File with the token for a git host; can be repeated
+    ///
+    /// Default: the host's usual variable, such as `GITHUB_TOKEN`.
+    #[arg(long, value_name = "HOST=FILE")]
+    pub git_token: Vec<TokenFile>,
+    /// Treat all that the token can read on this host as public; can be repeated
+    ///
+    /// On other hosts, a token is only used for public repositories.
+    #[arg(long, value_name = "HOST")]
+    git_all_public: Vec<ForgeHost>,
+    /// Public repository that shows whether its host is up; can be repeated
+    #[arg(long, value_name = "URL")]
+    git_public_repository: Vec<PublicRepository>,
+    /// Clone a repository from its host if it has no mirror (the default)
+    #[arg(long, overrides_with = "no_git_direct")]
+    git_direct: bool,
+    /// Read repositories only from mirrors, like `QUORATE_GIT_DIRECT=never`
+    #[arg(long)]
+    no_git_direct: bool,
+    /// Registry for a package type, such as `npm=http://127.0.0.1:4873/`
+    ///
+    /// Default: the registry that this machine's package client uses. `go` is
+    /// another name for `golang`. For rebuilds, `conda` names a mirror of
+    /// conda-forge, from which cargo, Go, Java and Python are downloaded, and
+    /// `buildspecs` names a copy of Reproducible Central.
+    #[arg(long, value_name = "TYPE=URL", value_parser = typed_url, verbatim_doc_comment)]
+    registry: Vec<(String, String)>,
+    /// Directory with reviewed build definitions, one YAML file each
+    #[arg(long, value_name = "DIR")]
+    pub definitions: Option<PathBuf>,
+    /// The Python interpreter for builds
+    #[arg(long, value_name = "PYTHON", default_value = PYTHON)]
+    pub python: PathBuf,
+    /// Cache directory [default: ~/.cache/quorate]
+    #[arg(long, value_name = "DIR", env = "QUORATE_CACHE_DIR", hide_env_values = true)]
+    cache_dir: Option<PathBuf>,
+    /// Ignore cached registry pages and files, and download everything again
+    #[arg(long)]
+    refresh: bool,
+}
+
+impl SourceOptions {
+    /// Whether repositories without a mirror are cloned.
+    pub fn clones(&self) -> bool {
+        (self.git_direct || !self.no_git_direct) && Direct::Clone.unless_forbidden() == Direct::Clone
+    }
+
+    /// The configured registries, by package type.
+    pub fn registries(&self) -> BTreeMap<String, String> {
+        self.registry.iter().cloned().collect()
+    }
+
+    /// The URLs of all configured registries. Packages are fetched from there, so they count as the public registries.
+    pub(crate) fn registry_urls(&self) -> Vec<String> {
+        self.registry.iter().map(|(_, url)| url.clone()).collect()
+    }
+
+    /// The settings for git hosts, with the tokens from the environment.
+    pub fn forges(&self) -> anyhow::Result<Forges> {
+        let forges = Forges::of_environment().with_all_public(&self.git_all_public).with_public(&self.git_public_repository);
+        forges.with_mirror_ends_file(self.git_mirror_ends_file.clone()).with_tokens(&self.git_token).context("reading `--git-token`")
+    }
+
+    /// The settings for reaching repositories.
+    pub fn git_access(&self) -> GitAccess {
+        GitAccess {
+            mirrors: self.git_mirror.clone(),
+            mirror_ends: self.git_mirror_ends.clone(),
+            forges: self.git_forge.clone(),
+            direct: if self.clones() { Direct::Clone } else { Direct::Never },
+            reuse: self.reuse(),
+            ..GitAccess::default()
+        }
+    }
+
+    /// Whether cached pages and files may be used.
+    pub const fn reuse(&self) -> Reuse {
+        if self.refresh { Reuse::Anew } else { Reuse::Kept }
+    }
+
+    /// The cache directory. `None` if none was named and the user has no home directory.
+    pub fn cache_dir(&self) -> Option<PathBuf> {
+        self.cache_dir.clone().or_else(|| quorate_audit::user_folder("XDG_CACHE_HOME", ".cache"))
+    }
+
+    /// The Python interpreter to run. If `--python` is only a version, that is the usual one.
+    pub fn interpreter(&self) -> &Path {
+        if Python::of_version(&self.python.to_string_lossy()).is_some() { Path::new(PYTHON) } else { &self.python }
+    }
+
+    /// The Python version or interpreter whose wheels are checked, if the user has named one.
+    pub(crate) fn target_python(&self) -> Option<String> {
+        Some(self.python.to_string_lossy().into_owned()).filter(|python| python != PYTHON)
+    }
+
+    /// Creates the clients for registries and repositories.
+    pub fn services(&self, cache: &Cache) -> anyhow::Result<Services> {
+        Ok(Services {
+            http: Http::new().context("cannot create the HTTP client")?.keeping(cache.clone(), self.reuse()),
+            cache: cache.clone(),
+            git: self.git_access(),
+            registries: self.registries(),
+            python: self.interpreter().to_owned(),
+        })
+    }
+
+    /// Creates an inspector with these settings.
+    pub fn inspector(&self, services: Services) -> anyhow::Result<Inspector> {
+        let definitions = self.definitions.as_deref().map(Definitions::open).transpose().context("cannot use the reviewed definitions")?;
+        Ok(Inspector::new(services)?.with_forges(self.forges()?).with_definitions(definitions.unwrap_or_default()))
+    }
+}
+
+fn typed_url(text: &str) -> Result<(String, String), String> {
+    let pair = text.split_once('=').filter(|(kind, _)| REGISTRY_TYPES.contains(kind));
+    let (kind, url) = pair.ok_or_else(|| format!("expected TYPE=URL, where TYPE is one of {}", REGISTRY_TYPES.join(", ")))?;
+    Ok((kind.to_owned(), url.to_owned()))
+}

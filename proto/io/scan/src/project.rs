@@ -1,0 +1,222 @@
+//! Selects the packages of a project that are checked, and makes the report about them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::Context as _;
+use quorate_audit::{Comparison, Installed, Selection};
+use quorate_inspect::Inspector;
+use quorate_lockfile::project::Item;
+use quorate_lockfile::target::{Choice, Names};
+use quorate_lockfile::{Entry, Target};
+use quorate_proto::{Digest, Purl};
+use quorate_registries::cache::Cache;
+use quorate_report::text::{count, visible};
+use quorate_report::{Facts, Outcome, Report, Row};
+use quorate_tally::conclusion::Conclusion;
+
+use crate::accepted::{self, Accepted};
+use crate::advice::Advice;
+use crate::failure::Failures;
+use crate::findings::Findings;
+use crate::given::Given;
+use crate::options::Invocation;
+use crate::rows::Rows;
+use crate::{named, pins, review};
+
+/// Releases, each with all entries of dependency files that name it.
+pub type Packages = BTreeMap<Purl, Vec<Entry>>;
+
+/// What is left to do once the command line has been read.
+pub enum Start {
+    /// Findings were added to `.quorate-accepted`, and nothing is checked.
+    Accepted,
+    /// The report needs no check, because no package was selected or the packages are only compared with a list.
+    Reported(Box<Report>),
+    /// These packages must be checked.
+    Selected(Box<Project>),
+}
+
+/// The packages to check, with everything that the project and the user say about them.
+pub struct Project {
+    /// The packages, and an item for each line or file that could not be read.
+    pub items: Vec<Item>,
+    /// The machines whose files are checked.
+    pub target: Target,
+    /// The user's policy, advisories and approvals.
+    pub advice: Advice,
+    pub(crate) accepted: Accepted,
+    /// The npm releases whose checksum has changed since the revision of `--since`.
+    pub(crate) repinned: BTreeSet<Purl>,
+    /// For each item, the versions that its package had at that revision.
+    before: Vec<Vec<String>>,
+    comparison: Comparison,
+}
+
+/// The result of checking a project's packages.
+#[derive(Clone, Copy)]
+pub struct Checked<'a> {
+    /// What is known about each package.
+    pub findings: &'a dyn Findings,
+    /// The packages that have no result.
+    pub failures: &'a Failures,
+    /// The cache that has the downloaded files.
+    pub cache: &'a Cache,
+    /// Whether a package passes that is not verified, as long as its source comparison found nothing.
+    pub allows_unverified: bool,
+    /// The digest of the policy under which the conclusions were drawn.
+    pub policy: Digest,
+}
+
+impl Project {
+    /// Reads the dependency files and the user's settings. `inspector` is only called to find the newest version of a named package.
+    pub async fn select(invocation: Invocation<'_>, inspector: impl FnOnce() -> anyhow::Result<Inspector>) -> anyhow::Result<Start> {
+        if !invocation.options.accept.is_empty() {
+            Accepted::read()?.add(&invocation.options.accept)?;
+            eprintln!("Accepted in {}. Commit that file: scans and audits in this directory obey it.", accepted::FILE);
+            return Ok(Start::Accepted);
+        }
+        let mut options = invocation.options.audit.clone();
+        let (packages, paths) = named::split(&options.files)?;
+        options.files = paths;
+        let mut named = Installed::default();
+        if !packages.is_empty() {
+            anyhow::ensure!(options.since.is_none(), "a package that is named on the command line has no git history: leave out --since");
+            let inspector = inspector()?;
+            named.managers = 1;
+            for package in packages {
+                named.items.push(named::item(package, &inspector).await?);
+            }
+        }
+        if !options.against.is_empty() {
+            let mut notes = Vec::new();
+            let report = options.against_lists(&named, &mut notes)?;
+            tell(&notes);
+            return Ok(Start::Reported(Box::new(report)));
+        }
+        let Selection { items, notes, comparison, .. } = options.read(named)?;
+        tell(&notes);
+        if items.is_empty() {
+            return Ok(Start::Reported(Box::new(comparison.mark(Report::of_nothing()))));
+        }
+        Ok(Start::Selected(Box::new(Self::of(invocation, items, comparison).await?)))
+    }
+
+    async fn of(invocation: Invocation<'_>, mut items: Vec<Item>, comparison: Comparison) -> anyhow::Result<Self> {
+        let Invocation { options, sources, policy, .. } = invocation;
+        let before: Vec<_> = items.iter().map(|item| comparison.before(item)).collect();
+        let accepted = Accepted::read()?;
+        let advice = Advice::load(policy, options.pack.as_ref())?;
+        let mirrors = [sources.registry_urls(), quorate_registries::mirrors::for_items(&items).await].concat();
+        for item in &mut items {
+            item.entry.take_as_public(&mirrors);
+        }
+        let mut notes = Vec::new();
+        let target = options.audit.target(sources.target_python().as_deref(), &items, &mut notes)?;
+        tell(&notes);
+        let is_repinned = |(item, before): &(&Item, &Vec<String>)| {
+            pins::has_only_others(&item.entry) && item.entry.version.iter().any(|version| before.contains(version))
+        };
+        let repinned = items.iter().zip(&before).filter(is_repinned).filter_map(|(item, _)| item.entry.purl.clone()).collect();
+        Ok(Self { items, target, advice, accepted, repinned, before, comparison })
+    }
+
+    /// Also selects the packages that only other machines install.
+    pub(crate) fn include_other_platforms(&mut self, findings: &dyn Findings) {
+        let left_out: Vec<_> = self.items.iter().map(|item| self.choice(&item.entry, findings).is_left_out).collect();
+        for (item, _) in self.items.iter_mut().zip(left_out).filter(|(_, is_left_out)| *is_left_out) {
+            item.entry.install_everywhere();
+        }
+    }
+
+    /// All releases that a registry can be asked about.
+    pub fn packages(&self) -> Packages {
+        by_package(self.items.iter())
+    }
+
+    /// The releases that are worth checking: the target installs them, and no advisory has already decided about them.
+    pub fn packages_to_check(&self, findings: &dyn Findings) -> Packages {
+        let is_open = |Item { file, entry }: &&Item| {
+            Row::of(file, entry, self.facts(&[])).outcome != Outcome::Violated && !self.choice(entry, findings).is_left_out
+        };
+        by_package(self.items.iter().filter(is_open))
+    }
+
+    /// Looks up the verdicts that the user's pack, or `earlier` rebuilds on this machine, already have.
+    pub fn given(&self, earlier: Option<&dyn Findings>) -> anyhow::Result<Given> {
+        Given::of(&self.packages(), self.advice.pack.as_ref(), earlier).context("reading the pack")
+    }
+
+    /// Divides the files of a package into those that the target installs and the others.
+    pub fn choice(&self, entry: &Entry, findings: &dyn Findings) -> Choice {
+        let Some(package) = &entry.purl else { return self.choice_among(entry, &[], &Names::default()) };
+        self.choice_among(entry, &findings.conclusions(package), &findings.file_names(package))
+    }
+
+    pub(crate) fn choice_among(&self, entry: &Entry, known: &[Conclusion], names: &Names) -> Choice {
+        self.facts(known).choice(entry, &self.target, names)
+    }
+
+    /// Whether a changed checksum must be compared with a file that the cache does not have.
+    pub fn lacks_bytes(&self, package: &Purl, known: &[Conclusion], cache: &Cache) -> bool {
+        self.repinned.contains(package) && known.iter().any(|file| cache.get(file.artifact.digest).is_none())
+    }
+
+    /// Makes the report. `inspector` is only called if a report lists the commits of upgrades.
+    pub async fn report(
+        &self,
+        invocation: Invocation<'_>,
+        checked: Checked<'_>,
+        inspector: impl FnOnce() -> anyhow::Result<Inspector>,
+    ) -> anyhow::Result<Report> {
+        let Checked { findings, failures, cache, allows_unverified, policy } = checked;
+        let options = &invocation.options.audit;
+        let rules = self.advice.policy.gate();
+        let tolerance = if allows_unverified { options.tolerance(&rules).allowing_unverified() } else { options.tolerance(&rules) };
+        let lines = Rows {
+            project: self,
+            findings,
+            cache,
+            command: invocation.command,
+            facts: self.facts(&[]),
+            tolerance,
+            failures,
+            holds_archives: allows_unverified || options.since.is_some(),
+        };
+        let mut rows: Vec<_> =
+            self.items.iter().zip(&self.before).map(|(item, before)| Row { before: before.clone(), ..lines.of(item) }).collect();
+        options.apply_baseline(&mut rows)?;
+        if invocation.shows_commits() && rows.iter().any(|row| !row.before.is_empty()) {
+            let _in_use = cache.lock_for_use().context("locking the cache")?;
+            review::add_commits(&mut rows, findings, &inspector()?).await;
+        }
+        let signed = self.packages().keys().filter(|package| review::has_unverified_signature(package, findings)).count();
+        if signed > 0 {
+            eprintln!(
+                "note: the git signatures of {} were not verified, so they do not show who made the release",
+                count(signed, "package")
+            );
+        }
+        Ok(self.comparison.mark(Report::under(rows, tolerance, policy).for_target(&self.target)))
+    }
+
+    fn facts<'a>(&'a self, known: &'a [Conclusion]) -> Facts<'a> {
+        Facts { policy: &self.advice.policy, advisories: &self.advice.advisories, known }
+    }
+}
+
+/// Groups the entries by release, so that a release is checked once however many files name it.
+fn by_package<'i>(items: impl Iterator<Item = &'i Item>) -> Packages {
+    let mut packages = Packages::new();
+    for Item { entry, .. } in items.filter(|item| Row::outside(&item.file, &item.entry).is_none()) {
+        if let Some(purl) = entry.purl.clone().filter(|purl| purl.version().is_some()) {
+            packages.entry(purl).or_default().push(entry.clone());
+        }
+    }
+    packages
+}
+
+fn tell(notes: &[String]) {
+    for note in notes {
+        eprintln!("note: {}", visible(note));
+    }
+}

@@ -1,0 +1,86 @@
+//! Collects what a reviewer wants beside the answer about a package: its departures, its unexplained lines, and its commits.
+
+use futures::StreamExt as _;
+use quorate_inspect::Inspector;
+use quorate_inspect::inspector::upgrade::Upgrade;
+use quorate_inspect::registry::go::UNREAD_HISTORY;
+use quorate_proto::Purl;
+use quorate_proto::account::{MemberDiff, Report};
+use quorate_proto::result::{Outcome as Built, SourceKind};
+use quorate_proto::result::{SignatureState, Source};
+use quorate_proto::track_record::TrackRecord;
+use quorate_report::text::{plain, with_causes};
+use quorate_report::{Commits, Outcome, Review, Row};
+use serde_json::Value;
+
+use crate::findings::{Evidence, Findings};
+
+/// Repositories that are asked at the same time.
+const AT_ONCE: usize = 4;
+
+/// The review of a package with these results. Only one that does not pass shows lines.
+pub(crate) fn of(results: &[Evidence], outcome: Outcome) -> Review {
+    let records = results.iter().filter_map(|one| one.account.as_ref()?.track_record.as_ref());
+    let mut departures: Vec<_> = records.flat_map(TrackRecord::clauses).collect();
+    departures.dedup();
+    let unexplained = results.iter().filter(|_| outcome >= Outcome::NotEnoughEvidence).flat_map(Evidence::lines).collect();
+    let mut sources = results.iter().filter_map(|one| one.source.as_ref()?.evidence.as_deref());
+    let unchecked = sources.any(|evidence| evidence.contains(UNREAD_HISTORY)).then(|| UNREAD_HISTORY.to_owned());
+    Review { departures, unexplained, unchecked, ..Review::default() }
+}
+
+impl Evidence {
+    /// The lines of the members that speak against the file, or else of those in which its rebuild differs.
+    fn lines(&self) -> Vec<MemberDiff> {
+        let report = self.report.as_deref().and_then(|bytes| serde_json::from_slice(bytes).ok());
+        let Report { changes, mut diffs } = report.unwrap_or_default();
+        let record = self.account.as_ref().and_then(|account| account.track_record.as_ref());
+        let named: Vec<_> = record.iter().flat_map(|record| &record.departures).filter_map(|one| one.subject.as_deref()).collect();
+        diffs.retain(|MemberDiff { member, .. }| {
+            named.iter().any(|path| member.ends_with(path)) || changes.iter().any(|one| one.member == *member && one.effect.accuses())
+        });
+        if !diffs.is_empty() || !matches!(self.outcome, Built::Different { .. }) {
+            return diffs;
+        }
+        let report: Value = self.differences.as_deref().and_then(|bytes| serde_json::from_slice(bytes).ok()).unwrap_or_default();
+        let diff = |one: &Value| {
+            let (member, diff) = (one["difference"]["member"].as_str()?, one["detail"]["diff"].as_str()?);
+            Some(MemberDiff { member: member.to_owned(), diff: quorate_normalize::reversed_diff(diff) })
+        };
+        report["differences"].as_array().into_iter().flatten().filter_map(diff).collect()
+    }
+}
+
+/// Adds to each upgrade the commits since the version that the project had. A failure is only noted, because no result depends on them.
+pub(crate) async fn add_commits(rows: &mut [Row], findings: &dyn Findings, inspector: &Inspector) {
+    let asked = futures::stream::iter(rows).for_each_concurrent(AT_ONCE, async |row| {
+        let Some((package, since)) = row.package.parse::<Purl>().ok().zip(upgraded_from(row)) else { return };
+        let Some(source) = source_of(&package, findings).filter(|source| source.kind == SourceKind::Git) else { return };
+        match inspector.upgrade(&package, &source, &since).await {
+            Ok(Some(Upgrade { commits: count, has_more, people, comparison, .. })) => {
+                row.review.get_or_insert_default().commits = Some(Commits { since, count, has_more, people, comparison });
+            }
+            Ok(None) => {}
+            Err(error) => eprintln!("note: the commits of {package} are not shown: {}", plain(&with_causes(&error))),
+        }
+    });
+    asked.await;
+}
+
+/// Whether a release's commit or tag has a signature that nobody has verified. An attacker can add such a signature too.
+pub(crate) fn has_unverified_signature(package: &Purl, findings: &dyn Findings) -> bool {
+    source_of(package, findings).and_then(|source| source.signature).is_some_and(|signature| signature.state != SignatureState::Verified)
+}
+
+/// The source that this machine has found for a release.
+fn source_of(package: &Purl, findings: &dyn Findings) -> Option<Source> {
+    findings.conclusions(package).iter().find_map(|file| findings.evidence(package, file.artifact.digest)?.source)
+}
+
+/// The highest earlier version below the row's own.
+pub(crate) fn upgraded_from(row: &Row) -> Option<String> {
+    let package = row.package.parse::<Purl>().ok()?;
+    let (order, own) = package.version_order().zip(package.version())?;
+    let lower = row.before.iter().filter(|before| order.compare(before, own).is_some_and(std::cmp::Ordering::is_lt));
+    lower.max_by(|one, other| order.compare(one, other).unwrap_or(std::cmp::Ordering::Equal)).cloned()
+}

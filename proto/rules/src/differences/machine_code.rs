@@ -1,0 +1,44 @@
+//! Spares machine code that the build made otherwise: any fault of the recipe changes it. SPEC account: Machine code from a build image.
+
+use quorate_proto::comparison::{Difference, DifferenceClass};
+use quorate_proto::result::Outcome;
+
+use super::pairing::{Counterparts, top};
+use super::{DifferenceWeight, DifferenceWeights, Rebuild};
+use crate::contents::file_kinds::{extension, is_compiled};
+use crate::contents::{PackageFile, Role};
+use crate::origins::Evidence;
+
+impl DifferenceWeights {
+    /// Takes back the weight of such members. They accuse only with an exact control.
+    pub fn spare_machine_code(&mut self, release: Rebuild<'_>, evidence: &Evidence<'_>) {
+        let made = Counterparts::of(release.rebuilt, release.published);
+        for ((place, _), weight) in &mut self.members {
+            if is_compiled_by_the_build(&release.published.members[*place], &made, evidence) {
+                *weight = DifferenceWeight::Unclear.min(*weight);
+            }
+        }
+    }
+}
+
+/// Whether a file differs from its rebuild in such members, and otherwise only in the content of data and of the packer's notes.
+pub fn differs_only_in_machine_code(outcome: &Outcome, evidence: &Evidence<'_>) -> bool {
+    let (Outcome::Different { differences, .. }, Some(rebuilt)) = (outcome, evidence.rebuilt) else { return false };
+    let changed = |difference: &Difference| {
+        let member = evidence.published.members.iter().find(|member| member.packed.name == difference.member);
+        member.filter(|_| difference.class == DifferenceClass::Content)
+    };
+    let Some(members) = differences.members.iter().map(changed).collect::<Option<Vec<_>>>() else { return false };
+    let made = Counterparts::of(rebuilt, evidence.published);
+    let code: Vec<_> = members.iter().filter(|member| member.role != Role::Metadata && !member.is_data()).collect();
+    let is_whole = usize::try_from(differences.count) == Ok(members.len());
+    is_whole && !code.is_empty() && code.iter().all(|member| is_compiled_by_the_build(member, &made, evidence))
+}
+
+fn is_compiled_by_the_build<'a>(member: &'a PackageFile, made: &Counterparts<'a>, evidence: &Evidence<'_>) -> bool {
+    let is_machine_code = |one: &PackageFile| one.role == Role::Plain && is_compiled(&one.path, one.content());
+    // auditwheel copies libraries of the image into this folder, under names that depend on their content.
+    let is_same = |other: &PackageFile| other.key == member.key || extension(top(member)) == "libs";
+    is_machine_code(member)
+        && made.find(member).is_some_and(|other| is_same(other) && is_machine_code(other) && !evidence.tree.has_content(other))
+}

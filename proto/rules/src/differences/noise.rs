@@ -1,0 +1,89 @@
+//! Measures a control: how a predecessor differs from its own rebuild.
+
+use std::collections::{BTreeSet, HashMap, HashSet};
+
+use quorate_proto::comparison::AnomalyKind;
+
+use super::pairing::{Counterparts, top};
+use super::text::{Surplus, words};
+use super::{Rebuild, surplus_terms, text};
+use crate::contents::file_kinds::extension;
+use crate::contents::{Contents, Field, PackageFile, PackagingRules, Role};
+
+/// From this number of differing members with one extension, the recipe is taken to affect all such members.
+const SYSTEMATIC_MIN: usize = 3;
+
+/// The differences between a predecessor and its rebuild.
+#[derive(Debug)]
+pub struct ControlBuild<'a> {
+    published: Counterparts<'a>,
+    rebuilt: &'a Contents,
+    /// The differing members by their key.
+    by_member: HashMap<&'a str, Noise>,
+    /// The same by their extension, each with their number.
+    by_extension: HashMap<&'a str, (usize, Noise)>,
+    /// First folder and extension of the members that the rebuild did not make.
+    unmade: HashSet<(&'a str, &'a str)>,
+    /// The fields that the rebuild did not write.
+    terms: Vec<Field>,
+    pub(crate) anomalies: &'a BTreeSet<AnomalyKind>,
+}
+
+/// The pieces of a [`Surplus`] that the recipe causes.
+#[derive(Debug, Default)]
+pub(crate) struct Noise {
+    pub(crate) added: BTreeSet<String>,
+    pub(crate) foreign: BTreeSet<String>,
+}
+
+impl<'a> ControlBuild<'a> {
+    /// Measures the rebuild of a predecessor, as a control for `release`.
+    pub fn of(control: Rebuild<'a>, release: &Contents, packaging: &dyn PackagingRules) -> Self {
+        let Rebuild { published, rebuilt, anomalies } = control;
+        let made = Counterparts::of(rebuilt, published);
+        let names: HashSet<_> = published.members.iter().flat_map(|member| words(&member.path)).collect();
+        let (mut by_member, mut by_extension, mut unmade) = (HashMap::new(), HashMap::<_, (usize, Noise)>::new(), HashSet::new());
+        for member in published.members.iter().filter(|member| matches!(member.role, Role::Plain | Role::Hook(_))) {
+            let Some(other) = made.find(member) else {
+                unmade.insert((top(member), extension(&member.key)));
+                continue;
+            };
+            if other.packed.digest != member.packed.digest {
+                let texts = text(member).zip(text(other));
+                let Surplus { added, foreign, .. } =
+                    texts.map(|(own, other)| Surplus::of(own, other, |word| names.contains(word))).unwrap_or_default();
+                let (count, all) = by_extension.entry(extension(&member.key)).or_default();
+                *count += 1;
+                all.added.extend(added.iter().cloned());
+                all.foreign.extend(foreign.iter().cloned());
+                by_member.insert(&*member.key, Noise { added, foreign });
+            }
+        }
+        let terms = surplus_terms(control, packaging).into_iter().map(|(_, term)| term).collect();
+        Self { published: Counterparts::of(published, release), rebuilt, by_member, by_extension, unmade, terms, anomalies }
+    }
+
+    /// How the recipe affects such a member. `None` if the control shows that it makes such a member exactly.
+    pub(crate) fn noise(&self, member: &'a PackageFile) -> Option<&Noise> {
+        let earlier = self.published.find(member);
+        let alike = self.by_extension.get(extension(&member.key));
+        let systematic = alike.filter(|(count, _)| *count >= SYSTEMATIC_MIN || earlier.is_none());
+        systematic.map(|(_, noise)| noise).or_else(|| self.by_member.get(&*earlier?.key))
+    }
+
+    /// Whether the control's rebuild has other content at the path of a rebuilt member, apart from the version.
+    pub(crate) fn made_otherwise(&self, member: &PackageFile) -> bool {
+        let is_other = |made: &PackageFile| made.packed.digest != member.packed.digest && made.unstamped != member.unstamped;
+        self.rebuilt.members.iter().any(|made| made.key == member.key && is_other(made))
+    }
+
+    /// Whether the control's rebuild, too, left out a member of this kind.
+    pub(crate) fn lacks_alike(&self, member: &PackageFile) -> bool {
+        self.unmade.contains(&(top(member), extension(&member.key)))
+    }
+
+    /// Whether the control's rebuild, too, did not write a field of this kind as it was published.
+    pub(crate) fn rewrites(&self, field: &Field) -> bool {
+        self.terms.iter().any(|term| term.effect == field.effect)
+    }
+}

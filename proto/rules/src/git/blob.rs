@@ -1,0 +1,80 @@
+//! Computes the object IDs under which a repository may store a published file.
+
+use quorate_proto::Digest;
+use sha1::Digest as _;
+
+use super::lfs;
+
+/// The object IDs that one file can have in a repository.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BlobIds {
+    /// The ID of the bytes as they were published.
+    pub exact: String,
+    /// The ID of the same text with LF line endings, if it was published with CR LF. Git on Windows checks out text files that way.
+    pub with_lf: Option<String>,
+    /// The ID of the Git LFS pointer to the bytes.
+    pub lfs_pointer: String,
+}
+
+impl BlobIds {
+    /// Computes the IDs of `content`, whose SHA-256 is `digest`.
+    pub fn of(content: &[u8], digest: Digest) -> Self {
+        Self {
+            exact: blob_id(content),
+            with_lf: memchr::memchr(b'\r', content).and_then(|_| converted(content)).as_deref().map(blob_id),
+            lfs_pointer: blob_id(lfs::pointer_to(digest, content.len()).as_bytes()),
+        }
+    }
+
+    /// All IDs, starting with the exact one.
+    pub fn all(self) -> Vec<String> {
+        [Some(self.exact), self.with_lf, Some(self.lfs_pointer)].into_iter().flatten().collect()
+    }
+}
+
+/// Computes git's object name of a content, for repositories that use SHA-1.
+pub fn blob_id(content: &[u8]) -> String {
+    let mut hasher = sha1::Sha1::new();
+    hasher.update(format!("blob {}\0", content.len()).as_bytes());
+    hasher.update(content);
+    data_encoding::HEXLOWER.encode(&hasher.finalize())
+}
+
+/// Converts a text to its other line endings, LF to CR LF or back, as git does at a checkout. The result converts back to
+/// `text`. `None` for binary files, for texts that mix both forms, and for texts without a line end.
+pub fn converted(text: &[u8]) -> Option<Vec<u8>> {
+    if text.contains(&0) {
+        return None;
+    }
+    let count = |form: &[u8]| text.windows(form.len()).filter(|found| *found == form).count();
+    let (ends, returns, pairs) = (count(b"\n"), count(b"\r"), count(b"\r\n"));
+    if ends == 0 {
+        return None;
+    }
+    match (returns, pairs) {
+        (0, _) => Some(text.split_inclusive(|byte| *byte == b'\n').flat_map(with_return).collect()),
+        (returns, pairs) if returns == ends && pairs == ends => Some(text.iter().copied().filter(|byte| *byte != b'\r').collect()),
+        _ => None,
+    }
+}
+
+/// Ends a line with CR LF. The last line of a text may have no end.
+fn with_return(line: &[u8]) -> Vec<u8> {
+    line.strip_suffix(b"\n").map_or_else(|| line.to_vec(), |line| [line, b"\r\n"].concat())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_texts_with_one_kind_of_line_end_have_another_form() {
+        for (text, other) in [("a\nb\n", "a\r\nb\r\n"), ("\n\nlast", "\r\n\r\nlast")] {
+            assert_eq!(converted(text.as_bytes()).as_deref(), Some(other.as_bytes()));
+            assert_eq!(converted(other.as_bytes()).as_deref(), Some(text.as_bytes()));
+        }
+        for text in ["", "a", "a\r\nb\n", "a\rb\n", "a\r\r\n", "a\n\r", "\r\n\r", "a\0\n"] {
+            assert_eq!(converted(text.as_bytes()), None, "{text:?}");
+        }
+    }
+}

@@ -1,0 +1,91 @@
+//! Reduces a URL from a package's metadata, such as a link to an issue page, to the repository that it belongs to.
+
+use url::Url;
+
+/// Public forges whose repositories are `owner/name`.
+const FLAT_FORGES: [&str; 3] = ["github.com", "codeberg.org", "bitbucket.org"];
+
+/// Public forges that run GitLab, where groups have subgroups. These are full names, because anybody can own a host that starts
+/// with `gitlab.`.
+const GITLABS: [&str; 5] = ["gitlab.com", "gitlab.gnome.org", "gitlab.freedesktop.org", "salsa.debian.org", "invent.kde.org"];
+
+/// Pages of a repository, in addresses that do not mark the end of its path.
+const PAGES: &str = "activity archive badges blame blob branches commit commits compare issues merge_requests milestones pipelines \
+                     pull pulls raw releases repository src tags tree uploads wiki wikis";
+
+/// First parts of paths that are pages of the forge itself.
+const NOT_OWNERS: [&str; 4] = ["sponsors", "groups", "orgs", "users"];
+
+/// Longest name of an owner or a repository.
+const SEGMENT_BYTES_MAX: usize = 200;
+
+/// Most parts of a repository's path. GitLab allows 20 levels of subgroups.
+const SEGMENTS_MAX: usize = 22;
+
+/// The repository that a URL points into.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum RepositoryUrl {
+    /// A repository on a well-known public git host, as `https://host/owner/name`.
+    Public(String),
+    /// A repository on any other host. Publishers choose these URLs, so it counts only if the user has allowed that host.
+    SelfHosted {
+        /// The URL as the publisher wrote it.
+        url: Url,
+        /// The repository's path on the host, such as `owner/name`.
+        path: String,
+    },
+}
+
+impl RepositoryUrl {
+    /// Finds the repository in a URL. Returns `None` if the URL cannot name one.
+    pub fn parse(url: &str) -> Option<Self> {
+        let url = Url::parse(url.trim_start_matches("git+")).ok()?;
+        let host = url.host_str()?.trim_start_matches("www.").to_lowercase();
+        let segments: Vec<_> = url.path_segments()?.filter(|segment| !segment.is_empty()).collect();
+        let is_flat = FLAT_FORGES.contains(&host.as_str());
+        let own = segments.get(..if is_flat { 2 } else { nested_length(&segments) })?;
+        let path = own.join("/");
+        let is_public = is_flat || GITLABS.contains(&host.as_str());
+        // A plain git server has no owners. Only the ending tells its repositories from its pages, so the ending stays.
+        let is_ownerless = !is_public && own.len() == 1 && path.strip_suffix(".git").is_some();
+        let path = if is_ownerless { &path } else { path.trim_end_matches(".git") };
+        if !(is_ownerless || (2..=SEGMENTS_MAX).contains(&own.len())) || !path.split('/').all(is_plain) || NOT_OWNERS.contains(&own[0]) {
+            return None;
+        }
+
+        if is_public {
+            return Some(Self::Public(format!("https://{host}/{path}")));
+        }
+        Some(Self::SelfHosted { path: path.to_owned(), url })
+    }
+}
+
+/// The repository in a URL, if it is on a well-known public git host.
+pub fn public_repository(url: &str) -> Option<String> {
+    match RepositoryUrl::parse(url)? {
+        RepositoryUrl::Public(repository) => Some(repository),
+        RepositoryUrl::SelfHosted { .. } => None,
+    }
+}
+
+/// The page on which the forge of a repository compares two commits.
+pub fn comparison(repository: &str, from: &str, to: &str) -> String {
+    match Url::parse(repository).ok().as_ref().and_then(Url::host_str) {
+        Some("bitbucket.org") => format!("{repository}/branches/compare/{to}%0D{from}"),
+        Some(host) if GITLABS.contains(&host) => format!("{repository}/-/compare/{from}...{to}"),
+        _ => format!("{repository}/compare/{from}...{to}"),
+    }
+}
+
+/// The number of segments that name the repository: those before `/-/`, up to `.git`, or before the name of a page.
+fn nested_length(segments: &[&str]) -> usize {
+    let marked = |(at, segment): (usize, &&str)| if *segment == "-" { Some(at) } else { segment.strip_suffix(".git").map(|_| at + 1) };
+    let page = || (2..segments.len()).find(|at| PAGES.split(' ').any(|page| page == segments[*at]));
+    segments.iter().enumerate().find_map(marked).or_else(page).unwrap_or(segments.len())
+}
+
+fn is_plain(segment: &str) -> bool {
+    (1..=SEGMENT_BYTES_MAX).contains(&segment.len())
+        && !segment.starts_with(['-', '.'])
+        && segment.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c))
+}

@@ -1,0 +1,273 @@
+//! Gives every member of a published file its origin, and lists what stays unexplained. Does no I/O.
+
+pub mod commit_files;
+pub(crate) mod generated;
+mod imports;
+pub(crate) mod rewrite;
+pub(crate) mod unreferenced;
+pub(crate) mod version_stamp;
+
+use std::collections::{BTreeSet, HashMap, HashSet};
+
+use quorate_proto::account::{Change, Effect, Origins};
+
+use crate::contents::file_kinds::is_compiled;
+use crate::contents::{Contents, Declared, Field, PackageFile, PackagingRules, REGISTRY_ENTRY, Role};
+use crate::releases::baseline::Baseline;
+use commit_files::CommitFiles;
+use generated::{Generated, Known};
+
+/// Everything that can explain a member.
+#[derive(Clone, Copy)]
+pub struct Evidence<'a> {
+    /// The ecosystem's rules.
+    pub packer: &'a dyn PackagingRules,
+    /// The published file.
+    pub published: &'a Contents,
+    /// The release's commit, or the nearest one.
+    pub tree: &'a CommitFiles,
+    /// The predecessors, the nearest first.
+    pub baselines: &'a [&'a Baseline],
+    /// The rebuilt file, if there is one.
+    pub rebuilt: Option<&'a Contents>,
+}
+
+/// The origins of all members.
+#[derive(Clone, Debug, Default)]
+pub struct FileOrigins {
+    /// The number of members of each origin.
+    pub origins: Origins,
+    /// What is unexplained.
+    pub open: Vec<UnexplainedChange>,
+    /// The places in the inventory of the members that are unchanged or unexplained.
+    pub unproven: BTreeSet<usize>,
+    /// The number of those that are machine code.
+    pub compiled: u32,
+    /// The places of added members that nothing reaches. They are listed as data.
+    pub stray: BTreeSet<usize>,
+    /// The places of added members that only other commits have, as from a stale checkout. They are listed as generated.
+    pub(crate) stale: BTreeSet<usize>,
+}
+
+/// An unexplained member or field.
+#[derive(Clone, Debug)]
+pub struct UnexplainedChange {
+    /// The change, with the effect that it has if nobody generated it.
+    pub change: Change,
+    /// Whether it is of a kind that the package generates.
+    pub is_generated: bool,
+    /// Whether it is a field of a kind that release tools have always added, and that the rebuild did not write at all.
+    pub is_added_at_release: bool,
+}
+
+enum Origin {
+    Source,
+    Rebuilt,
+    Packer,
+    Unchanged,
+    Unexplained(Vec<UnexplainedChange>),
+}
+
+impl FileOrigins {
+    /// Accounts for all members.
+    pub fn of(evidence: &Evidence<'_>) -> Self {
+        let rebuilt = || evidence.rebuilt.into_iter().flat_map(|rebuilt| &rebuilt.members);
+        let made: HashMap<_, _> = rebuilt().map(|member| (&member.path, member)).collect();
+        let written: BTreeSet<_> = rebuilt().flat_map(PackageFile::fields).collect();
+        let mut origins = Self::default();
+        for (place, member) in evidence.published.members.iter().enumerate() {
+            let origin = evidence.origin(member, made.get(&member.path).copied(), &written);
+            if matches!(origin, Origin::Unchanged | Origin::Unexplained(_)) {
+                origins.unproven.insert(place);
+                origins.compiled += u32::from(is_compiled(&member.path, member.content()));
+            }
+            let count = match origin {
+                Origin::Source => &mut origins.origins.source,
+                Origin::Rebuilt => &mut origins.origins.rebuilt,
+                Origin::Packer => &mut origins.origins.packer,
+                Origin::Unchanged => &mut origins.origins.unchanged,
+                Origin::Unexplained(open) => {
+                    origins.open.extend(open);
+                    &mut origins.origins.unexplained
+                }
+            };
+            *count += 1;
+        }
+        origins.weigh_added(evidence, &made);
+        origins
+    }
+
+    /// Sets the new code aside, if all of it is in members that nothing reaches, or in members that other commits have.
+    fn weigh_added(&mut self, evidence: &Evidence<'_>, made: &HashMap<&String, &PackageFile>) {
+        let new: Vec<_> = self.open.iter().filter(|open| !open.is_generated && open.change.effect.accuses()).collect();
+        let names: HashSet<_> = new.iter().map(|open| &open.change.member).collect();
+        let members = &evidence.published.members;
+        let is_added = |place: &usize| names.contains(&members[*place].packed.name) && !made.contains_key(&members[*place].path);
+        let added: BTreeSet<_> = self.unproven.iter().copied().filter(is_added).collect();
+        if added.len() != new.len() {
+            return;
+        }
+        if unreferenced::among(evidence, &added) == added {
+            self.set_aside(evidence.published, added);
+        } else if added.iter().all(|place| evidence.is_stale(&members[*place])) {
+            self.open.iter_mut().filter(|open| open.change.effect.accuses()).for_each(|open| open.is_generated = true);
+            self.stale = added;
+        }
+    }
+
+    /// Records that nothing reaches the members at these places.
+    pub fn set_aside(&mut self, published: &Contents, places: BTreeSet<usize>) {
+        let names: HashSet<_> = places.iter().map(|place| &published.members[*place].packed.name).collect();
+        for open in self.open.iter_mut().filter(|open| names.contains(&open.change.member)) {
+            (open.change.effect, open.is_generated) = (Effect::Data, false);
+        }
+        self.stray.extend(places);
+    }
+
+    /// Records that a rebuild gave the whole file.
+    pub fn settle(&mut self) {
+        let Origins { rebuilt, unchanged, unexplained, .. } = self.origins;
+        let origins = Origins { rebuilt: rebuilt + unchanged + unexplained, unchanged: 0, unexplained: 0, ..self.origins };
+        *self = Self { origins, ..Self::default() };
+    }
+
+    /// The same, but what only the registry's entry has stays unexplained.
+    pub fn settle_file(&mut self) {
+        let entry: Vec<_> = self.only_indexed().cloned().collect();
+        self.settle();
+        self.origins.unexplained = u32::from(!entry.is_empty());
+        self.origins.rebuilt -= self.origins.unexplained;
+        self.open = entry;
+    }
+
+    /// Records what a control has shown: only these members and fields are new, whether or not the package generates them.
+    pub fn narrow<'a>(&mut self, new: impl Iterator<Item = (&'a PackageFile, Option<&'a Field>)>) {
+        let before = self.open.clone();
+        for open in self.open.iter_mut().filter(|open| open.change.effect.accuses()) {
+            (open.change.effect, open.is_generated) = (Effect::Generated, true);
+        }
+        for (member, field) in new {
+            let mut change = change(member, field.map_or(Effect::ChangedCode, |field| field.effect), field.map(|field| field.name.clone()));
+            let is_it = |open: &UnexplainedChange| (&open.change.member, &open.change.field) == (&change.member, &change.field);
+            self.open.retain(|open| !is_it(open));
+            change.effect = before.iter().find(|open| is_it(open)).map_or(change.effect, |open| open.change.effect);
+            self.open.push(UnexplainedChange { change, is_generated: false, is_added_at_release: false });
+        }
+    }
+
+    /// The unexplained fields that only the registry's entry has.
+    pub fn only_indexed(&self) -> impl Iterator<Item = &UnexplainedChange> {
+        self.open.iter().filter(|open| open.change.member == REGISTRY_ENTRY)
+    }
+
+    /// The effects of unexplained code that the package does not generate.
+    pub fn new_code(&self) -> impl Iterator<Item = Effect> {
+        self.open.iter().filter(|open| !open.is_generated).map(|open| open.change.effect).filter(|effect| effect.accuses())
+    }
+
+    /// Whether there is unexplained code that the package does not generate.
+    pub fn has_new_code(&self) -> bool {
+        self.new_code().next().is_some()
+    }
+
+    /// Whether there is any unexplained code.
+    pub fn has_open_code(&self) -> bool {
+        self.open.iter().any(|open| open.change.effect.accuses())
+    }
+}
+
+impl UnexplainedChange {
+    /// Whether it is about this field of a manifest.
+    pub fn is_about(&self, field: &Field) -> bool {
+        self.change.effect == field.effect && self.change.field.as_ref() == Some(&field.name)
+    }
+}
+
+impl Evidence<'_> {
+    /// Whether a file of the same name from another folder has taken the place of the commit's own, which the predecessor published.
+    fn displaces_a_file(&self, member: &PackageFile) -> bool {
+        let own = self.tree.displaced.get(&member.path);
+        own.zip(self.alike().next()).is_some_and(|(own, nearest)| nearest.has_at_path(member, *own))
+    }
+
+    /// Whether another commit has a member, and it takes the place of nothing that the release's own commit gives.
+    fn is_stale(&self, member: &PackageFile) -> bool {
+        let is_changed = self.rebuilt.is_none() && self.tree.originals.contains_key(&member.path);
+        let is_added = member.role == Role::Plain && !is_changed && !self.takes_over_an_import(member);
+        is_added && member.blobs.iter().any(|blob| self.tree.former.contains(blob))
+    }
+
+    /// Whether a member is an empty file that the commit lacks, such as `py.typed`.
+    fn is_marker(&self, member: &PackageFile) -> bool {
+        let is_empty = member.packed.content.as_ref().is_some_and(|content| content.is_empty());
+        is_empty && !self.tree.originals.contains_key(&member.path) && !self.tree.has_in_place(member)
+    }
+
+    fn origin(&self, member: &PackageFile, made: Option<&PackageFile>, written: &BTreeSet<&Field>) -> Origin {
+        let is_made = made.is_some_and(|made| made.packed.digest == member.packed.digest);
+        if !is_made && self.displaces_a_file(member) {
+            return self.beyond_source(member, made);
+        }
+        if !is_made && self.hides_own_module(member) {
+            // The package's build may have put it there.
+            let open =
+                UnexplainedChange { change: change(member, Effect::AddedCode, None), is_generated: true, is_added_at_release: false };
+            return Origin::Unexplained(vec![open]);
+        }
+        if self.tree.has(member) || member.blobs.iter().any(|blob| self.tree.elsewhere.contains(blob)) {
+            return Origin::Source;
+        }
+        match &member.role {
+            Role::Metadata => Origin::Packer,
+            Role::Manifest(fields) => {
+                let open = fields.iter().filter(|field| !written.contains(field)).filter_map(|field| self.field(member, field, written));
+                Some(open.collect::<Vec<_>>()).filter(|open| !open.is_empty()).map_or(Origin::Packer, Origin::Unexplained)
+            }
+            _ if is_made => Origin::Rebuilt,
+            _ if self.is_marker(member) || self.tree.stamp(member, &self.published.version).is_some() => Origin::Packer,
+            _ => self.beyond_source(member, made),
+        }
+    }
+
+    fn beyond_source(&self, member: &PackageFile, made: Option<&PackageFile>) -> Origin {
+        let is_generated = self.could_be_generated(member, Known::Commit { rebuilt: made }) == Generated::Usually;
+        // Code stays new as long as one predecessor lacks it.
+        let is_in_all = || self.alike().all(|baseline| baseline.has(member));
+        if self.alike().next().is_some_and(|nearest| nearest.has(member)) && (is_generated || is_in_all()) {
+            return Origin::Unchanged;
+        }
+        let was_there = self.alike().next().is_some() && self.alike().all(|baseline| baseline.has_path(member));
+        let effect = match member.role {
+            Role::Hook(effect) => effect,
+            _ if member.is_data() => Effect::Data,
+            _ if made.is_some() || was_there || self.tree.originals.contains_key(&member.path) => Effect::ChangedCode,
+            _ => Effect::AddedCode,
+        };
+        Origin::Unexplained(vec![UnexplainedChange {
+            change: change(member, effect, None),
+            is_generated: is_generated && effect != Effect::Data,
+            is_added_at_release: false,
+        }])
+    }
+
+    fn field(&self, member: &PackageFile, field: &Field, written: &BTreeSet<&Field>) -> Option<UnexplainedChange> {
+        let always = |holds: &dyn Fn(&Baseline) -> bool| !self.baselines.is_empty() && self.baselines.iter().copied().all(holds);
+        let declared = self.packer.declares(&self.tree.manifests, field);
+        if declared == Declared::Yes || always(&|known| known.has_field(field, &self.published.version)) {
+            return None;
+        }
+        let is_generated = declared == Declared::Derivable || always(&|known| known.generates_field(field));
+        let is_added_at_release =
+            is_generated && always(&|known| known.adds(field.effect)) && written.iter().all(|other| other.name != field.name);
+        Some(UnexplainedChange { change: change(member, field.effect, Some(field.name.clone())), is_generated, is_added_at_release })
+    }
+
+    /// The predecessors whose file is of the same kind.
+    fn alike(&self) -> impl Iterator<Item = &Baseline> {
+        self.baselines.iter().copied().filter(|baseline| baseline.has_top_folder == self.published.has_top_folder)
+    }
+}
+
+fn change(member: &PackageFile, effect: Effect, field: Option<String>) -> Change {
+    Change { effect, member: member.packed.name.clone(), field, published: member.packed.digest }
+}

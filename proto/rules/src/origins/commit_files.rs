@@ -1,0 +1,276 @@
+//! Reads from a commit what an account needs: the names of all contents, the manifests, and the files that were published changed.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+
+use quorate_proto::Digest;
+
+use super::version_stamp::Stamp;
+use crate::contents::file_kinds::{extension, file_name, is_compilable, is_inert, stem};
+use crate::contents::{Contents, Manifests, PackageFile, PackagingRules, Role, words};
+use crate::git::{Entry, EntryKind};
+
+/// Largest source file that is read, in bytes.
+const TEXT_BYTES_MAX: u64 = 4 << 20;
+/// The usual memory for the names of one file, in bytes.
+const FILE_BYTES: usize = 512;
+/// Folders that packers remove from the start of a path.
+const LAYOUTS: [&str; 5] = ["", "src/", "lib/", "python/", "src/main/java/"];
+/// Tools that compile sources which have no telling extension.
+const COMPILERS: [&str; 4] = ["mypyc", "cython", "nuitka", "cffi"];
+const IGNORE_FILE: &str = ".gitignore";
+
+/// Gives access to the files of one commit. The rules choose which files to read, and the caller does the reading.
+pub trait CommitReader: Sync {
+    /// Why the commit could not be read.
+    type Error;
+
+    /// Lists the commit's files. Returns `None` if the source is not a commit.
+    fn listing(&self) -> impl Future<Output = Result<Option<CommitListing>, Self::Error>> + Send;
+
+    /// Reads files by their object IDs. The content of a file is `None` if it is missing or larger than `bytes_max`.
+    fn contents(&self, ids: &[&str], bytes_max: u64) -> impl Future<Output = Result<Vec<Option<Vec<u8>>>, Self::Error>> + Send;
+}
+
+/// The names and object IDs of the files in a commit.
+#[derive(Clone, Debug, Default)]
+pub struct CommitListing {
+    /// The entries of the commit itself.
+    pub entries: Vec<Entry>,
+    /// The submodules that could be fetched, each with its path and its entries.
+    pub submodules: Vec<(String, Vec<Entry>)>,
+    /// The package's directory, which is empty at the top. `None` if the commit has no manifest of the package.
+    pub directory: Option<String>,
+}
+
+/// The files of a commit. The default has none.
+#[derive(Debug, Default)]
+pub struct CommitFiles {
+    /// The file names under which each content is stored.
+    blobs: HashMap<String, Vec<String>>,
+    /// The paths of all files but documents, by their names without extensions.
+    by_stem: HashMap<String, Vec<String>>,
+    /// The package's folder, with a slash at its end.
+    base: String,
+    /// Whether the commit has the release's version.
+    pub(crate) is_versioned: bool,
+    /// The published paths at which the commit has the published content.
+    in_place: HashSet<String>,
+    /// For each published path that has a file of the same name from another folder: SHA-256 of the commit's own file there.
+    pub displaced: HashMap<String, Digest>,
+    /// Contents that other commits of the repository have.
+    pub elsewhere: BTreeSet<String>,
+    /// The same, if a tag or the publisher names this commit. Such contents explain nothing.
+    pub former: BTreeSet<String>,
+    /// The source's file for each published path whose content the commit lacks. `None` if it cannot be read.
+    pub originals: BTreeMap<String, Option<Vec<u8>>>,
+    /// The manifests.
+    pub manifests: Manifests,
+    /// Names that the source mentions and does not contain: outputs of its build.
+    outputs: HashSet<String>,
+    /// The names of submodules that could not be had.
+    missing: HashSet<String>,
+    /// Whether a build of this source can make machine code.
+    pub compiles: bool,
+}
+
+impl CommitFiles {
+    /// Reads the parts of a commit that are needed to explain the files of `published`.
+    pub async fn read<C: CommitReader>(commit: &C, published: &Contents, packaging: &dyn PackagingRules) -> Result<Self, C::Error> {
+        let mut tree = Self::default();
+        let Some(CommitListing { entries, submodules, directory }) = commit.listing().await? else { return Ok(tree) };
+        tree.add(&entries);
+        for (_, entries) in &submodules {
+            tree.add(entries);
+        }
+        let is_missing = |entry: &&Entry| entry.kind == EntryKind::Submodule && submodules.iter().all(|(path, _)| *path != entry.path);
+        tree.missing = entries.iter().filter(is_missing).map(|entry| file_name(&entry.path).to_owned()).collect();
+        tree.compiles |= !tree.missing.is_empty();
+        if let Some(directory) = directory {
+            let base = if directory.is_empty() { directory } else { format!("{directory}/") };
+            tree.read_manifests(commit, &entries, &base, packaging).await?;
+            tree.read_originals(commit, &entries, &base, published).await?;
+            tree.base = base;
+        }
+        Ok(tree)
+    }
+
+    /// An estimate of the memory that it takes, in bytes.
+    pub fn size_bytes(&self) -> usize {
+        let texts = self.originals.values().flatten().map(Vec::len).chain(self.manifests.texts().map(str::len));
+        self.blobs.len() * FILE_BYTES + texts.sum::<usize>()
+    }
+
+    /// Whether the commit has a member's content. It must have the same name there if the member runs because of its name, or
+    /// takes the place of another file.
+    pub fn has(&self, member: &PackageFile) -> bool {
+        if matches!(member.role, Role::Hook(_)) || self.originals.contains_key(&member.path) {
+            self.has_by_name(member)
+        } else {
+            self.has_content(member)
+        }
+    }
+
+    /// Whether the commit has a member's content under any name.
+    pub fn has_content(&self, member: &PackageFile) -> bool {
+        member.blobs.iter().any(|blob| self.blobs.contains_key(blob))
+    }
+
+    /// Whether the commit has a member's content under the member's file name.
+    pub fn has_by_name(&self, member: &PackageFile) -> bool {
+        member.blobs.iter().filter_map(|blob| self.blobs.get(blob)).flatten().any(|name| name == file_name(&member.path))
+    }
+
+    /// Records that the commit has the release's version, and accepts that the package has moved to the folder that has most of its
+    /// members. Without such a commit, the uploader could make a folder of mocks that folder.
+    pub fn accept_version(&mut self) {
+        self.is_versioned = true;
+        self.displaced.retain(|path, _| !self.in_place.contains(path));
+    }
+
+    /// Whether the commit has a member's content at the member's path.
+    pub(crate) fn has_in_place(&self, member: &PackageFile) -> bool {
+        self.in_place.contains(&member.path)
+    }
+
+    /// Whether the commit has a member's content, but only at other paths.
+    pub(crate) fn has_only_elsewhere(&self, member: &PackageFile) -> bool {
+        self.has_content(member) && !self.has_in_place(member)
+    }
+
+    /// Whether the commit has a file whose name differs from that of this path at most in its extensions.
+    pub(crate) fn has_namesake(&self, path: &str) -> bool {
+        self.namesakes(path).next().is_some()
+    }
+
+    /// Whether the commit has a file at this path below any folder.
+    pub(crate) fn has_path(&self, path: &str) -> bool {
+        self.namesakes(path).filter_map(|own| own.strip_suffix(path)).any(|folder| folder.is_empty() || folder.ends_with('/'))
+    }
+
+    /// Whether the package's own folder has a file at this path.
+    pub(crate) fn has_own_path(&self, path: &str) -> bool {
+        self.namesakes(path).filter_map(|own| own.strip_prefix(&self.base)?.strip_suffix(path)).any(|folder| LAYOUTS.contains(&folder))
+    }
+
+    /// Whether Cython translates a file of the commit to a C or C++ file at this path.
+    pub(crate) fn translates_to(&self, path: &str) -> bool {
+        let uses_cython = || self.manifests.texts().any(|text| text.to_lowercase().contains("cython"));
+        let is_translated = |own: &str| extension(own) == "pyx" || (extension(own) == "py" && uses_cython());
+        ["c", "cc", "cpp"].contains(&extension(path)) && self.namesakes(path).any(is_translated)
+    }
+
+    fn namesakes(&self, path: &str) -> impl Iterator<Item = &str> {
+        self.by_stem.get(stem(path)).into_iter().flatten().map(String::as_str)
+    }
+
+    /// The stamp, if a member is the commit's file at its path with `version` stamped in.
+    pub(crate) fn stamp(&self, member: &PackageFile, version: &str) -> Option<Stamp> {
+        Stamp::of(self.originals.get(&member.path)?.as_deref()?, member.content(), version)
+    }
+
+    /// Whether the source names the path, or a folder of it, as something that it does not contain.
+    pub fn expects(&self, path: &str) -> bool {
+        path.split('/').any(|part| self.outputs.contains(part))
+    }
+
+    /// Whether the source names this very file as one that it does not contain.
+    pub fn expects_file(&self, path: &str) -> bool {
+        self.outputs.contains(file_name(path))
+    }
+
+    /// Whether the path may lie in a submodule that could not be had.
+    pub fn lacks(&self, path: &str) -> bool {
+        path.rsplit('/').skip(1).any(|folder| self.missing.contains(folder))
+    }
+
+    fn add(&mut self, entries: &[Entry]) {
+        for entry in entries {
+            self.blobs.entry(entry.id.clone()).or_default().push(file_name(&entry.path).to_owned());
+            self.compiles |= is_compilable(&entry.path);
+            if !is_inert(&entry.path, b"") {
+                self.by_stem.entry(stem(&entry.path).to_owned()).or_default().push(entry.path.clone());
+            }
+        }
+    }
+
+    async fn read_manifests<C: CommitReader>(
+        &mut self,
+        commit: &C,
+        entries: &[Entry],
+        base: &str,
+        packaging: &dyn PackagingRules,
+    ) -> Result<(), C::Error> {
+        let is_wanted = |entry: &&Entry| {
+            let name = file_name(&entry.path);
+            let is_above = base.starts_with(&entry.path[..entry.path.len() - name.len()]);
+            let path = entry.path.strip_prefix(base).or(is_above.then_some(name));
+            path.is_some_and(|path| path == IGNORE_FILE || packaging.is_source_manifest(path))
+        };
+        let wanted: Vec<_> = entries.iter().filter(is_wanted).collect();
+        let contents = commit.contents(&wanted.iter().map(|entry| &*entry.id).collect::<Vec<_>>(), TEXT_BYTES_MAX).await?;
+        let own = entries.iter().filter_map(|entry| entry.path.strip_prefix(base));
+        // Every repository ignores these two, and no build puts them into a package.
+        let present: HashSet<_> = own.flat_map(|path| path.split('/')).chain(["node_modules", "__pycache__"]).collect();
+        for (entry, content) in wanted.into_iter().zip(contents) {
+            let text = String::from_utf8_lossy(&content.unwrap_or_default()).into_owned();
+            self.outputs.extend(words(&text).filter(|word| !present.contains(word)).map(str::to_owned));
+            match entry.path.strip_prefix(base) {
+                _ if file_name(&entry.path) == IGNORE_FILE => {}
+                Some(path) => drop(self.manifests.own.insert(path.to_owned(), text)),
+                None => self.manifests.above.push(text),
+            }
+        }
+        self.compiles |= self.manifests.texts().map(str::to_lowercase).any(|text| COMPILERS.iter().any(|tool| text.contains(tool)));
+        Ok(())
+    }
+
+    async fn read_originals<'m, C: CommitReader>(
+        &mut self,
+        commit: &C,
+        entries: &[Entry],
+        base: &str,
+        published: &'m Contents,
+    ) -> Result<(), C::Error> {
+        let by_path: HashMap<_, _> =
+            entries.iter().filter(|entry| entry.kind != EntryKind::Link).map(|entry| (&*entry.path, &*entry.id)).collect();
+        let at_its_path = |member: &PackageFile| LAYOUTS.map(|layout| by_path.get(&*format!("{base}{layout}{}", member.path)).copied());
+        let packed = packed_folder(entries, published);
+        let in_packed_folder = |member: &PackageFile| by_path.get(&*format!("{}{}", packed?, member.path)).copied();
+        // Many packages copy `src/` to a folder such as `lib/`.
+        let in_src = |member: &PackageFile| by_path.get(&*format!("{base}src/{}", member.path.split_once('/')?.1)).copied();
+        let is_it = |member: &PackageFile, id: Option<&str>| member.blobs.iter().any(|own| Some(own.as_str()) == id);
+        let is_in_layout = |member: &PackageFile| at_its_path(member).into_iter().chain([in_src(member)]).any(|id| is_it(member, id));
+        let is_in_place = |member: &&PackageFile| is_in_layout(member) || is_it(member, in_packed_folder(member));
+        self.in_place = published.members.iter().filter(is_in_place).map(|member| member.path.clone()).collect();
+        let with_original = |member: &'m PackageFile| Some((member, at_its_path(member).into_iter().flatten().next()?));
+        let is_other = |member: &&PackageFile| !self.has_by_name(member) || (member.is_code() && !is_in_layout(member));
+        let (members, ids): (Vec<_>, Vec<_>) = published.members.iter().filter(is_other).filter_map(with_original).unzip();
+        for (member, original) in members.into_iter().zip(commit.contents(&ids, TEXT_BYTES_MAX).await?) {
+            if !self.has_by_name(member) {
+                self.originals.insert(member.path.clone(), original);
+            } else if let Some(original) = original {
+                self.displaced.insert(member.path.clone(), Digest::of(&original));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The folder of the commit that has the most code members at their paths, with a slash at its end. Projects pack any folder.
+fn packed_folder<'e>(entries: &'e [Entry], published: &Contents) -> Option<&'e str> {
+    let mut paths: HashMap<&str, Vec<&str>> = HashMap::new();
+    for entry in entries {
+        paths.entry(&entry.id).or_default().push(&entry.path);
+    }
+    let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
+    for member in published.members.iter().filter(|member| member.is_code()) {
+        let equal = member.blobs.iter().filter_map(|blob| paths.get(blob.as_str())).flatten();
+        let folders = equal.filter_map(|path| path.strip_suffix(&member.path));
+        for folder in folders.filter(|folder| folder.is_empty() || folder.ends_with('/')) {
+            *counts.entry(folder).or_default() += 1;
+        }
+    }
+    // Of equal ones the shortest, so that a folder of mocks does not win.
+    counts.into_iter().max_by_key(|(folder, count)| (*count, Reverse(folder.len()))).map(|(folder, _)| folder)
+}

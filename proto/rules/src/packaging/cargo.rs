@@ -1,0 +1,164 @@
+//! What cargo writes into a crate, and which of it makes something run. Does no I/O.
+
+use quorate_normalize::ArchiveMember;
+use quorate_proto::account::Effect;
+use toml::{Table, Value};
+
+use crate::contents::file_kinds::{extension, file_name, is_resource};
+use crate::contents::{Contents, Declared, Field, Loading, Manifests, PackageFile, PackagingRules, Role};
+
+const MANIFEST: &str = "Cargo.toml";
+const BUILD_SCRIPT: &str = "build.rs";
+/// The tables of dependencies that users of a crate get.
+const DEPENDENCIES: [&str; 3] = ["dependencies", "build-dependencies", "build_dependencies"];
+
+/// The rules of cargo.
+#[derive(Clone, Copy, Debug)]
+pub struct CargoPackaging;
+
+impl PackagingRules for CargoPackaging {
+    fn naming_part(&self, member: &PackageFile) -> Vec<u8> {
+        let Some(mut manifest) = toml::from_slice::<Table>(member.content()).ok().filter(|_| member.path == MANIFEST) else {
+            return member.content().to_vec();
+        };
+        // Cargo lists these targets when it packs a crate, and never builds them for the crate's users.
+        manifest.retain(|key, _| !["example", "test", "bench"].contains(&key));
+        manifest.to_string().into_bytes()
+    }
+
+    fn loading(&self, _: &Contents, member: &PackageFile) -> Loading {
+        let is_target =
+            member.path.starts_with("src/bin/") || ["main.rs", "lib.rs", BUILD_SCRIPT, MANIFEST].contains(&file_name(&member.path));
+        match extension(&member.path) {
+            _ if is_target => Loading::Unknown,
+            "rs" if ["examples/", "tests/", "benches/"].iter().any(|folder| member.path.starts_with(folder)) => Loading::Never,
+            "rs" => Loading::ByName,
+            "py" | "json" | "yml" | "yaml" => Loading::Never,
+            _ if is_resource(&member.path) => Loading::Never,
+            _ => Loading::Unknown,
+        }
+    }
+
+    fn role(&self, path: &str, member: &ArchiveMember) -> Role {
+        match path {
+            MANIFEST => toml::from_slice(member.content.as_deref().unwrap_or_default())
+                .map_or(Role::Plain, |manifest| Role::Manifest(fields(&manifest, &[]))),
+            "Cargo.toml.orig" | "Cargo.lock" | ".cargo_vcs_info.json" => Role::Metadata,
+            BUILD_SCRIPT => Role::Hook(Effect::InstallScript),
+            _ => Role::Plain,
+        }
+    }
+
+    fn terms(&self, member: &PackageFile) -> Vec<Field> {
+        let manifest: Table = if member.path == MANIFEST { toml::from_slice(member.content()).unwrap_or_default() } else { Table::new() };
+        let term = |(key, own): (&String, &Value)| {
+            Field::new(Effect::Dependency, key, own.get("version").unwrap_or(own).as_str().unwrap_or_default())
+        };
+        dependencies(&manifest).map(term).chain(member.fields().iter().cloned()).collect()
+    }
+
+    fn is_source_manifest(&self, path: &str) -> bool {
+        path == MANIFEST
+    }
+
+    fn declares(&self, source: &Manifests, field: &Field) -> Declared {
+        let parsed = |text| toml::from_str::<Table>(text).unwrap_or_default();
+        let workspaces: Vec<_> = source.texts().filter_map(|text| parsed(text).remove("workspace")).collect();
+        if fields(&parsed(source.text(MANIFEST)), &workspaces).contains(field) { Declared::Yes } else { Declared::No }
+    }
+}
+
+/// The dependencies by the names of their crates, the features, and the targets that differ from cargo's defaults.
+fn fields(manifest: &Table, workspaces: &[Value]) -> Vec<Field> {
+    let mut fields = Vec::new();
+    for (key, own) in dependencies(manifest) {
+        let inherited = own.get("workspace").and_then(|_| workspaces.iter().find_map(|above| above.get("dependencies")?.get(key)));
+        fields.push(Field::new(Effect::Dependency, inherited.unwrap_or(own).get("package").and_then(Value::as_str).unwrap_or(key), ""));
+        let features = inherited.into_iter().chain([own]).flat_map(|table| texts(table.get("features")));
+        fields.extend(features.map(|feature| Field::new(Effect::EntryPoint, &format!("{key}.features"), feature)));
+    }
+    for (name, enabled) in manifest.get("features").and_then(Value::as_table).into_iter().flatten() {
+        fields.extend(texts(Some(enabled)).map(|other| Field::new(Effect::EntryPoint, &format!("features.{name}"), other)));
+    }
+    let path = |effect, table: &str, key: &str, usual: &str| {
+        let path = manifest.get(table)?.get(key)?.as_str()?.trim_start_matches("./");
+        (path != usual).then(|| Field::new(effect, &format!("{table}.{key}"), path))
+    };
+    let paths = [path(Effect::InstallScript, "package", "build", BUILD_SCRIPT), path(Effect::EntryPoint, "lib", "path", "src/lib.rs")];
+    fields.extend(paths.into_iter().flatten().chain(programs(manifest)));
+    fields.extend(manifest.get("lib").is_some_and(is_macro).then(|| Field::new(Effect::EntryPoint, "lib.proc-macro", "")));
+    fields
+}
+
+/// The programs that cargo would not find by itself. A path that it infers from the name counts as none.
+fn programs(manifest: &Table) -> impl Iterator<Item = Field> {
+    let package = manifest.get("package").and_then(|package| package.get("name")?.as_str());
+    manifest.get("bin").and_then(Value::as_array).into_iter().flatten().filter_map(move |program| {
+        let name = program.get("name").and_then(Value::as_str).unwrap_or_default();
+        let path = program.get("path").and_then(Value::as_str).unwrap_or_default().replace('\\', "/");
+        let path = path.trim_start_matches("./");
+        let is_inferred = ["", "src/main.rs", "src/bin/main.rs", &format!("src/{name}.rs")].contains(&path);
+        let is_in_bin = path == format!("src/bin/{name}.rs") || path == format!("src/bin/{name}/main.rs");
+        let is_found = is_in_bin || (is_inferred && package == Some(name));
+        (!is_found).then(|| Field::new(Effect::EntryPoint, &format!("bin.{name}"), if is_inferred { "" } else { path }))
+    })
+}
+
+/// Whether the compiler runs a library while it builds the library's users.
+fn is_macro(library: &Value) -> bool {
+    let is_set = |key| library.get(key).and_then(Value::as_bool) == Some(true);
+    let is_listed = |key| texts(library.get(key)).any(|kind| kind == "proc-macro");
+    is_set("proc-macro") || is_set("proc_macro") || is_listed("crate-type") || is_listed("crate_type")
+}
+
+fn texts(list: Option<&Value>) -> impl Iterator<Item = &str> {
+    list.and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str)
+}
+
+fn dependencies(manifest: &Table) -> impl Iterator<Item = (&String, &Value)> {
+    let targets = manifest.get("target").and_then(Value::as_table).into_iter().flat_map(Table::values).filter_map(Value::as_table);
+    targets.chain([manifest]).flat_map(|table| DEPENDENCIES.into_iter().filter_map(move |key| table.get(key)?.as_table())).flatten()
+}
+
+#[cfg(test)]
+mod tests {
+    #![expect(clippy::unwrap_used, reason = "tests")]
+    use super::*;
+
+    /// The names of the published fields that the source does not declare.
+    fn undeclared(source: &str, published: &str) -> Vec<String> {
+        let whole = |rest: &str| format!("[package]\nname = 'demo'\n{rest}");
+        let above = vec!["[workspace.dependencies]\nleaf = { version = '1', features = ['std'] }".to_owned()];
+        let source = Manifests { own: [(MANIFEST.to_owned(), whole(source))].into(), above };
+        let fields = fields(&toml::from_str(&whole(published)).unwrap(), &[]);
+        fields.into_iter().filter(|field| CargoPackaging.declares(&source, field) == Declared::No).map(|field| field.name).collect()
+    }
+
+    #[test]
+    fn what_cargo_writes_when_it_packs_is_declared() {
+        for (source, published) in [
+            ("", "[[bin]]\nname = 'demo'\npath = 'src/main.rs'\n[[bin]]\nname = 'b'\npath = 'src/bin/b/main.rs'"),
+            ("[[bin]]\nname = 'other'", "[[bin]]\nname = 'other'\npath = 'src/main.rs'"),
+            ("[[bin]]\nname = 'a'\npath = './tools/a.rs'", "[[bin]]\nname = 'a'\npath = 'tools/a.rs'"),
+            ("[lib]\nproc_macro = true", "[lib]\nproc-macro = true"),
+            ("[features]\ndefault = ['std', 'tester/all']", "[features]\ndefault = ['std']"),
+            ("[dependencies]\nleaf = { workspace = true, features = ['a'] }", "[dependencies.leaf]\nfeatures = ['std', 'a']"),
+        ] {
+            assert_eq!(undeclared(source, published), [""; 0], "{published}");
+        }
+    }
+
+    #[test]
+    fn a_field_that_chooses_the_compiled_code_needs_the_source() {
+        for (source, published, name) in [
+            ("", "[[bin]]\nname = 'demo'\npath = 'README.md'", "bin.demo"),
+            ("", "[[bin]]\nname = 'git'\npath = 'src/main.rs'", "bin.git"),
+            ("", "[lib]\nproc-macro = true", "lib.proc-macro"),
+            ("", "[lib]\ncrate-type = ['proc-macro']", "lib.proc-macro"),
+            ("[features]\ndefault = []", "[features]\ndefault = ['insecure']", "features.default"),
+            ("[dependencies]\nleaf = '1'", "[dependencies.leaf]\nfeatures = ['insecure']", "leaf.features"),
+        ] {
+            assert_eq!(undeclared(source, published), [name]);
+        }
+    }
+}

@@ -1,0 +1,159 @@
+//! What Maven writes into a jar, which of it makes something run, and which differences another JDK explains. Does no I/O.
+
+pub mod class;
+pub mod pom;
+
+use std::collections::HashMap;
+
+use quorate_normalize::{ArchiveMember, jar_manifest};
+use quorate_proto::account::Effect;
+use quorate_proto::result::Assist;
+
+use crate::contents::file_kinds::{extension, file_name, is_inert, is_leftover};
+use crate::contents::{Contents, Declared, Field, Loading, Manifests, PackageFile, PackagingRules, REGISTRY_ENTRY, Role};
+use crate::differences::DifferenceWeight;
+use class::Class;
+use pom::{GRADLE, POM, Pom, may_be};
+
+/// The name of the inferred build setting which says that a rebuild used another major version of the JDK.
+pub const OTHER_JDK: &str = "other-jdk";
+/// The path of a jar's manifest.
+pub const MANIFEST: &str = "META-INF/MANIFEST.MF";
+/// Fields of a jar's manifest that choose the code that runs.
+const ENTRY_POINTS: [&str; 8] = [
+    "main-class",
+    "class-path",
+    "multi-release",
+    "premain-class",
+    "agent-class",
+    "launcher-agent-class",
+    "boot-class-path",
+    "bundle-activator",
+];
+/// Extensions of source files.
+pub const SOURCES: [&str; 4] = ["java", "kt", "scala", "groovy"];
+/// Plugins that publish another POM than the source has.
+pub const POM_WRITERS: [&str; 2] = ["flatten-maven-plugin", "maven-shade-plugin"];
+
+/// The rules of Maven.
+#[derive(Clone, Copy, Debug)]
+pub struct MavenPackaging;
+
+impl PackagingRules for MavenPackaging {
+    fn has_top_folder(&self, _: &str) -> bool {
+        false
+    }
+
+    fn single(&self, file: &str) -> Option<&'static str> {
+        (extension(file) == "pom").then_some(POM)
+    }
+
+    fn may_make(&self, path: &str) -> bool {
+        !SOURCES.contains(&extension(path))
+    }
+
+    fn builds(&self, source: &Manifests) -> bool {
+        source.own.contains_key(POM)
+    }
+
+    fn named_tool(&self, member: &PackageFile) -> Option<&'static str> {
+        (member.path == MANIFEST && stated_jdk(member.content()).is_some()).then_some("the JDK")
+    }
+
+    fn loading(&self, _: &Contents, member: &PackageFile) -> Loading {
+        // Frameworks search the class path for resources of any other kind.
+        if is_leftover(&member.path) { Loading::Never } else { Loading::Unknown }
+    }
+
+    fn role(&self, path: &str, member: &ArchiveMember) -> Role {
+        let content = member.content.as_deref().unwrap_or_default();
+        let is_signature =
+            path.strip_prefix("META-INF/").is_some_and(|name| !name.contains('/') && ["SF", "RSA", "DSA", "EC"].contains(&extension(name)));
+        match path {
+            POM => Pom::parse(content).map_or(Role::Plain, |pom| Role::Manifest(pom.fields)),
+            MANIFEST => jar_manifest(content).and_then(|sections| sections.into_iter().next()).map_or(Role::Plain, |main| {
+                let running = main.iter().filter(|(name, _)| ENTRY_POINTS.contains(&name.to_ascii_lowercase().as_str()));
+                Role::Manifest(running.map(|(name, value)| Field::new(Effect::EntryPoint, name, value)).collect())
+            }),
+            _ if is_signature || (path.starts_with("META-INF/maven/") && file_name(path) == "pom.properties") => Role::Metadata,
+            _ => Role::Plain,
+        }
+    }
+
+    fn terms(&self, member: &PackageFile) -> Vec<Field> {
+        Pom::parse(member.content()).filter(|_| member.path == POM).map_or_else(|| member.fields().to_vec(), |pom| pom.terms)
+    }
+
+    fn is_source_manifest(&self, path: &str) -> bool {
+        path == POM || GRADLE.contains(&path)
+    }
+
+    fn declares(&self, source: &Manifests, field: &Field) -> Declared {
+        let poms = || source.texts().filter_map(|text| Pom::parse(text.as_bytes()));
+        // A parent's `${project.groupId}` is that of each module.
+        let names =
+            |pom: Pom| pom.fields.into_iter().chain(pom.terms.into_iter().filter(|term| term.name.starts_with("${project.groupId}:")));
+        let is_written = source.text(POM).is_empty() || source.texts().any(|text| POM_WRITERS.iter().any(|plugin| text.contains(plugin)));
+        match field.effect {
+            Effect::Dependency if poms().flat_map(names).any(|own| own.name == field.name || is_open(&own.name, &field.name)) => {
+                Declared::Yes
+            }
+            Effect::Dependency if !is_written => Declared::No,
+            _ => Declared::Derivable,
+        }
+    }
+}
+
+/// Whether a name with a property of another POM may be this one. It must have some text of its own.
+fn is_open(own: &str, name: &str) -> bool {
+    (!own.starts_with('$') || !own.ends_with('}')) && may_be(own, name)
+}
+
+/// `None` if a difference may be new code. SPEC build-maven: Differences of the compiler.
+pub fn weight_of_other_tools(published: &Contents, rebuilt: &Contents, assists: &[Assist]) -> Option<DifferenceWeight> {
+    let made: HashMap<_, _> = rebuilt.members.iter().map(|member| (&*member.path, member)).collect();
+    let is_other_jdk = assists.iter().any(|assist| assist.name == OTHER_JDK);
+    let is_of_compiler = |own: &PackageFile| match made.get(&*own.path) {
+        Some(other) => {
+            is_other_jdk || Class::parse(own.content()).zip(Class::parse(other.content())).is_some_and(|(a, b)| a.adds_nothing_to(&b))
+        }
+        // Compilers number their helper classes in different ways.
+        None => match own.path.split_once('$') {
+            Some((outer, _)) => is_other_jdk && made.contains_key(&*format!("{outer}.class")),
+            None => file_name(&own.path) == "package-info.class" && Class::parse(own.content()).is_some_and(|class| class.has_no_code()),
+        },
+    };
+    let mut weight = None;
+    for own in published.members.iter().filter(|own| own.path != REGISTRY_ENTRY) {
+        let other = made.get(&*own.path);
+        match &own.role {
+            _ if other.is_some_and(|other| other.packed.digest == own.packed.digest) => {}
+            Role::Plain if extension(&own.path) == "class" && is_of_compiler(own) => weight = Some(DifferenceWeight::Unclear),
+            Role::Manifest(fields)
+                if own.path == MANIFEST && other.is_some_and(|other| fields.iter().all(|it| other.fields().contains(it))) =>
+            {
+                weight = weight.max(Some(DifferenceWeight::Packing));
+            }
+            Role::Metadata => weight = weight.max(Some(DifferenceWeight::Packing)),
+            _ if is_inert(&own.path, own.content()) => {}
+            _ => return None,
+        }
+    }
+    // Two members of one name hide each other.
+    weight.filter(|_| {
+        published.members.iter().map(|own| &own.path).collect::<std::collections::HashSet<_>>().len() == published.members.len()
+    })
+}
+
+/// The version of the JDK that a jar's manifest states.
+pub fn stated_jdk(manifest: &[u8]) -> Option<String> {
+    let main = jar_manifest(manifest)?.into_iter().next()?;
+    let field = |wanted: &str| main.iter().find(|(name, _)| name.eq_ignore_ascii_case(wanted));
+    ["Build-Jdk", "Created-By", "Build-Jdk-Spec"].into_iter().find_map(|name| version_at(&field(name)?.1))
+}
+
+/// The version at the start of a text.
+pub fn version_at(text: &str) -> Option<String> {
+    let version = text.split(|c: char| !c.is_ascii_digit() && !"._".contains(c)).next()?.trim_end_matches(['.', '_']);
+    (version.starts_with(|c: char| c.is_ascii_digit()) && version.len() < 20).then(|| version.to_owned())
+}

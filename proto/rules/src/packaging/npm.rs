@@ -1,0 +1,251 @@
+//! What npm's packers write into `package.json`, and which of it makes something run. Does no I/O.
+
+use std::collections::BTreeSet;
+
+use quorate_normalize::ArchiveMember;
+use quorate_proto::account::Effect;
+use serde_json::{Value, json};
+
+use crate::contents::file_kinds::{extension, file_name, is_resource, names_a_platform};
+use crate::contents::{Contents, Declared, Field, Loading, Manifests, PackageFile, PackagingRules, Role};
+use crate::git::url::public_repository;
+
+const MANIFEST: &str = "package.json";
+const INSTALL_SCRIPTS: [&str; 3] = ["preinstall", "install", "postinstall"];
+const DEPENDENCIES: [&str; 3] = ["dependencies", "optionalDependencies", "peerDependencies"];
+const ENTRY_POINTS: [&str; 5] = ["main", "module", "browser", "exports", "imports"];
+/// Beginnings of ranges that packers replace.
+const REWRITTEN: [&str; 5] = ["workspace:", "catalog:", "file:", "link:", "*"];
+
+/// The rules of npm, pnpm and yarn.
+#[derive(Clone, Copy, Debug)]
+pub struct NpmPackaging;
+
+impl PackagingRules for NpmPackaging {
+    fn loading(&self, file: &Contents, member: &PackageFile) -> Loading {
+        let name = file_name(&member.path);
+        // npm runs `server.js`, and links every file in `directories.bin`. Other tools look for their settings in each dependency.
+        let is_manifest = |own: &&PackageFile| own.path == MANIFEST;
+        let links_folder =
+            file.members.iter().find(is_manifest).is_some_and(|own| !manifest(own.content())["directories"]["bin"].is_null());
+        let is_setting = name == MANIFEST || name.starts_with('.') || name.contains("config.") || name.contains(".plugin.");
+        match extension(name) {
+            _ if links_folder || member.path == "server.js" => Loading::Unknown,
+            _ if member.path.starts_with('.') && is_resource(&member.path) => Loading::Never,
+            _ if is_setting => Loading::Unknown,
+            "js" | "cjs" | "mjs" | "jsx" | "ts" | "cts" | "mts" | "tsx" | "json" => Loading::ByName,
+            _ if is_resource(&member.path) => Loading::Never,
+            _ => Loading::Unknown,
+        }
+    }
+
+    fn role(&self, path: &str, member: &ArchiveMember) -> Role {
+        match path {
+            MANIFEST => {
+                let manifest = manifest(member.content.as_deref().unwrap_or_default());
+                // npm may read what this parser cannot, so such a manifest is compared as a whole.
+                if manifest.is_object() { Role::Manifest(fields(&manifest)) } else { Role::Plain }
+            }
+            "binding.gyp" => Role::Hook(Effect::InstallScript),
+            "npm-shrinkwrap.json" => Role::Hook(Effect::Dependency),
+            ".npmignore" => Role::Metadata,
+            _ => Role::Plain,
+        }
+    }
+
+    fn is_source_manifest(&self, path: &str) -> bool {
+        path == MANIFEST
+    }
+
+    fn declares(&self, source: &Manifests, field: &Field) -> Declared {
+        let own = manifest(source.text(MANIFEST).as_bytes());
+        let declared = [fields(&own), fields(&own["publishConfig"])].concat();
+        if declared.contains(field) {
+            return Declared::Yes;
+        }
+        // An address or an alias installs something else than the name says.
+        if field.effect != Effect::Dependency || field.value.contains([':', '/']) {
+            return Declared::No;
+        }
+        match declared.iter().find(|known| known.effect == field.effect && known.name == field.name) {
+            Some(known) if REWRITTEN.iter().any(|start| known.value.starts_with(start)) => Declared::Yes,
+            Some(_) => Declared::Derivable,
+            None if is_platform_package(&field.name, own["name"].as_str().unwrap_or_default()) => Declared::Derivable,
+            None => Declared::No,
+        }
+    }
+}
+
+/// Whether a dependency is named as release tools name the binaries of `package`.
+fn is_platform_package(dependency: &str, package: &str) -> bool {
+    let family = package.trim_start_matches('@').split('/').next().unwrap_or_default();
+    let rest = dependency.trim_start_matches('@').strip_prefix(family);
+    rest.is_some_and(|rest| rest.starts_with(['/', '-']) && names_a_platform(rest))
+}
+
+/// The fields of the registry's entry that the tarball's manifest lacks. The uploader writes both, and npm obeys the entry.
+pub fn only_indexed(entry: &Value, packed: &Value) -> Vec<Field> {
+    let indexed = json!({
+        "scripts": entry["scripts"],
+        "dependencies": entry["dependencies"],
+        "optionalDependencies": entry["optionalDependencies"],
+        "peerDependencies": entry["peerDependencies"],
+    });
+    let own = fields(packed);
+    let bundled = ["bundleDependencies", "bundledDependencies"].map(|key| packed[key].as_array());
+    // When npm publishes, it adds a script for `binding.gyp` and a range for each bundled package, and spells addresses anew.
+    let is_known = |field: &Field| {
+        let mut known = own.iter().filter(|known| known.effect == field.effect && known.name == field.name);
+        let is_bundled = field.value == "*" && bundled.iter().flatten().any(|names| names.iter().any(|name| *name == field.name));
+        is_bundled || field.value == "node-gyp rebuild" || known.any(|known| is_respelt(known, field))
+    };
+    let mut found: Vec<_> = fields(&indexed).into_iter().filter(|field| !is_known(field)).collect();
+    let linked = fields(&json!({ "name": packed["name"], "bin": entry["bin"] }));
+    found.extend(linked.into_iter().filter(|program| !links(packed, program)));
+    found
+}
+
+/// Whether a manifest has a program of the registry's entry. npm writes the entry's from a table, a path, a list or a folder.
+fn links(packed: &Value, program: &Field) -> bool {
+    let parts = |path: &str| -> Vec<String> {
+        path.split(['/', '\\', ':']).filter(|part| !matches!(*part, "" | "." | "..")).map(str::to_owned).collect()
+    };
+    let (name, path) = (parts(&program.name).pop(), parts(&program.value));
+    let is_it = |own_name: &str, own_path: &Value| parts(own_name).pop() == name && own_path.as_str().map(parts).as_ref() == Some(&path);
+    let is_in_folder = packed["directories"]["bin"].as_str().is_some_and(|folder| path.starts_with(&parts(folder)));
+    let is_declared = match &packed["bin"] {
+        Value::Object(table) => table.iter().any(|(own_name, own_path)| is_it(own_name, own_path)),
+        Value::Array(list) => list.iter().any(|own| is_it(own.as_str().unwrap_or_default(), own)),
+        own => is_it(packed["name"].as_str().unwrap_or_default(), own),
+    };
+    // An entry may repeat a list as it is, and an empty path links nothing.
+    let is_repeated = packed["bin"].is_array() && serde_json::from_str::<Value>(&program.value).is_ok_and(|list| list == packed["bin"]);
+    is_declared || is_repeated || path.is_empty() || (is_in_folder && path.last() == name.as_ref())
+}
+
+/// Whether two fields differ at most in spelling.
+fn is_respelt(packed: &Field, indexed: &Field) -> bool {
+    if indexed.effect == Effect::InstallScript {
+        return packed.value.trim_start_matches("node_modules/.bin/") == indexed.value.trim_start_matches("node_modules/.bin/");
+    }
+    installs(&packed.value) == installs(&indexed.value)
+}
+
+/// What a dependency installs: a range or an address, and the revision after `#`.
+fn installs(value: &str) -> (String, &str) {
+    let value = value.trim();
+    let (place, revision) = value.split_once('#').or_else(|| value.split_once("/tree/")).unwrap_or((value, ""));
+    let place = match place {
+        "" => "*",
+        url if url.contains("://") => url.trim_start_matches("git+").trim_end_matches('/').trim_end_matches(".git"),
+        other => other,
+    };
+    // A longer path names a file of the repository, such as the archive of some commit.
+    let repository = repository_in(place, public_repository).filter(|address| place.matches('/').count() <= address.matches('/').count());
+    (repository.unwrap_or_else(|| place.to_owned()), revision)
+}
+
+/// The scripts that run at an installation, with those that they name, as in `npm run setup`, and the hooks of these.
+fn install_scripts(scripts: &Value) -> BTreeSet<&str> {
+    let (mut reached, mut open) = (BTreeSet::new(), INSTALL_SCRIPTS.map(str::to_owned).to_vec());
+    while let Some(name) = open.pop() {
+        let Some((name, command)) = scripts.as_object().and_then(|all| all.get_key_value(&name)) else { continue };
+        if reached.insert(name.as_str()) {
+            let named = command.as_str().unwrap_or_default().split([' ', ';', '&', '|', '"', '\'', '(', ')']);
+            open.extend(named.map(str::to_owned).chain([format!("pre{name}"), format!("post{name}")]));
+        }
+    }
+    reached
+}
+
+fn fields(manifest: &Value) -> Vec<Field> {
+    let field = |effect, name: &str, value: &Value| {
+        let text = value.as_str().map_or_else(|| value.to_string(), |text| text.trim_start_matches("./").to_owned());
+        (!value.is_null()).then(|| Field::new(effect, name, &text))
+    };
+    let bare = manifest["name"].as_str().and_then(|name| name.rsplit('/').next()).unwrap_or("bin");
+    // npm also takes a text or a list where it expects a table.
+    let table = |effect, key: &str, single: &str| match &manifest[key] {
+        Value::Object(table) => table.iter().map(|(name, value)| field(effect, name, value)).collect(),
+        other => vec![field(effect, single, other)],
+    };
+    let scripts =
+        install_scripts(&manifest["scripts"]).into_iter().map(|name| field(Effect::InstallScript, name, &manifest["scripts"][name]));
+    let dependencies = DEPENDENCIES.into_iter().flat_map(|key| table(Effect::Dependency, key, key));
+    let entry_points = ENTRY_POINTS.map(|key| field(Effect::EntryPoint, key, &manifest[key]));
+    let mut programs: Vec<_> = table(Effect::EntryPoint, "bin", bare);
+    programs.push(field(Effect::EntryPoint, "directories.bin", &manifest["directories"]["bin"]));
+    scripts.chain(dependencies).chain(entry_points).chain(programs).flatten().collect()
+}
+
+/// Parses a `package.json`, with or without a byte order mark. Null if it is not an object.
+pub fn manifest(text: &[u8]) -> Value {
+    let text = text.strip_prefix(b"\xef\xbb\xbf").unwrap_or(text);
+    serde_json::from_slice(text).ok().filter(Value::is_object).unwrap_or_default()
+}
+
+/// Finds the repository in one of npm's spellings, such as `github:owner/name`. `repository` decides which git hosts count.
+pub fn repository_in(text: &str, repository: fn(&str) -> Option<String>) -> Option<String> {
+    let text = text.trim();
+    let text = text.strip_prefix("git+").unwrap_or(text);
+    let https =
+        |rest: &str| format!("https://{}", rest.rsplit_once('@').filter(|(user, _)| !user.contains('/')).map_or(rest, |(_, rest)| rest));
+    for (prefix, forge) in [("github:", "github.com"), ("gitlab:", "gitlab.com"), ("bitbucket:", "bitbucket.org")] {
+        if let Some(rest) = text.strip_prefix(prefix) {
+            return repository(&format!("https://{forge}/{rest}"));
+        }
+    }
+    for scheme in ["git://", "ssh://", "http://", "https://", "git:"] {
+        if let Some(rest) = text.strip_prefix(scheme) {
+            return repository(&https(rest)).or_else(|| repository(&https(&rest.replacen(':', "/", 1))));
+        }
+    }
+    if let Some(rest) = text.strip_prefix("git@") {
+        return repository(&format!("https://{}", rest.replacen(':', "/", 1)));
+    }
+    let is_short = text.matches('/').count() == 1 && !text.contains(':');
+    is_short.then(|| repository(&format!("https://github.com/{text}"))).flatten()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_program_of_the_entry_must_follow_from_the_manifest() {
+        for (mut packed, bin, expected) in [
+            (json!({}), json!({ "tsc": "README.md" }), vec!["tsc"]),
+            (json!({ "bin": "./cli.js" }), json!({ "demo": "cli.js" }), vec![]),
+            (json!({ "bin": "./cli.js" }), json!("./cli.js"), vec![]),
+            (json!({ "bin": "cli.js" }), json!({ "demo": "cli.js", "tsc": "cli.js" }), vec!["tsc"]),
+            (json!({ "bin": { "@s/a": "bin\\a.js" } }), json!({ "a": "bin/a.js" }), vec![]),
+            (json!({ "bin": { "a": "a.js" } }), json!({ "a": "reset.sh" }), vec!["a"]),
+            (json!({ "bin": ["bin/a"] }), json!({ "a": "bin/a" }), vec![]),
+            (json!({ "bin": ["bin/a"] }), json!(["bin/a"]), vec![]),
+            (json!({ "directories": { "bin": "./bin" } }), json!({ "a": "bin/a", "tsc": "bin/a", "b": "b" }), vec!["b", "tsc"]),
+        ] {
+            packed["name"] = "@scope/demo".into();
+            let mut found: Vec<_> = only_indexed(&Entry { bin, ..Entry::default() }, &packed).into_iter().map(|field| field.name).collect();
+            found.sort();
+            assert_eq!(found, expected, "{packed}");
+        }
+    }
+
+    #[test]
+    fn only_the_spelling_of_a_dependency_may_differ() {
+        for (packed, indexed, is_same) in [
+            ("o/n#v1", "github:o/n#v1", true),
+            ("git@github.com:o/n.git", "git+ssh://git@github.com/o/n.git", true),
+            ("https://github.com/o/n/tree/next", "git+https://github.com/o/n.git#next", true),
+            ("https://git.example/n", "git+https://git.example/n.git", true),
+            ("", "*", true),
+            ("o/n#v1", "github:o/n", false),
+            ("o/n", "gitlab:o/n", false),
+            ("o/n", "n/o", false),
+            ("o/n", "https://github.com/o/n/archive/other.tar.gz", false),
+            ("1.0.0", ">1.0.0", false),
+        ] {
+            assert_eq!(installs(packed) == installs(indexed), is_same, "{packed} and {indexed}");
+        }
+    }
+}

@@ -1,0 +1,179 @@
+//! What Python's packers write into wheels and source distributions, and which of it makes something run. Does no I/O.
+
+mod declared;
+mod notes;
+mod python_tokens;
+mod requirement;
+mod settings;
+mod setup_cfg;
+mod setup_py;
+
+use quorate_normalize::ArchiveMember;
+use quorate_proto::account::Effect;
+use quorate_proto::comparison::Executable;
+use quorate_proto::result::canonical_tool_name as normal_name;
+
+use crate::contents::file_kinds::{extension, file_name, is_resource};
+use crate::contents::{Contents, Declared, Field, Loading, Manifests, PackageFile, PackagingRules, Role, words};
+
+/// Folders of a source distribution that are no packages of their own.
+const NOT_INSTALLED: [&str; 7] = ["benchmarks", "doc", "docs", "examples", "scripts", "test", "tests"];
+/// Modules and folders that Python or a framework loads because of their names.
+const BY_CONVENTION: [&str; 13] = [
+    "__main__.py",
+    "admin.py",
+    "apps.py",
+    "commands",
+    "conftest.py",
+    "migrations",
+    "models.py",
+    "plugins",
+    "tasks.py",
+    "templates",
+    "templatetags",
+    "versions",
+    "wagtail_hooks.py",
+];
+
+/// The rules of Python's build backends.
+#[derive(Clone, Copy, Debug)]
+pub struct PythonPackaging;
+
+impl PackagingRules for PythonPackaging {
+    fn has_top_folder(&self, file: &str) -> bool {
+        !matches!(extension(file), "whl" | "egg")
+    }
+
+    fn platform(&self, file: &str) -> Option<String> {
+        let mut tags = file.strip_suffix(".whl")?.rsplit('-');
+        let (platform, abi) = (tags.next()?.split('.').next()?, tags.next()?);
+        // The uploader chooses the version of the system, as in `manylinux_2_28_x86_64`.
+        let (system, rest) = platform.split_once('_').unwrap_or((platform, ""));
+        let [system, processor] =
+            [system.trim_end_matches(char::is_numeric), rest.trim_start_matches(|c: char| c.is_numeric() || c == '_')];
+        (platform != "any" || abi != "none").then(|| format!("{abi}-{system}-{processor}"))
+    }
+
+    fn leaves(&self, path: &str) -> bool {
+        path == "uv.lock"
+    }
+
+    fn other_notes<'a>(&self, published: &'a Contents, rebuilt: &Contents) -> Vec<&'a PackageFile> {
+        notes::differing(published, rebuilt)
+    }
+
+    fn loading(&self, file: &Contents, member: &PackageFile) -> Loading {
+        let (path, name) = (&*member.path, file_name(&member.path));
+        let is_package = |folder: &str| {
+            let marker = format!("{folder}/__init__.py");
+            marker != path && file.members.iter().any(|other| other.path == marker)
+        };
+        let first = path.split_once('/').map_or("", |(first, _)| first);
+        let is_moved = extension(first) == "data";
+        let is_own = !is_moved && path.match_indices('/').any(|(at, _)| is_package(&path[..at]));
+        let is_not_installed = file.has_top_folder && NOT_INSTALLED.contains(&first);
+        match extension(name) {
+            _ if path.split('/').any(|part| BY_CONVENTION.contains(&part) || part.starts_with("hook-")) => Loading::Unknown,
+            "py" if is_own || is_not_installed => Loading::ByName,
+            "pyi" if is_own => Loading::Never,
+            "c" | "cpp" | "h" | "pyx" | "pxd" if is_own && !file.has_top_folder => Loading::Never,
+            _ if is_resource(path) && (is_own || file.has_top_folder || first.is_empty()) => Loading::Never,
+            _ => Loading::Unknown,
+        }
+    }
+
+    fn role(&self, path: &str, member: &ArchiveMember) -> Role {
+        let text = || String::from_utf8_lossy(member.content.as_deref().unwrap_or_default());
+        let mut folders = path.rsplit('/').skip(1);
+        let is_metadata = folders.any(|folder| matches!(extension(folder), "dist-info" | "egg-info") || folder == "EGG-INFO");
+        // Installers move these folders to the top.
+        let installed = [".data/purelib/", ".data/platlib/", "/site-packages/"].iter().find_map(|folder| path.split_once(folder));
+        let installed = installed.map_or(path, |(_, inside)| inside);
+        let module = installed.split(['/', '.']).next().unwrap_or_default();
+        match file_name(path) {
+            "METADATA" | "PKG-INFO" if is_metadata || path == "PKG-INFO" => Role::Manifest(requirements(&text(), address)),
+            "entry_points.txt" if is_metadata => Role::Manifest(entry_points(&text())),
+            _ if is_metadata && (member.executable == Executable::Data || extension(path) == "json") => Role::Metadata,
+            "RECORD" | "WHEEL" if is_metadata => Role::Metadata,
+            _ if matches!(path, "setup.cfg" | "pyproject.toml") => Role::Manifest(settings::fields(path, &text())),
+            _ if path == "setup.py" => Role::Hook(Effect::InstallScript),
+            _ if extension(path) == "pth" && !installed.contains('/') => Role::Hook(Effect::StartupFile),
+            _ if matches!(module, "sitecustomize" | "usercustomize") => Role::Hook(Effect::StartupFile),
+            _ => Role::Plain,
+        }
+    }
+
+    fn terms(&self, member: &PackageFile) -> Vec<Field> {
+        if member.fields().iter().all(|field| field.effect != Effect::Dependency) {
+            return member.fields().to_vec();
+        }
+        requirements(&String::from_utf8_lossy(member.content()), versions)
+    }
+
+    fn is_source_manifest(&self, path: &str) -> bool {
+        let lists_requirements = path.starts_with("req") || (path.contains("requirements") && !path.contains('/'));
+        matches!(path, "pyproject.toml" | "setup.cfg" | "setup.py" | "entry_points.txt" | "entry_points.cfg")
+            || (lists_requirements && matches!(extension(path), "txt" | "in"))
+    }
+
+    fn declares(&self, source: &Manifests, field: &Field) -> Declared {
+        match field.effect {
+            Effect::Dependency => declared::dependency(source, field),
+            Effect::EntryPoint => declared::entry_point(source, field),
+            _ => settings::declares(source, field),
+        }
+    }
+}
+
+/// The requirements in core metadata. `value_of` takes a field's value from its requirement.
+fn requirements(metadata: &str, value_of: fn(&str) -> String) -> Vec<Field> {
+    let unfolded = unfolded(metadata);
+    let requirement = |line: &str| {
+        let (_, value) = line.split_once(':').filter(|(key, _)| key.trim().eq_ignore_ascii_case("requires-dist"))?;
+        Some(Field::new(Effect::Dependency, &normal_name(words(value).next()?), &value_of(value)))
+    };
+    unfolded.lines().take_while(|line| !line.is_empty()).filter_map(requirement).collect()
+}
+
+/// Core metadata with each header on one line.
+fn unfolded(metadata: &str) -> String {
+    metadata.replace("\r\n", "\n").replace('\r', "\n").replace("\n ", " ").replace("\n\t", " ")
+}
+
+/// The address that replaces the index; empty if there is none.
+fn address(requirement: &str) -> String {
+    requirement.split_once('@').and_then(|(_, rest)| rest.split_whitespace().next()).unwrap_or_default().to_owned()
+}
+
+/// The extras and versions of a requirement, sorted. Backends differ in their order, and in how they write markers.
+fn versions(requirement: &str) -> String {
+    let mut all: Vec<_> = words(requirement.split(';').next().unwrap_or_default()).skip(1).map(normal_name).collect();
+    all.sort();
+    all.join(" ")
+}
+
+fn entry_points(text: &str) -> Vec<Field> {
+    let pairs = text.split(['\n', '\r']).filter_map(|line| line.split_once('='));
+    pairs.map(|(name, value)| Field::new(Effect::EntryPoint, name.trim(), value.trim())).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_lock_file_is_the_packers_unless_code_reads_it() {
+        for (code, expected) in [("import os", Role::Metadata), ("open('uv.lock')", Role::Plain)] {
+            let mut archive = tar::Builder::new(flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast()));
+            for (path, content) in [("demo-1/uv.lock", "version = 1"), ("demo-1/backend.py", code)] {
+                let mut header = tar::Header::new_ustar();
+                header.set_size(content.len() as u64);
+                header.set_mode(0o644);
+                archive.append_data(&mut header, path, content.as_bytes()).expect("it is in memory");
+            }
+            let bytes = archive.into_inner().and_then(flate2::write::GzEncoder::finish).expect("it is in memory");
+            let file = Contents::of(&bytes, "demo-1.tar.gz", "1", &PythonPackaging);
+            assert_eq!(file.members.iter().find(|member| member.path == "uv.lock").map(|member| &member.role), Some(&expected));
+        }
+    }
+}

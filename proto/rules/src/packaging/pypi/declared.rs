@@ -1,0 +1,232 @@
+//! Decides whether the committed manifests declare a published dependency or entry point.
+//!
+//! Only a parsed declaration gives [`Declared::Yes`]. If code computes the metadata, a matching string gives [`Declared::Derivable`].
+
+use toml::{Table, Value};
+
+use super::normal_name;
+use super::requirement::{Requirement, is_name_character};
+use super::setup_cfg;
+use super::setup_py::{Arguments, Candidate};
+use crate::contents::{Declared, Field, Manifests};
+use crate::contents::file_kinds::extension;
+
+/// The keys of `[project]` that hold requirements. Hatch's metadata hooks use the same keys.
+const DEPENDENCY_KEYS: [&str; 2] = ["dependencies", "optional-dependencies"];
+/// Stands for a part of a string that code fills in.
+const PLACEHOLDER: char = '\0';
+
+/// Whether the source requires a project of this name, from the same URL if the field has one.
+pub(super) fn dependency(source: &Manifests, field: &Field) -> Declared {
+    let pyproject = pyproject(source);
+    let url = field.value.trim_end_matches(';');
+    let mut stated = requirements(DEPENDENCY_KEYS.iter().flat_map(|key| strings(&pyproject, &["project", key])));
+    let mut derivable = Vec::new();
+    let dynamic = strings(&pyproject, &["project", "dynamic"]);
+    let is_dynamic = DEPENDENCY_KEYS.iter().any(|key| dynamic.contains(key));
+    if is_dynamic || lookup(&pyproject, &["project", "dependencies"]).is_none() {
+        let script = Arguments::read(source.text("setup.py"), &["install_requires", "extras_require"]);
+        let mut of_backend = backend_requirements(source, &pyproject);
+        of_backend.extend(setup_cfg_requirements(source));
+        of_backend.extend(requirements(script.literals.iter().map(String::as_str)));
+        let has_plugin = lookup(&pyproject, &["tool", "hatch", "metadata", "hooks", "custom"]).is_some()
+            || strings(&pyproject, &["build-system", "build-backend"]) == ["pbr.build"];
+        if script.is_computed || has_plugin || (is_dynamic && of_backend.is_empty()) {
+            derivable = candidate_requirements(source, &script.candidates);
+        }
+        stated.append(&mut of_backend);
+    }
+    // Release tools replace a path or a URL with a version from the index, because PyPI rejects URLs.
+    let is_derived = |one: &Requirement| one.name == field.name && (one.url == url || url.is_empty());
+    if stated.iter().any(|one| one.name == field.name && one.url == url) {
+        Declared::Yes
+    } else if stated.iter().chain(&derivable).any(is_derived) {
+        Declared::Derivable
+    } else {
+        Declared::No
+    }
+}
+
+/// Whether the source has an entry point with this name and this target, in any group.
+pub(super) fn entry_point(source: &Manifests, field: &Field) -> Declared {
+    let script = Arguments::read(source.text("setup.py"), &["entry_points"]);
+    let mut stated = pyproject_entry_points(source);
+    stated.extend(setup_cfg_entry_points(source));
+    stated.extend(script.literals);
+    let wanted = (field.name.as_str(), target(&field.value));
+    let mut pairs = stated.iter().flat_map(|text| text.lines()).filter_map(|line| line.split_once('='));
+    let mut templates = script.candidates.iter().flat_map(|candidate| candidate.text.lines()).map(with_placeholders);
+    let can_give = |template: String| {
+        template.split_once('=').is_some_and(|(name, value)| {
+            // An empty side is joined to the string by code.
+            let fits = |part: &str, text: &str| part.is_empty() || fits_template(part, text);
+            template.trim() != "=" && fits(name.trim(), wanted.0) && fits(&target(value), &wanted.1)
+        })
+    };
+    if pairs.any(|(name, value)| (name.trim(), target(value)) == wanted) {
+        Declared::Yes
+    } else if templates.any(can_give) {
+        Declared::Derivable
+    } else {
+        Declared::No
+    }
+}
+
+/// The committed `pyproject.toml`. It is empty if the file is missing or is not TOML.
+fn pyproject(source: &Manifests) -> Value {
+    Value::Table(toml::from_str::<Table>(source.text("pyproject.toml")).unwrap_or_default())
+}
+
+fn lookup<'a>(value: &'a Value, path: &[&str]) -> Option<&'a Value> {
+    path.iter().try_fold(value, |outer, key| outer.get(*key))
+}
+
+fn entries<'a>(value: &'a Value, path: &[&str]) -> impl Iterator<Item = (&'a String, &'a Value)> + use<'a> {
+    lookup(value, path).and_then(Value::as_table).into_iter().flatten()
+}
+
+/// All string values at or below a path. Keys are left out.
+fn strings<'a>(value: &'a Value, path: &[&str]) -> Vec<&'a str> {
+    match lookup(value, path) {
+        Some(Value::String(text)) => vec![text],
+        Some(Value::Array(items)) => items.iter().flat_map(|item| strings(item, &[])).collect(),
+        Some(Value::Table(table)) => table.values().flat_map(|item| strings(item, &[])).collect(),
+        _ => Vec::new(),
+    }
+}
+
+fn file<'a>(source: &'a Manifests, path: &str) -> &'a str {
+    source.text(path.trim_start_matches("./"))
+}
+
+fn requirements<'a>(texts: impl IntoIterator<Item = &'a str>) -> Vec<Requirement> {
+    texts.into_iter().flat_map(Requirement::parse_lines).collect()
+}
+
+/// The requirements in the tables of build backends, and in the files that those tables name.
+fn backend_requirements(source: &Manifests, pyproject: &Value) -> Vec<Requirement> {
+    let mut texts = Vec::new();
+    let mut paths = Vec::new();
+    for key in ["requires", "requires-extra", "dev-requires"] {
+        texts.extend(strings(pyproject, &["tool", "flit", "metadata", key]));
+    }
+    for key in DEPENDENCY_KEYS {
+        paths.extend(strings(pyproject, &["tool", "setuptools", "dynamic", key]));
+    }
+    for (name, hook) in entries(pyproject, &["tool", "hatch", "metadata", "hooks"]) {
+        if name == "requirements_txt" {
+            paths.extend(strings(hook, &[]));
+        } else {
+            texts.extend(DEPENDENCY_KEYS.iter().flat_map(|key| strings(hook, &[key])));
+        }
+    }
+    let mut found = requirements(texts.into_iter().chain(paths.into_iter().map(|path| file(source, path))));
+    for (name, value) in entries(pyproject, &["tool", "poetry", "dependencies"]).filter(|(name, _)| *name != "python") {
+        let constraints = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
+        found.extend(constraints.iter().map(|constraint| Requirement { name: normal_name(name), url: poetry_url(constraint) }));
+    }
+    found
+}
+
+/// The URL that Poetry writes for a constraint. Empty for a dependency from the index.
+fn poetry_url(constraint: &Value) -> String {
+    let text = |key: &str| constraint.get(key).and_then(Value::as_str);
+    let Some(repository) = text("git") else { return text("url").unwrap_or_default().to_owned() };
+    let reference = ["branch", "tag", "rev"].into_iter().find_map(text).map(|name| format!("@{name}")).unwrap_or_default();
+    let directory = text("subdirectory").map(|path| format!("#subdirectory={path}")).unwrap_or_default();
+    format!("git+{repository}{reference}{directory}")
+}
+
+fn setup_cfg_requirements(source: &Manifests) -> Vec<Requirement> {
+    let mut texts = Vec::new();
+    for option in setup_cfg::parse(source.text("setup.cfg")) {
+        let is_required = option.is("options", "install_requires") || option.is("metadata", "requires_dist");
+        if is_required || option.section == "options.extras_require" {
+            match option.files() {
+                Some(paths) => texts.extend(paths.into_iter().map(|path| file(source, path))),
+                None => texts.extend(option.items(';')),
+            }
+        } else if option.section == "extras" {
+            // pbr puts a colon before the marker.
+            texts.extend(option.lines.iter().filter_map(|line| line.split(':').next()));
+        }
+    }
+    requirements(texts)
+}
+
+/// The requirements that code can take from the strings of `setup.py` and from requirements files.
+fn candidate_requirements(source: &Manifests, candidates: &[Candidate]) -> Vec<Requirement> {
+    let mut texts = Vec::new();
+    for candidate in candidates {
+        let lines = candidate.text.lines().filter_map(|line| line.split(['{', '%']).next());
+        // Any word is a valid requirement, so a name without a version counts only where a requirement can stand.
+        texts.extend(lines.filter(|line| candidate.is_item || !line.trim().chars().all(is_name_character)));
+    }
+    for (_, text) in source.own.iter().filter(|(path, _)| matches!(extension(path), "txt" | "in")) {
+        texts.push(text);
+        texts.extend(text.lines().filter_map(|line| line.split_once("#egg=")?.1.split('&').next()));
+    }
+    requirements(texts)
+}
+
+/// The entry points of `pyproject.toml`, as lines of `entry_points.txt`.
+fn pyproject_entry_points(source: &Manifests) -> Vec<String> {
+    const GROUPS: [&[&str]; 4] =
+        [&["project", "scripts"], &["project", "gui-scripts"], &["tool", "poetry", "scripts"], &["tool", "flit", "scripts"]];
+    const TABLES_OF_GROUPS: [&[&str]; 3] = [&["project", "entry-points"], &["tool", "poetry", "plugins"], &["tool", "flit", "entrypoints"]];
+    let pyproject = pyproject(source);
+    let named = TABLES_OF_GROUPS.iter().flat_map(|path| entries(&pyproject, path)).map(|(_, group)| group);
+    let groups = GROUPS.iter().filter_map(|path| lookup(&pyproject, path)).chain(named);
+    let lines = groups.flat_map(|group| entries(group, &[])).filter_map(|(name, value)| {
+        let target = value.get("callable").or_else(|| value.get("reference")).unwrap_or(value).as_str()?;
+        Some(format!("{name} = {target}"))
+    });
+    let paths = strings(&pyproject, &["tool", "setuptools", "dynamic", "entry-points"]);
+    lines.chain(paths.into_iter().map(|path| file(source, path).to_owned())).collect()
+}
+
+fn setup_cfg_entry_points(source: &Manifests) -> Vec<String> {
+    let mut texts = Vec::new();
+    for option in setup_cfg::parse(source.text("setup.cfg")) {
+        if matches!(option.section, "options.entry_points" | "entry_points") {
+            texts.extend(option.items(','));
+        } else if option.is("options", "entry_points") {
+            texts.extend(option.files().into_iter().flatten().map(|path| file(source, path)));
+        }
+    }
+    texts.into_iter().map(str::to_owned).collect()
+}
+
+/// The `module:object` of an entry point, without the extras and the spaces in which backends differ.
+fn target(value: &str) -> String {
+    let is_extras = |rest: &str| rest.chars().all(|c| is_name_character(c) || ", ]".contains(c));
+    let reference = value.split_once('[').filter(|(_, rest)| is_extras(rest)).map_or(value, |(reference, _)| reference);
+    reference.split(':').map(str::trim).collect::<Vec<_>>().join(":")
+}
+
+/// Replaces each `{name}`, `%s` and `%(name)s` with [`PLACEHOLDER`].
+fn with_placeholders(template: &str) -> String {
+    let mut result = String::new();
+    let mut characters = template.chars();
+    while let Some(character) = characters.next() {
+        match character {
+            '{' => _ = characters.find(|next| *next == '}'),
+            '%' if characters.as_str().starts_with('(') => _ = characters.find(|next| *next == ')').and_then(|_| characters.next()),
+            '%' => _ = characters.next(),
+            _ => {}
+        }
+        result.push(if matches!(character, '{' | '%') { PLACEHOLDER } else { character });
+    }
+    result
+}
+
+/// Whether filling the placeholders of a template can give `text`.
+fn fits_template(template: &str, text: &str) -> bool {
+    let mut parts = template.split(PLACEHOLDER);
+    let Some(rest) = parts.next().and_then(|first| text.strip_prefix(first)) else { return false };
+    let Some(last) = parts.next_back() else { return rest.is_empty() };
+    parts.try_fold(rest, |rest, part| Some(rest.split_once(part)?.1)).is_some_and(|rest| rest.ends_with(last))
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,59 @@
+//! Recognises metadata that differs only by the version of the backend, or by the branch of the checkout. Does no I/O.
+//!
+//! SPEC build-pypi: Notes of the backend.
+
+use std::collections::HashMap;
+
+use serde_json::{Map, Value};
+
+use crate::contents::file_kinds::file_name;
+use crate::contents::{Contents, PackageFile, Role};
+
+/// The beginnings of the keys in core metadata that installers act on.
+const EFFECTIVE: [&str; 5] = ["name", "version", "requires", "provides", "obsoletes"];
+/// The keys that tell two versions of a backend apart. A source distribution has only the second.
+const OF_BACKEND: [&str; 2] = ["generator", "metadata-version"];
+
+/// The published members whose other content has no effect.
+pub(super) fn differing<'a>(published: &'a Contents, rebuilt: &Contents) -> Vec<&'a PackageFile> {
+    let made: HashMap<_, _> = rebuilt.members.iter().map(|member| (&member.packed.name, member)).collect();
+    let pair = |own: &'a PackageFile| Some((own, *made.get(&own.packed.name)?));
+    let pairs: Vec<_> = published.members.iter().filter_map(pair).filter(|(own, other)| own.packed.digest != other.packed.digest).collect();
+    let is_other_backend = pairs.iter().any(|(own, other)| {
+        matches!(file_name(&own.path), "WHEEL" | "METADATA" | "PKG-INFO") && !agree(own, other, |line| has_key(line, &OF_BACKEND))
+    });
+    let is_note = |own: &PackageFile, other: &PackageFile| match file_name(&own.path) {
+        _ if own.role != other.role || !matches!(own.role, Role::Metadata | Role::Manifest(_)) => false,
+        "WHEEL" => agree(own, other, |line| !has_key(line, &OF_BACKEND)),
+        "METADATA" | "PKG-INFO" => is_other_backend && agree(own, other, |line| has_key(line, &EFFECTIVE)),
+        "scm_version.json" => without_branch(own).is_some_and(|rest| Some(rest) == without_branch(other)),
+        _ => false,
+    };
+    // An archive can have a name twice, and each of the two must be harmless.
+    let others: Vec<_> = pairs.iter().filter(|(own, other)| !is_note(own, other)).map(|(own, _)| &own.packed.name).collect();
+    pairs.iter().map(|(own, _)| *own).filter(|own| !others.contains(&&own.packed.name)).collect()
+}
+
+/// Whether two members have the same header lines among those that count, in any order.
+fn agree(own: &PackageFile, other: &PackageFile, counts: fn(&str) -> bool) -> bool {
+    let lines = |member: &PackageFile| {
+        let text = super::unfolded(&String::from_utf8_lossy(member.content()));
+        // A line that is no header ends the headers, and so hides those after it.
+        let is_header = |line: &&str| line.split_once(':').is_some_and(|(key, _)| key.bytes().all(|byte| byte.is_ascii_graphic()));
+        let mut lines: Vec<_> = text.lines().take_while(is_header).filter(|line| counts(line)).map(str::to_owned).collect();
+        lines.sort();
+        lines
+    };
+    lines(own) == lines(other)
+}
+
+fn has_key(line: &str, beginnings: &[&str]) -> bool {
+    let line = line.to_ascii_lowercase();
+    beginnings.iter().any(|beginning| line.starts_with(beginning))
+}
+
+fn without_branch(member: &PackageFile) -> Option<Map<String, Value>> {
+    let mut table: Map<String, Value> = serde_json::from_slice(member.content()).ok()?;
+    table.remove("branch");
+    Some(table)
+}

@@ -1,0 +1,114 @@
+//! Turns `pyproject.toml` and `setup.cfg` into lists of settings that do not depend on the layout of the file.
+//!
+//! Some build backends write these files anew for a source distribution, so its copies cannot be compared with the commit as text.
+
+use quorate_proto::Digest;
+use quorate_proto::account::Effect;
+use toml::{Table, Value};
+
+use super::requirement::is_name_character;
+use super::setup_cfg;
+use crate::contents::{Declared, Field, Manifests};
+
+/// Maximum number of settings that are compared one by one, because each comparison parses the committed file.
+const SETTINGS_MAX: usize = 4096;
+/// Maximum length of a key, in bytes. Each value repeats its key, so a longer key is replaced by its digest.
+const KEY_BYTES_MAX: usize = 256;
+/// The keys under which build backends write the version of the release.
+const VERSION_KEYS: [&str; 6] = [
+    "project.version",
+    "tool.poetry.version",
+    "[metadata] version",
+    "[egg_info] tag_build",
+    "[egg_info] tag_date",
+    "[egg_info] tag_svn_revision",
+];
+/// Settings that build backends add, and that make nothing run.
+const ADDED_BY_BACKENDS: [&str; 2] = ["tool = {}", "tool.poetry-dynamic-versioning.enable = false"];
+/// The paths that maturin adjusts when it moves `pyproject.toml` to the top of a source distribution.
+const ADJUSTED_BY_MATURIN: [&str; 2] = ["tool.maturin.manifest-path = ", "tool.maturin.python-source = "];
+/// The arrays in which the order has no meaning.
+const UNORDERED: [&str; 4] = ["build-system.requires", "project.classifiers", "project.dependencies", "project.dynamic"];
+
+/// The settings of a published manifest. A file that cannot be compared gives one field, which no source declares.
+pub(super) fn fields(path: &str, text: &str) -> Vec<Field> {
+    let settings = if path == "setup.cfg" { Some(of_setup_cfg(text)) } else { of_pyproject(text) };
+    let Some(settings) = settings.filter(|settings| settings.len() <= SETTINGS_MAX) else {
+        return vec![Field::new(Effect::ChangedCode, &format!("content {}", Digest::of(text.as_bytes()).to_hex()), "")];
+    };
+    settings.iter().filter(|setting| !is_added_by_backend(setting)).map(|setting| Field::new(Effect::ChangedCode, setting, "")).collect()
+}
+
+/// Whether the committed manifest has a setting with the same key and value.
+pub(super) fn declares(source: &Manifests, field: &Field) -> Declared {
+    let is_of_setup_cfg = field.name.starts_with('[');
+    let committed = if is_of_setup_cfg {
+        of_setup_cfg(source.text("setup.cfg"))
+    } else {
+        of_pyproject(source.text("pyproject.toml")).unwrap_or_default()
+    };
+    let uses_maturin = || committed.iter().any(|setting| setting == "build-system.build-backend = \"maturin\"");
+    if committed.contains(&field.name) {
+        Declared::Yes
+    } else if ADJUSTED_BY_MATURIN.iter().any(|key| field.name.starts_with(key)) && uses_maturin() {
+        Declared::Derivable
+    } else {
+        Declared::No
+    }
+}
+
+fn is_added_by_backend(setting: &str) -> bool {
+    let is_version = |value: &str| value.trim_matches('"').chars().all(|c| is_name_character(c) || "+!".contains(c));
+    ADDED_BY_BACKENDS.contains(&setting)
+        || setting.split_once(" = ").is_some_and(|(key, value)| VERSION_KEYS.contains(&key) && is_version(value))
+}
+
+/// One setting for each line of each value.
+fn of_setup_cfg(text: &str) -> Vec<String> {
+    let mut settings = Vec::new();
+    // Each setting repeats its section, so the work is bounded here too.
+    for option in setup_cfg::parse(text).into_iter().take(SETTINGS_MAX + 1) {
+        let key = format!("[{}] {}", bounded(option.section), bounded(&option.key));
+        let lines = option.lines.iter().filter(|line| !line.is_empty() || option.lines.len() == 1);
+        settings.extend(lines.map(|line| format!("{key} = {line}")));
+    }
+    settings
+}
+
+/// One setting for each scalar value. Returns `None` if the text is not TOML.
+fn of_pyproject(text: &str) -> Option<Vec<String>> {
+    let table: Table = toml::from_str(&text.replace("\r\n", "\n")).ok()?;
+    let mut settings = Vec::new();
+    for (key, value) in &table {
+        flatten(&quoted(key), value, &mut settings);
+    }
+    Some(settings)
+}
+
+fn flatten(key: &str, value: &Value, settings: &mut Vec<String>) {
+    let key = bounded(key);
+    match value {
+        // An empty table can be enough to enable a build hook.
+        Value::Table(table) if table.is_empty() => settings.push(format!("{key} = {{}}")),
+        Value::Table(table) => table.iter().for_each(|(name, inner)| flatten(&format!("{key}.{}", quoted(name)), inner, settings)),
+        Value::Array(items) if UNORDERED.contains(&key.as_str()) || key.starts_with("project.optional-dependencies.") => {
+            for item in items {
+                flatten(&key, item, settings);
+            }
+        }
+        Value::Array(items) if items.is_empty() => settings.push(format!("{key} = []")),
+        Value::Array(items) => items.iter().enumerate().for_each(|(index, item)| flatten(&format!("{key}[{index}]"), item, settings)),
+        Value::String(text) => settings.push(format!("{key} = {text:?}")),
+        scalar => settings.push(format!("{key} = {scalar}")),
+    }
+}
+
+/// Quotes a key unless TOML allows it bare, so that a key with a dot differs from a nested table.
+fn quoted(key: &str) -> String {
+    let is_bare = !key.is_empty() && key.chars().all(|c| is_name_character(c) && c != '.');
+    if is_bare { key.to_owned() } else { format!("{key:?}") }
+}
+
+fn bounded(key: &str) -> String {
+    if key.len() <= KEY_BYTES_MAX { key.to_owned() } else { format!("<{}>", Digest::of(key.as_bytes()).to_hex()) }
+}

@@ -1,0 +1,187 @@
+//! Chooses the earlier releases that a release is held against, from the registry's list. Does no I/O.
+
+pub mod baseline;
+pub mod habits;
+
+use std::cmp::{Ordering, Reverse};
+use std::time::Duration;
+
+use quorate_proto::Timestamp;
+
+/// How much older than a release its predecessor is. A burst of uploads is thus never its own predecessor.
+pub const SETTLED: Duration = Duration::from_hours(14 * 24);
+/// How long releases must have named an address before it counts without other evidence.
+pub const ESTABLISHED: Duration = Duration::from_hours(365 * 24);
+/// How long the name of a package is young.
+pub const YOUNG: Duration = Duration::from_hours(30 * 24);
+/// How long it may take to upload all files of a release.
+pub const ONE_UPLOAD: Duration = Duration::from_hours(24);
+/// Most releases that are tried as predecessors, besides the founders.
+const WALK_MAX: usize = 8;
+/// Most releases that are asked for the established address.
+const FOUNDERS_MAX: usize = 3;
+
+/// The other releases of a package.
+#[derive(Clone, Debug)]
+pub struct ReleaseList<F> {
+    /// One file of each release, the lowest version first.
+    pub others: Vec<OtherRelease<F>>,
+    /// Whether the release in question is a pre-release.
+    pub is_prerelease: bool,
+    /// Whether the registry shows that an earlier release was deleted.
+    pub has_deleted: bool,
+}
+
+/// Another release, or another file of the same release.
+#[derive(Clone, Debug)]
+pub struct OtherRelease<F> {
+    /// Its version.
+    pub version: String,
+    /// How its version compares with that of the release in question.
+    pub order: Ordering,
+    /// Whether it is a pre-release.
+    pub is_prerelease: bool,
+    /// When the file was uploaded.
+    pub published_at: Option<Timestamp>,
+    /// The file.
+    pub file: F,
+}
+
+impl<F> OtherRelease<F> {
+    /// Whether it was uploaded at least `span` before `at`. Without times, every lower version was.
+    fn precedes(&self, at: Option<Timestamp>, span: Duration) -> bool {
+        self.published_at.zip(at).map_or(self.order.is_lt(), |(own, at)| own.plus(span) <= at)
+    }
+}
+
+impl<F> ReleaseList<F> {
+    /// The releases before one that was uploaded at `at`, the oldest first.
+    fn earlier(&self, at: Option<Timestamp>) -> Vec<&OtherRelease<F>> {
+        let lead = |other: &OtherRelease<F>| match other.order {
+            Ordering::Less => Duration::ZERO,
+            Ordering::Equal => SETTLED,
+            Ordering::Greater => Duration::from_secs(1),
+        };
+        let mut earlier: Vec<_> = self.others.iter().filter(|other| other.precedes(at, lead(other))).collect();
+        earlier.sort_by_key(|other| other.published_at);
+        earlier
+    }
+
+    /// The releases whose address is the established one: the last ones that are a year older, or else the package's first ones.
+    /// A first release that only reserves the name has no address. So those of the next 14 days follow it, once they have settled.
+    pub fn founders(&self, at: Option<Timestamp>) -> Vec<&OtherRelease<F>> {
+        let earlier = self.earlier(at);
+        let is_old = |other: &&OtherRelease<F>| at.is_some() && other.published_at.is_some() && other.precedes(at, ESTABLISHED);
+        let old: Vec<_> = earlier.iter().rev().copied().filter(is_old).take(FOUNDERS_MAX).collect();
+        let Some((first, later)) = earlier.split_first().filter(|_| old.is_empty()) else { return old };
+        let is_early = |other: &&OtherRelease<F>| other.published_at.is_some() && !first.precedes(other.published_at, SETTLED);
+        let early = later.iter().copied().filter(is_early).filter(|other| other.precedes(at, SETTLED));
+        [*first].into_iter().chain(early).take(FOUNDERS_MAX).collect()
+    }
+
+    /// The founders, and then the settled releases after them. A departure that they lack does not become usual by being repeated.
+    pub fn anchors(&self, at: Option<Timestamp>) -> Vec<&OtherRelease<F>> {
+        let mut anchors = self.founders(at);
+        let last = anchors.iter().filter_map(|one| one.published_at).max();
+        let later = self.earlier(at).into_iter().filter(|other| other.published_at > last && other.precedes(at, SETTLED));
+        anchors.extend(later.take(FOUNDERS_MAX));
+        anchors
+    }
+
+    /// Whether a pre-release is a year older, or is among the first releases.
+    pub fn has_established_prereleases(&self, at: Option<Timestamp>) -> bool {
+        let is_old = |other: &&OtherRelease<F>| other.published_at.is_some() && other.precedes(at, ESTABLISHED);
+        self.others.iter().filter(is_old).chain(self.founders(at)).any(|other| other.is_prerelease)
+    }
+
+    /// The releases to try as predecessors, best first. The founders come last, so that no number of uploads uses up the walk.
+    pub fn predecessors(&self, at: Option<Timestamp>) -> Vec<&OtherRelease<F>> {
+        let mut walk: Vec<_> = self.others.iter().rev().filter(|other| other.precedes(at, SETTLED)).collect();
+        // The sort is stable, so lower versions stay nearest first.
+        walk.sort_by_key(|other| {
+            let is_other_channel = other.is_prerelease && !self.is_prerelease;
+            (other.order.is_ge(), is_other_channel, Reverse(other.published_at.filter(|_| other.order.is_ge())))
+        });
+        walk.truncate(WALK_MAX);
+        for founder in self.founders(at) {
+            if walk.iter().all(|other| other.version != founder.version) {
+                walk.push(founder);
+            }
+        }
+        walk
+    }
+}
+
+/// How long a registry has had a package.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum NameAge {
+    /// Since its first upload that is still listed.
+    Since(Timestamp),
+    /// The registry has no times.
+    Undated,
+    /// The registry does not have it, so anybody may register it. Or it comes from another place.
+    Unlisted,
+}
+
+impl NameAge {
+    /// The age of a package with uploads at these times.
+    pub fn of(uploads: impl IntoIterator<Item = Option<Timestamp>>) -> Self {
+        uploads.into_iter().min().map_or(Self::Unlisted, |first| first.map_or(Self::Undated, Self::Since))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn day(number: i64) -> Timestamp {
+        Timestamp::from_unix_seconds(number * 86_400)
+    }
+
+    /// Founders and predecessors of version 50, uploaded on day 1000, among `(version, day)`.
+    fn chosen(releases: &[(u32, i64)]) -> [String; 2] {
+        let other = |(version, at): &(u32, i64)| OtherRelease {
+            version: version.to_string(),
+            order: version.cmp(&50),
+            is_prerelease: false,
+            published_at: Some(day(*at)),
+            file: (),
+        };
+        let history = ReleaseList { others: releases.iter().map(other).collect(), is_prerelease: false, has_deleted: false };
+        let at = Some(day(1000));
+        [history.founders(at), history.predecessors(at)].map(|all| all.iter().map(|one| &*one.version).collect::<Vec<_>>().join(" "))
+    }
+
+    #[test]
+    fn the_nearest_lower_version_comes_first_and_then_the_latest_upload() {
+        assert_eq!(chosen(&[(1, 100), (2, 950), (3, 900), (60, 970), (70, 960), (80, 1001)]), ["1", "3 2 1 60 70"]);
+    }
+
+    #[test]
+    fn a_burst_is_not_its_own_predecessor() {
+        let releases: Vec<_> = [(1, 900), (2, 986)].into_iter().chain((3..49).map(|version| (version, 987))).collect();
+        assert_eq!(chosen(&releases), ["1", "2 1"]);
+    }
+
+    #[test]
+    fn patient_uploads_do_not_use_up_the_walk() {
+        let releases: Vec<_> = [(1, 900)].into_iter().chain((2..49).map(|version| (version, 950))).collect();
+        assert_eq!(chosen(&releases), ["1", "48 47 46 45 44 43 42 41 1"]);
+    }
+
+    #[test]
+    fn a_young_package_uses_its_first_release() {
+        assert_eq!(chosen(&[(1, 998), (2, 999)]), ["1", "1"]);
+    }
+
+    #[test]
+    fn the_releases_of_the_first_two_weeks_follow_the_first_one() {
+        assert_eq!(chosen(&[(1, 900), (2, 903), (3, 914)])[0], "1 2");
+    }
+
+    #[test]
+    fn another_file_of_the_release_counts_only_if_it_is_much_older() {
+        assert_eq!([chosen(&[(50, 999)]), chosen(&[(50, 900)])], [["", ""], ["50", "50"]]);
+    }
+}

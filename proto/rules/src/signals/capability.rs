@@ -1,0 +1,203 @@
+//! Recognises code that uses the network, starts processes or evaluates text. Does no I/O.
+//!
+//! The patterns are plain texts, and code can evade them. They show a change of habit, and prove nothing.
+
+use std::collections::BTreeMap;
+
+use Capability::{Evaluation, Network, Processes};
+use memchr::memmem;
+use serde::{Deserialize, Serialize};
+
+use crate::contents::file_kinds::{extension, file_name};
+
+/// Something that code does beyond computing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Capability {
+    /// It opens connections.
+    Network,
+    /// It starts other programs.
+    Processes,
+    /// It runs text or bytes as code.
+    Evaluation,
+}
+
+/// The texts that show each capability in one language.
+type Patterns = [(Capability, &'static [&'static str]); 3];
+
+const PYTHON: Patterns = [
+    (
+        Network,
+        &[
+            "import socket",
+            "from socket import",
+            "urllib.request",
+            "from urllib import request",
+            "urlopen(",
+            "http.client",
+            "import requests",
+            "from requests import",
+            "import httpx",
+            "import aiohttp",
+            "import urllib3",
+            "smtplib",
+            "ftplib",
+        ],
+    ),
+    (Processes, &["import subprocess", "from subprocess import", "subprocess.Popen(", "os.system(", "os.popen(", "os.exec", "os.spawn"]),
+    (Evaluation, &["eval(", "exec(", "marshal.loads("]),
+];
+const JAVASCRIPT: Patterns = [
+    (Network, &["'http'", "'https'", "'http2'", "'net'", "'tls'", "'dgram'", "'dns'", "fetch(", "new XMLHttpRequest", "new WebSocket("]),
+    (Processes, &["'child_process'", "Bun.spawn", "Deno.Command"]),
+    (Evaluation, &["eval(", "new Function(", "'vm'"]),
+];
+const RUST: Patterns = [
+    (Network, &["TcpStream::connect", "TcpListener::bind", "UdpSocket::bind", "reqwest::", "ureq::", "curl::easy"]),
+    (Processes, &["process::Command", "process::{Command", "libc::system", "libc::exec"]),
+    (Evaluation, &["libloading::", "libc::dlopen"]),
+];
+const GO: Patterns = [
+    (Network, &["\"net/http\"", "\"net/smtp\"", "net.Dial", "net.Listen", "tls.Dial"]),
+    (Processes, &["\"os/exec\"", "os.StartProcess(", "syscall.Exec(", "syscall.ForkExec("]),
+    (Evaluation, &["plugin.Open("]),
+];
+const JAVA: Patterns = [
+    (Network, &["java.net.Socket", "java.net.http", "new Socket(", "HttpURLConnection", "openConnection("]),
+    (Processes, &["ProcessBuilder", "getRuntime().exec("]),
+    (Evaluation, &["ScriptEngine", "defineClass(", "URLClassLoader"]),
+];
+const CLASS: Patterns = [
+    (Network, &["java/net/Socket", "java/net/http/", "java/net/HttpURLConnection", "java/net/URLConnection"]),
+    (Processes, &["java/lang/ProcessBuilder", ")Ljava/lang/Process;"]),
+    (Evaluation, &["javax/script/ScriptEngine", "defineClass", "java/net/URLClassLoader"]),
+];
+
+/// Folders whose code users of a package do not run.
+const ASIDE: [&str; 11] =
+    ["test", "tests", "__tests__", "testdata", "example", "examples", "_examples", "doc", "docs", "benches", "benchmarks"];
+/// Parts of the names of tests and type declarations.
+const ASIDE_NAMES: [&str; 7] = ["_test.", ".test.", ".spec.", "conftest.", ".d.ts", ".d.mts", ".d.cts"];
+/// How many bytes before a match are searched for the start of a comment.
+const LINE_BYTES_MAX: usize = 200;
+
+impl Capability {
+    /// Says that the file at `path` has this capability. This text is the subject of a risk signal.
+    pub fn used_in(self, path: &str) -> String {
+        format!("{path} {}", self.meaning())
+    }
+
+    /// What the code does, as a predicate.
+    pub const fn meaning(self) -> &'static str {
+        match self {
+            Self::Network => "uses the network",
+            Self::Processes => "starts processes",
+            Self::Evaluation => "evaluates text as code",
+        }
+    }
+}
+
+/// The capabilities of a file, each with the text that shows it. Tests, examples, documents and type declarations have none.
+pub fn used_by(path: &str, content: &[u8]) -> BTreeMap<Capability, &'static str> {
+    let patterns = match extension(path) {
+        _ if is_aside(path) => return BTreeMap::new(),
+        "py" | "pth" => PYTHON,
+        "js" | "mjs" | "cjs" | "jsx" | "ts" | "mts" | "cts" | "tsx" => JAVASCRIPT,
+        "rs" => RUST,
+        "go" => GO,
+        "java" => JAVA,
+        "class" => CLASS,
+        _ => return BTreeMap::new(),
+    };
+    let shows = |pattern: &'static str| match pattern.strip_prefix('\'').and_then(|quoted| quoted.strip_suffix('\'')) {
+        Some(module) => imports(content, module).then_some(module),
+        None if extension(path) == "class" => memmem::find(content, pattern.as_bytes()).map(|_| pattern),
+        None => states(content, pattern).then_some(pattern),
+    };
+    patterns.into_iter().filter_map(|(capability, texts)| Some((capability, texts.iter().copied().find_map(shows)?))).collect()
+}
+
+fn is_aside(path: &str) -> bool {
+    // The folders of a class are the name of its package, such as `com/example`.
+    let has_folders = !matches!(extension(path), "class" | "java");
+    let name = file_name(path);
+    (has_folders && path.split('/').rev().skip(1).any(|folder| ASIDE.contains(&folder)))
+        || path.contains("src/test/")
+        || name.starts_with("test_")
+        || ASIDE_NAMES.iter().any(|part| name.contains(part))
+}
+
+/// Whether a text stands in the code: outside of comment lines, and neither as the end of another name nor as a method.
+fn states(content: &[u8], pattern: &str) -> bool {
+    let is_function = pattern.ends_with('(') && pattern.bytes().filter(|byte| !byte.is_ascii_lowercase()).count() == 1;
+    memmem::find_iter(content, pattern).any(|at| {
+        let before = line_before(content, at);
+        let is_part = before.last().is_some_and(|byte| byte.is_ascii_alphanumeric() || b"_$`".contains(byte));
+        let is_global = [&b"window."[..], b"globalThis.", b"global.", b"builtins."].iter().any(|owner| before.ends_with(owner));
+        let is_method = (before.ends_with(b".") && !is_global) || before.ends_with(b"def ") || before.ends_with(b"function ");
+        !(is_part || is_comment(before) || (is_function && is_method))
+    })
+}
+
+/// Whether JavaScript imports a module of Node.js.
+fn imports(content: &[u8], module: &str) -> bool {
+    let is_quote = |byte: &u8| b"'\"`".contains(byte);
+    memmem::find_iter(content, module).filter(|at| content.get(at + module.len()).is_some_and(is_quote)).any(|at| {
+        let line = line_before(content, at);
+        let Some((quote, before)) = line.strip_suffix(b"node:").unwrap_or(line).split_last() else { return false };
+        let is_import = [&b"require("[..], b"import(", b"from"].iter().any(|word| before.trim_ascii_end().ends_with(word));
+        is_quote(quote) && is_import && !is_comment(line) && !line.starts_with(b"import type ")
+    })
+}
+
+/// The part of a line before a place. In a long line, the result begins with something else than a comment.
+fn line_before(content: &[u8], at: usize) -> &[u8] {
+    let near = &content[at.saturating_sub(LINE_BYTES_MAX)..at];
+    match memchr::memrchr(b'\n', near) {
+        Some(end) => &near[end + 1..],
+        None if at <= LINE_BYTES_MAX => near,
+        None => &near[near.iter().position(u8::is_ascii_alphanumeric).unwrap_or(near.len())..],
+    }
+}
+
+fn is_comment(line: &[u8]) -> bool {
+    let line = line.trim_ascii_start();
+    [&b"//"[..], b"# ", b"* ", b"/*", b">>> "].iter().any(|start| line.starts_with(start)) && memmem::find(line, b"*/").is_none()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_language_shows_its_capabilities() {
+        for (path, content, capability, text) in [
+            ("a/b.py", "import os\nos.system('x')", Processes, "os.system("),
+            ("a.py", "exec(decode(x))", Evaluation, "exec("),
+            ("a.js", "const h = require(\"node:https\");", Network, "https"),
+            ("a.mjs", "import{exec}from'child_process'", Processes, "child_process"),
+            ("a.ts", "/* x */ await globalThis.fetch(u)", Network, "fetch("),
+            ("build.rs", "use std::process::Command;", Processes, "process::Command"),
+            ("a.go", "import \"net/http\"", Network, "\"net/http\""),
+            ("com/example/A.java", "new ProcessBuilder(x)", Processes, "ProcessBuilder"),
+            ("com/example/A.class", "\0\x0fjava/net/Socket", Network, "java/net/Socket"),
+        ] {
+            assert_eq!(used_by(path, content.as_bytes()), BTreeMap::from([(capability, text)]), "{path}");
+        }
+    }
+
+    #[test]
+    fn similar_names_comments_and_files_that_users_do_not_run_show_none() {
+        for (path, content) in [
+            ("a.py", "ast.literal_eval(x)\nmodel.eval()\ndef exec(self):\n  # eval(x)"),
+            ("a.js", "if (scheme === 'https') cache.fetch(x)\n * eval(x)"),
+            ("a.ts", "import type { Server } from 'http'"),
+            ("a.d.ts", "import { Server } from 'http'"),
+            ("tests/a.py", "import socket"),
+            ("a_test.go", "import \"os/exec\""),
+            ("README.md", "eval(x)"),
+        ] {
+            assert_eq!(used_by(path, content.as_bytes()), BTreeMap::new(), "{path}");
+        }
+    }
+}

@@ -1,0 +1,321 @@
+//! Finds the risk signals of a PyPI, npm, cargo or Maven package.
+//!
+//! `upload` compares what needs no commit, such as install scripts. `files` compares the code that no source explains. `source` compares
+//! how the releases are tied to their repository. A signal is a trust downgrade if a stolen registry token is enough to cause it, and is
+//! only held for review if the repository shows the same change.
+
+mod comparison;
+pub(crate) mod counterparts;
+mod files;
+pub mod source;
+mod upload;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use quorate_proto::Timestamp;
+use quorate_proto::track_record::{Departure, DepartureKind, TrackRecord, Weight};
+
+use super::commits::CommitFacts;
+use super::source_changes::SourceChanges;
+use crate::contents::{Contents, Field};
+use crate::origins::{Evidence, FileOrigins};
+use crate::releases::baseline::Baseline;
+use crate::releases::habits::Habits;
+use crate::releases::{NameAge, YOUNG};
+use comparison::ReleaseComparison;
+use source::SourceFacts;
+
+/// The number of releases in which a file must be identical to count as constant.
+pub const CONSTANT_MIN: usize = 3;
+
+/// The published package whose risk signals are wanted.
+#[derive(Clone, Copy)]
+pub struct Upload<'a> {
+    /// The package, its commit and its rebuild.
+    pub evidence: &'a Evidence<'a>,
+    /// The origin of each file.
+    pub origins: &'a FileOrigins,
+    /// How the package was published.
+    pub habits: &'a Habits,
+    /// What supports the package, apart from the uploader's word.
+    pub backing: Backing,
+    /// What the repository's history says about the release commit.
+    pub commits: &'a CommitHistory,
+}
+
+/// What supports a release, apart from the uploader's word.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Backing {
+    /// A rebuild produced the package from a source that the uploader cannot write to.
+    Rebuild,
+    /// The established repository has a commit for the release.
+    Commit,
+    /// Nothing.
+    None,
+}
+
+/// What a repository's history says about a release commit.
+#[derive(Clone, Debug)]
+pub enum CommitHistory {
+    /// There is nothing to compare, because the release or its previous release has no commit.
+    NotCompared,
+    /// The history is too large, or the git host refused it.
+    NotRead,
+    /// The history was read, and the repository names the commits of both releases.
+    Read(Arc<CommitFacts>),
+    /// The history was read, but one of the commits was only chosen as the closest match. Its committer and its signature therefore say
+    /// nothing about the release.
+    OfClosestCommit(Arc<CommitFacts>),
+}
+
+/// What is known about the releases before an upload.
+#[derive(Debug)]
+pub struct PackageHistory {
+    /// The earlier releases.
+    pub earlier: EarlierReleases,
+    /// When the package was uploaded, or else when it was first seen.
+    pub uploaded_at: Timestamp,
+    /// The age of each [new dependency](Upload::new_dependencies), by name. A dependency that is missing here counts as young.
+    pub dependency_ages: BTreeMap<String, NameAge>,
+    /// The release's repository, if earlier releases came from another one.
+    pub new_repository: Option<NewRepository>,
+}
+
+/// The releases that an upload is compared with.
+#[derive(Debug)]
+pub enum EarlierReleases {
+    /// Earlier releases have commits.
+    WithCommits {
+        /// The version of the previous release.
+        version: String,
+        /// The previous releases.
+        previous: Reference,
+        /// Much older releases. They are compared too, so that an attacker cannot make a payload usual by uploading it twice.
+        older: Option<Reference>,
+        /// How the release and the previous releases are tied to their repository.
+        source: SourceFacts,
+    },
+    /// No earlier release has a commit.
+    WithoutCommits {
+        /// The version of the previous release.
+        version: String,
+        /// The previous release.
+        previous: Reference,
+        /// The releases that established the package, which play the part of the much older releases.
+        founders: Vec<Reference>,
+        /// Whether the repository has a commit for this release, but none for the previous one that named the same repository.
+        has_lost_commit: bool,
+    },
+    /// The registry no longer serves any earlier release.
+    Deleted,
+}
+
+/// One or more earlier releases, as the reference for a comparison.
+#[derive(Debug)]
+pub struct Reference {
+    /// The files and manifest fields of each release, the nearest first. Never empty.
+    pub baselines: Vec<Baseline>,
+    /// What the repository has changed since the nearest release. `None` if that release has no commit.
+    pub changes: Option<SourceChanges>,
+    /// The nearest release's package, if its text can affect a signal.
+    pub contents: Option<Arc<Contents>>,
+}
+
+/// A repository that earlier releases did not come from.
+#[derive(Debug)]
+pub struct NewRepository {
+    /// Its URL.
+    pub url: String,
+    /// Whether nothing but a link connects it with the earlier repository.
+    pub is_only_linked: bool,
+}
+
+/// Finds all risk signals of an upload that has earlier releases.
+pub(super) fn detect(upload: Upload<'_>, history: &PackageHistory) -> TrackRecord {
+    let (since, mut found) = match &history.earlier {
+        EarlierReleases::WithCommits { version, previous, older, source } => {
+            (Some(version), upload.since_commits(history, previous, older.as_ref(), *source))
+        }
+        EarlierReleases::WithoutCommits { version, previous, founders, has_lost_commit } => {
+            let mut found = upload.against(previous).departures();
+            found.extend(upload.young_dependencies(history, previous));
+            found.extend(has_lost_commit.then(|| Departure::new(Weight::Notable, DepartureKind::RewrittenHistory).about(version)));
+            found.extend(upload.since_all(founders));
+            (Some(version), found)
+        }
+        EarlierReleases::Deleted => {
+            // Deleting the earlier releases must not make an install script look usual.
+            let mut found = upload.against(&Reference::without_commit(Baseline::default())).departures();
+            found.push(Departure::new(Weight::Notable, DepartureKind::FirstRelease));
+            (None, found)
+        }
+    };
+    if let Some(NewRepository { url, is_only_linked }) = &history.new_repository {
+        found.push(Departure::new(weight(!is_only_linked), DepartureKind::NewRepository).about(url));
+    }
+    found.extend(upload.commits.signals());
+    if history.earlier.has_unknown_changes() && !found.iter().any(explains_unknown_changes) {
+        found.push(Departure::new(Weight::Notable, DepartureKind::HistoryNotRead));
+    }
+    let mut record = TrackRecord::of(since.cloned(), found);
+    record.people = upload.commits.facts().map(CommitFacts::people).unwrap_or_default();
+    record
+}
+
+/// Whether a signal already tells the reader why two commits cannot be compared.
+fn explains_unknown_changes(signal: &Departure) -> bool {
+    matches!(signal.kind, DepartureKind::RewrittenHistory | DepartureKind::NewRepository)
+}
+
+impl<'a> Upload<'a> {
+    fn since_commits(
+        self,
+        history: &PackageHistory,
+        previous: &Reference,
+        older: Option<&Reference>,
+        source: SourceFacts,
+    ) -> Vec<Departure> {
+        let mut found = self.since_previous(history, previous);
+        let is_downgraded = found.iter().any(|signal| signal.weight == Weight::Downgraded);
+        found.extend(
+            self.against(previous).of_source(SourceFacts { is_control_exact: source.is_control_exact && !is_downgraded, ..source }),
+        );
+        if let Some(older) = older.filter(|_| !is_downgraded) {
+            found.extend(older.without_unproven_swaps(self.against(older).lasting_departures()));
+        }
+        found
+    }
+
+    /// The signals that follow from the files and dependencies of the previous releases.
+    fn since_previous(self, history: &PackageHistory, previous: &Reference) -> Vec<Departure> {
+        let mut found = previous.without_unproven_swaps(self.against(previous).departures());
+        found.extend(self.young_dependencies(history, previous));
+        found
+    }
+
+    /// The trust downgrades that show against every one of these releases.
+    fn since_all(self, releases: &[Reference]) -> Vec<Departure> {
+        let of_each = releases.iter().map(|release| self.against(release).lasting_departures());
+        of_each.reduce(|shared, other| shared.into_iter().filter(|signal| other.contains(signal)).collect()).unwrap_or_default()
+    }
+
+    fn young_dependencies(self, history: &PackageHistory, previous: &Reference) -> Vec<Departure> {
+        let is_young = |dependency: &Field| match history.dependency_ages.get(&dependency.name) {
+            Some(NameAge::Since(first_upload)) => history.uploaded_at < first_upload.plus(YOUNG),
+            Some(NameAge::Undated) => false,
+            Some(NameAge::Unlisted) | None => true,
+        };
+        let young = self.against(previous).new_dependencies().into_iter().filter(|(dependency, _)| is_young(dependency));
+        young.map(|(dependency, weight)| Departure::new(weight, DepartureKind::YoungDependency).about(&dependency.name)).collect()
+    }
+
+    fn against<'r>(self, reference: &'r Reference) -> ReleaseComparison<'r>
+    where
+        'a: 'r,
+    {
+        ReleaseComparison {
+            evidence: self.evidence,
+            origins: self.origins,
+            habits: self.habits,
+            backing: self.backing,
+            is_off_branch: self.commits.is_off_branch(),
+            nearest: &reference.baselines[0],
+            others: &reference.baselines[1..],
+            nearest_file: reference.contents.as_deref(),
+            changes: reference.changes.as_ref(),
+        }
+    }
+}
+
+/// These questions tell the caller which facts are worth fetching. None of them raises a signal.
+impl Upload<'_> {
+    /// Whether the package has code that neither its commit nor a rebuild contains.
+    pub fn has_unchecked_code(self) -> bool {
+        let files = &self.evidence.published.members;
+        self.origins.has_open_code() || self.origins.unproven.iter().any(|place| files[*place].is_code())
+    }
+
+    /// Whether such code has changed since the reference.
+    pub fn has_changed_code(self, reference: &Reference) -> bool {
+        self.against(reference).has_changed_code()
+    }
+
+    /// Whether the package lacks a module that the reference and the commit both have.
+    pub fn has_removed_modules(self, reference: &Reference) -> bool {
+        self.against(reference).removed().next().is_some()
+    }
+
+    /// Whether a file that may have been constant has changed. Confirming that takes [`CONSTANT_MIN`] releases.
+    pub fn may_have_swapped_file(self, reference: &Reference) -> bool {
+        self.against(reference).lasting_departures().iter().any(is_swap)
+    }
+
+    /// The dependencies that the reference lacks.
+    pub fn new_dependencies(self, reference: &Reference) -> Vec<Field> {
+        self.against(reference).new_dependencies().into_iter().map(|(dependency, _)| dependency.clone()).collect()
+    }
+
+    /// Whether a control build of the previous release could add a signal.
+    pub fn depends_on_control_build(self, history: &PackageHistory) -> bool {
+        let EarlierReleases::WithCommits { previous, .. } = &history.earlier else { return false };
+        self.habits.platform.is_none()
+            && self.has_changed_code(previous)
+            && self.since_previous(history, previous).iter().all(|signal| signal.weight != Weight::Downgraded)
+    }
+}
+
+impl CommitHistory {
+    /// Whether the release commit has left the branch of the previous releases.
+    pub fn is_off_branch(&self) -> bool {
+        self.facts().is_some_and(|facts| facts.off_branch.is_some())
+    }
+
+    fn facts(&self) -> Option<&CommitFacts> {
+        match self {
+            Self::NotCompared | Self::NotRead => None,
+            Self::Read(facts) | Self::OfClosestCommit(facts) => Some(facts),
+        }
+    }
+
+    fn signals(&self) -> Vec<Departure> {
+        match self {
+            Self::NotCompared => Vec::new(),
+            Self::NotRead => vec![Departure::new(Weight::Notable, DepartureKind::HistoryNotRead)],
+            Self::Read(facts) => facts.departures(),
+            Self::OfClosestCommit(facts) => {
+                facts.departures().into_iter().filter(|signal| signal.kind == DepartureKind::OffBranch).collect()
+            }
+        }
+    }
+}
+
+impl EarlierReleases {
+    /// Whether the source changes since a reference could not be read. Unknown changes excuse every generated file, so they must be reported.
+    fn has_unknown_changes(&self) -> bool {
+        let Self::WithCommits { previous, .. } = self else { return false };
+        previous.changes.as_ref().is_some_and(SourceChanges::is_unknown)
+    }
+}
+
+impl Reference {
+    /// The reference for a single release that has no commit.
+    pub fn without_commit(baseline: Baseline) -> Self {
+        Self { baselines: vec![baseline], changes: None, contents: None }
+    }
+
+    /// Drops the signals about constant files if there are too few releases to call a file constant.
+    fn without_unproven_swaps(&self, mut signals: Vec<Departure>) -> Vec<Departure> {
+        signals.retain(|signal| !is_swap(signal) || self.baselines.len() >= CONSTANT_MIN);
+        signals
+    }
+}
+
+fn is_swap(signal: &Departure) -> bool {
+    signal.kind == DepartureKind::ConstantMember
+}
+
+/// The weight of a signal. A change that the repository also has is held for review, and any other is a trust downgrade.
+const fn weight(is_committed: bool) -> Weight {
+    if is_committed { Weight::Notable } else { Weight::Downgraded }
+}

@@ -1,0 +1,139 @@
+//! Holds each member and field that no source explains against its counterpart. SPEC track-record: Members.
+
+use std::cell::LazyCell;
+use std::collections::{BTreeSet, HashSet};
+
+use quorate_proto::Digest;
+use quorate_proto::account::Effect;
+use quorate_proto::track_record::{Departure, DepartureKind, Weight};
+
+use super::counterparts::Counterparts;
+use super::{ReleaseComparison, weight};
+use crate::contents::file_kinds::{extension, file_name, is_machine_code, names_a_platform};
+use crate::contents::{Contents, PackageFile, REGISTRY_ENTRY};
+use crate::differences::text::words;
+use crate::origins::UnexplainedChange;
+use crate::origins::generated::{Generated, Known};
+use crate::origins::unreferenced;
+use crate::releases::baseline::Baseline;
+use crate::signals::source_changes::SourceChanges;
+
+/// Extensions of the members that programs import. Losing one can change what the package does.
+const MODULES: [&str; 6] = ["py", "js", "cjs", "mjs", "json", "rs"];
+
+impl<'a> ReleaseComparison<'a> {
+    pub(super) fn of_members(&self, changes: &SourceChanges) -> Vec<Departure> {
+        let members = &self.evidence.published.members;
+        let counterparts = Counterparts::of(self.nearest, self.evidence.published);
+        let known_words = LazyCell::new(|| self.known_words());
+        let (mut found, mut unexplained) = (Vec::new(), BTreeSet::new());
+        for (place, member) in self.changed() {
+            if self.origins.stale.contains(&place) {
+                found.push(Departure::new(Weight::Downgraded, DepartureKind::OldCode).about(&member.path));
+                continue;
+            }
+            match self.evidence.could_be_generated(member, Known::SourceChanges { counterpart: counterparts.find(member), changes }) {
+                Generated::Usually => {
+                    let kind = self.unprompted_change(member, changes, &|| self.has_foreign_words(member, changes, &known_words));
+                    found.extend(kind.map(|kind| Departure::new(Weight::Downgraded, kind).about(&member.path)));
+                }
+                Generated::Newly => found.push(Departure::new(Weight::Notable, DepartureKind::NewlyGenerated).about(&member.path)),
+                Generated::Unclear | Generated::Unlikely | Generated::No => {
+                    unexplained.insert(place);
+                }
+            }
+        }
+        let stray = &unreferenced::among(self.evidence, &(&unexplained | &self.origins.stray)) | &self.origins.stray;
+        let about = |weight, kind| move |place: &usize| Departure::new(weight, kind).about(&members[*place].path);
+        found.extend(stray.iter().map(about(Weight::Notable, DepartureKind::StrayMember)));
+        found.extend(unexplained.difference(&stray).map(about(Weight::Downgraded, DepartureKind::UnexplainedMember)));
+        found.extend(self.origins.open.iter().filter_map(|open| self.of_field(open, changes)));
+        if !changes.has_changed_build() || !self.evidence.tree.is_versioned {
+            found.extend(self.removed().map(|path| Departure::new(Weight::Downgraded, DepartureKind::RemovedMember).about(path)));
+        }
+        found
+    }
+
+    /// The departure, if a generated member has changed without a cause in the repository.
+    fn unprompted_change(
+        &self,
+        member: &PackageFile,
+        changes: &SourceChanges,
+        has_foreign_words: &dyn Fn() -> bool,
+    ) -> Option<DepartureKind> {
+        if changes.has_changed_input_of(member) {
+            None
+        } else if is_machine_code(&member.path, member.content()) {
+            self.was_constant(member).then_some(DepartureKind::ConstantMember)
+        } else if changes.is_empty() {
+            has_foreign_words().then_some(DepartureKind::NewWords)
+        } else {
+            (self.was_constant(member) && has_foreign_words()).then_some(DepartureKind::ConstantMember)
+        }
+    }
+
+    /// Whether the earlier files all had one content at the member's path. Machine code counts only for the same platform.
+    fn was_constant(&self, member: &PackageFile) -> bool {
+        let earlier = || self.others.iter().chain([self.nearest]);
+        let is_constant =
+            |read: &dyn Fn(&Baseline) -> Option<Digest>| read(self.nearest).is_some_and(|own| earlier().all(|one| read(one) == Some(own)));
+        let is_equal = is_constant(&|one| one.unstamped(member));
+        if is_machine_code(&member.path, member.content()) {
+            is_equal && earlier().all(|one| one.habits().is_some_and(|its| self.habits.would_compile_like(its, &member.path)))
+        } else {
+            is_equal || is_constant(&|one| one.known(member)?.words)
+        }
+    }
+
+    /// Whether changed code has a word that neither the nearest release, nor a changed source, nor the rebuild has.
+    pub(crate) fn has_any_foreign_words(&self) -> bool {
+        let known = LazyCell::new(|| self.known_words());
+        self.changes.is_some_and(|changes| self.changed().any(|(_, member)| self.has_foreign_words(member, changes, &known)))
+    }
+
+    fn has_foreign_words(&self, member: &PackageFile, changes: &SourceChanges, known: &HashSet<&str>) -> bool {
+        self.nearest_file.is_some() && words_of(member).any(|word| !known.contains(word) && !changes.has_word(word))
+    }
+
+    /// The words of the nearest release, of the rebuild, of all members that the commit has, and of the paths.
+    fn known_words(&self) -> HashSet<&'a str> {
+        let members = &self.evidence.published.members;
+        let proven = members.iter().enumerate().filter(|(place, member)| member.is_code() && !self.origins.unproven.contains(place));
+        let others = self.nearest_file.into_iter().chain(self.evidence.rebuilt).flat_map(|file: &Contents| &file.members);
+        let texts = others.chain(proven.map(|(_, member)| member)).flat_map(words_of);
+        texts.chain(members.iter().flat_map(|member| words(&member.path))).collect()
+    }
+
+    /// The departure, if release tools have not written such a field before, or the commit has no cause for it.
+    fn of_field(&self, open: &UnexplainedChange, changes: &SourceChanges) -> Option<Departure> {
+        let (effect, name) = (open.change.effect, open.change.field.as_deref()?);
+        let is_indexed = open.change.member == REGISTRY_ENTRY;
+        let has_cause = match effect {
+            Effect::Dependency if !names_a_platform(name) => words(name).all(|word| changes.has_word_in_any_case(word)),
+            _ => changes.has_changed_build(),
+        };
+        let is_usual = self.nearest.adds(effect) && (self.nearest.has_field_named(effect, name) || (has_cause && !changes.is_empty()));
+        let kind = if is_indexed { DepartureKind::RegistryEntry } else { DepartureKind::UnexplainedMember };
+        let is_committed = !is_indexed && has_cause && changes.has_changed_build() && self.evidence.tree.is_versioned;
+        let subject = if is_indexed { name.to_owned() } else { format!("{name} in {}", file_name(&open.change.member)) };
+        (!is_usual && !effect.runs_unasked()).then(|| Departure::new(weight(is_committed), kind).about(&subject))
+    }
+
+    /// The paths of the modules that the earlier releases took from their commits, and that this commit still has.
+    pub(crate) fn removed(&self) -> impl Iterator<Item = &'a str> {
+        let own: HashSet<_> = self.evidence.published.members.iter().map(|member| member.key.as_str()).collect();
+        let is_alike = self.nearest.has_top_folder == self.evidence.published.has_top_folder
+            && self.nearest.habits().is_none_or(|its| its.platform == self.habits.platform);
+        let (tree, others) = (self.evidence.tree, self.others);
+        let of_source = self.nearest.members().filter(move |(_, known)| is_alike && !known.is_generated).map(|(path, _)| path);
+        let lost = of_source.filter(move |path| MODULES.contains(&extension(path)) && !own.contains(path) && tree.has_own_path(path));
+        lost.filter(move |path| others.iter().all(|other| other.paths().any(|its| its == *path)))
+    }
+}
+
+/// The words of a text, or the names and strings of a Java class.
+fn words_of(member: &PackageFile) -> impl Iterator<Item = &str> {
+    let content = member.content();
+    let has_words = extension(&member.path) == "class" || !content.contains(&0);
+    content.utf8_chunks().take_while(move |_| has_words).flat_map(|chunk| words(chunk.valid()))
+}
