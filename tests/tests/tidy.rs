@@ -53,6 +53,33 @@ const EDGES: &[(&str, &[&str])] = &[
     ("quorate-projects", &["quorate-proto", "quorate-lockfile"]),
     ("quorate-audit", &["quorate-proto", "quorate-durable", "quorate-lockfile", "quorate-projects", "quorate-report", "quorate-tally"]),
     ("quorate-traces", &[]),
+    ("quorate-rules", &["quorate-proto", "quorate-lockfile", "quorate-normalize"]),
+    (
+        "quorate-inspect",
+        &[
+            "quorate-proto",
+            "quorate-lockfile",
+            "quorate-normalize",
+            "quorate-provenance",
+            "quorate-registries",
+            "quorate-rules",
+            "quorate-tlog",
+        ],
+    ),
+    (
+        "quorate-scan",
+        &[
+            "quorate-proto",
+            "quorate-audit",
+            "quorate-inspect",
+            "quorate-lockfile",
+            "quorate-normalize",
+            "quorate-projects",
+            "quorate-registries",
+            "quorate-report",
+            "quorate-tally",
+        ],
+    ),
     (
         "quorate-engine",
         &[
@@ -60,7 +87,8 @@ const EDGES: &[(&str, &[&str])] = &[
             "quorate-lockfile",
             "quorate-normalize",
             "quorate-registries",
-            "quorate-tlog",
+            "quorate-rules",
+            "quorate-inspect",
             "quorate-images",
             "quorate-provenance",
         ],
@@ -70,6 +98,8 @@ const EDGES: &[(&str, &[&str])] = &[
         &[
             "quorate-audit",
             "quorate-engine",
+            "quorate-inspect",
+            "quorate-scan",
             "quorate-images",
             "quorate-provenance",
             "quorate-proto",
@@ -83,7 +113,6 @@ const EDGES: &[(&str, &[&str])] = &[
             "quorate-listen",
             "quorate-manual",
             "quorate-postgres",
-            "quorate-projects",
             "quorate-registries",
             "quorate-traces",
         ],
@@ -135,6 +164,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "quorate-tlog",
             "quorate-verify",
             "quorate-manual",
+            "quorate-scan",
             "quorate-gate",
             "quorate-images",
             "quorate-listen",
@@ -153,18 +183,19 @@ const EDGES: &[(&str, &[&str])] = &[
 /// The layers of `node/engine/src`, from the bottom up. A module uses only modules in layers below its own, so no two modules
 /// depend on each other.
 const ENGINE_LAYERS: &[&[&str]] = &[
-    &["definition", "finding", "sandbox", "source"],
-    &["archive", "build_dir", "intermediates", "release", "workflow"],
-    &["compare", "proxy", "rebuild", "resolve", "toolchain"],
-    &["account", "changes", "doctor", "environment"],
+    &["finding", "sandbox"],
+    &["build_dir", "debian_archive", "intermediates", "workflow"],
+    &["line_endings", "proxy", "rebuild", "toolchain", "without"],
+    &["changes", "doctor", "environment"],
     &["fetch"],
     &["ecosystem"],
     &["ecosystems"],
     &["pipeline"],
+    &["earlier_paths"],
 ];
 
 /// The layers of `node/engine/src/ecosystems`, from the bottom up. No ecosystem knows another one, except as a compiler.
-const ECOSYSTEM_LAYERS: &[&[&str]] = &[&["cargo", "go"], &["deb", "golang", "maven", "npm", "pypi"], &["oci", "release_file"]];
+const ECOSYSTEM_LAYERS: &[&[&str]] = &[&["cargo", "go_programs"], &["deb", "go_modules", "maven", "npm", "pypi"], &["oci", "release_file"]];
 
 /// The layers of `node/src`, from the bottom up.
 const NODE_LAYERS: &[&[&str]] = &[
@@ -216,7 +247,8 @@ const KINDS_OF_STORE: [&str; 9] =
 
 /// What the pure crates must never reach, at any depth.
 const IMPURE: [&str; 6] = ["tokio", "libp2p", "tonic", "reqwest", "axum", "sled"];
-const PURE: [&str; 6] = ["quorate-proto", "quorate-lockfile", "quorate-normalize", "quorate-report", "quorate-tally", "quorate-tlog"];
+const PURE: [&str; 7] =
+    ["quorate-proto", "quorate-rules", "quorate-lockfile", "quorate-normalize", "quorate-report", "quorate-tally", "quorate-tlog"];
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().to_owned()
@@ -380,15 +412,26 @@ fn pure_crates_reach_no_runtime_and_no_network() {
 }
 
 #[test]
-fn the_engine_knows_no_peers_keys_or_feeds() {
+fn the_source_comparison_and_the_engine_know_no_peers_keys_or_feeds() {
     for used in reached(&graph(), "quorate-engine") {
         assert!(!["libp2p", "tonic", "quorate-gossip"].iter().any(|banned| used.starts_with(banned)), "the engine reaches {used}");
     }
-    for path in sources("node/engine/src") {
+    for path in ["node/engine/src", "proto/rules/src", "proto/io/inspect/src", "proto/io/scan/src"].into_iter().flat_map(sources) {
         let text = fs::read_to_string(&path).unwrap();
         for banned in ["SecretKey", "SigningKey", "feed::", "FeedPosition", "FeedHead", "FeedItem"] {
             assert!(!text.contains(banned), "{} names {banned}", path.display());
         }
+    }
+}
+
+#[test]
+fn risk_signals_are_made_in_one_module() {
+    let folders = ["proto/rules/src", "proto/io/inspect/src", "proto/io/scan/src", "node/engine/src"];
+    let makes_signals = |path: &PathBuf| code_of(&fs::read_to_string(path).unwrap()).contains("Departure::new(");
+    let makers: Vec<_> = folders.into_iter().flat_map(sources).filter(makes_signals).collect();
+    assert!(!makers.is_empty());
+    for path in makers {
+        assert!(path.with_extension("").starts_with(root().join("proto/rules/src/signals")), "{} makes a risk signal", path.display());
     }
 }
 
@@ -404,7 +447,7 @@ const MOVES: &[(&str, usize)] = &[
     ("node/engine/src/environment/cache_entry.rs", 1),
     ("node/engine/src/environment/image/layer.rs", 1),
     ("node/engine/src/environment/rootfs.rs", 1),
-    ("node/engine/src/ecosystems/go/caches.rs", 2),
+    ("node/engine/src/ecosystems/go_programs/caches.rs", 2),
     ("node/engine/src/ecosystems/npm/shared/files.rs", 2),
     ("node/engine/src/ecosystems/pypi/fetch/environment.rs", 1),
     ("node/engine/src/sandbox/removal.rs", 1),

@@ -126,17 +126,21 @@ fn the_action_uploads_sarif_on_request_and_only_if_the_audit_wrote_it() {
 fn a_job_takes_a_released_file_only_with_its_digest() {
     let world = World::new();
     let runner = bare(&world);
-    for (input, file, policy, program) in [("binary", RELEASED.to_vec(), "policy.toml", "quorate"), ("wheel", wheel(), "", "quorate-node")]
-    {
+    for (input, file, policy, arguments, command) in [
+        ("binary", RELEASED.to_vec(), "policy.toml", "", "audit"),
+        ("binary", RELEASED.to_vec(), "", "--no-build", "scan"),
+        ("wheel", wheel(), "", "", "scan"),
+    ] {
         let (right, wrong) = (Digest::of(&file).to_hex(), Digest::of(b"other").to_hex());
         let address = serve([("/file".to_owned(), Reply::Bytes(file))].into()) + "/file";
         for service in [github as Service, gitlab] {
-            let run = |digest: &str| service(&runner, &[("policy", policy), (input, &address), ("sha256", digest)]);
+            let run =
+                |digest: &str| service(&runner, &[("policy", policy), ("arguments", arguments), (input, &address), ("sha256", digest)]);
             for job in [run(&wrong), run("")] {
                 assert!(job.code != 0 && !job.log.contains("released") && job.path.is_empty(), "{}", job.log);
             }
             let job = run(&right);
-            assert!(job.code == 0 && job.log.contains(&format!("released {program} audit")), "{}", job.log);
+            assert!(job.code == 0 && job.log.contains(&format!("released quorate {command}")), "{}", job.log);
         }
     }
     let job = gitlab(&runner, &[]);
@@ -198,6 +202,17 @@ fn an_action_at_another_revision_compiles_once() {
     assert_eq!([compiles(), compiles()], [true, false]);
     write(&repository.join("node/src/main.rs"), "fn main() { println!(); }\n");
     assert!(compiles());
+}
+
+#[test]
+fn an_action_that_does_not_rebuild_compiles_only_quorate() {
+    let world = World::new();
+    let repository = world.home.path().join("quorate");
+    small_quorate(&repository);
+    let toolchain = Path::new(env!("CARGO")).parent().expect("a folder");
+    let runner = Runner::new(world.home.path(), toolchain).project(&repository);
+    let job = github(&runner, &[("arguments", "--no-build")]);
+    assert!(job.code == 0 && job.log.contains("Compiling quorate ") && !job.log.contains("quorate-node"), "{}", job.log);
 }
 
 #[test]

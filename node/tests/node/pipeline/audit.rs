@@ -1,6 +1,6 @@
 //! `quorate-node audit` as a person types it, and what others can do with its results.
 
-mod pull_request;
+mod as_scan;
 mod stored;
 mod target;
 
@@ -121,6 +121,22 @@ async fn a_person_without_any_setup_audits_a_file_and_hands_the_results_on() {
 }
 
 #[tokio::test]
+async fn a_scan_with_rebuilds_hands_its_arguments_to_the_node() {
+    let home = Home::new();
+    let index = serve(&[release(&home, "good", "", "x = 1\n", "x = 1\n"), release(&home, "evil", "", "steal()\n", "x = 1\n")]).await;
+    home.write("-with a space.txt", "good==1.0\nevil==1.0\n");
+    let quorate = quorate_tests::programs::program(Path::new(env!("CARGO_BIN_EXE_quorate-node")).parent().unwrap(), "quorate");
+    let registry = format!("--registry=pypi={}", index.url());
+    let mirror = format!("--git-mirror=https://github.com/={}/forge/{{name}}", home.path().display());
+    let arguments =
+        ["--format=csv", "scan", "--rebuild", "--no-debian", &registry, &mirror, "--report=human=table", "--", "-with a space.txt"];
+    let (code, csv, notes) = said(&home.command(quorate, &arguments).output().await.unwrap());
+    assert!(code == Some(1) && csv.contains(",pkg:pypi/good@1.0,"), "{csv}{notes}");
+    let table = std::fs::read_to_string(home.path().join("table")).unwrap();
+    assert!(table.contains("| +steal()\n") && table.contains("rebuilt from git (1)"), "{table}");
+}
+
+#[tokio::test]
 async fn an_interrupted_audit_goes_on_where_it_stopped() {
     let home = Home::new();
     let hangs = release(&home, "second", "import time\ntime.sleep(600)\n", "x = 1\n", "x = 1\n");
@@ -144,13 +160,13 @@ async fn an_interrupted_audit_goes_on_where_it_stopped() {
 }
 
 #[tokio::test]
-async fn a_job_that_runs_out_of_time_is_unknown_and_accuses_nobody() {
+async fn a_job_that_runs_out_of_time_neither_passes_nor_accuses() {
     let home = Home::new();
     let index = serve(&[release(&home, "slow", "import time\ntime.sleep(600)\n", "x = 1\n", "x = 1\n")]).await;
     home.write("requirements.txt", "slow==1.0\n");
-    let (code, table, notes) = said(&home.audit(&index, &["--time-limit", "5"]).output().await.unwrap());
+    let (code, table, notes) = said(&home.audit(&index, &["--time-limit", "5", "--allow-unknown"]).output().await.unwrap());
     assert_eq!(code, Some(3), "{table}{notes}");
-    assert!(table.contains("not verified (unknown): stopped after 5 seconds, so it is not known"), "{table}");
+    assert!(table.contains("not verified (not-looked-at): stopped after 5 seconds, so it is not known"), "{table}");
 
     let (registry, mirror) = (format!("pypi={}", index.url()), format!("https://github.com/={}/forge/{{name}}", home.path().display()));
     let words = ["rebuild", "pkg:pypi/slow@1.0", "--time-limit=3", "--no-debian", "--registry", &registry, "--git-mirror", &mirror];

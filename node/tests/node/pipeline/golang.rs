@@ -151,7 +151,7 @@ async fn code_that_the_tag_no_longer_has_accuses_unless_a_branch_has_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_refused_history_keeps_the_match_and_says_what_is_not_checked() {
+async fn a_module_whose_history_is_refused_gets_no_result() {
     let (site, _) = published().await;
     site.commit(&[("demo.go", "package demo\n\nconst One = 1\n")], &["v1.1.0"]);
     publish(&site, MODULE, "v1.1.0");
@@ -163,8 +163,7 @@ async fn a_refused_history_keeps_the_match_and_says_what_is_not_checked() {
         );
     let mirror = format!("--git-mirror=https://{MODULE}={}/demo", forge.url);
     let (code, answer, messages) = site.rebuild(&[&format!("pkg:golang/{MODULE}@v1.1.0"), &mirror], &[]).await;
-    assert_eq!(code, 0, "{answer:#}{messages}");
-    assert!(answer["source"]["evidence"].as_str().unwrap().contains("the history could not be read"), "{answer:#}");
+    assert!(code != 0 && answer["account"].is_null(), "{code}: {answer:#}{messages}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

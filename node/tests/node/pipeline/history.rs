@@ -9,6 +9,7 @@ use std::time::SystemTime;
 use quorate_node::attest::Finding;
 use quorate_node::pipeline::{Engine, Job, RebuildError, Silent};
 use quorate_proto::Timestamp;
+pub(crate) use quorate_tests::releases::{ago, committed};
 
 use super::Bench;
 use super::index::{Answer, Index};
@@ -19,21 +20,6 @@ const COMPILED: &str = "cp311-cp311-win_amd64";
 const EXTRA: (&str, &str) = ("demo/extra.py", "print('not reviewed')\n");
 /// A module that Python runs although no member imports it.
 const MAIN: (&str, &str) = ("demo/__main__.py", EXTRA.1);
-
-/// The time so many days ago.
-pub(crate) fn ago(days: i64) -> String {
-    Timestamp::from_unix_seconds(Timestamp::from(SystemTime::now()).unix_seconds() - days * 86_400).to_string()
-}
-
-/// Commits files to the repository in a folder, which is made if necessary.
-pub(crate) fn committed<N: AsRef<Path>, C: AsRef<[u8]>>(folder: &Path, files: &[(N, C)], days: i64) {
-    for (name, content) in files {
-        std::fs::create_dir_all(folder.join(name).parent().unwrap()).unwrap();
-        std::fs::write(folder.join(name), content).unwrap();
-    }
-    git(folder, &["init", "--quiet", "--initial-branch=main"]);
-    commit(folder, &ago(days));
-}
 
 /// The conclusion, whether the file was reproduced, and the changes.
 pub(crate) fn answer(finding: &Finding) -> String {

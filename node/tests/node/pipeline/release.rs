@@ -9,6 +9,7 @@ use data_encoding::BASE64URL_NOPAD;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use quorate_proto::Digest;
+pub(crate) use quorate_tests::releases::{commit, git, head, packed, wheel_files, wheel_of};
 
 pub(crate) const WHEEL: &str = "demo-1.0-py3-none-any.whl";
 pub(crate) const SDIST: &str = "demo-1.0.tar.gz";
@@ -35,38 +36,6 @@ pub(crate) fn unhosted(code: &str) -> Vec<u8> {
 pub(crate) fn unhosted_files(code: &str) -> Vec<(String, String)> {
     let link = "Project-URL: Source, https://github.com/example/demo\n";
     wheel_files("demo", "1.0", code).into_iter().map(|(name, text)| (name, text.replace(link, ""))).collect()
-}
-
-pub(crate) fn wheel_of(name: &str, version: &str, code: &str) -> Vec<u8> {
-    packed(wheel_files(name, version, code))
-}
-
-/// The files of a wheel without its `RECORD`.
-pub(crate) fn wheel_files(name: &str, version: &str, code: &str) -> Vec<(String, String)> {
-    let info = format!("{name}-{version}.dist-info");
-    let metadata =
-        format!("Metadata-Version: 2.1\nName: {name}\nVersion: {version}\nProject-URL: Source, https://github.com/example/{name}\n");
-    vec![
-        (format!("{name}/__init__.py"), code.to_owned()),
-        (format!("{info}/METADATA"), metadata),
-        (format!("{info}/WHEEL"), "Wheel-Version: 1.0\nGenerator: by-hand 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n".to_owned()),
-    ]
-}
-
-/// Packs the files of a wheel with a `RECORD`.
-pub(crate) fn packed(files: Vec<(String, String)>) -> Vec<u8> {
-    let info = files.iter().find_map(|(name, _)| name.strip_suffix("/WHEEL")).unwrap().to_owned();
-    let line = |(name, text): &(String, String)| {
-        let digest = BASE64URL_NOPAD.encode(Digest::of(text.as_bytes()).as_bytes());
-        format!("{name},sha256={digest},{}\n", text.len())
-    };
-    let record = files.iter().map(line).collect::<String>() + &format!("{info}/RECORD,,\n");
-    let mut zip = zip::ZipWriter::new(Cursor::new(Vec::new()));
-    for (name, text) in files.into_iter().chain([(format!("{info}/RECORD"), record)]) {
-        zip.start_file(name, zip::write::SimpleFileOptions::default()).unwrap();
-        zip.write_all(text.as_bytes()).unwrap();
-    }
-    zip.finish().unwrap().into_inner()
 }
 
 fn members(backend: &str, payload: &[u8], requires: &[&str]) -> Vec<(&'static str, Vec<u8>)> {
@@ -112,22 +81,3 @@ pub(crate) fn repository(folder: &Path, backend: &str, payload: &[u8]) {
 
 /// A commit time before every upload.
 pub(crate) const COMMITTED: &str = "2024-05-01T00:00:00Z";
-
-/// Commits the files of a folder and returns the commit.
-pub(crate) fn commit(folder: &Path, at: &str) -> String {
-    git(folder, &["add", "--all"]);
-    let mut command = Command::new("git");
-    command.args(["-c", "user.name=t", "-c", "user.email=t@example.org", "commit", "--quiet", "-m", "one"]).current_dir(folder);
-    assert!(command.env("GIT_AUTHOR_DATE", at).env("GIT_COMMITTER_DATE", at).status().unwrap().success());
-    head(folder)
-}
-
-pub(crate) fn head(folder: &Path) -> String {
-    git(folder, &["rev-parse", "HEAD"])
-}
-
-pub(crate) fn git(folder: &Path, args: &[&str]) -> String {
-    let output = Command::new("git").arg("-C").arg(folder).args(args).output().unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    String::from_utf8(output.stdout).unwrap().trim().to_owned()
-}

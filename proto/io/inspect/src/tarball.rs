@@ -164,7 +164,6 @@ pub fn walk_tar(
     Ok(())
 }
 
-
 /// Returns the name of an entry as text. Bytes that are not UTF-8 are replaced.
 pub(crate) fn entry_name<R: Read>(entry: &Entry<'_, R>) -> String {
     String::from_utf8_lossy(&entry.path_bytes()).into_owned()

@@ -125,6 +125,20 @@ async fn a_result_without_a_source_is_tried_again_and_stands_until_it_is_replace
 }
 
 #[tokio::test]
+async fn a_file_that_is_too_different_is_held_although_unverified_files_are_allowed() {
+    let (home, index) = (Home::new(), serve(&[]).await);
+    let (noisy, unbuilt) = (artifact("noisy", "1.0", b"noisy"), artifact("unbuilt", "1.0", b"unbuilt"));
+    let [_, _, _, _, _, too_different, _] = kinds(&noisy);
+    let [_, _, _, failed, ..] = kinds(&unbuilt);
+    store(&home, vec![(noisy, too_different), (unbuilt, failed)]);
+    for (requirement, expected) in [("noisy==1.0", 3), ("unbuilt==1.0", 0)] {
+        home.write("requirements.txt", requirement);
+        let (code, table, notes) = said(&home.audit(&index, &["--dir=auditor", "--allow-unverified"]).output().await.unwrap());
+        assert_eq!(code, Some(expected), "{table}{notes}");
+    }
+}
+
+#[tokio::test]
 async fn an_advisory_in_a_pack_blocks_a_package_without_a_build() {
     let (home, index, key) = (Home::new(), serve(&[]).await, SecretKey::from_seed(&[60; 32]));
     let signer = key.signer_id();

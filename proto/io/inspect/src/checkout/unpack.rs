@@ -3,19 +3,16 @@
 //! Drops the single folder at the top of the archive. Makes links last, so that no file is written through a link. Rejects
 //! devices and other special files.
 
-use std::path::{Component, PathBuf};
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, Read};
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::{Component, Path, PathBuf};
+use std::path::{Component, PathBuf};
 
 use tar::{Entry, EntryType};
 
 use crate::tarball::{Limits, UnpackError, reader, walk_tar};
-
-
-
 
 /// The last second of the year 9999. Later times are ignored as not valid.
 const TIME_MAX: u64 = 253_402_300_799;

@@ -11,16 +11,13 @@ use quorate_proto::{Digest, FileName, Purl, Timestamp};
 use quorate_registries::cache::digest_of_file;
 use quorate_registries::{Download, RegistryError};
 
-use crate::tarball::{entry_name, top_file_name};
 use super::ARTIFACT_BYTES_MAX;
 use crate::git::{VersionRule, tags};
 use crate::registry::cargo::CrateRegistry;
 use crate::registry::npm::NpmRegistry;
 use crate::registry::pypi::PypiIndex;
 use crate::tarball::meter::Meter;
-
-
-
+use crate::tarball::{entry_name, top_file_name};
 
 /// Most unpacked bytes to search for a manifest.
 const ARCHIVE_BYTES_MAX: u64 = 4 * ARTIFACT_BYTES_MAX;

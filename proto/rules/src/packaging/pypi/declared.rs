@@ -8,8 +8,8 @@ use super::normal_name;
 use super::requirement::{Requirement, is_name_character};
 use super::setup_cfg;
 use super::setup_py::{Arguments, Candidate};
-use crate::contents::{Declared, Field, Manifests};
 use crate::contents::file_kinds::extension;
+use crate::contents::{Declared, Field, Manifests};
 
 /// The keys of `[project]` that hold requirements. Hatch's metadata hooks use the same keys.
 const DEPENDENCY_KEYS: [&str; 2] = ["dependencies", "optional-dependencies"];

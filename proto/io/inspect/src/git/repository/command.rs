@@ -18,9 +18,6 @@ use tokio::time::timeout;
 use super::answer::Answer;
 use super::{damage, exchange};
 
-
-
-
 /// Default time limit of a git command.
 pub(super) const GIT_MAX: Duration = Duration::from_mins(10);
 
@@ -252,7 +249,13 @@ impl<'a> Call<'a> {
         if let Some(git_dir) = self.git_dir {
             command.arg("--git-dir").arg(git_dir);
         }
-        command.args(self.args).current_dir(platform::neutral_directory()).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
+        command
+            .args(self.args)
+            .current_dir(platform::neutral_directory())
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .kill_on_drop(true);
         command
     }
 

@@ -9,13 +9,10 @@ use flate2::read::GzDecoder;
 use quorate_proto::result::is_commit;
 use serde::Deserialize;
 
-use crate::tarball::{components, entry_name, top_file_name};
 use super::fingerprint::{Fingerprint, Stamp};
 use crate::git::address::repository;
 use crate::tarball::meter::Meter;
-
-
-
+use crate::tarball::{components, entry_name, top_file_name};
 
 /// Most unpacked bytes to read from an archive.
 const ARCHIVE_BYTES_MAX: u64 = 1 << 30;

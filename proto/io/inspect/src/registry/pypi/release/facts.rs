@@ -7,16 +7,13 @@ use std::path::Path;
 use flate2::read::GzDecoder;
 use zip::ZipArchive;
 
-use crate::tarball::{entry_name, top_file_name};
 use super::Target;
 use super::names::Names;
 use super::scm::ScmNotes;
 use super::setuptools::{self, Traces};
 use crate::git::address::repository;
 use crate::tarball::meter::Meter;
-
-
-
+use crate::tarball::{entry_name, top_file_name};
 
 /// Most bytes to read of an archive.
 const ARCHIVE_BYTES_MAX: u64 = 512 << 20;
@@ -206,8 +203,7 @@ pub fn sdist_facts(tar: impl Read) -> Option<Metadata> {
             (&mut entry).take(MEMBER_BYTES_MAX).read_to_end(&mut content).ok()?;
             metadata.scm.see(&path, &content);
         }
-        has_licence |=
-            top_file_name(&path).is_some_and(setuptools::is_licence);
+        has_licence |= top_file_name(&path).is_some_and(setuptools::is_licence);
         std::io::copy(&mut entry, &mut std::io::sink()).ok()?;
     }
     let own = own.unwrap_or_default();

@@ -1,6 +1,5 @@
 //! Reads the parts of member names that depend on the publisher's tools. Pure.
 
-
 use pep440_rs::Version;
 use quorate_proto::FileName;
 use quorate_registries::pypi::file_name::Distribution;

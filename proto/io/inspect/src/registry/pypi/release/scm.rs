@@ -2,7 +2,6 @@
 
 use quorate_rules::contents::file_kinds::{extension, file_name};
 
-
 /// The statement that ends a generated version file, up to its value.
 const COMMIT: &str = "__commit_id__ = commit_id = ";
 /// The file in the folder of the metadata that names the branch.

@@ -1,82 +1,132 @@
-//! Registries of four ecosystems on one port of loopback, the repositories of their packages, and a project that locks them.
+//! A project to scan: its lock file, the registries of four ecosystems on one loopback port, and the repositories of their packages.
+//!
+//! Everything here works on Linux, macOS and Windows, because the tests of `quorate scan` run on all three.
+#![expect(clippy::unwrap_used, reason = "tests")]
+
+mod server;
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
-use std::sync::{Arc, Mutex};
+use std::path::{Path, PathBuf};
+use std::process::Command;
 
-use axum::extract::State;
-use axum::http::{StatusCode, Uri, header};
-use axum::response::{IntoResponse as _, Response};
 use data_encoding::BASE64;
 use quorate_proto::{Digest, ModuleSum};
-use quorate_tests::images::{gzip, tar, zip};
+use ring::digest::{SHA512, digest};
 use serde_json::{Value, json};
-use sha2::{Digest as _, Sha512};
 
-use crate::pipeline::audit::{Home, said};
-use crate::pipeline::history::{ago, committed};
-use crate::pipeline::release::{git, wheel_of};
+use crate::images::{gzip, tar, zip};
+use crate::releases::{ago, committed, git, wheel_of};
+pub use server::{Reply, Server};
 
-/// Files by path. An empty one stands for a registry that is down.
-type Files = Arc<Mutex<BTreeMap<String, Vec<u8>>>>;
+/// The user's settings that would change the result of a scan.
+const SETTINGS: [&str; 10] = [
+    "PIP_INDEX_URL",
+    "QUORATE_CACHE_DIR",
+    "QUORATE_POLICY",
+    "QUORATE_SERVER",
+    "RUST_LOG",
+    "UV_DEFAULT_INDEX",
+    "UV_INDEX_URL",
+    "XDG_CACHE_HOME",
+    "XDG_CONFIG_HOME",
+    "XDG_DATA_HOME",
+];
 
+/// The line that [`World::hijack`] adds to a release.
+pub const INJECTED: &str = "never_reviewed();";
+
+/// The exit code of a program, its standard output and its standard error.
+pub type Said = (Option<i32>, String, String);
+
+/// The format of the project's lock file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Lock {
+pub enum Lock {
+    /// `uv.lock`
     Uv,
+    /// `package-lock.json`
     Npm,
+    /// `pnpm-lock.yaml`
     Pnpm,
+    /// `Cargo.lock`
     Cargo,
+    /// `go.sum`
     Go,
 }
 
-/// A release as lock files pin it.
-#[derive(Clone)]
-pub(super) struct Pin {
-    pub(super) name: &'static str,
-    pub(super) version: &'static str,
-    pub(super) checksum: String,
+impl Lock {
+    /// Every format.
+    pub const ALL: [Self; 5] = [Self::Uv, Self::Npm, Self::Pnpm, Self::Cargo, Self::Go];
 }
 
-pub(super) struct World {
-    pub(super) home: Home,
+/// A release as lock files pin it.
+#[derive(Clone, Debug)]
+pub struct Pin {
+    /// The package.
+    pub name: &'static str,
+    /// Its version.
+    pub version: &'static str,
+    /// The hash, in the notation of the lock file.
+    pub checksum: String,
+}
+
+/// A user's home directory. It contains the project in `project`, and the repository of each package below `forge`.
+#[derive(Debug)]
+pub struct World {
+    home: tempfile::TempDir,
     lock: Lock,
-    url: String,
-    files: Files,
+    /// The registries.
+    pub server: Server,
     /// The entries of each package's page.
     listed: BTreeMap<&'static str, Vec<Value>>,
 }
 
-async fn answer(State(files): State<Files>, uri: Uri) -> Response {
-    let kind = if uri.path().starts_with("/simple/") { "application/vnd.pypi.simple.v1+json" } else { "application/octet-stream" };
-    match files.lock().unwrap().get(&uri.path()[1..]) {
-        Some(bytes) if bytes.is_empty() => StatusCode::TOO_MANY_REQUESTS.into_response(),
-        Some(bytes) => ([(header::CONTENT_TYPE, kind)], bytes.clone()).into_response(),
-        None => StatusCode::NOT_FOUND.into_response(),
-    }
-}
-
 impl World {
-    /// The machine has no program but git.
-    pub(super) async fn new(lock: Lock) -> Self {
-        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let (url, files) = (format!("http://{}", listener.local_addr().unwrap()), Files::default());
-        let router = axum::Router::new().fallback(answer).with_state(Arc::clone(&files));
-        tokio::spawn(async { axum::serve(listener, router).await });
-        let world = Self { home: Home::new(), lock, url, files, listed: BTreeMap::new() };
-        world.put("cargo/config.json", json!({ "dl": format!("{}/cargo/crates", world.url) }).to_string());
-        let paths = std::env::split_paths(&std::env::var_os("PATH").unwrap()).collect::<Vec<_>>();
-        std::fs::create_dir(world.path("bin")).unwrap();
-        let program = paths.iter().map(|folder| folder.join("git")).find(|program| program.exists()).unwrap();
-        std::os::unix::fs::symlink(program, world.path("bin/git")).unwrap();
+    /// Starts empty registries.
+    pub fn new(lock: Lock) -> Self {
+        let world = Self { home: tempfile::tempdir().unwrap(), lock, server: Server::start(), listed: BTreeMap::new() };
+        world.put("cargo/config.json", json!({ "dl": format!("{}/cargo/crates", world.server.url) }).to_string());
+        #[cfg(unix)]
+        {
+            let search_path = std::env::var_os("PATH").unwrap();
+            let git = std::env::split_paths(&search_path).map(|directory| directory.join("git")).find(|path| path.exists()).unwrap();
+            std::fs::create_dir(world.path("bin")).unwrap();
+            std::os::unix::fs::symlink(git, world.path("bin/git")).unwrap();
+        }
         world
     }
 
-    pub(super) fn path(&self, name: &str) -> PathBuf {
+    /// A project that has committed version 1.0.0 of three packages, and whose working tree upgrades the first two to 1.2.0.
+    pub fn upgraded(lock: Lock) -> (Self, Vec<Pin>) {
+        let mut world = Self::new(lock);
+        let mut pins = ["alpha", "bravo", "charlie"].map(|name| world.release(name, "1.0.0", 300)).to_vec();
+        world.pin(&pins);
+        for pin in &mut pins[..2] {
+            world.release(pin.name, "1.1.0", 200);
+            *pin = world.release(pin.name, "1.2.0", 100);
+        }
+        world.pin(&pins);
+        (world, pins)
+    }
+
+    /// Publishes and pins `bravo` 1.2.1, which has a tag, and one line that the tag lacks.
+    pub fn hijack(&mut self, pins: &mut [Pin]) {
+        self.tag("bravo", "1.2.1", "fixed();\n", 2);
+        pins[1] = self.upload("bravo", "1.2.1", &format!("fixed();\n{INJECTED}\n"), 2);
+        self.pin(pins);
+    }
+
+    /// A path in the home directory.
+    pub fn path(&self, name: &str) -> PathBuf {
         self.home.path().join(name)
     }
 
-    pub(super) fn put(&self, path: &str, bytes: impl Into<Vec<u8>>) {
-        self.files.lock().unwrap().insert(path.to_owned(), bytes.into());
+    /// Writes a file in the home directory.
+    pub fn write(&self, name: &str, text: &str) {
+        std::fs::write(self.path(name), text).unwrap();
+    }
+
+    fn put(&self, path: &str, bytes: impl Into<Vec<u8>>) {
+        self.server.set(path, Reply::Bytes(bytes.into()));
     }
 
     /// The manifest and the one module of a package.
@@ -100,21 +150,28 @@ impl World {
     }
 
     /// Commits and tags a version with this code.
-    pub(super) fn tag(&self, name: &str, version: &str, code: &str, days: i64) {
+    pub fn tag(&self, name: &str, version: &str, code: &str, days: i64) {
         let repository = self.path("forge").join(name);
         committed(&repository, &self.source(name, version, code), days + 1);
         git(&repository, &["tag", &format!("v{version}")]);
     }
 
     /// Tags and publishes a version.
-    pub(super) fn release(&mut self, name: &'static str, version: &'static str, days: i64) -> Pin {
+    pub fn release(&mut self, name: &'static str, version: &'static str, days: i64) -> Pin {
         let code = format!("reviewed(\"{name} {version}\");\n");
         self.tag(name, version, &code, days);
         self.upload(name, version, &code, days)
     }
 
-    pub(super) fn upload(&mut self, name: &'static str, version: &'static str, code: &str, days: i64) -> Pin {
-        let (source, time) = (self.source(name, version, code), ago(days));
+    /// Publishes a version with this code, `days` days ago.
+    pub fn upload(&mut self, name: &'static str, version: &'static str, code: &str, days: i64) -> Pin {
+        self.upload_with(name, version, code, &[], days)
+    }
+
+    /// Like [`Self::upload`], with further files as paths and texts. A wheel gets none of them.
+    pub fn upload_with(&mut self, name: &'static str, version: &'static str, code: &str, more: &[(String, String)], days: i64) -> Pin {
+        let source = [&self.source(name, version, code)[..], more].concat();
+        let time = ago(days);
         let below = |top: &str| source.iter().map(|(path, text)| (format!("{top}/{path}"), text.clone())).collect::<Vec<_>>();
         let checksum = match self.lock {
             Lock::Uv => self.upload_wheel(name, version, wheel_of(name, version, code), &time),
@@ -146,8 +203,8 @@ impl World {
 
     fn upload_tarball(&mut self, name: &'static str, version: &str, bytes: Vec<u8>, time: &str) -> String {
         let (file, integrity) =
-            (format!("npm/{name}/-/{name}-{version}.tgz"), format!("sha512-{}", BASE64.encode(&Sha512::digest(&bytes))));
-        let dist = json!({ "tarball": format!("{}/{file}", self.url), "integrity": integrity });
+            (format!("npm/{name}/-/{name}-{version}.tgz"), format!("sha512-{}", BASE64.encode(digest(&SHA512, &bytes).as_ref())));
+        let dist = json!({ "tarball": format!("{}/{file}", self.server.url), "integrity": integrity });
         let all = self.list(name, json!({ "name": name, "version": version, "dist": dist, "at": time }));
         let by_version =
             |of: fn(&Value) -> &Value| all.iter().map(|one| (one["version"].as_str().unwrap(), of(one).clone())).collect::<Value>();
@@ -178,20 +235,20 @@ impl World {
     }
 
     /// Writes the project's lock file. The first call commits it.
-    pub(super) fn pin(&self, pins: &[Pin]) {
+    pub fn pin(&self, pins: &[Pin]) {
         let each = |entry: &dyn Fn(&Pin) -> String| pins.iter().map(entry).collect::<Vec<_>>();
         let (name, text) = match self.lock {
             Lock::Uv => {
                 let entries = each(&|Pin { name, version, checksum }| {
-                    let wheel = format!("{{ url = \"{}/{name}-{version}-py3-none-any.whl\", hash = \"{checksum}\" }}", self.url);
-                    let source = format!("source = {{ registry = \"{}/simple\" }}", self.url);
+                    let wheel = format!("{{ url = \"{}/{name}-{version}-py3-none-any.whl\", hash = \"{checksum}\" }}", self.server.url);
+                    let source = format!("source = {{ registry = \"{}/simple\" }}", self.server.url);
                     format!("[[package]]\nname = \"{name}\"\nversion = \"{version}\"\n{source}\nwheels = [{wheel}]\n")
                 });
                 ("uv.lock", format!("version = 1\nrequires-python = \">=3.9\"\n{}", entries.concat()))
             }
             Lock::Npm => {
                 let entries = each(&|Pin { name, version, checksum }| {
-                    let resolved = format!("{}/npm/{name}/-/{name}-{version}.tgz", self.url);
+                    let resolved = format!("{}/npm/{name}/-/{name}-{version}.tgz", self.server.url);
                     format!("\"node_modules/{name}\": {}", json!({ "version": version, "resolved": resolved, "integrity": checksum }))
                 });
                 ("package-lock.json", format!("{{\"lockfileVersion\": 3, \"packages\": {{\n{}\n}}}}\n", entries.join(",\n")))
@@ -202,7 +259,7 @@ impl World {
                 ("pnpm-lock.yaml", format!("lockfileVersion: '9.0'\npackages:\n{}", entries.concat()))
             }
             Lock::Cargo => {
-                let source = format!("source = \"sparse+{}/cargo/\"", self.url);
+                let source = format!("source = \"sparse+{}/cargo/\"", self.server.url);
                 let entries = each(&|Pin { name, version, checksum }| {
                     format!("[[package]]\nname = \"{name}\"\nversion = \"{version}\"\n{source}\nchecksum = \"{checksum}\"\n")
                 });
@@ -220,21 +277,32 @@ impl World {
         }
     }
 
-    /// Runs `quorate-node` in the project.
-    pub(super) async fn node(&self, arguments: &[&str]) -> (Option<i32>, String, String) {
-        let mut command = self.home.command(env!("CARGO_BIN_EXE_quorate-node").into(), arguments);
-        for variable in ["PIP_INDEX_URL", "UV_DEFAULT_INDEX", "UV_INDEX_URL"] {
-            command.env_remove(variable);
-        }
-        said(&command.current_dir(self.path("project")).env("PATH", self.path("bin")).env("GOSUMDB", "off").output().await.unwrap())
+    /// The options that lead a scan to these registries and repositories.
+    pub fn locations(&self) -> Vec<String> {
+        let registries = [("pypi", "simple"), ("npm", "npm"), ("cargo", "cargo"), ("go", "go")];
+        let mut options = registries.map(|(kind, path)| format!("--registry={kind}={}/{path}/", self.server.url)).to_vec();
+        options.push(format!("--git-mirror=https://github.com/={}/{{name}}", self.path("forge").display()));
+        options
     }
 
-    /// Audits what has changed since the project's commit.
-    pub(super) async fn audit(&self, options: &[&str]) -> (Option<i32>, String, String) {
-        let registries = [("pypi", "simple"), ("npm", "npm"), ("cargo", "cargo"), ("go", "go")];
-        let mut places = registries.map(|(kind, path)| format!("--registry={kind}={}/{path}/", self.url)).to_vec();
-        places.push(format!("--git-mirror=https://github.com/={}/{{name}}", self.path("forge").display()));
-        let places: Vec<_> = places.iter().map(String::as_str).collect();
-        self.node(&[&["audit", "--since=HEAD"], &places[..], options].concat()).await
+    /// Prepares to run a program in the project. On Unix, git is the only other program in its `PATH`.
+    pub fn command(&self, program: impl AsRef<Path>) -> Command {
+        let mut command = Command::new(program.as_ref());
+        command.current_dir(self.path("project")).env("HOME", self.home.path()).env("USERPROFILE", self.home.path());
+        command.envs([("USER", "alice"), ("QUORATE_GIT_DIRECT", "never"), ("GOSUMDB", "off")]);
+        for variable in SETTINGS {
+            command.env_remove(variable);
+        }
+        if cfg!(unix) {
+            command.env("PATH", self.path("bin"));
+        }
+        command
     }
+}
+
+/// Runs a command to its end.
+pub fn run(command: &mut Command) -> Said {
+    let output = command.output().unwrap();
+    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
+    (output.status.code(), text(&output.stdout), text(&output.stderr))
 }

@@ -1,0 +1,76 @@
+//! What `quorate scan` takes as its targets, and what its help and its errors say.
+
+use quorate_tests::project::{INJECTED, Lock, World, run};
+use serde_json::{Value, json};
+
+use crate::{QUORATE, quorate, scan};
+
+#[test]
+fn a_package_is_scanned_by_name_and_without_a_version_in_its_newest() {
+    for (lock, name, prefix) in [
+        (Lock::Uv, "pypi:bravo", ""),
+        (Lock::Npm, "npm:bravo", ""),
+        (Lock::Cargo, "cargo:bravo", ""),
+        (Lock::Go, "go:github.com/example/bravo", "v"),
+    ] {
+        let (mut world, mut pins) = World::upgraded(lock);
+        world.hijack(&mut pins);
+        let (code, table, notes) = scan(&world, &[&format!("{name}@{prefix}1.2.0")]);
+        assert!(code == Some(0) && table.contains("1 of 1 "), "{name}: {table}{notes}");
+        let (code, table, notes) = scan(&world, &[name]);
+        assert!(code == Some(1) && table.contains("1.2.1") && table.contains(INJECTED), "{name}: {table}{notes}");
+        let (code, table, notes) = scan(&world, &[&format!("{name}@{prefix}9.0.0")]);
+        assert_eq!(code, Some(3), "{name}: {table}{notes}");
+    }
+}
+
+#[test]
+fn a_project_its_lock_file_and_its_sbom_give_the_same_finding() {
+    let (mut world, mut pins) = World::upgraded(Lock::Npm);
+    world.hijack(&mut pins);
+    let component = json!({ "type": "library", "name": "bravo", "version": "1.2.1", "purl": "pkg:npm/bravo@1.2.1" });
+    world.write("bom.json", &json!({ "bomFormat": "CycloneDX", "specVersion": "1.5", "components": [component] }).to_string());
+    for target in [".", "package-lock.json", "../bom.json"] {
+        let (code, report, notes) = scan(&world, &[target, "--format=json"]);
+        assert_eq!(code, Some(1), "{target}: {report}{notes}");
+        let report: Value = serde_json::from_str(&report).unwrap();
+        let suspects = report["packages"].as_array().unwrap().iter().filter(|row| row["state"] == "suspect");
+        assert_eq!(suspects.map(|row| &row["package"]).collect::<Vec<_>>(), ["pkg:npm/bravo@1.2.1"], "{target}");
+    }
+}
+
+#[test]
+fn the_settings_of_other_commands_do_not_disturb_a_scan() {
+    let (world, _) = World::upgraded(Lock::Npm);
+    let mut command = world.command(QUORATE);
+    command.args(["--format=json", "scan", "--since=HEAD"]).args(world.locations());
+    let (code, report, notes) = run(command.env("QUORATE_POLICY", "").env("QUORATE_SERVER", ""));
+    assert!(code == Some(0) && report.starts_with('{'), "{report}{notes}");
+}
+
+#[test]
+fn the_help_leads_to_scan_and_has_its_common_options_on_one_screen() {
+    let (world, _) = World::upgraded(Lock::Npm);
+    let (_, help, _) = quorate(&world, &["--help"]);
+    let first_command = help.lines().skip_while(|line| *line != "Check:").nth(1).unwrap();
+    assert!(first_command.trim_start().starts_with("scan "), "{help}");
+
+    let (_, help, _) = quorate(&world, &["scan", "--help"]);
+    let (common, _) = help.split_once("Selecting packages:").unwrap();
+    assert!(common.lines().count() <= 24, "{common}");
+    assert!(["--since", "--rebuild", "--accept", "--format"].iter().all(|option| common.contains(option)), "{common}");
+
+    let (code, _, notes) = quorate(&world, &["audit"]);
+    assert!(code == Some(2) && notes.contains("no policy was found") && notes.contains("`quorate scan`"), "{notes}");
+}
+
+#[test]
+fn a_rebuild_without_the_node_says_how_to_get_it() {
+    let (world, _) = World::upgraded(Lock::Npm);
+    // The build directory has `quorate-node` beside `quorate`.
+    let alone = world.path("quorate").with_extension(std::env::consts::EXE_EXTENSION);
+    std::fs::hard_link(QUORATE, &alone).or_else(|_| std::fs::copy(QUORATE, &alone).map(drop)).unwrap();
+    let (code, table, notes) = run(world.command(alone).args(["scan", "--rebuild"]));
+    let advice = if cfg!(target_os = "linux") { "cargo install --locked --path node" } else { "--rebuild needs Linux" };
+    assert!(code == Some(2) && table.is_empty() && notes.contains(advice), "{table}{notes}");
+}
