@@ -1,7 +1,7 @@
 //! Compares a PyPI, npm, cargo or Maven package with its commit and its previous releases.
 //!
-//! The result is a [`SourceComparison`]. It never changes: a step that learns more returns a new one. A scan concludes from it directly,
-//! and the rebuild engine adds the evidence of its builds first.
+//! The result is an immutable [`SourceComparison`]: a step that learns more returns a new value. A scan draws its conclusion directly from
+//! the comparison, while the rebuild engine first adds the evidence from its builds.
 
 pub mod account;
 mod baselines;
@@ -35,7 +35,7 @@ use history::{ReleaseHistory, previous_release};
 use locate::{Located, Rewrite};
 use observe::KnownDescent;
 
-/// The typical memory that a file takes apart from its content, in bytes.
+/// The typical memory use of one file of a package in bytes, not counting the file's content.
 const FILE_OVERHEAD_BYTES: usize = 2 << 10;
 
 /// Everything that is known about a package without building it.
@@ -50,27 +50,30 @@ pub struct SourceComparison {
     pub located: Located,
     /// The files of the release's commit, or else of the previous release's commit.
     commit_files: Arc<CommitFiles>,
-    /// How the release is tied to its repository.
+    /// What the search found out about the release's repository and commit, such as whether the release names a new repository.
     pub status: SourceStatus,
-    /// The previous releases, the nearest first. Empty if the commit alone explains the package.
+    /// The previous releases, nearest first. May be empty if the commit alone explains the package, because they are not needed then.
     pub previous: Arc<[PreviousRelease]>,
-    /// The previous release, if no release has a commit. The files that it had are not new.
+    /// The files of the previous release, if no release has a commit. Files that the previous release already had are not treated as new.
     previous_upload: Option<Arc<Baseline>>,
-    /// The origin of each file.
+    /// Where each file of the package came from, such as the commit or the packaging tool.
     pub origins: FileOrigins,
-    /// The setting on this machine that may hide the release's commit.
+    /// A description of the local setting that may have kept the search from finding the release's commit, such as an outdated mirror.
     pub obstacle: Option<String>,
-    /// This release as later ones would be compared with it. `None` unless the established repository has its version.
+    /// This release in the form that later releases are compared with.
+    ///
+    /// `None` unless the package's established repository has a commit for this version, and that commit is not a rollback.
     as_previous: Option<Arc<PreviousRelease>>,
-    /// Whether the uploader could choose the commit, and chose one that is older than the previous release's.
+    /// Whether the release may be a rollback: the uploader could choose its commit, and that commit is older than the previous release's.
     is_rollback: bool,
-    /// Set if the previous release had provenance. The release's own provenance replaces this record if it verifies.
+    /// A "provenance was dropped" record, set if the previous release had provenance. If this release has provenance that verifies, that
+    /// provenance is reported instead.
     dropped_provenance: Option<Attested>,
-    /// Whether the previous releases were searched for.
+    /// Whether the search for previous releases has run, even if it found none.
     has_looked_back: bool,
-    /// The contents of the first earlier package that was read, with its digest. Several rules need the nearest one.
+    /// The digest and files of the first earlier release that was read. They are cached because several rules need the nearest release.
     previous_contents: OnceLock<(Digest, Arc<Contents>)>,
-    /// The commits since the previous release, so that a rebuild does not ask git for them again.
+    /// The commits since the previous release, cached so that a rebuild does not have to ask git for them again.
     descent: Arc<Mutex<Option<KnownDescent>>>,
 }
 
@@ -96,7 +99,7 @@ impl Inspector {
 }
 
 impl SourceComparison {
-    /// The same comparison with the previous releases, even if the commit alone explains the package.
+    /// Repeats the comparison and includes the previous releases, even if the commit alone explains the package.
     pub async fn with_previous_releases(&self) -> Result<Self, InspectError> {
         let search = Search {
             inspector: self.inspector.clone(),
@@ -157,7 +160,7 @@ impl SourceComparison {
         })
     }
 
-    /// The facts that the judge reads, before any rebuild and before the risk signals are known.
+    /// Returns the initial input for the rules that decide the conclusion. It has no rebuild result and no risk signals yet.
     pub fn case(&self) -> Case {
         Case {
             is_hidden: self.obstacle.is_some(),
@@ -168,24 +171,26 @@ impl SourceComparison {
         }
     }
 
-    /// Applies a function to everything that can explain a file of the package.
+    /// Calls `apply` with all evidence that can explain a file of the package: the commit, the earlier releases and the `rebuilt` package.
     pub fn with_evidence<T>(&self, rebuilt: Option<&Contents>, apply: impl FnOnce(&Evidence<'_>) -> T) -> T {
         let baselines: Vec<_> = self.previous.iter().map(|release| &release.baseline).chain(self.previous_upload.as_deref()).collect();
         let packaging = self.artifact.packaging;
         apply(&Evidence { packer: packaging, published: &self.published, tree: &self.commit_files, baselines: &baselines, rebuilt })
     }
 
-    /// The release's commit, if the repository gives it this version.
+    /// Returns the release's commit if it was identified by version, as with a tag or a manifest, and not only by similar content.
     pub fn versioned_commit(&self) -> Option<&Candidate> {
         self.located.candidates.first().filter(|_| self.status.commit_match() == Some(CommitMatch::Versioned))
     }
 
-    /// Whether the commit that was found can be built as this release.
+    /// Returns whether building the commit that was found can produce a package with this release's name and version.
     pub fn has_recipe(&self) -> bool {
         self.located.has_recipe(self.artifact.stamps_version)
     }
 
-    /// Whether a tag names the commit, in the established repository. No later push can then give the release a better commit.
+    /// Returns whether the release's commit has a tag in the package's established repository.
+    ///
+    /// If so, the match is final: no later push can give the release a better commit.
     pub fn is_tagged(&self) -> bool {
         self.as_previous.is_some() && self.located.candidates.first().is_some_and(|own| own.source.reference.is_some())
     }
@@ -201,7 +206,8 @@ impl SourceComparison {
         read_contents(&path, &release.file, &release.version, self.artifact.packaging).await.map(Some)
     }
 
-    /// Like [`Self::contents_before`], but the first release that is asked for is only read once.
+    /// Lists the files of an earlier release, like [`Self::contents_before`], and caches the result for the first release that is
+    /// requested.
     async fn shared_contents_before(&self, release: &PreviousRelease) -> Result<Option<Arc<Contents>>, InspectError> {
         if let Some((_, contents)) = self.previous_contents.get().filter(|(digest, _)| *digest == release.digest) {
             return Ok(Some(Arc::clone(contents)));
@@ -211,7 +217,9 @@ impl SourceComparison {
         Ok(Some(contents))
     }
 
-    /// Drops what is cheap to read again, so that many comparisons can wait for their rebuilds.
+    /// Drops the cached files of the previous release to save memory, because many comparisons may be waiting for a rebuild at once.
+    ///
+    /// The files are cheap to read again.
     #[must_use]
     pub fn shrunk(self) -> Self {
         Self { previous_contents: OnceLock::new(), ..self }
@@ -246,14 +254,14 @@ fn status(
     }
 }
 
-/// The setting on this machine that may hide a better commit than the one that was found.
+/// Describes the local setting, such as a missing or outdated mirror, that may have kept the search from finding a better commit.
 fn obstacle(inspector: &Inspector, artifact: &Artifact, located: &Located) -> Option<String> {
     let repository = located.candidates.first().map(|own| &own.source.uri);
     let ended = repository.filter(|repository| inspector.services.git.ends_before(repository, artifact.release.registry.published_at));
     located.obstacle().or(ended.map(|repository| format!("mirror-ends: the mirror of {repository} ends before the release")))
 }
 
-/// Lists the files of a published package, together with the fields that only its registry entry has.
+/// Lists the files of a published package, and adds the metadata that only the registry's entry for the package has.
 pub async fn contents_of(artifact: &Artifact) -> Result<Contents, InspectError> {
     let release = &artifact.release;
     let contents = read_contents(&release.path, &release.file, release.package.version().unwrap_or_default(), artifact.packaging).await?;

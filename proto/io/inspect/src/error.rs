@@ -1,4 +1,4 @@
-//! The errors of an inspection. None of them is evidence about the release itself.
+//! The errors that can stop an inspection. An error means that the release was not checked, and is never a finding against the release.
 
 use quorate_proto::Purl;
 use quorate_registries::RegistryError;
@@ -12,7 +12,7 @@ pub enum InspectError {
     /// A download from the registry failed.
     #[error("cannot download the published file of {package}")]
     Registry {
-        /// The release.
+        /// The release whose file was being downloaded.
         package: Box<Purl>,
         /// The cause.
         #[source]
@@ -21,19 +21,19 @@ pub enum InspectError {
     /// The registry does not list the release, or could not be asked.
     #[error("cannot find {package} in its registry")]
     List {
-        /// The release.
+        /// The release that was being looked up.
         package: Box<Purl>,
         /// The cause.
         #[source]
         source: ListError,
     },
-    /// The repository could not be reached or stored.
+    /// The repository could not be reached, or its copy could not be stored on this machine.
     #[error("cannot get the source")]
     Resolve(#[source] Box<ResolveError>),
-    /// The user's settings hide the repository: cloning is off, or its mirror ends before the release.
+    /// The user's settings prevent reading the repository: cloning is disabled, or the mirror was last updated before the release.
     #[error("no result, because the repository cannot be asked: {0}")]
     Hidden(String),
-    /// Packages of this type have no source comparison.
+    /// Source comparison does not support this package type.
     #[error("only a rebuild can check {0}: a source comparison supports PyPI, npm, cargo, Go and Maven")]
     Unsupported(Box<Purl>),
     /// A file or directory on this machine could not be read or written.
@@ -48,7 +48,9 @@ pub enum InspectError {
 }
 
 impl InspectError {
-    /// Whether a registry, a git host or this machine failed. Such an error says nothing about the package, so no option lets it pass.
+    /// Returns whether the error is a failure of a registry, a git host or this machine.
+    ///
+    /// Such an error says nothing about the package, so no command-line option lets the package pass.
     pub fn is_outage(&self) -> bool {
         match self {
             Self::List { source, .. } => source.is_outage(),
@@ -77,9 +79,9 @@ impl From<ResolveError> for InspectError {
     }
 }
 
-/// Separates a repository's permanent failure, which becomes `None`, from a temporary one, which stays an error so that it is retried.
+/// Converts a permanent failure to read a repository into `None`. A temporary failure stays an error, so that the caller can retry.
 ///
-/// Callers must not treat `None` as a clean answer.
+/// `None` means that the answer is unknown. Callers must not treat it as meaning that nothing suspicious was found.
 pub fn answered<T>(answer: Result<T, ResolveError>) -> Result<Option<T>, InspectError> {
     match answer {
         Err(error) if error.is_temporary() => Err(error.into()),

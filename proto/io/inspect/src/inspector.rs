@@ -1,4 +1,4 @@
-//! Takes a release from its registry to its conclusion, without a build.
+//! The [`Inspector`], which downloads a release, compares it with its source and reaches a conclusion, all without building it.
 
 mod listings;
 pub mod module;
@@ -30,13 +30,13 @@ use crate::registry::{Artifact, PackageRegistry, Registry};
 use crate::release::{ARTIFACT_BYTES_MAX, Release, chosen_file};
 use crate::services::Services;
 
-/// Inspects releases. Clones share their caches and their reviewed settings.
+/// Inspects releases. Clones of an inspector share the same caches, reviewed definitions and trusted signers.
 #[derive(Clone, Debug)]
 pub struct Inspector {
     pub(crate) services: Arc<Services>,
     pub(crate) definitions: Arc<Definitions>,
     pub(crate) signers: Arc<TrustedSigners>,
-    /// Whether a trusted release is remembered as the previous release of its package.
+    /// Whether to remember each trusted release on this machine, so that later releases of the package can be compared with it.
     pub(crate) remembers: bool,
     forges: Arc<Forges>,
     memory_folder: MemoryFolder,
@@ -49,9 +49,9 @@ pub struct Inspector {
 
 /// The result of asking a registry for a release.
 enum Found<F> {
-    /// The file is on this machine. The second value says why it cannot be rebuilt, if it cannot.
+    /// The file was downloaded. The second value is the reason why it cannot be rebuilt, if there is one.
     Release(Box<Release<F>>, Option<NotAttemptedReason>),
-    /// The file cannot be had. The inspection says why.
+    /// The file was skipped or could not be downloaded. The inspection's outcome gives the reason.
     Unavailable(Box<Inspection>),
 }
 
@@ -77,7 +77,7 @@ impl Inspector {
         })
     }
 
-    /// Sets the tokens and other settings for git hosts. Without this call, the inspector has no token.
+    /// Sets the tokens and other settings for git hosts. By default, the inspector uses no token.
     #[must_use]
     pub fn with_forges(self, forges: Forges) -> Self {
         Self { forges: Arc::new(forges), ..self }
@@ -89,7 +89,7 @@ impl Inspector {
         Self { definitions: Arc::new(definitions), ..self }
     }
 
-    /// Remembers earlier releases in this directory instead of the cache.
+    /// Stores the remembered releases in `memory_folder` instead of in the cache.
     #[must_use]
     pub fn with_memory(self, memory_folder: MemoryFolder) -> Self {
         Self { memory_folder, ..self }
@@ -101,23 +101,26 @@ impl Inspector {
         Self { go: ModuleProxy::new(Arc::clone(&self.services), Some(source)), ..self }
     }
 
-    /// Stops remembering releases. Use this for files that are not really published.
+    /// Stops remembering inspected releases. Use this for files that have not been published, so that no real release is compared with
+    /// them.
     #[must_use]
     pub fn without_remembering(self) -> Self {
         Self { remembers: false, ..self }
     }
 
-    /// Sets the new repositories that reviewers have accepted, each with its package. Releases that name one are searched for there.
+    /// Sets the repository moves that reviewers have approved, as pairs of a package and its new repository URL.
+    ///
+    /// If a release names an approved repository, its commit is searched for in that repository.
     pub fn accept_moves(&self, moves: Vec<(Purl, String)>) {
         self.definitions.moves.replace(moves);
     }
 
-    /// What this machine remembers about the earlier releases of a package.
+    /// Returns the store in which this machine remembers the latest trusted release of a package.
     pub fn memory(&self, package: &Purl) -> Memory<'_> {
         Memory::in_folder(&self.memory_folder, package, self.services.registries.get(package.package_type()).map(String::as_str))
     }
 
-    /// What this machine remembers about the earlier releases of a release file or container image.
+    /// Returns the store in which this machine remembers the latest reproduced release of a release file or container image.
     pub fn origin_memory(&self, package: &Purl) -> OriginMemory<'_> {
         OriginMemory::in_folder(&self.memory_folder, package)
     }
@@ -128,7 +131,7 @@ impl Inspector {
         self.pypi.files(package).await.map_err(InspectError::list(package))
     }
 
-    /// Finds the version that a package client would install if no version is asked for.
+    /// Returns the version that a package manager would install if the user did not specify a version.
     pub async fn newest_version(&self, package: &Purl) -> Result<String, InspectError> {
         let package = &without_secret(package);
         let newest = match package.kind() {
@@ -142,9 +145,10 @@ impl Inspector {
         newest.map_err(InspectError::list(package))
     }
 
-    /// Compares one published file with its repository and its earlier releases. Without `file`, the ecosystem chooses the file.
+    /// Compares one published file with its repository and its earlier releases.
     ///
-    /// The future is boxed so that the inspection is compiled once, in this crate, instead of in every caller.
+    /// If `file` is `None`, the default file of the package's ecosystem is inspected. The future is boxed so that the inspection code is
+    /// compiled once, in this crate, instead of in every caller.
     pub fn inspect<'a>(&'a self, package: &'a Purl, file: Option<FileName>) -> BoxFuture<'a, Result<Inspection, InspectError>> {
         Box::pin(async move {
             let (package, file) = chosen_file(&without_secret(package), file).map_err(|error| InspectError::list(package)(error.into()))?;
@@ -183,7 +187,7 @@ impl Inspector {
         }
     }
 
-    /// Finds and downloads a release's file, and applies the release's definition if it has one.
+    /// Finds and downloads a release's file, and applies the settings from the release's reviewed definition, if there is one.
     async fn look_up<R: Registry>(&self, registry: &R, package: &Purl, file: Option<&FileName>) -> Result<Found<R::Facts>, InspectError> {
         let listed = registry.list(package, file).await.map_err(InspectError::list(package))?;
         let fetched = match listed.reason_to_skip() {

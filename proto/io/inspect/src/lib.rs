@@ -1,14 +1,14 @@
 //! Compares a published package with its repository and its earlier releases, without running any of its code.
 //!
-//! This crate reads registries and git, and hands the facts to `quorate-rules`, which makes every decision. It knows nothing about
-//! sandboxes, keys or peers, and it works on Linux, macOS and Windows. Start at [`Inspector::inspect`].
+//! This crate reads registries and git repositories, and passes the facts to `quorate-rules`, which makes every decision. This crate knows
+//! nothing about sandboxes, keys or peers, and it works on Linux, macOS and Windows. Start at [`Inspector::inspect`].
 //!
 //! An inspection passes through the modules in this order:
 //!
 //! 1. [`registry`] finds and downloads the package, and lists its other releases.
 //! 2. [`git`] searches the repository for the release's commit.
 //! 3. [`comparison`] compares the package with that commit and with earlier releases.
-//! 4. [`inspector`] asks the judge for the conclusion, and returns an [`Inspection`].
+//! 4. [`inspector`] asks `quorate-rules` for the conclusion, and returns an [`Inspection`].
 //!
 //! The rebuild engine takes the [`SourceComparison`](comparison::SourceComparison) of step 3 as its input.
 //!

@@ -1,5 +1,6 @@
-//! Remembers the latest release with a commit of each package, release file and image. Whoever can upload a release can often
-//! delete the earlier ones too.
+//! Remembers, for each package, release file and container image, the latest release whose commit is known.
+//!
+//! An attacker who can upload a release can often delete the earlier releases too. The local record keeps a release to compare with.
 
 use std::borrow::Cow;
 use std::io;
@@ -13,13 +14,13 @@ use quorate_rules::releases::baseline::Baseline;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-/// A release with a commit, as later releases need it.
+/// A release whose commit is known, with the data that is needed to compare later releases with it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PreviousRelease {
-    /// Its version.
+    /// The release's version.
     pub version: String,
-    /// The published file.
+    /// The name of the published file.
     pub file: FileName,
     /// SHA-256 of the file.
     pub digest: Digest,
@@ -32,28 +33,28 @@ pub struct PreviousRelease {
     /// The commit's tag, if it has one.
     #[serde(default)]
     pub tag: Option<String>,
-    /// How the commit is tied to the release.
+    /// Whether the release was matched to the commit by version or only by content.
     pub tie: CommitMatch,
-    /// The members.
+    /// The summary of the release's files that later releases are compared with.
     pub baseline: Baseline,
 }
 
-/// The last release of a release file or image that was reproduced.
+/// The most recent reproduced release of a release file or container image.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct Origin {
-    /// The repository that has its commit.
+    /// The repository that has the release's commit.
     pub repository: String,
-    /// Its version.
+    /// The release's version.
     pub version: String,
-    /// The time of its commit, in seconds since 1970.
+    /// The time of the release's commit, in Unix seconds.
     pub committed_at: Option<i64>,
-    /// What its provenance was worth, if it had any.
+    /// The verification status of the release's provenance, or `None` if the release had no provenance.
     pub provenance: Option<Standing>,
 }
 
-/// Version 1 of an [`Origin`]. It does not say whether the provenance was verified.
+/// Version 1 of the stored format of [`Origin`]. It records whether there was provenance, but not whether the provenance was verified.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct OriginV1 {
@@ -63,14 +64,14 @@ struct OriginV1 {
     was_attested: bool,
 }
 
-/// The place for one package of one registry.
+/// The store for the remembered release of one package in one registry.
 #[derive(Debug)]
 pub struct Memory<'a> {
     folder: Cow<'a, MemoryFolder>,
     name: String,
 }
 
-/// The place for one release file or image.
+/// The store for the remembered release of one release file or container image.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct OriginMemory<'a> {
@@ -79,12 +80,14 @@ pub struct OriginMemory<'a> {
 }
 
 impl<'a> Memory<'a> {
-    /// The place for a package in an engine without a data folder. `registry` is the configured address, if there is one.
+    /// Returns the store for `package` inside the cache, for use when there is no data directory.
+    ///
+    /// `registry` is the configured registry URL, if there is one.
     pub fn of(cache: &'a Cache, package: &Purl, registry: Option<&str>) -> Self {
         Self::new(Cow::Owned(MemoryFolder::in_cache(cache)), package, registry)
     }
 
-    /// The place for a package in this folder.
+    /// Returns the store for `package` in `folder`. `registry` is the configured registry URL, if there is one.
     pub fn in_folder(folder: &'a MemoryFolder, package: &Purl, registry: Option<&str>) -> Self {
         Self::new(Cow::Borrowed(folder), package, registry)
     }
@@ -94,22 +97,22 @@ impl<'a> Memory<'a> {
         Self { folder, name: format!("precedent-1-{}", Digest::of(key.as_bytes()).to_hex()) }
     }
 
-    /// The remembered release.
+    /// Returns the remembered release, or `None` if no release is remembered or its file is damaged.
     pub fn read(&self) -> io::Result<Option<PreviousRelease>> {
         read(&self.folder, &self.name)
     }
 
-    /// The remembered release. `None` also if the disk fails.
+    /// Returns the remembered release like [`Self::read`], but returns `None` instead of an I/O error.
     pub fn recall(&self) -> Option<PreviousRelease> {
         self.read().ok().flatten()
     }
 
-    /// Remembers this release, or none, whatever was remembered before.
+    /// Overwrites the remembered release unconditionally. Passing `None` deletes it.
     pub fn replace(&self, previous_release: Option<&PreviousRelease>) -> io::Result<()> {
         replace(&self.folder, &self.name, previous_release)
     }
 
-    /// Remembers a release, unless a later one is remembered.
+    /// Remembers a release, unless the release that is already remembered was published later.
     pub fn keep(&self, previous_release: &PreviousRelease) -> io::Result<()> {
         if self.read()?.is_some_and(|known| known.published_at > previous_release.published_at) {
             return Ok(());
@@ -124,14 +127,16 @@ impl Origin {
         Self { repository, version, committed_at, provenance }
     }
 
-    /// Whether a release with a commit of this time comes after it. A release without a commit does.
+    /// Returns whether this release is no newer than another release whose commit was made at `committed_at`.
+    ///
+    /// If the other release has no commit time, it is treated as the newer release.
     pub fn precedes(&self, committed_at: Option<i64>) -> bool {
         committed_at.is_none() || self.committed_at <= committed_at
     }
 }
 
 impl From<OriginV1> for Origin {
-    /// Takes any provenance as verified: one needless flag is better than a missed one.
+    /// Treats any recorded provenance as verified, because a false positive is better than a missed trust downgrade.
     fn from(old: OriginV1) -> Self {
         let provenance = old.was_attested.then_some(Standing::Verified);
         Self { repository: old.repository, version: old.version, committed_at: old.committed_at, provenance }
@@ -139,14 +144,16 @@ impl From<OriginV1> for Origin {
 }
 
 impl<'a> OriginMemory<'a> {
-    /// The place in this folder. Of the qualifiers only `repository_url` is a part of the name: the others change with each job.
+    /// Returns the store for `package` in `folder`.
+    ///
+    /// The only package URL qualifier that is part of the key is `repository_url`, because the other qualifiers change with each job.
     pub fn in_folder(folder: &'a MemoryFolder, package: &Purl) -> Self {
         let bare = Purl::of(package.package_type(), &package.path(), None).unwrap_or_else(|_| package.without_version());
         let name = package.qualifier("repository_url").into_iter().fold(bare, Purl::in_repository);
         Self { folder, key: Digest::of(name.to_string().as_bytes()).to_hex() }
     }
 
-    /// The remembered release.
+    /// Returns the remembered release, falling back to a file in version 1 of the format.
     pub fn read(&self) -> io::Result<Option<Origin>> {
         match read(self.folder, &self.name(2))? {
             Some(origin) => Ok(Some(origin)),
@@ -154,13 +161,13 @@ impl<'a> OriginMemory<'a> {
         }
     }
 
-    /// Remembers this release, or none, whatever was remembered before.
+    /// Overwrites the remembered release unconditionally. Passing `None` deletes it.
     pub fn replace(&self, origin: Option<&Origin>) -> io::Result<()> {
         replace(self.folder, &self.name(2), origin)?;
         self.folder.remove(&self.name(1))
     }
 
-    /// Remembers a release, unless a later one is remembered.
+    /// Remembers a release, unless the release that is already remembered has a later commit.
     pub fn keep(&self, origin: &Origin) -> io::Result<()> {
         if self.read()?.is_some_and(|known| !known.precedes(origin.committed_at)) {
             return Ok(());
@@ -173,7 +180,10 @@ impl<'a> OriginMemory<'a> {
     }
 }
 
-/// A damaged file counts as missing. Earlier programs did not flush these files, and wrote `null` for no release.
+/// Reads a remembered release from the file `name`. A damaged file is treated as missing.
+///
+/// Files written by older versions of this program may be incomplete, because they were not flushed, or may contain `null` for "no
+/// release".
 fn read<T: DeserializeOwned>(folder: &MemoryFolder, name: &str) -> io::Result<Option<T>> {
     let Some(bytes) = folder.read(name)? else { return Ok(None) };
     Ok(serde_json::from_slice(&bytes).unwrap_or_else(|error| {

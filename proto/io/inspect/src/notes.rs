@@ -1,4 +1,4 @@
-//! Small facts about other hosts that the node keeps in its cache. Losing one only makes the node ask or wait again.
+//! Stores small facts about remote hosts in the cache. Losing such a note is harmless: it only causes another request or another wait.
 
 use std::time::{Duration, SystemTime};
 
@@ -8,19 +8,21 @@ use quorate_registries::secret::redacted;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-/// How long a refusal must last until it counts as an answer, and how often it must be seen. Two short outages are not enough.
+/// How long a host must keep refusing a request before the refusal is treated as permanent.
+///
+/// The refusal must also be seen [`SIGHTINGS_MIN`] times, so that two short outages a day apart are not enough.
 const LASTING: Duration = Duration::from_hours(24);
 const SIGHTINGS_MIN: u32 = 4;
-/// Refusals that are nearer to each other count as one.
+/// The minimum time between two refusals for them to be counted separately.
 const SIGHTINGS_APART: Duration = Duration::from_hours(1);
 
-/// The place of one fact. Each user has their own.
+/// The cache entry for one fact. Each operating system user has separate entries.
 pub(crate) struct Note<'a> {
     cache: &'a Cache,
     name: String,
 }
 
-/// How long an address has refused, without an answer in between.
+/// The record of an unbroken series of refusals from one URL: when the series began, when it last grew, and how long it is.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 struct Refusals {
     first: Timestamp,
@@ -29,7 +31,7 @@ struct Refusals {
 }
 
 impl<'a> Note<'a> {
-    /// The fact of this kind about an address or a name.
+    /// Returns the note of the given `kind` about `subject`, which is a URL or a name.
     pub(crate) fn of(cache: &'a Cache, kind: &'static str, subject: &str) -> Self {
         let subject = Digest::of(redacted(subject).as_bytes()).to_hex();
         Self { cache, name: format!("{kind}-{}-{subject}", quorate_registries::owner::user_id()) }
@@ -47,11 +49,13 @@ impl<'a> Note<'a> {
     }
 
     pub(crate) fn remove(&self) {
-        // Mostly there is none.
+        // The error is ignored because the note usually does not exist.
         let _ = std::fs::remove_file(self.cache.derived(&self.name));
     }
 
-    /// Counts a refusal. Returns whether the refusals have lasted for a day. An answer must [remove](Self::remove) the note.
+    /// Records a refusal, and returns whether refusals have been seen often enough, and for long enough, to be treated as permanent.
+    ///
+    /// When a request succeeds, the caller must [remove](Self::remove) the note to reset the count.
     pub(crate) fn count_refusal(&self, now: Timestamp) -> bool {
         let refusals = match self.read::<Refusals>() {
             Some(known) if now < known.last.plus(SIGHTINGS_APART) => known,

@@ -23,7 +23,7 @@ static PINNED: LazyLock<Trust> = LazyLock::new(|| Trust::of(&Signers::default())
 pub(crate) struct TrustedSigners(Mutex<Option<(Signers, Arc<Trust>)>>);
 
 impl Inspector {
-    /// Replaces the signers whose provenance verifies. After an error, the ones before stay.
+    /// Sets the signers whose provenance is trusted. If this fails, the previous signers remain in effect.
     pub fn accept_signers(&self, signers: &Signers) -> Result<(), TrustError> {
         let mut accepted = self.signers.0.lock().unwrap_or_else(PoisonError::into_inner);
         if *signers == Signers::default() {
@@ -34,7 +34,9 @@ impl Inspector {
         Ok(())
     }
 
-    /// Reads and verifies the best provenance of a file in these documents. `repository` is that of the package, if it is known.
+    /// Verifies the provenance of the file `subject` in `documents`, and returns the best claim. Returns `None` if `documents` is empty.
+    ///
+    /// `repository` is the URL of the package's repository, if it is known.
     pub fn claim_for(&self, documents: &[impl AsRef<[u8]>], subject: Subject<'_>, repository: Option<&str>) -> Option<Claim> {
         let accepted = self.signers.0.lock().unwrap_or_else(PoisonError::into_inner).as_ref().map(|(_, trust)| Arc::clone(trust));
         documents.first().and_then(|_| examine_for(documents, subject, accepted.as_deref().unwrap_or_else(|| &PINNED), repository))
@@ -57,8 +59,9 @@ impl Inspector {
         })
     }
 
-    /// Downloads the provenance that a registry lists. The inner error says why there will never be any. An outer error is
-    /// temporary, so the job is tried again.
+    /// Downloads the provenance document that a registry lists.
+    ///
+    /// The inner error explains why the document is permanently unavailable. The outer error is a temporary failure, so the job is retried.
     async fn listed_document(&self, attestation: &Attestation, package: &Purl) -> Result<Result<Vec<u8>, String>, InspectError> {
         match attestation.document(&self.services.http).await {
             Ok(Some(document)) => Ok(Ok(document.into())),
@@ -68,9 +71,10 @@ impl Inspector {
         }
     }
 
-    /// Records that a release has dropped its provenance, if the previous release had provenance that verifies.
+    /// Returns a "provenance was dropped" record if the previous release had provenance.
     ///
-    /// The caller replaces the record if the release's own provenance verifies. `established` are the package's known repositories.
+    /// If this release lists provenance too, the record is returned only if the previous release's provenance verifies, and the caller
+    /// replaces the record if this release's provenance verifies as well. `established` holds the URLs of the package's known repositories.
     pub(crate) async fn dropped_provenance(
         &self,
         artifact: &Artifact,
@@ -97,7 +101,7 @@ impl Inspector {
     }
 }
 
-/// The digests by which provenance may name a file: its SHA-256, and the SHA-512 that npm uses.
+/// Returns the hex digests by which provenance may identify a file: its SHA-256, and the SHA-512 that npm uses.
 pub async fn subject_digests(path: &Path, sha256: Digest) -> Vec<String> {
     let sha512 = tokio::fs::read(path).await.map(|bytes| HEXLOWER.encode(&Sha512::digest(bytes)));
     [sha256.to_hex()].into_iter().chain(sha512).collect()

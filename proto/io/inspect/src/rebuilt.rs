@@ -1,4 +1,4 @@
-//! Compares the published file with the rebuilt one, and describes the outcome for a result.
+//! Compares a published file with its rebuild, and summarizes the outcome for a rebuild attestation.
 
 use std::path::Path;
 
@@ -15,18 +15,18 @@ use quorate_rules::report::clip;
 use crate::error::InspectError;
 use crate::release::Release;
 
-/// The outcome of a comparison.
+/// The result of comparing a published file with its rebuild.
 #[derive(Clone, Debug)]
 pub struct Comparison {
-    /// The outcome in the result.
+    /// The outcome to record in the rebuild attestation.
     pub outcome: Outcome,
-    /// Structural faults, up to the number that a result lists.
+    /// The structural faults found in the archives, truncated to the number that a rebuild attestation can list.
     pub anomalies: Vec<Anomaly>,
-    /// The full report as JSON, if the files differ. The outcome has its digest.
+    /// The full report as JSON, if the files differ. `outcome` contains the digest of this report.
     pub report: Option<Vec<u8>>,
 }
 
-/// Compares a release with the rebuilt file that the cache has under the digest `rebuilt`.
+/// Compares a release's published file with the rebuilt file that is stored in the cache under the digest `rebuilt`.
 pub async fn compare_cached(cache: &Cache, release: &Release<()>, rebuilt: Digest) -> Result<Comparison, InspectError> {
     let release = release.clone();
     let rebuilt = cache.get(rebuilt);
@@ -38,8 +38,8 @@ pub async fn compare_cached(cache: &Cache, release: &Release<()>, rebuilt: Diges
 
 /// Compares the files at two paths. Blocks the thread, and reads both files into memory.
 ///
-/// `digest` belongs to the published file. Other bytes at its path are an error, because the result would then be about
-/// another file.
+/// `digest` is the expected digest of the published file. A mismatch is an error, because the attestation would otherwise describe a
+/// different file than the one that it names.
 pub fn compare(published: &Path, digest: Digest, rebuilt: &Path, file_name: &str) -> std::io::Result<Comparison> {
     let (published, rebuilt) = (std::fs::read(published)?, std::fs::read(rebuilt)?);
     if Digest::of(&published) != digest {
@@ -60,7 +60,7 @@ pub fn compare(published: &Path, digest: Digest, rebuilt: &Path, file_name: &str
     })
 }
 
-/// Longest name of a member in a result. The report has the full name.
+/// The maximum length of a file's path in a rebuild attestation, in bytes. The report has the full path.
 const MEMBER_BYTES_MAX: usize = 1 << 10;
 
 fn summarized(comparison: quorate_normalize::Comparison) -> Comparison {
@@ -92,7 +92,7 @@ fn listed(mut anomalies: Vec<Anomaly>) -> Vec<Anomaly> {
     anomalies
 }
 
-/// Selects the differences for a result. Executable members come first, because they matter most.
+/// Selects the differences to list in a rebuild attestation. Files with executable code come first, because they matter most.
 fn code_first(differences: &[MemberDifference]) -> Vec<quorate_proto::comparison::Difference> {
     let mut members: Vec<_> = differences.iter().map(|difference| difference.difference.clone()).collect();
     for difference in &mut members {
@@ -103,7 +103,7 @@ fn code_first(differences: &[MemberDifference]) -> Vec<quorate_proto::comparison
     members
 }
 
-/// Encodes the report as evidence. If it is too large, it omits first the diffs and then members.
+/// Encodes the comparison report as JSON. If the report is too large, the diffs are dropped first, and then entries of its lists.
 fn report_bytes(comparison: &quorate_normalize::Comparison) -> Vec<u8> {
     let mut report = comparison.clone();
     let mut bytes = to_json(&report);

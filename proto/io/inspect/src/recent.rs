@@ -1,6 +1,6 @@
-//! Keeps recent answers in memory, under the digest of everything that they depend on.
+//! An in-memory cache for recently computed values. Each key is a digest of all inputs that the value depends on.
 //!
-//! The account of a release and its rebuild ask the same questions, and so do the packages of one repository.
+//! The cache helps because a release's source comparison and its rebuild need the same values, and so do packages that share a repository.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -8,7 +8,10 @@ use std::time::{Duration, Instant};
 
 use quorate_proto::Digest;
 
-/// Answers of one kind. When they would exceed their limit, or the first is too old, all are forgotten.
+/// A size-limited cache for values of one type.
+///
+/// Entries are not evicted one by one. An insertion clears the whole cache if it would exceed the size limit, or if the oldest entry has
+/// reached the maximum age.
 pub struct Recent<T> {
     bytes_max: usize,
     age_max: Duration,
@@ -18,7 +21,7 @@ pub struct Recent<T> {
 struct Kept<T> {
     answers: BTreeMap<Digest, T>,
     used_bytes: usize,
-    /// When the first answer was kept.
+    /// When the oldest entry was inserted.
     since: Option<Instant>,
 }
 
@@ -27,20 +30,26 @@ impl<T> Kept<T> {
 }
 
 impl<T: Clone> Recent<T> {
+    /// Creates an empty cache that holds up to `bytes_max` bytes and has no maximum age.
     pub const fn new(bytes_max: usize) -> Self {
         Self::brief(bytes_max, Duration::MAX)
     }
 
-    /// For answers that are cheap to get again. Only a burst of work takes them to their limit.
+    /// Creates an empty cache that is also cleared by the first insertion after its oldest entry has reached `age_max`.
+    ///
+    /// Use this for values that are cheap to compute again. The cache then reaches its size limit only during a burst of work.
     pub const fn brief(bytes_max: usize, age_max: Duration) -> Self {
         Self { bytes_max, age_max, kept: Mutex::new(Kept::NOTHING) }
     }
 
+    /// Returns a clone of the value that is cached under the key `question`, if there is one.
     pub fn get(&self, question: Digest) -> Option<T> {
         self.kept().answers.get(&question).cloned()
     }
 
-    /// Keeps an answer that points to `size_bytes` of memory.
+    /// Caches `answer` under the key `question`. `size_bytes` is the heap memory that the value uses.
+    ///
+    /// A value that is larger than the whole cache is not stored.
     pub fn keep(&self, question: Digest, answer: T, size_bytes: usize) {
         let size_bytes = size_bytes + size_of::<(Digest, T)>();
         let kept = &mut *self.kept();

@@ -12,7 +12,7 @@ use crate::git::address::repository;
 use crate::git::{GitAccess, Wanted};
 use crate::source::{Candidate, ResolveError};
 
-/// Another name for `golang` among the configured registries.
+/// An alias for `golang` as a key in the map of configured registries.
 pub const GO_PROXY: &str = "go";
 
 /// Access to registries and repositories. Cloning it is cheap.
@@ -31,12 +31,14 @@ pub struct Services {
 }
 
 impl Services {
-    /// The registry that is configured for a package type, if there is one.
+    /// Returns the URL of the registry that is configured for a package type, if there is one.
     pub(crate) fn configured(&self, kind: PackageType) -> Option<&str> {
         self.registries.get(kind.as_str()).map(String::as_str)
     }
 
-    /// Searches repositories for the source. Tries first the commit that the publisher has attested.
+    /// Searches git repositories for a release's commit, and tries the commit in the publisher's attestation first.
+    ///
+    /// `later` supplies fallback repository URLs, such as those that a later release names.
     pub async fn in_git(
         &self,
         wanted: Wanted<'_>,
@@ -45,7 +47,8 @@ impl Services {
     ) -> Result<Vec<Candidate>, ResolveError> {
         let attested = match attestation {
             Some(attestation) => match attestation.source(&self.http).await {
-                // Without the attested commit the node might build another one than its peers.
+                // Fail instead of searching without the attested commit, because this node might then build a different commit than other
+                // nodes do.
                 Err(error) if error.is_temporary() => return Err(error.into()),
                 answer => answer.ok().flatten(),
             },
@@ -57,13 +60,14 @@ impl Services {
         let repositories: Vec<_> = std::iter::once(&address).chain(others).cloned().collect();
         let wanted = Wanted { repositories: &repositories, commit: Some(&commit), ..wanted };
         let mut candidates = self.git.candidates_or_later(&wanted, later, &self.cache).await?;
-        // Other commits may contain more of the published files. Then the builds of both show the contradiction.
+        // Put the attested commit first, even if another commit contains more of the published files. Building both commits then reveals
+        // that the attestation contradicts the package.
         candidates.sort_by_key(|candidate| candidate.source.commit.as_ref() != Some(&commit));
         Ok(candidates)
     }
 }
 
-/// The Go module proxy among the configured registries, under either of its names.
+/// Returns the URL of the configured Go module proxy, which may be listed under the key `go` or `golang`.
 pub fn go_proxy(registries: &BTreeMap<String, String>) -> Option<&str> {
     [GO_PROXY, PackageType::Golang.as_str()].into_iter().find_map(|key| registries.get(key)).map(String::as_str)
 }

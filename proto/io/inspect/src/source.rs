@@ -1,12 +1,13 @@
-//! Finds the source of a release: a list of candidates, the most trustworthy first.
+//! Types for the possible sources of a release. A search returns a list of candidates, with the most trustworthy first.
 //!
-//! A source can come from three places, called tiers: the project's repository, a signed Debian source archive, and the
-//! published source distribution. The next tier is tried only if the earlier ones did not reproduce the file.
+//! A source can come from three places, called tiers: the project's repository, a signed Debian source archive, and the published source
+//! distribution. The next tier is tried only if the earlier tiers did not reproduce the file.
 //!
-//! Cheap checks (right package, right version) come before any build. The result says *how* the source was found.
+//! Cheap checks (right package, right version) come before any build. The rebuild attestation records *how* the source was found.
 
 use std::path::PathBuf;
 
+/// The former name of [`SourceTier`].
 pub use SourceTier as Rung;
 use quorate_proto::result::{FoundBy, Source, SourceKind};
 use quorate_proto::{Digest, FileName};
@@ -18,10 +19,10 @@ use crate::git::repository::{GitError, Repository};
 use crate::registry::pypi::manifest::ManifestError;
 use crate::tarball::{self, UnpackError};
 
-/// Largest accepted source archive, in bytes.
+/// The maximum size of a source archive, in bytes.
 pub const SOURCE_BYTES_MAX: u64 = 512 << 20;
 
-/// A place to look for sources. The most trustworthy comes first.
+/// A place to look for a release's source. The variants are ordered from most to least trustworthy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SourceTier {
     /// A commit of the project's repository.
@@ -32,10 +33,8 @@ pub enum SourceTier {
     Index,
 }
 
-/// The former name of [`SourceTier`].
-
 impl SourceTier {
-    /// A short name for people.
+    /// Returns a short name to show to users.
     pub fn name(self) -> &'static str {
         match self {
             Self::Git => "git",
@@ -45,25 +44,25 @@ impl SourceTier {
     }
 }
 
-/// A possible source.
+/// A commit or archive that a release may have been built from.
 #[derive(Clone, Debug)]
 pub struct Candidate {
-    /// The source as the result names it.
+    /// The description of the source that is recorded in a rebuild attestation.
     pub source: Source,
-    /// Its files.
+    /// Where the source's files are on this machine.
     pub material: Material,
-    /// The time of the commit or archive in Unix seconds, if it has one.
+    /// The time of the commit or archive in Unix seconds, if it is known.
     pub time: Option<i64>,
-    /// The address that served its bytes, if it differs from the source's own.
+    /// The URL that the source was actually fetched from, such as a mirror, if it differs from the URL in `source`.
     pub fetched_from: Option<String>,
-    /// The package's folder in the source, if the search found it. Empty for the top folder.
+    /// The package's directory within the source, if the search found it. An empty path means the root directory.
     pub directory: Option<PathBuf>,
     /// Parts that the source references but does not contain.
     pub lacks: Vec<Lack>,
 }
 
 impl Candidate {
-    /// A candidate that is downloaded, and that its digest identifies.
+    /// Creates a candidate for a downloaded source, which is identified by its digest instead of by a commit.
     pub fn downloaded(kind: SourceKind, uri: String, digest: Digest, found_by: FoundBy, material: Material) -> Self {
         let digest = Some(digest);
         let source = Source {
@@ -85,19 +84,19 @@ impl Candidate {
 /// A part that a source references but does not contain.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Lack {
-    /// A submodule at this path. It belongs to another repository.
+    /// The submodule at this path is missing. Its files are in another repository.
     #[error("submodule {0} is missing")]
     Submodule(String),
-    /// A file whose content is in large-file storage (git-lfs).
+    /// The content of the file at this path is missing, because it is stored in Git LFS.
     #[error("large-file content of {0} is missing")]
     LargeFile(String),
-    /// A file whose content the repository does not have.
+    /// The repository lists a file at this path, but does not have its content.
     #[error("the repository lacks the content of {0}")]
     Content(String),
 }
 
 impl Lack {
-    /// The same part, seen from above the folder `path`.
+    /// Prefixes the path of the missing part with the directory `path`. For example, `a.bin` below `vendor` becomes `vendor/a.bin`.
     pub(crate) fn below(self, path: &str) -> Self {
         let below = |inner| format!("{path}/{inner}");
         match self {
@@ -108,7 +107,7 @@ impl Lack {
     }
 }
 
-/// The files of a candidate, on this machine.
+/// The location of a candidate's files on this machine.
 #[derive(Clone, Debug)]
 pub enum Material {
     /// A commit of a repository on this machine.
@@ -117,28 +116,28 @@ pub enum Material {
         repository: Repository,
         /// The commit.
         commit: String,
-        /// Its submodules, as far as they could be had. A submodule comes before those inside of it.
+        /// The submodules of the commit that could be fetched. Each submodule is listed before the submodules nested in it.
         submodules: Vec<Submodule>,
     },
     /// An archive on this machine.
     Archive {
-        /// Its path.
+        /// The path of the archive.
         path: PathBuf,
-        /// Its name. The ending tells the compression.
+        /// The archive's file name, whose extension determines the compression format.
         name: String,
     },
     /// Named files that the build itself unpacks, such as the parts of a Debian source package.
     Files(Vec<(FileName, PathBuf)>),
 }
 
-/// A candidate after its files were written to a folder.
+/// A candidate whose files have been written to a directory.
 #[derive(Clone, Debug)]
 pub struct LaidOut<M> {
-    /// The folder of the package inside the tree; empty for the tree itself.
+    /// The package's directory, relative to the root of the source tree. Empty if the package is at the root.
     pub folder: PathBuf,
     /// Facts about the package, from its manifests.
     pub manifest: M,
-    /// The candidate's time in Unix seconds, if it has one.
+    /// The time of the candidate's commit or archive in Unix seconds, if it is known.
     pub time: Option<i64>,
 }
 
@@ -148,13 +147,13 @@ pub enum ResolveError {
     /// There is no source. The text says why.
     #[error("{0}")]
     None(String),
-    /// No repository has the source. Each has a named reason.
+    /// None of the repositories has the source. The value lists the reason for each repository.
     #[error(transparent)]
     Missing(crate::git::Misses),
     /// The source could not be downloaded.
     #[error("cannot download the source")]
     Registry(#[from] RegistryError),
-    /// An index lists the source, and its registry does not have it.
+    /// An index lists the source, but the registry does not serve it.
     #[error("the registry does not have the source that it lists")]
     Absent(#[source] RegistryError),
     /// Git failed.
@@ -166,7 +165,7 @@ pub enum ResolveError {
     /// The source does not belong to this release.
     #[error("the source does not fit the release")]
     Manifest(#[from] ManifestError),
-    /// A signed index of Debian is not valid or cannot be read.
+    /// A signed Debian index is invalid or cannot be read.
     #[error("cannot use Debian's source index")]
     Debian(#[from] DebianError),
     /// The source could not be written to disk.
@@ -175,17 +174,17 @@ pub enum ResolveError {
 }
 
 impl ResolveError {
-    /// The error of a download that an index lists.
+    /// Converts the error from downloading a source that an index lists. "Not found" becomes [`Self::Absent`].
     pub fn of_listed(error: RegistryError) -> Self {
         if matches!(error, RegistryError::NotFound { .. }) { Self::Absent(error) } else { Self::Registry(error) }
     }
 
-    /// Whether a registry contradicts its own index: see [`RegistryError::is_contradiction`].
+    /// Returns whether a registry contradicts its own index: see [`RegistryError::is_contradiction`].
     pub fn is_contradiction(&self) -> bool {
         matches!(self, Self::Registry(error) | Self::Absent(error) if error.is_contradiction())
     }
 
-    /// Whether the network, a registry or this machine is at fault, so that a retry may succeed.
+    /// Returns whether the network, a registry or this machine is at fault, so that a retry may succeed.
     pub fn is_temporary(&self) -> bool {
         match self {
             Self::Absent(_) | Self::Disk(_) => true,
@@ -197,7 +196,7 @@ impl ResolveError {
         }
     }
 
-    /// Chooses one of two errors. A temporary one wins, because a retry might still find a source.
+    /// Chooses which of two errors to report. A temporary error is preferred, because a retry might still find a source.
     pub fn or(self, other: Self) -> Self {
         if other.is_temporary() && !self.is_temporary() { other } else { self }
     }
@@ -206,7 +205,7 @@ impl ResolveError {
 /// Reasons why Debian's archive cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum DebianError {
-    /// The machine has no mirror or no keys.
+    /// This machine has no Debian mirror configured, or lacks Debian's archive keys.
     #[error("{0}")]
     Absent(String),
 }

@@ -1,6 +1,9 @@
-//! The project's list of files that somebody has reviewed and accepted. SPEC cli: `quorate scan`.
+//! Reads and updates `.quorate-accepted`, the project's list of findings that somebody has reviewed and accepted.
 //!
-//! A line accepts one package with the bytes that were reviewed: `PACKAGE sha256:… suspect`, or `held` for a lesser finding.
+//! Each line accepts one package, and only with the exact contents that were reviewed. A line has the form `PACKAGE sha256:… suspect`, or
+//! ends in `held` for a less serious finding.
+//!
+//! SPEC cli: `quorate scan`.
 
 use std::collections::BTreeSet;
 use std::io::{ErrorKind, Write as _};
@@ -14,25 +17,29 @@ use quorate_report::{Outcome, Row, RowState};
 use quorate_tally::State;
 use quorate_tally::conclusion::Caveat;
 
-/// The list, in the folder in which the audit runs.
+/// The name of the file with the accepted findings. It is read from the current directory.
 pub(crate) const FILE: &str = ".quorate-accepted";
 
-/// One line of the list.
+/// One accepted finding, which is one line of `.quorate-accepted`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Acceptance {
     package: String,
-    /// Stands for what was reviewed: the published files, or else the address and hashes in the dependency file.
+    /// A digest of what was reviewed: the published files or, for a package without a verdict, its version, URL and hashes in the
+    /// dependency file.
     digest: Digest,
-    /// Whether the reviewer knew of an accusation.
+    /// Whether the package was accepted as `suspect`, which means that the reviewer knew it was flagged and not merely held for review.
     is_suspect: bool,
 }
 
-/// All lines of the list.
+/// The contents of `.quorate-accepted`.
 pub(crate) struct Accepted(BTreeSet<Acceptance>);
 
 impl Acceptance {
-    /// The line that would accept a row. `files` are the published files that it judges. `None` if the row passes, or if no review can
-    /// clear it: an advisory names the package, a hash is wrong, or something was not looked at.
+    /// Returns the line that would accept the finding in a report row. `files` holds the digests of the published files that the row
+    /// covers.
+    ///
+    /// Returns `None` if the row already passes, or if a review cannot clear it: an advisory names the package, a hash does not match, or
+    /// part of the package was not checked.
     pub(crate) fn of(row: &Row, entry: &Entry, files: &BTreeSet<Digest>) -> Option<Self> {
         let (digest, is_suspect) = match row.kind().filter(|_| row.outcome >= Outcome::NotEnoughEvidence)? {
             RowState::Verdict(State::Compromised) => return None,
@@ -46,13 +53,13 @@ impl Acceptance {
         Some(Self { package: visible(&row.package), digest, is_suspect })
     }
 
-    /// The command that adds this line. `program` is the command that the user has run.
+    /// Returns the shell command that adds this line to `.quorate-accepted`. `program` is the command that the user ran.
     pub(crate) fn command(&self, program: &str) -> String {
         format!("{program} --accept '{}'", self.to_string().replace('\'', r"'\''"))
     }
 }
 
-/// The digest of the only file, or else one of all their digests.
+/// Returns one digest for a set of files: the file's own digest if there is only one, and otherwise a digest of all their digests.
 fn digest_of_all(files: &BTreeSet<Digest>) -> Option<Digest> {
     let all: Vec<_> = files.iter().flat_map(|digest| *digest.as_bytes()).collect();
     if files.len() > 1 { Some(Digest::of(&all)) } else { files.first().copied() }
@@ -85,7 +92,7 @@ impl FromStr for Acceptance {
 }
 
 impl Accepted {
-    /// Reads the list. Without the file, it is empty.
+    /// Reads `.quorate-accepted`. A missing file is treated as an empty list.
     pub(crate) fn read() -> anyhow::Result<Self> {
         let text = text()?;
         let lines = text.lines().map(|line| line.split(" #").next().unwrap_or_default().trim()).enumerate();
@@ -94,12 +101,13 @@ impl Accepted {
         Ok(Self(read.collect::<anyhow::Result<_>>()?))
     }
 
-    /// Whether the list has this line. Whoever accepted a suspect file has accepted every lesser finding about it.
+    /// Returns whether the finding `wanted` has been accepted. A `suspect` line also accepts a `held` finding for the same package and
+    /// digest.
     pub(crate) fn has(&self, wanted: &Acceptance) -> bool {
         self.0.contains(wanted) || self.0.contains(&Acceptance { is_suspect: true, ..wanted.clone() })
     }
 
-    /// Adds the lines that the list lacks.
+    /// Appends `lines` to `.quorate-accepted`, skipping those that the file already has.
     pub(crate) fn add(mut self, lines: &[Acceptance]) -> anyhow::Result<()> {
         let mut text = text()?.into_bytes();
         if text.last().is_some_and(|last| *last != b'\n') {

@@ -1,4 +1,4 @@
-//! The user's policy and pack, whose advisories, vouches and verdicts an audit obeys.
+//! Loads the user's policy and offline verdict database (the *pack*), which supply the advisories, approvals and verdicts that a scan uses.
 
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
@@ -13,22 +13,22 @@ use quorate_tally::pack::PACK_BYTES_MAX;
 use quorate_tally::policy::POLICY_BYTES_MAX;
 use quorate_tally::{Pack, Policy};
 
-/// The user's policy, with the signed advisories and vouches that it accepts.
+/// The user's policy, with the signed advisories and signed approvals that the policy trusts.
 pub struct Advice {
     /// The policy.
     pub policy: Policy,
-    /// The signed advisories in the pack.
+    /// The signed advisories from the offline verdict database.
     pub advisories: Arc<Advisories>,
-    /// The signed approvals in the pack.
+    /// The signed approvals from the offline verdict database.
     pub vouches: Vec<Arc<VerifiedDeclaration>>,
-    /// The offline verdict database.
+    /// The offline verdict database, if the user passed `--pack`.
     pub pack: Option<Pack>,
 }
 
 impl Advice {
-    /// Reads the policy and the offline verdict database. A user without a policy gets an empty one.
+    /// Reads the policy and the offline verdict database. If the user has no policy file, a policy that trusts no operators is used.
     pub(crate) fn load(policy: Option<&PathBuf>, pack: Option<&PathBuf>) -> anyhow::Result<Self> {
-        // CI services set a variable without a value to an empty text.
+        // Treat an empty variable as unset, because CI services set variables that have no value to the empty string.
         let named = || std::env::var_os("QUORATE_POLICY").filter(|path| !path.is_empty()).map(PathBuf::from);
         let usual = || Some(quorate_audit::user_folder("XDG_CONFIG_HOME", ".config")?.join("policy.toml")).filter(|path| path.exists());
         let Some(path) = policy.cloned().or_else(named).or_else(usual) else {
@@ -45,13 +45,15 @@ impl Advice {
         Ok(Self { policy, advisories: signed.unwrap_or_default(), vouches, pack })
     }
 
-    /// The new repositories that the user's reviewers have accepted, each with its package.
+    /// Returns the repository moves that the user's reviewers have approved, as pairs of a package and its new repository URL.
     pub fn accepted_moves(&self) -> Vec<(Purl, String)> {
         self.policy.accepted_moves(&self.vouches, SystemTime::now().into())
     }
 }
 
-/// Reads one byte more than allowed, so that `parse` refuses a file that is too long.
+/// Reads a file and passes its bytes to `parse`.
+///
+/// At most `bytes_max + 1` bytes are read. The extra byte lets `parse` detect and reject a file that is too long.
 fn read<T>(path: &Path, bytes_max: usize, parse: impl FnOnce(Vec<u8>) -> anyhow::Result<T>) -> anyhow::Result<T> {
     let reading = || format!("reading `{}`", path.display());
     let mut bytes = Vec::new();

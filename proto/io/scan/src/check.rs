@@ -23,20 +23,20 @@ use crate::project::{Checked, Project, Start};
 use compared::{Compared, ComparedRelease};
 use task::Task;
 
-/// What a program can add to a scan. `quorate-node` adds what only a machine with a sandbox has.
+/// Hooks through which a program extends a scan. `quorate-node` uses them to supply data that only a machine with a build sandbox has.
 pub trait Extension {
-    /// The results of earlier rebuilds on this machine. Packages that have one are not compared again.
+    /// Returns the results of earlier rebuilds on this machine. The scan skips packages that already have such a result.
     fn earlier_results(&self, _advice: &Advice) -> anyhow::Result<Option<Box<dyn Findings>>> {
         Ok(None)
     }
 
-    /// A source of Go's default settings, for machines on which Go is not installed.
+    /// Returns a source of Go's default settings, for machines on which Go is not installed.
     fn go_env(&self, _services: &Services) -> Option<GoEnvSource> {
         None
     }
 }
 
-/// Adds nothing.
+/// The default extension, which adds nothing to a scan.
 impl Extension for () {}
 
 /// Runs a scan. Returns `None` if the command only added findings to `.quorate-accepted`.
@@ -55,7 +55,8 @@ pub async fn scan(invocation: Invocation<'_>, extension: &dyn Extension) -> anyh
     let earlier = extension.earlier_results(&project.advice)?;
     let given = Arc::new(project.given(earlier.as_deref())?);
     let mut compared = Compared { releases: BTreeMap::new(), given: Arc::clone(&given), earlier };
-    // A pull request can add a package that only colleagues' machines install, and a comparison works on any machine.
+    // With `--since` and no `--platform`, check the packages of all platforms. A pull request can add a package that is installed only on
+    // colleagues' machines, and a source comparison works on any machine.
     if invocation.options.audit.since.is_some() && invocation.options.audit.platform.is_empty() {
         project.include_other_platforms(&compared);
     }
@@ -76,7 +77,7 @@ pub async fn scan(invocation: Invocation<'_>, extension: &dyn Extension) -> anyh
     Ok(Some(project.report(invocation, checked, || Ok(inspector.clone())).await?.without_builds()))
 }
 
-/// Compares the packages, and adds their results to `compared`.
+/// Runs the source comparisons in `tasks` concurrently, adds their results to `compared`, and returns the packages that failed to finish.
 async fn compare_all(invocation: Invocation<'_>, tasks: Vec<Task>, cache: &Cache, compared: &mut Compared) -> anyhow::Result<Failures> {
     let mut failures = Failures::new();
     if tasks.is_empty() {
@@ -104,13 +105,13 @@ async fn compare_all(invocation: Invocation<'_>, tasks: Vec<Task>, cache: &Cache
 struct Workspace {
     inspector: Inspector,
     cache: Cache,
-    /// The directory of the cache, if the usual one cannot be used. It is removed when the scan ends.
+    /// The temporary directory that holds the cache if the normal cache directory cannot be used. It is removed when the scan ends.
     _temporary: Option<TempDir>,
 }
 
 impl Workspace {
     fn open(invocation: Invocation<'_>, extension: &dyn Extension) -> anyhow::Result<Self> {
-        // The user of a container may have no home directory to write to.
+        // Fall back to a temporary cache, because a user inside a container may have no writable home directory.
         let usual = invocation.sources.cache_dir().and_then(|dir| {
             let unusable = |error| eprintln!("note: nothing is cached, because `{}` cannot be used: {error}", dir.display());
             Cache::open(&dir).map_err(unusable).ok()

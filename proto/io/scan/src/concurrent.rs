@@ -5,7 +5,7 @@ use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use tokio::task::JoinSet;
 
-/// Runs batches of tasks. Use one for a whole command, so that an interrupt between two batches is not lost.
+/// Runs batches of tasks concurrently. Use a single runner for a whole command, so that a Ctrl-C between two batches is not lost.
 pub struct Runner {
     interrupt: BoxFuture<'static, std::io::Result<()>>,
 }
@@ -17,7 +17,7 @@ impl Default for Runner {
 }
 
 impl Runner {
-    /// Starts the tasks in their order, `at_once` at a time, and hands each result to `ended`.
+    /// Runs `tasks` in order, at most `at_once` at a time, and passes each result to `ended`. Fails if the user presses Ctrl-C.
     pub async fn each<T: Send + 'static>(
         &mut self,
         mut tasks: impl Iterator<Item = impl Future<Output = T> + Send + 'static>,

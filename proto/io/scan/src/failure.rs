@@ -1,4 +1,4 @@
-//! Says why a package has no result, and whether `--allow-unknown` may let it pass.
+//! Describes why a package has no result, and whether `--allow-unknown` may let the package pass.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -6,33 +6,34 @@ use std::time::Duration;
 use quorate_inspect::InspectError;
 use quorate_proto::Purl;
 
-/// The packages that have no result.
+/// The packages that have no result, each with the reason.
 pub type Failures = BTreeMap<Purl, Failure>;
 
 /// Why a package has no result.
 #[derive(Clone, Debug)]
 pub struct Failure {
-    /// The reason, for people.
+    /// The error message to show to the user.
     pub text: String,
-    /// Whether the check itself failed, for example because of a server, a full disk or the time limit. Nobody has looked at such a
-    /// package, so no option lets it pass.
+    /// Whether the check itself failed, for example because of a server error, a full disk or the time limit.
+    ///
+    /// The package has not been checked in that case, so no command-line option lets it pass.
     pub is_outage: bool,
 }
 
-/// A reason that lies in the package itself, such as a file that its registry does not have.
+/// An error that is caused by the package itself instead of by an outage, such as a file that the registry does not have.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct PackageProblem(pub String);
 
 impl Failure {
-    /// Classifies an error. It counts as an outage unless it is known to be about the package.
+    /// Classifies an error. Every error is treated as an outage unless it is known to be caused by the package.
     pub fn of(error: &anyhow::Error) -> Self {
         let is_about_package = error.is::<PackageProblem>() || error.downcast_ref::<InspectError>().is_some_and(|error| !error.is_outage());
         Self { text: format!("{error:#}"), is_outage: !is_about_package }
     }
 }
 
-/// The error for a package that has reached its time limit.
+/// Returns the error for a package whose check has reached the time limit.
 pub fn out_of_time(limit: Duration) -> anyhow::Error {
     anyhow::anyhow!(
         "stopped after {} seconds, so it is not known whether the release is sound: pass a longer --time-limit",

@@ -9,10 +9,12 @@ use quorate_proto::{Digest, FileName, PackageType, Purl};
 
 use crate::failure::PackageProblem;
 
-/// A file to check. `None` stands for the release's only or usual file.
+/// The name of a file to check. `None` means the release's only file, or its default file if it has several.
 pub type ChosenFile = Option<FileName>;
 
-/// Chooses the files without asking the registry. Returns `None` for a Python release, whose files only its index knows.
+/// Chooses the files to check without asking the registry.
+///
+/// Returns `None` for a Python release that names no file, because only the package index knows which files the release has.
 pub fn without_index(package: &Purl, entries: &[Entry]) -> anyhow::Result<Option<Vec<ChosenFile>>> {
     let named: BTreeSet<_> = entries.iter().flat_map(Entry::maven_files).collect();
     if !named.is_empty() {
@@ -22,7 +24,9 @@ pub fn without_index(package: &Purl, entries: &[Entry]) -> anyhow::Result<Option
     Ok((!needs_index).then(|| vec![None]))
 }
 
-/// Chooses among the files that a Python index lists. `has_result` says whether all of the given files already have a result.
+/// Chooses the files to check from those that a Python index lists: the files that would be installed and have no result yet.
+///
+/// `has_result` returns whether all files in a set of digests already have a result.
 pub fn among_listed(
     listed: Vec<(FileName, Digest)>,
     entries: &[Entry],
@@ -30,7 +34,8 @@ pub fn among_listed(
     has_result: impl Fn(&BTreeSet<Digest>) -> bool,
 ) -> Result<Vec<ChosenFile>, PackageProblem> {
     if listed.is_empty() && entries.iter().all(|entry| entry.sha256().is_empty()) {
-        // Either the index states no digests, or it lacks the version. Asking for the usual file shows which.
+        // The list is empty either because the index publishes no digests or because it does not have this version. Requesting the default
+        // file tells the two cases apart.
         return Ok(if has_result(installed) { Vec::new() } else { vec![None] });
     }
     if installed.is_empty() {
@@ -43,17 +48,19 @@ pub fn among_listed(
     Ok(wanted.into_iter().filter(|(_, digest)| !has_result(&[*digest].into())).map(|(name, _)| Some(name)).collect())
 }
 
-/// The digests of the files that would be installed. Empty if the release has one file, and that is not pinned by its SHA-256.
+/// Returns the digests of the files that would be installed.
+///
+/// The set is empty if the release has a single file and the dependency file does not pin that file's SHA-256.
 pub fn installed(entries: &[Entry], choice: impl Fn(&Entry) -> Choice) -> BTreeSet<Digest> {
     entries.iter().flat_map(|entry| if entry.has_several_files() { choice(entry).installed } else { entry.sha256() }).collect()
 }
 
-/// Whether the release may have files that the entries do not pin, so that its registry must be asked for the list.
+/// Returns whether the release may have files that `entries` do not pin, in which case the registry must be asked for the list of files.
 pub fn may_have_unpinned(entries: &[Entry]) -> bool {
     entries.iter().any(|entry| entry.has_several_files() && entry.sha256().is_empty())
 }
 
-/// Fails if an outcome says that the file itself could not be had.
+/// Returns an error if `outcome` says that the registry does not serve the published file.
 pub fn require_available(outcome: &Outcome) -> Result<(), PackageProblem> {
     match outcome {
         Outcome::ArtifactUnavailable { summary } => Err(PackageProblem(format!("its registry does not serve the file: {summary}"))),

@@ -1,4 +1,4 @@
-//! What a report needs to know about the packages that were checked, whether by a comparison or by a rebuild.
+//! The interface through which a report reads the results for a project's packages, whether from source comparisons or from rebuilds.
 
 use quorate_lockfile::target::Names;
 use quorate_proto::account::Account;
@@ -7,20 +7,20 @@ use quorate_proto::{Digest, Purl};
 use quorate_report::Look;
 use quorate_tally::conclusion::Conclusion;
 
-/// The results about a project's packages.
+/// The results of checking a project's packages.
 pub trait Findings: Sync {
-    /// The conclusion about each file of a release that has one.
+    /// Returns the conclusions for a release's files. Files without a conclusion are left out.
     fn conclusions(&self, package: &Purl) -> Vec<Conclusion>;
 
-    /// The evidence about one file, if it was checked on this machine.
+    /// Returns the evidence about one file, if the file was checked on this machine.
     fn evidence(&self, package: &Purl, digest: Digest) -> Option<Evidence>;
 
-    /// The names of a release's files, as far as its registry has listed them.
+    /// Returns the names of a release's files, or no names if the registry was not asked to list them.
     fn file_names(&self, _package: &Purl) -> Names {
         Names::default()
     }
 
-    /// How much of a file its commit explains. `None` unless the file was compared without a rebuild.
+    /// Returns how much of a published file its commit explains. Returns `None` unless the file was compared without a rebuild.
     fn look(&self, _package: &Purl, _digest: Digest) -> Option<Look> {
         None
     }
@@ -35,8 +35,8 @@ pub struct Evidence {
     pub source: Option<Source>,
     /// The result of the source comparison.
     pub account: Option<Account>,
-    /// The changed lines of the unexplained files, as JSON.
+    /// The diffs of the files that the source does not explain, as JSON.
     pub report: Option<Vec<u8>>,
-    /// The differences from the rebuilt file, as JSON.
+    /// The differences between the published file and the rebuilt file, as JSON.
     pub differences: Option<Vec<u8>>,
 }

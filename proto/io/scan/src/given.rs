@@ -1,4 +1,7 @@
-//! The verdicts that an audit does not work out itself: those of a team's pack, and without builds those of earlier audits.
+//! Collects the verdicts that already exist before a scan starts, so that their files need not be checked again.
+//!
+//! The verdicts come from a team's offline verdict database (the *pack*) and, in a scan without builds, from earlier rebuilds on this
+//! machine.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,12 +13,14 @@ use quorate_tally::{Disposition, Pack};
 
 use crate::findings::Findings;
 
-/// The conclusions that leave nothing to do here, by release.
+/// The conclusions that already exist for each release. Their files need no further check.
 #[derive(Default)]
 pub struct Given(BTreeMap<Purl, Vec<Conclusion>>);
 
 impl Given {
-    /// Looks up the files of these releases, and the files that they pin. `earlier` counts where the pack has no word against a file.
+    /// Looks up the existing conclusions for `packages`, both by release and by the digests that the dependency files pin.
+    ///
+    /// If both `pack` and `earlier` have a conclusion for a file, the one from `pack` is used, unless only `earlier` flags the file.
     pub(crate) fn of(
         packages: &BTreeMap<Purl, Vec<Entry>>,
         pack: Option<&Pack>,
@@ -36,12 +41,12 @@ impl Given {
         Ok(Self(given))
     }
 
-    /// The files of a release that have a verdict.
+    /// Returns the digests of the release's files that already have a verdict.
     pub fn digests(&self, package: &Purl) -> BTreeSet<Digest> {
         self.files(package).iter().filter(|file| file.artifact.slot.is_of(package)).map(|file| file.artifact.digest).collect()
     }
 
-    /// The given conclusions about a release, completed by this audit's own.
+    /// Returns the existing conclusions for a release, merged with `own`, the conclusions of the current run.
     pub fn with(&self, package: &Purl, own: Vec<Conclusion>) -> Vec<Conclusion> {
         merged(self.files(package), own)
     }
@@ -51,7 +56,8 @@ impl Given {
     }
 }
 
-/// Whether enough operators have examined the file, or one speaks against it.
+/// Returns whether a conclusion from the offline verdict database can replace a local check: enough operators have examined the file, or
+/// the conclusion flags it.
 fn is_decisive(file: &Conclusion) -> bool {
     file.state.is_seen() || is_against(file)
 }
@@ -60,7 +66,7 @@ fn is_against(file: &Conclusion) -> bool {
     file.disposition == Disposition::Violated || file.details.caveat >= Some(Caveat::Accused)
 }
 
-/// Takes one conclusion for each file: the given one, unless only this machine's own speaks against the file.
+/// Merges two lists into one conclusion per file. The conclusion in `given` is preferred, unless only the one in `own` flags the file.
 fn merged(given: &[Conclusion], own: Vec<Conclusion>) -> Vec<Conclusion> {
     let mut all = given.to_vec();
     for own in own {

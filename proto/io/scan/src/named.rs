@@ -10,7 +10,7 @@ use quorate_lockfile::release::{Releases, ReleasesError};
 use quorate_proto::Purl;
 use quorate_proto::version::Versions;
 
-/// What reports show in place of a dependency file for such a package.
+/// The text that reports show instead of a dependency file's name for a package that was named on the command line.
 const COMMAND_LINE: &str = "command line";
 
 /// Separates the arguments that name packages from those that name paths. An existing path always counts as a path.
@@ -29,14 +29,16 @@ pub(crate) fn split(arguments: &[PathBuf]) -> anyhow::Result<(Vec<Releases>, Vec
     Ok((packages, paths))
 }
 
-/// Whether an argument that names no package is more likely a missing file than a package without its registry.
+/// Returns whether an argument that failed to parse as a package is more likely the path of a missing file.
+///
+/// For example, `web/missing.lock` looks like a path, while `chalk@5.3.0` looks like a package that lacks its `npm:` prefix.
 fn looks_like_path(text: &str, error: &ReleasesError) -> bool {
     let has_file_extension = Path::new(text).extension().is_some() && !text.contains('@');
     let has_directory = text.contains(['/', '\\']) && !text.starts_with('@');
     matches!(error, ReleasesError::Registry(_)) && (text == "-" || has_file_extension || has_directory)
 }
 
-/// Makes the item for a named package. Without a version, the registry is asked for the newest one.
+/// Creates the item to scan for a package named on the command line. If no version is given, the registry is asked for the newest.
 pub(crate) async fn item(named: Releases, inspector: &Inspector) -> anyhow::Result<Item> {
     let Releases { package, versions } = named;
     let version = match versions {

@@ -55,7 +55,7 @@ impl ScanOptions {
         self.jobs.or_else(|| std::thread::available_parallelism().ok()).map_or(1, NonZeroUsize::get)
     }
 
-    /// The number of packages to compare at once. It is higher than [`Self::jobs`], because a comparison often waits for a server.
+    /// Returns the number of packages to compare at once. This is twice [`Self::jobs`], because a comparison often waits for a server.
     pub fn comparisons_at_once(&self) -> usize {
         self.jobs().saturating_mul(2)
     }
@@ -67,7 +67,7 @@ impl ScanOptions {
 }
 
 impl Invocation<'_> {
-    /// Whether any report lists the commits of each upgrade, which takes further requests.
+    /// Returns whether any requested report format lists the commits of each upgrade. Fetching those commits takes additional requests.
     pub(crate) fn shows_commits(self) -> bool {
         let mut formats = self.options.audit.report.iter().map(|(format, _)| *format).chain([self.format]);
         formats.any(|format| matches!(format, Format::Markdown | Format::Json))

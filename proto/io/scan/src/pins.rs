@@ -1,4 +1,7 @@
-//! Compares the checksums of npm's lock files with the published file. Results name only its SHA-256, which those files lack.
+//! Compares the checksums in npm lock files with the published file.
+//!
+//! Results identify a file only by its SHA-256, while npm lock files use other algorithms such as SHA-512, so the file must be hashed
+//! again.
 
 use data_encoding::{BASE64, HEXLOWER};
 use quorate_lockfile::Entry;
@@ -6,12 +9,14 @@ use quorate_proto::{Digest, PackageType};
 use quorate_registries::cache::Cache;
 use quorate_registries::integrity::Integrity;
 
-/// Whether an entry pins its file only by such checksums.
+/// Returns whether `entry` is an npm package that is pinned only by checksums other than SHA-256.
 pub(crate) fn has_only_others(entry: &Entry) -> bool {
     entry.purl.as_ref().is_some_and(|purl| purl.kind() == Some(PackageType::Npm)) && !entry.digests.is_empty() && entry.sha256().is_empty()
 }
 
-/// Whether the published file has every checksum of the entry. `None` if the cache lacks the file.
+/// Returns whether the published file matches every checksum in `entry`.
+///
+/// Returns `None` if the file is not in the cache or a checksum cannot be evaluated.
 pub(crate) fn are_kept(entry: &Entry, published: Digest, cache: &Cache) -> Option<bool> {
     let bytes = std::fs::read(cache.get(published)?).ok()?;
     let is_kept = |pinned: &str| {

@@ -1,4 +1,4 @@
-//! Shows on stderr how far an audit is, what it does, and when it will be done.
+//! Shows a scan's progress on stderr: how many packages are done, which are being checked, and the estimated time left.
 
 use std::time::Duration;
 
@@ -6,18 +6,21 @@ use indicatif::{MultiProgress, ProgressBar, ProgressState, ProgressStyle};
 use quorate_proto::Purl;
 use quorate_report::text::plain;
 
-/// Longest outcome that is shown.
+/// The maximum number of characters shown of a package's outcome.
 const WORDS_CHARS_MAX: usize = 80;
 
-/// The progress of an audit. A terminal shows a bar, and below it the packages at work. Elsewhere each package that ends has a line.
+/// The progress display of a scan or audit.
+///
+/// On a terminal, it shows a progress bar above the packages that are being checked. If stderr is not a terminal, [`Self::ended`] prints
+/// one line for each finished package instead.
 pub struct Progress {
     lines: MultiProgress,
     bar: ProgressBar,
-    /// Packages that end at once, and say nothing about the time that the others take.
+    /// The number of packages that need no work. They are left out of the time estimate, because they finish immediately.
     instant: u64,
 }
 
-/// The line of a package at work.
+/// The status line of a package that is being checked. The line disappears when this value is dropped.
 pub struct Line {
     package: Purl,
     bar: ProgressBar,
@@ -37,14 +40,14 @@ impl Progress {
         Self { lines, bar, instant }
     }
 
-    /// Adds the line of a package.
+    /// Adds a status line for `package` below the progress bar.
     pub fn line(&self, package: &Purl) -> Line {
         let bar = self.lines.add(ProgressBar::new_spinner().with_style(style("  {msg} {elapsed}")).with_message(package.to_string()));
         bar.enable_steady_tick(Duration::from_secs(1));
         Line { package: package.clone(), bar }
     }
 
-    /// Counts the account of a package, and prints its alarm.
+    /// Advances the progress bar after a package's source comparison, and prints the warning `alarm` if there is one.
     pub fn accounted(&self, alarm: Option<String>) {
         self.bar.inc(1);
         if let Some(alarm) = alarm {
@@ -52,7 +55,7 @@ impl Progress {
         }
     }
 
-    /// Counts a package, and prints its outcome.
+    /// Advances the progress bar after a package has finished, and prints its outcome, `words`.
     pub fn ended(&self, package: &Purl, words: &str) {
         self.bar.inc(1);
         let words: String = plain(words).chars().take(WORDS_CHARS_MAX).collect();
@@ -77,7 +80,7 @@ impl Drop for Progress {
 }
 
 impl Line {
-    /// Shows what is being done with the package.
+    /// Shows the current `activity` next to the package's name.
     pub fn show(&self, activity: &str) {
         self.bar.set_message(format!("{}  {activity}", self.package));
     }
@@ -93,7 +96,7 @@ fn style(template: &str) -> ProgressStyle {
     ProgressStyle::with_template(template).expect("a constant template")
 }
 
-/// The time that the rest takes, if it goes on as before. Empty before the first package has ended.
+/// Estimates the remaining time from the average speed so far, as text. Returns an empty string until the first package has finished.
 fn time_left(elapsed: Duration, done: u64, all: u64) -> String {
     if done == 0 {
         return String::new();

@@ -1,4 +1,4 @@
-//! Selects the packages of a project that are checked, and makes the report about them.
+//! Selects the packages of a project that need to be checked, and builds the report from their results.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,31 +23,31 @@ use crate::options::Invocation;
 use crate::rows::Rows;
 use crate::{named, pins, review};
 
-/// Releases, each with all entries of dependency files that name it.
+/// A map from each release to all entries in the dependency files that name it.
 pub type Packages = BTreeMap<Purl, Vec<Entry>>;
 
 /// What is left to do once the command line has been read.
 pub enum Start {
-    /// Findings were added to `.quorate-accepted`, and nothing is checked.
+    /// `--accept` added findings to `.quorate-accepted`, so there is nothing to check.
     Accepted,
-    /// The report needs no check, because no package was selected or the packages are only compared with a list.
+    /// The report is already complete, because no package was selected or because `--against` only matches the packages against a list.
     Reported(Box<Report>),
     /// These packages must be checked.
     Selected(Box<Project>),
 }
 
-/// The packages to check, with everything that the project and the user say about them.
+/// The packages to check, together with the project's accepted findings and the user's settings.
 pub struct Project {
     /// The packages, and an item for each line or file that could not be read.
     pub items: Vec<Item>,
-    /// The machines whose files are checked.
+    /// The target platforms, which determine the files of each release that are checked.
     pub target: Target,
     /// The user's policy, advisories and approvals.
     pub advice: Advice,
     pub(crate) accepted: Accepted,
-    /// The npm releases whose checksum has changed since the revision of `--since`.
+    /// The npm releases whose checksum in the lock file has changed since the `--since` revision, while their version has not.
     pub(crate) repinned: BTreeSet<Purl>,
-    /// For each item, the versions that its package had at that revision.
+    /// For each element of `items`, the versions that its package had at the `--since` revision.
     before: Vec<Vec<String>>,
     comparison: Comparison,
 }
@@ -61,7 +61,7 @@ pub struct Checked<'a> {
     pub failures: &'a Failures,
     /// The cache that has the downloaded files.
     pub cache: &'a Cache,
-    /// Whether a package passes that is not verified, as long as its source comparison found nothing.
+    /// Whether a package that no rebuild has verified may pass, provided that its source comparison has no findings.
     pub allows_unverified: bool,
     /// The digest of the policy under which the conclusions were drawn.
     pub policy: Digest,
@@ -120,7 +120,7 @@ impl Project {
         Ok(Self { items, target, advice, accepted, repinned, before, comparison })
     }
 
-    /// Also selects the packages that only other machines install.
+    /// Extends the selection to the packages that are installed only on platforms other than the target.
     pub(crate) fn include_other_platforms(&mut self, findings: &dyn Findings) {
         let left_out: Vec<_> = self.items.iter().map(|item| self.choice(&item.entry, findings).is_left_out).collect();
         for (item, _) in self.items.iter_mut().zip(left_out).filter(|(_, is_left_out)| *is_left_out) {
@@ -128,12 +128,12 @@ impl Project {
         }
     }
 
-    /// All releases that a registry can be asked about.
+    /// Returns all of the project's releases that can be looked up in a registry.
     pub fn packages(&self) -> Packages {
         by_package(self.items.iter())
     }
 
-    /// The releases that are worth checking: the target installs them, and no advisory has already decided about them.
+    /// Returns the releases that are worth checking: those that the target platform installs and that no advisory already blocks.
     pub fn packages_to_check(&self, findings: &dyn Findings) -> Packages {
         let is_open = |Item { file, entry }: &&Item| {
             Row::of(file, entry, self.facts(&[])).outcome != Outcome::Violated && !self.choice(entry, findings).is_left_out
@@ -141,12 +141,12 @@ impl Project {
         by_package(self.items.iter().filter(is_open))
     }
 
-    /// Looks up the verdicts that the user's pack, or `earlier` rebuilds on this machine, already have.
+    /// Looks up the existing verdicts in the user's offline verdict database and in `earlier`, the results of rebuilds on this machine.
     pub fn given(&self, earlier: Option<&dyn Findings>) -> anyhow::Result<Given> {
         Given::of(&self.packages(), self.advice.pack.as_ref(), earlier).context("reading the pack")
     }
 
-    /// Divides the files of a package into those that the target installs and the others.
+    /// Splits the files of a package into those that the target platform installs and those that it does not.
     pub fn choice(&self, entry: &Entry, findings: &dyn Findings) -> Choice {
         let Some(package) = &entry.purl else { return self.choice_among(entry, &[], &Names::default()) };
         self.choice_among(entry, &findings.conclusions(package), &findings.file_names(package))
@@ -156,12 +156,13 @@ impl Project {
         self.facts(known).choice(entry, &self.target, names)
     }
 
-    /// Whether a changed checksum must be compared with a file that the cache does not have.
+    /// Returns whether a release must be downloaded although it has a verdict: its checksum in the lock file has changed, and the cache
+    /// does not have the file to verify the new checksum against.
     pub fn lacks_bytes(&self, package: &Purl, known: &[Conclusion], cache: &Cache) -> bool {
         self.repinned.contains(package) && known.iter().any(|file| cache.get(file.artifact.digest).is_none())
     }
 
-    /// Makes the report. `inspector` is only called if a report lists the commits of upgrades.
+    /// Builds the report. `inspector` is only called if a report lists the commits of upgrades.
     pub async fn report(
         &self,
         invocation: Invocation<'_>,
@@ -204,7 +205,7 @@ impl Project {
     }
 }
 
-/// Groups the entries by release, so that a release is checked once however many files name it.
+/// Groups the entries by release, so that each release is checked only once, even if several dependency files name it.
 fn by_package<'i>(items: impl Iterator<Item = &'i Item>) -> Packages {
     let mut packages = Packages::new();
     for Item { entry, .. } in items.filter(|item| Row::outside(&item.file, &item.entry).is_none()) {

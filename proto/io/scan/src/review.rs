@@ -1,4 +1,4 @@
-//! Collects what a reviewer wants beside the answer about a package: its departures, its unexplained lines, and its commits.
+//! Collects the details that help a person review a package: its risk signals, the diffs of its unexplained files, and its commits.
 
 use futures::StreamExt as _;
 use quorate_inspect::Inspector;
@@ -15,10 +15,10 @@ use serde_json::Value;
 
 use crate::findings::{Evidence, Findings};
 
-/// Repositories that are asked at the same time.
+/// The maximum number of repositories that are queried concurrently.
 const AT_ONCE: usize = 4;
 
-/// The review of a package with these results. Only one that does not pass shows lines.
+/// Builds the review details of a package from the evidence about its files. Diffs are included only if the package does not pass.
 pub(crate) fn of(results: &[Evidence], outcome: Outcome) -> Review {
     let records = results.iter().filter_map(|one| one.account.as_ref()?.track_record.as_ref());
     let mut departures: Vec<_> = records.flat_map(TrackRecord::clauses).collect();
@@ -30,7 +30,9 @@ pub(crate) fn of(results: &[Evidence], outcome: Outcome) -> Review {
 }
 
 impl Evidence {
-    /// The lines of the members that speak against the file, or else of those in which its rebuild differs.
+    /// Returns the diffs of the files in the package that caused a finding or a risk signal.
+    ///
+    /// If there are none and the rebuild differs, returns the diffs between the rebuilt and the published package instead.
     fn lines(&self) -> Vec<MemberDiff> {
         let report = self.report.as_deref().and_then(|bytes| serde_json::from_slice(bytes).ok());
         let Report { changes, mut diffs } = report.unwrap_or_default();
@@ -51,7 +53,9 @@ impl Evidence {
     }
 }
 
-/// Adds to each upgrade the commits since the version that the project had. A failure is only noted, because no result depends on them.
+/// Adds to the row of each upgraded package the commits since the version that the project used before.
+///
+/// An error only prints a note, because no verdict depends on these commits.
 pub(crate) async fn add_commits(rows: &mut [Row], findings: &dyn Findings, inspector: &Inspector) {
     let asked = futures::stream::iter(rows).for_each_concurrent(AT_ONCE, async |row| {
         let Some((package, since)) = row.package.parse::<Purl>().ok().zip(upgraded_from(row)) else { return };
@@ -67,17 +71,19 @@ pub(crate) async fn add_commits(rows: &mut [Row], findings: &dyn Findings, inspe
     asked.await;
 }
 
-/// Whether a release's commit or tag has a signature that nobody has verified. An attacker can add such a signature too.
+/// Returns whether a release's commit or tag has a signature that was not verified.
+///
+/// An unverified signature proves nothing, because an attacker can sign a commit too.
 pub(crate) fn has_unverified_signature(package: &Purl, findings: &dyn Findings) -> bool {
     source_of(package, findings).and_then(|source| source.signature).is_some_and(|signature| signature.state != SignatureState::Verified)
 }
 
-/// The source that this machine has found for a release.
+/// Returns the source that this machine has found for a release, if any.
 fn source_of(package: &Purl, findings: &dyn Findings) -> Option<Source> {
     findings.conclusions(package).iter().find_map(|file| findings.evidence(package, file.artifact.digest)?.source)
 }
 
-/// The highest earlier version below the row's own.
+/// Returns the version that the row's package was upgraded from: the highest version used before that is lower than the current version.
 pub(crate) fn upgraded_from(row: &Row) -> Option<String> {
     let package = row.package.parse::<Purl>().ok()?;
     let (order, own) = package.version_order().zip(package.version())?;

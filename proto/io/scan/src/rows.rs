@@ -1,4 +1,4 @@
-//! Makes the line of a package out of all that an audit knows about it.
+//! Builds the report row for each package from everything that the scan knows about the package.
 
 use std::collections::BTreeSet;
 
@@ -18,7 +18,7 @@ use crate::failure::Failures;
 use crate::findings::Findings;
 use crate::project::Project;
 
-/// What all lines are made with.
+/// The inputs that are shared by all rows of a report.
 pub(crate) struct Rows<'a> {
     pub(crate) project: &'a Project,
     pub(crate) findings: &'a dyn Findings,
@@ -29,12 +29,12 @@ pub(crate) struct Rows<'a> {
     pub(crate) facts: Facts<'a>,
     pub(crate) tolerance: Tolerance<'a>,
     pub(crate) failures: &'a Failures,
-    /// Whether a package from an archive on this machine fails. Unlike a folder, it cannot be read in a diff.
+    /// Whether a dependency on a local archive fails the scan. Unlike a local directory, an archive cannot be reviewed in a diff.
     pub(crate) holds_archives: bool,
 }
 
 impl Rows<'_> {
-    /// The line of a package, with its evidence.
+    /// Builds the row for a package, including its review details, and applies `.quorate-accepted` to the row.
     pub(crate) fn of(&self, item: &Item) -> Row {
         let (mut row, files) = self.decided(item);
         let checked = || item.entry.purl.iter().flat_map(|package| files.iter().map(move |digest| (package, *digest)));
@@ -53,7 +53,7 @@ impl Rows<'_> {
         Row { review: Some(Box::new(review)), ..row }
     }
 
-    /// The line by the package's results, and the published files that it judges.
+    /// Builds the row for a package without review details. Also returns the digests of the published files that the row covers.
     fn decided(&self, item @ Item { file, entry }: &Item) -> (Row, BTreeSet<Digest>) {
         let facts = self.facts;
         let known = entry.purl.as_ref().map(|package| self.conclusions(package)).unwrap_or_default();
@@ -69,27 +69,28 @@ impl Rows<'_> {
         if Row::outside(file, entry).is_some() {
             return (row.under(self.tolerance, FileAge::NotConsidered), BTreeSet::new());
         }
-        // A file for another machine counts if it blocks the release.
+        // Files for other platforms are left out, unless they violate the policy and so block the whole release.
         let is_judged = |digest: &Digest, disposition| !choice.apart.contains_key(digest) || disposition == Disposition::Violated;
         let pinned = entry.sha256();
         let files = known.iter().filter(|file| is_judged(&file.artifact.digest, file.disposition)).map(|file| file.artifact.digest);
         let files = files.filter(|digest| pinned.is_empty() || pinned.contains(digest)).collect();
         let row = self.with_failure(self.with_pins(row, item, &files), item);
-        // The time in a lock file is no reason to pass a package that was not looked at.
+        // If no file was checked, ignore the package's age: an upload time in a lock file must not let an unchecked package pass.
         let age = if files.is_empty() { FileAge::NotConsidered } else { with_results.published(entry, &choice).into() };
         (row.under(self.tolerance, age), files)
     }
 
-    /// The conclusions about the files of a release, under the user's options and advisories.
+    /// Returns the conclusions for a release's files, after applying the user's options and the advisories.
     fn conclusions(&self, package: &Purl) -> Vec<Conclusion> {
         let mut known = self.findings.conclusions(package);
         for file in &mut known {
             let digest = file.artifact.digest;
-            // A result without a source comparison has shown nothing, so `--allow-unverified` does not apply to it.
+            // `--allow-unverified` does not apply to a local result that has no source comparison, because such a result says nothing about
+            // the file.
             if self.findings.evidence(package, digest).is_none_or(|evidence| evidence.account.is_some()) {
                 file.disposition = self.tolerance.disposition_of(file);
             }
-            // A compromised file also holds back the other files of its release.
+            // Check every file against the advisories, because one compromised file also blocks the other files of its release.
             let question = Question { package: Some(&file.artifact.slot.package), digest: Some(digest), file: None };
             if let Some(advisory) = self.facts.advisories.against(self.facts.policy, question).first() {
                 file.state = State::Compromised;
@@ -100,7 +101,9 @@ impl Rows<'_> {
         known
     }
 
-    /// Blocks a package whose lock file pins other bytes than the registry has.
+    /// Blocks an npm package if the checksum in its lock file does not match the file that the registry publishes.
+    ///
+    /// The package also fails if its checksum has changed and could not be compared with the published file.
     fn with_pins(&self, row: Row, Item { entry, .. }: &Item, files: &BTreeSet<Digest>) -> Row {
         let is_compared =
             pins::has_only_others(entry) && row.outcome != Outcome::Violated && matches!(row.kind(), Some(RowState::Verdict(_)));
@@ -115,7 +118,7 @@ impl Rows<'_> {
         }
     }
 
-    /// Adds why the last try gave no result, if the package still lacks evidence.
+    /// If the row lacks evidence and the latest attempt to check its package failed, adds that failure to the row's reason.
     fn with_failure(&self, row: Row, Item { entry, .. }: &Item) -> Row {
         let failure = entry.purl.as_ref().and_then(|package| self.failures.get(package));
         let Some(failure) = failure.filter(|_| row.outcome == Outcome::NotEnoughEvidence) else { return row };

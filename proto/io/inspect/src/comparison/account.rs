@@ -1,4 +1,4 @@
-//! Writes the evidence of a comparison once the judge has ruled, and remembers a trusted release for later comparisons.
+//! Assembles the evidence of a source comparison once its conclusion is decided, and remembers trusted releases for later comparisons.
 
 use quorate_proto::Digest;
 use quorate_proto::account::{CHANGES_LISTED_MAX, Predecessor};
@@ -16,40 +16,42 @@ use super::locate::Rewrite;
 use super::observe::RiskSignals;
 use crate::error::InspectError;
 
-/// Why a package cannot be verified if its registry entry installs or runs more than its own manifest says.
+/// The reason that is reported when a package's registry entry installs or runs more than the manifest inside the package declares.
 pub const ONLY_INDEXED: &str = "no source has what the registry's entry adds to the file";
 
-/// The judge's ruling, with the facts that it was based on.
+/// The decision about a release, with the facts that it was based on.
 pub struct Ruled<'a> {
-    /// The ruling.
+    /// The decision that the rules made.
     pub ruling: Ruling,
     /// The outcome of the rebuild, or the reason why there was none.
     pub outcome: &'a Outcome,
     /// The origin of each file, including what a rebuild has shown.
     pub origins: &'a FileOrigins,
-    /// The rebuilt package, if it differs.
+    /// The files of the rebuilt package, if it differs from the published package.
     pub rebuilt: Option<&'a Contents>,
-    /// The control build, if there was one.
+    /// The result of the control build (a rebuild of a previous release), if one was run.
     pub control: Option<ControlResult>,
-    /// The risk signals. The judge does not ask for them if it flags the release anyway.
+    /// The risk signals. `None` if they were not collected, because the release is flagged regardless of them.
     pub signals: Option<RiskSignals>,
-    /// Whether a rebuild is possible and has only been put off.
+    /// Whether the package could be rebuilt, but the rebuild has not run yet.
     pub awaits_rebuild: bool,
 }
 
-/// The result of a control build of a previous release.
+/// The result of a control build: a rebuild of a previous release, which shows the differences that the build setup itself causes.
 #[derive(Clone, Copy, Debug)]
 pub struct ControlResult {
-    /// The position of that release among the previous releases.
+    /// The index of the rebuilt release in [`SourceComparison::previous`].
     pub predecessor: usize,
     /// The SHA-256 of the rebuilt package.
     pub digest: Digest,
-    /// Whether it matches the published package of that release.
+    /// Whether the rebuilt package matches the published package of that previous release.
     pub is_exact: bool,
 }
 
 impl SourceComparison {
-    /// Collects the evidence for a ruling. If the release can be trusted, it is also remembered.
+    /// Collects the evidence for a decision into a draft of the source comparison record.
+    ///
+    /// If the release can be trusted, this also remembers it so that later releases can be compared with it.
     pub async fn account(&self, ruled: Ruled<'_>) -> Result<AccountDraft, InspectError> {
         self.remember(&ruled)?;
         let Ruled { ruling, outcome, origins, rebuilt, control, signals, .. } = ruled;
@@ -89,9 +91,10 @@ impl SourceComparison {
         })
     }
 
-    /// Remembers the release, so that later ones can be compared with it even if an attacker deletes it from the registry.
+    /// Remembers a trusted release, so that later releases can be compared with it even if an attacker deletes it from the registry.
     fn remember(&self, ruled: &Ruled<'_>) -> Result<(), InspectError> {
-        // A pending rebuild may still flag the generated code, which later releases would then inherit as usual.
+        // Generated code is not trusted while a pending rebuild may still flag it. If the release were remembered now, the same code would
+        // look normal in later releases.
         let has_pending_code = ruled.awaits_rebuild && ruled.origins.has_open_code();
         let is_trusted = !ruled.ruling.conclusion.accuses() && !ruled.ruling.is_downgraded && !has_pending_code;
         match self.as_previous.as_deref().filter(|_| is_trusted && self.inspector.remembers) {
@@ -102,9 +105,9 @@ impl SourceComparison {
         }
     }
 
-    /// The outcome for a release that the judge has flagged without asking for a rebuild.
+    /// Returns the outcome to report for a release that was flagged without a rebuild being needed.
     pub fn outcome_without_source(&self) -> Outcome {
-        // If the release has its commit, only the registry entry can be the reason.
+        // If the release's commit was found, the only possible reason is that the registry entry adds something to the package.
         let summary = if self.versioned_commit().is_some() { ONLY_INDEXED.to_owned() } else { self.why_no_source() };
         Outcome::SourceUnavailable { summary }
     }

@@ -1,4 +1,6 @@
-//! Keeps the baselines of releases in the cache. Each release is the predecessor of several later ones, and reading it is slow.
+//! Caches the baseline of each release: the summary of its files that later releases are compared with.
+//!
+//! Computing a baseline is slow, and several later releases need the same baseline.
 
 use quorate_proto::Digest;
 use quorate_registries::cache::Cache;
@@ -8,7 +10,7 @@ use crate::error::InspectError;
 use crate::release::Release;
 use crate::source::Candidate;
 
-/// The place for the baseline of one file against one commit.
+/// The cache entry for the baseline of one published package, as compared with one commit.
 pub(super) struct CachedBaseline<'a> {
     cache: &'a Cache,
     name: String,
@@ -17,7 +19,7 @@ pub(super) struct CachedBaseline<'a> {
 impl<'a> CachedBaseline<'a> {
     pub(super) fn of(cache: &'a Cache, release: &Release<()>, candidate: &Candidate) -> Self {
         let Candidate { source, directory, lacks, .. } = candidate;
-        // Another version of the program may read the same files in another way.
+        // The key includes this program's version, because another version may compute a different baseline from the same files.
         let key =
             format!("{:?}", (env!("CARGO_PKG_VERSION"), &release.package, &release.file, release.digest, &source.commit, directory, lacks));
         let user = quorate_registries::owner::user_id();

@@ -1,4 +1,4 @@
-//! Reads the commit that a release is compared with, and finds out how far that commit can be trusted.
+//! Reads the files of the commit that a release is compared with, and checks whether that commit is a rollback.
 
 use std::collections::BTreeSet;
 
@@ -14,12 +14,12 @@ use crate::error::{InspectError, answered};
 use crate::git::Miss;
 use crate::source::ResolveError;
 
-/// When the previous releases are fetched.
+/// The condition under which a comparison fetches the previous releases.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum LookBack {
-    /// Only if the commit alone does not explain the package.
+    /// Fetch the previous releases only if the commit alone does not explain every file of the package.
     IfUnexplained,
-    /// Always, because a rebuild differs from the package.
+    /// Always fetch the previous releases. This is used when a rebuild differs from the published package.
     Always,
 }
 
@@ -32,7 +32,10 @@ pub(super) fn presence(located: &Located) -> CommitPresence {
     }
 }
 
-/// Reads the release's commit, or else the predecessor's. Looks for the predecessors if the commit does not explain every member.
+/// Reads the files of the release's commit or, if the release has no commit, those of the previous release's commit.
+///
+/// If the commit does not explain every file of the package, this also searches for the previous releases, and may look for the unexplained
+/// files in the repository's other commits.
 pub(super) async fn read_tree(
     history: &ReleaseHistory,
     located: &Located,
@@ -63,7 +66,8 @@ pub(super) async fn read_tree(
     let precedents = history.known_previous();
     let baselines: Vec<_> = precedents.iter().map(|previous_release| &previous_release.baseline).collect();
     if !is_named {
-        // The node has chosen the commit itself, and may have chosen a neighbour.
+        // Neither a tag nor the publisher names the commit, so the search may have picked one next to the real release commit. Files from
+        // other commits therefore count as explained.
         tree.elsewhere = in_other_commits(history, &address, published, &tree).await?;
     } else if FileOrigins::of(&Evidence { packer: packaging, published, tree: &tree, baselines: &baselines, rebuilt: None }).has_new_code()
     {
@@ -72,7 +76,10 @@ pub(super) async fn read_tree(
     Ok(tree)
 }
 
-/// Whether the uploader could choose the commit, and it is older than the predecessor's.
+/// Returns whether the release may be a rollback: the uploader could choose its commit, which is older than the previous release's.
+///
+/// The uploader can choose a commit that was matched only by content, and an untagged commit that the publisher names. Anybody who can
+/// upload could use this to publish old code under a new version.
 pub(super) async fn is_rollback(history: &ReleaseHistory, located: &Located) -> Result<bool, InspectError> {
     let Some(own) = located.candidates.first() else { return Ok(false) };
     let is_named_by_uploader = own.source.found_by == FoundBy::PublisherCommit && own.source.reference.is_none();
@@ -83,7 +90,7 @@ pub(super) async fn is_rollback(history: &ReleaseHistory, located: &Located) -> 
     Ok(before.is_some_and(|before| own.time < before.time))
 }
 
-/// The contents of members that `tree` lacks, and that any commit has.
+/// Returns the git blob IDs of the published files that are not in `tree`, but are in another commit of the repository at `address`.
 async fn in_other_commits(
     history: &ReleaseHistory,
     address: &str,

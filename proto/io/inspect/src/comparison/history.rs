@@ -1,4 +1,10 @@
-//! Finds a package's established repository, the release's commit in it, and its predecessors. SPEC account: Earlier releases.
+//! Finds a package's established repository, the release's commit in that repository, and the package's previous releases.
+//!
+//! A repository is *established* if the package's older releases name it: those that are at least a year older or, for a younger package,
+//! the first releases. The code calls these releases *founders*. The URL that a new release names is not trusted by itself, because an
+//! attacker who can upload a release can name any repository.
+//!
+//! SPEC account: Earlier releases.
 
 mod earlier;
 mod moves;
@@ -27,32 +33,34 @@ use crate::release::{ARTIFACT_BYTES_MAX, Release};
 use crate::source::{Candidate, ResolveError};
 use moves::Lead;
 
-/// How many predecessors a release is held against.
+/// The maximum number of previous releases that a release is compared with.
 const PREDECESSORS: usize = 3;
 
 /// Another release of the package, as the registry lists it.
 type Listing = OtherRelease<Box<dyn ListedFile>>;
 
-/// The earlier releases of a package, as seen from one release. It fetches each of them only when it is first needed.
+/// The releases of a package that came before the release being checked. Each is downloaded only when it is first needed.
 pub(super) struct ReleaseHistory {
     inspector: Inspector,
     artifact: Artifact,
     pub(super) releases: ReleaseList<Box<dyn ListedFile>>,
     /// An earlier release that this machine remembers, even if the registry no longer lists it.
     remembered: Option<PreviousRelease>,
-    /// The repositories that earlier releases establish as the package's own, the best first.
+    /// The URLs of the repositories that earlier releases establish as the package's own, in the order in which they are searched.
     pub(super) established: Vec<String>,
-    /// Whether nothing but a link leads to the release's new repository. Anybody who takes over a linked repository could cause that.
+    /// Whether the release was found in a new repository that is merely linked from an earlier release or from the old README.
+    ///
+    /// A link is weak evidence of a move, because an attacker could have taken over any linked repository.
     pub(super) is_only_linked: bool,
-    /// The previous releases, the nearest first.
+    /// The previous releases, nearest first. Set by the first search for them.
     previous: OnceCell<Walk>,
-    /// Only the nearest previous release, which is cheaper to find.
+    /// The result of searching for only the nearest previous release, which is cheaper than filling `previous`.
     nearest: OnceCell<Walk>,
     /// The files of the release in the form that the search for its commit needs.
     files: OnceCell<Vec<PublishedMember>>,
 }
 
-/// What a walk through earlier releases has found.
+/// The result of searching a list of earlier releases for those that have a commit.
 struct Walk {
     found: Vec<Predecessor>,
     has_unversioned_prerelease: bool,
@@ -64,18 +72,18 @@ impl Walk {
     }
 }
 
-/// A predecessor, with its commit if that is at hand.
+/// A previous release and its commit. `candidate` is `None` if the release was remembered on this machine instead of found by a search.
 pub(super) struct Predecessor {
     pub(super) previous_release: PreviousRelease,
     pub(super) candidate: Option<Candidate>,
 }
 
 impl ReleaseHistory {
-    /// Lists the other releases of a package.
+    /// Creates the history of `artifact` from the registry's list of releases and the release that this machine remembers.
     pub(super) async fn of(inspector: &Inspector, artifact: &Artifact) -> Result<Self, InspectError> {
         let release = &artifact.release;
         let releases = artifact.registry.history().await.map_err(InspectError::list(&release.package))?;
-        // A disk that fails is an error, because the package would otherwise look new.
+        // A read error must not be ignored, because without the remembered release the package could look as if it had no history.
         let remembered = inspector.memory(&release.package).read().map_err(InspectError::disk("reading the remembered release"))?;
         let remembered = remembered.filter(|known| {
             let is_beside = Some(&*known.version) == release.package.version() && releases.others.iter().any(|other| other.order.is_eq());
@@ -94,12 +102,12 @@ impl ReleaseHistory {
         })
     }
 
-    /// Whether the package has no earlier release.
+    /// Returns whether this is the package's first release: no earlier release is listed, remembered or known to have been deleted.
     pub(super) fn is_first(&self) -> bool {
         self.remembered.is_none() && !self.releases.has_deleted && self.releases.founders(self.at()).is_empty()
     }
 
-    /// Finds the release's commit, and judges the address that the release names.
+    /// Finds the release's commit, and classifies the repository that the release names as established, new or other.
     pub(super) async fn locate(&mut self) -> Result<(Located, RepositoryStatus), InspectError> {
         let defined = self.artifact.release.settings.get(&Field::Repository);
         if defined.is_some() || self.is_first() {
@@ -123,8 +131,9 @@ impl ReleaseHistory {
         let is_accepted = named.is_some_and(|named| self.inspector.definitions.moves.accept(&self.artifact.release.package, named));
         if let Some(named) = named.filter(|named| !has(&self.established, named)) {
             let has_moved = self.has_moved_to(named, &located).await?;
-            // A registry token makes no repository beside the established one. That proves no move, but it is no sign of a theft.
-            // Nor does it make a link in earlier releases.
+            // A repository with the same owner as an established one is worth searching, because an attacker with only a registry token
+            // cannot create it. The shared owner does not prove a move, but it does not suggest a hijack either. Such an attacker also
+            // cannot add a link to earlier releases, so the linked repositories in `neighbours` are searched too.
             let is_backed = has_moved || is_accepted || self.established.iter().any(|old| owner(old).eq_ignore_ascii_case(owner(named)));
             if is_backed || has(&neighbours, named) {
                 let there = self.search(std::slice::from_ref(named)).await?;
@@ -141,14 +150,15 @@ impl ReleaseHistory {
             self.predecessors().await?.first().is_some_and(|one| major(&one.previous_release.version) != major(own_version));
         if let Some((Lead { address, is_only_linked }, there)) = Box::pin(self.in_readme(is_next_major)).await? {
             self.is_only_linked = is_only_linked;
-            // Earlier releases are looked for at the old address first.
+            // Append the new URL, so that earlier releases are still searched for in the old repository first.
             self.established.push(address);
             return Ok((there, if has_stood { RepositoryStatus::Established } else { RepositoryStatus::New }));
         }
         let home = self.predecessors().await?.first().map(|nearest| nearest.previous_release.repository.clone());
         let is_other = !is_accepted && named.is_some_and(|named| !has(&self.established, named) && !has(home.as_slice(), named));
         let located = match &home {
-            // Only the predecessor's repository can lack the release, whatever keeps this node from other ones.
+            // Search only the previous release's repository, because only that one can show that the commit is missing. Local settings that
+            // block access to other repositories must not affect the answer.
             Some(home) if self.established != [home.as_str()] => self.search(std::slice::from_ref(home)).await?,
             None if located.commit_match().is_none() && located.obstacle().is_none() => {
                 let mut elsewhere = self.in_named().await?;
@@ -166,24 +176,28 @@ impl ReleaseHistory {
         Ok((located, address))
     }
 
-    /// The repository of a commit, if earlier releases only link to it and the predecessor is elsewhere. The owner's other projects have
-    /// tags too, and examples with the package's name.
+    /// Returns the repository in which `located` found a commit, if it seems to belong to a related project instead of this package.
+    ///
+    /// That is the case if earlier releases only link to the repository (it is not in `foremost`, their main repositories), and the
+    /// previous release's commit is in another repository. A match alone proves little, because the owner's other projects also have
+    /// version tags, and may contain examples with this package's name.
     async fn neighbour(&mut self, located: &Located, foremost: &[String]) -> Result<Option<String>, InspectError> {
         let is_linked = |address: &&String| has(&self.established, address) && !has(foremost, address);
         let Some(address) = located.candidates.first().map(|found| &found.source.uri).filter(is_linked) else { return Ok(None) };
-        // The release's own order must not decide where its predecessor is found: a fork has the same tags.
+        // Search the main repositories first. The order of URLs in the new release must not decide where the previous release is found,
+        // because a fork has the same tags.
         self.established.sort_by_key(|address| !has(foremost, address));
         let is_elsewhere =
             self.predecessors().await?.first().is_some_and(|one| !one.previous_release.repository.eq_ignore_ascii_case(address));
         Ok(is_elsewhere.then(|| address.clone()))
     }
 
-    /// The previous releases, the nearest first. The first call searches for them.
+    /// Returns the previous releases, nearest first. The first call searches for them, and later calls reuse the result.
     pub(super) async fn predecessors(&self) -> Result<&[Predecessor], InspectError> {
         Ok(&self.previous.get_or_try_init(|| Box::pin(self.find_predecessors(PREDECESSORS))).await?.found)
     }
 
-    /// The previous releases if they were searched for, and otherwise none.
+    /// Returns the previous releases if the search for them has already run, and an empty list otherwise.
     pub(super) fn known_previous(&self) -> Vec<PreviousRelease> {
         self.previous.get().map(Walk::releases).unwrap_or_default()
     }
@@ -191,12 +205,14 @@ impl ReleaseHistory {
     async fn find_predecessors(&self, count: usize) -> Result<Walk, InspectError> {
         let earlier = || self.releases.predecessors(self.at());
         let mut walk = Box::pin(self.walk(earlier(), count, |_| self.established.clone())).await?;
-        // Releases that have taken the place of deleted ones are no measure.
+        // Prefer the remembered release if no listed release was matched to a commit by version, or if no founder is left. An attacker may
+        // have deleted the real releases and uploaded others, which must not become the basis of the comparison.
         let is_unversioned = walk.found.iter().all(|one| one.previous_release.tie == CommitMatch::Nearest);
         if let Some(previous_release) = self.remembered.clone().filter(|_| is_unversioned || self.founders().is_empty()) {
             walk.found = vec![Predecessor { previous_release, candidate: None }];
         }
-        // A repository that is not established yet verifies nothing, but it can still lack a release.
+        // Fall back to the repositories that the earlier releases name but that are not established yet. Such a repository cannot verify a
+        // release, but it can still show that the release has no commit.
         if walk.found.is_empty() {
             let unestablished = |named: &[String]| named.iter().filter(|one| !has(&self.established, one)).cloned().collect();
             walk = Box::pin(self.walk(earlier(), count, unestablished)).await?;
@@ -204,7 +220,7 @@ impl ReleaseHistory {
         Ok(walk)
     }
 
-    /// The repository with its history. `None` if that is too large, or if there is no repository.
+    /// Opens the repository at `address` with its history. Returns `None` if the history is too large or the repository does not exist.
     pub(super) async fn upstream(&self, address: &str) -> Result<Option<Upstream>, InspectError> {
         answered(self.inspector.services.git.upstream(address, self.at(), &self.inspector.services.cache).await)
     }
@@ -217,7 +233,7 @@ impl ReleaseHistory {
         self.artifact.release.registry.published_at
     }
 
-    /// Describes the release to the search for its commit.
+    /// Returns the description of the release, including its files, that the search for its commit takes as input.
     async fn wanted(&self) -> Result<Wanted<'_>, ResolveError> {
         let registry = &self.artifact.registry;
         let files = self.files.get_or_try_init(async || registry.wanted().await.map(|wanted| wanted.members)).await?;
@@ -229,7 +245,7 @@ impl ReleaseHistory {
         Box::pin(self.inspector.locate(&wanted, self.artifact.registry.attestation(), addresses)).await
     }
 
-    /// Searches where the release, its attestation or a later release points.
+    /// Searches for the commit in the repositories that the release itself, its attestation or a later release names.
     async fn in_named(&self) -> Result<Located, InspectError> {
         let located = Located::of(self.artifact.registry.commits().await)?;
         if !located.is_lacking() || self.artifact.release.settings.contains_key(&Field::Repository) {
@@ -238,7 +254,10 @@ impl ReleaseHistory {
         Ok(Located { misses: located.misses, ..self.search(self.named()).await? })
     }
 
-    /// The releases that establish the repository. Deleting a release does not make a later one the package's first.
+    /// Returns the founders: the older releases whose repository URLs count as established.
+    ///
+    /// Releases uploaded after the remembered release are left out, unless they belong to the same upload or are a year older than the
+    /// release being checked. Otherwise an attacker could delete the early releases to make their own upload the package's first.
     fn founders(&self) -> Vec<&Listing> {
         let mut founders = self.releases.founders(self.at());
         let is_in_time = |founder: &OtherRelease<_>, known: &PreviousRelease| {
@@ -251,7 +270,9 @@ impl ReleaseHistory {
         founders
     }
 
-    /// Finds the established addresses. Returns those that a release names first.
+    /// Fills `self.established` with the repository URLs that the remembered release and the founders name.
+    ///
+    /// Returns only the main repositories: that of the remembered release, and the first URL of each founder that was read.
     async fn establish(&mut self) -> Result<Vec<String>, InspectError> {
         let mut established: Vec<String> = self.remembered.iter().map(|known| known.repository.clone()).collect();
         let mut foremost = established.clone();
@@ -264,7 +285,8 @@ impl ReleaseHistory {
                     established.push(address.clone());
                 }
             }
-            // Of a young package only the first address counts.
+            // Stop once the release's own repository is established. For a package that is less than a year old, stop at the first founder
+            // that names a repository, because only that founder is trusted.
             if (is_young && !established.is_empty()) || self.named().first().is_some_and(|named| has(&established, named)) {
                 break;
             }
@@ -274,7 +296,9 @@ impl ReleaseHistory {
         Ok(foremost)
     }
 
-    /// Walks through releases until `count` have commits. `places` turns the addresses that one names into those to search.
+    /// Searches for the commits of `releases` in order, until `count` releases are matched to a commit by version.
+    ///
+    /// `places` takes the repository URLs that a release names, and returns the URLs to search for that release.
     async fn walk(&self, releases: Vec<&Listing>, count: usize, places: impl Fn(&[String]) -> Vec<String>) -> Result<Walk, InspectError> {
         let (mut versioned, mut nearest, mut unread) = (Vec::new(), Vec::new(), 0);
         let mut has_unversioned_prerelease = false;
@@ -283,7 +307,8 @@ impl ReleaseHistory {
                 break;
             }
             let Some(artifact) = self.download(other).await? else { continue };
-            // Without members the first commit of the version ends the search, and that is close enough here.
+            // Without the list of files, the search stops at the first commit with the right version, which is accurate enough for an
+            // earlier release.
             let wanted = artifact.registry.wanted_without_members().await;
             let located =
                 self.inspector.locate(&wanted, artifact.registry.attestation(), &places(artifact.registry.repositories())).await?;
@@ -297,7 +322,8 @@ impl ReleaseHistory {
                 _ => {}
             }
         }
-        // Any upload has a nearest commit. Such releases count only where the package has no others, and the oldest is among them.
+        // A match by content alone is weak, because every upload has some closest commit. Such releases are used only if no release was
+        // matched by version. When trimming their list, keep the last entry, which is the oldest.
         if nearest.len() > PREDECESSORS {
             nearest.drain(PREDECESSORS - 1..nearest.len() - 1);
         }
@@ -332,7 +358,7 @@ impl ReleaseHistory {
     }
 }
 
-/// Describes a release with a commit for later releases.
+/// Builds the record of a release and its commit that later releases are compared with.
 pub(super) fn previous_release(
     release: &Release<()>,
     candidate: &Candidate,
@@ -352,7 +378,7 @@ pub(super) fn previous_release(
     }
 }
 
-/// The answer of a repository. `None` if it will never give one.
+/// Converts a permanent failure to read a repository into `None`. A temporary failure stays an error, so that the caller can retry.
 pub(super) fn answered<T>(answer: Result<T, ResolveError>) -> Result<Option<T>, InspectError> {
     match answer {
         Err(error) if error.is_temporary() => Err(error.into()),
@@ -360,17 +386,17 @@ pub(super) fn answered<T>(answer: Result<T, ResolveError>) -> Result<Option<T>, 
     }
 }
 
-/// The major version. Below 1.0 it includes the second number.
+/// Returns the parts of a version that make up its major version: `["2"]` for 2.1.0, and `["0", "3"]` for 0.3.1.
 fn major(version: &str) -> Vec<&str> {
     version.split('.').take(if version.starts_with("0.") { 2 } else { 1 }).collect()
 }
 
-/// The address of a repository's user or group.
+/// Returns the URL of the user or group that owns a repository, which is the repository's URL without its last segment.
 fn owner(address: &str) -> &str {
     address.rsplit_once('/').map_or(address, |(owner, _)| owner)
 }
 
-/// Forges ignore the case of names.
+/// Returns whether `addresses` contains `wanted`. Case is ignored, because git hosts ignore it in repository names.
 fn has(addresses: &[String], wanted: &str) -> bool {
     addresses.iter().any(|address| address.eq_ignore_ascii_case(wanted))
 }

@@ -1,4 +1,6 @@
-//! Finds the commit of a release in given repositories, also where release tools stamp the version or write the whole manifest.
+//! Finds the commit of a release in a given list of repositories.
+//!
+//! The search also handles projects whose release tooling sets the version at publish time, or generates the whole manifest.
 
 use quorate_proto::result::FoundBy;
 use quorate_registries::attestation::Attestation;
@@ -12,33 +14,35 @@ use crate::git::{ManifestRule, Miss, Misses, Named, Wanted};
 use crate::inspector::Inspector;
 use crate::source::{Candidate, ResolveError};
 
-/// Most repositories that are searched for one release.
+/// The maximum number of repositories that are searched for one release.
 const REPOSITORIES_MAX: usize = 4;
 
-/// The outcome of a search.
+/// The result of searching for a release's commit.
 #[derive(Clone, Debug, Default)]
 pub struct Located {
-    /// The commits, best first.
+    /// The commits that the release may have been made from, best match first.
     pub candidates: Vec<Candidate>,
-    /// What release tools have made of their manifest.
+    /// How the release tooling changed the manifest between the commit and the published package.
     pub manifest: Rewrite,
-    /// Why repositories have no commit with the release's own manifest.
+    /// The reasons why the searched repositories have no commit whose manifest has the release's name and version.
     pub misses: Vec<Miss>,
 }
 
-/// What release tools do to a manifest.
+/// How a project's release tooling changes the committed manifest when it publishes a package.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Rewrite {
-    /// They keep name and version.
+    /// The tooling keeps the name and version of the committed manifest.
     #[default]
     Kept,
-    /// They set the version, as for a nightly.
+    /// The tooling sets the version at publish time, as is common for nightly releases.
     Stamped,
-    /// They write it, with the version of another package of the repository, as for the binaries of one platform.
+    /// The tooling generates the whole manifest, and takes the version from another package in the repository.
+    ///
+    /// This is common for packages that hold the binaries of one platform.
     Generated,
 }
 
-/// Reads manifests as release tools would leave them.
+/// A [`ManifestRule`] that applies a [`Rewrite`] to each manifest that it reads, to simulate the release tooling.
 struct Rewritten<'a>(&'a Wanted<'a>, Rewrite);
 
 impl ManifestRule for Rewritten<'_> {
@@ -57,7 +61,9 @@ impl ManifestRule for Rewritten<'_> {
 }
 
 impl Located {
-    /// Takes the answer of a search. Fails if the answer says nothing about the repository.
+    /// Converts the result of a repository search. A permanent failure is recorded in `misses`.
+    ///
+    /// A temporary failure is returned as an error, because it says nothing about the repository's contents.
     pub fn of(found: Result<Vec<Candidate>, ResolveError>) -> Result<Self, InspectError> {
         let misses = match found {
             Ok(candidates) => return Ok(Self { candidates, ..Self::default() }),
@@ -68,7 +74,7 @@ impl Located {
         Ok(Self { misses, ..Self::default() })
     }
 
-    /// How the commits are tied to the release, if there are any.
+    /// Returns whether the release was matched to a commit by version or only by content, or `None` if no commit was found.
     pub fn commit_match(&self) -> Option<CommitMatch> {
         let is_versioned = |candidate: &Candidate| match self.manifest {
             Rewrite::Stamped => candidate.source.reference.is_some(),
@@ -78,27 +84,33 @@ impl Located {
             .then(|| if self.candidates.iter().any(is_versioned) { CommitMatch::Versioned } else { CommitMatch::Nearest })
     }
 
-    /// Orders the answers of several repositories. One that has the package beats one where only another package has its version.
+    /// Returns a key for choosing among the results from several repositories, where a greater key is better.
+    ///
+    /// A repository that has the package itself ranks above one in which only another package has the release's version. After that, a
+    /// match by version ranks above a match by content.
     fn rank(&self) -> Option<(bool, bool)> {
         self.commit_match().map(|commit_match| (self.manifest != Rewrite::Generated, commit_match == CommitMatch::Versioned))
     }
 
-    /// Whether the commits can be built as this release. `stamps_version` says whether the ecosystem's builds can set the version.
+    /// Returns whether building the commits that were found can produce a package with this release's name and version.
+    ///
+    /// `stamps_version` says whether rebuilds in this ecosystem can set the version themselves.
     pub fn has_recipe(&self, stamps_version: bool) -> bool {
         self.manifest == Rewrite::Kept || (self.manifest == Rewrite::Stamped && stamps_version)
     }
 
-    /// Whether a repository had no commit of the release when that was published.
+    /// Returns whether a repository was searched and had no commit for the release at the time the release was published.
     pub fn is_lacking(&self) -> bool {
         self.misses.iter().any(|miss| matches!(miss, Miss::NoCommit { .. } | Miss::LateCommit { .. }))
     }
 
-    /// Whether the search ended at a limit.
+    /// Returns whether the search hit a limit before it finished.
     pub fn is_cut_short(&self) -> bool {
         self.misses.iter().any(|miss| matches!(miss, Miss::TooLong { .. }))
     }
 
-    /// Whether no repository could be opened. Then none has said that it lacks anything.
+    /// Returns whether none of the repositories could be opened. In that case, finding no commit is not evidence that the commit is
+    /// missing.
     pub fn is_unread(&self) -> bool {
         use Miss::{Moved, NeedsPassword, NoAddress, NoRepository, Unreadable};
         let is_closed = |miss: &Miss| {
@@ -107,30 +119,31 @@ impl Located {
         self.candidates.is_empty() && self.misses.iter().all(is_closed)
     }
 
-    /// The setting of this node that kept the search from an answer.
+    /// Describes the local setting, such as a missing or outdated mirror, that kept the search from reading a repository.
     pub fn obstacle(&self) -> Option<String> {
         let hides = |miss: &&Miss| match miss {
             Miss::NoMirror(_) | Miss::MirrorEnds { .. } => true,
-            // An uploader can name any address. That must not stop the verdict of a repository that has answered.
+            // A missing mirror directory matters only if no repository could be read. Otherwise an uploader could suppress the verdict by
+            // naming an additional URL that has no mirror.
             Miss::NoMirrorFolder(_) => self.is_unread(),
             _ => false,
         };
         self.misses.iter().find(hides).map(ToString::to_string)
     }
 
-    /// The commits, or why there are none.
+    /// Returns the commits that were found, or an error that explains why there are none.
     pub fn found(&self) -> Result<Vec<Candidate>, ResolveError> {
         if self.candidates.is_empty() { Err(ResolveError::None(self.summary())) } else { Ok(self.candidates.clone()) }
     }
 
-    /// The reasons in one line.
+    /// Returns a one-line explanation of why the search found no matching commit.
     pub fn summary(&self) -> String {
         if self.misses.is_empty() { Miss::NoAddress.to_string() } else { Misses(self.misses.clone()).to_string() }
     }
 }
 
 impl Inspector {
-    /// Searches these repositories, and no other that the release or its attestation names.
+    /// Searches for a release's commit in the repositories at `addresses` only, even if the release or its attestation names others.
     pub async fn locate(
         &self,
         wanted: &Wanted<'_>,
@@ -161,8 +174,10 @@ impl Inspector {
         Ok(Located { misses, ..nearest })
     }
 
-    /// Finds the commit of a package with the binaries of one platform, if that commit has no manifest of it. This comes first, because
-    /// a search for the manifest would read all history, and might find one that the project has dropped long ago.
+    /// Finds the commit of a platform-specific binary package whose manifest is generated at publish time.
+    ///
+    /// Returns `None` for any other package, including one whose manifest is in the commit. This runs before the normal search, because a
+    /// search for the missing manifest would read the whole history, and might find a manifest that the project deleted long ago.
     async fn of_platform_package(&self, wanted: &Wanted<'_>) -> Result<Option<Located>, InspectError> {
         if !wanted.names.first().is_some_and(|name| names_a_platform(name)) || wanted.settings.contains_key(&Field::Commit) {
             return Ok(None);
@@ -177,7 +192,9 @@ impl Inspector {
         Ok(is_generated.then(|| Located { candidates: vec![candidate], manifest: Rewrite::Generated, misses: Vec::new() }))
     }
 
-    /// Searches again, in a repository that had no commit with the release's name and version when it was published.
+    /// Repeats the search with looser rules, for a repository that had no commit with the release's name and version at publish time.
+    ///
+    /// It first tries a commit made after the release, then assumes a version set at publish time, and then a generated manifest.
     async fn loosen(&self, wanted: &Wanted<'_>, located: &mut Located) -> Result<(), InspectError> {
         let late =
             located.misses.iter().find_map(|miss| if let Miss::LateCommit { commit, .. } = miss { Some(commit.clone()) } else { None });
@@ -191,7 +208,9 @@ impl Inspector {
         Ok(())
     }
 
-    /// The best commit, if manifests are read as release tools would leave them. One guess is enough to build.
+    /// Returns the best matching commit, assuming that the release tooling changed the manifest as `rewrite` describes.
+    ///
+    /// Only one commit is returned, because the match is a guess and it is enough to build the best guess.
     async fn rewritten(&self, wanted: &Wanted<'_>, rewrite: Rewrite) -> Result<Option<Candidate>, InspectError> {
         let manifest = Rewritten(wanted, rewrite);
         let mut wanted = Wanted { manifest: &manifest, ..wanted.clone() };

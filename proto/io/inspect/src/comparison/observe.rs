@@ -27,13 +27,13 @@ use crate::git::{Descent, Released, Upstream};
 use crate::memory::PreviousRelease;
 use crate::registry::ListError;
 
-/// The maximum number of new dependencies that are looked up. Any further ones count as young.
+/// The maximum number of new dependencies whose age is looked up. Any further dependencies are treated as recently created.
 const DEPENDENCIES_MAX: usize = 64;
 
 /// What is known about a package's files, with or without a rebuild.
 #[derive(Clone, Copy)]
 pub struct Files<'a> {
-    /// The origin of each file.
+    /// Where each file of the package came from.
     pub origins: &'a FileOrigins,
     /// The rebuilt package, if it differs from the published one.
     pub rebuilt: Option<&'a Contents>,
@@ -44,7 +44,7 @@ pub struct Files<'a> {
 /// The collected facts about a package's history.
 pub struct Observed<'a> {
     package: Package<'a>,
-    /// `None` for a package's first release.
+    /// The facts about earlier releases, or `None` if this is the package's first release.
     history: Option<PackageHistory>,
 }
 
@@ -54,25 +54,25 @@ pub struct RiskSignals {
     /// The signals, in the format that nodes sign.
     pub record: TrackRecord,
     pub(super) is_off_branch: bool,
-    /// The previous release, if neither it nor this release has a commit.
+    /// The files of the previous release, if neither the previous release nor this release has a commit.
     previous_upload: Option<Baseline>,
 }
 
-/// The commits since a previous release, together with the question that they answer.
+/// A cached summary of the commits since a previous release, together with its cache key.
 pub(super) struct KnownDescent {
-    /// The release's commit, followed by those of the previous releases.
+    /// The cache key: the release's commit, followed by the commits of the previous releases.
     commits: Vec<String>,
     descent: Option<Descent>,
 }
 
-/// What all comparisons with earlier releases have in common.
+/// The facts about the release being checked that are shared by all of its comparisons with earlier releases.
 struct Package<'a> {
     comparison: &'a SourceComparison,
     files: Files<'a>,
     habits: Habits,
     backing: Backing,
     commits: CommitHistory,
-    /// The release's repository, unless its history cannot be read.
+    /// The release's repository, or `None` if it has not been opened or its history cannot be read.
     repository: Option<Upstream>,
     descent: Option<Descent>,
 }
@@ -102,9 +102,10 @@ impl SourceComparison {
         Ok(Observed { package, history: Some(history) })
     }
 
-    /// The comparison with what the search for risk signals has found, if that changes it.
+    /// Returns a copy of the comparison that also uses the previous release in `signals`, or `None` if `signals` has no such release.
     ///
-    /// A previous release without a commit proves nothing, but the files that it had are not new.
+    /// This applies when neither release has a commit. The previous release then cannot verify any file, but it shows which files are not
+    /// new.
     pub fn with_previous_upload(&self, signals: &RiskSignals) -> Option<Self> {
         let comparison = Self { previous_upload: Some(Arc::new(signals.previous_upload.clone()?)), ..self.clone() };
         Some(Self { origins: comparison.with_evidence(None, FileOrigins::of), ..comparison })
@@ -120,12 +121,12 @@ impl SourceComparison {
 }
 
 impl Observed<'_> {
-    /// Whether a control build of the previous release could add a signal.
+    /// Returns whether a control build (a rebuild of the previous release) could lead to an additional risk signal.
     pub fn depends_on_control_build(&self) -> bool {
         self.history.as_ref().is_some_and(|history| self.package.with_upload(|upload| upload.depends_on_control_build(history)))
     }
 
-    /// Adds the fact that the previous release could be rebuilt exactly.
+    /// Records that the control build reproduced the previous release exactly.
     pub fn add_exact_control_build(&mut self) {
         if let Some(PackageHistory { earlier: EarlierReleases::WithCommits { source, .. }, .. }) = &mut self.history {
             source.is_control_exact = true;
@@ -227,7 +228,10 @@ impl<'a> Package<'a> {
         Ok(EarlierReleases::WithCommits { version: nearest.version.clone(), previous, older, source })
     }
 
-    /// Fetches much older releases. One is enough, unless the question is whether a file was constant.
+    /// Fetches much older releases to compare with, or returns `None` if there are none.
+    ///
+    /// One release is usually enough. [`CONSTANT_MIN`] releases are fetched only to confirm that a file that has now changed used to be the
+    /// same in every release.
     async fn older_reference(&self, nearest: &PreviousRelease) -> Result<Option<Reference>, InspectError> {
         let mut older = None;
         for count in [1, CONSTANT_MIN] {
@@ -255,7 +259,9 @@ impl<'a> Package<'a> {
         })
     }
 
-    /// Reads as much about the nearest of these releases as can affect a signal.
+    /// Builds the reference that the release is compared with from `releases`, which must be sorted nearest first and not be empty.
+    ///
+    /// The source changes since the nearest release, and that release's files, are read only if they can affect a risk signal.
     async fn reference(&self, releases: &[PreviousRelease]) -> Result<Reference, InspectError> {
         let comparison = self.comparison;
         let baselines = releases.iter().map(|release| release.baseline.clone()).collect();
@@ -302,7 +308,7 @@ impl<'a> Package<'a> {
         Ok(ages)
     }
 
-    /// Whether the previous release has provenance, and this release has none that verifies.
+    /// Returns whether the previous release had provenance, while this release has no provenance that verifies.
     async fn has_lost_provenance(&self) -> Result<bool, InspectError> {
         let SourceComparison { inspector, artifact, located, dropped_provenance, .. } = self.comparison;
         if dropped_provenance.is_none() {
@@ -313,7 +319,7 @@ impl<'a> Package<'a> {
         Ok(inspector.provenance_of(attestation, &artifact.release, repository).await?.state != Standing::Verified)
     }
 
-    /// Adds to a signal the commit that introduced its install script, start-up file or dependency.
+    /// If `signal` is about an install script, a start-up file or a new dependency, adds the commit that introduced it to the signal.
     async fn name_commit(&self, signal: &mut Departure) -> Result<(), InspectError> {
         let is_addition = signal.kind.runs_unasked() || signal.kind == DepartureKind::YoungDependency;
         let Some((repository, descent)) = self.repository.as_ref().zip(self.descent.as_ref()).filter(|_| is_addition) else {

@@ -1,4 +1,4 @@
-//! Reads what a repository has changed between two releases. SPEC track-record: Members.
+//! Reads the changes in a repository between the commits of two releases. SPEC track-record: Members.
 
 use std::collections::HashMap;
 
@@ -9,12 +9,14 @@ use crate::error::InspectError;
 use crate::error::answered;
 use crate::git::{ChangedFile, Upstream};
 
-/// Most changed files that are read, the build files first.
+/// The maximum number of changed files whose contents are read. If more files have changed, only build files are read.
 const FILES_MAX: usize = 200;
-/// Largest file that is read, in bytes.
+/// The maximum size of a file whose content is read, in bytes.
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
-/// `commits` and `versions` are those of the earlier and the later release.
+/// Returns the source changes between two releases, leaving out files that cannot run.
+///
+/// In both `commits` and `versions`, the first element belongs to the earlier release and the second to the later release.
 pub(super) async fn source_changes(upstream: &Upstream, commits: [&str; 2], versions: [&str; 2]) -> Result<SourceChanges, InspectError> {
     let Some(mut files) = answered(upstream.changed_files(commits[0], commits[1]).await)?.flatten() else {
         return Ok(SourceChanges::unknown());

@@ -1,7 +1,7 @@
-//! Lets the jobs for one release share the lists of branches and tags that they fetched from git hosts.
+//! Lets the jobs for one release share the lists of refs (branches and tags) that they fetched from git hosts.
 //!
-//! A list that is older than a job is only trusted for the tags that it has. If the job then flags the release, the git host is asked
-//! again, because the missing tag may have been pushed in the meantime.
+//! A list fetched before a job started can show that a tag exists, but not that a tag is missing, because the tag may have been pushed
+//! since. So if a job flags a release based on an older list, the list is fetched again.
 
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
@@ -14,21 +14,23 @@ use crate::error::InspectError;
 use crate::git::scope::Scope;
 use crate::recent::Recent;
 
-/// When each inspection began that found its release's tag and did not flag the release.
+/// For each release, the start time of an inspection that found the release's tag and did not flag it. Later jobs may reuse the lists of
+/// refs fetched since that time.
 static TAG_FOUND: Recent<SystemTime> = Recent::new(1 << 20);
 
 impl Inspector {
-    /// How long the lists that an inspection has fetched serve later jobs for the same release.
+    /// How long later jobs for the same release may reuse the lists of refs that an inspection has fetched.
     pub const LISTING_LIFETIME: Duration = Duration::from_hours(1);
 
-    /// Begins a job that shares no list with an earlier one.
+    /// Starts the git scope for a new job that does not reuse the lists of refs shared by earlier jobs for the release.
     pub fn scope(&self, package: &Purl) -> Arc<Scope> {
         Scope::begin(Arc::clone(&self.forges), self.services.cache.clone(), package.clone(), None)
     }
 
-    /// Runs a job for a release. Runs it again if it flags the release because of a list that has changed since.
+    /// Runs `job` for a release, and runs it a second time if it flagged the release based on a list of refs that has changed since.
     ///
-    /// `account` finds the conclusion in the job's result. The returned time says since when the job's lists were fetched.
+    /// `account` extracts the source comparison from the job's result. Returns the job's result and the time since which its lists of refs
+    /// were fetched, which can be passed to [`Self::share_listings`].
     pub async fn with_listings<T, E: From<InspectError>, F: Future<Output = Result<T, E>>>(
         &self,
         package: &Purl,
@@ -47,7 +49,7 @@ impl Inspector {
         Ok((result, scope.since()))
     }
 
-    /// Lets later jobs for a release use the lists that were fetched since `since`. Call this only if they had the release's tag.
+    /// Lets later jobs for a release reuse the lists of refs fetched since `since`. Call this only if those lists had the release's tag.
     pub fn share_listings(&self, package: &Purl, since: SystemTime) {
         TAG_FOUND.keep(self.key(package), since, 0);
     }

@@ -1,4 +1,4 @@
-//! Concludes about a Go module. Go packs a module by copying files of its commit, so the check is complete without a build.
+//! Inspects a Go module. Go creates a module's zip file by copying files from a commit, so the module can be fully checked without a build.
 
 use futures::future::BoxFuture;
 use quorate_proto::result::{Outcome, SOURCE_EVIDENCE_CHARS_MAX};
@@ -15,25 +15,25 @@ use crate::registry::go::{Facts, ModuleProxy, Recorded};
 use crate::release::Release;
 use crate::source::Candidate;
 
-/// The inspection of a Go module, with what a node needs to attest it as a rebuild.
+/// The inspection of a Go module, with the data that a node needs to sign a rebuild attestation for it.
 #[derive(Debug)]
 pub struct ModuleInspection {
-    /// The inspection.
+    /// The result of the inspection.
     pub inspection: Inspection,
-    /// The zip file that the module's commit gives, if the module has a commit and the right checksum.
+    /// The zip file recreated from the module's commit. `None` if the module has no commit, or if it contradicts the checksum database.
     pub zip: Option<RebuiltZip>,
 }
 
-/// The zip file that Go would make of a commit. The cache has it under its digest.
+/// A module zip file recreated from a commit in the way that Go creates it. The file is stored in the cache under its digest.
 #[derive(Debug)]
 pub struct RebuiltZip {
-    /// The commit.
+    /// The commit that the zip file was created from.
     pub commit: Candidate,
     /// The SHA-256 of the zip file.
     pub digest: Digest,
     /// The size of the zip file.
     pub size_bytes: u64,
-    /// How the published module compares with it.
+    /// The result of comparing the published module with this zip file.
     pub comparison: Comparison,
 }
 
@@ -114,7 +114,7 @@ impl Inspector {
     }
 }
 
-/// Adds to a commit's evidence why the checksum database does not confirm the module.
+/// Appends `remark`, which explains why the checksum database does not confirm the module, to the commit's evidence text.
 fn with_remark(mut commit: Candidate, remark: &str) -> Candidate {
     let evidence = commit.source.evidence.take().unwrap_or_default() + remark;
     commit.source.evidence = Some(evidence.chars().take(SOURCE_EVIDENCE_CHARS_MAX).collect());

@@ -1,4 +1,4 @@
-//! Concludes about a package that is too large to download, so that an attacker gains nothing by padding a malicious release.
+//! Handles packages that are too large to download, so that an attacker cannot avoid a finding by padding a malicious release.
 
 use quorate_proto::account::Account;
 use quorate_proto::{FileName, Purl};
@@ -15,11 +15,14 @@ use crate::registry::PackageRegistry;
 use crate::registry::fetch::release_in;
 use crate::release::ARTIFACT_BYTES_MAX;
 
-/// A package that was already larger than this may well have outgrown the limit.
+/// The size up to which an earlier release counts as small. A package that was already larger may have grown past the limit naturally.
 const SMALL_BYTES_MAX: u64 = ARTIFACT_BYTES_MAX / 2;
 
 impl Inspector {
-    /// Returns a trust downgrade if the previous release, or the first release that establishes the package, was much smaller.
+    /// Reports a trust downgrade for a package that is too large to download, if an earlier release was at most half the size limit.
+    ///
+    /// Two earlier releases are checked: the previous release, and one of the older releases that establish the package's repository. A
+    /// release that the registry no longer serves is treated as small. Returns `None` if no small release is found.
     pub async fn account_of_oversized<R: PackageRegistry>(
         &self,
         registry: &R,

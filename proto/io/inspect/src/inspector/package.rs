@@ -1,4 +1,4 @@
-//! Concludes about a PyPI, npm, cargo or Maven package from its source comparison alone.
+//! Reaches a conclusion about a PyPI, npm, cargo or Maven package from its source comparison alone, without a rebuild.
 
 use quorate_proto::result::{NotAttemptedReason, Outcome};
 use quorate_rules::judge::case::{Case, End, RebuildFacts, Signals};
@@ -12,7 +12,10 @@ use crate::inspection::Inspection;
 use crate::registry::Artifact;
 
 impl Inspector {
-    /// Asks the judge, and fetches what it needs, until it rules. `refusal` says why the package could not be rebuilt anyway.
+    /// Inspects a package by calling [`judge`] repeatedly, supplying the facts that it asks for, until it returns a decision.
+    ///
+    /// A request for a rebuild is always declined. `refusal` is the reason why the package could not be rebuilt in any case, if there is
+    /// one.
     pub(super) async fn inspect_package(
         &self,
         artifact: Artifact,

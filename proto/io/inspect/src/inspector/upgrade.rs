@@ -1,4 +1,4 @@
-//! Reads what a repository has between the release that a project had and the one that it takes.
+//! Summarizes the commits of a dependency upgrade: those between the release that a project used before and the release that it uses now.
 
 use quorate_proto::Purl;
 use quorate_proto::result::Source;
@@ -16,16 +16,18 @@ use crate::release::release_of;
 pub struct Upgrade {
     /// The number of commits that change the package.
     pub commits: usize,
-    /// Whether there are more than were counted.
+    /// Whether counting stopped at its limit, so that there may be more commits than `commits` says.
     pub has_more: bool,
-    /// Some of those who made them, the new people first.
+    /// Some of the people who made the commits, with first-time contributors listed first.
     pub people: Vec<Person>,
-    /// The forge's page that compares the two commits.
+    /// The URL of the git host's page that compares the two releases' commits.
     pub comparison: String,
 }
 
 impl Inspector {
-    /// Compares `source`, the commit of `package`, with that of the version `from`. `None` if one of the two has no commit.
+    /// Summarizes the commits between version `from` of a package and the release `package`, whose commit is given by `source`.
+    ///
+    /// Returns `None` if the commit of either release is unknown.
     pub async fn upgrade(&self, package: &Purl, source: &Source, from: &str) -> Result<Option<Upgrade>, InspectError> {
         let Some((commit, version)) = source.commit.as_deref().zip(package.version()) else { return Ok(None) };
         let scope = self.scope(package);
@@ -49,7 +51,9 @@ impl Inspector {
         }))
     }
 
-    /// The commit whose tag has the form of the release's own, with the version `from`.
+    /// Finds the commit of version `from` by assuming that its tag has the same prefix as the tag of `source`.
+    ///
+    /// For example, if version 2.0.0 is tagged `demo-v2.0.0`, this looks for `demo-v1.9.0` to find version 1.9.0.
     async fn tagged_alike(&self, source: &Source, version: &str, from: &str) -> Result<Option<String>, InspectError> {
         let own = source.reference.as_deref().map(|tag| tag.trim_start_matches("refs/tags/"));
         let Some(prefix) = own.and_then(|tag| tag.strip_suffix(version)) else { return Ok(None) };
@@ -57,7 +61,7 @@ impl Inspector {
         Ok(revisions.tags.iter().find(|tag| tag.name == wanted).map(|tag| tag.commit.clone()))
     }
 
-    /// The commit that the account of another version finds in this repository.
+    /// Inspects another `version` of the package, and returns the commit that the inspection finds if that commit is in `repository`.
     async fn accounted_commit(&self, package: &Purl, version: &str, repository: &str) -> Result<Option<String>, InspectError> {
         let Some(other) = release_of(package, version) else { return Ok(None) };
         let source = self.inspect(&other, None).await?.source;

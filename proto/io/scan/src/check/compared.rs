@@ -1,4 +1,4 @@
-//! Holds the results of a scan's comparisons, and answers the report's questions about them.
+//! Holds the results of a scan's source comparisons, and provides them to the report through the [`Findings`] trait.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,13 +20,13 @@ pub(super) struct Compared {
     pub(super) earlier: Option<Box<dyn Findings>>,
 }
 
-/// The results about one release.
+/// The results of the source comparisons for one release.
 pub(super) struct ComparedRelease {
     pub(super) package: Purl,
-    /// The files that its registry lists.
+    /// The names of the release's files, if the registry was asked to list them.
     pub(super) names: Names,
     pub(super) files: Vec<(Conclusion, Evidence)>,
-    /// Why one of its files has no result.
+    /// The error that stopped the comparison before all of the release's files had a result, if there was one.
     pub(super) failure: Option<Failure>,
 }
 

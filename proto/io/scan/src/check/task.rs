@@ -1,4 +1,4 @@
-//! Compares the files of one release, and concludes about each of them.
+//! Runs the source comparison for the files of one release, and derives a conclusion for each file.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -24,7 +24,7 @@ use crate::given::Given;
 use crate::progress::Line;
 use crate::project::Project;
 
-/// The work on one release.
+/// The task of checking one release.
 pub(super) struct Task {
     pub(super) project: Arc<Project>,
     pub(super) given: Arc<Given>,
@@ -36,7 +36,9 @@ pub(super) struct Task {
 }
 
 impl Task {
-    /// Whether a pack or an earlier rebuild already has a verdict on every file that would be installed.
+    /// Returns whether the task can be skipped, because every file that would be installed already has a verdict.
+    ///
+    /// Such a verdict comes from the offline verdict database or from an earlier rebuild.
     pub(super) fn is_settled(&self) -> bool {
         let known = self.given.with(&self.package, Vec::new());
         self.is_given(&self.installed(&Names::default()))
@@ -44,7 +46,9 @@ impl Task {
             && !self.project.lacks_bytes(&self.package, &known, &self.cache)
     }
 
-    /// Compares the files until all are done, one fails, or the time is up. `_line` shows the package on the terminal meanwhile.
+    /// Compares the release's files until all are done, a comparison fails, or `time_limit` is reached.
+    ///
+    /// `_line` is held only to keep the package in the progress display until the task ends.
     pub(super) async fn run(self, time_limit: Duration, _line: Line) -> ComparedRelease {
         let mut release = ComparedRelease { package: self.package.clone(), names: Names::default(), files: Vec::new(), failure: None };
         let ended = tokio::time::timeout(time_limit, self.compare_files(&mut release)).await;
@@ -79,7 +83,7 @@ impl Task {
         files::installed(&self.entries, |entry| self.project.choice_among(entry, &known, names))
     }
 
-    /// Whether each of these files has a verdict. If none is pinned, any verdict on the release counts.
+    /// Returns whether every file in `pinned` already has a verdict. If `pinned` is empty, a verdict on any file of the release is enough.
     fn is_given(&self, pinned: &BTreeSet<Digest>) -> bool {
         let given = self.given.digests(&self.package);
         !given.is_empty() && pinned.is_subset(&given)
@@ -98,18 +102,20 @@ impl Task {
         Conclusion { reason: summary(self.package.version().unwrap_or_default(), account), ..conclusion }
     }
 
-    /// When this machine first saw a file. If the registry states no upload time, the file's cooldown starts then.
+    /// Returns when this machine first saw a file, and records `now` if the file is new.
+    ///
+    /// If the registry states no upload time, the file's cooldown starts at this time.
     fn first_seen(&self, digest: Digest, now: Timestamp) -> Timestamp {
         let name = format!("seen-{}", digest.to_hex());
         self.cache.own_derived(&name).and_then(|text| text.parse().ok()).unwrap_or_else(|| {
-            // If the time cannot be stored, the cooldown only starts again with the next scan.
+            // A write error is ignored, because its only effect is that the cooldown starts again with the next scan.
             let _ = self.cache.put_own_derived(&name, &[now.to_string().as_bytes()]);
             now
         })
     }
 }
 
-/// Says how much of a release its commit explains, followed by its risk signals.
+/// Returns a one-line summary that says how much of a release its commit explains, and then lists the release's risk signals.
 fn summary(version: &str, account: &Account) -> String {
     let mut clauses = vec![format!("{version} has {}", Look::of(account).meaning())];
     clauses.extend(account.track_record.iter().flat_map(TrackRecord::clauses));

@@ -82,7 +82,7 @@ pub struct SourceOptions {
 }
 
 impl SourceOptions {
-    /// Whether repositories without a mirror are cloned.
+    /// Returns whether repositories that have no mirror may be cloned from their git host.
     pub fn clones(&self) -> bool {
         (self.git_direct || !self.no_git_direct) && Direct::Clone.unless_forbidden() == Direct::Clone
     }
@@ -92,7 +92,10 @@ impl SourceOptions {
         self.registry.iter().cloned().collect()
     }
 
-    /// The URLs of all configured registries. Packages are fetched from there, so they count as the public registries.
+    /// Returns the URLs of all configured registries.
+    ///
+    /// The scan downloads packages from these URLs, so a dependency that points to one of them is treated as coming from the public
+    /// registry.
     pub(crate) fn registry_urls(&self) -> Vec<String> {
         self.registry.iter().map(|(_, url)| url.clone()).collect()
     }
@@ -115,22 +118,22 @@ impl SourceOptions {
         }
     }
 
-    /// Whether cached pages and files may be used.
+    /// Returns whether cached registry pages and files may be used, which `--refresh` turns off.
     pub const fn reuse(&self) -> Reuse {
         if self.refresh { Reuse::Anew } else { Reuse::Kept }
     }
 
-    /// The cache directory. `None` if none was named and the user has no home directory.
+    /// Returns the cache directory, or `None` if no directory was specified and the user has no home directory.
     pub fn cache_dir(&self) -> Option<PathBuf> {
         self.cache_dir.clone().or_else(|| quorate_audit::user_folder("XDG_CACHE_HOME", ".cache"))
     }
 
-    /// The Python interpreter to run. If `--python` is only a version, that is the usual one.
+    /// Returns the Python interpreter to run. If `--python` is only a version number, such as `3.12`, this is the default `python3`.
     pub fn interpreter(&self) -> &Path {
         if Python::of_version(&self.python.to_string_lossy()).is_some() { Path::new(PYTHON) } else { &self.python }
     }
 
-    /// The Python version or interpreter whose wheels are checked, if the user has named one.
+    /// Returns the Python version or interpreter that determines which wheels are checked, or `None` if `--python` has its default value.
     pub(crate) fn target_python(&self) -> Option<String> {
         Some(self.python.to_string_lossy().into_owned()).filter(|python| python != PYTHON)
     }

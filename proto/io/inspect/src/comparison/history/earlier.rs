@@ -1,4 +1,4 @@
-//! Finds the earlier releases that only a track record needs. SPEC track-record: Earlier releases.
+//! Finds the earlier releases that are needed only for detecting risk signals. SPEC track-record: Earlier releases.
 
 use quorate_rules::judge::source_status::CommitMatch;
 use quorate_rules::origins::commit_files::CommitFiles;
@@ -11,18 +11,19 @@ use crate::comparison::contents_of;
 use crate::error::InspectError;
 use crate::memory::PreviousRelease;
 
-/// An earlier release, without its commit.
+/// An earlier release that is known only from its published package, without a commit.
 pub(crate) struct Upload {
     pub(crate) version: String,
     pub(crate) baseline: Baseline,
-    /// Whether it names the same established repository as the release.
+    /// Whether this earlier release and the release being checked both name the same established repository.
     pub(crate) names_repository: bool,
 }
 
 impl ReleaseHistory {
-    /// The previous releases if they were already searched for, and otherwise only the nearest one.
+    /// Returns the previous releases if the search for them has already run, and otherwise searches for only the nearest one.
     ///
-    /// `home` is the release's own repository, if that counts as established. Earlier releases may be there although they do not name it.
+    /// `home` is the repository of the release being checked, if that repository counts as established. It is searched as a fallback,
+    /// because it may have the commits of earlier releases that do not name it.
     pub(crate) async fn known_or_nearest(&self, home: Option<&String>) -> Result<Vec<PreviousRelease>, InspectError> {
         let walk = match self.previous.get() {
             Some(walk) => walk,
@@ -34,7 +35,11 @@ impl ReleaseHistory {
         }
     }
 
-    /// Up to `count` much older releases that are tied to their commits as the nearest predecessor is. Empty if that is one of them.
+    /// Returns up to `count` much older releases with commits, so that a risky change cannot come to look normal by being repeated.
+    ///
+    /// `nearest` is the nearest previous release. The search stops when it reaches that release, so the result is empty if `nearest` is
+    /// itself the first of the older releases. Releases matched to a commit only by content are returned only if `nearest` was matched that
+    /// way too.
     pub(crate) async fn anchors(&self, count: usize, nearest: &PreviousRelease) -> Result<Vec<PreviousRelease>, InspectError> {
         let mut anchors = self.releases.anchors(self.at());
         anchors.truncate(anchors.iter().position(|one| one.version == nearest.version).unwrap_or(anchors.len()));
@@ -42,7 +47,7 @@ impl ReleaseHistory {
         Ok(found.filter(|one| one.tie == CommitMatch::Versioned || nearest.tie == CommitMatch::Nearest).collect())
     }
 
-    /// The nearest release that the registry still serves.
+    /// Returns the nearest previous release that the registry still serves, without searching for its commit.
     pub(crate) async fn nearest_upload(&self) -> Result<Option<Upload>, InspectError> {
         for other in self.releases.predecessors(self.at()) {
             if let Some(upload) = self.upload(other).await? {
@@ -52,7 +57,7 @@ impl ReleaseHistory {
         Ok(None)
     }
 
-    /// The founders that the registry still serves.
+    /// Returns the older releases that establish the package's repository, skipping those that the registry no longer serves.
     pub(crate) async fn founding_uploads(&self) -> Result<Vec<Upload>, InspectError> {
         let mut uploads = Vec::new();
         for founder in self.founders() {
