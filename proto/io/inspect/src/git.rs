@@ -1,16 +1,16 @@
-//! Finds the commits that may be the source of a release, best first. Serves every ecosystem.
+//! Finds the commits that may be the source of a release, best candidate first. The search is the same for every ecosystem.
 //!
-//! Searches in this order, and stops when a commit explains every published file:
-//! 1. the commit that the publisher names, if a branch or tag contains it or a commit with the same tree;
-//! 2. tags of the version, in all usual spellings;
-//! 3. the history of the manifest;
+//! The search tries these steps, and stops once a commit's files match the published files:
+//! 1. the commit that the publisher names, if a branch or tag contains that commit or a commit with the same tree;
+//! 2. tags for the version, in all common spellings;
+//! 3. the history of the package manifest;
 //! 4. commits that contain the published files.
 //!
-//! Nothing is built. The manifests of each commit must fit the release ([`package`]). The commits are sorted by how many
-//! published files they contain byte for byte ([`order`]). The result says how the commit was found, and with which
-//! evidence.
+//! Nothing is built. A commit qualifies only if its manifests are consistent with the release's name and version ([`package`]). Commits
+//! are ranked by how many published files they contain byte for byte ([`order`]). Each candidate records how its commit was found, and
+//! the supporting evidence.
 //!
-//! This module knows nothing about archives, registries or builds.
+//! The search does not depend on archive formats, registries or builds.
 
 pub mod address;
 pub mod location;
@@ -72,72 +72,72 @@ use target::Target;
 pub use upstream::{TaggedTree, Upstream};
 pub use version::VersionRule;
 
-/// Most repositories that are searched for one release.
+/// Maximum number of repositories to search for one release.
 const REPOSITORIES_MAX: usize = 3;
-/// Most commits of a repository that become candidates.
+/// Maximum number of candidate commits to return from one repository.
 const CANDIDATES_MAX: usize = 4;
-/// Most commits that are inspected from the manifest's history, and from the search by content.
+/// Maximum number of commits to inspect from the manifest history search, and from each round of the content search.
 const FOUND_MAX: usize = 8;
-/// Most rounds of the search by content.
+/// Maximum number of rounds of the content search.
 const CONTENT_ROUNDS_MAX: usize = 3;
-/// Most published members that are compared.
+/// Maximum number of published files to compare with a commit.
 pub const MEMBERS_MAX: usize = 5_000;
 
-/// Settings for reaching repositories, and the keys of trusted signers.
+/// Settings for accessing git repositories, and the keys of trusted signers.
 #[derive(Clone, Debug, Default)]
 pub struct GitAccess {
-    /// Mirrors for addresses with a prefix. The longest matching prefix wins.
+    /// Rules that map repository URLs to mirrors. The rule with the longest matching prefix applies.
     pub mirrors: Vec<Mirror>,
-    /// The times at which mirrors end. A mirror without one counts as current.
+    /// The times up to which mirrors are up to date. A mirror without a cutoff time is assumed to be current.
     pub mirror_ends: Vec<MirrorEnd>,
-    /// Self-hosted forges, in addition to the public ones.
+    /// Self-hosted git hosts to recognise in addition to the well-known public ones.
     pub forges: Vec<Forge>,
-    /// Whether to clone from the forge if an address has no mirror.
+    /// Whether to clone from the git host when no mirror rule matches a URL.
     pub direct: Direct,
-    /// Trusted keys for signatures of tags and commits.
+    /// The keys that are trusted to sign tags and commits.
     pub keys: SourceKeys,
-    /// Whether a stored list of a forge's branches and tags may be used instead of asking again.
+    /// Whether a cached listing of a repository's branches and tags may be used instead of querying the git host again.
     pub reuse: Reuse,
 }
 
-/// The release to find, in terms that every ecosystem has.
+/// An ecosystem-independent description of the release whose source commit is wanted.
 #[derive(Clone)]
 pub struct Wanted<'a> {
-    /// Possible addresses of the repository, best first: `https://forge/owner/name`.
+    /// Possible URLs of the repository, most likely first, in the form `https://host/owner/name`.
     pub repositories: &'a [String],
-    /// The folder in the repository that the publisher names, if any.
+    /// The package's directory within the repository, if the publisher names one.
     pub directory: Option<&'a str>,
     /// The commit that the publisher names, if any.
     pub commit: Option<&'a str>,
-    /// The package name as in manifests, then other forms that tags may use: `@scope/name`, `name`.
+    /// The package name as manifests spell it, followed by other forms that tags may use, e.g. `@scope/name`, then `name`.
     pub names: Vec<String>,
     /// The version, in the ecosystem's spelling.
     pub version: String,
     /// When the artifact was published.
     pub published_at: Option<Timestamp>,
-    /// Members of the published archive that may be unchanged files of the repository. At most [`MEMBERS_MAX`].
+    /// The files in the published archive that may have been copied unchanged from the repository. At most [`MEMBERS_MAX`].
     pub members: Vec<PublishedMember>,
     /// The ecosystem's rules for comparing versions.
     pub versions: VersionRule,
-    /// Reads the ecosystem's manifests.
+    /// The parser for the ecosystem's manifests.
     pub manifest: &'a dyn ManifestRule,
-    /// Values from a reviewed definition, which replace the search.
+    /// Overrides from a reviewed build definition. A repository, directory or commit set here is used instead of searching for one.
     pub settings: &'a Settings,
 }
 
 impl Wanted<'_> {
-    /// Whether `name` is the name of the wanted package.
+    /// Returns whether `name` is the name of the wanted package.
     pub fn is_named(&self, name: &str) -> bool {
         self.names.first().is_none_or(|own| self.versions.is_same_name(own, name))
     }
 }
 
 impl GitAccess {
-    /// Finds commits that may be the source, best first, in the first repository that has any.
+    /// Finds candidate source commits like [`Self::candidates`], but falls back to the repository URLs that later releases name.
     ///
-    /// Repositories move, and old releases still name the old address. So if none of the named repositories has the source,
-    /// this tries the addresses in `later`, which later releases name. An old copy may have a similar commit. Commits that were
-    /// found only by content therefore come after those that a later address has by other ways.
+    /// Repositories move, and old releases keep naming the old URL. If none of the release's own repositories has the source, the URLs
+    /// in `later` are searched. They are also searched if all candidates were found only by content, because an outdated copy of the
+    /// repository may have a commit that is merely similar. In that case, commits found at a later URL by a stronger method rank first.
     pub async fn candidates_or_later(
         &self,
         wanted: &Wanted<'_>,
@@ -164,7 +164,7 @@ impl GitAccess {
         }
     }
 
-    /// Finds commits that may be the source, best first, in the first repository named by the release that has any.
+    /// Finds candidate source commits, best first. Searches the release's repositories in order, and stops at the first with a match.
     pub async fn candidates(&self, wanted: &Wanted<'_>, cache: &Cache) -> Result<Vec<Candidate>, ResolveError> {
         let own = wanted.settings.get(&Field::Repository).map(std::slice::from_ref);
         match self.candidates_among(own.unwrap_or(wanted.repositories), wanted, cache).await {
@@ -187,7 +187,7 @@ impl GitAccess {
                     misses.extend(more);
                     misses.extend(self.early_end(address, wanted.published_at).map(|at| Miss::MirrorEnds { address: address.clone(), at }));
                 }
-                // The right repository may be the one that does not answer, so no later one takes its place.
+                // The unreachable repository may be the right one, so fail instead of falling back to the next URL.
                 Err(error) if error.is_temporary() => return Err(error),
                 Err(error) => other = Some(error),
             }
@@ -200,7 +200,7 @@ impl GitAccess {
         let inspector = CommitInspector::new(target.blobs.clone(), wanted);
         let mut search = Search { target, inspector, found: Vec::new(), misses: Vec::new() };
         search.run().await?;
-        // This ends the search, and with it the lock on the repository's copy.
+        // `candidates` consumes the search, which releases the lock on the cached clone before submodules are fetched.
         let mut candidates = search.candidates(&self.keys).await?;
         for candidate in candidates.iter_mut().filter(|candidate| !candidate.lacks.is_empty()) {
             self.add_submodules(candidate, &wanted.members, cache).await?;
@@ -216,7 +216,7 @@ struct Found {
     tag: Option<Tag>,
 }
 
-/// The search in one repository.
+/// The state of the search in one repository.
 struct Search<'a> {
     target: Target,
     inspector: CommitInspector<'a>,
@@ -225,7 +225,10 @@ struct Search<'a> {
 }
 
 impl Search<'_> {
-    /// Runs all steps. If one ends at a limit, the commits that were found before are still candidates. A busy forge decides nothing.
+    /// Runs all search steps.
+    ///
+    /// If a step hits a time or size limit, the commits found so far remain candidates. A temporary failure of the git host is returned
+    /// as an error, because it says nothing about whether the source exists.
     async fn run(&mut self) -> Result<(), ResolveError> {
         let Err(error) = self.steps().await else { return Ok(()) };
         match miss::of_search(&self.target.address, error) {
@@ -240,7 +243,7 @@ impl Search<'_> {
         if let Some(commit) = wanted.settings.get(&Field::Commit) {
             return self.named(commit, FoundBy::Definition).await;
         }
-        // Tags are read first, because they need no history.
+        // Look at tags first, because that does not require fetching the history.
         self.tagged().await?;
         if let Some(commit) = wanted.commit {
             self.named(commit, FoundBy::PublisherCommit).await?;
@@ -252,7 +255,7 @@ impl Search<'_> {
         self.inspector.restart_clock();
         let found = history::commits(&mut self.inspector).await;
         self.take(found, FoundBy::ManifestHistory, "the history of its manifests").await?;
-        // Each round looks only for files that the best commit so far does not explain.
+        // Each round searches only for the published files that the best commit so far does not contain.
         for _ in 0..CONTENT_ROUNDS_MAX {
             let best = self.best().map(|found| Arc::clone(&found.inspection));
             if self.is_settled() {
@@ -267,7 +270,7 @@ impl Search<'_> {
         Ok(())
     }
 
-    /// Step 1: the commit that the publisher or a reviewer names.
+    /// Step 1: checks the commit that the publisher or a reviewed build definition names.
     async fn named(&mut self, commit: &str, by: FoundBy) -> Result<(), GitError> {
         let mut inspection = None;
         if is_commit(commit) {
@@ -292,11 +295,14 @@ impl Search<'_> {
         Ok(())
     }
 
-    /// Whether the repository has the commit, but outside of the project's own history.
+    /// Returns whether the git host serves `commit` although no branch or tag of the project contains the commit or its tree.
+    ///
+    /// Git hosts also serve the commits of forks and pull requests, which anyone can create.
     async fn is_foreign(&self, commit: &str) -> Result<bool, GitError> {
         self.target.fetch_history().await?;
         match self.target.fetch_commit(commit).await {
-            // The history lacks the commit, and a stranger can make it as large as they like.
+            // The commit had to be fetched separately, so it is not in the project's history. Treat a timeout as foreign too, because
+            // an outsider can make such a commit arbitrarily large.
             Err(GitError::TooLong { .. }) => return Ok(true),
             fetched => fetched?,
         }
@@ -305,7 +311,7 @@ impl Search<'_> {
         Ok(!repository.contains(&OWN, &commit).await?)
     }
 
-    /// Step 2: tags of the version.
+    /// Step 2: checks the tags that match the version.
     async fn tagged(&mut self) -> Result<(), GitError> {
         let wanted = self.inspector.wanted;
         let tags = self.target.tags(&wanted.names, &wanted.version, wanted.versions).await?;
@@ -325,7 +331,9 @@ impl Search<'_> {
         Ok(())
     }
 
-    /// Inspects the commits that a search found. A search that takes too long ends only its own step.
+    /// Inspects the commits that a search step found, and keeps those that can be the source.
+    ///
+    /// If the step hit a time or size limit, this records a miss that names `what`, and the remaining steps still run.
     async fn take(&mut self, found: Result<Vec<String>, GitError>, by: FoundBy, what: &str) -> Result<(), GitError> {
         let found = match found {
             Ok(found) => found,
@@ -337,8 +345,8 @@ impl Search<'_> {
         };
         for id in found.into_iter().take(FOUND_MAX) {
             let Some(inspection) = self.inspect(&id).await? else { continue };
-            // A commit found by content was chosen because it matches. So it must also state the release's name and version,
-            // or match in more files than it differs.
+            // The content search selects commits because they contain a published file, so one matching file proves little. The commit
+            // must also declare the release's name and version, or have more matching files than differing ones.
             let is_it = inspection.package.as_ref().is_ok_and(|package| {
                 by != FoundBy::Content || package.sureness == package::Sureness::NameAndVersion || inspection.fit.is_telling()
             });
@@ -358,7 +366,7 @@ impl Search<'_> {
         }
     }
 
-    /// Adds a commit. A commit that was found twice keeps the stronger way.
+    /// Records a candidate commit. If the commit was already found, keeps the stronger of the two [`FoundBy`] methods.
     fn add(&mut self, inspection: Arc<InspectedCommit>, by: FoundBy, tag: Option<Tag>) {
         match self.found.iter_mut().find(|found| found.inspection.commit.id == inspection.commit.id) {
             Some(known) => (known.by, known.tag) = (known.by.min(by), known.tag.take().or(tag)),
@@ -370,17 +378,17 @@ impl Search<'_> {
         self.found.iter().max_by_key(|found| (found.inspection.fit.matched, std::cmp::Reverse(found.by)))
     }
 
-    /// Whether the best commit so far explains every published file that exists in its tree.
+    /// Returns whether the search can stop: the best commit so far has no file that differs from its published counterpart.
     fn is_settled(&self) -> bool {
         self.best().is_some_and(|best| best.inspection.fit.is_whole())
     }
 
     async fn candidates(mut self, keys: &SourceKeys) -> Result<Vec<Candidate>, ResolveError> {
         let published = self.inspector.wanted.published_at.map(Timestamp::unix_seconds);
-        // One day (86,400 s) allows for clocks that differ, and for publishers who commit after they have published.
+        // Allow one day (86,400 s) for clock skew, and for publishers who commit shortly after publishing.
         let is_late = |inspection: &InspectedCommit| published.is_some_and(|at| inspection.commit.committed_at > at.saturating_add(86_400));
         if self.found.is_empty() {
-            // Whoever names a commit wants no other.
+            // If the build definition pins a commit, no other commit is acceptable, so do not search for one.
             let is_named = self.inspector.wanted.settings.contains_key(&Field::Commit);
             let late = if is_named { Ok(None) } else { history::late(&mut self.inspector).await };
             match late.map_err(|error| miss::of_search(&self.target.address, error))? {
@@ -396,7 +404,8 @@ impl Search<'_> {
         }
         let is_younger = |found: &Found| is_late(&found.inspection);
         let best = self.best().map_or((0, 0), |best| (best.inspection.fit.matched, best.inspection.fit.slack()));
-        // Commits that match clearly fewer files come last. Among the others, the stronger way of finding wins.
+        // Commits that match clearly fewer files than the best commit rank last. Among the others, prefer commits made before the
+        // release, and then those found by a stronger method.
         let shortfall =
             |found: &Found| if found.inspection.fit.matched + best.1 >= best.0 { 0 } else { best.0 - found.inspection.fit.matched };
         let sureness = |found: &Found| found.inspection.package.as_ref().map(|package| package.sureness).ok();
@@ -435,7 +444,7 @@ impl Search<'_> {
         Ok(Candidate { source, material, time: Some(commit.committed_at), fetched_from: None, directory, lacks })
     }
 
-    /// Whether only a later release names this repository.
+    /// Returns whether the URL of this repository came from a later release, rather than from this release or its build definition.
     fn is_later(&self) -> bool {
         let wanted = self.inspector.wanted;
         !wanted.repositories.contains(&self.target.address) && !wanted.settings.contains_key(&Field::Repository)
@@ -457,7 +466,7 @@ impl Search<'_> {
     }
 }
 
-/// Names a commit of the version that is no candidate, because it is younger than the release.
+/// Builds the miss for a commit that has the wanted version but was rejected as a candidate because it was made after the release.
 fn late_commit(inspection: &InspectedCommit, version: String) -> Miss {
     Miss::LateCommit {
         commit: inspection.commit.id.clone(),

@@ -1,9 +1,11 @@
-//! Asks a forge about one repository. Decides whether the token is sent, and whether "private" or "gone" is believed.
-//! Implements `docs/forges.md`.
+//! Sends requests for one repository to its git host. Implements `docs/forges.md`.
 //!
-//! Forges throttle with the same statuses by which they deny a repository. So a denial counts only while the forge shows a
-//! repository that is known to be public. A token may be able to read private repositories. So it is sent only for those that
-//! the forge also shows without it.
+//! This module makes two decisions:
+//! - Whether to believe a denial, i.e. a response that says the repository is private or does not exist. Git hosts use the same HTTP
+//!   statuses for throttling, so a denial is believed only if the host still serves a *witness*: another repository that is known to be
+//!   public.
+//! - Whether to send the operator's token. The token may be able to read private repositories, so it is sent only for repositories that
+//!   the host also serves anonymously.
 
 use std::time::Duration;
 
@@ -19,11 +21,11 @@ use crate::git::repository::exchange::Login;
 use crate::git::repository::remote::{self, Advertised};
 use crate::notes::{Note, now};
 
-/// How long a repository counts as public after the forge has shown it without a token.
+/// How long a repository is assumed to be public after the git host has served it without a token.
 const PUBLIC_FOR: Duration = Duration::from_hours(1);
-/// The same, while the forge shows no repository at all without a token.
+/// How long a repository that was once served without a token is still assumed to be public while anonymous requests are throttled.
 const PUBLIC_IN_NEED_FOR: Duration = Duration::from_hours(30 * 24);
-/// Most public repositories of a host that are remembered, and that are asked after a denial.
+/// Maximum number of public repositories to remember per host, and to probe after a denial.
 const WITNESSES_MAX: usize = 3;
 
 const UNPROVEN: &str = "; that may be throttling, because the forge shows no public repository either. \
@@ -32,7 +34,7 @@ const TOKEN_WITHHELD: &str = "; the token was not sent, because the repository m
                               name the host in `source.git_all_public` or `--git-all-public`";
 const TOKEN_REFUSED: &str = "; check whether the token has expired";
 
-/// One repository on a forge, or on a mirror that has an address.
+/// A client for one repository on a git host, or on a mirror that is reached by URL.
 #[derive(Clone, Copy)]
 pub(super) struct Access<'a> {
     pub(super) url: &'a str,
@@ -40,7 +42,9 @@ pub(super) struct Access<'a> {
 }
 
 impl<'a> Access<'a> {
-    /// Lists the branches and tags. An error that says "private" or "gone" has been confirmed.
+    /// Lists the repository's branches and tags.
+    ///
+    /// Reports the repository as private or missing only after [`Self::weigh`] has ruled out throttling.
     pub(super) async fn list(self) -> Result<Advertised, GitError> {
         let Some(host) = Host::of(self.url, self.cache) else { return remote::advertised(self.url).await };
         if let Some(message) = scope::denial(self.url) {
@@ -53,21 +57,24 @@ impl<'a> Access<'a> {
         }
     }
 
-    /// The address to which the forge redirects.
+    /// Returns the URL to which the git host redirects requests for this repository.
     pub(super) async fn redirection(self) -> Option<String> {
         let host = Host::of(self.url, self.cache)?;
         let login = Box::pin(self.login(&host)).await;
         host.send(login.as_ref(), async { Ok(remote::redirection(self.url).await) }).await.ok().flatten()
     }
 
-    /// Whether a redirect to another host may be the forge's answer to everybody, as a notice of a block is. A forge that has moved
-    /// is believed after a day.
+    /// Returns whether the git host may be redirecting every request to another host, for example to a notice that the client is
+    /// blocked.
+    ///
+    /// This is suspected when no known public repository on the host responds. After a day the function returns `false`, on the
+    /// assumption that the whole host has moved.
     pub(super) async fn may_send_all_away(self) -> bool {
         let Some(host) = Host::of(self.url, self.cache).filter(|host| !self.witnesses(host).is_empty()) else { return false };
         Box::pin(self.answering_witness(&host, None)).await.is_none() && !self.denial_note().count_refusal(now())
     }
 
-    /// Downloads from a repository that the forge has listed. So a denial is temporary here.
+    /// Runs a download `command`. The git host has already listed the repository, so a denial or redirect is treated as temporary.
     pub(super) async fn download<F: Future<Output = Result<(), GitError>>>(self, command: impl Fn() -> F) -> Result<(), GitError> {
         match (self.try_download(command).await, Host::of(self.url, self.cache)) {
             (Err(failure), Some(host)) if failure.kind != FailureKind::Settled => Err(host.pause(&failure, None, "")),
@@ -75,7 +82,7 @@ impl<'a> Access<'a> {
         }
     }
 
-    /// Downloads from a repository that may have gone or moved.
+    /// Runs a download `command` for a repository that may have been deleted or moved. Denials and redirects are left to the caller.
     pub(super) async fn try_download<F: Future<Output = Result<(), GitError>>>(self, command: impl Fn() -> F) -> Result<(), Failure> {
         let Some(host) = Host::of(self.url, self.cache) else { return Ok(Box::pin(command()).await?) };
         let ((), login) = Box::pin(self.request(&host, command)).await?;
@@ -83,7 +90,9 @@ impl<'a> Access<'a> {
         Ok(())
     }
 
-    /// Runs a command with the token, if that may be sent, and again without it if the forge rejects it. Also returns the token used.
+    /// Runs `command` with the token if the token may be sent, and retries anonymously if the git host rejects the token.
+    ///
+    /// Returns the command's output, and the token if the successful request used one.
     async fn request<T, F>(self, host: &Host, command: impl Fn() -> F) -> Result<(T, Option<Login>), Failure>
     where
         F: Future<Output = Result<T, GitError>>,
@@ -96,7 +105,7 @@ impl<'a> Access<'a> {
             }
             Err(failure) => failure,
         };
-        // Organisations can forbid tokens with a 403, although their repositories are public.
+        // An organisation can refuse tokens with a 403 even though its repositories are public.
         let is_rejection = failure.status.is_some_and(|status| status == 403 || DENIALS.contains(&status));
         let Some(login) = login.filter(|_| is_rejection) else { return Err(failure) };
         if host.has_long_pause(Some(&login)) {
@@ -110,7 +119,7 @@ impl<'a> Access<'a> {
                 if failure.status == Some(401) {
                     host.reject(&login);
                 }
-                // The fault was the token's, so the host's pause must not grow.
+                // The token caused the failure, not an overloaded host, so reset the backoff.
                 host.relax(Some(&login));
                 self.note_answer(host, None);
                 Ok((answer, None))
@@ -120,7 +129,7 @@ impl<'a> Access<'a> {
         }
     }
 
-    /// The token, if there is one and the repository is public.
+    /// Returns the token to send, or `None` if the host has no usable token or the repository may be private.
     async fn login(self, host: &Host) -> Option<Login> {
         let (forges, has_password) = (scope::forges(), redacted(self.url) != self.url);
         let login = forges.login(&host.origin).filter(|login| !has_password && !host.rejects(login))?;
@@ -142,19 +151,22 @@ impl<'a> Access<'a> {
         is_throttled.then_some(login)
     }
 
-    /// Returns the error of a denial if that can be believed, and otherwise a temporary one.
+    /// Checks whether a denial is real or the result of throttling.
+    ///
+    /// Returns the original error if the denial is confirmed. Otherwise backs off and returns a temporary error.
     async fn weigh(self, host: &Host, failure: Failure) -> GitError {
         let (forges, login) = (scope::forges(), failure.login.as_ref());
         let is_token_refused = login.is_some() && failure.status == Some(401);
         let (is_believed, advice) = match self.answering_witness(host, login).await {
-            // Throttling may have ended or begun between two requests, so both are repeated.
+            // Throttling may have started or stopped between the denied request and the witness request, so repeat both.
             Some(witness) => {
                 let is_denied = self.greet(host, login).await.is_err_and(|again| again.kind == FailureKind::Denied);
                 (is_denied && Access { url: &witness, cache: self.cache }.greet(host, login).await.is_ok(), "")
             }
             None if is_token_refused => (false, TOKEN_REFUSED),
             None => {
-                // A small forge may have no public repository that the node could know.
+                // A small git host may have no known public repository to probe. In that case, believe a denial that has lasted for a
+                // day.
                 let has_lasted = forges.public_at(&host.origin).is_empty() && self.denial_note().count_refusal(now());
                 (has_lasted, if login.is_none() && forges.login(&host.origin).is_some() { TOKEN_WITHHELD } else { UNPROVEN })
             }
@@ -169,7 +181,7 @@ impl<'a> Access<'a> {
         failure.error
     }
 
-    /// Other repositories of the host that are known to be public.
+    /// Returns the URLs of other repositories on the same host that are known to be public.
     fn witnesses(self, host: &Host) -> Vec<String> {
         let read: Vec<String> = self.witness_note(host).read().unwrap_or_default();
         let all = scope::forges().public_at(&host.origin).into_iter().chain(read);
@@ -178,7 +190,7 @@ impl<'a> Access<'a> {
         others.filter_map(|other| on_same_host(self.url, &other)).take(WITNESSES_MAX).collect()
     }
 
-    /// The first of them that the forge shows now.
+    /// Returns the first known public repository that the git host currently serves, if any.
     async fn answering_witness(self, host: &Host, login: Option<&Login>) -> Option<String> {
         for witness in self.witnesses(host) {
             let access = Access { url: &witness, cache: self.cache };
@@ -191,14 +203,14 @@ impl<'a> Access<'a> {
         None
     }
 
-    /// Asks in one request whether the forge shows the repository.
+    /// Checks with a single request whether the git host serves the repository.
     async fn greet(self, host: &Host, login: Option<&Login>) -> Result<(), Failure> {
         host.send(login, Box::pin(remote::greet(self.url))).await?;
         self.note_answer(host, login);
         Ok(())
     }
 
-    /// Remembers that the forge has shown the repository.
+    /// Records that the git host has served the repository. If that proves the repository public, remembers it as a witness.
     fn note_answer(self, host: &Host, login: Option<&Login>) {
         self.denial_note().remove();
         if login.is_none() {

@@ -1,6 +1,7 @@
-//! Finds the repository's address in a longer address from a package's metadata. Does no I/O.
+//! Normalises URLs from package metadata to repository URLs. Does no I/O.
 //!
-//! Publishers write these addresses. Only those of public forges, and of forges that the operator admits, count as repositories.
+//! Publishers control these URLs, so a URL is accepted only if it points to a well-known public git host or to a host that the operator
+//! has allowed.
 
 use std::collections::BTreeSet;
 use std::sync::{PoisonError, RwLock};
@@ -9,15 +10,15 @@ use quorate_registries::secret::redacted;
 use quorate_rules::git::url::RepositoryUrl;
 use url::Url;
 
-/// The forges that the operator has admitted. The set belongs to the process, so that parsers of metadata need no configuration.
+/// The self-hosted git hosts that the operator has allowed. The set is global so that metadata parsers need no configuration.
 static ADMITTED: RwLock<BTreeSet<Forge>> = RwLock::new(BTreeSet::new());
 
-/// A self-hosted forge: a host name, or the beginning of its repositories' addresses.
+/// A self-hosted git host, given as a host name or as the URL prefix of its repositories.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Deserialize)]
 #[serde(try_from = "String")]
 pub struct Forge(Url);
 
-/// A text that is not a valid [`Forge`].
+/// The error for a string that is not a valid [`Forge`].
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error("`{0}` is not a valid forge: expected a host or an address without a password, such as git.example or https://git.example:8443/")]
 pub struct ForgeError(String);
@@ -41,12 +42,14 @@ impl TryFrom<String> for Forge {
 }
 
 impl Forge {
-    /// Makes [`repository`] recognise this forge's addresses.
+    /// Allows this git host for the whole process, so that [`repository`] recognises its URLs.
     pub fn admit(self) {
         ADMITTED.write().unwrap_or_else(PoisonError::into_inner).insert(self);
     }
 
-    /// The address of the repository at `path`, if `url` belongs to this forge. Scheme and port are the operator's.
+    /// Returns the URL of the repository at `path`, if `url` belongs to this git host.
+    ///
+    /// The result uses the scheme and port that the operator configured, not those in `url`.
     fn address(&self, url: &Url, path: &str) -> Option<String> {
         let is_here = url.host_str()?.eq_ignore_ascii_case(self.0.host_str()?)
             && (!is_web(url) || url.port().is_none() || url.port() == self.0.port());
@@ -55,7 +58,7 @@ impl Forge {
     }
 }
 
-/// Reduces an address to `https://forge/owner/name`, where the owner may have subgroups. Returns `None` for an unknown host.
+/// Normalises a URL to `https://host/owner/name`, where the owner may include subgroups. Returns `None` for an unknown host.
 pub fn repository(url: &str) -> Option<String> {
     match RepositoryUrl::parse(url)? {
         RepositoryUrl::Public(repository) => Some(repository),

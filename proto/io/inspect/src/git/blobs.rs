@@ -1,4 +1,4 @@
-//! The file contents of a repository. History is copied from a forge without them, so they are fetched when needed, many at once.
+//! Provides the blobs of a repository. History is cloned without blobs, so they are fetched on demand, in batches.
 
 use std::collections::BTreeSet;
 
@@ -8,22 +8,22 @@ use quorate_registries::cache::Cache;
 use super::access::Access;
 use crate::git::repository::{EntryKind, GitError, Repository};
 
-/// Access to the file contents of one repository.
+/// Access to the blobs of one repository.
 #[derive(Clone, Debug)]
 pub(super) struct Blobs {
     pub(super) repository: Repository,
-    /// The forge's address, if the repository is a copy.
+    /// The remote URL if the repository is a cached clone, or `None` if it is a local mirror directory.
     pub(super) url: Option<String>,
     pub(super) cache: Cache,
 }
 
 impl Blobs {
-    /// Whether the repository is a copy that may lack contents.
+    /// Returns whether the repository is a cached partial clone, which may be missing blobs.
     pub(super) fn is_partial(&self) -> bool {
         self.url.is_some() && self.repository.is_partial()
     }
 
-    /// Fetches the contents that the copy lacks. The caller holds the copy's lock.
+    /// Fetches the blobs in `ids` that the cached clone is missing. The caller must hold the clone's lock.
     pub(super) async fn fetch(&self, ids: &[&str]) -> Result<(), GitError> {
         let Some(url) = self.url.as_ref().filter(|_| self.is_partial()) else { return Ok(()) };
         let present = self.present(ids).await?;
@@ -35,7 +35,7 @@ impl Blobs {
         Access { url, cache: &self.cache }.download(|| self.repository.copy_blobs(url, &missing)).await
     }
 
-    /// Fetches all contents of a commit.
+    /// Fetches every blob of `commit` that the cached clone is missing.
     pub(super) async fn complete(&self, commit: &str) -> Result<(), GitError> {
         if !self.is_partial() {
             return Ok(());
@@ -45,12 +45,14 @@ impl Blobs {
         self.fetch(&files.map(|entry| entry.id.as_str()).collect::<Vec<_>>()).await
     }
 
-    /// Selects the contents that the history may have. Some may belong to a stranger's commit.
+    /// Returns the blobs in `ids` that may be in the project's history.
+    ///
+    /// For a full clone this only checks that the object exists, so a returned blob may belong to a commit from a fork or pull request.
     pub(super) async fn known(&self, ids: &[&str]) -> Result<BTreeSet<String>, GitError> {
         if self.is_partial() { self.in_history(ids).await } else { Ok(self.present(ids).await?.into_iter().map(str::to_owned).collect()) }
     }
 
-    /// Selects the contents that a commit of a branch or tag has.
+    /// Returns the blobs in `ids` that are reachable from a branch or tag.
     pub(super) async fn in_history(&self, ids: &[&str]) -> Result<BTreeSet<String>, GitError> {
         if ids.is_empty() || (!self.repository.is_partial() && self.present(ids).await?.is_empty()) {
             return Ok(BTreeSet::new());
@@ -60,7 +62,7 @@ impl Blobs {
         Ok(index.lines().filter_map(|line| line.strip_prefix('~')).filter(|id| wanted.contains(id)).map(str::to_owned).collect())
     }
 
-    /// Selects the contents that the history has and the copy lacks.
+    /// Returns the blobs in `ids` that are reachable from a branch or tag but have not been fetched yet.
     pub(super) async fn lacking_in_history(&self, ids: &[&str]) -> Result<BTreeSet<String>, GitError> {
         let present = self.present(ids).await?;
         self.in_history(&ids.iter().copied().filter(|id| !present.contains(id)).collect::<Vec<_>>()).await
@@ -70,7 +72,7 @@ impl Blobs {
         Ok(ids.iter().zip(self.repository.sizes(ids).await?).filter_map(|(id, size)| size.map(|_| *id)).collect())
     }
 
-    /// Lists all contents of the history. That reads every tree, so the list is cached until a branch or tag changes.
+    /// Lists every blob in the project's history. This reads every tree, so the list is cached until a branch or tag changes.
     async fn index(&self) -> Result<String, GitError> {
         let place = Digest::of(self.repository.path().as_os_str().as_encoded_bytes()).to_hex();
         let name = format!("blobs-{}-{place}", quorate_registries::owner::user_id());

@@ -1,8 +1,8 @@
-//! Finds out how the commit of a release stands to those of its predecessors. Implements the repository's side of
-//! `docs/spec/track-record.md`.
+//! Determines how the commit of a release relates to the commits of previous releases.
 //!
-//! This module and [`branch`] ask git. [`facts`] turns the answers into departures, and [`backport`] compares changes; both are pure.
-//! A release that descends from its predecessor on the default branch needs only the first questions.
+//! Implements the repository checks of `docs/spec/track-record.md`. This module and [`branch`] query git. The pure rules in
+//! [`quorate_rules::signals`] turn the answers into risk signals, and [`quorate_rules::git::backport`] compares changes. In the common
+//! case, where a release is on the default branch and descends from the previous release, most queries are skipped.
 
 mod branch;
 
@@ -22,19 +22,20 @@ use crate::git::repository::ancestry::{Authored, Identity, Span};
 use crate::git::repository::{GitError, Tag};
 use crate::source::ResolveError;
 
-/// Most commits since the predecessor whose people are read.
+/// Maximum number of commits since the previous release whose authors and committers are read.
 pub(crate) const SINCE_MAX: usize = 2_000;
-/// Commits up to the predecessor that are searched for known people: at first, and if somebody is not among them.
+/// How many commits of earlier history to search for known contributors. The larger limit is used only if the first search leaves
+/// someone unrecognised.
 const KNOWN_STEPS: [usize; 2] = [200, 200_000];
-/// Most changes of a file that are searched for a text.
+/// Maximum number of changes to a file to search for the commit that added a given text.
 const EDITS_MAX: usize = 64;
-/// How many releases make a habit.
+/// Number of consecutive releases that establish a practice, such as signing.
 const HABIT: usize = 3;
 
 /// A release and its commit.
 #[derive(Clone, Copy, Debug)]
 pub struct Released<'a> {
-    /// The commit's full object name.
+    /// The full ID of the commit.
     pub commit: &'a str,
     /// The version.
     pub version: &'a str,
@@ -42,33 +43,33 @@ pub struct Released<'a> {
     pub tag: Option<&'a str>,
 }
 
-/// How the commit of a release stands to those of its predecessors.
+/// How the commit of a release relates to the commits of previous releases.
 #[derive(Clone, Debug, Default)]
 pub struct Descent {
-    /// The departures. All are notable.
+    /// The risk signals found in the commit history. All of them are notable, i.e. they hold the release for review.
     pub departures: Vec<Departure>,
-    /// Who has committed or tagged since the predecessor, the new people first.
+    /// The people who have committed or tagged since the previous release, first-time contributors first.
     pub people: Vec<Person>,
-    /// The number of commits since the predecessor that change the package.
+    /// The number of commits since the previous release that change the package.
     pub(crate) commits: usize,
-    /// Whether the commit is off the branch of the predecessors.
+    /// Whether the commit is outside the branch from which the previous releases were made.
     pub is_off_branch: bool,
     commit: String,
     earlier: Vec<String>,
     folder: String,
-    /// The commits since the predecessor that somebody new made.
+    /// The commits since the previous release that first-time contributors made.
     by_newcomers: BTreeSet<String>,
     facts: Arc<CommitFacts>,
 }
 
 impl Descent {
-    /// What git has said about the commits, as the rules read it.
+    /// Returns the facts collected from git, which are the input to the risk signal rules.
     pub(crate) fn facts(&self) -> Arc<CommitFacts> {
         Arc::clone(&self.facts)
     }
 }
 
-/// What the commit and the tag of a release state.
+/// What is known about a release's commit and tag: whether the commit exists, whether either is signed, and who made the tag.
 #[derive(Clone, Debug, Default)]
 struct Marks {
     is_present: bool,
@@ -77,7 +78,9 @@ struct Marks {
 }
 
 impl Upstream {
-    /// Compares a release with one to three predecessors, the nearest first. `folder` is the package's, and empty at the top.
+    /// Compares the commit of the release `own` with those of one to three previous releases.
+    ///
+    /// `earlier` lists the most recent release first. `folder` is the package's directory, or empty for the repository root.
     pub async fn descent(&self, own: Released<'_>, earlier: &[Released<'_>], folder: &str) -> Result<Descent, ResolveError> {
         let earlier: Vec<_> = earlier.iter().copied().filter(|one| is_commit(one.commit)).collect();
         if earlier.is_empty() || !is_commit(own.commit) {
@@ -98,8 +101,10 @@ impl Upstream {
         })
     }
 
-    /// Finds the commit since the predecessor that added a file whose path ends with `path`, or that added `text` to it.
-    /// Also returns whether a newcomer made that commit. Files in the package's folder come first.
+    /// Finds the commit since the previous release that added a file, or that added `text` to the file if `text` is given.
+    ///
+    /// Any file whose path ends with `path` matches, but files in the package's directory are preferred. Returns the commit ID and
+    /// whether a first-time contributor made the commit.
     pub async fn introduced(&self, descent: &Descent, path: &str, text: Option<&str>) -> Result<Option<(String, bool)>, ResolveError> {
         if descent.earlier.is_empty() {
             return Ok(None);
@@ -114,7 +119,7 @@ impl Upstream {
         let escaped: String = path.chars().flat_map(|c| "*?[\\".contains(c).then_some('\\').into_iter().chain([c])).collect();
         let mut edits = self.repository().edits(span, &[&format!(":(glob)**/{escaped}")]).await?;
         edits.retain(|edit| edit.file.after.is_some() && (text.is_some() || edit.file.before.is_none()));
-        // The oldest comes first: a later merge repeats its change.
+        // Put the oldest change first, because a later merge commit repeats the change of the commit that it merges.
         edits.reverse();
         edits.sort_by_key(|edit| (!std::path::Path::new(&edit.file.path).starts_with(&descent.folder), edit.file.path.len()));
         edits.truncate(EDITS_MAX);
@@ -167,7 +172,7 @@ impl Upstream {
         self.repository().mails(&releases.iter().map(|one| one.commit).collect::<Vec<_>>(), count_max).await
     }
 
-    /// Reads the commits and tags of releases, all at once.
+    /// Reads the commit and tag objects of all `releases` in one batch.
     async fn marks(&self, releases: &[Released<'_>]) -> Result<Vec<Marks>, GitError> {
         let names = releases.iter().flat_map(|one| {
             let tag = one.tag_name().filter(|tag| !tag.contains(char::is_whitespace));
@@ -176,7 +181,7 @@ impl Upstream {
         let names: Vec<_> = names.collect();
         let objects = self.repository().objects(&names.iter().map(String::as_str).collect::<Vec<_>>(), FILE_BYTES_MAX).await?;
         let marks = releases.iter().zip(objects.chunks_exact(2)).map(|(release, pair)| {
-            // A tag says something only about the commit that it names.
+            // Ignore a tag that points to another commit, because its signature and tagger say nothing about this release.
             let tag = pair[1].as_deref().filter(|tag| tag.starts_with(format!("object {}\n", release.commit).as_bytes()));
             let commit = pair[0].as_deref();
             Marks {
@@ -189,14 +194,17 @@ impl Upstream {
         Ok(marks.collect())
     }
 
-    /// Whether the releases before a single predecessor were signed, too.
+    /// Returns whether the project was already signing releases before the previous one.
+    ///
+    /// One signed release does not establish a practice, so if `earlier` has a single release, this checks the next lower version tags.
+    /// With more releases it returns `true`, because the caller has already checked them.
     async fn was_signed_before(&self, earlier: &[Released<'_>]) -> Result<bool, GitError> {
         let [only] = earlier else { return Ok(true) };
         let tags = self.repository().tags().await?;
         Ok(self.marks(&only.preceding(&tags)).await?.iter().all(|marks| marks.is_signed))
     }
 
-    /// The merge by which the default branch got a commit. `None` if the commit was made on that branch.
+    /// Returns the merge commit that brought `commit` into the default branch, or `None` if `commit` was made directly on that branch.
     async fn merge_of(&self, commit: &str) -> Result<Option<Authored>, GitError> {
         let Some(tip) = self.tip() else { return Ok(None) };
         let span = Span { tip, bases: &[commit], count_max: branch::LATER_MAX };
@@ -209,7 +217,9 @@ impl<'a> Released<'a> {
         self.tag.map(|tag| tag.strip_prefix("refs/tags/").unwrap_or(tag))
     }
 
-    /// The releases that complete a habit with this one: those of the next lower tags of the same form.
+    /// Returns up to `HABIT - 1` releases that precede this one, newest first.
+    ///
+    /// They are taken from the tags with the same prefix and the next lower versions, e.g. `v1.2` and `v1.1` for `v1.3`.
     fn preceding<'t>(&self, tags: &'t [Tag]) -> Vec<Released<'t>> {
         let Some(prefix) = self.tag_name().and_then(|tag| tag.strip_suffix(self.version.trim_start_matches('v'))) else {
             return Vec::new();
@@ -224,14 +234,14 @@ impl<'a> Released<'a> {
         lower
     }
 
-    /// The leading numbers of the version, which every ecosystem orders alike.
+    /// Returns the leading numeric components of the version, e.g. `[1, 2]` for `v1.2rc1`. Every ecosystem orders these the same way.
     fn numbers(&self) -> Vec<u64> {
         let leading = self.version.trim_start_matches('v').split(|c: char| !c.is_ascii_digit() && c != '.').next().unwrap_or_default();
         leading.split('.').map_while(|part| part.parse().ok()).collect()
     }
 }
 
-/// Reads the header `tagger NAME <MAIL> TIME` of a tag object.
+/// Parses the `tagger NAME <MAIL> TIME` header of a tag object.
 fn tagger(tag: &[u8]) -> Option<Identity> {
     let text = String::from_utf8_lossy(tag);
     let line = text.lines().take_while(|line| !line.is_empty()).find_map(|line| line.strip_prefix("tagger "))?;

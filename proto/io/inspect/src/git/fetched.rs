@@ -1,6 +1,7 @@
-//! Reads when mirrors were last fetched, from files that their update jobs write.
+//! Reads when mirrors were last fetched, from the files that the mirrors' update jobs write.
 //!
-//! A file that cannot be understood counts as a mirror without any commit. Releases then wait, and none is accused.
+//! If a file cannot be read or parsed, the mirror is treated as last fetched in 1970. A release whose commit is missing from the mirror
+//! then waits for an update instead of being flagged.
 
 use std::io::ErrorKind;
 use std::path::Path;
@@ -9,10 +10,10 @@ use quorate_proto::Timestamp;
 
 use super::MirrorEnd;
 
-/// The file in a mirror folder, or in a folder above it.
+/// The name of the file that records the last fetch. It is in the mirror's directory or in a parent directory.
 const MARK: &str = "quorate-fetched";
 
-/// Reads the operator's file, which has one end on each line.
+/// Reads the operator's file of mirror cutoff times, which has one [`MirrorEnd`] per line.
 pub(super) fn in_file(path: &Path) -> Vec<MirrorEnd> {
     let text = std::fs::read_to_string(path).map_err(|error| error.to_string());
     let ends = text.and_then(|text| {
@@ -23,7 +24,9 @@ pub(super) fn in_file(path: &Path) -> Vec<MirrorEnd> {
     ends.unwrap_or_else(|reason| vec![MirrorEnd::of_all(unusable(path, &reason))])
 }
 
-/// The time in the nearest mark from `folder` up to `top`. An empty mark states the time of its last change.
+/// Returns the fetch time in the nearest [`MARK`] file, searching from `folder` up to `top`.
+///
+/// If the file is empty, its modification time is used.
 pub(super) fn of_folder(folder: &Path, top: &Path) -> Option<Timestamp> {
     let folders = folder.ancestors().take_while(|above| above.starts_with(top));
     folders.map(|above| above.join(MARK)).find_map(|path| {

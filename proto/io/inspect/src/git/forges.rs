@@ -1,6 +1,7 @@
-//! The operator's settings for forges: tokens, repositories that are known to be public, and the file with the ends of mirrors.
+//! The operator's settings for git hosts: tokens, repositories that are known to be public, and the file of mirror cutoff times.
 //!
-//! The settings hold no secret. A token is read at each use, so a renewed one needs no restart.
+//! The settings store only where to find each token, never the token itself. Tokens are read on every use, so rotating one does not
+//! require a restart.
 
 use std::path::{Path, PathBuf};
 
@@ -9,7 +10,7 @@ use url::Url;
 
 use crate::git::repository::exchange::Login;
 
-/// The usual variables for tokens: the variable, its forge, and variables that name another forge for it.
+/// The conventional environment variables for tokens, as (token variable, default host, variables that override the host).
 const VARIABLES: [(&str, &str, &[&str]); 5] = [
     ("GH_TOKEN", "github.com", &["GITHUB_SERVER_URL"]),
     ("GITHUB_TOKEN", "github.com", &["GITHUB_SERVER_URL"]),
@@ -18,7 +19,7 @@ const VARIABLES: [(&str, &str, &[&str]); 5] = [
     ("BITBUCKET_TOKEN", "bitbucket.org", &[]),
 ];
 
-/// A public repository of each public forge.
+/// One known public repository on each public git host, used to tell throttling from a real "not found".
 const WELL_KNOWN: [&str; 8] = [
     "https://github.com/git/git.git",
     "https://gitlab.com/gitlab-org/gitlab-runner.git",
@@ -30,7 +31,7 @@ const WELL_KNOWN: [&str; 8] = [
     "https://invent.kde.org/frameworks/kcoreaddons.git",
 ];
 
-/// Settings for forges. The default has no tokens.
+/// Settings for git hosts. The default has no tokens.
 #[derive(Clone, Debug, Default)]
 pub struct Forges {
     files: Vec<TokenFile>,
@@ -40,26 +41,26 @@ pub struct Forges {
     mirror_ends_file: Option<PathBuf>,
 }
 
-/// A host that is reached over HTTPS: `forge.example` or `https://forge.example:8443`.
+/// A git host that is reached over HTTPS, such as `forge.example` or `https://forge.example:8443`.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Deserialize)]
 #[serde(try_from = "String")]
 pub struct ForgeHost(String);
 
-/// The file with the token for a host: `HOST=FILE`. The file has the token, or `USER:TOKEN`.
+/// The location of a git host's token, parsed from `HOST=FILE`. The file contains either `TOKEN` or `USER:TOKEN`.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Deserialize)]
 #[serde(try_from = "String")]
 pub struct TokenFile {
     host: ForgeHost,
-    /// The file.
+    /// The path of the file that contains the token.
     pub path: PathBuf,
 }
 
-/// The address of a repository that anybody can clone.
+/// The URL of a repository that anyone can clone.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Deserialize)]
 #[serde(try_from = "String")]
 pub struct PublicRepository(String);
 
-/// A setting for forges that cannot be used. No message quotes what may be a token.
+/// An invalid git host setting. The messages never quote text that could be a token.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ForgesError {
@@ -72,23 +73,23 @@ pub enum ForgesError {
     /// The text is not a valid [`PublicRepository`].
     #[error("`{0}` is not a valid repository: expected an address without a password, such as https://forge.example/owner/name.git")]
     Repository(String),
-    /// The file of a token cannot be used.
+    /// A token file cannot be read or does not contain a token.
     #[error("the token file for {host} cannot be used: {reason}; name a file whose only line is the token")]
     File {
-        /// The token's host.
+        /// The host that the token is for.
         host: String,
-        /// The fault of the file.
+        /// What is wrong with the file.
         reason: String,
     },
 }
 
 impl Forges {
-    /// Settings with the tokens in the forges' usual variables, such as `GITHUB_TOKEN`.
+    /// Creates settings that take tokens from the conventional environment variables, such as `GITHUB_TOKEN`.
     pub fn of_environment() -> Self {
         Self { variables: variables(|name| std::env::var(name).ok()), ..Self::default() }
     }
 
-    /// Adds tokens from files, which come before those from variables. Fails if a file has no token.
+    /// Adds token files, which take precedence over environment variables. Fails if a file does not contain a token.
     pub fn with_tokens(mut self, files: &[TokenFile]) -> Result<Self, ForgesError> {
         for file in files {
             file.login()?;
@@ -97,21 +98,23 @@ impl Forges {
         Ok(self)
     }
 
-    /// Adds hosts on which everything that the token can read may be published.
+    /// Adds hosts on which everything that the token can read may be made public.
+    ///
+    /// For these hosts, the token is sent without first checking that the repository is public.
     #[must_use]
     pub fn with_all_public(mut self, hosts: &[ForgeHost]) -> Self {
         self.all_public.extend_from_slice(hosts);
         self
     }
 
-    /// Adds repositories that show whether their forge answers.
+    /// Adds known public repositories. They are probed to tell whether their git host is throttling requests.
     #[must_use]
     pub fn with_public(mut self, repositories: &[PublicRepository]) -> Self {
         self.public.extend_from_slice(repositories);
         self
     }
 
-    /// Sets the file that has a [`MirrorEnd`](super::MirrorEnd) on each line.
+    /// Sets the file of mirror cutoff times, which has one [`MirrorEnd`](super::MirrorEnd) per line.
     #[must_use]
     pub fn with_mirror_ends_file(self, path: Option<PathBuf>) -> Self {
         Self { mirror_ends_file: path, ..self }
@@ -121,7 +124,7 @@ impl Forges {
         self.mirror_ends_file.as_deref()
     }
 
-    /// The token for `origin`, which is a scheme with a host and a port.
+    /// Reads the token for `origin`, a URL origin such as `https://forge.example:8443`.
     pub(super) fn login(&self, origin: &str) -> Option<Login> {
         if let Some(file) = self.files.iter().find(|file| file.host.0 == origin) {
             return file.login().inspect_err(|error| tracing::warn!(%error, "the forge is asked without a token")).ok();
@@ -134,14 +137,17 @@ impl Forges {
         self.all_public.iter().any(|host| host.0 == origin)
     }
 
-    /// The repositories at `origin` that the operator names or that are well known.
+    /// Returns the known public repositories at `origin`: those that the operator configured, then the built-in ones.
     pub(super) fn public_at(&self, origin: &str) -> Vec<String> {
         let all = self.public.iter().map(|repository| repository.0.as_str()).chain(WELL_KNOWN);
         all.filter(|address| address.strip_prefix(origin).is_some_and(|path| path.starts_with('/'))).map(str::to_owned).collect()
     }
 }
 
-/// The variables that have a token, each with its forge. On a self-hosted forge, CI sets the same variables as on the public one.
+/// Returns the token variables that are set, each with the host that its token is for.
+///
+/// CI on a self-hosted git host uses the same variable names as the public service, so the host is taken from variables such as
+/// `GITHUB_SERVER_URL`. Otherwise the token would be sent to the wrong host.
 fn variables(value: impl Fn(&str) -> Option<String>) -> Vec<(ForgeHost, &'static str)> {
     let set = |name: &str| value(name).filter(|text| !text.is_empty());
     let with_host = |(variable, usual, others): (&'static str, &str, &[&str])| {
@@ -153,9 +159,9 @@ fn variables(value: impl Fn(&str) -> Option<String>) -> Vec<(ForgeHost, &'static
 }
 
 impl ForgeHost {
-    /// Reads `TOKEN` or `USER:TOKEN`. `None` if the text cannot be a token.
+    /// Parses `TOKEN` or `USER:TOKEN`. Returns `None` if the token is empty or contains anything but visible ASCII characters.
     fn login(&self, text: &str) -> Option<Login> {
-        // Bitbucket wants its own name for the user. Other forges take GitHub's.
+        // Bitbucket requires its own user name for tokens. The other git hosts accept the one that GitHub uses.
         let user = if self.0 == "https://bitbucket.org" { "x-token-auth" } else { "x-access-token" };
         let (user, token) = text.trim().split_once(':').unwrap_or((user, text.trim()));
         (!token.is_empty() && token.bytes().all(|byte| byte.is_ascii_graphic())).then(|| Login::new(&self.0, user, token))
@@ -175,7 +181,7 @@ impl std::str::FromStr for ForgeHost {
 
     fn from_str(text: &str) -> Result<Self, ForgesError> {
         let url = if text.contains("://") { Url::parse(text) } else { Url::parse(&format!("https://{text}")) };
-        // Git would read a `*` as a pattern of hosts.
+        // Reject `*`, because git would treat it as a wildcard and send the token to every matching host.
         let url = url.ok().filter(|url| url.scheme() == "https" && url.path() == "/" && !text.contains(['@', '*', '?', '#']));
         url.map(|url| Self(url.origin().ascii_serialization())).ok_or(ForgesError::Host)
     }

@@ -1,4 +1,4 @@
-//! Searches the manifest's history for the commits between which it had the wanted version.
+//! Searches the history of the package manifest for the range of commits in which it declared the wanted version.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,36 +9,40 @@ use crate::git::repository::history::OWN;
 use crate::git::repository::remote::BLOBS_AT_ONCE_MAX;
 use crate::git::repository::{GitError, Logged};
 
-/// Time limit of one search through a history.
+/// Time limit for one `git log` search.
 pub(super) const SEARCH_MAX: Duration = Duration::from_secs(90);
-/// Allowed difference between the clocks of committers and registries.
+/// Allowed clock skew between committers and registries.
 pub(super) const CLOCKS_APART: Duration = Duration::from_hours(1);
-/// Most commits that change the version's text and are inspected.
+/// Limits how many commits that add or remove the version string are inspected.
 const COMMITS_MAX: &str = "--max-count=24";
-/// Most commits after the release that are inspected.
+/// Maximum number of commits made after the release to inspect.
 const LATE_MAX: usize = 8;
 
 /// Python files that may contain the version if the manifest reads it at build time.
 const PYTHON_VERSION_FILES: [&str; 4] = ["__init__.py", "__about__.py", "_version.py", "version.py"];
 
-/// Arguments that limit a search to commits before the release. There is no lower limit, because a copied registry may
-/// state the time of the copy, which can be years too late.
+/// Returns `git log` arguments that limit a search to commits made before the release.
+///
+/// There is no lower bound, because a registry mirror may report when it copied the release, which can be years after publication.
 pub(super) fn bounds(inspector: &CommitInspector<'_>) -> Vec<String> {
     let published = inspector.wanted.published_at;
     everywhere(published.map(|published| format!("--until={}", git_date(published.plus(CLOCKS_APART).unix_seconds()))))
 }
 
-/// Arguments that search all of the project's history, within a limit.
+/// Returns `git log` arguments that search all of the project's branches and tags. `limit` is an optional `--since` or `--until`.
 fn everywhere(limit: Option<String>) -> Vec<String> {
     OWN.iter().chain(&["--full-history"]).map(ToString::to_string).chain(limit).collect()
 }
 
-/// Formats a time for git, which reads a number as seconds only from 100,000,000 (the year 1973) on.
+/// Formats a Unix time for git. The value is raised to at least 100,000,000 (in 1973), because git does not read smaller numbers as
+/// seconds.
 fn git_date(seconds: i64) -> String {
     format!("@{}", seconds.max(100_000_000))
 }
 
-/// Finds commits that have the wanted version: first the last one before the release, then those that set the version.
+/// Returns commits that have the wanted version.
+///
+/// The last commits with that version before the release come first, followed by the commits that set the version.
 pub(super) async fn commits(inspector: &mut CommitInspector<'_>) -> Result<Vec<String>, GitError> {
     let touched = touching(inspector, bounds(inspector)).await?;
     let (mut last, mut first) = (Vec::new(), Vec::new());
@@ -50,7 +54,7 @@ pub(super) async fn commits(inspector: &mut CommitInspector<'_>) -> Result<Vec<S
         match (inspector.holds(&commit.id).await?, before) {
             (true, None) => first.push(commit.id.clone()),
             (false, Some(parent)) => last.push(parent),
-            // Both sides fit, because the manifest does not state a version.
+            // Both the commit and its parent qualify, which happens when the manifest does not declare a version.
             (true, Some(parent)) => {
                 first.push(commit.id.clone());
                 last.push(parent);
@@ -69,8 +73,9 @@ pub(super) async fn commits(inspector: &mut CommitInspector<'_>) -> Result<Vec<S
     Ok(last)
 }
 
-/// Finds the first commit of the version among those after the release. A project that rewrote its history committed the
-/// released files again.
+/// Returns the earliest commit made after the release that has the wanted version.
+///
+/// Such a commit exists when a project has rewritten its history and committed the released files again.
 pub(super) async fn late(inspector: &mut CommitInspector<'_>) -> Result<Option<Arc<InspectedCommit>>, GitError> {
     let Some(published) = inspector.wanted.published_at else { return Ok(None) };
     let after = format!("--since={}", git_date(published.plus(CLOCKS_APART).unix_seconds()));
@@ -83,7 +88,7 @@ pub(super) async fn late(inspector: &mut CommitInspector<'_>) -> Result<Option<A
     Ok(None)
 }
 
-/// Finds commits that add or remove the version's text in a manifest.
+/// Returns the commits that add or remove the version string in a manifest.
 async fn touching(inspector: &CommitInspector<'_>, mut args: Vec<String>) -> Result<Vec<Logged>, GitError> {
     args.push("--".to_owned());
     args.extend(inspector.wanted.manifest.files().iter().map(|file| format!(":(glob)**/{file}")));
@@ -104,7 +109,7 @@ async fn touching(inspector: &CommitInspector<'_>, mut args: Vec<String>) -> Res
     inspector.blobs.repository.log(&args, SEARCH_MAX.min(inspector.left())).await
 }
 
-/// Finds the newest commit before the release.
+/// Returns the newest commit made before the release, or `None` if the publication time is unknown.
 pub(super) async fn newest(inspector: &CommitInspector<'_>) -> Result<Option<String>, GitError> {
     let Some(published) = inspector.wanted.published_at else { return Ok(None) };
     let until = format!("--until={}", git_date(published.unix_seconds()));
@@ -112,7 +117,7 @@ pub(super) async fn newest(inspector: &CommitInspector<'_>) -> Result<Option<Str
     Ok(inspector.blobs.repository.log(&args, SEARCH_MAX.min(inspector.left())).await?.pop().map(|commit| commit.id))
 }
 
-/// Finds the newest commit before the release that descends from the one that set the version.
+/// Returns the newest commit made before the release that descends from `first[0]`, the commit that set the version.
 async fn last_descendant(inspector: &CommitInspector<'_>, first: &[String]) -> Result<Option<String>, GitError> {
     let (Some(set), Some(published)) = (first.first(), inspector.wanted.published_at) else { return Ok(None) };
     let (until, not) = (format!("--until={}", git_date(published.unix_seconds())), format!("^{set}"));

@@ -1,7 +1,8 @@
-//! Sends git's requests to one host. All jobs of the process that use the same cache share the host's pause.
+//! Runs git commands against one host, and backs off when the host refuses them.
 //!
-//! Forges limit requests without a token separately, so those have a pause of their own. So has each repository that the forge
-//! refuses: one that is blocked or broken must not keep the others from being read.
+//! All jobs in the process that use the same cache share the backoff state. Anonymous and authenticated requests back off separately,
+//! because git hosts rate-limit them separately. Each refused repository also has its own backoff, so that one blocked or broken
+//! repository does not prevent reading the others.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -19,48 +20,48 @@ use crate::git::repository::exchange::{self, Login};
 use crate::git::repository::remote::is_lacking;
 use crate::notes::now;
 
-/// Longest rest of a pause that a job waits for. With a longer one it fails, and its queue tries again.
+/// The longest that a job waits for a backoff to end. If more time remains, the job fails and its queue retries it later.
 const WAIT_MAX: Duration = Duration::from_secs(10);
-/// How long a token that the forge has rejected is not sent.
+/// How long to stop sending a token after the git host has rejected it.
 const REJECTED_FOR: Duration = Duration::from_mins(5);
-/// The statuses by which a forge says that a repository is private or does not exist.
+/// The HTTP statuses with which a git host says that a repository is private or does not exist.
 pub(super) const DENIALS: [u16; 3] = [401, 404, 410];
 
-/// The state of each host, by the cache's folder and the host's origin.
+/// The state of each host, keyed by cache directory and host origin.
 static STATES: Mutex<BTreeMap<(PathBuf, String), State>> = Mutex::new(BTreeMap::new());
 
 #[derive(Default)]
 struct State {
     anonymous: Pauses,
     with_token: Pauses,
-    /// The digest of a token that is not sent before this time.
+    /// The digest of a token that the host rejected, and the time until which that token is not sent.
     rejected: Option<(Digest, Timestamp)>,
 }
 
-/// A forge or a mirror that is reached over HTTP or HTTPS, and the repository that is asked for there.
+/// A git host or mirror that is reached over HTTP or HTTPS, together with the repository being requested from it.
 pub(super) struct Host {
-    /// The scheme, the host and the port.
+    /// The URL origin: scheme, host and port.
     pub(super) origin: String,
     repository: String,
     cache_dir: PathBuf,
 }
 
-/// A request without a result.
+/// A failed request to a git host.
 pub(super) struct Failure {
     pub(super) error: GitError,
     pub(super) kind: FailureKind,
     pub(super) status: Option<u16>,
-    /// The token that was sent.
+    /// The token that was sent with the request, if any.
     pub(super) login: Option<Login>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum FailureKind {
-    /// The forge says that the repository is private or does not exist. It may only be throttling.
+    /// The git host says that the repository is private or does not exist. Throttling can produce the same response.
     Denied,
-    /// The forge redirects.
+    /// The git host responded with a redirect.
     Redirected,
-    /// The error can be passed on as it is.
+    /// Any other failure. The error needs no further checks and can be returned to the caller unchanged.
     Settled,
 }
 
@@ -71,13 +72,15 @@ impl From<GitError> for Failure {
 }
 
 impl Host {
-    /// The host of an address. `None` for a repository on this machine.
+    /// Returns the host of `url`, or `None` if `url` is not an HTTP or HTTPS URL, as for a local repository.
     pub(super) fn of(url: &str, cache: &Cache) -> Option<Self> {
         let url = url::Url::parse(url).ok().filter(|url| ["https", "http"].contains(&url.scheme()))?;
         Some(Self { origin: url.origin().ascii_serialization(), repository: url.path().to_owned(), cache_dir: cache.derived("") })
     }
 
-    /// Runs a git command, unless the host is paused. Any refusal but a denial or a redirect pauses the host.
+    /// Runs a git command once the current backoff has ended, or fails if the backoff lasts longer than [`WAIT_MAX`].
+    ///
+    /// If the host refuses the request with anything other than a denial or a redirect, a new backoff starts.
     pub(super) async fn send<T>(&self, login: Option<&Login>, command: impl Future<Output = Result<T, GitError>>) -> Result<T, Failure> {
         self.wait(login).await?;
         let (done, exchange) = exchange::observed(login.cloned(), command).await;
@@ -99,7 +102,9 @@ impl Host {
         Err(Failure { error, ..failure })
     }
 
-    /// Pauses the host after a failure. Returns a temporary error, which ends with `advice`.
+    /// Starts a backoff after `failure`, and returns a temporary error whose message ends with `advice`.
+    ///
+    /// `asked` is the time from the host's `Retry-After` header.
     pub(super) fn pause(&self, failure: &Failure, asked: Option<Timestamp>, advice: &str) -> GitError {
         let refusal = if asked.is_some() || failure.status == Some(429) { Refusal::Limit(asked) } else { Refusal::Other };
         let until = self.with_pauses(failure.login.as_ref(), |pauses| pauses.begin(&self.repository, refusal, now())).whole_seconds();
@@ -108,18 +113,19 @@ impl Host {
             GitError::Forge { command, message } => (command.clone(), message.clone()),
             error => ("fetch".to_owned(), error.to_string()),
         };
-        // In one line, git's words no longer read as an answer about the repository.
+        // Put git's message on one line, inside other text, so that `Answer::in_message` cannot mistake it for a definitive answer such
+        // as "repository not found".
         let said = redacted(&said.replace(['\n', '\r'], " "));
         let message = format!("{}{} has failed{status}, and is left alone until {until} ({said}){advice}", self.origin, self.repository);
         GitError::Forge { command, message }
     }
 
-    /// Notes that a download has succeeded.
+    /// Resets the backoff after a successful download.
     pub(super) fn relax(&self, login: Option<&Login>) {
         self.with_pauses(login, |pauses| pauses.relax(&self.repository));
     }
 
-    /// Stops sending a token for some minutes. Forges block addresses that keep sending a wrong one.
+    /// Stops sending this token for [`REJECTED_FOR`], because git hosts block IP addresses that keep sending an invalid token.
     pub(super) fn reject(&self, login: &Login) {
         self.with_state(|state| state.rejected = Some((login.digest(), now().plus(REJECTED_FOR))));
     }
@@ -128,19 +134,19 @@ impl Host {
         self.with_state(|state| state.rejected.is_some_and(|(digest, until)| digest == login.digest() && now() < until))
     }
 
-    /// Whether the host is paused for longer than a job waits.
+    /// Returns whether the current backoff lasts longer than a job is willing to wait.
     pub(super) fn has_long_pause(&self, login: Option<&Login>) -> bool {
         self.paused_until(login).is_some_and(|until| until > now().plus(WAIT_MAX))
     }
 
-    /// The end of the pause, if it is not over.
+    /// Returns when the current backoff ends, or `None` if there is no backoff.
     fn paused_until(&self, login: Option<&Login>) -> Option<Timestamp> {
         self.with_pauses(login, |pauses| pauses.until(&self.repository, now()))
     }
 
     async fn wait(&self, login: Option<&Login>) -> Result<(), GitError> {
         let latest = now().plus(WAIT_MAX);
-        // Another job may prolong the pause meanwhile.
+        // Check again after each sleep, because another job may have extended the backoff.
         while let Some(until) = self.paused_until(login) {
             if until > latest {
                 let message = format!(

@@ -1,4 +1,4 @@
-//! Inspects commits. Each commit is inspected once, even if several searches find it.
+//! Compares commits with the wanted release. Results are cached, so a commit that several searches find is inspected only once.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use crate::git::repository::{Commit, EntryKind, GitError};
 /// Time limit for all searches in one repository.
 const SEARCH_MAX: Duration = Duration::from_mins(4);
 
-/// The parts of the wanted release that a commit contains.
+/// The result of comparing one commit with the wanted release.
 #[derive(Debug)]
 pub(super) struct InspectedCommit {
     pub(super) commit: Commit,
@@ -22,7 +22,7 @@ pub(super) struct InspectedCommit {
     pub(super) fit: Fit,
 }
 
-/// Inspects the commits of one repository, and remembers the results.
+/// Inspects the commits of one repository, and caches the results.
 pub(super) struct CommitInspector<'a> {
     pub(super) blobs: Blobs,
     pub(super) wanted: &'a Wanted<'a>,
@@ -35,7 +35,7 @@ impl<'a> CommitInspector<'a> {
         Self { blobs, wanted, inspected: BTreeMap::new(), until: Instant::now() + SEARCH_MAX }
     }
 
-    /// Inspects the commit that a revision leads to.
+    /// Inspects the commit that `revision` resolves to.
     pub(super) async fn inspect(&mut self, revision: &str) -> Result<Arc<InspectedCommit>, GitError> {
         if let Some(inspection) = self.inspected.get(revision) {
             return Ok(Arc::clone(inspection));
@@ -58,22 +58,22 @@ impl<'a> CommitInspector<'a> {
         Ok(inspection)
     }
 
-    /// Fails if no time is left.
+    /// Returns an error if the time limit for the search has passed.
     pub(super) fn check_time(&self) -> Result<(), GitError> {
         if self.left().is_zero() { Err(GitError::TooLong { command: "search".to_owned(), limit: SEARCH_MAX }) } else { Ok(()) }
     }
 
-    /// Starts the time limit again. Copying from a forge has its own limit.
+    /// Restarts the time limit. Callers do this after a fetch, because fetches have their own time limit.
     pub(super) fn restart_clock(&mut self) {
         self.until = Instant::now() + SEARCH_MAX;
     }
 
-    /// The time that is left of [`SEARCH_MAX`].
+    /// Returns how much of [`SEARCH_MAX`] remains.
     pub(super) fn left(&self) -> Duration {
         self.until.saturating_duration_since(Instant::now())
     }
 
-    /// Whether a commit has the wanted package and version.
+    /// Returns whether the manifests at `revision` are consistent with the wanted package name and version.
     pub(super) async fn holds(&mut self, revision: &str) -> Result<bool, GitError> {
         Ok(self.inspect(revision).await?.package.is_ok())
     }

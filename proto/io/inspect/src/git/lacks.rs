@@ -1,5 +1,5 @@
-//! Finds the parts that a commit references but does not contain: submodules, contents in large-file storage (git-lfs),
-//! and contents that this copy of the repository lacks.
+//! Finds content that a commit references but that is not available locally: submodules, Git LFS files, and blobs that are missing from
+//! the local repository.
 
 use std::collections::HashSet;
 
@@ -9,13 +9,15 @@ use crate::source::Lack;
 
 /// The first line of every git-lfs pointer file.
 const POINTER: &[u8] = b"version https://git-lfs.github.com/spec/v1\n";
-/// Range of sizes of a pointer file.
+/// The range of sizes that a Git LFS pointer file can have.
 const POINTER_BYTES: std::ops::RangeInclusive<u64> = 100..=200;
-/// Most missing parts that a result lists.
+/// Maximum number of missing items to report for one commit.
 const LISTED_MAX: usize = 8;
 const ATTRIBUTES_BYTES_MAX: u64 = 256 << 10;
 
-/// Lists the parts that are missing from the files of a commit. A large file is not missing if it is one of the published `members`.
+/// Lists the submodules, blobs and Git LFS files that a checkout of `commit` would be missing.
+///
+/// A Git LFS file is not reported if its content is among the published files in `members`.
 pub(super) async fn of(repository: &Repository, commit: &str, members: &[PublishedMember]) -> Result<Vec<Lack>, GitError> {
     let mut entries = repository.entries(commit).await?;
     let submodules = entries.iter().filter(|entry| entry.kind == EntryKind::Submodule);

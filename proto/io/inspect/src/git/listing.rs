@@ -1,7 +1,7 @@
-//! Stores what a forge last listed for a repository: its branches and tags, or a redirect.
+//! Caches a git host's last response for a repository: either a listing of its branches and tags, or a redirect.
 //!
-//! Each user has lists of their own. [`Currency`] decides how long a list may be used. For example, a list that was made a
-//! day after a release already has the release's tag.
+//! Each operating system user has separate cache entries. [`Currency`] decides how long a listing may be reused. For example, a listing
+//! fetched a day after a release can be expected to contain that release's tag.
 
 use std::time::SystemTime;
 
@@ -15,31 +15,33 @@ use super::{miss, target};
 use crate::git::repository::GitError;
 use crate::source::ResolveError;
 
-/// The branches and tags that a forge listed.
+/// A git host's listing of a repository's branches and tags, or the redirect that the host sent instead.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(super) struct ForgeListing {
-    /// The requested address without a password. It is checked on reading, because other users of the cache could rename the
-    /// file.
+    /// The requested URL, without credentials. It is verified on load, because another user of the cache could rename the file and so
+    /// pass off one repository's listing as another's.
     of: String,
-    /// The target of the redirect, if the forge answered with one. It has no password.
+    /// The redirect target, without credentials, if the git host responded with a redirect.
     pub(super) moved: Option<String>,
-    /// The whole list, as text.
+    /// The branches and tags, in the format of `git ls-remote`.
     pub(super) state: String,
     at: Timestamp,
-    /// The exact time before the request. Lists of earlier versions lack it.
+    /// The precise time just before the request was sent. Absent in listings written by older versions of Quorate.
     #[serde(default)]
     asked_at: Option<SystemTime>,
 }
 
 impl ForgeListing {
-    /// Reads the stored list for `url`.
+    /// Loads the cached listing for `url`.
     pub(super) fn load(url: &str, cache: &Cache) -> Option<Self> {
         let listing: Self = serde_json::from_slice(&cache.own_derived_bytes(&file_name(url))?).ok()?;
         (listing.of == redacted(url)).then_some(listing)
     }
 
-    /// Asks the forge, and updates the copy if there is one. Follows no redirect. The caller holds the copy's lock.
+    /// Fetches a new listing from the git host, and updates the cached clone if there is one.
+    ///
+    /// A redirect is recorded but not followed. The caller must hold the clone's lock.
     pub(super) async fn fetch(address: &str, access: Access<'_>) -> Result<Self, ResolveError> {
         let (url, asked_at) = (access.url, SystemTime::now());
         let listing = |moved, state| Self { of: redacted(url), moved, state, at: asked_at.into(), asked_at: Some(asked_at) };
@@ -55,38 +57,40 @@ impl ForgeListing {
             return Err(miss::of(address, error));
         }
         match access.redirection().await {
-            // The log-in page of a network also redirects to another host, but not for good.
+            // A temporary redirect to another host may come from a captive portal, so it does not mean that the repository moved.
             Some(to) if error.is_temporary() && on_same_host(url, &to).is_none() => Err(error.into()),
-            // A forge that sends every request to its log-in page also sends that page to itself.
+            // A git host that redirects every request to its login page also redirects the login page to itself.
             Some(to) if error.is_temporary() && to == redacted(url) => Err(error.into()),
             Some(to) if on_same_host(url, &to).is_none() && access.may_send_all_away().await => {
                 let message = format!("the forge redirects to {to}, and shows no other public repository");
                 Err(GitError::Forge { command: "ls-remote".to_owned(), message }.into())
             }
             Some(to) => Ok(listing(Some(to), String::new())),
-            // The target takes a second request, which a busy forge may refuse.
+            // Finding the redirect target takes a second request, which a busy git host may refuse. Return a temporary error.
             None => {
                 Err(GitError::Forge { command: "ls-remote".to_owned(), message: "the redirect has no usable target".to_owned() }.into())
             }
         }
     }
 
-    /// Stores the list.
+    /// Writes the listing to the cache.
     pub(super) fn save(&self, cache: &Cache) -> std::io::Result<()> {
         cache.put_own_derived(&file_name(&self.of), &[&serde_json::to_vec(self)?])
     }
 
-    /// Whether the list is recent enough for a release of this time.
+    /// Returns whether the listing is recent enough to use for a release published at `published_at`.
     pub(super) fn is_current(&self, published_at: Option<Timestamp>) -> bool {
         Currency::before(published_at).allows(self.at, Timestamp::from(SystemTime::now()))
     }
 
-    /// Whether the forge was asked at `time` or later.
+    /// Returns whether the listing was requested at or after `time`. Returns `false` if either time is unknown.
     pub(super) fn is_since(&self, time: Option<SystemTime>) -> bool {
         self.asked_at.zip(time).is_some_and(|(asked_at, time)| time <= asked_at && asked_at <= SystemTime::now())
     }
 
-    /// Whether this is a recent redirect that only adds `.git`, as GitLab's do. The longer address answers for the repository.
+    /// Returns whether this is a recent redirect that only appends `.git` to the URL, as GitLab's redirects do.
+    ///
+    /// Reusing such a redirect is safe, because the repository's actual state comes from the listing of the `.git` URL.
     pub(super) fn only_adds_ending(&self) -> bool {
         self.moved.as_deref().and_then(|to| to.strip_suffix(".git")) == Some(&self.of)
             && self.is_current(Some(Timestamp::from_unix_seconds(0)))
@@ -97,7 +101,7 @@ fn file_name(url: &str) -> String {
     format!("forge-{}-{}", quorate_registries::owner::user_id(), Digest::of(redacted(url).as_bytes()).to_hex())
 }
 
-/// The address `to` with the user and password of `url`, if both have the same host and port.
+/// Returns `to` with the credentials of `url` added, or `None` if the two URLs differ in host or port.
 pub(super) fn on_same_host(url: &str, to: &str) -> Option<String> {
     let (url, mut to) = (url::Url::parse(url).ok()?, url::Url::parse(to).ok()?);
     to.set_username(url.username()).ok()?;

@@ -1,6 +1,6 @@
-//! Locates repositories: on a mirror, or on a forge. Decides which redirects are followed.
+//! Resolves a repository URL to a mirror or a git host, and decides which redirects to follow.
 //!
-//! If a mirror rule matches an address, no other place is asked for that repository.
+//! If a mirror rule matches a URL, the repository is read only from that mirror. There is no fallback to the git host.
 
 use std::path::{Path, PathBuf};
 
@@ -17,24 +17,26 @@ use crate::git::address::{Forge, repository};
 use crate::git::repository::{GitError, Repository};
 use crate::source::ResolveError;
 
-/// Most redirects that are followed. A renamed project on GitLab needs two.
+/// Maximum number of redirects to follow. A renamed project on GitLab needs two.
 const REDIRECTS_MAX: usize = 3;
 
-/// Whether to contact forges.
+/// Whether git hosts may be contacted directly.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Direct {
     /// Use only mirrors.
     #[default]
     Never,
-    /// Clone from the forge if an address has no mirror.
+    /// Clone from the git host when no mirror rule matches the URL.
     Clone,
 }
 
 impl Direct {
-    /// The environment variable that switches cloning off, whatever flags and configuration say.
+    /// The environment variable that disables direct cloning. It overrides both flags and configuration.
     pub const VARIABLE: &str = "QUORATE_GIT_DIRECT";
 
-    /// This setting, unless the environment forbids cloning. Every value but `clone` does, so a misspelled `never` contacts nobody.
+    /// Returns this setting, or [`Self::Never`] if the environment variable [`Self::VARIABLE`] disables cloning.
+    ///
+    /// Every non-empty value other than `clone` disables cloning, so that a misspelled `never` fails safe.
     #[must_use]
     pub fn unless_forbidden(self) -> Self {
         if std::env::var_os(Self::VARIABLE).is_some_and(|value| !value.is_empty() && value != "clone") { Self::Never } else { self }
@@ -44,29 +46,30 @@ impl Direct {
 /// The place from which a repository is read.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Location {
-    /// A folder of this machine.
+    /// A local directory.
     Folder(PathBuf),
-    /// The address of a forge.
+    /// The URL of a repository on a git host or a remote mirror.
     Forge(String),
 }
 
-/// How old a forge's list of branches and tags may be.
+/// How old a cached listing of branches and tags may be.
 #[derive(Clone, Copy)]
 pub(super) enum Age {
-    /// It was made since the job began. Only such a list can show that a tag is missing.
+    /// The listing must have been fetched since the current job began. Only a listing this fresh can prove that a tag is missing.
     OfJob,
-    /// It may also be that of the release's account, or be much younger than a release of this time.
+    /// An older listing is also acceptable if it was fetched since the release's source comparison began, or well after the given
+    /// publication time.
     Serving(Option<Timestamp>),
 }
 
 impl GitAccess {
-    /// Makes [`repository`] recognise the addresses of the configured forges, and those that a mirror rule covers.
+    /// Makes [`repository`] recognise URLs on the configured self-hosted git hosts, and URLs that a mirror rule covers.
     pub fn admit_forges(&self) {
         let mirrored = self.mirrors.iter().filter(|mirror| mirror.prefix.contains("://")).filter_map(|mirror| mirror.prefix.parse().ok());
         mirrored.chain(self.forges.iter().cloned()).for_each(Forge::admit);
     }
 
-    /// Applies the mirror rules to an address. Returns `None` if no rule fits and forges may not be contacted.
+    /// Returns where to read the repository at `address` from. Returns `None` if no mirror rule matches and direct cloning is off.
     pub fn location(&self, address: &str) -> Option<Location> {
         let Some(mirror) = self.mirror(address) else {
             return (self.direct == Direct::Clone).then(|| Location::Forge(address.to_owned()));
@@ -76,7 +79,10 @@ impl GitAccess {
         Some(if is_address { Location::Forge(location) } else { Location::Folder(PathBuf::from(location)) })
     }
 
-    /// Opens the repository at an address. Contacts no forge if a stored list is recent enough and the copy has the release.
+    /// Opens the repository at `address` to search for the `wanted` release.
+    ///
+    /// The git host is not contacted if the cached listing is recent enough and the cached clone already has the release's tag or
+    /// commit.
     pub(super) async fn open(&self, address: &str, wanted: &Wanted<'_>, cache: &Cache) -> Result<Target, ResolveError> {
         let target = self.find(address, Age::Serving(wanted.published_at), cache).await?;
         if !target.is_stored || target.has_wanted(wanted).await? {
@@ -87,9 +93,9 @@ impl GitAccess {
         self.find(address, Age::OfJob, cache).await.inspect(scope::note_use)
     }
 
-    /// Opens the repository at an address if it has a commit, which is copied from a forge if necessary.
+    /// Opens the repository at `address` and fetches `commit` if necessary. Returns `None` if the commit is not available.
     pub async fn with_commit(&self, address: &str, commit: &str, cache: &Cache) -> Result<Option<Repository>, ResolveError> {
-        // A commit never changes, so any stored list will do if the copy has it.
+        // Commits are immutable, so try a cached listing first. It is sufficient if the cached clone already has the commit.
         for age in [Age::Serving(Some(Timestamp::from_unix_seconds(0))), Age::OfJob] {
             let target = match self.find(address, age, cache).await {
                 Err(ResolveError::Missing(_)) => break,
@@ -112,25 +118,27 @@ impl GitAccess {
         Ok(None)
     }
 
-    /// Opens the repository at an address. Uses stored answers that are recent enough for a release of this time.
+    /// Opens the repository at `address`, reusing cached listings that are recent enough for a release published at `published_at`.
     pub(super) async fn locate(&self, address: &str, published_at: Option<Timestamp>, cache: &Cache) -> Result<Target, ResolveError> {
         self.find(address, Age::Serving(published_at), cache).await.inspect(scope::note_use)
     }
 
-    /// Finds the repository behind mirror rules and redirects.
+    /// Applies the mirror rules to `address`, follows redirects, and opens the resulting repository.
     pub(super) async fn find(&self, address: &str, age: Age, cache: &Cache) -> Result<Target, ResolveError> {
-        // An update during the search must not make the mirror look newer than what was searched.
+        // Record the mirror's fetch time before searching. Otherwise an update during the search could make the mirror look newer than
+        // the data that was searched.
         self.stated_end(address);
         let mut current = address.to_owned();
         let mut location = self.location(address).ok_or_else(|| Miss::NoMirror(address.to_owned()))?;
-        // A redirect is stored only if it led to a repository.
+        // Collect the responses and cache them only at the end, so that a redirect is cached only if it led to a repository.
         let mut answers = Vec::new();
         for _ in 0..=REDIRECTS_MAX {
             let url = match location {
                 Location::Folder(folder) => return local(address, &current, &folder, cache).await,
                 Location::Forge(url) => url,
             };
-            // Jobs that wait here together share the next listing, and none can set the copy back to an older one.
+            // Take the lock before reading the listing. Jobs that wait for the lock then share one new listing, and no job can reset
+            // the clone to an older listing.
             let lock = target::lock(&url, cache).await?;
             let access = Access { url: &url, cache };
             let stored = ForgeListing::load(&url, cache).filter(|listing| self.may_use(listing, age));
@@ -165,8 +173,10 @@ impl GitAccess {
         serves || listing.is_since(scope::began()) || (is_kept && listing.only_adds_ending())
     }
 
-    /// The repository's address and location after `url`, which stands for `address`, has redirected. `None` if the redirect is not
-    /// followed: it leads to an unknown host, or from a mirror to a forge.
+    /// Returns the repository's new URL and location after a redirect from `url` to `to`.
+    ///
+    /// `address` is the repository's own URL, and `url` is the URL that was requested for it, which may be on a mirror. Returns `None`
+    /// if the redirect must not be followed because it leads to an unknown host, or from a mirror to a git host.
     fn redirected(&self, address: &str, url: &str, to: &str) -> Option<(String, Location)> {
         let mirror = self.mirror(address);
         let Some(nearby) = listing::on_same_host(url, to) else {
@@ -181,7 +191,7 @@ impl GitAccess {
     }
 }
 
-/// Opens a mirror folder. `current` is the repository's address after redirects.
+/// Opens a local mirror directory. `address` is the requested URL, and `current` is the repository's URL after redirects.
 async fn local(address: &str, current: &str, folder: &Path, cache: &Cache) -> Result<Target, ResolveError> {
     let repository = in_any_case(folder).and_then(|folder| Repository::open(&folder));
     let repository = repository.ok_or_else(|| Miss::NoMirrorFolder(address.to_owned()))?;
@@ -195,7 +205,7 @@ async fn local(address: &str, current: &str, folder: &Path, cache: &Cache) -> Re
     Ok(target)
 }
 
-/// Finds a folder without regard to upper and lower case, because forges treat names that way.
+/// Resolves `path` case-insensitively, because git hosts ignore case in owner and repository names.
 pub(super) fn in_any_case(path: &Path) -> Option<PathBuf> {
     let mut found = PathBuf::new();
     for part in path.components() {
@@ -212,8 +222,7 @@ pub(super) fn in_any_case(path: &Path) -> Option<PathBuf> {
     Some(found)
 }
 
-/// Returns the address from which a mirror was made, if it is another repository than the requested one. Removes user
-/// names and passwords.
+/// Returns a mirror's `origin` URL, without credentials, if it names a different repository than the requested `address`.
 pub fn elsewhere(address: &str, origin: &str) -> Option<String> {
     let bare = |text: &str| {
         let url = url::Url::parse(text).ok()?;
@@ -222,7 +231,7 @@ pub fn elsewhere(address: &str, origin: &str) -> Option<String> {
     };
     let ((host, path), asked) = (bare(origin)?, bare(address)?);
     let is_same = (host.as_str(), path.to_lowercase()) == (asked.0.as_str(), asked.1.to_lowercase());
-    // The host came from another scheme, so the new address may not be valid.
+    // A host name that was valid in another URL scheme may be invalid in an `https` URL, so parse the result again.
     let moved = format!("https://{host}{path}");
     (!is_same && url::Url::parse(&moved).is_ok()).then_some(moved)
 }

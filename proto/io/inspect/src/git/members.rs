@@ -1,4 +1,4 @@
-//! Reads the members of a published tar, so that the search can compare them with commits.
+//! Reads the files in a published tarball, so that the search can compare them with commits.
 
 use std::io::Read as _;
 use std::path::Path;
@@ -6,11 +6,14 @@ use std::path::Path;
 use super::{MEMBERS_MAX, PublishedMember};
 use crate::tarball;
 
-/// Largest published member to compare, and the limit for all members together, in bytes.
+/// Maximum size in bytes of a single published file to compare.
 const MEMBER_BYTES_MAX: u64 = 16 << 20;
+/// Maximum total size in bytes of the published files that are compared with a commit.
 pub const MEMBERS_BYTES_MAX: u64 = 256 << 20;
 
-/// The files below the top folder, as far as the limits allow. An unreadable archive has none. `name` tells the compression.
+/// Returns the regular files under the tarball's top-level directory, skipping any that exceed the size or count limits.
+///
+/// The file name `name` determines the compression format. Returns an empty list if the archive cannot be read.
 pub fn tar_members(path: &Path, name: &str) -> Vec<PublishedMember> {
     let (mut members, mut left) = (Vec::new(), MEMBERS_BYTES_MAX);
     let walked = tarball::walk(path, name, |entry| {

@@ -1,4 +1,4 @@
-//! Mirror rules: the place that stands for a repository's address, and the time at which its copy ends.
+//! Mirror rules, which map repository URLs to mirrors, and mirror cutoff times, which say how up to date a mirror is.
 
 use std::path::Path;
 
@@ -9,26 +9,26 @@ use super::location::{Location, in_any_case};
 use super::{GitAccess, fetched, scope};
 
 tokio::task_local! {
-    /// The end of the mirrors for the rebuild that this task runs.
+    /// The mirror cutoff time for the rebuild that this task runs. It overrides the configured cutoff times.
     static END: Option<Timestamp>;
 }
 
-/// A rule that replaces repository addresses.
+/// A rule that maps repository URLs to a mirror, written as `PREFIX=TEMPLATE`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mirror {
-    /// The beginning of the addresses, such as `https://github.com/`.
+    /// The prefix of the URLs that the rule applies to, such as `https://github.com/`.
     pub prefix: String,
-    /// A folder or an address that contains `{owner}` and `{name}`.
+    /// The mirror's directory or URL, with the placeholders `{owner}` and `{name}`.
     pub template: String,
 }
 
-/// A text that is not a valid mirror rule.
+/// The error for a string that is not a valid mirror rule.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum MirrorError {
-    /// It does not have both parts.
+    /// The prefix or the template is missing.
     #[error("mirror rule `{0}` is not valid: expected PREFIX=TEMPLATE")]
     Form(String),
-    /// The first part has placeholders.
+    /// The prefix contains placeholders, which are allowed only in the template.
     #[error("mirror rule `{0}` is not valid: the part before `=` is a prefix such as https://github.com/, and has no placeholders")]
     Prefix(String),
 }
@@ -41,7 +41,7 @@ impl std::str::FromStr for Mirror {
         if prefix.is_empty() || template.is_empty() {
             return Err(MirrorError::Form(redacted(text)));
         }
-        // No address has braces, so the rule would never apply.
+        // Repository URLs never contain braces, so a rule with braces in its prefix would never match.
         if prefix.contains(['{', '}']) {
             return Err(MirrorError::Prefix(redacted(text)));
         }
@@ -50,14 +50,16 @@ impl std::str::FromStr for Mirror {
 }
 
 impl Mirror {
-    /// The folder or address that stands for `address`. The owner includes GitLab's subgroups.
+    /// Returns the mirror directory or URL for the repository at `address`. `{owner}` includes any GitLab subgroups.
     pub(super) fn place_of(&self, address: &str) -> Option<String> {
         let (_, path) = split_origin(address)?;
         let (owner, name) = path.rsplit_once('/').unwrap_or(("", path.trim_end_matches(".git")));
         Some(self.template.replace("{owner}", owner).replace("{name}", name))
     }
 
-    /// The repository for which the mirror's address `url` stands, on the same forge as `beside`.
+    /// Maps the mirror URL `url` back to the original repository URL. This is the inverse of [`Self::place_of`].
+    ///
+    /// The host is taken from the repository URL `beside`, as is the owner if the template has no `{owner}`.
     pub(super) fn address_of(&self, url: &str, beside: &str) -> Option<String> {
         let [template, path] = [&self.template, url].map(|text| Some(split_origin(text)?.1.trim_end_matches(".git")));
         let (before, after) = template?.split_once("{name}")?;
@@ -71,16 +73,16 @@ impl Mirror {
     }
 }
 
-/// The time up to which mirrors have their repositories' commits: `[PREFIX=]TIME`.
+/// A mirror cutoff time, written as `[PREFIX=]TIME`. The mirror may be missing commits that were pushed after this time.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Deserialize)]
 #[serde(try_from = "String")]
 pub struct MirrorEnd {
-    /// A forge, an owner or a repository, without a slash at the end. Empty for all mirrors.
+    /// The URL of the git host, owner or repository that the cutoff applies to, without a trailing slash. Empty for all mirrors.
     prefix: String,
     at: Timestamp,
 }
 
-/// A text that is not a valid [`MirrorEnd`].
+/// The error for a string that is not a valid [`MirrorEnd`].
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "`{0}` is not a valid end of a mirror: expected [PREFIX=]TIME, such as 2026-07-24 or https://github.com/owner=2026-07-24T15:43:11Z"
@@ -88,7 +90,7 @@ pub struct MirrorEnd {
 pub struct MirrorEndError(String);
 
 impl MirrorEnd {
-    /// The end of all mirrors.
+    /// Creates a cutoff time that applies to all mirrors.
     pub(super) fn of_all(at: Timestamp) -> Self {
         Self { prefix: String::new(), at }
     }
@@ -113,54 +115,59 @@ impl TryFrom<String> for MirrorEnd {
     }
 }
 
-/// Runs one rebuild whose mirrors end at `end`, whichever address its release names. With `None`, the configured ends apply.
+/// Runs `rebuild` with `end` as the cutoff time of every mirror, ignoring the prefix of `end`.
+///
+/// If `end` is `None`, the configured cutoff times apply.
 pub fn ending<F: Future>(end: Option<&MirrorEnd>, rebuild: F) -> impl Future<Output = F::Output> {
     END.scope(end.map(|end| end.at), rebuild)
 }
 
 impl GitAccess {
-    /// Whether `address` is read from a mirror that ends before a release. A release of unknown age may be younger than any end.
+    /// Returns whether `address` is read from a mirror whose cutoff time is before `published_at`.
+    ///
+    /// A release with an unknown publication time may be newer than any cutoff, so it is treated as published after a fixed cutoff.
     pub fn ends_before(&self, address: &str, published_at: Option<Timestamp>) -> bool {
         self.early_end(address, published_at).is_some()
     }
 
-    /// The end of the mirror of `address`, if it lies before a release.
+    /// Returns the cutoff time of the mirror for `address`, if the release may have been published after that time.
     pub(super) fn early_end(&self, address: &str, published_at: Option<Timestamp>) -> Option<Timestamp> {
         self.mirror(address)?;
         let (end, published_at) = match (END.try_with(|end| *end).ok().flatten(), self.stated_end(address)) {
             (Some(end), _) => (end, published_at),
-            // This end moves on, and at some time it passes a release of unknown age.
+            // This cutoff advances with every mirror update. If the publication time is unknown, use the time at which the release was
+            // first seen, so that the cutoff eventually passes it.
             (None, Some(end)) => (end, published_at.or_else(scope::first_seen)),
             (None, None) => (end_among(&self.mirror_ends, address)?, published_at),
         };
         published_at.is_none_or(|published| end < published).then_some(end)
     }
 
-    /// When the mirror of `address` was last fetched, as its folder or the operator's file says.
+    /// Returns when the mirror for `address` was last fetched, according to a marker file in the mirror or the operator's cutoff file.
     pub(super) fn stated_end(&self, address: &str) -> Option<Timestamp> {
         let template = &self.mirror(address)?.template;
         let of_folder = || {
             let Location::Folder(folder) = self.location(address)? else { return None };
-            // The last folder that all repositories of the rule have in common.
+            // Search for the marker file up to the deepest directory that all repositories of this rule share.
             let top = template.split_once('{').map_or(template.as_str(), |(fixed, _)| fixed.rsplit_once('/').map_or("", |(top, _)| top));
             fetched::of_folder(&in_any_case(&folder).unwrap_or(folder), Path::new(top))
         };
         scope::fetched(address, of_folder).or_else(|| end_among(&scope::stated_ends(), address))
     }
 
-    /// The rule for an address: the one with the longest matching prefix.
+    /// Returns the mirror rule with the longest prefix that matches `address`.
     pub(super) fn mirror(&self, address: &str) -> Option<&Mirror> {
         self.mirrors.iter().filter(|mirror| begins_with(address, &mirror.prefix)).max_by_key(|mirror| mirror.prefix.len())
     }
 }
 
-/// The most specific of the ends that cover an address.
+/// Returns the cutoff time in `ends` with the longest prefix that matches `address`.
 fn end_among(ends: &[MirrorEnd], address: &str) -> Option<Timestamp> {
     let covers = |end: &&MirrorEnd| end.prefix.is_empty() || begins_with(&format!("{address}/"), &format!("{}/", end.prefix));
     ends.iter().filter(covers).max_by_key(|end| end.prefix.len()).map(|end| end.at)
 }
 
-/// Forges ignore upper and lower case, so another spelling must not lead past a rule.
+/// Returns whether `address` starts with `prefix`, ignoring case. Git hosts ignore case, so a change of case must not bypass a rule.
 fn begins_with(address: &str, prefix: &str) -> bool {
     address.get(..prefix.len()).is_some_and(|start| start.eq_ignore_ascii_case(prefix))
 }

@@ -1,4 +1,4 @@
-//! Named reasons why a repository gives no source.
+//! The reasons why no source commit was found in a repository.
 
 use quorate_proto::Timestamp;
 
@@ -6,118 +6,120 @@ use crate::git::repository::GitError;
 use crate::git::repository::answer::Answer;
 use crate::source::ResolveError;
 
-/// The settings that switch cloning off.
+/// The part of an error message that names the settings which disable cloning.
 const SWITCHES: &str = "see `source.git_direct`, `--no-git-direct` and QUORATE_GIT_DIRECT";
 
-/// Why a repository gives no source.
+/// A reason why no source commit was found in a repository.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Miss {
     /// Neither the published file nor the registry names a repository.
     #[error("no-address: the published file names no repository")]
     NoAddress,
-    /// The address has no mirror, and the configuration forbids cloning from the forge.
+    /// No mirror rule matches the URL, and the configuration forbids cloning from the git host.
     #[error("no-mirror: no mirror for {0}, and cloning is off: add a mirror rule, or switch cloning on ({SWITCHES})")]
     NoMirror(String),
-    /// A mirror rule leads to a folder that has no repository. That says nothing about the forge.
+    /// A mirror rule points to a directory that contains no repository. The repository may still exist on its git host.
     #[error("no-mirror: the mirror folder for {0} has no repository: clone it there, or change the mirror rule")]
     NoMirrorFolder(String),
-    /// No commit was found, and the mirror ends before the release.
+    /// No commit was found, but the mirror's cutoff time is before the release, so the mirror may just be out of date.
     #[error("mirror-ends: the mirror of {address} ends at {at}, before the release: update the mirror and its end date")]
     MirrorEnds {
-        /// The repository.
+        /// The repository URL.
         address: String,
-        /// The end that the mirror's owner gave.
+        /// The mirror's cutoff time, as stated by its operator.
         at: Timestamp,
     },
-    /// The publisher's commit is not the project's: forges also serve the commits of forks and pull requests.
+    /// The commit that the publisher names is not on any branch or tag of the project.
+    ///
+    /// Git hosts also serve the commits of forks and pull requests, so being able to fetch a commit does not make it the project's.
     #[error("foreign-commit: no branch or tag of {address} contains commit {commit}, which the publisher names")]
     ForeignCommit {
-        /// The repository.
+        /// The repository URL.
         address: String,
-        /// The commit.
+        /// The commit that the publisher names.
         commit: String,
     },
-    /// There is no repository at this address.
+    /// There is no repository at this URL.
     #[error("no-repository: there is none at {0}")]
     NoRepository(String),
-    /// The repository is private or does not exist. Forges do not say which.
+    /// The git host asks for credentials. The repository is either private or does not exist, and git hosts do not reveal which.
     #[error("needs-password: {0} asks for a password")]
     NeedsPassword(String),
     /// The repository has no commits.
     #[error("empty-repository: {0} has no commits")]
     Empty(String),
-    /// The forge redirects to another host, which is not followed.
+    /// The git host redirects to another host, and the redirect was not followed.
     #[error("moved-repository: {address} sends to {to}, which is not followed")]
     Moved {
-        /// The address that was asked.
+        /// The requested URL.
         address: String,
-        /// The address in the redirect.
+        /// The redirect target.
         to: String,
     },
-    /// The repository lacks the publisher's commit.
+    /// The repository does not contain the commit that the publisher names.
     #[error("missing-commit: {address} has no commit {commit}, which the publisher names")]
     MissingCommit {
-        /// The repository.
+        /// The repository URL.
         address: String,
-        /// The commit.
+        /// The commit that the publisher names.
         commit: String,
     },
-    /// The publisher's commit belongs to another package or version.
+    /// The commit that the publisher names contains a different package or version.
     #[error("wrong-commit: commit {commit}, which the publisher names, {why}")]
     WrongCommit {
-        /// The commit.
+        /// The commit that the publisher names.
         commit: String,
-        /// Why it cannot be the source.
+        /// Why the commit cannot be the source.
         why: String,
     },
-    /// A tag of this version leads to another version.
+    /// A tag named after this version points to a commit with a different version, or to no commit.
     #[error("moved-tag: tag {tag} {why}: it was moved, or set wrongly")]
     MovedTag {
-        /// The tag.
+        /// The tag name.
         tag: String,
-        /// Why it cannot be the source.
+        /// Why the tag's target cannot be the source.
         why: String,
     },
-    /// A tag of this version has only other packages, as where release tools write the manifest.
+    /// The tag for this version has no manifest for this package. This happens when a release tool generates the manifest.
     #[error("no-manifest: tag {tag} {why}")]
     NoManifest {
-        /// The tag.
+        /// The tag name.
         tag: String,
-        /// The packages that it has.
+        /// A description of the packages that the tagged commit contains instead.
         why: String,
     },
     /// No search found a commit of this version.
     #[error("no-commit: {address} has no commit of version {version} that could be found")]
     NoCommit {
-        /// The repository.
+        /// The repository URL.
         address: String,
-        /// The version.
+        /// The version that was searched for.
         version: String,
     },
-    /// A commit of this version was left out, because it is younger than the release.
+    /// A commit with this version exists, but was rejected because it was made after the release.
     #[error("late-commit: commit {commit} is of version {version}, but was committed at {at}, after the release{fit}")]
     LateCommit {
-        /// The commit.
+        /// The commit ID.
         commit: String,
-        /// Its version.
+        /// The version of the release.
         version: String,
-        /// When it was committed.
+        /// The commit time.
         at: Timestamp,
-        /// How many published files it has, after a comma. Empty if none were compared.
+        /// A message suffix such as `, and matched 3 of 4 members`. Empty if no files were compared.
         fit: String,
     },
     /// A search exceeded its limit, or could not read a part of the history.
     #[error("search-too-long: {address} could not be searched completely: {why}")]
     TooLong {
-        /// The repository.
+        /// The repository URL.
         address: String,
-        /// The search that was stopped.
+        /// The search step that was stopped, or the error that stopped it.
         why: String,
     },
-    /// Git could not read it.
+    /// Git could not read the repository.
     #[error("unreadable-repository: {address}: {why}")]
     Unreadable {
-        /// The repository.
+        /// The repository URL.
         address: String,
         /// Git's error message.
         why: String,
@@ -125,19 +127,20 @@ pub enum Miss {
 }
 
 impl Miss {
-    /// Whether a setting of this node kept it from opening the repository.
+    /// Returns whether the repository could not be opened because this node has no mirror for it.
     pub fn lacks_mirror(&self) -> bool {
         matches!(self, Self::NoMirror(_) | Self::NoMirrorFolder(_))
     }
 }
 
-/// All reasons in one line.
+/// All the reasons why no source commit was found. Displays them on one line, separated by semicolons.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))]
 pub struct Misses(pub Vec<Miss>);
 
-/// Turns an error of git into a named reason. A temporary error stays an error, because it tells nothing about the
-/// repository.
+/// Converts a git error from opening a repository into a [`Miss`].
+///
+/// A temporary error is passed through instead, because it says nothing about the repository.
 pub(super) fn of(address: &str, error: GitError) -> ResolveError {
     if error.is_temporary() {
         return error.into();
@@ -155,12 +158,14 @@ pub(super) fn of(address: &str, error: GitError) -> ResolveError {
     miss.into()
 }
 
-/// Turns an error during a search into a reason. The repository exists, so the error never says that it lacks the release.
+/// Converts a git error that interrupted a search into [`Miss::TooLong`]. Temporary errors other than timeouts are passed through.
+///
+/// The search was incomplete, so the result never claims that the repository does not contain the release.
 pub fn of_search(address: &str, error: GitError) -> ResolveError {
     if error.is_temporary() && !matches!(error, GitError::TooLong { .. }) {
         return error.into();
     }
-    // A forge's message may name a private mirror, and reasons are published.
+    // Omit the git host's message, because it may name a private mirror and this text is published.
     let why = if matches!(error, GitError::Forge { .. }) { "the forge refused a request".to_owned() } else { error.to_string() };
     Miss::TooLong { address: address.to_owned(), why }.into()
 }

@@ -1,5 +1,6 @@
-//! Measures how well a commit fits the published file: which published files exist in its tree. Only their line endings may
-//! differ. Needs no build and does no I/O.
+//! Measures how well a commit matches a published archive, by counting the published files that exist in the commit's tree.
+//!
+//! Files must be identical except for line endings. This needs no build and does no I/O.
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -11,31 +12,34 @@ pub use quorate_rules::git::blob::blob_id;
 use crate::git::repository::Entry;
 use crate::recent::Recent;
 
-/// A member of the published archive.
+/// A file in the published archive.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PublishedMember {
-    /// Its path below the archive's top folder.
+    /// The file's path, relative to the archive's top-level directory.
     pub path: String,
-    /// Git's object name of its content: the SHA-1 of `blob <length>`, a NUL and the bytes, in hex.
+    /// The git blob ID of the content: the hex SHA-1 of `blob <length>`, a NUL and the bytes.
     pub blob: String,
-    /// The object name of the same text with LF, if it was published with CR LF. Git on Windows writes texts so.
+    /// The blob ID of the content converted to LF, if the file was published with CRLF line endings, as git on Windows checks files
+    /// out.
     pub lf_blob: Option<String>,
-    /// The object name of the Git LFS pointer to its content.
+    /// The blob ID of the Git LFS pointer file for the content.
     pub lfs_blob: String,
-    /// Whether it is executable.
+    /// Whether the file is executable.
     pub executable: bool,
 }
 
-/// Git's object name of an empty file. Almost every repository has one, so it proves nothing.
+/// The blob ID of an empty file. Almost every repository contains one, so a match proves nothing.
 pub(super) const EMPTY_BLOB: &str = "e69de29bb2d1d6434b8b29ae775ad8c2e48c5391";
-/// Folders that packaging tools remove from the start of a path.
+/// Source directory prefixes that packaging tools strip from file paths.
 const LAYOUTS: [&str; 4] = ["", "src/", "lib/", "src/main/java/"];
 
-/// The object names of recent contents, by SHA-256, which is much faster to compute. Most members recur in each predecessor.
+/// A cache of blob IDs, keyed by the content's SHA-256, which is much faster to compute than the IDs.
+///
+/// The cache pays off because most files recur unchanged in the previous releases that are also checked.
 static NAMES: Recent<PublishedMember> = Recent::brief(32 << 20, Duration::from_mins(3));
 
 impl PublishedMember {
-    /// Makes a member from its content.
+    /// Describes a published file, computing its blob IDs from `content`.
     pub fn of(path: impl Into<String>, content: &[u8], executable: bool) -> Self {
         let digest = Digest::of(content);
         let names = NAMES.get(digest).unwrap_or_else(|| {
@@ -47,26 +51,26 @@ impl PublishedMember {
         Self { path: path.into(), executable, ..names }
     }
 
-    /// The object name that a repository most likely has.
+    /// Returns the blob ID under which a repository most likely stores this file: the LF variant, if there is one.
     pub(super) fn stored_blob(&self) -> &String {
         self.lf_blob.as_ref().unwrap_or(&self.blob)
     }
 }
 
-/// The match between a commit's tree and the published members.
+/// How well a commit's tree matches the published files.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Fit {
-    /// Number of members whose content exists in the tree.
+    /// The number of published files whose content exists anywhere in the tree.
     pub(super) matched: usize,
-    /// Number of members that were compared. Empty files are left out.
+    /// The number of published files that were compared. Empty files are not compared.
     pub(super) of: usize,
-    /// Contents of members whose path exists in the tree with other content.
+    /// The blob IDs of published files whose path exists in the tree with different content.
     pub(super) changed: Vec<String>,
-    /// Contents of members that the tree does not have.
+    /// The blob IDs of published files for which the tree has neither the content nor the path.
     pub(super) absent: Vec<String>,
 }
 
-/// Compares published members with a tree. The package is in `directory`.
+/// Compares the published files with the `entries` of a tree. `directory` is the package's directory in that tree.
 pub(super) fn fit(members: &[PublishedMember], entries: &[Entry], directory: &str) -> Fit {
     let ids: HashSet<&str> = entries.iter().map(|entry| entry.id.as_str()).collect();
     let paths: HashSet<&str> = entries.iter().map(|entry| entry.path.as_str()).collect();
@@ -86,23 +90,25 @@ pub(super) fn fit(members: &[PublishedMember], entries: &[Entry], directory: &st
 }
 
 impl Fit {
-    /// Whether every published file that exists in the tree has the same content there.
+    /// Returns whether no published file differs from the file at its path in the tree, and at least one matches if any were compared.
     pub(super) fn is_whole(&self) -> bool {
         self.changed.is_empty() && (self.matched > 0 || self.of == 0)
     }
 
-    /// Whether more files are equal than changed. One equal file, such as a licence, proves nothing.
+    /// Returns whether more files match than differ. A single matching file, such as a licence, proves nothing if others differ.
     pub(super) fn is_telling(&self) -> bool {
         self.matched > self.changed.len()
     }
 
-    /// The number of members that another commit may lack and still count as an equal fit. Zero if this commit explains
-    /// everything. Otherwise 5 %, because files that were changed before publishing match no commit.
+    /// Returns how many fewer files another commit may match and still rank as equally good.
+    ///
+    /// This is zero if no file differs. Otherwise it is 5% of the matches and at least one, because files that were modified before
+    /// publishing match no commit.
     pub(super) fn slack(&self) -> usize {
         if self.is_whole() { 0 } else { (self.matched / 20).max(1) }
     }
 
-    /// A short text for the result.
+    /// Returns a summary for the candidate's evidence, or `None` if no files were compared.
     pub(super) fn words(&self) -> Option<String> {
         (self.of > 0).then(|| format!("matched {} of {} members", self.matched, self.of))
     }
@@ -127,7 +133,7 @@ mod tests {
             .map(|(path, content)| PublishedMember::of(path, content.as_bytes(), false));
         let fit = fit(&members, &entries, "");
         assert_eq!((fit.matched, fit.of), (2, 4));
-        // The search through the history asks for the blob that git has.
+        // `changed` holds the ID of the LF variant, because that is the blob that the history search can find in git.
         assert_eq!(fit.changed, [blob_id(b"d\n")]);
     }
 

@@ -1,50 +1,52 @@
-//! Decides whether a commit has the wanted package and version, and finds the package's folder.
+//! Decides whether a commit contains the wanted package and version, and finds the package's directory.
 //!
-//! Reads only values that manifests state, through the ecosystem's [`ManifestRule`]. A manifest may leave a value to a tool
-//! or to code. That does not exclude the commit; another version, or only other packages, do.
+//! Only values that are written in a manifest are read, using the ecosystem's [`ManifestRule`]. A manifest may leave its name or
+//! version to be computed at build time, which does not rule out the commit. A commit is ruled out if it declares a different version,
+//! or contains only other packages.
 
 use std::collections::BTreeMap;
 
 use super::Wanted;
 use crate::git::repository::{Entry, EntryKind, GitError, Repository};
 
-/// Most manifests that are read for one commit.
+/// Maximum number of manifests to read in one commit.
 const MANIFESTS_MAX: usize = 1000;
-/// Number of folder levels that are searched for packages.
+/// Maximum directory depth at which to look for manifests.
 const DEPTH_MAX: usize = 6;
 const MANIFEST_BYTES_MAX: u64 = 1 << 20;
 
-/// Reads name and version from an ecosystem's manifests.
+/// Reads the package name and version from an ecosystem's manifests.
 pub trait ManifestRule: Sync {
-    /// The file names of manifests, the most reliable first.
+    /// Returns the file names of the ecosystem's manifests, the most reliable first.
     fn files(&self) -> &[&str];
 
-    /// Parses a manifest. Returns `None` if it does not belong to a package. `workspace` is a manifest with the same name
-    /// in a folder above, from which values may be inherited.
+    /// Parses a manifest. Returns `None` if the manifest does not describe a package.
+    ///
+    /// `workspace` is the content of a manifest with the same file name in a parent directory, from which values may be inherited.
     fn read(&self, file: &str, bytes: &[u8], workspace: Option<&[u8]>) -> Option<Named>;
 }
 
-/// The name and version in a manifest. `None` for a value that a tool sets or that cannot be inherited.
+/// The name and version that a manifest declares. A field is `None` if a tool sets it, or if its inherited value cannot be resolved.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Named {
     /// The package's name.
     pub name: Option<String>,
-    /// Its version.
+    /// The package's version.
     pub version: Option<String>,
 }
 
-/// Certainty that a commit belongs to the release, the highest first.
+/// How certain it is that a commit belongs to the release. Variants are ordered from most to least certain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Sureness {
-    /// A manifest states name and version.
+    /// A manifest declares both the wanted name and the wanted version.
     NameAndVersion,
-    /// A manifest states the name. A tool sets the version.
+    /// A manifest declares the wanted name, and leaves the version to a tool.
     Name,
-    /// No manifest states the name.
+    /// The manifest declares no name, so it could belong to any package.
     Open,
 }
 
-/// The wanted package in a commit.
+/// Where the wanted package is in a commit, and how certain the match is.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Package {
     pub(super) directory: String,
@@ -72,7 +74,7 @@ pub(super) async fn find(
         .filter(|entry| matches!(entry.kind, EntryKind::File | EntryKind::Executable))
         .map(|entry| (entry.path.rsplit_once('/').unwrap_or(("", &entry.path)), entry.id.as_str()))
         .filter(|((folder, file), _)| {
-            // Some projects commit their dependencies. Those are other packages.
+            // Skip `node_modules`: some projects commit their dependencies, whose manifests describe other packages.
             files.contains(file) && depth(folder) <= DEPTH_MAX && !folder.split('/').any(|part| part == "node_modules")
         })
         .map(|((folder, file), id)| (folder, file, id))
@@ -115,7 +117,8 @@ fn judge(folders: &[(&str, BTreeMap<&str, Vec<u8>>)], wanted: &Wanted<'_>) -> Re
             }
             (Some(_), Some(_)) => Sureness::NameAndVersion,
             (Some(_), None) => Sureness::Name,
-            // Below the top, a manifest without a name could belong to any package.
+            // Accept a manifest without a name only in the first directory, which is the one that the publisher names or else the
+            // shallowest. Anywhere else, such a manifest could belong to any package.
             (None, _) if place == 0 => Sureness::Open,
             (None, _) => continue,
         };
@@ -124,7 +127,7 @@ fn judge(folders: &[(&str, BTreeMap<&str, Vec<u8>>)], wanted: &Wanted<'_>) -> Re
         }
     }
     others.truncate(5);
-    // The package is here with another version, so a manifest without a name at the top is not the wanted release.
+    // If a manifest declares the package with a different version, that outweighs a match on a manifest without a name.
     match (best, other_version) {
         (Some(package), Some(version)) if package.sureness == Sureness::Open => Err(Contradiction::OtherVersion(version)),
         (Some(package), _) => Ok(package),
@@ -133,7 +136,7 @@ fn judge(folders: &[(&str, BTreeMap<&str, Vec<u8>>)], wanted: &Wanted<'_>) -> Re
     }
 }
 
-/// Combines all manifests of one folder. The most reliable one wins for each value.
+/// Merges the name and version from all manifests in one directory. Each value comes from the most reliable manifest that has it.
 fn read(
     folder: &str,
     contents: &BTreeMap<&str, Vec<u8>>,
@@ -175,7 +178,7 @@ mod tests {
     use crate::definition::Settings;
     use crate::git::VersionRule;
 
-    /// A test manifest: `name version`, with a hyphen for a value that is inherited or set by a tool.
+    /// A manifest format for tests: `name version`, with a hyphen for a value that is inherited or set by a tool.
     struct Words;
 
     impl ManifestRule for Words {

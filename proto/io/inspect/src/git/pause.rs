@@ -1,43 +1,46 @@
-//! Decides how long a forge that has refused a request is left alone. Does no I/O.
+//! Computes how long to back off from a git host that has refused a request. Does no I/O.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use quorate_proto::Timestamp;
 
-/// The first pause. It is short, because the fault may be that of one repository.
+/// The initial backoff. It is short because the problem may affect only one repository.
 const FIRST: Duration = Duration::from_secs(2);
-/// Longest pause that the forge has not asked for.
+/// The maximum backoff, unless the git host asks for a longer one with `Retry-After`.
 const LONGEST: Duration = Duration::from_mins(15);
-/// A refusal that comes this long after a pause and its length starts with the first pause again.
+/// After a backoff ends, the next one starts at [`FIRST`] again if no request is refused for the backoff's length plus this time.
 const CALM: Duration = Duration::from_mins(1);
-/// How long a refused repository is remembered after its pause.
+/// How long a refused repository is remembered after its backoff has ended.
 const REMEMBERED: Duration = Duration::from_hours(24);
 
-/// The pauses of one host and its repositories.
+/// The backoff state of one host and of its repositories.
 #[derive(Debug, Default)]
 pub(super) struct Pauses {
     host: Pause,
-    /// The repositories that were refused since their last download.
+    /// The backoff of each repository that has been refused since its last successful download.
     refused: BTreeMap<String, Pause>,
 }
 
-/// How a forge has refused a request.
+/// The way in which a git host refused a request.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Refusal {
-    /// It names its limit, perhaps with the time in `Retry-After`.
+    /// The host reported a rate limit. Holds the time from the `Retry-After` header, if there was one.
     Limit(Option<Timestamp>),
-    /// The fault may be that of one repository.
+    /// Any other refusal, which may affect only one repository.
     Other,
 }
 
 impl Pauses {
-    /// The time before which the repository is not asked for, if that is still to come.
+    /// Returns when `repository` may be requested again, or `None` if it may be requested now.
     pub(super) fn until(&self, repository: &str, now: Timestamp) -> Option<Timestamp> {
         self.host.until(now).max(self.refused.get(repository).and_then(|own| own.until(now)))
     }
 
-    /// Begins a pause, and returns its end. A repository that is refused again pauses only itself.
+    /// Starts a backoff after a refusal, and returns when it ends.
+    ///
+    /// A rate limit, or a repository's first refusal, pauses the whole host. Further refusals of the same repository pause only that
+    /// repository.
     pub(super) fn begin(&mut self, repository: &str, refusal: Refusal, now: Timestamp) -> Timestamp {
         self.refused.retain(|_, pause| pause.until.is_some_and(|until| now < until.plus(REMEMBERED)));
         match refusal {
@@ -50,31 +53,33 @@ impl Pauses {
         }
     }
 
-    /// Notes that a download has succeeded. A listing proves less, because forges limit downloads first.
+    /// Resets the backoff after a successful download.
+    ///
+    /// A successful ref listing is not enough to reset it, because git hosts throttle downloads before they throttle listings.
     pub(super) fn relax(&mut self, repository: &str) {
         self.host.relax();
         self.refused.remove(repository);
     }
 }
 
-/// A pause that grows with each refusal.
+/// An exponential backoff, which doubles with each consecutive refusal.
 #[derive(Clone, Copy, Debug, Default)]
 struct Pause {
     until: Option<Timestamp>,
-    /// The length that the node chose last. Zero after a download has succeeded.
+    /// The length of the last computed backoff. Reset to zero by a successful download.
     length: Duration,
 }
 
 impl Pause {
-    /// The end of the pause, if it is not over.
+    /// Returns when the backoff ends, or `None` if it has already ended.
     fn until(self, now: Timestamp) -> Option<Timestamp> {
         self.until.filter(|until| *until > now)
     }
 
-    /// Begins a pause after a refusal, and returns its end. `asked` is the time in `Retry-After`.
+    /// Starts a backoff after a refusal, and returns when it ends. `asked` is the time from the `Retry-After` header.
     fn begin(&mut self, asked: Option<Timestamp>, now: Timestamp) -> Timestamp {
         let until = match (self.until(now), asked) {
-            // Requests that were under way together count as one.
+            // A backoff is already running. Do not double it, so that concurrent requests count as a single refusal.
             (Some(running), asked) => asked.map_or(running, |asked| asked.max(running)),
             (None, Some(asked)) => asked,
             (None, None) => {

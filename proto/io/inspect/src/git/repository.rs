@@ -1,7 +1,7 @@
-//! Runs the git command line on repositories of this machine and of forges.
+//! Runs the git command line on local and remote repositories.
 //!
-//! [`command`] runs git safely, [`objects`] reads many objects at once, [`remote`] talks to forges, [`answer`] reads their
-//! refusals.
+//! [`command`] runs git safely, [`objects`] reads objects in batches, [`remote`] fetches from git hosts, and [`answer`] interprets
+//! their error messages.
 
 #[cfg(target_os = "linux")]
 pub mod adopt;
@@ -26,7 +26,7 @@ pub use command::GitError;
 use command::{Call, words};
 pub use objects::{Entry, EntryKind, Logged};
 
-/// A repository on this machine, identified by its git directory.
+/// A local repository, identified by its git directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Repository {
     git_dir: PathBuf,
@@ -37,32 +37,32 @@ pub struct Repository {
 pub struct Tag {
     /// The name, without `refs/tags/`.
     pub name: String,
-    /// The object that the tag names: a tag object, or the commit itself.
+    /// The ID of the object that the ref points to: the tag object of an annotated tag, or the commit of a lightweight tag.
     pub object: String,
-    /// The commit that the tag leads to. In odd repositories it may be another kind of object.
+    /// The ID of the tagged commit. In unusual repositories, this can be another kind of object, such as a tree or a blob.
     pub commit: String,
 }
 
 /// The metadata of a commit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Commit {
-    /// The commit's object name.
+    /// The commit ID.
     pub id: String,
-    /// The object name of its tree.
+    /// The ID of the commit's tree.
     pub tree: String,
     /// The commit time, in Unix seconds.
     pub committed_at: i64,
 }
 
 impl Repository {
-    /// Opens the repository at `path`: a bare one, or a work tree with a `.git` folder.
+    /// Opens the bare repository or the work tree with a `.git` directory at `path`. Returns `None` if there is neither.
     pub fn open(path: &Path) -> Option<Self> {
         let inner = path.join(".git");
         let git_dir = if inner.is_dir() { inner } else { path.to_owned() };
         (git_dir.join("HEAD").is_file() && git_dir.join("objects").is_dir()).then_some(Self { git_dir })
     }
 
-    /// The git directory.
+    /// Returns the path of the git directory.
     pub fn path(&self) -> &Path {
         &self.git_dir
     }
@@ -74,7 +74,7 @@ impl Repository {
         Ok(tags_in(&text))
     }
 
-    /// Reads a commit's metadata. Follows tags.
+    /// Reads the metadata of the commit that `revision` resolves to, dereferencing tags.
     pub async fn commit(&self, revision: &str) -> Result<Commit, GitError> {
         let revision = format!("{revision}^{{commit}}");
         let text = self.git(&["show", "-s", "--no-show-signature", "--format=%H %T %ct", "--end-of-options", &revision]).await?;
@@ -90,7 +90,7 @@ impl Repository {
     }
 }
 
-/// Rejects trees that are larger than an archive may be.
+/// Checks that a git tree stays within the same size limits that apply to unpacked archives.
 pub mod fits {
     use super::GitError;
     use crate::tarball::{ENTRIES_MAX, UNPACKED_BYTES_MAX};
@@ -99,20 +99,22 @@ pub mod fits {
         GitError::TooLarge { command: "ls-tree".to_owned(), what, limit }
     }
 
-    /// Rejects a tree with too many files.
+    /// Returns an error if a tree with `count` entries has too many files.
     pub fn entries(count: usize) -> Result<(), GitError> {
         if count > ENTRIES_MAX { Err(too_large("entries", ENTRIES_MAX as u64)) } else { Ok(()) }
     }
 
-    /// The error for a tree whose files have too many bytes.
+    /// Returns the error for a tree whose total file size exceeds the limit.
     pub fn too_many_bytes() -> GitError {
         too_large("bytes", UNPACKED_BYTES_MAX)
     }
 
-    /// Rejects a tree that is too large, by its listing with sizes, before any file is written. Returns its size in bytes.
+    /// Checks the output of `git ls-tree -r -l -z` against the limits, and returns the tree's total size in bytes.
+    ///
+    /// This rejects an oversized tree before any file is written.
     pub fn listing(listing: &str) -> Result<u64, GitError> {
         entries(listing.split_terminator('\0').take(ENTRIES_MAX + 1).count())?;
-        // `mode type object size<TAB>path`; a submodule's size is a hyphen.
+        // Each record is `mode type object size<TAB>path`. The size of a submodule is a hyphen.
         let size = |entry: &str| entry.split('\t').next()?.split_whitespace().nth(3)?.parse::<u64>().ok();
         let bytes = listing.split_terminator('\0').filter_map(size).fold(0_u64, u64::saturating_add);
         if bytes > UNPACKED_BYTES_MAX { Err(too_many_bytes()) } else { Ok(bytes) }
@@ -132,7 +134,7 @@ fn tag_of_line(line: &str) -> Option<Tag> {
     Some(Tag { name, object: object.to_owned(), commit })
 }
 
-/// Asks git for its version, which shows that git is installed.
+/// Returns the output of `git version`. Callers use this to check that git is installed.
 pub async fn version() -> Result<String, GitError> {
     Call::new(&words(&["version"])).text().await
 }

@@ -1,4 +1,4 @@
-//! A repository for a caller that knows the name of its tag or commit, and compares trees itself.
+//! Repository access for callers that already know which tag or commit they want, and that compare trees themselves.
 
 use std::collections::BTreeSet;
 
@@ -13,21 +13,21 @@ use crate::git::repository::history::OWN;
 use crate::git::repository::{Commit, GitError, Repository, Tag};
 use crate::source::{Candidate, Material, ResolveError};
 
-/// Most commits that one search lists.
+/// Limits the number of commits that one search returns.
 const COMMITS_MAX: &str = "--max-count=12";
-/// Names of branches from which projects release. A version may follow.
+/// Common names of release branches. A version may follow the name, as in `stable/4.2.x`.
 const RELEASE_BRANCHES: [&str; 8] = ["main", "master", "trunk", "next", "stable", "latest", "lts", "support"];
 
-/// An open repository. A copy of a forge's repository is locked until this is dropped.
+/// An open repository. If it is a cached clone, the clone stays locked until this value is dropped.
 #[derive(Debug)]
 pub struct Revisions {
     target: Target,
-    /// All its tags.
+    /// All tags of the repository.
     pub tags: Vec<Tag>,
 }
 
 impl GitAccess {
-    /// Opens the repository at `address`, as it is now.
+    /// Opens the repository at `address` with an up-to-date listing of its branches and tags.
     pub async fn revisions(&self, address: &str, cache: &Cache) -> Result<Revisions, ResolveError> {
         let target = self.locate(address, None, cache).await?;
         Ok(Revisions { tags: target.all_tags().await?, target })
@@ -35,40 +35,40 @@ impl GitAccess {
 }
 
 impl Revisions {
-    /// The repository on this machine.
+    /// Returns the local repository.
     pub fn repository(&self) -> &Repository {
         self.target.repository()
     }
 
-    /// The commit of a tag.
+    /// Fetches `tag` and returns its commit, or `None` if the tag does not point to a commit.
     pub async fn tagged(&self, tag: &Tag) -> Result<Option<Commit>, GitError> {
         self.target.fetch_tags(std::slice::from_ref(tag)).await?;
         self.repository().find_commit(&tag.commit).await
     }
 
-    /// The commit whose name begins with these digits, if a branch or tag contains it or its tree.
+    /// Returns the commit whose ID starts with `digits`, if a branch or tag contains that commit or a commit with the same tree.
     pub async fn own_commit(&self, digits: &str) -> Result<Option<Commit>, GitError> {
         self.target.fetch_history().await?;
-        // A branch or tag may be named like a commit.
+        // Check the resolved ID, because a branch or tag can have a name that looks like an abbreviated commit ID.
         let Some(commit) = self.repository().find_commit(digits).await?.filter(|commit| commit.id.starts_with(digits)) else {
             return Ok(None);
         };
         Ok(self.repository().contains(&OWN, &commit).await?.then_some(commit))
     }
 
-    /// Commits of branches and tags that were made in this second.
+    /// Returns the commits on any branch or tag whose commit time is exactly the Unix time `seconds`.
     pub async fn made_at(&self, seconds: i64) -> Result<Vec<String>, GitError> {
         self.search(&[&format!("--since=@{seconds}"), &format!("--until=@{seconds}")], false).await
     }
 
-    /// The newest of a commit's first parents that was made up to this second.
+    /// Returns the newest commit in the first-parent history of `commit` that was made at or before the Unix time `seconds`.
     pub(crate) async fn ancestor_at(&self, commit: &Commit, seconds: i64) -> Result<Option<String>, GitError> {
         self.target.fetch_history().await?;
         let arguments = ["--first-parent", "--max-count=1", &format!("--until=@{seconds}"), &commit.id];
         Ok(self.repository().log(&arguments, SEARCH_MAX).await?.pop().map(|ancestor| ancestor.id))
     }
 
-    /// Commits of branches and tags that add or remove a content, and their parents.
+    /// Returns the commits on any branch or tag that add or remove `blob`, together with their first parents.
     pub async fn changing(&self, blob: &str) -> Result<Vec<String>, GitError> {
         self.search(&["--full-history", "-m", &format!("--find-object={blob}")], true).await
     }
@@ -79,15 +79,16 @@ impl Revisions {
         Ok(found.into_iter().flat_map(|commit| [Some(commit.id), commit.parent.filter(|_| with_parents)]).flatten().collect())
     }
 
-    /// Selects the contents that some commit of a branch or tag has.
+    /// Returns the IDs in `blobs` that are reachable from a branch or tag.
     pub async fn holding(&self, blobs: &[&str]) -> Result<BTreeSet<String>, GitError> {
         self.target.fetch_history().await?;
         self.target.blobs.in_history(blobs).await
     }
 
-    /// Whether the default branch or a release branch contains the commit, or one with the same tree.
+    /// Returns whether the default branch or a release branch contains `commit`, or a commit with the same tree.
     ///
-    /// Whoever pushes a branch chooses its name. So this serves only files and images, which have no predecessors to ask.
+    /// Release branches are recognised by name, and anyone with push access can choose a branch name. This weak check is therefore used
+    /// only for standalone files and container images, which have no previous releases to compare with.
     pub async fn is_on_release_branch(&self, commit: &Commit) -> Result<bool, GitError> {
         self.target.fetch_history().await?;
         let references = self.repository().references().await?;
@@ -97,23 +98,23 @@ impl Revisions {
         self.repository().contains(self.target.default_tip().await?.as_deref().as_slice(), commit).await
     }
 
-    /// The repository with its history. Use it only while `self` lives, which holds the lock.
+    /// Fetches the history and returns an [`Upstream`] for it. The result must not outlive `self`, which holds the clone's lock.
     pub(crate) async fn upstream(&self) -> Result<Upstream, GitError> {
         Upstream::within(&self.target).await
     }
 
-    /// Reads a file's content.
+    /// Reads a blob, fetching it if necessary. Returns `None` if the blob is missing or larger than `limit` bytes.
     pub async fn content(&self, blob: &str, limit: u64) -> Result<Option<Vec<u8>>, GitError> {
         self.target.blobs.fetch(&[blob]).await?;
         self.repository().object(blob, limit).await
     }
 
-    /// Makes sure that the repository on this machine has the contents of a commit.
+    /// Fetches any blobs of `commit` that the local repository is missing.
     pub async fn complete(&self, commit: &Commit) -> Result<(), GitError> {
         self.target.blobs.complete(&commit.id).await
     }
 
-    /// Describes a commit as a source.
+    /// Builds a source [`Candidate`] for `commit`, and checks the signature of its tag or commit against `keys`.
     pub async fn candidate(&self, commit: &Commit, by: FoundBy, tag: Option<&Tag>, keys: &SourceKeys) -> Result<Candidate, GitError> {
         let tag_object = tag.filter(|tag| tag.object != commit.id).map(|tag| tag.object.as_str());
         let source = Source {
@@ -133,7 +134,7 @@ impl Revisions {
     }
 }
 
-/// The newest commits of the release branches among a repository's references.
+/// Returns the tip commits of the release branches in `references`, the output of [`Repository::references`].
 fn release_tips(references: &str) -> impl Iterator<Item = &str> {
     let branches =
         references.lines().filter_map(|line| line.split_once(" refs/heads/").or_else(|| line.split_once(" refs/remotes/origin/")));

@@ -1,6 +1,7 @@
-//! What the searches of one job share: the settings for forges, the job's beginning, and what they have seen.
+//! State that all git searches of one job share: the git host settings, the job's start time, and what the searches have read.
 //!
-//! [`GitAccess`] cannot gain a field, so this belongs to the job's task. A search outside of a job has no token, and shares nothing.
+//! The state is task-local, because adding a field to the public [`GitAccess`] struct would be a breaking change. A search outside a
+//! job has no token and shares no state.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -27,40 +28,43 @@ pub struct Scope {
     cache: Cache,
     package: Purl,
     began: SystemTime,
-    /// The beginning of an account of the same release that has found its tag.
+    /// When an earlier source comparison of the same release began, if that comparison found the release's tag.
     accounted: Option<SystemTime>,
-    /// The ends in the operator's file. They are read before any mirror is, which may be updated meanwhile.
+    /// The mirror cutoff times from the operator's file. They are read when the job begins, because a mirror that is updated during the
+    /// job would otherwise look newer than the data that was searched.
     ends: Vec<MirrorEnd>,
     seen: Mutex<Seen>,
 }
 
 #[derive(Default)]
 struct Seen {
-    /// The addresses that were searched with a listing older than the job, each with the digest of that listing.
+    /// The repository URLs that were searched using a ref listing from before the job began, each with the digest of that listing.
     older: BTreeMap<String, Digest>,
     sightings: Sightings,
-    /// Git's message for each address whose denial is confirmed.
+    /// Git's error message for each URL that is confirmed to be private or missing.
     denials: BTreeMap<String, String>,
-    /// The time that each mirror folder has stated before its first search.
+    /// The last fetch time of each mirror directory, as read before the job first searched that mirror.
     fetched: BTreeMap<String, Option<Timestamp>>,
 }
 
-/// The listings and copies on which the answers of a job rest.
+/// The ref listings and cached clones that a job's results depend on.
 #[derive(Clone, Default)]
 pub struct Sightings {
-    /// The addresses that were searched, each with the digest of its first listing.
+    /// The repository URLs that were searched, each with the digest of the first ref listing used.
     listings: BTreeMap<String, Digest>,
-    /// The copies that were opened, each with the time at which it was made.
+    /// The paths of the cached clones that were opened, each with the clone's creation time.
     copies: BTreeMap<PathBuf, Option<SystemTime>>,
 }
 
 impl Sightings {
-    /// Those of the running job so far.
+    /// Returns the listings and clones that the current job has used so far.
     pub fn of_job() -> Self {
         current().map(|scope| scope.seen().sightings.clone()).unwrap_or_default()
     }
 
-    /// Adds them to the running job, which takes over the answers of an earlier one. Returns false if those no longer hold.
+    /// Adds these listings and clones to the current job, so that it can reuse the results of the earlier job that recorded them.
+    ///
+    /// Returns `false` if the results must not be reused, because a clone has since been corrupted or replaced or no job is running.
     pub fn adopt(self) -> bool {
         let Some(scope) = current().filter(|_| self.spoilt_copy().is_none()) else { return false };
         let mut seen = scope.seen();
@@ -69,7 +73,7 @@ impl Sightings {
         true
     }
 
-    /// A copy that was damaged or replaced since it was opened.
+    /// Returns the path of a clone that has been corrupted or replaced since it was opened, if any.
     fn spoilt_copy(&self) -> Option<&Path> {
         let is_same = |folder: &Path, made_at| Repository::open(folder).is_some_and(|copy| copy.is_sound() && copy.made_at() == made_at);
         self.copies.iter().find(|(folder, made_at)| !is_same(folder, **made_at)).map(|(folder, _)| folder.as_path())
@@ -77,30 +81,34 @@ impl Sightings {
 }
 
 impl Scope {
-    /// Begins a job. Listings since `accounted` serve it for the tags that they have.
+    /// Creates the state for a new job.
+    ///
+    /// Ref listings fetched since `accounted` may be reused to find tags, but not to conclude that a tag is missing.
     pub(crate) fn begin(forges: Arc<Forges>, cache: Cache, package: Purl, accounted: Option<SystemTime>) -> Arc<Self> {
         let ends = forges.mirror_ends_file().map(fetched::in_file).unwrap_or_default();
         Arc::new(Self { forges, cache, package, began: SystemTime::now(), accounted, ends, seen: Mutex::default() })
     }
 
-    /// Runs work as part of the job.
+    /// Runs `work` with this scope as the current job.
     pub fn run<F: Future>(self: &Arc<Self>, work: F) -> impl Future<Output = F::Output> + use<F> {
         CURRENT.scope(Arc::clone(self), work)
     }
 
-    /// The time since which listings have served the job.
+    /// Returns the time from which ref listings count as fresh for this job: the start of the source comparison, or else of the job.
     pub(crate) fn since(&self) -> SystemTime {
         self.accounted.unwrap_or(self.began)
     }
 
-    /// Fails if a copy was damaged or replaced while the job read it. The job may then have missed commits or files.
+    /// Fails if a cached clone was corrupted or replaced while the job read it, because the job may then have missed commits or files.
     pub(crate) fn check_copies(&self) -> std::io::Result<()> {
         let seen = self.seen();
         let Some(folder) = seen.sightings.spoilt_copy() else { return Ok(()) };
         Err(std::io::Error::other(format!("{} was damaged or replaced; the next try makes a new copy", folder.display())))
     }
 
-    /// Asks the forges again whose older listings were used. Returns whether one has changed. Call it as part of the job.
+    /// Refreshes every ref listing that the job used from before it began, and returns whether any has changed.
+    ///
+    /// Must be called inside [`Self::run`].
     pub(crate) async fn has_outdated_listing(&self, git: &GitAccess) -> Result<bool, ResolveError> {
         let older = self.seen().older.clone();
         for (address, digest) in older {
@@ -126,17 +134,17 @@ pub(super) fn forges() -> Arc<Forges> {
     current().map(|scope| Arc::clone(&scope.forges)).unwrap_or_default()
 }
 
-/// The beginning of the job.
+/// Returns when the current job began, or `None` outside a job.
 pub(super) fn began() -> Option<SystemTime> {
     current().map(|scope| scope.began)
 }
 
-/// The beginning of the account that has found the release's tag.
+/// Returns when the source comparison that found the release's tag began, if there was one.
 pub(super) fn accounted() -> Option<SystemTime> {
     current()?.accounted
 }
 
-/// Notes that the job reads from an open repository.
+/// Records that the current job's results depend on the cached clone and ref listing of `target`.
 pub(super) fn note_use(target: &Target) {
     let Some(scope) = current().filter(|_| target.blobs.url.is_some()) else { return };
     let (mut seen, copy) = (scope.seen(), target.repository());
@@ -157,19 +165,21 @@ pub(super) fn note_denial(url: &str, message: &str) {
     }
 }
 
-/// The ends in the operator's file.
+/// Returns the mirror cutoff times that were read from the operator's file when the current job began.
 pub(super) fn stated_ends() -> Vec<MirrorEnd> {
     current().map(|scope| scope.ends.clone()).unwrap_or_default()
 }
 
-/// The time that the mirror of `address` states. Only the job's first call reads it.
+/// Returns when the mirror for `address` was last fetched. Calls `read` only once per job and URL, and reuses that result.
 pub(super) fn fetched(address: &str, read: impl FnOnce() -> Option<Timestamp>) -> Option<Timestamp> {
     let Some(scope) = current() else { return read() };
     let mut seen = scope.seen();
     *seen.fetched.entry(address.to_owned()).or_insert_with(read)
 }
 
-/// A time by which the job's release was published, for registries that name none: when this node first needed to know.
+/// Returns when this node first called this function for the current job's release.
+///
+/// This is an upper bound on the publication time, for registries that do not report one.
 pub(super) fn first_seen() -> Option<Timestamp> {
     let scope = current()?;
     let note = Note::of(&scope.cache, "seen", &scope.package.to_string());

@@ -1,4 +1,4 @@
-//! Finds the submodules of a commit. Each belongs to another repository, which is located like the release's own.
+//! Fetches the submodules of a commit. Their repositories are located with the same mirror rules as the release's own repository.
 
 use quorate_proto::result::SOURCE_EVIDENCE_CHARS_MAX;
 use quorate_registries::cache::Cache;
@@ -8,37 +8,37 @@ use crate::git::address::repository;
 use crate::git::repository::Repository;
 use crate::source::{Candidate, Lack, Material, ResolveError};
 
-/// Most submodules of a release, together with those inside of submodules.
+/// Maximum number of submodules to fetch for one release, including nested submodules.
 const SUBMODULES_MAX: usize = 32;
-/// Most levels of submodules inside of each other.
+/// Maximum nesting depth of submodules.
 const LEVELS_MAX: usize = 3;
 
-/// A submodule whose commit is on this machine.
+/// A submodule whose commit is available locally.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Submodule {
-    /// Its path from the top of the release's tree.
+    /// The submodule's path, relative to the root of the release's tree.
     pub path: String,
-    /// A copy of its repository.
+    /// The local repository that contains the submodule's commit.
     pub repository: Repository,
-    /// The commit that the tree around it names.
+    /// The commit that the parent repository pins the submodule to.
     pub commit: String,
 }
 
-/// A submodule that is still to be found.
+/// A submodule that has not been fetched yet.
 struct Open {
     path: String,
     commit: String,
-    /// Its address in `.gitmodules`, which may be relative to `around`.
+    /// The submodule's URL from `.gitmodules`, which may be relative to `around`.
     url: Option<String>,
-    /// The address of the repository around it.
+    /// The URL of the parent repository.
     around: String,
     level: usize,
 }
 
 impl GitAccess {
-    /// Adds the submodules that a mirror or a forge has. The others stay in [`Candidate::lacks`].
+    /// Adds to `candidate` the submodules that are available from a mirror or git host. The others remain in [`Candidate::lacks`].
     ///
-    /// Call it while this process has no copy of a repository locked. Two processes could otherwise wait for each other.
+    /// The caller must not hold the lock of any cached clone. This function locks other clones, so two processes could deadlock.
     pub(super) async fn add_submodules(
         &self,
         candidate: &mut Candidate,
@@ -73,13 +73,15 @@ async fn named(repository: &Repository, commit: &str, address: &str, path: &str,
     Ok(open.collect())
 }
 
-/// The address of a submodule's repository. `None` for hosts that are not known as forges: the source's author chose the
-/// address, and it could lead into this machine's own network.
+/// Resolves a submodule's `url` against `around`, the URL of the parent repository.
+///
+/// Returns `None` unless the result is on a known git host, because the source's author controls the URL and could point it at this
+/// machine's internal network.
 fn address(url: &str, around: &str) -> Option<String> {
     if url.starts_with("./") || url.starts_with("../") {
         return repository(url::Url::parse(&format!("{around}/")).ok()?.join(url).ok()?.as_str());
     }
-    // The short form of ssh: `git@forge.example:owner/name.git`.
+    // Handle the scp-like syntax for SSH: `git@forge.example:owner/name.git`.
     let short = url.split_once(':').filter(|(host, path)| !host.contains('/') && !path.starts_with("//"));
     match short {
         Some((host, path)) => repository(&format!("https://{}/{path}", host.rsplit('@').next()?)),

@@ -1,17 +1,21 @@
-//! Selects the tags of a repository that may mean a version. Does no I/O.
+//! Selects the tags whose names may refer to a given version. Does no I/O.
 
 use super::version::VersionRule;
 
 const SEPARATORS: [char; 6] = ['-', '_', '/', '@', '.', ' '];
-/// Words before a version that do not name a package.
+/// Generic words that can precede the version in a tag without being a package name, as in `release-1.2.3`.
 const WORDS: [&str; 6] = ["release", "releases", "rel", "version", "ver", "tag"];
-/// Words behind a version, in tags of commits that have the built form of a release: `4.5.0-npm-packages`.
+/// Words that follow the version in tags whose commit contains the build output of a release, as in `4.5.0-npm-packages`.
 const FORMS: [&str; 7] = ["build", "built", "dist", "module", "modules", "npm", "packages"];
 
-/// Selects the tags that mean `version` of the package with these names, best first. Tags with the package's name come
-/// before tags with only a version, and exact spellings before padded ones. Tags of built forms are last. Leaves out tags of other packages and versions.
+/// Returns the tags that refer to `version` of the package with these `names`, best match first.
 ///
-/// Monorepos often leave their own name out of a tag, as in `core-v1.2.3` for `demo-core`. Such tags count if there is no other.
+/// Exact spellings of the version rank before equivalent ones such as `1.2.03`. Within each group, tags with the package name rank
+/// before tags with only a version. Tags of build output, such as `1.2.3-npm`, rank last. Tags of other packages and versions are
+/// omitted.
+///
+/// Monorepos often omit the project name from a tag, as in `core-v1.2.3` for `demo-core`. Such tags are returned only if no other tag
+/// matches.
 pub fn matching<'a>(tags: impl Iterator<Item = &'a str>, names: &[String], version: &str, rule: VersionRule) -> Vec<&'a str> {
     let (tags, names): (Vec<_>, Vec<_>) = (tags.collect(), names.iter().map(|name| plain(name)).collect());
     let ranked = |names: &[String]| tags.iter().filter_map(|tag| Some((rank(tag, names, version, rule)?, *tag))).collect::<Vec<_>>();
@@ -29,7 +33,7 @@ fn rank(tag: &str, names: &[String], version: &str, rule: VersionRule) -> Option
     ranked(tag).or_else(|| ranked(without_form(tag)?).map(|rank| rank + 8))
 }
 
-/// The tag without the words of a built form at its end. `None` if it has none.
+/// Strips build output suffixes from a tag, e.g. `4.5.0-npm-packages` becomes `4.5.0`. Returns `None` if the tag has no such suffix.
 fn without_form(tag: &str) -> Option<&str> {
     let (before, _) = tag.rsplit_once('-').filter(|(_, last)| FORMS.contains(last))?;
     without_form(before).or(Some(before))
@@ -50,14 +54,15 @@ fn rank_of(words: &str, rest: &str, names: &[String], version: &str, rule: Versi
     Some(if spelled == version { rank } else { rank + 4 })
 }
 
-/// Converts to lower case, and to single hyphens between words.
+/// Converts `text` to lower case and joins its words with single hyphens, e.g. `@Scope/Demo` becomes `scope-demo`.
 fn plain(text: &str) -> String {
     let text = text.to_lowercase();
     text.split(SEPARATORS).filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-")
 }
 
-/// Lists every way to split a tag such as `name-v1.2` into words and a version. A version starts with a digit, at the
-/// start of the tag or after a separator, perhaps with a `v`.
+/// Returns every way to split a tag such as `name-v1.2` into a prefix and a version.
+///
+/// A version starts with a digit, optionally preceded by `v`, either at the start of the tag or after a separator.
 fn splits(tag: &str) -> impl Iterator<Item = (&str, &str)> {
     tag.char_indices().filter(|(_, c)| c.is_ascii_digit()).filter_map(|(at, _)| {
         let before = &tag[..at];

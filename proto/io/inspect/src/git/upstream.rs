@@ -1,4 +1,4 @@
-//! A project's repository for questions that need no manifest: what its history holds, and which files a tag has.
+//! Queries on a project's repository that need no manifest, such as which blobs its history contains and which files a tag has.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,10 +12,10 @@ use crate::git::repository::history::OWN;
 use crate::git::repository::{Entry, EntryKind, GitError, Repository};
 use crate::source::ResolveError;
 
-/// Largest file that is read to be compared or searched.
+/// Maximum size of a file that is read for comparison or text search.
 pub(super) const FILE_BYTES_MAX: u64 = 1 << 20;
 
-/// A repository with the history of its branches and tags. It holds no lock between calls.
+/// A repository with the history of its branches and tags. It does not hold the cached clone's lock between calls.
 #[derive(Clone, Debug)]
 pub struct Upstream {
     address: String,
@@ -23,26 +23,26 @@ pub struct Upstream {
     blobs: Blobs,
     /// The newest commit of the default branch.
     tip: Option<String>,
-    /// Whether its maker holds the lock of the copy all the time.
+    /// Whether the creator of this value already holds the clone's lock, in which case methods must not take the lock again.
     is_locked: bool,
 }
 
-/// The files of a tag.
+/// The files in a tagged commit.
 #[derive(Clone, Debug)]
 pub struct TaggedTree {
-    /// A repository on this machine with their contents.
+    /// A local repository that has the files' blobs.
     pub repository: Repository,
-    /// The tag's commit.
+    /// The ID of the tagged commit.
     pub commit: String,
-    /// Its files.
+    /// The entries of the commit's tree, listed recursively.
     pub entries: Vec<Entry>,
 }
 
 impl GitAccess {
-    /// Reads the tags that mean `version` of a project with one of these names, best first. Needs no history.
+    /// Returns the trees of the tags for `version` of a project with one of these `names`, best match first. Fetches no history.
     pub async fn tagged(&self, address: &str, names: &[String], version: &str, cache: &Cache) -> Result<Vec<TaggedTree>, ResolveError> {
         let target = self.locate(address, None, cache).await?;
-        // This rule allows any number of parts, and most spellings of pre-releases.
+        // Use PEP 440 for any project, because it allows any number of components and most spellings of pre-releases.
         let tags = target.tags(names, version, VersionRule::Pep440).await?;
         target.fetch_tags(&tags).await?;
         let mut trees = Vec::new();
@@ -55,9 +55,9 @@ impl GitAccess {
         Ok(trees)
     }
 
-    /// Opens the repository at `address`, in a state that is recent enough for a release of this time.
+    /// Opens the repository at `address` with its history, recent enough for a release published at `published_at`.
     ///
-    /// Fails with [`Miss::TooLong`](super::Miss::TooLong) if the history is too large to be copied.
+    /// Fails with [`Miss::TooLong`](super::Miss::TooLong) if the history is too large to fetch.
     pub async fn upstream(&self, address: &str, published_at: Option<Timestamp>, cache: &Cache) -> Result<Upstream, ResolveError> {
         let target = self.locate(address, published_at, cache).await?;
         let upstream = Upstream::within(&target).await.map_err(|error| miss::of_search(address, error))?;
@@ -66,24 +66,24 @@ impl GitAccess {
 }
 
 impl Upstream {
-    /// Copies the history of an open repository. The result relies on the lock of `target`.
+    /// Fetches the history of an open repository. `target` holds the clone's lock, so it must outlive the result.
     pub(super) async fn within(target: &Target) -> Result<Self, GitError> {
         target.fetch_history().await?;
         let tip = target.default_tip().await?;
         Ok(Self { address: target.address.clone(), moved: target.moved.clone(), blobs: target.blobs.clone(), tip, is_locked: true })
     }
 
-    /// The repository's new address: the target of a redirect, or the origin of a mirror folder.
+    /// Returns the repository's new URL if it has moved: the target of a redirect, or the `origin` of a mirror directory.
     pub fn moved(&self) -> Option<&str> {
         self.moved.as_deref()
     }
 
-    /// Selects the blobs that some commit of a branch or tag has.
+    /// Returns the IDs in `blobs` that are reachable from a branch or tag.
     pub async fn holding(&self, blobs: &[&str]) -> Result<BTreeSet<String>, ResolveError> {
         self.blobs.in_history(blobs).await.map_err(|error| self.failure(error))
     }
 
-    /// Reads a file of at most 1 MiB at the tip of the default branch.
+    /// Reads the file at `path` from the tip of the default branch. Returns `None` if the file is missing or larger than 1 MiB.
     pub async fn at_tip(&self, path: &str) -> Result<Option<Vec<u8>>, ResolveError> {
         let Some(tip) = &self.tip else { return Ok(None) };
         let entries = self.blobs.repository.entries(tip).await.map_err(|error| self.failure(error))?;
@@ -92,7 +92,7 @@ impl Upstream {
         Ok(self.contents(&[&file.id], FILE_BYTES_MAX).await?.pop().flatten())
     }
 
-    /// Lists the files and submodules that differ between two commits. `None` if the repository lacks one of the commits.
+    /// Lists the files and submodules that differ between two commits. Returns `None` if the repository is missing either commit.
     pub async fn changed_files(&self, from: &str, to: &str) -> Result<Option<Vec<ChangedFile>>, ResolveError> {
         if self.is_left_over(from).await.map_err(|error| self.failure(error))? {
             return Ok(None);
@@ -104,17 +104,17 @@ impl Upstream {
         }
     }
 
-    /// The people and subjects of a commit and of its newest ancestors.
+    /// Returns the author, committer and subject of `commit` and of its most recent ancestors, one line per commit.
     pub async fn log(&self, commit: &str) -> Result<String, ResolveError> {
         self.repository().people_and_subjects(commit).await.map_err(|error| self.failure(error))
     }
 
-    /// Reads file contents, and fetches those that a copy lacks. `None` for one that is missing or has more than `limit` bytes.
+    /// Reads blobs, fetching them if necessary. An element is `None` if the blob is missing or larger than `limit` bytes.
     pub async fn contents(&self, ids: &[&str], limit: u64) -> Result<Vec<Option<Vec<u8>>>, ResolveError> {
         self.read(ids, limit).await.map_err(|error| self.failure(error))
     }
 
-    /// Reads both states of changed files, by their object names. Leaves out those that are large or no text.
+    /// Reads the old and new contents of `files`, keyed by blob ID. Omits blobs that are too large or not valid UTF-8.
     pub(super) async fn texts(&self, files: &[&ChangedFile]) -> Result<BTreeMap<String, String>, GitError> {
         let ids: BTreeSet<_> = files.iter().flat_map(|file| [file.before.as_deref(), file.after.as_deref()]).flatten().collect();
         let ids = Vec::from_iter(ids);
@@ -126,7 +126,8 @@ impl Upstream {
         if let Some(url) = self.blobs.url.as_ref().filter(|_| self.blobs.is_partial()) {
             let lock = async { if self.is_locked { Ok(None) } else { target::lock(url, &self.blobs.cache).await.map(Some) } };
             let _lock = lock.await.map_err(|source| GitError::Run { command: "fetch".to_owned(), source })?;
-            // The commit of a submodule is in another repository, and a forge refuses the whole request for it.
+            // Request only blobs that are in the history. An ID may be a submodule's commit, which belongs to another repository and
+            // would make the git host refuse the whole request.
             let known = self.blobs.lacking_in_history(ids).await?;
             self.blobs.fetch(&known.iter().map(String::as_str).collect::<Vec<_>>()).await?;
         }
@@ -137,7 +138,9 @@ impl Upstream {
         &self.blobs.repository
     }
 
-    /// Whether a copy has a commit only from before a force push or a deletion. A new copy would lack it.
+    /// Returns whether `commit` is only a leftover in the cached clone from before a force push or a ref deletion.
+    ///
+    /// A fresh clone would not contain such a commit.
     pub(super) async fn is_left_over(&self, commit: &str) -> Result<bool, GitError> {
         if self.blobs.url.is_none() {
             return Ok(false);
@@ -146,7 +149,7 @@ impl Upstream {
         Ok(!self.repository().contains(&OWN, &commit).await?)
     }
 
-    /// The newest commit of the default branch.
+    /// Returns the ID of the newest commit on the default branch.
     pub(super) fn tip(&self) -> Option<&str> {
         self.tip.as_deref()
     }

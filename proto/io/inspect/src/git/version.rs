@@ -1,4 +1,4 @@
-//! Decides whether two texts mean the same version. Does no I/O.
+//! Decides whether two strings denote the same version. Does no I/O.
 
 use std::str::FromStr as _;
 
@@ -9,17 +9,19 @@ use quorate_registries::pypi::project_name::normal_name;
 pub enum VersionRule {
     /// PEP 440 for Python: `1.0` equals `1.0.0`, and `1.0-rc.1` equals `1.0rc1`.
     Pep440,
-    /// Semantic versions of npm and crates.io.
+    /// Semantic versioning, as used by npm and crates.io.
     Semver,
 }
 
-/// Versions that manifests contain while a tool sets the real one at release.
+/// Placeholder versions that projects commit in their manifests when a tool sets the real version at release time.
 const PLACEHOLDERS: [&str; 7] =
     ["0", "0.0.0", "0.0.0-dev", "0.0.0-development", "0.0.0-semantic-release", "0.0.0-semantically-released", "0.0.0-semantic-released"];
 
 impl VersionRule {
-    /// Whether `text` means `version`. Accepts numbers with leading zeros, which tags of calendar versions have. A
-    /// pre-release is another version.
+    /// Returns whether `text` denotes the same version as `version`.
+    ///
+    /// Leading zeros are accepted, because tags of calendar versions have them (`2024.07.04`). A pre-release is a different version
+    /// from its final release.
     pub fn is_same(self, text: &str, version: &str) -> bool {
         if text == version {
             return true;
@@ -33,12 +35,12 @@ impl VersionRule {
         }
     }
 
-    /// Whether a manifest's version is a placeholder. It is not if the release has exactly that version.
+    /// Returns whether the manifest version `text` is a placeholder such as `0.0.0`, and not the release's actual `version`.
     pub fn is_placeholder(self, text: &str, version: &str) -> bool {
         PLACEHOLDERS.contains(&text) && !self.is_same(text, version)
     }
 
-    /// Whether two names mean the same package.
+    /// Returns whether two names refer to the same package under the ecosystem's normalisation rules.
     pub fn is_same_name(self, one: &str, other: &str) -> bool {
         match self {
             Self::Pep440 => normal_name(one) == normal_name(other),
@@ -47,7 +49,7 @@ impl VersionRule {
     }
 }
 
-/// Parses three numbers and the pre-release. Ignores build metadata, which does not make another version.
+/// Parses a version into its three numbers and its pre-release suffix. Ignores build metadata, which does not distinguish versions.
 fn semantic(text: &str) -> Option<([u64; 3], String)> {
     let text = text.split('+').next()?;
     let (numbers, pre) = text.split_once('-').unwrap_or((text, ""));

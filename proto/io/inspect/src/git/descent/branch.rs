@@ -1,4 +1,6 @@
-//! Asks git whether a commit is on the branch of its predecessors, and whether their history still stands. Names of branches play no part.
+//! Checks whether a release's commit is on the same branch as previous releases, and whether their history has been rewritten.
+//!
+//! The checks use only the commit graph and file contents. Branch names do not affect the outcome.
 
 use std::collections::BTreeSet;
 
@@ -9,30 +11,34 @@ use super::{Released, Upstream};
 use crate::git::repository::GitError;
 use crate::git::repository::ancestry::{ChangedFile, Edit, Span};
 
-/// Most later commits of a branch that are read.
+/// Maximum number of commits to read when walking a branch back to a base commit.
 pub(super) const LATER_MAX: usize = 20_000;
-/// Most paths that are named to git. With more, it lists the changes of all files.
+/// Maximum number of paths to pass to `git log`. With more paths, git is asked for the changes to all files instead.
 const PATHS_MAX: usize = 200;
-/// Most files of a release that are compared line by line. With more, the release is no backport.
+/// Maximum number of files to compare line by line. A release that would need more comparisons is not treated as a backport.
 const COMPARED_MAX: usize = 64;
-/// Most changes of one file on the default branch that are read, the nearest in time first.
+/// Maximum number of changes to one file on the default branch to read. Those closest in time to the release are read first.
 const EDITS_MAX: usize = 32;
 
 impl Upstream {
-    /// Whether the default branch has a commit, or its changes apart from versions and documents.
+    /// Returns whether the default branch contains the release's commit, or the same changes apart from version numbers and
+    /// documentation.
     async fn has_on_default_branch(&self, release: Released<'_>) -> Result<bool, GitError> {
         let Some(tip) = self.tip() else { return Ok(false) };
         let Some(base) = self.repository().merge_base(release.commit, tip).await? else { return Ok(false) };
         Ok(base == release.commit || self.has_changes(tip, &base, release).await?)
     }
 
-    /// Whether the default branch has this very commit.
+    /// Returns whether the default branch contains exactly this commit, as opposed to a rebased or squashed copy.
     pub(super) async fn is_merged(&self, commit: &str) -> Result<bool, GitError> {
         let Some(tip) = self.tip() else { return Ok(false) };
         self.repository().descends(tip, commit).await
     }
 
-    /// Where a commit is that the default branch lacks, if that departs from the predecessors.
+    /// Checks a release whose commit is not on the default branch, and returns where the commit is if that is unusual for the project.
+    ///
+    /// Returns `None` if the release continues a maintenance branch, only backports changes from the default branch, or follows
+    /// previous releases that were not made from the default branch either.
     pub(super) async fn off_branch(&self, own: Released<'_>, earlier: &[Released<'_>]) -> Result<Option<Elsewhere>, GitError> {
         let Some(tip) = self.tip().filter(|_| !earlier.is_empty()) else { return Ok(None) };
         let branch = self.repository().branch_with(own.commit).await?;
@@ -45,7 +51,7 @@ impl Upstream {
             return Ok(None);
         }
         for one in earlier {
-            // Where releases come from other branches, only a commit of no branch departs.
+            // If the project has released from other branches before, flag only a commit that is on no branch at all.
             let is_measure =
                 self.has_on_default_branch(*one).await? || (branch.is_none() && self.repository().branch_with(one.commit).await?.is_some());
             if !is_measure {
@@ -55,7 +61,8 @@ impl Upstream {
         Ok(Some(Elsewhere { branch }))
     }
 
-    /// Whether the history of the nearest predecessor was replaced, although releases used to descend from each other.
+    /// Returns whether the previous release's commit was dropped from the history, e.g. by a force push, in a project whose releases
+    /// used to descend from each other.
     pub(super) async fn has_rewritten(&self, own: Released<'_>, earlier: &[Released<'_>]) -> Result<bool, GitError> {
         let (repository, nearest) = (self.repository(), earlier[0]);
         let base = repository.merge_base(own.commit, nearest.commit).await?;
@@ -69,7 +76,8 @@ impl Upstream {
         let tags = if earlier.len() == 1 { repository.tags().await? } else { Vec::new() };
         for pair in [earlier, &nearest.preceding(&tags)].concat().windows(2) {
             let common = repository.merge_base(pair[0].commit, pair[1].commit).await?;
-            // An unrelated history departs even where releases were only related.
+            // If the new release shares no history at all with the previous one, flag it even if earlier releases only had a common
+            // ancestor and did not descend from each other.
             let was_in_line = if base.is_some() { common.as_deref() == Some(pair[1].commit) } else { common.is_some() };
             if !was_in_line {
                 return Ok(false);
@@ -78,7 +86,8 @@ impl Upstream {
         Ok(true)
     }
 
-    /// Whether a release descends from two predecessors in a line that the default branch lacks, as on a maintenance branch.
+    /// Returns whether `own` continues a maintenance branch: `own` and the two previous releases descend from each other in order, and
+    /// none of them is on the default branch.
     async fn continues_side_branch(&self, own: Released<'_>, earlier: &[Released<'_>]) -> Result<bool, GitError> {
         let [nearest, second, ..] = earlier else { return Ok(false) };
         Ok(!self.is_merged(second.commit).await?
@@ -86,8 +95,10 @@ impl Upstream {
             && self.repository().descends(own.commit, nearest.commit).await?)
     }
 
-    /// The commit from which the changes of a release count: where it left the default branch. If it leaves out a lower version
-    /// of that branch, they count from that version.
+    /// Returns the base commit against which the changes of the release `own` are computed.
+    ///
+    /// This is normally the commit at which the release forked from the default branch. If a lower version includes later commits of
+    /// that branch, its fork point is used instead, so that omitting those commits shows up as a change.
     async fn base_of(&self, own: Released<'_>, earlier: &[Released<'_>], tip: &str) -> Result<Option<String>, GitError> {
         let Some(fork) = self.repository().merge_base(own.commit, tip).await? else { return Ok(None) };
         for lower in earlier.iter().filter(|one| one.numbers() < own.numbers()) {
@@ -99,8 +110,10 @@ impl Upstream {
         Ok(Some(fork))
     }
 
-    /// Whether the history of `own` has a squashed or rebased copy of an earlier release: a commit with its tree, or commits that
-    /// have its changes and, in its files, no others.
+    /// Returns whether the history of `own` contains a squashed or rebased copy of the release `earlier`.
+    ///
+    /// The commits since `base` must repeat the changes of `earlier`. Only commits that touch nothing but documentation and the files
+    /// that `earlier` changed are considered.
     async fn has_copy(&self, own: Released<'_>, base: &str, earlier: Released<'_>) -> Result<bool, GitError> {
         let files = self.repository().changed_files(base, earlier.commit).await?;
         let span = Span { tip: own.commit, bases: &[base], count_max: LATER_MAX };
@@ -126,7 +139,7 @@ impl Upstream {
         Ok(true)
     }
 
-    /// Whether the history of `tip` has the changes from `base` to a release, apart from versions and documents.
+    /// Returns whether the history of `tip` contains the changes from `base` to `release`, ignoring version numbers and documentation.
     async fn has_changes(&self, tip: &str, base: &str, release: Released<'_>) -> Result<bool, GitError> {
         let mut files = self.repository().changed_files(base, release.commit).await?;
         files.retain(|file| file.before != file.after && !backport::is_document(&file.path));

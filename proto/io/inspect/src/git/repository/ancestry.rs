@@ -1,4 +1,4 @@
-//! Reads who made commits, how they descend from each other, and what they change. Needs no file contents.
+//! Reads who made commits, how commits descend from each other, and which files they change. None of this requires blobs.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -11,51 +11,53 @@ use super::history::OWN;
 use super::{GitError, Repository};
 use crate::recent::Recent;
 
-/// One line for each commit. Texts are cut, so that no commit can fill the output.
+/// The `git log` format for [`Authored`], one line per commit. Fields are truncated so that a single commit cannot flood the output.
 const AUTHORED: &str =
     "--format=%H%x00%P%x00%<(200,trunc)%an%x00%<(200,trunc)%ae%x00%<(200,trunc)%cn%x00%<(200,trunc)%ce%x00%<(400,trunc)%s";
-/// Options that list changed files with their object names.
+/// Options that make git list changed files with their blob IDs.
 const RAW: [&str; 5] = ["--raw", "-z", "--no-abbrev", "--no-renames", "--ignore-submodules=none"];
 
-/// The mail addresses in recently read histories.
+/// A cache of the results of [`Repository::mails`].
 static MAILS: Recent<Arc<BTreeSet<String>>> = Recent::new(4 << 20);
 
-/// The change of one file by one commit.
+/// A change that one commit made to one file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Edit {
-    /// The commit's object name.
+    /// The commit ID.
     pub commit: String,
     /// The commit time, in Unix seconds.
     pub committed_at: i64,
-    /// The file, before and after.
+    /// The file's path, and its blob IDs before and after the commit.
     pub file: ChangedFile,
 }
 
-/// The commits that `tip` has and `bases` lack.
+/// A range of commits: those that are reachable from `tip` but not from any of `bases`.
 #[derive(Clone, Copy, Debug)]
 pub struct Span<'a> {
-    /// The newest commit.
+    /// The newest commit in the range.
     pub tip: &'a str,
-    /// Commits whose history is left out. Missing ones are ignored.
+    /// The commits whose history is excluded. Commits that do not exist in the repository are ignored.
     pub bases: &'a [&'a str],
-    /// Most commits that are listed, the newest first.
+    /// The maximum number of commits to list, starting from the newest.
     pub count_max: usize,
 }
 
 impl Repository {
-    /// Lists commits with their people. `options` select among them.
+    /// Lists the commits in `span` with their authors and committers. `options` are extra `git log` options that filter the commits.
     pub async fn authored(&self, span: Span<'_>, options: &[&str]) -> Result<Vec<Authored>, GitError> {
         let text = self.walk(span, &[&[AUTHORED], options].concat(), &[]).await?;
         Ok(text.lines().filter_map(authored).collect())
     }
 
-    /// Lists the commits that change something in a folder.
+    /// Returns the IDs of the commits in `span` that change a file under `folder`.
     pub async fn touching(&self, span: Span<'_>, folder: &str) -> Result<BTreeSet<String>, GitError> {
         let text = self.walk(span, &["--format=%H"], &[&format!(":(literal){folder}")]).await?;
         Ok(text.lines().map(str::to_owned).collect())
     }
 
-    /// Lists the changes of the files that these pathspecs select, children first. A merge is compared with its first parent.
+    /// Lists the changes in `span` to files that match `pathspecs`, child commits before their parents.
+    ///
+    /// A merge commit is compared with its first parent.
     pub async fn edits(&self, span: Span<'_>, pathspecs: &[&str]) -> Result<Vec<Edit>, GitError> {
         let options = ["--format=%H %ct", "--full-history", "--date-order", "--root", "--diff-merges=first-parent"];
         Ok(edits_in(&self.walk(span, &[&options[..], &RAW].concat(), pathspecs).await?))
@@ -67,7 +69,7 @@ impl Repository {
         Ok(edits_in(&text).into_iter().map(|edit| edit.file).collect())
     }
 
-    /// The mail addresses of authors and committers in the newest `count_max` commits of these histories.
+    /// Returns the email addresses of the authors and committers of the newest `count_max` commits reachable from `tips`.
     pub async fn mails(&self, tips: &[&str], count_max: usize) -> Result<Arc<BTreeSet<String>>, GitError> {
         let question = Digest::of(format!("{:?}", (&self.git_dir, tips, count_max)).as_bytes());
         if let Some(mails) = MAILS.get(question) {
@@ -84,7 +86,7 @@ impl Repository {
         Ok(mails)
     }
 
-    /// The newest common ancestor of two commits. `None` if they are unrelated, or if one is missing.
+    /// Returns the merge base of two commits, or `None` if they are unrelated or one of them does not exist.
     pub async fn merge_base(&self, one: &str, other: &str) -> Result<Option<String>, GitError> {
         match self.git(&["merge-base", "--end-of-options", one, other]).await {
             Ok(text) => Ok(Some(text.trim().to_owned())),
@@ -93,12 +95,12 @@ impl Repository {
         }
     }
 
-    /// Whether `ancestor` is `commit` or in its history.
+    /// Returns whether `ancestor` is `commit` itself or one of its ancestors.
     pub async fn descends(&self, commit: &str, ancestor: &str) -> Result<bool, GitError> {
         Ok(self.merge_base(commit, ancestor).await?.as_deref() == Some(ancestor))
     }
 
-    /// The name of one of the project's own branches that has this commit.
+    /// Returns the name of a branch that contains `commit`, if any. Pull request and merge request refs are ignored.
     pub async fn branch_with(&self, commit: &str) -> Result<Option<String>, GitError> {
         let own: Vec<_> = OWN.into_iter().filter(|option| *option != "--tags").collect();
         let names = [&["rev-parse", "--symbolic"], &own[..]].concat();
@@ -131,7 +133,9 @@ fn authored(line: &str) -> Option<Authored> {
     })
 }
 
-/// Parses records that end in NUL: `commit time`, or `:mode mode object object status` and then a path.
+/// Parses the NUL-terminated records of `git log --raw -z`.
+///
+/// A record is either a `commit time` header, or `:mode mode object object status` followed by a record with the path.
 fn edits_in(text: &str) -> Vec<Edit> {
     let (mut records, mut edits) = (text.split('\0'), Vec::new());
     let (mut commit, mut committed_at) = ("", 0);

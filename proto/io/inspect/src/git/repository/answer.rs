@@ -1,25 +1,25 @@
-//! Recognises a forge's clear answers in git's error messages.
+//! Recognises a git host's definitive answers, such as "repository not found", in git's error messages.
 //!
-//! Only a clear answer says something about the repository. Any other message means that the network, the forge or this
-//! machine failed, so the job waits and asks again.
+//! Only a definitive answer says something about the repository. Any other error is treated as a failure of the network, the git host
+//! or this machine, so the job waits and retries.
 
-/// A clear answer of a forge about a repository.
+/// A definitive answer from a git host about a repository.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Answer {
-    /// The address has no repository.
+    /// There is no repository at the URL.
     Absent,
-    /// The forge asks for a password. The repository is private or does not exist.
+    /// The git host asks for credentials, so the repository is private or does not exist.
     Locked,
     /// The repository does not have the requested branch, tag or commit.
     Lacking,
-    /// The address has moved for good.
+    /// The repository has moved permanently.
     Moved,
 }
 
-/// Parts of a line that together mean an answer.
+/// The patterns for each answer: the prefix of a line, and a substring that must follow the prefix.
 ///
-/// Each has a space, so no address in the same line can contain it. A 403 is not here: forges also send it to addresses that
-/// they block or that ask too often.
+/// Every non-empty pattern contains a space, so a URL quoted in the same line cannot match it. Status 403 is not listed, because git
+/// hosts also send it to clients that they have blocked or rate-limited.
 const ANSWERS: [([&str; 2], Answer); 12] = [
     (["fatal: repository '", "' not found"], Answer::Absent),
     (["fatal: ", "' does not appear to be a git repository"], Answer::Absent),
@@ -36,9 +36,9 @@ const ANSWERS: [([&str; 2], Answer); 12] = [
 ];
 
 impl Answer {
-    /// Reads the answer in an error message of git. `None` if the message has no clear answer.
+    /// Returns the definitive answer in a git error message, or `None` if the message contains none.
     ///
-    /// Lines that begin with `remote:` are free text of the server, and are ignored.
+    /// Lines that begin with `remote:` are ignored, because the server can put any text there.
     pub fn in_message(message: &str) -> Option<Self> {
         let means = |line: &str, [start, part]: [&str; 2]| line.strip_prefix(start).is_some_and(|rest| rest.contains(part));
         message.lines().find_map(|line| ANSWERS.iter().find(|(parts, _)| means(line, *parts)).map(|(_, answer)| *answer))
@@ -49,7 +49,7 @@ impl Answer {
 mod tests {
     use super::*;
 
-    /// Messages of git 2.39 and of newer ones, without the hints that follow them.
+    /// The messages come from git 2.39 and later, without the hints that git prints after them.
     #[test]
     fn only_a_clear_answer_is_about_the_repository() {
         for (message, answer) in [

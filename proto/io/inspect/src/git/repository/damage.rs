@@ -1,6 +1,7 @@
-//! Notices that the copy of a repository is damaged. A missing or unreadable object must not look like a fact about a project.
+//! Detects corruption in a cached clone, so that a missing or unreadable object is not mistaken for a fact about the project.
 //!
-//! Each fetch lists the copy's packs in a seal, which shows files that are lost or cut. Git reports other damage when it reads.
+//! After each fetch, the names and sizes of the clone's pack files are written to a *seal* file, which later reveals deleted or
+//! truncated packs. Other corruption is detected from git's error messages.
 
 use std::fs;
 use std::io;
@@ -9,14 +10,14 @@ use std::time::SystemTime;
 
 use super::Repository;
 
-/// The file with the size and the name of each pack. Only copies have one.
+/// The name of the seal file, which lists the size and name of each pack file. Cached clones have one, and mirrors do not.
 const SEAL: &str = "quorate-packs";
-/// The file of a copy in which git has met damage.
+/// The name of the marker file that is created in a cached clone when git reports corruption.
 const DAMAGED: &str = "quorate-damaged";
-/// Most files of packs. Each fetch adds up to four, and git becomes slow with many.
+/// Maximum number of files in a clone's pack directory. Each fetch adds up to four, and git slows down when there are many.
 const PACK_FILES_MAX: usize = 3_000;
 
-/// Beginnings of git's messages about a damaged repository.
+/// The prefixes of the messages with which git reports a corrupt repository.
 const REPORTS: [&str; 19] = [
     "error: inflate: ",
     "error: packfile ",
@@ -40,7 +41,7 @@ const REPORTS: [&str; 19] = [
 ];
 
 impl Repository {
-    /// Lists the packs of a copy in its seal.
+    /// Writes the sizes and names of the clone's pack files to its seal file.
     pub(crate) fn seal(&self) -> io::Result<()> {
         let line = |path: std::path::PathBuf| {
             let name = path.file_name()?.to_str().filter(|name| name.starts_with("pack-") && !name.contains(".keep"))?;
@@ -49,41 +50,43 @@ impl Repository {
         fs::write(self.git_dir.join(SEAL), self.pack_files().filter_map(line).collect::<String>())
     }
 
-    /// Whether the copy has a seal. Those of earlier versions have none.
+    /// Returns whether the clone has a seal file. Clones made by older versions of Quorate do not.
     pub(crate) fn is_sealed(&self) -> bool {
         self.git_dir.join(SEAL).exists()
     }
 
-    /// Whether a copy has all its packs, and git has reported no damage.
+    /// Returns whether the clone is intact: every pack in the seal file has its recorded size, and git has reported no corruption.
     pub(crate) fn is_sound(&self) -> bool {
         let is_there = |line: &str| {
             let found = line.split_once(' ').map(|(size, name)| (size, self.git_dir.join("objects/pack").join(name).metadata()));
             matches!(found, Some((size, Ok(meta))) if size.parse() == Ok(meta.len()))
         };
         let seal = fs::read_to_string(self.git_dir.join(SEAL)).unwrap_or_default();
-        // Another job may be writing the last line.
+        // Ignore an incomplete last line, because another job may still be writing it.
         let mut whole_lines = seal.split_inclusive('\n').filter_map(|line| line.strip_suffix('\n'));
         !self.git_dir.join(DAMAGED).exists() && whole_lines.all(is_there)
     }
 
-    /// Whether a copy has so many packs that a new one serves better.
+    /// Returns whether the clone has so many pack files that it should be replaced with a fresh clone.
     pub(crate) fn is_scattered(&self) -> bool {
         self.pack_files().count() > PACK_FILES_MAX
     }
 
-    /// When a copy was made. It tells the copy from one that has replaced it.
+    /// Returns when the clone was created. This distinguishes the clone from a later replacement at the same path.
     pub(crate) fn made_at(&self) -> Option<SystemTime> {
         self.git_dir.join("HEAD").metadata().and_then(|meta| meta.modified()).ok()
     }
 }
 
-/// Marks a copy as damaged if git's standard error says so, and returns the line that does. Writes nothing into mirrors.
+/// Marks a cached clone as corrupt if git's standard error (`complaint`) reports corruption, and returns the line that reports it.
+///
+/// Returns `None` for a repository without a seal file, so nothing is ever written into a mirror.
 pub(super) fn note<'a>(git_dir: &Path, complaint: &'a str) -> Option<&'a str> {
     let report = complaint.lines().find(|line| REPORTS.iter().any(|start| line.starts_with(start)))?;
     if !git_dir.join(SEAL).exists() {
         return None;
     }
-    // Without the mark, the next job meets the same damage and tries again.
+    // A write error can be ignored: the next job hits the same corruption and tries to write the marker again.
     let _ = fs::write(git_dir.join(DAMAGED), "");
     Some(report)
 }

@@ -1,7 +1,8 @@
-//! Gives git a token for a forge, and reads from git's trace what the forge has answered.
+//! Passes a token to git, and reads the git host's HTTP responses from git's trace output.
 //!
-//! Git's own messages do not tell a refused listing from a refused download, and leave out `Retry-After`. The token travels in
-//! git's environment, which only this user can read, as a header for one host.
+//! The trace is needed because git's error messages do not distinguish a refused ref listing from a refused download, and omit
+//! `Retry-After`. The token is configured as an HTTP header for a single host. It is passed in git's environment, which other users
+//! cannot read.
 
 use std::cell::RefCell;
 use std::fmt;
@@ -9,33 +10,33 @@ use std::fmt;
 use data_encoding::BASE64;
 use quorate_proto::Digest;
 
-/// Marks a header of an answer in git's trace.
+/// The text that precedes a response header in git's trace, in lower case.
 const RECEIVED: &str = " <= recv header: ";
-/// The type of git's first answer about a repository.
+/// The content type of a ref advertisement, which is the first response that a git server sends for a repository.
 const ADVERTISEMENT: &str = "application/x-git-upload-pack-advertisement";
 
 tokio::task_local! {
     static OBSERVED: (Option<Login>, RefCell<Exchange>);
 }
 
-/// A token, with the host that it is for.
+/// A token, and the host that it may be sent to.
 #[derive(Clone)]
 pub(crate) struct Login {
-    /// `https://host`, with a port if that is not the usual one.
+    /// The origin `https://host`, including the port if it is not the default.
     origin: String,
     token: String,
-    /// User and token, as the header has them.
+    /// `user:token` in Base64, as sent in the `Authorization` header.
     encoded: String,
 }
 
-/// What a forge has answered to one git command.
+/// A summary of the HTTP responses that a git host sent during one git command.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Exchange {
-    /// The status of the last answer.
+    /// The HTTP status of the last response.
     pub(crate) status: Option<u16>,
-    /// Whether the forge has shown that the repository exists. Later requests may have failed.
+    /// Whether the git host sent a ref advertisement, which proves that the repository exists even if later requests failed.
     pub(crate) has_repository: bool,
-    /// The header `Retry-After` of the last answer.
+    /// The `Retry-After` header of the last response.
     pub(crate) retry_after: Option<String>,
 }
 
@@ -44,7 +45,7 @@ impl Login {
         Self { origin: origin.to_owned(), token: token.to_owned(), encoded: BASE64.encode(format!("{user}:{token}").as_bytes()) }
     }
 
-    /// Tells this token from another one.
+    /// Returns a digest that identifies the token without revealing it.
     pub(crate) fn digest(&self) -> Digest {
         Digest::of(self.encoded.as_bytes())
     }
@@ -78,7 +79,9 @@ impl Exchange {
     }
 }
 
-/// Runs git commands that contact one forge. Also returns what the forge has answered to the last of them.
+/// Runs git `commands` against one git host with HTTP tracing on, authenticating with `login` if given.
+///
+/// Returns their output, and the host's responses to the last command.
 pub(crate) async fn observed<F: Future>(login: Option<Login>, commands: F) -> (F::Output, Exchange) {
     let run = async {
         let output = commands.await;
@@ -87,12 +90,12 @@ pub(crate) async fn observed<F: Future>(login: Option<Login>, commands: F) -> (F
     OBSERVED.scope((login, RefCell::default()), run).await
 }
 
-/// What the forge has answered to the last observed command.
+/// Returns the git host's responses to the last command that ran inside [`observed`].
 pub(super) fn last() -> Exchange {
     OBSERVED.try_with(|(_, exchange)| exchange.borrow().clone()).unwrap_or_default()
 }
 
-/// The environment variables of an observed command.
+/// Returns the environment variables that turn on tracing and pass the token to git. Empty outside [`observed`].
 pub(super) fn variables() -> Vec<(&'static str, String)> {
     let Ok(login) = OBSERVED.try_with(|(login, _)| login.clone()) else { return Vec::new() };
     let mut variables = vec![("GIT_TRACE_CURL", "1".to_owned()), ("GIT_TRACE_CURL_NO_DATA", "1".to_owned())];
@@ -104,10 +107,12 @@ pub(super) fn variables() -> Vec<(&'static str, String)> {
     variables
 }
 
-/// Reads the standard error of a command that has contacted a forge. Returns it without the token, which a forge may quote.
+/// Records the HTTP responses traced in a git command's standard error (`complaint`).
+///
+/// Returns the text with the token redacted, because a git host may echo the token in an error message.
 pub(super) fn note(complaint: &[u8]) -> Vec<u8> {
     let mut text = String::from_utf8_lossy(complaint).into_owned();
-    // A command that nobody observes has no token and no trace.
+    // `try_with` fails outside `observed`. That can be ignored, because the command then had no token and no trace.
     let _ = OBSERVED.try_with(|(login, exchange)| {
         exchange.replace(Exchange::in_trace(&text));
         if let Some(login) = login {
@@ -117,7 +122,7 @@ pub(super) fn note(complaint: &[u8]) -> Vec<u8> {
     text.into_bytes()
 }
 
-/// Whether a line of git's standard error belongs to a trace. Those begin with a time, such as `05:25:02.312008`.
+/// Returns whether a line of git's standard error is trace output. Trace lines begin with a time, such as `05:25:02.312008`.
 pub(super) fn is_trace(line: &str) -> bool {
     let time = line.split(' ').next().unwrap_or_default();
     time.len() == "05:25:02.312008".len() && time.bytes().all(|byte| byte.is_ascii_digit() || b":.".contains(&byte))

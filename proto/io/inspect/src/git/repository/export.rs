@@ -1,4 +1,4 @@
-//! Writes the files of a commit to a directory. Only rebuilds do this, so the module exists only on Linux.
+//! Writes the files of a commit to a directory. Only rebuilds need this, so the module is compiled only on Linux.
 
 use std::ffi::OsStr;
 use std::path::Path;
@@ -8,15 +8,17 @@ use super::{GitError, Repository, fits};
 use crate::checkout::tree;
 
 impl Repository {
-    /// Writes a commit's files into the empty folder `into`. Skips files whose contents the repository does not have, and
-    /// leaves submodules empty. Ignores the attributes `export-ignore` and `export-subst`, which only archives apply.
+    /// Writes the files of `commit` into the empty directory `into`.
     ///
-    /// Fails if the files have more than `bytes_left` bytes. Returns how many of these are then left.
+    /// Files whose blobs are missing from the repository are skipped, and submodules are left empty. Unlike `git archive`, this ignores
+    /// the `export-ignore` and `export-subst` attributes.
+    ///
+    /// Fails if the files total more than `bytes_left` bytes. Otherwise returns `bytes_left` minus their size.
     pub async fn export(&self, commit: &str, into: &Path, bytes_left: u64) -> Result<u64, GitError> {
         self.export_with(&[], commit, into, bytes_left).await
     }
 
-    /// The same with the line endings of git on Windows.
+    /// Writes the files of `commit` like [`Self::export`], but with CRLF line endings, as git on Windows would check them out.
     pub async fn export_with_crlf(&self, commit: &str, into: &Path, bytes_left: u64) -> Result<u64, GitError> {
         self.export_with(&["-c", "core.autocrlf=true", "-c", "core.eol=crlf"], commit, into, bytes_left).await
     }
@@ -40,8 +42,9 @@ impl Repository {
     }
 }
 
-/// Builds the input for `update-index` that removes entries whose contents the repository lacks. For these, `ls-tree -l`
-/// prints `BAD` instead of a size.
+/// Builds the `git update-index` input that removes the entries whose blobs are missing from the repository.
+///
+/// For a missing blob, `git ls-tree -l` prints `BAD` instead of a size.
 fn left_out(listing: &str) -> String {
     let entry = |entry: &str| {
         let (fields, path) = entry.split_once('\t')?;

@@ -10,10 +10,10 @@ use super::command::{Call, words};
 use super::{GitError, Repository, fits};
 
 impl Repository {
-    /// Computes the SHA-256 that each of these files has after a checkout, by path. Attributes such as `eol` and `ident` change it.
+    /// Returns the SHA-256 that each file in `paths` would have after a checkout, keyed by path.
     ///
-    /// Git writes the contents to temporary files with names of its own. The repository must have the contents of `paths`, and of the
-    /// commit's `.gitattributes` files.
+    /// Attributes such as `eol` and `ident` can make a checked-out file differ from its blob. Git writes the contents to temporary
+    /// files whose names it chooses itself. The repository must have the blobs of `paths` and of the commit's `.gitattributes` files.
     pub(crate) async fn checked_out_digests(&self, commit: &str, paths: &[&str]) -> Result<BTreeMap<String, Digest>, GitError> {
         let failed = |source| GitError::Run { command: "checkout-index".to_owned(), source };
         fits::listing(&self.git(&["ls-tree", "-r", "-l", "-z", "--full-tree", "--end-of-options", commit]).await?)?;

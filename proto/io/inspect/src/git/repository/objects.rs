@@ -1,7 +1,7 @@
-//! Reads many objects of a repository at once: trees, file contents and commits.
+//! Reads trees, blobs and commits from a repository in batches.
 //!
-//! One git process serves many objects, with records that end in NUL. So the cost depends on the requested objects, not on
-//! the size of the repository.
+//! One git process returns many objects, so the cost depends on the requested objects and not on the size of the repository. Tree
+//! listings use NUL-terminated records.
 
 use std::time::Duration;
 
@@ -15,18 +15,18 @@ use crate::recent::Recent;
 /// A commit from `git log`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Logged {
-    /// The commit's object name.
+    /// The commit ID.
     pub id: String,
     /// The commit time, in Unix seconds.
     pub committed_at: i64,
-    /// Its first parent, if it has any.
+    /// The ID of the commit's first parent, or `None` for a root commit.
     pub parent: Option<String>,
 }
 
-/// Most bytes of all objects that are read together.
+/// Maximum total size in bytes of the objects that one call reads.
 const OBJECTS_BYTES_MAX: u64 = 48 << 20;
 
-/// What recent searches through a history have found.
+/// A cache of recent `git log` results.
 static SEARCHES: Recent<Vec<Logged>> = Recent::new(4 << 20);
 
 impl Repository {
@@ -51,8 +51,9 @@ impl Repository {
         Ok(sizes)
     }
 
-    /// Reads objects, in the requested order. Returns `None` for objects that are missing, have more than `limit` bytes, or
-    /// come after [`OBJECTS_BYTES_MAX`] is used up.
+    /// Reads the objects with these `ids`, in the same order.
+    ///
+    /// An element is `None` if the object is missing, is larger than `limit` bytes, or would take the total above 48 MiB.
     pub async fn objects(&self, ids: &[&str], limit: u64) -> Result<Vec<Option<Vec<u8>>>, GitError> {
         let mut left = OBJECTS_BYTES_MAX;
         let is_taken: Vec<bool> = self
@@ -80,12 +81,12 @@ impl Repository {
         Ok(self.objects(&[id], limit).await?.pop().flatten())
     }
 
-    /// Runs `git log` with these arguments, for at most `limit`. The answer is used again while the history is the same.
+    /// Runs `git log` with `args` and the time limit `limit`. The result is cached for as long as the history is unchanged.
     pub async fn log(&self, args: &[&str], limit: Duration) -> Result<Vec<Logged>, GitError> {
         let fixed =
             ["log", "--no-show-signature", "--no-color", "--no-ext-diff", "--no-textconv", "--no-renames", "--format=%H %ct %P", "-s"];
         let all = [&fixed[..], args].concat();
-        // A copy gets more history without a change of its branches and tags.
+        // Include `HEAD` and `shallow` in the cache key, because a shallow clone can gain history without any branch or tag changing.
         let [head, shallow] = ["HEAD", "shallow"].map(|name| std::fs::read(self.git_dir.join(name)).ok());
         let question = Digest::of(format!("{:?}", (&self.git_dir, &all, self.references().await?, head, shallow)).as_bytes());
         if let Some(found) = SEARCHES.get(question) {
@@ -97,12 +98,12 @@ impl Repository {
         Ok(found)
     }
 
-    /// Lists all branches and tags with their objects, as text. Compare two texts to see whether anything changed.
+    /// Returns all refs with their object IDs, one per line. Callers can compare two results to detect a change.
     pub async fn references(&self) -> Result<String, GitError> {
         Call::new(&words(&["for-each-ref", "--format=%(objectname) %(refname)"])).within(&self.git_dir).text().await
     }
 
-    /// The address from which this repository was cloned, if its configuration has one.
+    /// Returns the URL of the `origin` remote, if the repository has one.
     pub async fn origin(&self) -> Option<String> {
         let text = Call::new(&words(&["config", "--local", "--get", "remote.origin.url"])).within(&self.git_dir).text().await.ok()?;
         Some(text.trim().to_owned()).filter(|url| !url.is_empty())
@@ -113,8 +114,9 @@ fn lines(ids: &[&str]) -> String {
     ids.iter().flat_map(|id| [id, "\n"]).collect()
 }
 
-/// Takes the next object from the output of `cat-file --batch=%(objectsize)`. A record is `size LF content LF` or
-/// `name missing LF`. Leaves the rest in `rest`.
+/// Parses the next object from the output of `git cat-file --batch=%(objectsize)`, and advances `rest` past it.
+///
+/// A record is either `size LF content LF` or `name missing LF`. Returns `None` for a missing object or a malformed record.
 pub fn next_object(rest: &mut &[u8]) -> Option<Vec<u8>> {
     let end = rest.iter().position(|byte| *byte == b'\n')?;
     let size: Option<usize> = std::str::from_utf8(&rest[..end]).ok()?.parse().ok();

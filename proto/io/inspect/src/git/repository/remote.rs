@@ -1,7 +1,7 @@
-//! Reads and copies repositories of forges.
+//! Lists and fetches remote repositories.
 //!
-//! A copy starts with only the wanted commits. History is fetched when a search needs it, without file contents.
-//! A later update brings the contents of the new commits along. Copying stops if the copy grows past its limit.
+//! A cached clone starts as a shallow clone of only the wanted commits. When a search needs the history, it is fetched without blobs.
+//! Later updates fetch new commits together with their blobs. A fetch is aborted if the clone grows past its size limit.
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
@@ -14,40 +14,43 @@ use super::answer::Answer;
 use super::command::{Call, GIT_MAX, GitError, Reach, words};
 use super::{Repository, Tag, exchange};
 
-/// Most bytes of a copied repository.
+/// Maximum size in bytes of a cached clone.
 pub const COPY_BYTES_MAX: u64 = 4 << 30;
-/// The refspecs of a project's own history.
+/// The refspecs that fetch all branches and tags, but no pull request refs.
 pub const BRANCHES_AND_TAGS: [&str; 2] = ["+refs/heads/*:refs/heads/*", "+refs/tags/*:refs/tags/*"];
-/// Most file contents in one request. Each takes 50 bytes, and web servers often refuse requests above 1 MiB.
+/// Maximum number of blobs to ask for in one request. Each ID takes 50 bytes, and web servers often refuse requests over 1 MiB.
 pub const BLOBS_AT_ONCE_MAX: usize = 10_000;
-/// Settings of a fetch without file contents. They stay out of the copy's configuration: git would otherwise stop at each missing
-/// object instead of reporting it.
+/// Settings for a fetch without blobs.
+///
+/// They are passed on the command line and never saved in the clone's configuration, because git would then abort at a missing object
+/// instead of reporting it as missing.
 const PARTIAL: [&str; 4] = ["-c", "remote.forge.promisor=true", "-c", "remote.forge.partialCloneFilter=blob:none"];
-/// Settings of every fetch. All objects stay in packs, which the copy's seal lists, and git repacks nothing by itself.
+/// Settings for every fetch. They keep all objects in pack files and stop git from repacking, so that the seal file stays accurate.
 const PACKED: [&str; 4] = ["-c", "fetch.unpackLimit=1", "-c", "maintenance.auto=false"];
-/// An update leaves out contents above this size, and stops at these limits. Then the history is fetched without contents.
+/// An update omits blobs larger than this. If the update exceeds [`UPDATE_BYTES_MAX`] or [`UPDATE_MAX`], it is aborted, and the history
+/// is fetched without blobs when needed.
 const UPDATE_FILTER: &str = "--filter=blob:limit=8m";
 const UPDATE_BYTES_MAX: u64 = 64 << 20;
 const UPDATE_MAX: Duration = Duration::from_mins(2);
-/// A fetch that reaches its time limit with fewer bytes was held up by the forge. Its repository is not too large.
+/// If a fetch times out after receiving fewer bytes than this, the cause is a stalled git host and not an oversized repository.
 const STALLED_BYTES_MAX: u64 = 1 << 20;
-/// Time limit of a single request.
+/// Time limit for the single request that [`greet`] sends.
 const GREETING_MAX: Duration = Duration::from_mins(1);
-/// Pause between two measurements of a growing copy.
+/// How often the size of a clone is checked during a fetch.
 const GROWTH_LOOK: Duration = Duration::from_millis(500);
-/// Most lines of git's trace that are searched for a redirect.
+/// Maximum number of lines of git's trace to search for a redirect.
 const TRACE_LINES_MAX: usize = 2000;
 
-/// The branches and tags that a forge lists for a repository.
+/// The branches and tags that a git host advertises for a repository.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Advertised {
     /// The tags.
     pub tags: Vec<Tag>,
-    /// The whole list as text. Compare two texts to see whether anything changed.
+    /// The raw output of `git ls-remote`. Callers can compare two outputs to detect a change.
     pub state: String,
 }
 
-/// Asks a forge for the branches and tags of a repository.
+/// Lists the branches and tags of the remote repository at `url`.
 pub async fn advertised(url: &str) -> Result<Advertised, GitError> {
     traffic::repository();
     let state = Call::new(&words(&["ls-remote", "--heads", "--tags", "--", url])).reaching(Reach::Forge).text().await?;
@@ -58,7 +61,9 @@ pub async fn advertised(url: &str) -> Result<Advertised, GitError> {
     Ok(Advertised { tags: tags_in(&state), state })
 }
 
-/// Whether an address speaks git's own protocol. Git takes some web pages, such as the log-in page of a network, for an empty list.
+/// Returns whether the server at `url` speaks the git protocol.
+///
+/// Git treats some web pages, such as a captive portal's login page, as a repository without refs.
 async fn speaks_git(url: &str) -> Result<bool, GitError> {
     traffic::repository();
     let args = words(&["ls-remote", "--heads", "--", url]);
@@ -67,10 +72,12 @@ async fn speaks_git(url: &str) -> Result<bool, GitError> {
     Ok(String::from_utf8_lossy(&said).contains(" packet: "))
 }
 
-/// Asks in one request whether a forge shows a repository. Needs [`exchange::observed`], and an address with HTTP or HTTPS.
+/// Checks with a single request whether the git host serves the repository at `url`.
+///
+/// Must be called inside [`exchange::observed`], with an HTTP or HTTPS URL.
 pub(crate) async fn greet(url: &str) -> Result<(), GitError> {
     traffic::repository();
-    // Git's helper for HTTP asks for the server's capabilities, and then finds the end of its input.
+    // `git remote-http` requests the server's capabilities, then exits because its input has ended.
     let args = words(&["remote-http", url, url]);
     let ended = Call::new(&args).input(b"stateless-connect git-upload-pack\n").limit(GREETING_MAX).reaching(Reach::Forge).text().await;
     if exchange::last().has_repository {
@@ -85,7 +92,7 @@ pub fn tags_in(state: &str) -> Vec<Tag> {
     let mut tags: BTreeMap<String, Tag> = BTreeMap::new();
     for line in state.lines() {
         let Some((id, name)) = line.split_once("\trefs/tags/") else { continue };
-        // An annotated tag is listed twice: as the tag object, and then with `^{}` as its commit.
+        // An annotated tag is listed twice: first with the ID of the tag object, then with the suffix `^{}` and the commit ID.
         let plain = name.trim_end_matches("^{}");
         let tag =
             tags.entry(plain.to_owned()).or_insert_with(|| Tag { name: plain.to_owned(), object: id.to_owned(), commit: String::new() });
@@ -94,7 +101,7 @@ pub fn tags_in(state: &str) -> Vec<Tag> {
     tags.into_values().collect()
 }
 
-/// Returns the address to which a forge redirects requests for `url`, without following it.
+/// Returns the URL to which the git host redirects requests for `url`, without following the redirect.
 pub async fn redirection(url: &str) -> Option<String> {
     traffic::repository();
     let args = words(&["ls-remote", "--heads", "--", url]);
@@ -103,7 +110,7 @@ pub async fn redirection(url: &str) -> Option<String> {
     target_in(&String::from_utf8_lossy(&said), url)
 }
 
-/// Finds the first redirect in a trace of git, and returns the address of its repository.
+/// Finds the first redirect in git's HTTP `trace` of a request for `url`, and returns the repository URL that it points to.
 pub fn target_in(trace: &str, url: &str) -> Option<String> {
     let header = |line: &str| {
         let at = line.to_ascii_lowercase().find("<= recv header: location: ")?;
@@ -113,17 +120,17 @@ pub fn target_in(trace: &str, url: &str) -> Option<String> {
     let mut asked = url::Url::parse(url).ok()?;
     asked.set_password(None).and(asked.set_username("")).ok()?;
     let target = asked.join(&target).ok()?;
-    // Ignore redirects to local files, from https to http, and to addresses with a password.
+    // Ignore redirects to other schemes such as `file`, downgrades from HTTPS to HTTP, and URLs that contain credentials.
     let is_plain = target.scheme() == "https" || (target.scheme() == "http" && asked.scheme() == "http");
     if !is_plain || !target.username().is_empty() || target.password().is_some() {
         return None;
     }
     let bare = target.as_str().split("/info/refs").next()?.split(['?', '#']).next()?;
-    // An ending `.git` stays: GitLab answers only there.
+    // Keep a `.git` suffix, because GitLab serves the repository only at the URL with the suffix.
     Some(bare.trim_end_matches('/').to_owned())
 }
 
-/// Opens the repository in `folder`, or makes an empty bare one.
+/// Opens the repository in `folder`, or creates an empty bare repository there.
 pub async fn begin(folder: &Path) -> Result<Repository, GitError> {
     if let Some(repository) = Repository::open(folder) {
         return Ok(repository);
@@ -133,7 +140,7 @@ pub async fn begin(folder: &Path) -> Result<Repository, GitError> {
     Ok(Repository { git_dir: folder.to_owned() })
 }
 
-/// The amount of history to copy.
+/// How much history to fetch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Depth {
     /// Only the named commits.
@@ -142,21 +149,23 @@ pub enum Depth {
     History,
 }
 
-/// The limits of one fetch.
+/// The resource limits for one fetch.
 #[derive(Clone, Copy)]
 struct Limits {
     time: Duration,
-    /// Most bytes that the copy may gain.
+    /// The maximum number of bytes by which the clone may grow.
     growth_bytes: u64,
-    /// Whether git may fetch by itself the contents that new ones are stored as differences from.
+    /// Whether git may lazily fetch missing blobs that it needs as delta bases for the new objects.
     fetches_bases: bool,
 }
 
 const USUAL: Limits = Limits { time: GIT_MAX, growth_bytes: COPY_BYTES_MAX, fetches_bases: false };
 
 impl Repository {
-    /// Copies the references or commits in `wanted` from `url`. History comes without file contents, if the forge can omit them.
-    /// References that match a pattern and are gone from the forge are removed.
+    /// Fetches the refspecs or commits in `wanted` from `url`.
+    ///
+    /// With [`Depth::History`], blobs are omitted if the git host supports filters, and local refs that match a wildcard refspec but no
+    /// longer exist on the host are pruned.
     pub async fn copy_from(&self, url: &str, wanted: &[String], depth: Depth) -> Result<(), GitError> {
         let wanted: Vec<_> = wanted.iter().map(String::as_str).collect();
         match depth {
@@ -165,36 +174,38 @@ impl Repository {
         }
     }
 
-    /// Copies what the copy lacks of the references in `wanted`, with history and file contents, if that is little.
+    /// Fetches the new commits of the refs in `wanted`, with their history and blobs. Fails if the update is too large or too slow.
     pub(crate) async fn update_from(&self, url: &str, wanted: &[String]) -> Result<(), GitError> {
         let wanted: Vec<_> = wanted.iter().map(String::as_str).collect();
         let limits = Limits { time: UPDATE_MAX, growth_bytes: UPDATE_BYTES_MAX, fetches_bases: true };
         self.fetch(url, &self.with_history(UPDATE_FILTER), &wanted, limits).await
     }
 
-    /// Lists the copy's branches and tags as a forge does.
+    /// Lists the clone's branches and tags in the format of `git ls-remote`.
     pub(crate) async fn listing(&self) -> Result<String, GitError> {
         Ok(self.git(&["show-ref", "--heads", "--tags", "--dereference"]).await?.replace(' ', "\t"))
     }
 
-    /// Removes a reference, if the copy has it.
+    /// Deletes the ref `name`, if it exists.
     pub(crate) async fn remove_reference(&self, name: &str) -> Result<(), GitError> {
         self.git(&["update-ref", "-d", name]).await.map(drop)
     }
 
-    /// The command that fetches history, with the contents that `filter` lets through.
+    /// Returns the git arguments for fetching the full history, with `filter` selecting which blobs to include.
     fn with_history(&self, filter: &'static str) -> Vec<&'static str> {
         let deeper = self.git_dir.join("shallow").is_file().then_some("--unshallow");
         [&PARTIAL[..], &["fetch", filter, "--prune"], deeper.as_slice()].concat()
     }
 
-    /// Copies file contents from `url`.
+    /// Fetches the blobs with these `ids` from `url`.
     pub async fn copy_blobs(&self, url: &str, ids: &[&str]) -> Result<(), GitError> {
-        // If the forge learned which commits the copy has, it would omit their contents.
+        // Turn off negotiation: if the git host learned which commits the clone has, it would assume that the clone has their blobs
+        // too, and omit them.
         let command = [&PARTIAL[..], &["-c", "fetch.negotiationAlgorithm=noop", "fetch", "--filter=blob:none"]].concat();
         for some in ids.chunks(BLOBS_AT_ONCE_MAX) {
             match self.fetch(url, &command, some, USUAL).await {
-                // A server with git's first protocol may omit contents, and then refuse to send single ones.
+                // A server that uses git's original protocol may support filters but refuse requests for individual blobs. Fall back to
+                // fetching all branches and tags again without a filter.
                 Err(error) if is_lacking(&error) => return self.fetch(url, &["fetch", "--refetch"], &BRANCHES_AND_TAGS, USUAL).await,
                 fetched => fetched?,
             }
@@ -202,7 +213,7 @@ impl Repository {
         Ok(())
     }
 
-    /// Whether commits were copied without their file contents.
+    /// Returns whether this is a partial clone, i.e. whether some commits were fetched without their blobs.
     pub fn is_partial(&self) -> bool {
         self.pack_files().any(|path| path.extension().is_some_and(|ending| ending == "promisor"))
     }
@@ -230,11 +241,13 @@ impl Repository {
         self.seal().map_err(|source| GitError::Run { command: "fetch".to_owned(), source })
     }
 
-    /// Removes what a stopped fetch leaves behind. Its lock would block the next fetch, and its pack would count against the limit.
+    /// Removes the lock file and temporary packs that an aborted fetch leaves behind.
+    ///
+    /// The lock file would block the next fetch, and the packs would count towards the size limit.
     fn remove_leftovers(&self) {
         let packs = self.pack_files().filter(|path| path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"tmp_")));
         for path in packs.chain([self.git_dir.join("shallow.lock")]) {
-            // If a file stays, git reports it.
+            // Errors can be ignored: if a remaining file gets in the way, git reports it.
             let _ = std::fs::remove_file(path);
         }
     }
@@ -243,7 +256,7 @@ impl Repository {
         std::fs::read_dir(self.git_dir.join("objects/pack")).into_iter().flatten().flatten().map(|entry| entry.path())
     }
 
-    /// Returns when the copy exceeds this size.
+    /// Completes once the clone is larger than `bytes_max`.
     async fn outgrown(&self, bytes_max: u64) {
         loop {
             tokio::time::sleep(GROWTH_LOOK).await;
@@ -259,12 +272,12 @@ impl Repository {
     }
 }
 
-/// The error for a copy that exceeds [`COPY_BYTES_MAX`].
+/// Returns the error for a clone that exceeds [`COPY_BYTES_MAX`].
 pub fn too_large() -> GitError {
     GitError::TooLarge { command: "fetch".to_owned(), what: "bytes of history", limit: COPY_BYTES_MAX }
 }
 
-/// Whether the forge answered that it does not have, or does not send, a requested reference or object.
+/// Returns whether `error` says that the git host does not have, or refuses to send, a requested ref or object.
 pub fn is_lacking(error: &GitError) -> bool {
     matches!(error, GitError::Forge { message, .. } if Answer::in_message(message) == Some(Answer::Lacking))
 }

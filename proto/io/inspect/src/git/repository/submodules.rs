@@ -1,18 +1,18 @@
-//! Reads which submodules a commit has.
+//! Lists the submodules of a commit.
 
 use std::collections::BTreeMap;
 
 use super::command::{Call, words};
 use super::{EntryKind, GitError, Repository};
 
-/// A submodule as a commit names it.
+/// A submodule as recorded in a commit's tree and `.gitmodules` file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NamedSubmodule {
-    /// The path from the top of the tree.
+    /// The submodule's path, relative to the root of the tree.
     pub path: String,
-    /// The commit of the other repository.
+    /// The commit that the submodule is pinned to.
     pub commit: String,
-    /// The other repository's address in `.gitmodules`, if it has one. It may be relative.
+    /// The submodule's URL from `.gitmodules`, if there is one. The URL may be relative.
     pub url: Option<String>,
 }
 
@@ -28,7 +28,7 @@ impl Repository {
         let args = ["config", "--null", &blob, "--get-regexp", r"^submodule\..*\.(path|url)$"];
         let listing = match Call::new(&words(&args)).within(self.path()).text().await {
             Err(error) if error.is_temporary() => return Err(error),
-            // Git also fails if the commit has no such file.
+            // `git config` also fails if the commit has no `.gitmodules` file. The submodules then have no URLs.
             listing => listing.unwrap_or_default(),
         };
         let mut urls = urls_in(&listing);
@@ -37,7 +37,9 @@ impl Repository {
     }
 }
 
-/// The address of each path, from the output of `git config --null --get-regexp`: `submodule.NAME.KEY LF VALUE NUL`.
+/// Maps each submodule path to its URL.
+///
+/// `listing` is the output of `git config --null --get-regexp`, whose records are `submodule.NAME.KEY LF VALUE NUL`.
 fn urls_in(listing: &str) -> BTreeMap<String, String> {
     let values: BTreeMap<&str, &str> = listing.split_terminator('\0').filter_map(|record| record.split_once('\n')).collect();
     let url = |(key, path): (&&str, &&str)| {

@@ -1,6 +1,6 @@
-//! Copies one commit with its contents from a repository of this machine into a new one.
+//! Copies one commit and its blobs from a local repository into a new repository, using `git pack-objects`.
 //!
-//! A fetch would unpack and hash every object a second time, only to index the pack. That takes longer than many builds.
+//! `git fetch` would unpack and hash every object a second time just to index the pack, which takes longer than many builds.
 
 use std::io;
 use std::path::Path;
@@ -8,19 +8,20 @@ use std::path::Path;
 use super::command::{Call, words};
 use super::{GitError, Repository};
 
-/// Looks for no deltas and does not compress, because the pack never leaves this machine.
+/// The `git pack-objects` command. Deltas and compression are off, because the pack never leaves this machine.
 const PACK: [&str; 7] = ["-c", "pack.window=0", "-c", "pack.compression=0", "pack-objects", "--quiet", "--revs"];
 
 impl Repository {
-    /// Gives the empty repository at `git_dir` a commit without its history, and a tag of it by its full name. Fails if a content is
-    /// missing, or if the tag leads to another commit.
+    /// Copies `commit`, without its history, into the empty repository at `git_dir`.
+    ///
+    /// `tag` is the full ref name of a tag to copy too. Fails if a blob is missing, or if the tag points to a different commit.
     pub(super) async fn copy_tip(&self, commit: &str, tag: Option<&str>, git_dir: &Path) -> Result<(), GitError> {
         let failed = |source| GitError::Run { command: "pack-objects".to_owned(), source };
         let named = match tag {
             Some(tag) => self.git(&["show-ref", "--verify", "--dereference", "--", tag]).await?,
             None => commit.to_owned(),
         };
-        // The tag's own object comes first, and the commit last.
+        // For an annotated tag, `show-ref --dereference` prints the tag object first and the commit last.
         let objects: Vec<_> = named.lines().filter_map(|line| line.split(' ').next()).collect();
         let Some(top) = objects.first().filter(|_| objects.last() == Some(&commit)) else {
             return Err(failed(io::Error::other("the tag leads to another commit")));
