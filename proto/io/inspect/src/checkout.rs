@@ -1,7 +1,7 @@
-//! Writes a source to disk for a rebuild, and reads files from the result.
+//! Writes a release's source to disk for a rebuild, and reads files from that source tree.
 //!
-//! Strangers chose every name in a source, and only Linux lets us open such names safely. So this module exists only on Linux, and a
-//! source comparison never uses it.
+//! The file names in a source tree are untrusted, and opening them safely needs Linux's `openat2`. This module therefore exists only on
+//! Linux, and the source comparison, which runs on every platform, never uses it.
 
 pub mod python_manifest;
 pub mod tree;
@@ -17,7 +17,9 @@ use crate::source::{Candidate, Material, ResolveError};
 use crate::tarball::UNPACKED_BYTES_MAX;
 
 impl Candidate {
-    /// Writes the candidate's files to the empty folder `into`. Returns the candidate's time, if it has one.
+    /// Writes this source candidate's files to the empty directory `into`.
+    ///
+    /// Returns the source's timestamp in Unix seconds, if known. For an archive without one, that is the time of its newest file.
     pub async fn lay_out(&self, into: &Path) -> Result<Option<i64>, ResolveError> {
         match &self.material {
             Material::Commit { repository, commit, submodules } => {
@@ -41,7 +43,8 @@ impl Candidate {
         }
     }
 
-    /// The head of a checkout with its tag and without history. `None` unless the candidate is a commit.
+    /// Describes the git `HEAD` of a shallow checkout of this candidate: its commit and tag, without history. Returns `None` if the
+    /// candidate is not a git commit.
     pub fn head(&self) -> Option<Head> {
         let Material::Commit { repository, commit, .. } = &self.material else { return None };
         Some(Head { repository: repository.clone(), commit: commit.clone(), tag: self.source.reference.clone(), depth: Depth::Tips })
@@ -49,14 +52,16 @@ impl Candidate {
 }
 
 impl Submodule {
-    /// Writes its files into the tree of the release.
+    /// Writes the submodule's files to its path below `tree`, the release's source tree. Returns how much of the size budget `bytes_left`
+    /// remains.
     async fn lay_out(&self, tree: &Path, bytes_left: u64) -> Result<u64, ResolveError> {
         let occupied = || ResolveError::None(format!("submodule {} has the same path as another file", self.path));
         let folder = tree::make_folder(tree, Path::new(&self.path))?.ok_or_else(occupied)?;
         Ok(self.repository.export(&self.commit, &folder, bytes_left).await?)
     }
 
-    /// Makes its folder in the tree of the release a repository, as in a clone. The tree must be one already.
+    /// Turns the submodule's directory below `tree` into a git repository, as it would be in a clone. `tree` must already be a git
+    /// repository.
     pub async fn adopt(&self, tree: &Path) -> Result<(), GitError> {
         self.repository.adopt(&self.commit, &tree.join(&self.path)).await
     }

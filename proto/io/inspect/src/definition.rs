@@ -1,8 +1,10 @@
-//! Reviewed definitions: what a person knows about an artifact and the node cannot infer.
+//! Build definitions: reviewed files that supply the build settings that a node cannot infer for an artifact.
 //!
-//! A definition is a YAML file with the artifact, a reason and a list of overrides. Each override also states the value that
-//! the node inferred at the review. So a reader sees the difference, and the node notices when it no longer applies. A result
-//! names the definition that it used. Only [`Definitions::open`] and [`read`] do I/O.
+//! A definition is a YAML file that names the artifact, gives a reason and lists overrides. Each override also records the value that the
+//! node inferred when the definition was reviewed. This shows readers what the override changes, and lets the node detect that the override
+//! is outdated. A rebuild attestation identifies the definition that was used.
+//!
+//! Only [`Definitions::open`] and [`read`] do I/O.
 
 mod moves;
 
@@ -18,89 +20,92 @@ use quorate_proto::{Digest, FileName, Purl};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
-/// The newest version of a definition.
+/// The name of the definition file format, and the newest version of it that this code can read.
 const FORMAT: Format = Format { name: "quorate-definition", version: 1 };
-/// Largest definition in bytes, and most definitions in a folder.
+/// The maximum size of a definition file, in bytes.
 const DEFINITION_BYTES_MAX: u64 = 64 << 10;
+/// The maximum number of definitions in a directory, including its subdirectories.
 const DEFINITIONS_MAX: usize = 100_000;
-/// Most overrides in one definition.
+/// The maximum number of overrides in one definition.
 const OVERRIDES_MAX: usize = 64;
-/// Longest reason, and longest value, in bytes.
+/// The maximum length of a definition's reason, in bytes.
 const REASON_BYTES_MAX: usize = 2 << 10;
+/// The maximum length of a value in an override, in bytes.
 const VALUE_BYTES_MAX: usize = 512;
 
-/// Values by field: those that the node inferred, or those that a definition sets.
+/// A map from build settings to their values. It holds either the values that the node inferred or those that a definition sets.
 pub type Settings = BTreeMap<Field, String>;
 
-/// A field that the node infers and a definition may set.
+/// A build setting that the node infers, and that a definition can override.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Field {
-    /// `source.repository`: the repository's address.
+    /// `source.repository`: the URL of the source repository.
     Repository,
-    /// `source.commit`: the full commit, in hex.
+    /// `source.commit`: the full commit hash, in hex.
     Commit,
-    /// `source.directory`: the package's folder in the tree.
+    /// `source.directory`: the package's directory within the repository.
     Directory,
-    /// `source-date-epoch`: the build's time in Unix seconds.
+    /// `source-date-epoch`: the timestamp that the build uses, in Unix seconds.
     Epoch,
     /// `toolchain.NAME`: the version of a build tool.
     Tool(String),
-    /// `variable.NAME`: a variable of the build's environment.
+    /// `variable.NAME`: an environment variable of the build.
     Variable(String),
 }
 
-/// One value that a definition sets.
+/// A definition's replacement for one inferred build setting.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Override {
-    /// The field.
+    /// The setting to override.
     pub field: Field,
-    /// The new value.
+    /// The value to use.
     pub to: String,
-    /// The value that the node inferred at the review. `None` if it found none.
+    /// The value that the node inferred when the definition was reviewed, or `None` if it inferred no value.
     pub instead_of: Option<String>,
 }
 
 /// A reviewed definition for one artifact, or for all artifacts of a release.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Definition {
-    /// The release.
+    /// The package URL of the release.
     pub package: Purl,
-    /// The file that it applies to. `None` for all files of the release.
+    /// The file that the definition applies to, or `None` if it applies to all files of the release.
     pub artifact: Option<FileName>,
-    /// Why the node needs the definition, for readers of results.
+    /// The explanation of why the definition is needed, written for readers of the rebuild attestation.
     pub reason: String,
-    /// The values that it sets.
+    /// The settings that the definition overrides.
     pub overrides: Vec<Override>,
-    /// SHA-256 of the definition's file. Results contain it.
+    /// The SHA-256 of the definition file, by which rebuild attestations identify the definition.
     pub digest: Digest,
 }
 
-/// An override that no longer fits: the node now infers another value than at the review.
+/// An outdated override: the value that the node infers now differs from the one that it inferred when the definition was reviewed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Drift {
-    /// The field.
+    /// The overridden setting.
     pub field: Field,
-    /// The inferred value at the review.
+    /// The value that the node inferred when the definition was reviewed.
     pub reviewed: Option<String>,
-    /// The inferred value now.
+    /// The value that the node infers now.
     pub found: Option<String>,
 }
 
-/// All definitions in a folder.
+/// All definitions that were loaded from a directory.
 #[derive(Clone, Debug, Default)]
 pub struct Definitions {
     all: Vec<Definition>,
-    /// Reviewed moves of repositories. They come from vouches, and change while the engine runs.
+    /// The repository moves that reviewers have approved. They come from signed approvals instead of definition files, and can change while
+    /// the engine runs.
     pub(crate) moves: moves::Moves,
 }
 
-/// Why definitions cannot be used.
+/// An error while loading definitions.
 #[derive(Debug, thiserror::Error)]
 pub enum DefinitionError {
-    /// A file or folder could not be read.
+    /// A file or directory could not be read.
     #[error("cannot read `{}`", path.display())]
     Disk {
-        /// The file or folder.
+        /// The path of the file or directory.
         path: PathBuf,
         /// The cause.
         #[source]
@@ -109,27 +114,27 @@ pub enum DefinitionError {
     /// The file is not a valid definition.
     #[error("`{}` is not a valid definition: {reason}", path.display())]
     Malformed {
-        /// The file.
+        /// The path of the file.
         path: PathBuf,
-        /// The fault of the file.
+        /// What is wrong with the file.
         reason: String,
     },
     /// A limit is exceeded.
     #[error("`{}` has more than {limit} {what}", path.display())]
     TooMany {
-        /// The file or folder.
+        /// The file or directory that exceeds the limit.
         path: PathBuf,
-        /// The unit that is limited.
+        /// What was counted, such as `definitions`.
         what: &'static str,
-        /// The limit.
+        /// The maximum that is allowed.
         limit: usize,
     },
-    /// Two files define the same artifact. Which one applied would be chance.
+    /// Two definitions apply to the same artifact. This is an error because the choice between them would be arbitrary.
     #[error("{package} {} has two definitions: delete one", artifact.as_ref().map_or("(all files)", FileName::as_str))]
     Twice {
-        /// The release.
+        /// The package URL of the release.
         package: Box<Purl>,
-        /// The file.
+        /// The file that both definitions name, or `None` if both apply to the whole release.
         artifact: Option<FileName>,
     },
 }
@@ -159,13 +164,15 @@ struct OverrideText {
 }
 
 impl Definition {
-    /// Parses a definition: YAML in UTF-8, version 1, with a reason and at least one override. Each field may occur once.
+    /// Parses and validates a definition file.
+    ///
+    /// The file must be UTF-8 YAML in format version 1, with a reason and at least one override. No setting may be overridden twice.
     pub fn parse(bytes: &[u8]) -> Result<Self, String> {
         if bytes.len() as u64 > DEFINITION_BYTES_MAX {
             return Err(format!("it has more than {DEFINITION_BYTES_MAX} bytes"));
         }
         let text = std::str::from_utf8(bytes).map_err(|error| error.to_string())?;
-        // A newer version may have other keys, so the version is checked before them.
+        // Check the format version first, so that a newer file is reported as too new instead of as having unknown keys.
         let versioned: Versioned = serde_saphyr::from_str(text).map_err(|error| error.to_string())?;
         FORMAT.accept(versioned.version).map_err(|error| error.to_string())?;
         let text: Text = serde_saphyr::from_str(text).map_err(|error| error.to_string())?;
@@ -181,7 +188,7 @@ impl Definition {
         Ok(Self { package, artifact, reason: text.reason.trim().to_owned(), overrides, digest: Digest::of(bytes) })
     }
 
-    /// Lists the overrides for which the node now infers another value than at the review.
+    /// Returns the outdated overrides: those whose `instead-of` value differs from the value that the node has `inferred` now.
     pub fn drift(&self, inferred: &Settings) -> Vec<Drift> {
         let drifted = self.overrides.iter().filter(|change| inferred.get(&change.field) != change.instead_of.as_ref());
         drifted
@@ -230,8 +237,10 @@ fn check(field: &Field, value: &str) -> Result<(), String> {
 }
 
 impl Definitions {
-    /// Reads every `.yaml` file of a folder and its subfolders. One invalid file rejects all of them. Otherwise the node might
-    /// publish a result without the definition that its operator wrote.
+    /// Loads every `.yaml` file in a directory and its subdirectories.
+    ///
+    /// A single invalid file makes the whole call fail. If the file were skipped, the node could publish a rebuild attestation without
+    /// applying a definition that its operator wrote.
     pub fn open(folder: &Path) -> Result<Self, DefinitionError> {
         let mut all: Vec<Definition> = Vec::new();
         let mut folders = vec![folder.to_owned()];
@@ -257,7 +266,7 @@ impl Definitions {
         Ok(Self { all, ..Self::default() })
     }
 
-    /// Finds the definition for an artifact. One for the file wins over one for the whole release.
+    /// Returns the definition for an artifact. A definition that names `file` takes precedence over one for the whole release.
     pub fn find(&self, package: &Purl, file: &FileName) -> Option<&Definition> {
         let of = |artifact: Option<&FileName>| self.all.iter().find(|one| one.package == *package && one.artifact.as_ref() == artifact);
         of(Some(file)).or_else(|| of(None))
@@ -356,7 +365,8 @@ mod tests {
         assert!(error.contains("quorate-definition/2") && error.contains("up to quorate-definition/1"), "{error}");
     }
 
-    /// This file belongs to the first release. Its digest is in signed results, so it must be read the same for ever.
+    /// The golden file is a definition in the format of Quorate's first release. Signed attestations refer to definitions by digest, so
+    /// this file must always parse to the same value.
     #[test]
     fn a_definition_of_the_first_release_is_still_read() {
         let file = include_bytes!("../../tests/data/golden/definition.yaml");

@@ -1,7 +1,7 @@
-//! Reads package registries: finds a release, downloads its file, and lists the releases before it.
+//! Reads package registries: finds a release, downloads its file, and lists the package's other releases.
 //!
-//! Each ecosystem has one module that implements [`Registry`]. All except Go also implement [`PackageRegistry`], and [`Artifact`] hides
-//! their differences from the source comparison.
+//! Each ecosystem has one module that implements [`Registry`]. All except Go also implement [`PackageRegistry`]. [`Artifact`] wraps a
+//! package of any of those ecosystems, so that the source comparison does not need to know which one it is.
 
 mod artifact;
 pub mod cargo;
@@ -28,62 +28,71 @@ use crate::source::{Candidate, ResolveError};
 pub use artifact::Artifact;
 pub(crate) use artifact::ListedFile;
 
-/// Accepts the cached page that [`Registry::list`] fetched earlier in the same inspection.
+/// The cache policy for reading a registry page again. It accepts a copy that is up to an hour old, so that an inspection reuses the page
+/// that [`Registry::list`] has just fetched.
 pub const JUST_LISTED: Currency = Currency::Within(Duration::from_hours(1));
 
-/// Reads one ecosystem's registry. Clones share what they have learned.
+/// A client for one ecosystem's registry. Clones share cached state, such as the URL of the default registry.
 pub trait Registry: Clone + Send + Sync + 'static {
-    /// What the registry's page says about one file.
+    /// The registry's metadata about one published file, which is available without downloading the file.
     type Listing: Clone + Send + Sync + 'static;
-    /// What the page and the published bytes say about a release.
+    /// The facts about a release that are read from the registry's metadata and from the downloaded file.
     type Facts: Send + Sync + 'static;
 
-    /// Chooses the published file from the registry's page, without downloading it.
+    /// Looks up a release in the registry and selects one of its files, without downloading it. Selects `file` if given, and otherwise the
+    /// ecosystem's default file.
     fn list(&self, package: &Purl, file: Option<&FileName>) -> impl Future<Output = Result<Listed<Self::Listing>, ListError>> + Send;
 
-    /// The package URL under which results are recorded. It must not depend on how the file was asked for.
+    /// Returns the package URL under which rebuild attestations for `package` are recorded.
+    ///
+    /// Different ways to request one file must give the same URL. For example, Maven drops the qualifiers `classifier` and `type`.
     fn canonical_name(&self, package: &Purl) -> Purl {
         package.clone()
     }
 
-    /// Downloads the file, or takes it from the cache, and checks it against every checksum on the page.
+    /// Downloads the file, or takes it from the cache, and verifies every checksum that the registry lists for it. `limit` is the maximum
+    /// size in bytes.
     fn download(&self, listed: &Listed<Self::Listing>, limit: u64) -> impl Future<Output = Result<Download, RegistryError>> + Send;
 
-    /// Reads the facts from the published bytes. An unreadable file gives default facts, because the comparison reports what is wrong.
+    /// Extracts the release's facts from the downloaded file.
+    ///
+    /// An unreadable file gives default facts instead of an error, because the comparison later reports what is wrong with the file.
     fn facts(&self, listed: Listed<Self::Listing>, download: &Download) -> impl Future<Output = Self::Facts> + Send;
 
-    /// Why the file cannot be rebuilt, if only its facts show that.
+    /// Returns why the file cannot be rebuilt, for reasons that are only known after the download. [`Listed::refusal`] has the reasons that
+    /// are known before it.
     fn refusal(_facts: &Self::Facts) -> Option<NotAttemptedReason> {
         None
     }
 }
 
-/// A registry that accepts uploads, so that a stolen token is enough to publish code that is in no repository.
+/// A registry to which publishers upload packages. Here a stolen token is enough to publish code that is in no repository.
 pub trait PackageRegistry: Registry {
-    /// What the ecosystem's packaging tools write, and what its installers run.
+    /// The ecosystem's rules for which files its packaging tools generate, and which code runs at installation.
     const PACKAGING: &'static dyn PackagingRules;
-    /// Whether a build can give the package another version than its manifest states.
+    /// Whether a build can give the package a version that differs from the version in the source's manifest.
     const STAMPS_VERSION: bool;
 
-    /// The repositories that a release names, the best first.
+    /// Returns the URLs of the source repositories that the release's metadata names, most likely first.
     fn repositories(facts: &Self::Facts) -> &[String];
 
-    /// The publisher's provenance of a release, if the registry has any.
+    /// Returns a reference to the release's provenance attestation, if the registry has one.
     fn attestation(_facts: &Self::Facts) -> Option<&Attestation> {
         None
     }
 
-    /// Whether the registry's page announces provenance for a file.
+    /// Returns whether the registry's metadata says that the file has a provenance attestation.
     fn is_attested(_listing: &Self::Listing) -> bool {
         false
     }
 
-    /// The address of a file's provenance, if the registry's page has it.
+    /// Returns a reference to the provenance attestation of a file that has not been downloaded, if the registry's metadata has one.
     fn listed_attestation(_listing: &Self::Listing) -> Option<Attestation> {
         None
     }
 
-    /// The fields that installers take from the registry's entry, although the package's own manifest lacks them.
+    /// Returns the scripts and dependencies that installers take from the registry's metadata, but that the manifest inside the package
+    /// does not declare.
     fn only_indexed(_facts: &Self::Facts) -> &[Field] {
         &[]
     }
@@ -92,29 +101,31 @@ pub trait PackageRegistry: Registry {
     fn history(&self, release: &Release<Self::Facts>)
     -> impl Future<Output = Result<ReleaseList<Listed<Self::Listing>>, ListError>> + Send;
 
-    /// Finds out how long the registry has had the package that a dependency installs.
+    /// Looks up when the package that `dependency` refers to first appeared in the registry.
     fn age_of(&self, release: &Release<Self::Facts>, dependency: &Field) -> impl Future<Output = Result<NameAge, ListError>> + Send;
 
-    /// Describes a release to the search for its commit.
+    /// Builds the query for the search for the release's commit: its repositories, names, version and files.
     fn wanted<'a>(&self, release: &'a Release<Self::Facts>) -> impl Future<Output = Result<Wanted<'a>, ResolveError>> + Send;
 
-    /// Describes a release without its files, which saves reading the archive.
+    /// Builds the query for the commit search without the package's files, which avoids reading the archive.
     fn wanted_without_members<'a>(&self, release: &'a Release<Self::Facts>) -> impl Future<Output = Wanted<'a>> + Send;
 
-    /// Searches the repositories that the release, its provenance or a later release names. Returns the best commit first.
+    /// Searches for the release's commit, and returns the candidates, best first.
+    ///
+    /// Depending on the ecosystem, the repositories to search come from the release's metadata, its provenance or a later release.
     fn commits(&self, release: &Release<Self::Facts>) -> impl Future<Output = Result<Vec<Candidate>, ResolveError>> + Send;
 }
 
-/// One published file in a registry's list.
+/// A published file as the registry lists it, before it is downloaded.
 #[derive(Clone, Debug)]
 pub struct Listed<L> {
     /// The file's name.
     pub file: FileName,
-    /// The registry's entry, as the node saw it.
+    /// The file's URL, size, checksum and publication time, as the registry reported them.
     pub view: RegistryView,
-    /// Why the node does not rebuild the file. `None` if it does.
+    /// The reason why the file cannot be rebuilt, or `None` if the registry's metadata shows no such reason.
     pub refusal: Option<NotAttemptedReason>,
-    /// Further details for the ecosystem's own use.
+    /// The ecosystem-specific metadata of the file.
     pub listing: L,
 }
 
@@ -124,28 +135,28 @@ pub enum ListError {
     /// The registry has no such file or version.
     #[error("cannot choose the published file")]
     Choice(#[from] ChoiceError),
-    /// The file cannot be downloaded, and the registry states no SHA-256 for it. A result must name a digest, so there can be
-    /// no result.
+    /// The file was not downloaded, and the registry lists no SHA-256 for it. No rebuild attestation can be made, because an attestation
+    /// must identify its file by digest.
     #[error("no digest of {url} is known, because its index states no SHA-256 and the file was not downloaded: {why}")]
     NoDigest {
-        /// The file.
+        /// The file's URL.
         url: String,
         /// Why the file was not downloaded.
         why: String,
     },
-    /// Go's settings keep the module away from the proxy.
+    /// `GOPRIVATE` or `GONOPROXY` marks the Go module as private, so its name must not be sent to the default proxy.
     #[error("{0} is private by GOPRIVATE or GONOPROXY, so the proxy is not asked: name its own with `?repository_url=`")]
     Private(String),
-    /// No registry address is known.
+    /// The registry's URL is not configured or is invalid.
     #[error("cannot find the registry's address")]
     Address(#[from] AddressError),
-    /// The registry failed.
+    /// A request to the registry failed.
     #[error("the registry failed")]
     Registry(#[from] RegistryError),
 }
 
 impl ListError {
-    /// Whether the registry failed or is unknown, as opposed to answering that it does not have the package.
+    /// Returns whether the registry failed or its URL is unknown. An answer that the package does not exist is not an outage.
     pub fn is_outage(&self) -> bool {
         match self {
             Self::Registry(error) => !matches!(error, RegistryError::NotFound { .. }),
@@ -155,7 +166,7 @@ impl ListError {
     }
 }
 
-/// The error for a package of which the registry lists no version that a client would install.
+/// Returns the error for a package that has no installable version in its registry.
 fn no_release(package: &Purl) -> ListError {
     ChoiceError::NoVersion(Box::new(package.clone())).into()
 }

@@ -1,6 +1,7 @@
-//! One published file of a release, and what it tells about its build.
+//! A published file of a release, together with the facts that it reveals about how it was built.
 //!
-//! The published bytes only help to choose the toolchain. They may lie, because the rebuilt file is compared in the end.
+//! A rebuild uses these facts only as hints for choosing the toolchain. They do not have to be trusted, because the rebuilt file is
+//! compared with the published file in the end.
 
 pub mod unpublished;
 
@@ -12,34 +13,34 @@ use quorate_proto::{Digest, FileName, Purl};
 
 use crate::definition::Settings;
 
-/// Largest published file that the node rebuilds, in bytes.
+/// The maximum size of a published file that a node rebuilds, in bytes.
 pub const ARTIFACT_BYTES_MAX: u64 = 256 << 20;
 
-/// The qualifier that chooses one file of a release.
+/// The package URL qualifier that selects one file of a release.
 const FILE_NAME: &str = "file_name";
 
-/// A release whose published file is on this machine.
+/// A release whose published file has been downloaded. `F` holds the ecosystem-specific facts.
 #[derive(Clone, Debug)]
 pub struct Release<F> {
-    /// The release.
+    /// The package URL of the release.
     pub package: Purl,
     /// The published file's name.
     pub file: FileName,
-    /// SHA-256 of the published bytes.
+    /// The SHA-256 of the published file.
     pub digest: Digest,
-    /// The path of the published bytes.
+    /// The local path of the downloaded file.
     pub path: PathBuf,
-    /// The registry's entry, as the node saw it.
+    /// The file's URL, size, checksum and publication time, as the registry reported them.
     pub registry: RegistryView,
-    /// Values from a reviewed definition or an order. Usually empty.
+    /// Values that replace inferred build settings. They come from a reviewed definition or a rebuild request, and are usually absent.
     pub settings: Settings,
-    /// How the build differs from the usual one, if somebody ordered that.
+    /// The changes to the default build that a rebuild request asks for, if any.
     pub way: BuildOverrides,
-    /// Facts from the published bytes and the registry's page.
+    /// The facts read from the published file and from the registry's metadata.
     pub facts: F,
 }
 
-/// Why the registry has no file for a package URL.
+/// The reason why a package URL does not resolve to a file in the registry.
 #[derive(Debug, thiserror::Error)]
 pub enum ChoiceError {
     /// The package URL has no valid project name.
@@ -48,48 +49,48 @@ pub enum ChoiceError {
     /// The package URL has no valid version.
     #[error("{0} has no valid version: add one, such as `@1.0.0`, or `@v1.0.0` for Go")]
     NoVersion(Box<Purl>),
-    /// The package URL chooses a file by a text that is not a file name.
+    /// The package URL's `file_name` qualifier is not a valid file name.
     #[error("the qualifier `file_name` of {package} is not a valid file name")]
     InvalidFile {
-        /// The release.
+        /// The package URL that was requested.
         package: Box<Purl>,
     },
-    /// The package URL and the request name different files.
+    /// The package URL's `file_name` qualifier conflicts with a file name that was given separately.
     #[error("the qualifier `file_name` of {package} names another file than {wanted}: leave one of them out")]
     TwoFiles {
-        /// The release.
+        /// The package URL that was requested.
         package: Box<Purl>,
-        /// The file that was asked for besides.
+        /// The file name that was given separately.
         wanted: FileName,
     },
     /// The index lists no file of this version.
     #[error("{package} has no files on {index}")]
     UnknownVersion {
-        /// The release.
+        /// The package URL that was requested.
         package: Box<Purl>,
-        /// The registry that was asked.
+        /// The URL of the registry that was queried.
         index: String,
     },
     /// The index lists this version but not this file.
     #[error("{package} has no file {file}; it has: {known}")]
     UnknownFile {
-        /// The release.
+        /// The package URL that was requested.
         package: Box<Purl>,
         /// The requested file.
         file: FileName,
-        /// The files of this version.
+        /// The names of the files that this version has, separated by commas.
         known: String,
     },
 }
 
-/// Another release of the same package in the same registry.
+/// Returns the package URL of `version` of the same package as `own`, in the same registry. Returns `None` if that URL is invalid.
 pub fn release_of(own: &Purl, version: &str) -> Option<Purl> {
     let package = Purl::of(own.package_type(), &own.path(), Some(version)).ok()?;
     Some(own.qualifier("repository_url").into_iter().fold(package, Purl::in_repository))
 }
 
 impl<F> Release<F> {
-    /// The same release with other facts.
+    /// Returns a copy of this release with its facts replaced by `facts`.
     pub fn with_facts<G>(&self, facts: G) -> Release<G> {
         Release {
             package: self.package.clone(),
@@ -104,9 +105,10 @@ impl<F> Release<F> {
     }
 }
 
-/// Moves the qualifier `file_name` of a package URL into the choice of a file. `wanted` is a file that was asked for in another way.
+/// Splits the `file_name` qualifier off a package URL, and returns the remaining URL and the selected file.
 ///
-/// The qualifier is removed, because attestations only count together if they name the release in the same way.
+/// `wanted` is a file name that was given separately, and it is an error if the qualifier names a different file. The qualifier is removed
+/// because attestations only add up to a quorum if they use the same package URL.
 pub fn chosen_file(package: &Purl, wanted: Option<FileName>) -> Result<(Purl, Option<FileName>), ChoiceError> {
     let Some(text) = package.qualifier(FILE_NAME) else { return Ok((package.clone(), wanted)) };
     let chosen: FileName = text.parse().map_err(|_| ChoiceError::InvalidFile { package: Box::new(package.clone()) })?;

@@ -10,7 +10,8 @@ use crate::registry::pypi::manifest::{Manifest, ManifestError};
 const MANIFEST_BYTES_MAX: u64 = 4 << 20;
 
 impl Manifest {
-    /// Reads the manifests in `folder`, which is relative to the tree `root`.
+    /// Reads `pyproject.toml`, `setup.cfg` and `setup.py` from `folder`, which is relative to the source tree `root`. Fails if none of them
+    /// exists.
     pub fn read(root: &Path, folder: &Path) -> Result<Self, ManifestError> {
         let text = |name: &'static str| {
             let bytes = tree::read(root, folder.join(name), MANIFEST_BYTES_MAX).map_err(|error| ManifestError::Io(name, error))?;
@@ -24,8 +25,10 @@ impl Manifest {
     }
 }
 
-/// Finds the folder of the package in a tree, and reads its manifest. Prefers a folder that states the package's name
-/// over one without a name, and then the folder that is nearest to the top.
+/// Finds the directory of the Python package `name` in the source tree `root`, and returns it with its parsed manifest.
+///
+/// Directories whose manifest states a different name or version are skipped. A manifest that states the name is preferred to one without a
+/// name. Among equal matches, the directory closest to `root` wins.
 pub fn find(root: &Path, name: &str, version: &Version) -> Result<(std::path::PathBuf, Manifest), ManifestError> {
     let mut first_error = None;
     let mut nameless = None;
@@ -36,7 +39,7 @@ pub fn find(root: &Path, name: &str, version: &Version) -> Result<(std::path::Pa
             Ok(manifest) => nameless = nameless.or(Some((folder, manifest))),
             Err(error) => first_error = first_error.or(Some(error)),
         }
-        // A folder without a name is used only if no deeper folder states the name.
+        // Keep searching: a manifest without a name is only the fallback if no other manifest states the name.
     }
     nameless.ok_or_else(|| first_error.unwrap_or(ManifestError::NoPackage))
 }

@@ -1,4 +1,4 @@
-//! Reads files of a folder that a stranger filled.
+//! Safe access to the files of an untrusted directory tree.
 
 use std::fs::{self, File};
 use std::io::{self, Read as _};
@@ -7,13 +7,15 @@ use std::path::{Component, Path, PathBuf};
 
 use rustix::fs::{CWD, Mode, OFlags, ResolveFlags, openat, openat2};
 
-/// Number of folder levels that are searched for packages.
+/// The number of directory levels that are searched for packages, including the root.
 const DEPTH_MAX: usize = 4;
 
-/// Opens a regular file below `root`. Follows links inside of `root` only. Returns `None` if there is no such file.
+/// Opens a regular file below `root`, following only symlinks that stay inside `root`.
+///
+/// Returns `None` if the path does not exist, is not a regular file, or leads out of `root`.
 pub fn open(root: &Path, relative: &Path) -> io::Result<Option<File>> {
     let folder = openat(CWD, root, OFlags::DIRECTORY | OFlags::PATH | OFlags::CLOEXEC, Mode::empty())?;
-    // Without NONBLOCK, opening a FIFO waits for a writer.
+    // Without `NONBLOCK`, opening a FIFO would block until another process opens it for writing.
     let flags = OFlags::RDONLY | OFlags::CLOEXEC | OFlags::NONBLOCK;
     let opened = match openat2(&folder, relative, flags, Mode::empty(), ResolveFlags::BENEATH | ResolveFlags::NO_MAGICLINKS) {
         Ok(opened) => File::from(opened),
@@ -23,7 +25,7 @@ pub fn open(root: &Path, relative: &Path) -> io::Result<Option<File>> {
     Ok(opened.metadata()?.is_file().then_some(opened))
 }
 
-/// Reads a file below `root`. Fails if it has more than `limit` bytes.
+/// Reads a regular file below `root`. Returns `None` if [`open`] finds no file, and fails if the file has more than `limit` bytes.
 pub fn read(root: &Path, relative: impl AsRef<Path>, limit: u64) -> io::Result<Option<Vec<u8>>> {
     let Some(file) = open(root, relative.as_ref())? else { return Ok(None) };
     let mut bytes = Vec::new();
@@ -34,8 +36,9 @@ pub fn read(root: &Path, relative: impl AsRef<Path>, limit: u64) -> io::Result<O
     Ok(Some(bytes))
 }
 
-/// Makes a folder below `root`, with those above it. Returns `None` if something else is in the way, or if the path could lead
-/// out of `root` or into git's own folder.
+/// Creates the directory `relative` below `root`, including missing parents, and returns its full path.
+///
+/// Returns `None` if a file or symlink is in the way, or if the path could lead out of `root` or into a `.git` directory.
 pub fn make_folder(root: &Path, relative: &Path) -> io::Result<Option<PathBuf>> {
     let mut folder = root.to_owned();
     for part in relative.components() {
@@ -51,14 +54,16 @@ pub fn make_folder(root: &Path, relative: &Path) -> io::Result<Option<PathBuf>> 
     Ok(Some(folder))
 }
 
-/// Lists the folders with a manifest of a Python package, relative to `root` and nearest first.
+/// Lists the directories that contain a Python manifest, as paths relative to `root`, shallowest first.
 pub fn package_folders(root: &Path) -> Vec<PathBuf> {
     let has = |folder: &Path, name| root.join(folder).join(name).symlink_metadata().is_ok();
     let is_package = |folder: &PathBuf| ["pyproject.toml", "setup.py", "setup.cfg"].iter().any(|name| has(folder, name));
     levels(root, &[".git"]).take(DEPTH_MAX).flatten().filter(is_package).collect()
 }
 
-/// The folders of a tree level by level, from the top folder down, each level sorted. Follows no links.
+/// Walks the directories below `root` breadth-first, and yields one sorted list of relative paths per depth, starting with `root`.
+///
+/// Symlinks are not followed, and directories whose name is in `skipped` are left out.
 pub fn levels(root: &Path, skipped: &[&str]) -> impl Iterator<Item = Vec<PathBuf>> {
     std::iter::successors(Some(vec![PathBuf::new()]), move |level| {
         let mut next = Vec::new();
@@ -72,8 +77,9 @@ pub fn levels(root: &Path, skipped: &[&str]) -> impl Iterator<Item = Vec<PathBuf
     })
 }
 
-/// Sets the mode that git records, 644 or 755, on every file and folder below `root`. Build tools copy modes into
-/// archives, so they must not depend on this machine's umask. Does not change links.
+/// Sets every file and directory below `root` to mode 644 or 755, the only file modes that git records. Symlinks are left unchanged.
+///
+/// Build tools copy file modes into the archives that they create, so the modes must not depend on this machine's umask.
 pub fn reset_modes(root: &Path) -> io::Result<()> {
     for entry in fs::read_dir(root)? {
         let entry = entry?;

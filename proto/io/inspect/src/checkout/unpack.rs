@@ -1,7 +1,7 @@
-//! Unpacks a source archive into an empty folder and checks every path.
+//! Unpacks an untrusted source archive into an empty directory, and rejects paths that would lead out of it.
 //!
-//! Drops the single folder at the top of the archive. Makes links last, so that no file is written through a link. Rejects
-//! devices and other special files.
+//! The archive's top-level directory is stripped from all paths. Symlinks are created last, so that no file is written through a symlink.
+//! Devices and other special files are rejected.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -14,22 +14,23 @@ use tar::{Entry, EntryType};
 
 use crate::tarball::{Limits, UnpackError, reader, walk_tar};
 
-/// The last second of the year 9999. Later times are ignored as not valid.
+/// The last second of the year 9999, in Unix seconds. Later modification times are treated as invalid and ignored.
 const TIME_MAX: u64 = 253_402_300_799;
 
-/// Facts about an archive besides its files.
+/// Metadata that was collected while unpacking an archive.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Unpacked {
-    /// The time of the newest file, in Unix seconds.
+    /// The modification time of the newest file, in Unix seconds.
     pub newest: Option<i64>,
 }
 
-/// Unpacks the archive `path`, whose name is `name`, into the empty folder `into`.
+/// Unpacks the archive at `path` into the empty directory `into`. `name` is the archive's file name, which determines the compression
+/// format.
 pub fn unpack(path: &Path, name: &str, into: &Path) -> Result<Unpacked, UnpackError> {
     unpack_within(path, name, into, Limits::default())
 }
 
-/// Like [`unpack`], with other limits.
+/// Unpacks an archive as [`unpack`] does, but enforces `limits` instead of the default limits.
 pub fn unpack_within(path: &Path, name: &str, into: &Path, limits: Limits) -> Result<Unpacked, UnpackError> {
     let mut unpacking = Unpacking { into, left: limits.bytes, limits, links: BTreeMap::new(), newest: None };
     walk_tar(reader(path, name)?, limits, |entry| unpacking.entry(entry))?;
@@ -107,7 +108,8 @@ impl Unpacking<'_> {
     fn link(&self) -> Result<(), UnpackError> {
         for (inside, target) in &self.links {
             let refused = |reason| UnpackError::Refused { entry: inside.display().to_string(), reason };
-            // Below a link, a relative target would start from another folder than its text says.
+            // If a parent directory is itself a symlink, a relative target resolves from a different directory than the path suggests, so
+            // the check in `stays_inside` would not hold.
             if inside.ancestors().skip(1).any(|parent| self.links.contains_key(parent)) {
                 return Err(refused("a link below a link"));
             }
@@ -129,7 +131,7 @@ fn make_parent(path: &Path) -> io::Result<()> {
     path.parent().map_or(Ok(()), fs::create_dir_all)
 }
 
-/// Whether the link's target stays below the root at every step.
+/// Returns whether the symlink at `link` stays inside the root at every component of `target`. Only the text of the paths is checked.
 fn stays_inside(link: &Path, target: &Path) -> bool {
     let mut depth = link.components().count() - 1;
     for part in target.components() {
@@ -143,7 +145,10 @@ fn stays_inside(link: &Path, target: &Path) -> bool {
     true
 }
 
-/// Whether the target goes up (`..`) after it passed another link. Then it leads elsewhere than its text says.
+/// Returns whether `target` has a `..` after a component that is itself a symlink.
+///
+/// Such a target can escape although its text seems to stay inside the root. For example, if `x/y` links to `..`, then `x/y/../secret` is
+/// outside the root.
 fn goes_up_through(link: &Path, target: &Path, is_link: impl Fn(&Path) -> bool) -> bool {
     let mut at = link.parent().map(Path::to_owned).unwrap_or_default();
     for part in target.components() {
@@ -275,7 +280,7 @@ mod tests {
     #[test]
     fn xz_that_asks_for_gigabytes_of_memory_is_refused() {
         let dir = tempfile::tempdir().unwrap();
-        // A stream header, and the header of a block whose dictionary has 4 GiB.
+        // An xz stream header, followed by a block header that declares a 4 GiB dictionary.
         let mut bytes = b"\xfd7zXZ\0\0\x04\xe6\xd6\xb4\x46".to_vec();
         let block = [2, 0, 0x21, 1, 40, 0, 0, 0];
         bytes.extend(block);
@@ -308,7 +313,7 @@ mod tests {
             &[("demo/x", EntryType::Symlink, "../../etc")],
             &[("demo/x", EntryType::Symlink, "/etc")],
             &[("demo/x", EntryType::Link, "/etc/passwd")],
-            // Each alone stays inside; the second goes through the first and up again.
+            // Each link stays inside on its own, but the second one passes through the first and then goes up, out of the root.
             &[("demo/x/y", EntryType::Symlink, ".."), ("demo/x/a", EntryType::Symlink, "y/../secret")],
             &[("demo/x", EntryType::Regular, "code"), ("demo/x", EntryType::Link, "demo/x")],
             &[("demo/x", EntryType::Fifo, "")],

@@ -1,11 +1,13 @@
-//! New repositories that reviewers have accepted. The engine looks for releases there, but does not take them for established:
-//! a match is signed as `new-repository`, and the policy of each reader decides. SPEC account: Earlier releases.
+//! Repository moves: new repository URLs that reviewers have approved for a package.
+//!
+//! The engine searches these repositories for releases, but does not treat them as the package's established repository. A match there is
+//! signed as `new-repository`, and each verifier's policy decides whether to accept it. SPEC account: Earlier releases.
 
 use std::sync::{Arc, PoisonError, RwLock};
 
 use quorate_proto::Purl;
 
-/// Packages without a version, each with an accepted address. Clones share the list.
+/// The approved moves, as pairs of a package URL without a version and a repository URL. Clones share the same list.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Moves(Arc<RwLock<Vec<(Purl, String)>>>);
 

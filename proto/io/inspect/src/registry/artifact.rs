@@ -1,4 +1,6 @@
-//! A downloaded package of any ecosystem. Hiding the ecosystem here lets the source comparison be written, and compiled, only once.
+//! A downloaded package of any ecosystem.
+//!
+//! [`Artifact`] erases the registry's type, so that the source comparison is written and compiled once instead of once per ecosystem.
 
 use std::sync::Arc;
 
@@ -19,15 +21,15 @@ use crate::source::{Candidate, ResolveError};
 /// A downloaded package, together with the registry that it came from. Cloning it is cheap.
 #[derive(Clone)]
 pub struct Artifact {
-    /// The release, without the facts that only its ecosystem understands.
+    /// The release, without its ecosystem-specific facts.
     pub release: Arc<Release<()>>,
-    /// What the ecosystem's packaging tools write, and what its installers run.
+    /// The ecosystem's rules for which files its packaging tools generate, and which code runs at installation.
     pub packaging: &'static dyn PackagingRules,
     pub(crate) stamps_version: bool,
     pub(crate) registry: Arc<dyn InRegistry>,
 }
 
-/// The methods of [`PackageRegistry`], applied to one release.
+/// A dyn-compatible form of [`PackageRegistry`], whose methods are bound to one downloaded release.
 pub(crate) trait InRegistry: Send + Sync {
     fn repositories(&self) -> &[String];
     fn attestation(&self) -> Option<&Attestation>;
@@ -39,18 +41,18 @@ pub(crate) trait InRegistry: Send + Sync {
     fn commits(&self) -> BoxFuture<'_, Result<Vec<Candidate>, ResolveError>>;
 }
 
-/// A file of another release, which has not been downloaded yet.
+/// A file of another release of the same package, which the registry lists but which has not been downloaded yet.
 pub(crate) trait ListedFile: Send + Sync {
     fn name(&self) -> &FileName;
     fn is_attested(&self) -> bool;
     fn attestation(&self) -> Option<Attestation>;
     fn download(&self, limit: u64) -> BoxFuture<'_, Result<Download, RegistryError>>;
-    /// Reads the downloaded file as the release `package`.
+    /// Turns `download`, the downloaded copy of this file, into an [`Artifact`] for the release `package`.
     fn read(&self, package: Purl, download: Download) -> BoxFuture<'_, Artifact>;
 }
 
 impl Artifact {
-    /// Combines a release with its registry.
+    /// Wraps a downloaded release together with the registry that it came from.
     pub fn new<R: PackageRegistry>(registry: &R, release: Release<R::Facts>) -> Self {
         Self {
             release: Arc::new(release.with_facts(())),

@@ -25,13 +25,13 @@ use crate::release::{ChoiceError, Release};
 use crate::services::Services;
 use release::{Facts, archive};
 
-/// Largest archive to download only to read its repository address.
+/// The maximum size, in bytes, of a newer crate that is downloaded only to read its repository URL.
 const NEWEST_BYTES_MAX: u64 = 16 << 20;
 
-/// Longest download address that a result can hold, in bytes.
+/// The maximum length of a download URL in a rebuild attestation, in bytes.
 const URL_BYTES_MAX: usize = 2000;
 
-/// Reads the cargo registry that a package URL names, or else the default one.
+/// A client for cargo registries. It uses the registry that a package URL names, or the default registry if the URL names none.
 #[derive(Clone, Debug)]
 pub struct CrateRegistry {
     services: Arc<Services>,
@@ -48,19 +48,19 @@ pub struct Listing {
 }
 
 impl Listing {
-    /// The registry that lists the version.
+    /// Returns the client for the registry that lists this version.
     pub fn client(&self) -> &Client {
         &self.registry
     }
 
-    /// When the version was uploaded, if the index says so.
+    /// Returns the time at which the version was published, if the index records it.
     pub fn published_at(&self) -> Option<Timestamp> {
         self.line.published_at
     }
 }
 
 impl CrateRegistry {
-    /// Creates the reader, without making any request.
+    /// Creates the client, without making any request.
     pub fn new(services: Arc<Services>) -> Self {
         Self { services, index: Arc::default(), unpublished: Arc::default() }
     }
@@ -70,7 +70,8 @@ impl CrateRegistry {
         self.unpublished = files.into();
     }
 
-    /// The version that a package client installs if none is asked for.
+    /// Returns the highest version that is not yanked, preferring stable versions to pre-releases, as cargo does when no version is
+    /// requested.
     pub(crate) async fn newest_version(&self, package: &Purl) -> Result<String, ListError> {
         let lines = self.lines(&self.client_for(package).await?, package, Currency::Now).await?;
         let versions = lines.into_iter().filter(|line| !line.is_yanked).map(|line| line.version);
@@ -80,14 +81,14 @@ impl CrateRegistry {
             .ok_or_else(|| no_release(package))
     }
 
-    /// The default registry.
+    /// Returns a client for this machine's default cargo registry.
     pub async fn usual(&self) -> Result<Client, address::AddressError> {
         let configured = self.services.configured(PackageType::Cargo);
         let index = self.index.get_or_try_init(|| default_index(configured)).await?;
         Ok(Client::new(self.services.http.clone(), index.clone()))
     }
 
-    /// The registry that the package URL names, else the default one.
+    /// Returns a client for the registry that the package URL names, or for the default registry if it names none.
     pub async fn client_for(&self, package: &Purl) -> Result<Client, address::AddressError> {
         match package.qualifier("repository_url") {
             Some(text) => Ok(Client::new(self.services.http.clone(), sparse(text, "the package URL")?)),
@@ -95,7 +96,8 @@ impl CrateRegistry {
         }
     }
 
-    /// Repository addresses in the newest release of the crate. Empty if the registry fails: the build goes on without.
+    /// Returns the repository URLs in the crate's newest release. The list is empty if there is no later release or the download fails,
+    /// because the search can continue without these URLs.
     async fn later_repositories(&self, release: &Release<Facts>) -> Vec<String> {
         let Some(line) = &release.facts.newest else { return Vec::new() };
         let Ok(registry) = self.client_for(&release.package).await else { return Vec::new() };
@@ -121,7 +123,7 @@ impl Registry for CrateRegistry {
             return Err(unknown.into());
         }
         let url = registry.address(&line).await?;
-        // A result that names a longer address would be invalid.
+        // Do not rebuild a crate whose URL is too long, because an attestation that contains the URL would be invalid.
         let refusal = (url.as_str().len() > URL_BYTES_MAX).then_some(NotAttemptedReason::UnsupportedKind);
         let view = release::registry_view(&line, url.to_string(), observed_at);
         Ok(Listed { file, view, refusal, listing: Listing { newest: release::newest(&lines, &line), line, registry: Arc::new(registry) } })

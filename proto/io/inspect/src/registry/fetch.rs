@@ -1,4 +1,4 @@
-//! Downloads the file that a registry lists, or says why there is nothing to inspect.
+//! Turns the outcome of a download into a release to inspect, or into the reason why there is nothing to inspect.
 
 use quorate_proto::order::way::BuildOverrides;
 use quorate_proto::result::{NotAttemptedReason, Outcome, RegistryView};
@@ -10,22 +10,22 @@ use crate::definition::Settings;
 use crate::error::{InspectError, describe};
 use crate::release::Release;
 
-/// The result of asking for a listed file.
+/// The outcome of trying to download a file that the registry lists.
 #[derive(Debug)]
 pub enum Fetched {
-    /// The file is on this machine.
+    /// The file was downloaded, or was already in the cache.
     File(Download),
     /// The file was not downloaded.
     Unavailable {
-        /// The SHA-256 that the registry states for it.
+        /// The SHA-256 that the registry lists for the file.
         digest: Digest,
-        /// Why it was not downloaded.
+        /// The outcome to report, which says why the file was not downloaded.
         outcome: Box<Outcome>,
     },
 }
 
 impl Fetched {
-    /// Interprets the result of a download. A temporary failure stays an error, because it says nothing about the release.
+    /// Classifies the result of a download. A temporary failure is returned as an error, because it says nothing about the release.
     pub fn of<L>(package: &Purl, listed: &Listed<L>, download: Result<Download, RegistryError>) -> Result<Self, InspectError> {
         match download {
             Ok(download) => Ok(Self::File(download)),
@@ -35,12 +35,13 @@ impl Fetched {
         }
     }
 
-    /// The result for a file that is deliberately not downloaded.
+    /// Returns [`Fetched::Unavailable`] for a file that is deliberately not downloaded. Fails if the registry lists no SHA-256 for it.
     pub fn skipped<L>(package: &Purl, listed: &Listed<L>, reason: NotAttemptedReason) -> Result<Self, InspectError> {
         Self::unavailable(package, listed, Outcome::NotAttempted { reason })
     }
 
-    /// Fails if the registry states no digest, because every result must name the file that it is about.
+    /// Returns [`Fetched::Unavailable`] with `outcome`. Fails if the registry lists no SHA-256, because a rebuild attestation must identify
+    /// its file by digest.
     fn unavailable<L>(package: &Purl, listed: &Listed<L>, outcome: Outcome) -> Result<Self, InspectError> {
         if let Some(digest) = listed.view.index_checksum {
             return Ok(Self::Unavailable { digest, outcome: Box::new(outcome) });
@@ -54,13 +55,16 @@ impl Fetched {
 }
 
 impl<L> Listed<L> {
-    /// Why the file is not even downloaded for a source comparison. `None` if it is downloaded.
+    /// Returns the reason not to download the file at all, or `None` if it should be downloaded.
+    ///
+    /// A file that cannot be rebuilt is still downloaded for the source comparison, unless it is too large or the registry lists no SHA-256
+    /// for it.
     pub fn reason_to_skip(&self) -> Option<NotAttemptedReason> {
         self.refusal.filter(|reason| *reason == NotAttemptedReason::TooLarge || self.view.index_checksum.is_none())
     }
 }
 
-/// Reads the facts of a downloaded file, and makes the release that it belongs to.
+/// Extracts the facts from a downloaded file, and returns the file and its facts as a [`Release`].
 pub(crate) async fn release_in<R: Registry>(
     registry: &R,
     package: Purl,

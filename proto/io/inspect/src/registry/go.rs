@@ -1,5 +1,6 @@
-//! Holds Go modules against their repositories. A module is a selection of a commit's files, so nothing is built and no code runs.
-//! Implements `docs/spec/build-golang.md`.
+//! Compares Go modules with their source repositories, as specified in `docs/spec/build-golang.md`.
+//!
+//! A module's zip is only a selection of a commit's files, so nothing is built and no code runs.
 
 mod archive;
 mod comparison;
@@ -34,23 +35,24 @@ use archive::Archive;
 pub(crate) use database::Recorded;
 use module::Module;
 
-/// Part of a source's evidence if the repository's history could not be read.
+/// The note that is added to a source's `evidence` text if the repository's history could not be read.
 pub const UNREAD_HISTORY: &str = "the history could not be read, so the commit's branch and people are not checked";
 
-/// Largest small answer of a proxy, in bytes.
+/// The maximum size of a metadata response, such as a version list or an `.info` file, in bytes.
 pub const PAGE_BYTES_MAX: u64 = 1 << 20;
 
-/// Gets the text of Go's `go.env` file on a machine that has no Go. Returns `None` if it cannot be had.
+/// A callback that fetches the text of Go's `go.env` file on a machine where Go is not installed. It returns `None` if the file is
+/// unavailable.
 pub type GoEnvSource = Arc<dyn Fn() -> BoxFuture<'static, Option<String>> + Send + Sync>;
 
-/// Reads the Go module proxy that a package URL names, or else the default one.
+/// A client for Go module proxies. It uses the proxy that a package URL names, or the default proxy if the URL names none.
 #[derive(Clone)]
 pub struct ModuleProxy {
     services: Arc<Services>,
     proxy: Arc<OnceCell<Url>>,
     settings: Arc<OnceCell<Settings>>,
     go_env_source: Option<GoEnvSource>,
-    /// The text of Go's `go.env`, once it was needed.
+    /// The text of Go's `go.env`, fetched on first use.
     go_env: Arc<OnceCell<String>>,
 }
 
@@ -60,7 +62,7 @@ impl fmt::Debug for ModuleProxy {
     }
 }
 
-/// A module version on a proxy.
+/// A module version and its location on a proxy.
 #[derive(Clone, Debug)]
 pub struct Listing {
     module: Module,
@@ -68,21 +70,22 @@ pub struct Listing {
     zip: Url,
 }
 
-/// A published module.
+/// The facts about a downloaded module version.
 #[derive(Debug)]
 pub struct Facts {
     listing: Listing,
-    /// Its files, or why they cannot be read.
+    /// The parsed zip, or the reason why it cannot be read.
     archive: Result<Archive, String>,
 }
 
 impl ModuleProxy {
-    /// Creates the reader, without making any request. `go_env_source` supplies Go's defaults if Go is not installed.
+    /// Creates the client, without making any request. `go_env_source` supplies Go's default settings if Go is not installed.
     pub fn new(services: Arc<Services>, go_env_source: Option<GoEnvSource>) -> Self {
         Self { services, proxy: Arc::default(), settings: Arc::default(), go_env_source, go_env: Arc::default() }
     }
 
-    /// The proxy that serves the module at `path`. The name of a private module is never sent to the default proxy.
+    /// Returns the URL of the proxy for the module `path`. Fails for a private module unless the package URL names a proxy, because a
+    /// private module's name must not be sent to the default proxy.
     async fn proxy_for(&self, package: &Purl, path: &str) -> Result<Url, ListError> {
         let proxy = match address::named_by(package) {
             Some(named) => named?,
@@ -92,7 +95,7 @@ impl ModuleProxy {
         Ok(with_slash(proxy))
     }
 
-    /// The version that a package client installs if none is asked for.
+    /// Returns the highest tagged version, preferring stable versions to pre-releases, as Go does when no version is requested.
     pub(crate) async fn newest_version(&self, package: &Purl) -> Result<String, ListError> {
         let path = module::path_of(package).ok_or_else(|| ChoiceError::NoProject(Box::new(package.clone())))?;
         let versions = self.versions(&path, &self.proxy_for(package, &path).await?).await?;
@@ -105,7 +108,8 @@ impl ModuleProxy {
 
     async fn usual_proxy(&self) -> Result<Url, AddressError> {
         match default_proxy(crate::services::go_proxy(&self.services.registries)).await {
-            // Somebody who has switched the proxy off does not want the default.
+            // Use Go's built-in default only if Go is not installed and `GOPROXY` is unset. A user who has turned the proxy off does not
+            // want the default.
             Err(unknown @ AddressError::Unknown { .. }) if self.is_without_go().await => {
                 let list = self.default_of("GOPROXY").await.ok_or(unknown)?;
                 address::parse(list.split([',', '|']).next().unwrap_or_default(), "Go's defaults")
@@ -122,7 +126,8 @@ impl ModuleProxy {
         self.settings().await.database.is_empty() && std::env::var_os("GOPROXY").is_none()
     }
 
-    /// One of Go's default settings. Quorate has no registry addresses built in, so it reads them from Go's own files.
+    /// Returns Go's default value for a setting such as `GOPROXY`. Quorate has no built-in registry URLs, so it reads the value from Go's
+    /// own `go.env`.
     async fn default_of(&self, variable: &str) -> Option<String> {
         let source = self.go_env_source.as_ref()?;
         let text = self.go_env.get_or_try_init(async || source().await.ok_or(())).await.ok()?;
@@ -146,7 +151,7 @@ impl Registry for ModuleProxy {
         }
         let listing = Listing { module, proxy, zip };
         listing.info(&self.services).await?;
-        // The time in `.info` is that of the commit, which its author chooses.
+        // `published_at` stays unset: the time in `.info` is the commit time, which the commit's author can choose freely.
         let (url, observed_at) = (listing.zip.to_string(), SystemTime::now().into());
         let view = RegistryView { url, size_bytes: 0, index_checksum: None, published_at: None, observed_at };
         Ok(Listed { file, view, refusal: None, listing })
@@ -163,7 +168,7 @@ impl Registry for ModuleProxy {
     }
 }
 
-/// What a proxy says about a version. All of it is only a hint.
+/// The proxy's `.info` response for a version. Its values are unverified, so they are only used as hints.
 #[derive(Debug, Default, serde::Deserialize)]
 #[serde(default, rename_all = "PascalCase")]
 struct Info {
@@ -190,7 +195,7 @@ impl Listing {
 }
 
 impl Facts {
-    /// The module's sum, or why its zip cannot be read.
+    /// Returns the module's `h1:` checksum, or the reason why its zip cannot be read.
     pub(crate) fn sum(&self) -> Result<quorate_proto::ModuleSum, &String> {
         self.archive.as_ref().map(Archive::sum)
     }

@@ -26,49 +26,58 @@ use crate::services::Services;
 use jar::Published;
 use repository::{Description, Repository};
 
-/// Reads the Maven repository that a package URL names, or else the default one.
+/// A client for Maven repositories. It uses the repository that a package URL names, or the default repository if the URL names none.
 #[derive(Clone, Debug)]
 pub struct MavenRepository {
     services: Arc<Services>,
     repository: Arc<OnceCell<Url>>,
 }
 
-/// One file of a release in a repository.
+/// One file of a release in a Maven repository.
 #[derive(Clone, Debug)]
 pub struct Listing {
+    /// The Maven repository that serves the file.
     pub repository: Repository,
+    /// The release's group, artifact ID and version.
     pub release: Coordinates,
-    /// What the file's name has behind the version, such as `-sources.jar`.
+    /// The part of the file's name after the version, such as `-sources.jar`.
     pub ending: String,
-    /// Read together with the file, so that a failing repository is an error and no lack of facts.
+    /// The metadata from the release's POM and its parents. It is fetched no later than the download, so that a repository failure is
+    /// reported as an error instead of appearing as missing metadata.
     description: Arc<OnceCell<Description>>,
 }
 
 /// Facts about how a published file was made.
 #[derive(Clone, Debug)]
 pub struct Facts {
+    /// The file's location in the Maven repository.
     pub listing: Listing,
+    /// The metadata from the release's POM and its parent POMs.
     pub description: Description,
+    /// The facts that were read from the published file.
     pub published: Published,
-    /// What the POM beside a jar makes its users fetch.
+    /// For the main jar, what its POM makes consumers download, such as dependencies. Empty for other files.
     fields: Vec<Field>,
 }
 
-/// What a file is for.
+/// The kinds of file in a Maven release that can be rebuilt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Part {
+    /// The main jar, which contains the compiled classes.
     Jar,
+    /// The `-sources.jar`, which contains the source files.
     Sources,
+    /// The `.pom` file.
     Pom,
 }
 
 impl MavenRepository {
-    /// Creates the reader, without making any request.
+    /// Creates the client, without making any request.
     pub fn new(services: Arc<Services>) -> Self {
         Self { services, repository: Arc::default() }
     }
 
-    /// The version that a package client installs if none is asked for.
+    /// Returns the highest version, preferring stable versions to pre-releases. It is used when no version is requested.
     pub(crate) async fn newest_version(&self, package: &Purl) -> Result<String, ListError> {
         let artifact = repository::artifact_of(package).ok_or_else(|| ChoiceError::NoProject(Box::new(package.clone())))?;
         let versions = self.repository(package).await?.versions(&artifact).await?;
@@ -86,7 +95,7 @@ impl MavenRepository {
 }
 
 impl Listing {
-    /// `None` for a file that is not rebuilt.
+    /// Returns the kind of this file, or `None` if files of its kind are not rebuilt.
     pub fn part(&self) -> Option<Part> {
         [(".jar", Part::Jar), ("-sources.jar", Part::Sources), (".pom", Part::Pom)]
             .into_iter()
@@ -155,7 +164,7 @@ fn wanted(release: &Release<Facts>) -> Wanted<'_> {
     let Facts { listing, description, published, .. } = &release.facts;
     let artifacts = [&listing.release.artifact].into_iter().chain(&description.parents);
     let projects = description.repositories.iter().filter_map(|address| address.rsplit('/').next());
-    // The release plugin names a tag after the topmost module.
+    // The Maven release plugin names the tag after the top-level module, so the parents' names are possible tag prefixes too.
     let names = artifacts.map(String::as_str).chain(projects).chain(["v"]).map(str::to_owned);
     Wanted {
         repositories: &description.repositories,

@@ -24,7 +24,7 @@ use crate::release::unpublished::Unpublished;
 use crate::services::Services;
 use release::{Facts, Published};
 
-/// Reads the npm registry that a package URL names, or else the default one.
+/// A client for npm registries. It uses the registry that a package URL names, or the default registry if the URL names none.
 #[derive(Clone, Debug)]
 pub struct NpmRegistry {
     services: Arc<Services>,
@@ -35,23 +35,24 @@ pub struct NpmRegistry {
 }
 
 impl NpmRegistry {
-    /// Creates the reader, without making any request.
+    /// Creates the client, without making any request.
     pub fn new(services: Arc<Services>) -> Self {
         Self { services, registry: Arc::default(), unpublished: Arc::default(), uploader_tools: Arc::default() }
     }
 
-    /// Treats these files as if `tools` had uploaded them, so that a maintainer can check them before publishing.
+    /// Treats `files` as if they had been uploaded, so that a maintainer can check them before publishing. `tools` gives the versions of
+    /// Node.js and npm that will upload them.
     pub fn assume_published(&mut self, files: Vec<Unpublished>, tools: Vec<Tool>) {
         self.unpublished = files.into();
         self.uploader_tools = tools.into();
     }
 
-    /// The version that a package client installs if none is asked for.
+    /// Returns the version with the `latest` dist-tag, which npm installs when no version is requested.
     pub(crate) async fn newest_version(&self, package: &Purl) -> Result<String, ListError> {
         self.packument(package, Currency::Now).await?.tags.remove("latest").ok_or_else(|| no_release(package))
     }
 
-    /// The registry that the package URL names, else the default one.
+    /// Returns a client for the registry that the package URL names, or for the default registry if it names none.
     pub async fn client_for(&self, package: &Purl) -> Result<Client, AddressError> {
         let http = self.services.http.clone();
         match address::named_by(package) {
@@ -60,7 +61,7 @@ impl NpmRegistry {
         }
     }
 
-    /// The registry that this machine uses for packages that name none.
+    /// Returns the URL of the registry that this machine uses for packages whose URL names no registry.
     pub async fn default_registry(&self) -> Result<Url, AddressError> {
         let configured = self.services.configured(PackageType::Npm);
         Ok(self.registry.get_or_try_init(|| default_registry(configured)).await?.clone())

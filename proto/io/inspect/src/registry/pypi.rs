@@ -28,10 +28,10 @@ use crate::release::{ARTIFACT_BYTES_MAX, Release};
 use crate::services::Services;
 use release::{Facts, Metadata, Target};
 
-/// Largest file to download only to find the source of another one.
+/// The maximum size, in bytes, of an extra file that is downloaded only to help find the source of the file under inspection.
 pub const ASIDE_BYTES_MAX: u64 = 16 << 20;
 
-/// Reads the Python package index that a package URL names, or else the default one.
+/// A client for Python package indexes. It uses the index that a package URL names, or the default index if the URL names none.
 #[derive(Clone, Debug)]
 pub struct PypiIndex {
     services: Arc<Services>,
@@ -39,7 +39,7 @@ pub struct PypiIndex {
     unpublished: Arc<[Unpublished]>,
 }
 
-/// Files of one release from a project's index page.
+/// A published file from a project's index page, together with the related files that help to find its source.
 #[derive(Clone, Debug)]
 pub struct Listing {
     file: PublishedFile,
@@ -50,7 +50,7 @@ pub struct Listing {
 }
 
 impl PypiIndex {
-    /// Creates the reader, without making any request.
+    /// Creates the client, without making any request.
     pub fn new(services: Arc<Services>) -> Self {
         Self { services, indexes: Arc::default(), unpublished: Arc::default() }
     }
@@ -60,7 +60,7 @@ impl PypiIndex {
         self.unpublished = files.into();
     }
 
-    /// The registry that the package URL names, else the default one.
+    /// Returns a client for the index that the package URL names, or for the default indexes if it names none.
     pub async fn index_for(&self, package: &Purl) -> Result<index::Registry, address::AddressError> {
         let indexes = match address::named_by(package) {
             Some(named) => named?.into(),
@@ -69,13 +69,14 @@ impl PypiIndex {
         Ok(index::Registry::of(self.services.http.clone(), indexes))
     }
 
+    /// Returns the indexes that this machine uses for packages whose URL names no index. They are looked up once and then cached.
     pub async fn default_index(&self) -> Result<Indexes, address::AddressError> {
         let configured = self.services.configured(PackageType::Pypi);
         let found = self.indexes.get_or_try_init(|| default_index(configured, &self.services.python)).await;
         Ok(found?.clone())
     }
 
-    /// The version that a package client installs if none is asked for.
+    /// Returns the highest version, preferring stable versions to pre-releases, as an installer does when no version is requested.
     pub(crate) async fn newest_version(&self, package: &Purl) -> Result<String, ListError> {
         let project = self.project(package, Currency::Now).await?;
         let versions = project.files.iter().filter_map(|file| Some(Distribution::parse(&file.name)?.version));
@@ -85,20 +86,23 @@ impl PypiIndex {
             .ok_or_else(|| no_release(package))
     }
 
-    /// The files of a release whose digests the index names.
+    /// Returns the name and SHA-256 of each file of a release. Files for which the index lists no SHA-256 are left out.
     pub async fn files(&self, package: &Purl) -> Result<Vec<(FileName, Digest)>, ListError> {
         let project = self.index_for(package).await?.project(&release::project_of(package)?, Currency::Now).await?;
         Ok(release::files_of(&project, package)?.into_iter().filter_map(|file| Some((file.name.clone(), file.sha256?))).collect())
     }
 
-    /// The generator of the wheel that was published with a source distribution, which does not name one itself. `None` if
-    /// the registry fails.
+    /// Returns the `Generator` field of `wheel`, the wheel that was published together with a source distribution.
+    ///
+    /// A source distribution does not record which tool built it, so the wheel's tool serves as a hint. Returns `None` if there is no wheel
+    /// or the download fails.
     async fn generator_beside(&self, wheel: Option<&PublishedFile>) -> Option<String> {
         let download = self.get(wheel?, ARTIFACT_BYTES_MAX).await.ok()?;
         metadata(download.path, Target::Wheel).await.generator
     }
 
-    /// Repository addresses in the newest release. Empty if the registry fails.
+    /// Returns the repository URLs in the metadata of the project's newest release. The list is empty if there is no later release or the
+    /// download fails.
     async fn later_repositories(&self, release: &Release<Facts>) -> Vec<String> {
         let Some(file) = &release.facts.newest else { return Vec::new() };
         let Ok(target) = release::target_of(&file.name) else { return Vec::new() };
@@ -108,13 +112,15 @@ impl PypiIndex {
         }
     }
 
-    /// The files of the release that tell its commit: the published one, and the source distribution beside it.
+    /// Returns the local files whose contents are used to identify the release's commit: the inspected file and, if available, the
+    /// release's source distribution.
     async fn telling(&self, release: &Release<Facts>) -> Result<Vec<(PathBuf, FileName)>, RegistryError> {
         let mut files = vec![(release.path.clone(), release.file.clone())];
         if let Some(file) = &release.facts.source_distribution {
             match self.get(file, ASIDE_BYTES_MAX).await {
                 Ok(download) => files.push((download.path, file.name.clone())),
-                // Without this file, the search could prefer another commit.
+                // Return a temporary failure so that it is retried: without the source distribution, the search could pick a different
+                // commit.
                 Err(error) if error.is_temporary() => return Err(error),
                 Err(_) => {}
             }
@@ -163,7 +169,7 @@ impl Registry for PypiIndex {
 }
 
 impl Listing {
-    /// Whether the index states a size that is too large to download.
+    /// Returns whether the file's size, as listed by the index, exceeds [`ARTIFACT_BYTES_MAX`].
     pub fn is_too_large(&self) -> bool {
         is_too_large(&self.file)
     }

@@ -1,4 +1,4 @@
-//! A file that its maintainer is about to publish.
+//! A local package file that its maintainer wants to check before publishing it.
 
 use std::fs::File;
 use std::io::{self, Read as _};
@@ -19,55 +19,55 @@ use crate::registry::pypi::PypiIndex;
 use crate::tarball::meter::Meter;
 use crate::tarball::{entry_name, top_file_name};
 
-/// Most unpacked bytes to search for a manifest.
+/// The maximum number of decompressed bytes to read while searching an archive for its manifest.
 const ARCHIVE_BYTES_MAX: u64 = 4 * ARTIFACT_BYTES_MAX;
-/// Most bytes to read of a manifest.
+/// The maximum number of bytes to read from a manifest.
 const MANIFEST_BYTES_MAX: u64 = 8 << 20;
 
-/// A wheel, source distribution, npm tarball or crate on this machine.
+/// A local wheel, source distribution, npm tarball or crate that has not been published yet.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Unpublished {
-    /// The release that its manifest names.
+    /// The package URL of the release, built from the name and version in the file's manifest.
     pub package: Purl,
-    /// The name that a registry gives it.
+    /// The file name that the registry will use for the file.
     pub file: FileName,
-    /// Its absolute path.
+    /// The absolute path of the file.
     pub path: PathBuf,
-    /// SHA-256 of its bytes.
+    /// The SHA-256 of the file.
     pub digest: Digest,
-    /// Its size.
+    /// The size of the file in bytes.
     pub size_bytes: u64,
-    /// The time that counts as that of its upload.
+    /// The time at which the file is assumed to have been uploaded.
     pub published_at: Timestamp,
 }
 
-/// What a file says about itself.
+/// The release and the registry file name that follow from a package's manifest.
 pub(crate) struct Identity {
     pub(crate) package: Purl,
     pub(crate) file: FileName,
 }
 
-/// Why a file cannot be published.
+/// The reason why a local file is not a package that can be published.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum UnpublishedError {
-    /// Its name has none of the known endings.
+    /// The file's name does not have a supported extension.
     #[error("it is not a wheel (.whl), source distribution (.tar.gz), npm tarball (.tgz) or crate (.crate)")]
     Kind,
-    /// It is missing, or is not a valid archive.
+    /// The file is missing, or is not a valid archive.
     #[error("it cannot be read")]
     Unreadable(#[from] io::Error),
-    /// It lacks the manifest of its kind.
+    /// The archive has no manifest with a valid name and version. Holds the manifest's file name, such as `package.json`.
     #[error("it has no {0} with a valid name and version")]
     Manifest(&'static str),
-    /// Its name is not that of the release in its manifest.
+    /// The file's name does not match the name and version in its manifest. Holds the manifest's name and version.
     #[error("its metadata is that of {0}, and its file name must say the same: build it again, and do not rename it")]
     Misnamed(String),
 }
 
 impl Unpublished {
-    /// Reads which release a file is. It counts as uploaded now.
+    /// Reads the package's name and version from the file at `path`. The current time is used as its upload time.
     pub fn read(path: &Path) -> Result<Self, UnpublishedError> {
         let identify = match path.extension().and_then(|ending| ending.to_str()) {
             Some("whl" | "gz") => PypiIndex::identify,
@@ -80,25 +80,27 @@ impl Unpublished {
         Ok(Self { package, file, path: std::path::absolute(path)?, digest, size_bytes, published_at: SystemTime::now().into() })
     }
 
-    /// The tag among these that a node takes for the release's.
+    /// Returns the git tag in `all` that a node would choose as this release's tag, if any matches.
     pub fn tag_among<'a>(&self, all: &'a [String]) -> Option<&'a str> {
         let rule = if self.package.kind() == Some(PackageType::Pypi) { VersionRule::Pep440 } else { VersionRule::Semver };
         let names = [self.package.path(), self.package.name().to_owned()];
         tags::matching(all.iter().map(String::as_str), &names, self.package.version()?, rule).first().copied()
     }
 
-    /// Whether the file belongs to this package, in any version.
+    /// Returns whether the file is a release of `package`, ignoring the versions of both.
     pub(crate) fn is_of(&self, package: &Purl) -> bool {
         self.package.without_version() == package.without_version()
     }
 
-    /// The file in the place of a download.
+    /// Presents the local file as a [`Download`], for code that expects a file from the registry.
     pub(crate) fn download(&self) -> Download {
         Download { path: self.path.clone(), digest: self.digest, size_bytes: self.size_bytes }
     }
 }
 
-/// The registry's page of a package, or the `empty` one that a first upload makes. Only "not found" means that there is no page.
+/// Returns the registry's `page` for a package, or `empty`, if given, when the registry does not know the package yet.
+///
+/// This lets a maintainer check a first release. Only "not found" is replaced: any other error does not show that the package is new.
 pub(crate) fn page_or<T>(page: Result<T, RegistryError>, empty: Option<T>) -> Result<T, RegistryError> {
     match (page, empty) {
         (Err(RegistryError::NotFound { .. }), Some(empty)) => Ok(empty),
@@ -106,7 +108,8 @@ pub(crate) fn page_or<T>(page: Result<T, RegistryError>, empty: Option<T>) -> Re
     }
 }
 
-/// Reads the member `name` of the top folder in a compressed tar.
+/// Reads the file `name` from the top-level directory of a gzipped tar archive, for example `demo-1.0/PKG-INFO`. Returns `None` if the
+/// archive has no such file.
 pub(crate) fn top_member(path: &Path, name: &str) -> io::Result<Option<String>> {
     let (reader, meter) = Meter::before(GzDecoder::new(File::open(path)?).take(ARCHIVE_BYTES_MAX), ARCHIVE_BYTES_MAX);
     let mut archive = tar::Archive::new(reader);

@@ -1,4 +1,6 @@
-//! Lists the other releases of a crate. Yanked ones count: whoever can publish can also yank.
+//! Lists the other releases of a crate.
+//!
+//! Yanked releases are included, because an attacker who can publish a release can also yank the earlier ones.
 
 use std::sync::Arc;
 

@@ -16,32 +16,34 @@ pub use archive::Published;
 /// Facts about how a published crate was made.
 #[derive(Clone, Debug)]
 pub struct Facts {
-    /// The crate's name, in the spelling of its publisher.
+    /// The crate's name, spelled as it was published.
     pub name: String,
     /// The version.
     pub version: Version,
-    /// Facts from the published bytes.
+    /// The facts that were read from the `.crate` file.
     pub published: Published,
-    /// Versions of cargo that may have packed it, the likeliest first. Only the rebuild engine fills this in.
+    /// The versions of cargo that could have packed the crate, most likely first. Only the rebuild engine fills this in.
     pub cargos: Vec<Version>,
-    /// Minor versions of cargo that this machine already has. Only the rebuild engine fills this in.
+    /// The minor versions of cargo that are already installed on this machine. Only the rebuild engine fills this in.
     pub held: BTreeSet<u64>,
-    /// The index line of the newest release, if it is later than this one.
+    /// The index entry of the crate's newest release, if there is a later release than this one.
     pub newest: Option<Line>,
 }
 
-/// The crate name of a package URL.
+/// Parses the name in a package URL as a crate name.
 pub fn name_of(package: &Purl) -> Result<CrateName, ChoiceError> {
     package.name().parse().map_err(|_| ChoiceError::NoProject(Box::new(package.clone())))
 }
 
-/// The version of a package URL.
+/// Parses the version in a package URL as a semantic version.
 pub fn version_of(package: &Purl) -> Result<Version, ChoiceError> {
     let version = package.version().and_then(|version| Version::parse(version).ok());
     version.ok_or_else(|| ChoiceError::NoVersion(Box::new(package.clone())))
 }
 
-/// Finds the line of a version. Versions that differ only in build metadata are one version to a registry.
+/// Finds the index entry of the release `package`.
+///
+/// If no version matches exactly, build metadata is ignored, because a registry treats `1.0.1` and `1.0.1+build.2` as one version.
 pub fn choose<'a>(lines: &'a [Line], package: &Purl, index: &str) -> Result<&'a Line, ChoiceError> {
     let (name, version) = (name_of(package)?, version_of(package)?);
     let unknown = || ChoiceError::UnknownVersion { package: Box::new(package.clone()), index: index.to_owned() };
@@ -50,13 +52,13 @@ pub fn choose<'a>(lines: &'a [Line], package: &Purl, index: &str) -> Result<&'a 
     exact.or_else(|| all().find(|line| line.version.cmp_precedence(&version).is_eq())).ok_or_else(unknown)
 }
 
-/// The newest release that is later than `line` and not yanked.
+/// Returns the newest release after `line` that is not yanked, preferring stable versions to pre-releases.
 pub fn newest(lines: &[Line], line: &Line) -> Option<Line> {
     let later = lines.iter().filter(|other| other.version > line.version && !other.is_yanked);
     later.max_by_key(|other| (other.version.pre.is_empty(), &other.version)).cloned()
 }
 
-/// The registry's data about the file, for a result.
+/// Returns the index's metadata about a crate file, in the form that a rebuild attestation records.
 pub fn registry_view(line: &Line, url: String, observed_at: Timestamp) -> RegistryView {
     RegistryView {
         url,

@@ -1,4 +1,4 @@
-//! Describes a crate to the search for its commit, and reads the name and version in a `Cargo.toml`.
+//! Builds the query with which the git search finds a crate's commit, and reads the name and version from a `Cargo.toml`.
 
 use std::path::Path;
 
@@ -32,8 +32,9 @@ struct WorkspaceTable {
     package: PackageTable,
 }
 
-/// Reads name and version from a manifest; `None` if it describes no package. `workspace` is the manifest from
-/// which it may inherit. Cargo reads a missing version as 0.0.0.
+/// Reads the package's name and version from a `Cargo.toml`. Returns `None` if the manifest is invalid or defines no package.
+///
+/// `workspace` is the workspace's root manifest, from which the version may be inherited. As in cargo, a missing version means `0.0.0`.
 pub fn named(bytes: &[u8], workspace: Option<&[u8]>) -> Option<Named> {
     let parsed = parse(bytes)?;
     let package = parsed.package.or(parsed.project)?;
@@ -51,7 +52,7 @@ pub fn named(bytes: &[u8], workspace: Option<&[u8]>) -> Option<Named> {
     Some(Named { name: package.name, version })
 }
 
-/// Whether a manifest defines a workspace.
+/// Returns whether a `Cargo.toml` has a `[workspace]` table.
 pub fn is_workspace(bytes: &[u8]) -> bool {
     parse(bytes).is_some_and(|parsed| parsed.workspace.is_some())
 }
@@ -60,10 +61,10 @@ fn parse(bytes: &[u8]) -> Option<CargoToml> {
     toml::from_str(&String::from_utf8_lossy(bytes)).ok()
 }
 
-/// Describes the release to the git search.
+/// Builds the query for the search for the release's commit, including the files in its crate.
 pub async fn wanted(release: &Release<Facts>) -> Wanted<'_> {
     let path = release.path.clone();
-    // If the file cannot be read, candidates are ordered only by how they were found.
+    // If the crate cannot be read, candidate commits are ranked only by how each was found.
     let members = tokio::task::spawn_blocking(move || members(&path)).await.unwrap_or_default();
     Wanted { members, ..without_members(release) }
 }
@@ -84,7 +85,8 @@ pub(super) fn without_members(release: &Release<Facts>) -> Wanted<'_> {
     }
 }
 
-/// Members that cargo copies unchanged. The original manifest gets the name that it has in the repository.
+/// Returns the files in a crate that cargo copied unchanged from the source. `Cargo.toml.orig` is returned as `Cargo.toml`, its name in the
+/// repository.
 fn members(path: &Path) -> Vec<PublishedMember> {
     let copied = |member: PublishedMember| match member.path.as_str() {
         "Cargo.toml" | "Cargo.lock" | ".cargo_vcs_info.json" => None,

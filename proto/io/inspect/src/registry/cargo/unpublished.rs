@@ -1,4 +1,4 @@
-//! Shows the index as it will be once the maintainer's crates are uploaded.
+//! Adds a maintainer's unpublished crates to the index's responses, so that they can be checked as if they had been uploaded.
 
 use std::path::Path;
 
@@ -14,7 +14,7 @@ use crate::release::unpublished::{Identity, UnpublishedError, page_or, top_membe
 const MANIFEST: &str = "Cargo.toml";
 
 impl CrateRegistry {
-    /// Reads name and version of a crate. The registry names the file after them.
+    /// Reads the name and version from a crate's `Cargo.toml`, and derives the file name that the registry will give the crate.
     pub(crate) fn identify(path: &Path) -> Result<Identity, UnpublishedError> {
         top_member(path, MANIFEST)?.as_deref().and_then(identity).ok_or(UnpublishedError::Manifest(MANIFEST))
     }
@@ -24,7 +24,7 @@ impl CrateRegistry {
         let own: Vec<_> = self.unpublished.iter().filter(|file| file.is_of(package)).collect();
         let mut lines = page_or(registry.lines(&release::name_of(package)?, currency).await, (!own.is_empty()).then(Vec::new))?;
         for file in own {
-            // Builds read the registry itself, so the line needs no text and no dependencies.
+            // The entry's raw text and dependencies can stay empty, because builds resolve dependencies against the real registry.
             lines.push(Line {
                 text: String::new(),
                 name: file.package.name().to_owned(),

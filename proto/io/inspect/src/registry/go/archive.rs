@@ -1,4 +1,4 @@
-//! Reads the zip of a module, and writes one as Go does.
+//! Reads a Go module's zip, and writes zips in the same layout as Go.
 
 use std::io::{self, Cursor, Read as _, Write as _};
 use std::ops::Range;
@@ -13,24 +13,24 @@ use zip::{CompressionMethod, ZipArchive};
 use crate::git::blob_id;
 use crate::release::ARTIFACT_BYTES_MAX;
 
-/// Go's own limit for the files of a module together, in bytes.
+/// Go's limit on the total uncompressed size of a module's files, in bytes.
 pub(super) const CONTENTS_BYTES_MAX: u64 = 500 << 20;
 const FILES_MAX: usize = 250_000;
 
-/// A published zip.
+/// A published module zip, held in memory together with a list of its files.
 #[derive(Debug)]
 pub(super) struct Archive {
     bytes: Vec<u8>,
     pub(super) files: Vec<File>,
 }
 
-/// One of its members.
+/// A file in a module zip.
 #[derive(Debug)]
 pub(super) struct File {
-    /// The full name, which begins with the module's path and version.
+    /// The file's full name in the zip, which begins with `MODULE@VERSION/`.
     pub(super) name: String,
     pub(super) digest: Digest,
-    /// Git's name of the content.
+    /// The git blob ID of the file's content.
     pub(super) blob: String,
     crc: u32,
     size: usize,
@@ -38,9 +38,10 @@ pub(super) struct File {
     is_deflated: bool,
 }
 
-/// The content of a member to write.
+/// The content of a file that is written to a zip.
 pub(super) enum Content<'a> {
-    /// That of a published member. Its compressed bytes are used again, because no other library deflates as Go does.
+    /// The content of a file in the published zip. Its compressed bytes are reused, because no other deflate implementation produces the
+    /// same bytes as Go's.
     AsPublished(&'a File),
     Other(Vec<u8>),
 }
@@ -86,7 +87,7 @@ impl Archive {
         unpacked(&self.bytes[file.stream.clone()], file.is_deflated, file.size as u64).unwrap_or_default()
     }
 
-    /// Writes a zip with the headers of Go's `archive/zip`: no times, no modes, and sizes behind each member.
+    /// Writes a zip with the same headers as Go's `archive/zip`: no timestamps, no file modes, and a data descriptor after each file.
     pub(super) fn write<'a>(&self, files: impl IntoIterator<Item = (String, Content<'a>)>) -> io::Result<Vec<u8>> {
         let (mut zip, mut directory, mut count) = (Vec::with_capacity(self.bytes.len()), Vec::new(), 0_u64);
         let long = |number: usize| u32::try_from(number).map(u32::to_le_bytes).map_err(io::Error::other);
@@ -97,7 +98,7 @@ impl Archive {
                 Content::Other(content) => packed(&content)?,
             };
             let is_utf8 = name.bytes().any(|byte| !(0x20..=0x7d).contains(&byte) || byte == b'\\');
-            // Version 2.0, the flags, deflate, and no time.
+            // The fields that the local and the central header share: zip version 2.0, the flags, the deflate method, and a zero timestamp.
             let common = [20, 0, 8, if is_utf8 { 8 } else { 0 }, 8, 0, 0, 0, 0, 0];
             let (sizes, length) = ([crc.to_le_bytes(), long(stream.len())?, long(size)?].concat(), long(name.len())?);
             let name = name.as_bytes();
@@ -120,7 +121,8 @@ impl Archive {
     }
 }
 
-/// `None` if the stream is damaged, gives more than `limit` bytes, or has bytes behind its end.
+/// Returns the uncompressed content of a zip entry. Returns `None` if `stream` is corrupt, expands to more than `limit` bytes, or has
+/// trailing bytes.
 fn unpacked(stream: &[u8], is_deflated: bool, limit: u64) -> Option<Vec<u8>> {
     if !is_deflated {
         return (stream.len() as u64 <= limit).then(|| stream.to_vec());

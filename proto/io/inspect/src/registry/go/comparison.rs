@@ -1,4 +1,4 @@
-//! Compares a module with its repository, and weighs the differences. SPEC build-golang: Conclusions.
+//! Compares a Go module with its repository, and classifies the differences by severity. SPEC build-golang: Conclusions.
 
 use quorate_normalize::published_diff;
 use quorate_proto::Timestamp;
@@ -26,21 +26,22 @@ use crate::registry::go::UNREAD_HISTORY;
 use crate::release::Release;
 use crate::source::{Candidate, ResolveError};
 
-/// What a repository says about a module.
+/// The result of comparing a module with its repository.
 pub(crate) struct ModuleComparison {
-    /// The facts before the zips are compared.
+    /// The facts for the judge, as far as they are known before the published zip is compared with the rebuilt one.
     pub(crate) case: Case,
     pub(crate) draft: AccountDraft,
-    /// The module's commit, with the zip that it gives.
+    /// The module's commit and the zip that was built from it, or `None` if no commit was found.
     pub(crate) rebuilt: Option<(Candidate, Vec<u8>)>,
-    /// Why there is no commit, or why it is not the one that the version names.
+    /// An explanation of why no commit was found, why the commit that the version names does not match, or why the repository is not
+    /// trusted. Empty if there is nothing to explain.
     pub(crate) reason: String,
-    /// The setting of this node that may hide the commit.
+    /// A problem in this node's own setup that may hide the commit, such as a git mirror that is missing or ends before the release.
     pub(crate) obstacle: Option<String>,
 }
 
 impl ModuleProxy {
-    /// Compares a module with the first of its possible repositories that exists.
+    /// Compares a module with its repository. If there are several candidate repositories, uses the first one that exists.
     pub(crate) async fn compare_with_repository(&self, release: &Release<Facts>) -> Result<ModuleComparison, ResolveError> {
         let Facts { listing, archive } = &release.facts;
         let archive = archive.as_ref().map_err(|reason| ResolveError::None(reason.clone()))?;
@@ -109,7 +110,8 @@ impl ModuleProxy {
         let elsewhere = if is_settled { [].into() } else { revisions.holding(&blobs).await? };
         let unexplained: Vec<_> = lacking.iter().copied().filter(|file| !elsewhere.contains(&file.blob)).collect();
         let report = report(search, base, &unexplained).await?;
-        // A guessed repository may be another project's. Then it says nothing about the module's code.
+        // A repository from the built-in table or from the proxy may belong to another project. Code that is missing from such a repository
+        // is only flagged if the repository has more than half of the module's files.
         let is_its_own = !matches!(place.told_by, ToldBy::Table | ToldBy::Proxy) || unexplained.len() * 2 < archive.files.len();
         let code = if is_its_own { Unexplained::of_changes(&report.changes) } else { Unexplained::default() };
         let case = case(search, place, own, code);
@@ -143,11 +145,12 @@ impl ModuleProxy {
     }
 }
 
-/// The facts of a module. `own` is the commit that has its files, or else the one that its version names.
+/// Collects the facts about a module for the judge. `own` is the commit whose files match the module or, if none matches, the commit that
+/// the version names.
 fn case(search: &Search<'_>, place: &Place, own: Option<&Compared<'_>>, unexplained: Unexplained) -> Case {
     let source_status = SourceStatus {
         address: if place.told_by == ToldBy::Proxy { RepositoryStatus::New } else { RepositoryStatus::Established },
-        // The commits of pseudo-versions vanish whenever a branch is squashed.
+        // A missing commit is less suspicious for a pseudo-version, because such commits disappear whenever a branch is squashed.
         may_be_unversioned: search.module.is_pseudo(),
         ..SourceStatus::alone(if own.is_some() { CommitPresence::Commit(CommitMatch::Versioned) } else { CommitPresence::Absent })
     };
@@ -161,7 +164,7 @@ fn case(search: &Search<'_>, place: &Place, own: Option<&Compared<'_>>, unexplai
     Case { unexplained, weighing: heaviest.map(Weighing::settled), ..Case::of(FileForm::Copy, source_status) }
 }
 
-/// Says why the commit that the version names is not the module's.
+/// Explains why the tag or commit that the version names does not match the module: it is missing, or it has different files.
 fn miss(search: &Search<'_>, place: &Place, named: Option<&Compared<'_>>) -> String {
     match (search.module.revision(), named) {
         (Revision::Tag(tag), Some(_)) => format!("moved-tag: tag {tag} has other files than the module"),
@@ -176,7 +179,8 @@ fn origins(archive: &Archive, unexplained: usize) -> Origins {
     Origins { source, unexplained, ..Origins::default() }
 }
 
-/// Lists the files that no commit has. Their lines are compared with those of the nearest commit.
+/// Builds the report on `unexplained`, the published files whose content is in no commit. Each diff is against the file of the same name in
+/// `nearest`, the most similar commit.
 async fn report(search: &Search<'_>, nearest: Option<&Compared<'_>>, unexplained: &[&File]) -> Result<Report, GitError> {
     let original = |file: &File| nearest?.files.iter().find(|(name, ..)| *name == file.name).map(|(_, entry, _)| &entry.id);
     let change = |file: &File| {
@@ -198,14 +202,14 @@ async fn report(search: &Search<'_>, nearest: Option<&Compared<'_>>, unexplained
     Ok(Report { changes: changes.into_iter().map(|(change, _)| change).collect(), diffs })
 }
 
-/// The zip that Go makes of a commit.
+/// Builds the module zip that Go would create from the commit `own`.
 async fn zip_of(search: &Search<'_>, own: &Compared<'_>) -> Result<Vec<u8>, GitError> {
     let others: Vec<_> = own.files.iter().filter(|(.., equal)| equal.is_none()).map(|(_, entry, _)| &*entry.id).collect();
     if !others.is_empty() {
         search.revisions.complete(&own.commit).await?;
     }
     let mut contents = search.revisions.repository().objects(&others, CONTENTS_BYTES_MAX).await?.into_iter();
-    // A content that cannot be read must not make the zips equal, so git's name of it stands in.
+    // If a blob cannot be read, its ID is written as a placeholder, so that the failure cannot make the two zips equal.
     let files = own.files.iter().map(|(name, entry, equal)| {
         let other = || Content::Other(contents.next().flatten().unwrap_or_else(|| entry.id.clone().into_bytes()));
         (name.clone(), equal.map_or_else(other, Content::AsPublished))

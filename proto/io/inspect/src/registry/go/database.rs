@@ -1,4 +1,5 @@
-//! Verifies the entry of a module in Go's checksum database, and that the database has only grown since this node last saw it.
+//! Looks up a module in Go's checksum database. Verifies the entry's inclusion proof, and that the database is consistent with the tree
+//! head that this node saw last.
 
 use quorate_proto::module_sum::SumEntry;
 use quorate_proto::{Digest, ModuleSum};
@@ -17,15 +18,16 @@ use crate::error::describe;
 use crate::git::Direct;
 use crate::services::Services;
 
-/// The key that Go has built in for its default database. Its first part is a hash of the name too, so it fits no other one.
+/// The verifier key of Go's default checksum database, without the database's name. The key ID at its start is a hash that covers the name,
+/// so this key is rejected for any other database.
 const DEFAULT_KEY: &str = "+033de0ae+Ac4zctda0e5eza+HJyk9SxEdh+s3Ux18htTTAD8OuAn8";
 const ANY: &str = "*/*";
 
-/// What the database says about a module.
+/// The result of looking up a module in the checksum database.
 pub(crate) enum Recorded {
-    /// It has this sum.
+    /// The database has this checksum for the module, in the given verified entry.
     Sum(ModuleSum, SumEntry),
-    /// Nothing, for this reason.
+    /// The database was not queried or has no entry. The text gives the reason.
     Nothing(&'static str),
 }
 
@@ -37,7 +39,9 @@ struct Database<'c> {
 }
 
 impl ModuleProxy {
-    /// Looks a module up. An answer that does not verify is an error, because it says nothing about the module.
+    /// Looks up a module in the checksum database that Go's settings select.
+    ///
+    /// A response that fails verification is returned as an error, because it is no evidence for or against the module.
     pub(crate) async fn recorded(&self, Facts { listing, .. }: &Facts, memory_folder: &MemoryFolder) -> Result<Recorded, RegistryError> {
         let settings = self.settings().await;
         if !settings.uses_database(&listing.module.path) {
@@ -86,7 +90,10 @@ impl Database<'_> {
         Ok(Recorded::Sum(sum, SumEntry { database: self.key.name().to_string(), index, tree_size: head.size, root }))
     }
 
-    /// The larger of this tree and the largest one so far, which must have the other at its beginning.
+    /// Checks that `head` is consistent with the largest tree head seen so far, and stores and returns the larger of the two.
+    ///
+    /// Fails unless the smaller tree is a prefix of the larger one. `note` is the signed form of `head`, and `page` is the path of the
+    /// response that contained it.
     async fn advance(&self, head: TreeHead, note: &str, page: &str) -> Result<TreeHead, RegistryError> {
         let name = format!("sumdb-{}", Digest::of(self.key.public()).to_hex());
         let disk = |source| RegistryError::Disk { url: Box::new(self.base.clone()), source };
@@ -108,14 +115,16 @@ impl Database<'_> {
         Ok(head)
     }
 
-    /// Reads a signed tree head. Signatures of other keys are ignored.
+    /// Parses a signed tree head and verifies the database's signature on it. Signatures by other keys are ignored.
     fn head(&self, note: &str) -> Option<TreeHead> {
         let note = SignedNote::parse(note.as_bytes()).ok()?.open(std::slice::from_ref(&self.key)).ok()?;
         let mut lines = note.text().strip_prefix("go.sum database tree\n")?.lines();
         Some(TreeHead { size: lines.next()?.parse().ok()?, root: lines.next()?.parse().ok()? })
     }
 
-    /// The tiles, and the pages that they came from. A partial tile is deleted once there is a full one.
+    /// Fetches the `wanted` Merkle tree tiles, and returns them with the URL paths that were requested.
+    ///
+    /// If a partial tile is missing, the full tile is fetched instead, because the server deletes a partial tile once the full one exists.
     async fn tiles(&self, wanted: impl IntoIterator<Item = TilePath>) -> Result<(MemoryTiles, Vec<String>), RegistryError> {
         let (mut tiles, mut pages) = (MemoryTiles::default(), Vec::new());
         for path in wanted {
@@ -131,7 +140,7 @@ impl Database<'_> {
         Ok((tiles, pages))
     }
 
-    /// The error about the first of these pages. None of them is used again.
+    /// Removes all `pages` from the HTTP cache, so that the invalid responses are not reused. Returns an error that names the first page.
     async fn invalid(&self, pages: &[String], reason: &str) -> RegistryError {
         let urls: Vec<_> = pages.iter().filter_map(|page| below(&self.base, page)).collect();
         for url in &urls {

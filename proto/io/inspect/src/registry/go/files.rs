@@ -7,14 +7,17 @@ use crate::git::repository::{Entry, EntryKind};
 pub(super) const MANIFEST: &str = "go.mod";
 const LICENSE: &str = "LICENSE";
 
-/// The module's folder with a slash at its end, or empty. A major version may have a folder of its own.
+/// Returns the module's directory in the commit with a trailing slash, or an empty string for the repository's root.
+///
+/// A major version such as `v2` lives in `folder/v2/` if that directory has a `go.mod`, and otherwise in `folder/`.
 pub(super) fn base(entries: &[Entry], folder: &str, major: Option<&str>) -> String {
     let base = if folder.is_empty() { String::new() } else { format!("{folder}/") };
     let own = major.map(|major| format!("{base}{major}/"));
     own.filter(|own| entries.iter().any(|entry| entry.path.strip_prefix(own) == Some(MANIFEST))).unwrap_or(base)
 }
 
-/// The files with their paths in the module, in the order of the zip. `manifest` is the text of the module's `go.mod`.
+/// Returns the files that belong in the module's zip, in zip order, each with its path relative to the module's directory `base`.
+/// `manifest` is the text of the module's `go.mod`.
 pub(super) fn of_module(entries: &[Entry], base: &str, manifest: &str) -> Vec<(String, Entry)> {
     let is_file = |entry: &&Entry| matches!(entry.kind, EntryKind::File | EntryKind::Executable);
     let own = || entries.iter().filter(is_file).filter_map(|entry| Some((entry.path.strip_prefix(base)?, entry)));
@@ -42,7 +45,8 @@ fn is_vendored(path: &str, is_recent: bool) -> bool {
     let rest = match (path.strip_prefix("vendor/"), path.find(INNER)) {
         (Some("modules.txt"), _) => return is_recent,
         (Some(rest), _) => rest.as_bytes(),
-        // Before 1.24 Go looked from the wrong place, and the sums of those modules must stay.
+        // Before 1.24, Go skipped the length of `/vendor/` from the start of the path instead of from the match. That bug is reproduced for
+        // modules that declare an older Go version, because their checksums must not change.
         (None, Some(at)) => &path.as_bytes()[if is_recent { at } else { 0 } + INNER.len()..],
         (None, None) => return false,
     };

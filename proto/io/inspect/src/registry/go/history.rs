@@ -1,4 +1,4 @@
-//! Finds out how a module departs from its earlier versions. SPEC build-golang: Track record.
+//! Finds the risk signals of a Go module by comparing it with its earlier versions. SPEC build-golang: Track record.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,35 +21,35 @@ use crate::git::{ChangedFile, Descent, Released, Upstream};
 use crate::release::ARTIFACT_BYTES_MAX;
 use crate::source::ResolveError;
 
-/// Largest file of the predecessor that is read.
+/// The maximum size of a file that is read from git for the comparison with the previous version, in bytes.
 const FILE_BYTES_MAX: u64 = 8 << 20;
 
-/// A module version among the others on its proxy.
+/// A module version together with the earlier versions that its proxy lists.
 pub(super) struct Past<'a> {
     pub(super) modules: &'a ModuleProxy,
     pub(super) listing: &'a Listing,
-    /// The time of its commit, and at the latest now.
+    /// The version's commit time according to the proxy, or the current time if the commit time is unknown or in the future.
     pub(super) at: Timestamp,
     pub(super) predecessors: Option<Predecessors>,
 }
 
-/// What a repository's history shows since the previous version.
+/// The changes that the repository's history shows since the previous version.
 struct History<'a> {
     changes: Changes<'a>,
     new_capabilities: Vec<NewCapability>,
     young_dependencies: Vec<String>,
 }
 
-/// Something that a module's code does for the first time.
+/// A capability, such as network access, that the module's code uses and its previous version did not.
 struct NewCapability {
     capability: Capability,
-    /// The path of a file that does it.
+    /// The path of a file that uses the capability.
     path: String,
-    /// The text in that file which shows it.
+    /// The source text in that file by which the capability was detected.
     text: &'static str,
 }
 
-/// An earlier state of the module in its repository.
+/// The commit of an earlier version of the module.
 struct Earlier {
     commit: String,
     version: String,
@@ -57,12 +57,14 @@ struct Earlier {
 }
 
 impl Past<'_> {
-    /// Finds the risk signals of a module that has no commit. `uncommitted_code` are the paths of its code that no branch or tag has.
+    /// Returns the risk signals of a module whose commit was not found. `uncommitted_code` lists the module's code files whose content is
+    /// on no branch or tag.
     pub(super) fn without_commit(&self, uncommitted_code: Vec<String>) -> TrackRecord {
         self.detect(ModuleCommit::Missing { uncommitted_code })
     }
 
-    /// Finds the risk signals of a module whose commit is `own`. `named` is the commit that its version names.
+    /// Returns the risk signals of a module whose commit is `own`. `named` is the commit that the version's tag or pseudo-version points
+    /// to, which can differ from `own`.
     pub(super) async fn with_commit(
         &self,
         search: &Search<'_>,
@@ -77,7 +79,8 @@ impl Past<'_> {
         };
         let history = match Box::pin(self.read_history(search, own)).await {
             Ok(history) => history,
-            // A refusal may end, so the inspection is tried again. A history that is too large or too slow will stay so.
+            // A temporary failure, such as a refused request, is returned so that the inspection is retried. Retrying does not help if the
+            // history is too large or too slow to fetch, so the next arm reports it as not read.
             Err(ResolveError::Git(error)) if error.is_temporary() && !matches!(error, GitError::TooLong { .. }) => return Err(error.into()),
             Err(
                 ResolveError::Git(GitError::TooLarge { .. } | GitError::TooLong { .. } | GitError::Forge { .. }) | ResolveError::Missing(_),
@@ -104,13 +107,13 @@ impl Past<'_> {
         detect(Observations::GoModule(&module))
     }
 
-    /// Reads what has happened since the previous version. Returns `None` if the repository has no commit of an earlier version.
+    /// Reads the repository's changes since the previous version. Returns `None` if the repository has no commit for an earlier version.
     async fn read_history<'s>(&self, search: &'s Search<'s>, own: &'s Compared<'s>) -> Result<Option<History<'s>>, ResolveError> {
         let earlier = self.earlier(search, own).await?;
         let Some(nearest) = earlier.first() else { return Ok(None) };
         let upstream = search.revisions.upstream().await?;
         let released = Released { commit: &own.commit.id, version: &search.module.version, tag: own.tag.map(|tag| &*tag.name) };
-        // A pseudo-version has no tag, so it cannot be compared with the signatures of earlier tags.
+        // A pseudo-version has no tag of its own. Leave out the earlier tags too, because there is no tag signature to compare with theirs.
         let before = earlier.iter().map(|one| Released {
             commit: &one.commit,
             version: &one.version,
@@ -124,7 +127,8 @@ impl Past<'_> {
         Ok(Some(History { changes, new_capabilities, young_dependencies }))
     }
 
-    /// The requirements that `go.mod` has gained, and that are less than 30 days old.
+    /// Returns the direct dependencies that were added to `go.mod` since the previous version and were less than 30 days old at the time of
+    /// this version.
     async fn young_dependencies(&self, changes: &Changes<'_>) -> Result<Vec<String>, ResolveError> {
         let path = format!("{}{MANIFEST}", changes.own.base);
         let Some(file) = changes.files.iter().find(|file| file.path == path) else { return Ok(Vec::new()) };
@@ -140,13 +144,15 @@ impl Past<'_> {
         self.predecessors.as_ref().map(|predecessors| predecessors.nearest.module.version.clone())
     }
 
-    /// The commits of the predecessors. Empty if there is no predecessor, or if the repository lacks the nearest one.
+    /// Returns the commits of the earlier versions, most recent first. The list is empty if there is no earlier version, or if the
+    /// repository has no commit for the previous one.
     async fn earlier(&self, search: &Search<'_>, own: &Compared<'_>) -> Result<Vec<Earlier>, ResolveError> {
         let Some(predecessors) = &self.predecessors else {
             if !search.module.is_pseudo() {
                 return Ok(Vec::new());
             }
-            // Every commit of a module without tags is a version.
+            // In a module without an earlier tagged version, every commit can be installed as a pseudo-version. So the previous version is
+            // taken to be the commit's ancestor from `SETTLED` (14 days) earlier.
             let settled = self.at.unix_seconds().saturating_sub(SETTLED.as_secs().cast_signed());
             let commit = search.revisions.ancestor_at(&own.commit, settled).await?;
             return Ok(commit.into_iter().map(|commit| Earlier { version: commit[..12].to_owned(), commit, tag: None }).collect());
@@ -161,7 +167,11 @@ impl Past<'_> {
         Ok([nearest].into_iter().chain(further).collect())
     }
 
-    /// The commit that the proxy has stored as the nearest predecessor. Its tag alone proves nothing: a new owner can set any.
+    /// Finds the commit that has the code which the proxy serves for the previous version.
+    ///
+    /// The version's tag alone is not proof, because a new owner of the repository can point it at any commit. The tag is accepted if the
+    /// proxy recorded the same commit, or if the previous version's zip cannot be downloaded or read. Otherwise the commit must contain the
+    /// code in that zip.
     async fn commit_of(
         &self,
         Predecessors { nearest, info, .. }: &Predecessors,
@@ -188,7 +198,7 @@ impl Past<'_> {
     }
 }
 
-/// The files that have changed since the predecessor.
+/// The commits and the changed files between the previous version and this one.
 struct Changes<'a> {
     search: &'a Search<'a>,
     own: &'a Compared<'a>,
@@ -198,7 +208,10 @@ struct Changes<'a> {
 }
 
 impl Changes<'_> {
-    /// What the module's code does for the first time. Reads more than the changed files only if these do anything.
+    /// Returns the capabilities that the module's Go code uses and the previous version did not.
+    ///
+    /// The changed files are scanned first. Unchanged files and the previous contents of changed files are only read if that scan finds a
+    /// capability.
     async fn capabilities(&self) -> Result<Vec<NewCapability>, ResolveError> {
         let (prefix, changed) = (self.search.module.prefix(), self.files.iter().map(|file| &*file.path).collect::<BTreeSet<_>>());
         let (mut new, mut kept) = (BTreeMap::new(), Vec::new());
@@ -230,7 +243,8 @@ impl Changes<'_> {
         Ok(new.into_iter().map(|(capability, (path, text))| NewCapability { capability, path: path.to_owned(), text }).collect())
     }
 
-    /// Adds to a signal the commit that introduced its capability or dependency. The signal stands even if that commit cannot be found.
+    /// Annotates `signal` with the commit that introduced the new capability or young dependency that it reports. If that commit cannot be
+    /// found, the signal is kept without it.
     async fn name_commit(&self, signal: &mut Departure, new_capabilities: &[NewCapability]) -> Result<(), ResolveError> {
         let subject = signal.subject.as_deref().unwrap_or_default();
         let (path, text) = match new_capabilities.iter().find(|found| found.capability.used_in(&found.path) == subject) {
@@ -247,7 +261,7 @@ impl Changes<'_> {
     }
 }
 
-/// The paths of the code files in which a tag and the module differ.
+/// Returns the paths of the code files that differ between the tagged commit and the published module, or exist in only one of them.
 fn differing_code(search: &Search<'_>, tagged: &Compared<'_>) -> Vec<String> {
     let lacking = tagged.lacking.iter().filter(|file| !is_inert(&file.name, &search.archive.content(file))).map(|file| &file.name);
     let further = tagged.files.iter().filter(|(name, _, equal)| equal.is_none() && !is_inert(name, &[])).map(|(name, ..)| name);

@@ -1,4 +1,4 @@
-//! The path and version of a module, and the tag or commit that they name. Does no I/O.
+//! Parses a Go module's path and version, and derives the git tag or commit that the version refers to. Does no I/O.
 
 use quorate_proto::{FileName, Purl};
 use quorate_registries::address::below;
@@ -10,50 +10,56 @@ use crate::release::ChoiceError;
 /// One version of a module.
 #[derive(Clone, Debug)]
 pub struct Module {
+    /// The module path, such as `example.com/demo/v2`.
     pub path: String,
+    /// The version with its leading `v`, such as `v2.1.0`.
     pub version: String,
 }
 
-/// What a version names in a repository.
+/// The git revision that a module version refers to.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Revision<'m> {
-    /// A tag, without the module's folder before it.
+    /// A tag such as `v1.2.3`, without the directory prefix that the tags of a module in a subdirectory have.
     Tag(&'m str),
-    /// The first digits of a commit.
+    /// The abbreviated commit hash of a pseudo-version, which has 12 hex digits.
     Commit(&'m str),
 }
 
 impl Module {
+    /// Reads the module path and version from a package URL. Fails if either is missing or invalid.
     pub fn of(package: &Purl) -> Result<Self, ChoiceError> {
         let path = path_of(package).ok_or_else(|| ChoiceError::NoProject(Box::new(package.clone())))?;
         let version = package.version().filter(|version| order(version).is_some());
         Ok(Self { path, version: version.ok_or_else(|| ChoiceError::NoVersion(Box::new(package.clone())))?.to_owned() })
     }
 
+    /// Returns the file name of the module's zip, such as `v1.2.3.zip`, or `None` if that is not a valid file name.
     pub fn file_name(&self) -> Option<FileName> {
         format!("{}.zip", self.version).parse().ok()
     }
 
-    /// The address of one of its files on a proxy.
+    /// Returns the URL of one of this version's files on `proxy`. `ending` is the file's extension, such as `zip` or `info`.
     pub fn on(&self, proxy: &Url, ending: &str) -> Option<Url> {
         below(proxy, &escaped(&format!("{}/@v/{}.{ending}", self.path, self.version)))
     }
 
-    /// The folder in its zip.
+    /// Returns the prefix of every file name in the module's zip: `PATH@VERSION/`.
     pub fn prefix(&self) -> String {
         format!("{}@{}/", self.path, self.version)
     }
 
-    /// The path without a major version at its end, and that version.
+    /// Splits the major version suffix off the module path. For example, `example.com/demo/v2` gives `example.com/demo` and `Some("v2")`.
     pub fn split_major(&self) -> (&str, Option<&str>) {
         let is_major = |last: &str| last.strip_prefix('v').and_then(|number| number.parse::<u32>().ok()).is_some_and(|number| number > 1);
         self.path.rsplit_once('/').filter(|(_, last)| is_major(last)).map_or((&self.path, None), |(path, major)| (path, Some(major)))
     }
 
+    /// Returns whether the version is a pseudo-version, which refers to a commit instead of a tag.
     pub fn is_pseudo(&self) -> bool {
         matches!(self.revision(), Revision::Commit(_))
     }
 
+    /// Returns the tag or commit that the version refers to. A `+incompatible` suffix is ignored.
     pub fn revision(&self) -> Revision<'_> {
         let version = self.version.trim_end_matches("+incompatible");
         let is_time = |text: &str| text.len() == 14 && text.bytes().all(|byte| byte.is_ascii_digit());
@@ -66,13 +72,13 @@ impl Module {
     }
 }
 
-/// The path of a module, if Go would accept it.
+/// Returns the module path in a package URL, or `None` if it is not a valid Go module path.
 pub fn path_of(package: &Purl) -> Option<String> {
     let is_plain = |part: &str| !part.starts_with(['.', '-']) && part.chars().all(|c| c.is_ascii_alphanumeric() || "-._~".contains(c));
     Some(package.path()).filter(|path| path.split('/').all(is_plain) && path.split('/').next().is_some_and(|host| host.contains('.')))
 }
 
-/// A version as something to compare.
+/// Parses a Go version such as `v1.2.3` into a semantic version that can be ordered. Returns `None` if it is invalid.
 pub fn order(version: &str) -> Option<semver::Version> {
     version.strip_prefix('v')?.parse().ok()
 }

@@ -1,4 +1,4 @@
-//! Fetches the `go-import` page of a module. SPEC build-golang: The commit.
+//! Fetches the web page whose `go-import` meta tag names a module's repository. SPEC build-golang: The commit.
 
 use std::time::Duration;
 
@@ -11,10 +11,13 @@ use url::Url;
 use super::PAGE_BYTES_MAX;
 use crate::notes::Note;
 
-/// Longest time for a page with the status of an error.
+/// The timeout for fetching the body of a page that has an HTTP error status.
 const ANSWER_MAX: Duration = Duration::from_mins(1);
 
-/// Reads a page with `parse`, whatever its status is, as Go does. `None` if the page says nothing, or has failed for a day.
+/// Fetches the page at `url` and parses it with `parse`. As in Go, the body is parsed even if the response has an error status.
+///
+/// Returns `None` if `parse` finds nothing or the request fails permanently. A temporary failure is returned as an error, so that the
+/// caller retries, until the page has been failing for a day. After that, the result is `None` too.
 pub(super) async fn read<T>(
     url: &Url,
     http: &Http,
@@ -24,7 +27,7 @@ pub(super) async fn read<T>(
 ) -> Result<Option<T>, RegistryError> {
     let answer = match http.bytes(url, "text/html", Currency::Latest, PAGE_BYTES_MAX).await {
         Ok(page) => Ok(parse(&String::from_utf8_lossy(&page.bytes))),
-        // This host wants no further request.
+        // The host is rate limiting us, so do not send a second request for the body.
         Err(error @ RegistryError::Status { status: 429, .. }) => Err(error),
         Err(error @ (RegistryError::NotFound { .. } | RegistryError::Status { .. })) => match error_page(url).await {
             Ok(text) => match parse(&text) {
@@ -45,7 +48,8 @@ pub(super) async fn read<T>(
     answer
 }
 
-/// The beginning of a page with any status. [`Http`] drops the pages of errors.
+/// Fetches about the first `PAGE_BYTES_MAX` bytes of a page, whatever its status is. This bypasses [`Http`], which discards the bodies of
+/// error responses.
 async fn error_page(url: &Url) -> Result<String, reqwest::Error> {
     traffic::request();
     let mut response = client(ANSWER_MAX)?.get(url.clone()).send().await?;
@@ -70,7 +74,7 @@ mod tests {
         let _ = rustls::crypto::ring::default_provider().install_default();
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let base = format!("http://{}", listener.local_addr().unwrap());
-        // `/404/text` has that status and its path as the page.
+        // The server takes the status from the path and echoes the path as the body: `/404/text` returns status 404.
         let answer = |uri: Uri| async move { (uri.path()[1..4].parse::<StatusCode>().unwrap(), uri.path().to_owned()) };
         tokio::spawn(async move { axum::serve(listener, axum::Router::new().fallback(answer)).await });
         let folder = tempfile::tempdir().unwrap();
@@ -84,7 +88,7 @@ mod tests {
             ("403/other", 2, "waits"),
             ("403/other", 23, "waits"),
             ("403/other", 24, "none"),
-            // Two short outages are no lasting one.
+            // Two isolated failures that are two days apart do not count as a failure that has lasted for a day.
             ("401/other", 0, "waits"),
             ("401/other", 48, "waits"),
         ] {

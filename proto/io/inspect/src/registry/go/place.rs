@@ -1,4 +1,4 @@
-//! Finds the repository of a module, and the module's folder in it.
+//! Finds the repository of a Go module, and the module's directory in that repository.
 
 use url::{Host, Url};
 
@@ -8,7 +8,9 @@ use crate::git::address::repository;
 use crate::notes::now;
 use crate::source::ResolveError;
 
-/// Beginnings of paths with their repositories on GitHub. A `*` stands for the next part of the path. The first match counts.
+/// Well-known module path prefixes, each with its repository on GitHub. The first match wins.
+///
+/// A `*` matches one path segment, which replaces the `*` in the repository's name.
 const KNOWN: [(&str, &str); 26] = [
     ("cloud.google.com/go", "googleapis/google-cloud-go"),
     ("dario.cat/*", "darccio/*"),
@@ -37,19 +39,20 @@ const KNOWN: [(&str, &str); 26] = [
     ("rsc.io/*", "rsc/*"),
     ("sigs.k8s.io/*", "kubernetes-sigs/*"),
 ];
-/// Most parts of a path that may name a repository, where groups have subgroups.
+/// The maximum number of leading path segments that are tried as a repository URL. Hosts with nested groups, such as GitLab, need more than
+/// the usual three.
 const PARTS_MAX: usize = 6;
 
-/// Where a module may be.
+/// A candidate location of a module's source: a repository and a directory in it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Place {
     pub(super) repository: String,
-    /// The folder, without one for the major version. The module's tags begin with it.
+    /// The module's directory, without a major version subdirectory such as `v2`. It is also the prefix of the module's tags.
     pub(super) folder: String,
     pub(super) told_by: ToldBy,
 }
 
-/// What names a repository.
+/// The source from which the URL of a module's repository was taken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ToldBy {
     Path,
@@ -72,7 +75,7 @@ impl ToldBy {
 }
 
 impl ModuleProxy {
-    /// The places of a module, best first. `path` has no major version.
+    /// Returns the candidate locations of a module's source, most likely first. `path` is the module path without its major version suffix.
     pub(super) async fn places(&self, path: &str, info: &Info) -> Result<Vec<Place>, ResolveError> {
         let mut places = known(path);
         if places.is_empty() && self.services.git.direct == Direct::Clone {
@@ -91,7 +94,7 @@ impl ModuleProxy {
     }
 }
 
-/// The places that the path alone tells.
+/// Returns the locations that follow from the module path alone, without a network request.
 fn known(path: &str) -> Vec<Place> {
     let parts: Vec<_> = path.split('/').collect();
     let place = |address: &str, length: usize, told_by| {
@@ -115,7 +118,7 @@ fn known(path: &str) -> Vec<Place> {
     places
 }
 
-/// Reads `<meta name="go-import" content="PREFIX git ADDRESS [FOLDER]">`.
+/// Returns the location of the module `path` according to the page's `<meta name="go-import" content="PREFIX git URL [DIRECTORY]">` tag.
 fn imported(page: &str, path: &str) -> Option<Place> {
     let tags = page.split("<meta").skip(1).filter_map(|rest| rest.split('>').next()).filter(|tag| tag.contains("go-import"));
     tags.filter_map(|tag| tag.split_once("content=")?.1.split(['"', '\'']).nth(1)).find_map(|content| {

@@ -1,4 +1,4 @@
-//! Finds the commit whose files are those of a published module: by its tag or pseudo-version, and else by its contents.
+//! Finds the commit whose files match a published Go module: first by the version's tag or pseudo-version, and then by file contents.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -10,34 +10,39 @@ use super::module::{Module, Revision};
 use crate::git::repository::{Commit, Entry, GitError, Tag};
 use crate::git::{PublishedMember, Revisions};
 
-/// Most rounds of the search by content, and the contents that one round looks for.
+/// The maximum number of rounds in the search by content.
 const ROUNDS_MAX: usize = 4;
+/// The maximum number of blobs whose commits are looked up in one round.
 const CONTENTS_MAX: usize = 3;
 
-/// The search in one repository.
+/// A search for a module's commit in one repository.
 pub(super) struct Search<'a> {
     pub(super) module: &'a Module,
     pub(super) archive: &'a Archive,
     pub(super) revisions: &'a Revisions,
-    /// The module's folder, without one for the major version.
+    /// The module's directory, without a major version subdirectory such as `v2`.
     pub(super) folder: &'a str,
 }
 
-/// A commit, held against the published files.
+/// The result of comparing one commit with the files of the published module.
 pub(super) struct Compared<'a> {
     pub(super) commit: Commit,
     pub(super) found_by: FoundBy,
     pub(super) tag: Option<&'a Tag>,
-    /// The module's folder with a slash at its end, or empty.
+    /// The module's directory in the commit with a trailing slash, or an empty string for the repository's root.
     pub(super) base: String,
-    /// The module's files in the commit, each with its full name and with the published file if that is equal.
+    /// The files that Go would pack from this commit. Each has its full name in the zip, its git tree entry, and the published file if the
+    /// two have the same content.
     pub(super) files: Vec<(String, Entry, Option<&'a File>)>,
-    /// The published files that it lacks, or has with another content.
+    /// The published files that are missing from the commit or have different content there.
     pub(super) lacking: Vec<&'a File>,
 }
 
 impl Compared<'_> {
-    /// Zero if the commit gives exactly the published files. Lacking one weighs more than any number of further ones.
+    /// Measures how much the commit differs from the published module. `(0, 0)` is an exact match.
+    ///
+    /// The first number counts the published files without a match in the commit, and the second counts the commit's files without a match
+    /// in the module. Tuples compare in order, so one unmatched published file outweighs any number of extra files in the commit.
     pub(super) fn distance(&self) -> (usize, usize) {
         (self.lacking.len(), self.files.iter().filter(|(.., equal)| equal.is_none()).count())
     }
@@ -48,7 +53,7 @@ impl Compared<'_> {
 }
 
 impl<'a> Search<'a> {
-    /// The commit that the version names.
+    /// Compares the module with the commit that its tag or pseudo-version points to. Returns `None` if that tag or commit does not exist.
     pub(super) async fn named(&self) -> Result<Option<Compared<'a>>, GitError> {
         let (commit, by, tag) = match self.module.revision() {
             Revision::Commit(digits) => (self.revisions.own_commit(digits).await?, FoundBy::PublisherCommit, None),
@@ -61,7 +66,10 @@ impl<'a> Search<'a> {
         Ok(Some(Compared { tag, ..self.compare(commit, by).await? }))
     }
 
-    /// The nearest commit of a branch or tag, if it is nearer than `best`. `time` is that of the commit, as the proxy says.
+    /// Searches all branches and tags for the commit that is most similar to the module. Returns `None` if no commit is closer than `best`.
+    ///
+    /// The search starts with the commits made at `time`, the commit time that the proxy reports. Each later round adds the commits that
+    /// add or remove the content of a published file that is still unmatched.
     pub(super) async fn by_content(&self, best: Option<&Compared<'a>>, time: Option<i64>) -> Result<Option<Compared<'a>>, GitError> {
         let (mut nearest, mut seen) = (None::<Compared<'a>>, BTreeSet::new());
         let mut commits = if let Some(time) = time { self.revisions.made_at(time).await? } else { Vec::new() };
@@ -84,13 +92,16 @@ impl<'a> Search<'a> {
         Ok(nearest)
     }
 
-    /// The tag of a version in the module's folder.
+    /// Returns the git tag for `version`. For a module in a subdirectory, the tag is `DIRECTORY/VERSION`.
     pub(super) fn tag_of(&self, version: &str) -> Option<&'a Tag> {
         let wanted = (self.folder, version.trim_end_matches("+incompatible"));
         self.revisions.tags.iter().find(|tag| tag.name.rsplit_once('/').unwrap_or(("", &tag.name)) == wanted)
     }
 
-    /// Compares by git's names of the contents, which needs none of them.
+    /// Compares the files of `commit` with the published module.
+    ///
+    /// Files are compared by git blob ID, so their contents usually do not have to be fetched. The exceptions are a `go.mod` that differs
+    /// and files that `.gitattributes` may convert.
     pub(super) async fn compare(&self, commit: Commit, found_by: FoundBy) -> Result<Compared<'a>, GitError> {
         let entries = self.revisions.repository().entries(&commit.id).await?;
         let (base, prefix) = (files::base(&entries, self.folder, self.module.split_major().1), self.module.prefix());
@@ -118,14 +129,16 @@ impl<'a> Search<'a> {
         Ok(Compared { commit, found_by, tag: None, base, files, lacking })
     }
 
-    /// Whether attributes may have made the published file of the commit's: by `eol`, `ident` or an encoding.
+    /// Returns whether the published `file` could be the commit's `entry` after a `.gitattributes` conversion: `eol`, `ident` or
+    /// `working-tree-encoding`.
     fn may_be_converted(&self, file: &File, entry: &Entry) -> bool {
         let content = self.archive.content(file);
         let has = |text: &[u8]| memchr::memmem::find(&content, text).is_some();
         PublishedMember::of("", &content, false).lf_blob.as_ref() == Some(&entry.id) || has(b"$Id: ") || has(b"\n\0") || has(b"\0\n")
     }
 
-    /// Marks the files as equal that git writes out as they were published.
+    /// Checks out `files` with the commit's `.gitattributes` applied, and marks each file as equal if the result matches the published
+    /// file.
     async fn convert(&self, commit: &Commit, files: Vec<(&'a File, &Entry, &mut Option<&'a File>)>) -> Result<(), GitError> {
         if files.is_empty() {
             return Ok(());

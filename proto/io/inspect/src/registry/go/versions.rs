@@ -1,6 +1,6 @@
-//! Asks a proxy for the earlier versions of a module, and for the age of the modules that it requires.
+//! Queries a Go module proxy for the earlier versions of a module, and for the age of its dependencies.
 //!
-//! A proxy's times are those of commits. It does not say when it first served a version.
+//! All times here are commit times, because a proxy does not report when it first served a version.
 
 use std::collections::BTreeSet;
 
@@ -16,24 +16,29 @@ use super::files::MANIFEST;
 use super::module::{Module, order};
 use super::{Info, Listing, ModuleProxy, PAGE_BYTES_MAX};
 
-/// The places among the lower versions, nearest first, whose times are asked for. The steps grow, so that no burst uses them up.
+/// The positions in the list of lower versions, newest first, whose times are requested from the proxy.
+///
+/// The gaps grow, so that the search gets past a burst of recent releases with few requests.
 const PROBES: [usize; 14] = [0, 1, 2, 3, 4, 6, 9, 14, 22, 35, 60, 120, 300, 1000];
-/// How many versions before the predecessor show its habits.
+/// The number of versions before the previous one that are used to learn the project's usual practice, such as signing its tags.
 const FURTHER_MAX: usize = 2;
-/// Most new requirements that are looked up. Further ones count as young.
+/// The maximum number of new dependencies whose age is looked up. Any further ones are assumed to be young.
 const REQUIREMENTS_MAX: usize = 32;
 
-/// The versions that a module is held against.
+/// The earlier versions that a module version is compared with.
 pub(super) struct Predecessors {
     pub(super) nearest: Listing,
-    /// What the proxy says about the nearest one.
+    /// The proxy's `.info` response for `nearest`.
     pub(super) info: Info,
-    /// The versions before it, the nearest first.
+    /// The versions that precede `nearest`, newest first.
     pub(super) further: Vec<String>,
 }
 
 impl ModuleProxy {
-    /// The nearest lower version that had settled at `at`, or else the lowest one. `None` if the proxy lists no lower version.
+    /// Selects the earlier versions to compare `own` with. Returns `None` if the proxy serves no lower version.
+    ///
+    /// The previous version is the highest lower version, among those at the `PROBES` positions, that was at least `SETTLED` (14 days) old
+    /// at the time `at`. If none is that old, the lowest version is used.
     pub(super) async fn predecessors(&self, own: &Listing, at: Timestamp) -> Result<Option<Predecessors>, RegistryError> {
         let Some(order) = order(&own.module.version) else { return Ok(None) };
         let mut lower = self.versions(&own.module.path, &own.proxy).await?;
@@ -56,14 +61,16 @@ impl ModuleProxy {
         Ok(found)
     }
 
-    /// The paths that the `go.mod` in `manifests[1]` requires directly, that `manifests[0]` lacks, and that were young at `at`.
+    /// Returns the paths of the newly added direct dependencies that were less than `YOUNG` (30 days) old at the time `at`.
+    ///
+    /// `manifests` holds the text of the previous `go.mod` and of the current one, in that order.
     pub(super) async fn young_requirements(
         &self,
         own: &Listing,
         manifests: [&str; 2],
         at: Timestamp,
     ) -> Result<Vec<String>, RegistryError> {
-        // Whoever owns a path also owns its major versions, and the paths below it.
+        // Another major version of a known module, or a module below its path, is not a new dependency, because it has the same owner.
         let before = requirements(manifests[0].lines());
         let known: BTreeSet<_> = before.iter().chain([&own.module]).map(|module| format!("{}/", module.split_major().0)).collect();
         let mut new = requirements(manifests[1].lines().filter(|line| !line.trim_end().ends_with("// indirect")));
@@ -78,7 +85,7 @@ impl ModuleProxy {
         Ok(young)
     }
 
-    /// The earlier of the times of a version and of the module's lowest one.
+    /// Estimates when a module first appeared: the time of the required version or of the module's lowest version, whichever is earlier.
     async fn first_time(&self, module: &Module, proxy: &Url) -> Result<Option<Timestamp>, RegistryError> {
         let lowest = self.versions(&module.path, proxy).await?.first().map(|version| format!("v{version}"));
         let mut times = Vec::new();
@@ -88,7 +95,7 @@ impl ModuleProxy {
         Ok(times.into_iter().min())
     }
 
-    /// The tagged versions of a module, the lowest first.
+    /// Returns the tagged versions that the proxy lists for a module, in ascending order.
     pub(super) async fn versions(&self, path: &str, proxy: &Url) -> Result<Vec<semver::Version>, RegistryError> {
         let Some(url) = below(proxy, &format!("{}/@v/list", escaped(path))) else { return Ok(Vec::new()) };
         let Some(page) = served(self.services.http.bytes(&url, "text/plain", Currency::Latest, PAGE_BYTES_MAX).await)? else {
@@ -101,7 +108,7 @@ impl ModuleProxy {
         Ok(versions.into_iter().collect())
     }
 
-    /// A version with what the proxy says about it. `None` if the proxy does not serve it.
+    /// Fetches the `.info` file of a module version. Returns `None` if the proxy does not serve that version.
     async fn listed(&self, module: Module, proxy: &Url) -> Result<Option<(Listing, Info)>, RegistryError> {
         let Some(zip) = module.on(proxy, "zip") else { return Ok(None) };
         let listing = Listing { module, proxy: proxy.clone(), zip };
@@ -109,7 +116,7 @@ impl ModuleProxy {
     }
 }
 
-/// Turns a proxy's lasting refusal into `None`.
+/// Converts a permanent error from the proxy, such as "not found", into `None`. Temporary errors are passed on.
 pub(super) fn served<T>(answer: Result<T, RegistryError>) -> Result<Option<T>, RegistryError> {
     match answer {
         Err(error) if !error.is_temporary() => Ok(None),
@@ -117,7 +124,7 @@ pub(super) fn served<T>(answer: Result<T, RegistryError>) -> Result<Option<T>, R
     }
 }
 
-/// The modules that these lines of a `go.mod` require. Its replacements do not apply to those who use the module.
+/// Returns the modules that these `go.mod` lines require. `replace` directives are ignored, because they do not apply to a module's users.
 fn requirements<'a>(lines: impl Iterator<Item = &'a str>) -> Vec<Module> {
     let is_replacement = |line: &&str| line.split("//").next().is_some_and(|directive| directive.contains("=>"));
     let text = lines.filter(|line| !is_replacement(line)).collect::<Vec<_>>().join("\n");

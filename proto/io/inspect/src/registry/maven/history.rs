@@ -1,4 +1,6 @@
-//! Chooses the earlier releases of an artifact. A repository tells the time of each only when it is asked for its file.
+//! Selects the earlier releases of a Maven artifact to compare a release with.
+//!
+//! Only a sample is listed, because a Maven repository needs one request per release to reveal its publication time.
 
 use std::cmp::Ordering;
 use std::sync::Arc;
@@ -19,9 +21,13 @@ use crate::release::Release;
 use crate::source::Candidate;
 use crate::source::ResolveError;
 
-/// The nearest releases that are always listed. Behind them the steps double, until one is a year older.
+/// The number of immediately preceding releases that are always listed.
+///
+/// Beyond those, only the 4th, 8th, 16th and so on and the very first release are listed, until one is a year older than the inspected
+/// release.
 const NEAREST: usize = 3;
-/// The releases that are listed if the repository has no times. The lowest one establishes the address.
+/// The number of preceding releases that are listed if the Maven repository reports no publication times. The oldest of them determines
+/// which source repository is considered established.
 const UNDATED: usize = 2;
 
 impl PackageRegistry for MavenRepository {
@@ -69,7 +75,7 @@ impl PackageRegistry for MavenRepository {
     }
 
     async fn age_of(&self, release: &Release<Facts>, dependency: &Field) -> Result<NameAge, ListError> {
-        // Only a parent's POM could say what such a name stands for.
+        // The name contains an unresolved property that only a parent POM could define, so its age cannot be looked up.
         if dependency.name.contains("${") {
             return Ok(NameAge::Undated);
         }

@@ -1,4 +1,6 @@
-//! Reads from a published file how it was built. The uploader wrote all of it, so it only chooses among harmless settings.
+//! Reads the facts that show how a published jar or POM was built.
+//!
+//! The uploader controls all of these values, so they are only used to choose among harmless build settings.
 
 use std::fs::File;
 use std::io::Read as _;
@@ -16,34 +18,40 @@ use zip::{ExtraField, ZipArchive};
 use super::Part;
 use crate::git::{MEMBERS_BYTES_MAX, MEMBERS_MAX, PublishedMember};
 
-/// Time zones are up to 14 hours from UTC, in steps of a quarter of an hour. A zip's own times have steps of two seconds.
+/// The largest offset of a time zone from UTC, in seconds.
 const ZONE_SECONDS_MAX: i64 = 14 * 3600;
+/// Time zone offsets are multiples of a quarter of an hour. `zone` allows an error of two seconds, the resolution of zip timestamps.
 const ZONE_STEP: i64 = 900;
-/// The format of the class files of Java 0.
+/// The difference between a class file's major version and its Java version. For example, Java 8 writes major version 52.
 const FORMAT_BASE: u16 = 44;
 
-/// Facts from the bytes of a published file.
+/// The facts that were read from a published jar or POM.
 #[derive(Clone, Debug, Default)]
 pub struct Published {
-    /// The JDK's version as far as it is stated, such as `17` or `8.0.281`.
+    /// The JDK version that the jar's manifest states, which can be partial, such as `17` or `8.0.281`.
     pub jdk: Option<String>,
-    /// The oldest JDK that can compile its classes.
+    /// The oldest major version of the JDK that can produce the jar's class files.
     pub jdk_min: u16,
+    /// The version of Maven that built the jar, if its manifest or `pom.properties` states it.
     pub maven: Option<String>,
-    /// Seconds by which the publisher's clock was ahead of UTC.
+    /// The offset of the publisher's time zone from UTC in seconds, or `None` if it is zero or unknown.
     pub zone: Option<i64>,
+    /// The publisher's umask, inferred from the mode of a class or source file in the jar.
     pub umask: Option<u32>,
-    /// Whether its sources were checked out with CR LF, and whether Java wrote lines so.
+    /// Whether the sources were checked out with CRLF line endings, judging by the POM.
     pub has_crlf: bool,
+    /// Whether the publisher's JVM used CRLF as its line separator, judging by the generated `pom.properties`.
     pub writes_crlf: bool,
-    /// Whether its manifest was made from an earlier one.
+    /// Whether the jar's manifest has `Originally-Created-By`, which shows that the build packed the jar a second time.
     pub was_packed_twice: bool,
-    /// The members that may be files of the repository.
+    /// The source files in the jar, which the commit search compares with the files in git.
     pub members: Vec<PublishedMember>,
 }
 
 impl Published {
-    /// An unreadable file gives no facts. `stamp` is the time that its POM gives all members.
+    /// Reads the facts from the file at `path`. An unreadable file gives the default facts.
+    ///
+    /// `stamp` is the POM's `project.build.outputTimestamp` in Unix seconds, which the build sets as the time of every jar entry.
     pub fn read(path: &Path, part: Option<Part>, stamp: Option<i64>) -> Self {
         let mut own = Self::default();
         if part == Some(Part::Pom) {
@@ -95,7 +103,7 @@ impl Published {
     }
 }
 
-/// Writes `1.8.0_281` as `8.0.281`.
+/// Converts a legacy JDK version such as `1.8.0_281` to the modern form, `8.0.281`.
 pub fn jdk_version(text: &str) -> String {
     text.strip_prefix("1.").unwrap_or(text).replace('_', ".")
 }

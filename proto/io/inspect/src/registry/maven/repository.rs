@@ -1,4 +1,4 @@
-//! Reads a Maven repository: the files of a release, its POM with the parents, and the versions of an artifact.
+//! Reads from a Maven repository: the files of a release, its POM and parent POMs, and the versions of an artifact.
 
 use quorate_proto::version::{VersionOrder, list_order};
 use quorate_proto::{Digest, Purl, Timestamp};
@@ -12,32 +12,38 @@ use url::Url;
 
 use crate::release::ChoiceError;
 
+/// The name of the file in which a Maven repository lists the versions of an artifact.
 pub const METADATA: &str = "maven-metadata.xml";
 const PARENTS_MAX: usize = 12;
 const SHA1_BYTES_MAX: u64 = 4 << 10;
 
+/// A client for one Maven repository.
 #[derive(Clone, Debug)]
 pub struct Repository {
-    /// Ends in a slash.
+    /// The repository's base URL, which ends in a slash.
     pub base: Url,
+    /// The HTTP client for requests to the repository.
     pub http: Http,
 }
 
-/// What the POM of a release and its parents say.
+/// The metadata from a release's POM and its parent POMs.
 #[derive(Clone, Debug, Default)]
 pub struct Description {
+    /// The release's own POM.
     pub pom: Pom,
-    /// The artifacts of the parents, the nearest first.
+    /// The artifact IDs of the parent POMs, starting with the direct parent.
     pub parents: Vec<String>,
-    /// Those of the nearest POM that names any.
+    /// The source repository URLs from the release's POM or, if it names none, from the closest parent POM of the same project that does.
     pub repositories: Vec<String>,
-    /// The profiles that are named as those for a release are.
+    /// The IDs of the profiles whose names suggest that they are for releases: `release`, `release-*` and `*-release`.
     pub release_profiles: Vec<String>,
     /// `project.build.outputTimestamp`, in Unix seconds.
     pub output_timestamp: Option<i64>,
 }
 
 impl Repository {
+    /// Returns the URL of the release's file whose name ends in `ending`, such as `.jar`. Returns `None` if the URL would not be below the
+    /// repository's base URL.
     pub fn address(&self, release: &Coordinates, ending: &str) -> Option<Url> {
         below(&self.base, &release.path(ending))
     }
@@ -47,6 +53,9 @@ impl Repository {
             .ok_or_else(|| RegistryError::Malformed { url: Box::new(self.base.clone()), reason: format!("{path:?} is not in it") })
     }
 
+    /// Fetches the release's POM and its parent POMs, and merges their metadata.
+    ///
+    /// A parent that is permanently unavailable ends the chain of parents. A temporary failure is returned as an error.
     pub async fn describe(&self, release: &Coordinates) -> Result<Description, RegistryError> {
         let mut poms = vec![self.pom(release).await?];
         while let Some(parent) = poms.last().and_then(|pom| pom.parent.clone()).filter(|_| poms.len() <= PARENTS_MAX) {
@@ -60,7 +69,8 @@ impl Repository {
         let mut release_profiles: Vec<_> = poms.iter().flat_map(|pom| pom.profiles.clone()).filter(|id| is_for_release(id)).collect();
         release_profiles.sort_unstable();
         release_profiles.dedup();
-        // The repository of an organisation's parent POM has none of its projects.
+        // Ignore the URLs in an organisation-wide parent POM, because that POM's source repository does not contain the projects that
+        // inherit from it.
         let is_of_project = |pom: &&Pom| pom.own == poms[0].own || pom.own.version == release.version || !pom.modules.is_empty();
         Ok(Description {
             parents: poms[1..].iter().map(|pom| pom.own.artifact.clone()).collect(),
@@ -84,10 +94,11 @@ impl Repository {
         }
     }
 
-    /// Downloads a file, and checks it against the SHA-1 beside it. A cached file with that SHA-1 is not downloaded again.
+    /// Downloads a file, and verifies it against the `.sha1` file next to it, if there is one. A cached file with that SHA-1 is not
+    /// downloaded again.
     pub async fn download(&self, release: &Coordinates, ending: &str, limit: u64, cache: &Cache) -> Result<Download, RegistryError> {
         let (url, beside) = (self.url(&release.path(ending))?, self.url(&release.path(&format!("{ending}.sha1")))?);
-        // The server confirms the checksum each time. An old copy would hide a file that was replaced.
+        // Always revalidate the checksum with the server, because a stale copy would hide that the file was replaced.
         let integrity = match self.http.bytes(&beside, "*/*", Currency::Now, SHA1_BYTES_MAX).await {
             Ok(body) => Integrity::parse("", String::from_utf8_lossy(&body.bytes).split_whitespace().next()),
             Err(RegistryError::NotFound { .. }) => Integrity::default(),
@@ -96,12 +107,13 @@ impl Repository {
         if ending == ".pom" {
             return self.download_pom(url, &integrity, cache).await;
         }
-        // A publisher can make two files with one SHA-1, so a file stands only for its own address.
+        // Include the URL in the cache key. A publisher can craft two files with the same SHA-1, so a cached file must not be reused for
+        // another URL.
         let family = format!("maven-{}", Digest::of(url.as_str().as_bytes()).to_hex());
         self.http.download_checked(&url, &integrity, &family, limit, cache).await
     }
 
-    /// Fetches a POM as a page, because a download of XML is taken for an error page.
+    /// Downloads a POM through the API for metadata pages, because the API for file downloads rejects XML as a probable error page.
     async fn download_pom(&self, url: Url, integrity: &Integrity, cache: &Cache) -> Result<Download, RegistryError> {
         let disk = |source| RegistryError::Disk { url: Box::new(url.clone()), source };
         let bytes = self.http.lasting(&url, POM_BYTES_MAX).await?;
@@ -113,12 +125,13 @@ impl Repository {
         Ok(Download { path, digest, size_bytes: bytes.len() as u64 })
     }
 
-    /// The `Last-Modified` of a file, which is the only time of upload that a repository has.
+    /// Returns a file's `Last-Modified` time, which is the only upload time that a Maven repository provides.
     pub async fn uploaded_at(&self, release: &Coordinates, ending: &str) -> Result<Option<Timestamp>, RegistryError> {
         self.http.modified_at(&self.url(&release.path(ending))?).await
     }
 
-    /// The releases of an artifact, the lowest first. A repository need not list them.
+    /// Returns the release versions of an artifact in ascending order. The list is empty if the repository has no `maven-metadata.xml` for
+    /// the artifact, which is optional.
     pub async fn versions(&self, artifact: &Coordinates) -> Result<Vec<String>, RegistryError> {
         let url = self.url(&(artifact.folder() + METADATA))?;
         match self.http.bytes(&url, "*/*", Currency::Latest, POM_BYTES_MAX).await {
@@ -132,7 +145,8 @@ impl Repository {
     }
 }
 
-/// Reads the releases in a `maven-metadata.xml`, the lowest first.
+/// Parses the versions in a `maven-metadata.xml`, and returns them in ascending order without snapshots. Returns `None` if the document is
+/// invalid.
 pub fn versions_in(bytes: &[u8]) -> Option<Vec<String>> {
     let text = String::from_utf8_lossy(bytes);
     let document = roxmltree::Document::parse(&text).ok().filter(|document| document.root_element().tag_name().name() == "metadata")?;
@@ -144,7 +158,7 @@ pub fn versions_in(bytes: &[u8]) -> Option<Vec<String>> {
     Some(versions)
 }
 
-/// Orders versions by their numbers, and those with equal numbers by the rest. Pre-releases come first.
+/// Compares two versions by their leading numbers. If those are equal, a pre-release sorts first, and then the remaining text decides.
 pub fn compare(one: &str, other: &str) -> std::cmp::Ordering {
     let key = |version: &str| {
         let numbers = version.split(|c: char| !c.is_ascii_digit() && c != '.').next().unwrap_or_default();
@@ -153,6 +167,7 @@ pub fn compare(one: &str, other: &str) -> std::cmp::Ordering {
     key(one).cmp(&key(other)).then_with(|| list_order(Some(VersionOrder::Pep440), one, other))
 }
 
+/// Returns whether a version has a pre-release qualifier, such as `alpha`, `M1` or `rc2`.
 pub fn is_prerelease(version: &str) -> bool {
     let version = version.to_ascii_lowercase();
     version
@@ -164,16 +179,19 @@ fn is_for_release(profile: &str) -> bool {
     is_plain(profile) && (profile == "release" || profile.ends_with("-release") || profile.starts_with("release-"))
 }
 
+/// Returns whether `text` is safe to use as a path segment: it starts with an ASCII letter or digit, and has only those and `._-+`.
 pub fn is_plain(text: &str) -> bool {
     text.starts_with(|c: char| c.is_ascii_alphanumeric()) && text.chars().all(|c| c.is_ascii_alphanumeric() || "._-+".contains(c))
 }
 
+/// Returns the Maven coordinates in a package URL. Fails if the name or version is invalid, or if the version is missing or a snapshot.
 pub fn release_of(package: &Purl) -> Result<Coordinates, ChoiceError> {
     let artifact = artifact_of(package).ok_or_else(|| ChoiceError::NoProject(Box::new(package.clone())))?;
     let version = package.version().filter(|version| is_plain(version) && !version.ends_with("-SNAPSHOT"));
     Ok(artifact.at(version.ok_or_else(|| ChoiceError::NoVersion(Box::new(package.clone())))?))
 }
 
+/// Returns the group and artifact ID in a package URL, with an empty version. Returns `None` if either is invalid.
 pub fn artifact_of(package: &Purl) -> Option<Coordinates> {
     let (group, artifact) = (package.namespace(), package.name().to_owned());
     (group.split('.').all(is_plain) && is_plain(&artifact)).then_some(Coordinates { group, artifact, version: String::new() })

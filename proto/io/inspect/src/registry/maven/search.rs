@@ -1,14 +1,15 @@
-//! Finds the repository that a POM names, and recognises a release among the POMs of a commit.
+//! Extracts source repository URLs from a POM, and recognises the POM of a release among the files of a commit.
 
 use quorate_rules::packaging::maven::pom::{Coordinates, GRADLE, POM, Pom, filled, may_be};
 
 use crate::git::address::repository;
 use crate::git::{ManifestRule, Named};
 
-/// Apache's own git servers. GitHub has their repositories under the same names.
+/// The URL prefixes of Apache's own git servers. Their repositories are mirrored on GitHub under the same names.
 const APACHE: [&str; 2] = ["gitbox.apache.org/repos/asf", "git-wip-us.apache.org/repos/asf"];
 
-/// Finds the release in the POMs of a commit. A tree of Gradle may be any package.
+/// Recognises a release by the coordinates in a commit's POMs. Gradle build files are not parsed, so a directory that has one could contain
+/// any package.
 impl ManifestRule for Coordinates {
     fn files(&self) -> &[&str] {
         &[POM, GRADLE[0], GRADLE[1]]
@@ -22,12 +23,12 @@ impl ManifestRule for Coordinates {
         let [group, artifact] = [&own.group, &own.artifact].map(|text| filled(text, &properties));
         let is_own = may_be(&group, &self.group) && may_be(&artifact, &self.artifact) && !artifact.starts_with('$');
         let name = if is_own { self.artifact.clone() } else { format!("{group}:{artifact}") };
-        // The command line sets such a version.
+        // A version that still contains a `${...}` property is set on the command line, so it is treated as unknown.
         Some(Named { name: Some(name), version: Some(own.version).filter(|version| !version.contains("${")) })
     }
 }
 
-/// The repositories that a POM names, the best first.
+/// Returns the source repository URLs that a POM names, most likely first.
 pub(super) fn repositories(pom: &Pom) -> Vec<String> {
     let mut all: Vec<_> = pom.addresses.iter().filter_map(|text| repository_in(text)).collect();
     all.dedup_by(|one, other| one.eq_ignore_ascii_case(other));
@@ -43,7 +44,7 @@ fn repository_in(text: &str) -> Option<String> {
             name.trim_start_matches("?p=").trim_start_matches('/').split(';').next()?
         ));
     }
-    // As in `git@forge:owner/name`, also behind `ssh://`.
+    // Strip the user from an SSH URL such as `git@host:owner/name`, with or without a leading `ssh://`.
     let rest = rest.split_once('@').map_or(rest, |(_, rest)| rest);
     repository(&format!("https://{rest}")).or_else(|| repository(&format!("https://{}", rest.replacen(':', "/", 1))))
 }

@@ -53,7 +53,8 @@ impl PackageRegistry for NpmRegistry {
                 file: Listed { file: listing.file.clone(), view, refusal: None, listing },
             }
         });
-        // The registry keeps the times of unpublished versions.
+        // The registry keeps a version's publication time after the version is unpublished, so a time without a version reveals a deleted
+        // release.
         let mut earlier = packument.times.iter().filter(|(_, at)| Some(**at) < release.registry.published_at);
         let has_deleted = earlier.any(|(text, _)| version(text).is_some() && !packument.versions.contains_key(text));
         Ok(ReleaseList { others: others.collect(), is_prerelease: !own.pre.is_empty(), has_deleted })

@@ -1,4 +1,4 @@
-//! Reads facts about an npm release: each version has one tarball.
+//! Reads the facts about an npm release from the packument and from the release's only tarball.
 
 pub mod archive;
 
@@ -22,46 +22,46 @@ use crate::release::ChoiceError;
 pub use archive::read_members;
 pub use archive::{Archive, GzipHeader, Member, manifest, read_archive};
 
-/// Most repository addresses to try.
+/// The maximum number of repository URLs that are taken from a package's metadata.
 const REPOSITORIES_MAX: usize = 4;
 
 /// Facts about how a published tarball was made.
 #[derive(Clone, Debug)]
 pub struct Facts {
-    /// The package.
+    /// The package's name.
     pub name: PackageName,
     /// The version.
     pub version: Version,
     /// The commit that the publisher had checked out, if the registry names it.
     pub git_head: Option<String>,
-    /// The npm version of the publisher, if the registry names it.
+    /// The version of npm that the publisher used, if the registry records it.
     pub npm_version: Option<Version>,
-    /// The node version of the publisher, if the registry names it.
+    /// The version of Node.js that the publisher used, if the registry records it.
     pub node_version: Option<Version>,
-    /// Possible addresses of the repository, best first.
+    /// The candidate URLs of the source repository, most likely first.
     pub repositories: Vec<String>,
-    /// The repository address in the newest release.
+    /// The repository URL in the metadata of the `latest` release.
     pub later_repository: Option<String>,
-    /// The package's folder in the repository, if the publisher names one.
+    /// The package's directory in the repository, from `repository.directory`.
     pub directory: Option<String>,
-    /// The publisher's attestations of the tarball.
+    /// A reference to the publisher's attestations for the tarball, if the registry has any.
     pub attestation: Option<Attestation>,
-    /// The scripts and dependencies of the registry's entry that the tarball lacks.
+    /// The scripts and dependencies that the registry's metadata lists but the tarball's `package.json` does not.
     pub only_indexed: Vec<Field>,
-    /// Facts from the published bytes.
+    /// The facts that were read from the tarball.
     pub archive: Archive,
 }
 
-/// One version in the registry's document.
+/// One version of a package, as listed in its packument (the registry's metadata document for the package).
 #[derive(Clone, Debug)]
 pub struct Published {
-    /// The package.
+    /// The package's name.
     pub name: PackageName,
     /// The version.
     pub version: Version,
-    /// Its entry in the document.
+    /// The version's entry in the packument.
     pub entry: Entry,
-    /// The address of the tarball.
+    /// The URL of the tarball.
     pub tarball: Url,
     /// The file name of the tarball.
     pub file: FileName,
@@ -71,17 +71,18 @@ pub struct Published {
     pub later_repository: Value,
 }
 
-/// The version of a package URL.
+/// Parses the version in a package URL as a semantic version.
 pub fn version_of(package: &Purl) -> Result<Version, ChoiceError> {
     package.version().and_then(version).ok_or_else(|| ChoiceError::NoVersion(Box::new(package.clone())))
 }
 
-/// The package name of a package URL.
+/// Parses the name in a package URL as an npm package name, including its scope.
 pub fn name_of(package: &Purl) -> Result<PackageName, ChoiceError> {
     PackageName::of(package).map_err(|_| ChoiceError::NoProject(Box::new(package.clone())))
 }
 
-/// Finds the tarball of a version. `wanted` may be the name from the registry or the one that `npm pack` gives.
+/// Finds the release `package` and its tarball in a packument. `wanted` may be the tarball's name in the registry or the name that
+/// `npm pack` gives it.
 pub fn choose(packument: &Packument, wanted: Option<&FileName>, package: &Purl, registry: &str) -> Result<Published, ChoiceError> {
     let (name, version) = (name_of(package)?, version_of(package)?);
     let unknown = || ChoiceError::UnknownVersion { package: Box::new(package.clone()), index: registry.to_owned() };
@@ -110,8 +111,9 @@ pub fn choose(packument: &Packument, wanted: Option<&FileName>, package: &Purl, 
     Ok(Published { name, version, entry: entry.clone(), tarball, file, published_at, later_repository })
 }
 
-/// The registry's data about a tarball, for a result. npm registries have no SHA-256; other checksums are checked on
-/// download.
+/// Returns the registry's metadata about a tarball, in the form that a rebuild attestation records.
+///
+/// `index_checksum` is unset, because npm registries list no SHA-256. The checksums that they do list are verified on download.
 pub fn registry_view(published: &Published, observed_at: Timestamp) -> RegistryView {
     RegistryView {
         url: published.tarball.to_string(),
@@ -122,7 +124,7 @@ pub fn registry_view(published: &Published, observed_at: Timestamp) -> RegistryV
     }
 }
 
-/// Combines facts from the registry and from the published bytes.
+/// Combines the registry's metadata with the facts that were read from the tarball.
 pub fn facts(name: PackageName, published: &Published, archive: Archive) -> Facts {
     let entry = &published.entry;
     let manifest = &archive.manifest;
@@ -154,8 +156,10 @@ pub fn facts(name: PackageName, published: &Published, archive: Archive) -> Fact
     }
 }
 
-/// Whether a linked repository may be the package's own: it has the owner of a named one, and the package's name in its name.
-/// Some manifests keep the address of the repository from which a new one was copied.
+/// Returns whether `address`, a repository that the README links to, could be the package's own repository.
+///
+/// The repository must have the same owner as one of the `named` repositories, and its name must contain the package's name. README links
+/// are considered because a project that was copied from another one sometimes keeps the old URL in its `package.json`.
 fn is_own(address: &str, package: &PackageName, named: &[String]) -> bool {
     let letters = |text: &str| text.chars().filter(char::is_ascii_alphanumeric).collect::<String>().to_lowercase();
     let owner = |address: &str| address.rsplit_once('/').map(|(owner, _)| owner.to_lowercase());
@@ -163,26 +167,27 @@ fn is_own(address: &str, package: &PackageName, named: &[String]) -> bool {
     named.iter().any(|named| owner(named) == owner(address)) && letters(repository).contains(&letters(package.bare()))
 }
 
-/// The attestations name the tarball by its SHA-512.
+/// Returns a reference to the tarball's attestations: their URL, and the SHA-512 by which they identify the tarball.
 pub(crate) fn attestation(published: &Published) -> Option<Attestation> {
     let url = published.tarball.join(word(&published.entry.dist.attestations["url"])?).ok()?;
     let digest = published.entry.integrity().key()?.strip_prefix("sha512-")?.to_owned();
     matches!(url.scheme(), "http" | "https").then(|| Attestation { url: stripped(url), digest })
 }
 
-/// A folder path that stays inside the repository.
+/// Normalises an untrusted directory path. Returns `None` if the path is empty or malformed, or could lead out of the repository or into
+/// `.git`.
 fn plain_folder(text: &str) -> Option<String> {
     let text = text.trim_start_matches("./").trim_matches('/');
     let is_plain = !text.is_empty() && text.len() <= 300 && text.split('/').all(|part| !part.is_empty() && part != ".." && part != ".git");
     (is_plain && !text.chars().any(char::is_control)).then(|| text.to_owned())
 }
 
-/// The repository that a `repository`, `homepage` or `bugs` field names.
+/// Returns the repository URL in the value of a `repository`, `homepage` or `bugs` field.
 fn address(value: &Value) -> Option<String> {
     repository_in(word(value).or_else(|| word(&value["url"]))?, repository)
 }
 
-/// The fields of a registry entry that npm obeys when it installs the package.
+/// Returns the fields of a packument entry that affect what npm installs and runs.
 fn installed_fields(entry: &Entry) -> Value {
     json!({
         "scripts": entry.scripts,

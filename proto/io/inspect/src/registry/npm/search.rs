@@ -1,4 +1,4 @@
-//! Describes an npm release to the search for its commit.
+//! Builds the query with which the git search finds the commit of an npm release.
 
 use quorate_registries::npm::packument::word;
 
@@ -6,10 +6,10 @@ use crate::git::{ManifestRule, Named, VersionRule, Wanted, tar_members};
 use crate::registry::npm::release::{Facts, manifest};
 use crate::release::Release;
 
-/// Describes the release to the git search.
+/// Builds the query for the search for the release's commit, including the files in its tarball.
 pub async fn wanted(release: &Release<Facts>) -> Wanted<'_> {
     let path = release.path.clone();
-    // If the file cannot be read, candidates are ordered only by how they were found.
+    // If the tarball cannot be read, candidate commits are ranked only by how each was found.
     let members = tokio::task::spawn_blocking(move || tar_members(&path, "published.tgz")).await.unwrap_or_default();
     Wanted { members, ..without_members(release) }
 }

@@ -1,4 +1,4 @@
-//! Shows the registry as it will be once this machine has run `npm publish FILE`.
+//! Adds a maintainer's unpublished tarballs to the registry's responses, as if this machine had run `npm publish FILE`.
 
 use std::io;
 use std::path::Path;
@@ -19,13 +19,13 @@ use crate::registry::ListError;
 use crate::release::unpublished::{Identity, Unpublished, UnpublishedError, page_or};
 
 impl NpmRegistry {
-    /// Reads name and version of a tarball. The registry names the file after them.
+    /// Reads the name and version from a tarball's `package.json`, and derives the file name that the registry will give the tarball.
     pub(crate) fn identify(path: &Path) -> Result<Identity, UnpublishedError> {
         let manifest = release::read_archive(path)?.manifest;
         identity(&manifest).ok_or(UnpublishedError::Manifest("package.json"))
     }
 
-    /// Fetches the document of a package, and adds the unpublished versions.
+    /// Fetches a package's packument, and adds the unpublished versions to it.
     pub(crate) async fn packument(&self, package: &Purl, currency: Currency) -> Result<Packument, ListError> {
         let own: Vec<_> = self.unpublished.iter().filter(|file| file.is_of(package)).collect();
         let (registry, name) = (self.client_for(package).await?, release::name_of(package)?);
@@ -44,13 +44,14 @@ impl NpmRegistry {
 
 fn identity(manifest: &Value) -> Option<Identity> {
     let name: PackageName = word(&manifest["name"])?.parse().ok()?;
-    // npm publishes a version without its build metadata.
+    // Drop the build metadata after `+`, as `npm publish` does.
     let version = version(word(&manifest["version"])?.split('+').next()?)?.to_string();
     let file = format!("{}-{version}.tgz", name.bare()).parse().ok()?;
     Some(Identity { package: Purl::of("npm", name.as_str(), Some(&version)).ok()?, file })
 }
 
-/// The entry that npm sends with a tarball: its manifest, and the versions of this machine's node and npm.
+/// Builds the packument entry that `npm publish` would send for a tarball: its `package.json` and checksum, and the versions of Node.js and
+/// npm in `tools`.
 async fn entry(file: &Unpublished, tarball: &Url, tools: &[Tool]) -> io::Result<Entry> {
     let path = file.path.clone();
     let read = move || io::Result::Ok((release::read_archive(&path)?.manifest, Sha512::digest(std::fs::read(&path)?)));

@@ -1,4 +1,4 @@
-//! Lists the other releases of a Python project, each by the file that is most like a given one.
+//! Lists the other releases of a Python project. Each release is represented by its file that is most similar to the inspected file.
 
 use std::collections::BTreeMap;
 
@@ -84,7 +84,10 @@ impl PackageRegistry for PypiIndex {
     }
 }
 
-/// The file whose name ends most like `name`, among those of the release's first day. Files added later must not stand for it.
+/// Returns the file of a release that is most comparable to the file `name`, judged by its kind and by the ending of its name.
+///
+/// Only files that were uploaded within a day of the release's first file are considered, so that a file added later cannot represent the
+/// release.
 fn most_alike<'a>(files: &[&'a PublishedFile], name: &str) -> Option<&'a PublishedFile> {
     let until = files.iter().filter_map(|file| file.uploaded_at).min().map(|first| first.plus(ONE_UPLOAD));
     let shared = |file: &&PublishedFile| file.name.as_str().bytes().rev().zip(name.bytes().rev()).take_while(|(a, b)| a == b).count();

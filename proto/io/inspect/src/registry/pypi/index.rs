@@ -14,13 +14,14 @@ use url::Url;
 
 use crate::recent::Recent;
 
-/// Smallest page that is kept after parsing, in bytes. Smaller ones are parsed in no time.
+/// The minimum size, in bytes, of an index page whose parsed form is cached. Smaller pages are fast enough to parse again.
 const KEPT_PAGE_BYTES_MIN: usize = 64 << 10;
 
-/// Large pages that were parsed. A job reads its project's page several times, and most builds read those of the same tools.
+/// A cache of large index pages in parsed form. It pays off because a job reads its project's page several times, and most builds read the
+/// pages of the same build tools.
 static PAGES: Recent<Arc<Project>> = Recent::brief(32 << 20, Duration::from_mins(10));
 
-/// A client for one index, and for the extra ones that are asked before it.
+/// A client for a main package index and any extra indexes. The extra indexes are queried first.
 #[derive(Clone, Debug)]
 pub struct Registry {
     http: Http,
@@ -29,7 +30,7 @@ pub struct Registry {
 }
 
 impl Registry {
-    /// Creates a client for the index at `index`, the base address of its simple API.
+    /// Creates a client for a single index. `index` is the base URL of its simple API.
     pub fn new(http: Http, index: Url) -> Self {
         Self::of(http, index.into())
     }
@@ -39,13 +40,15 @@ impl Registry {
         Self { http, extra: indexes.extra.into_iter().map(with_slash).collect(), index: with_slash(indexes.main) }
     }
 
-    /// The base address, ending in a slash.
+    /// Returns the base URL of the main index, which ends in a slash.
     pub fn index(&self) -> &Url {
         &self.index
     }
 
-    /// Fetches the list of a project's files, from the first index that has the project. An index that fails ends the search:
-    /// the next one may be public, and must not learn the name of a private project.
+    /// Fetches the list of a project's files from the first index that has the project.
+    ///
+    /// Any error other than "not found" ends the search, because the next index may be public and must not learn the name of a private
+    /// project.
     pub async fn project(&self, name: &ProjectName, currency: Currency) -> Result<Project, RegistryError> {
         for index in &self.extra {
             match self.project_in(index, name, currency).await {
@@ -65,14 +68,14 @@ impl Registry {
         }
     }
 
-    /// Removes a project's page from the cache. Used if it lists files that no longer exist.
+    /// Removes a project's pages from the HTTP cache. Call this if a cached page lists files that no longer exist.
     pub async fn forget(&self, name: &ProjectName) {
         for url in self.extra.iter().chain([&self.index]).filter_map(|index| page(index, name).ok()) {
             self.http.forget(&url, ACCEPT).await;
         }
     }
 
-    /// Downloads a file and checks its digest if the index names one.
+    /// Downloads a file, and verifies its SHA-256 if the index lists one.
     pub async fn download(&self, file: &PublishedFile, limit: u64, cache: &Cache) -> Result<Download, RegistryError> {
         self.http.download(&file.url, file.sha256, limit, cache).await
     }

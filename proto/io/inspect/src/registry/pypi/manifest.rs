@@ -1,6 +1,6 @@
 //! Reads the package name, version and build system from `pyproject.toml`, `setup.cfg` and `setup.py`.
 //!
-//! Reads only values that are written out. It runs no code of the tree.
+//! Only static values are read. No code from the source tree is run.
 
 use std::io;
 
@@ -17,7 +17,7 @@ pub struct Manifest {
     pub version: Option<String>,
     /// The build system.
     pub build: BuildSystem,
-    /// The text of all manifests, to find out which version tools the package uses.
+    /// The concatenated text of all manifests, which is searched for the versioning tools that the package uses.
     pub text: String,
 }
 
@@ -26,9 +26,9 @@ pub struct Manifest {
 pub struct BuildSystem {
     /// Packages to install before the build.
     pub requires: Vec<String>,
-    /// The Python object that builds, such as `flit_core.buildapi`.
+    /// The build backend, such as `flit_core.buildapi`.
     pub backend: String,
-    /// Folders of the tree that contain the backend itself.
+    /// The `backend-path` key: the directories that contain an in-tree build backend.
     pub backend_path: Vec<String>,
 }
 
@@ -49,7 +49,7 @@ pub enum ManifestError {
         /// The name that was asked for.
         expected: String,
     },
-    /// The source has another version.
+    /// The source's manifest states a different version than the release.
     #[error("the source has version {got}, not {expected}")]
     OtherVersion {
         /// The version in the source.
@@ -100,7 +100,7 @@ impl Default for BuildSystem {
 const LEGACY: &str = "setuptools.build_meta:__legacy__";
 
 impl Manifest {
-    /// Parses the three files. Pass an empty text for a missing one.
+    /// Parses the contents of `pyproject.toml`, `setup.cfg` and `setup.py`. Pass an empty string for a file that does not exist.
     pub fn parse(pyproject: &str, setup_cfg: &str, setup_py: &str) -> Result<Self, ManifestError> {
         let parsed: PyProject = toml::from_str(pyproject).map_err(|error| ManifestError::Malformed(error.message().to_owned()))?;
         let [project, poetry] = [parsed.project, parsed.tool.poetry];
@@ -112,14 +112,14 @@ impl Manifest {
         let version = project.version.or(poetry.version).and_then(|version| version.as_str().map(str::to_owned));
         Ok(Self {
             name: project.name.or(poetry.name).or_else(|| cfg_value(setup_cfg, "name")).map(|name| normal_name(&name)),
-            // Many projects write version 0 or 0.0.0 and let a tool set the real one at release.
+            // Treat `0` and `0.0.0` as no version: many projects use them as placeholders that a tool replaces at release time.
             version: version.or_else(|| cfg_value(setup_cfg, "version")).filter(|version| version != "0" && version != "0.0.0"),
             build,
             text: format!("{pyproject}\n{setup_cfg}\n{setup_py}"),
         })
     }
 
-    /// Rejects a source whose manifest names another package or version.
+    /// Fails if the manifest states a name or version that differs from the given one. A missing name or version is accepted.
     pub fn check(&self, name: &str, version: &Version) -> Result<(), ManifestError> {
         if let Some(got) = self.name.as_ref().filter(|got| *got != name) {
             return Err(ManifestError::OtherPackage { got: got.clone(), expected: name.to_owned() });
@@ -134,8 +134,8 @@ impl Manifest {
     }
 }
 
-/// Reads a key of `[metadata]` in `setup.cfg`. Values with `attr:` or `file:` need code or other files, so they count as
-/// absent.
+/// Returns the value of `key` in the `[metadata]` section of `setup.cfg`. A value that starts with `attr:` or `file:` is treated as absent,
+/// because resolving it needs code or other files.
 fn cfg_value(text: &str, key: &str) -> Option<String> {
     let mut in_metadata = false;
     for line in text.lines() {

@@ -36,40 +36,41 @@ pub struct Facts {
     pub version: Version,
     /// The kind of file.
     pub target: Target,
-    /// Facts from the published bytes.
+    /// The metadata that was read from the published file.
     pub metadata: Metadata,
-    /// The release's source distribution, if it is another file.
+    /// The release's source distribution, unless that is the inspected file itself.
     pub source_distribution: Option<PublishedFile>,
-    /// A file of the newest release, if that is later than this one.
+    /// A file of the project's newest release, if there is a later release than this one.
     pub newest: Option<PublishedFile>,
-    /// The publisher's attestations of the file.
+    /// A reference to the publisher's attestations for the file, if the index has any.
     pub attestation: Option<Attestation>,
 }
 
-/// The attestations name a file by its SHA-256.
+/// Returns a reference to the file's attestations: their URL, and the SHA-256 by which they identify the file.
 pub(crate) fn attestation(file: &PublishedFile) -> Option<Attestation> {
     Some(Attestation { url: file.provenance.clone()?, digest: file.sha256?.to_hex() })
 }
 
-/// The version of a package URL.
+/// Parses the version in a package URL as a PEP 440 version.
 pub fn version_of(package: &Purl) -> Result<Version, ChoiceError> {
     let version = package.version().and_then(|version| version.parse().ok());
     version.ok_or_else(|| ChoiceError::NoVersion(Box::new(package.clone())))
 }
 
-/// The project of a package URL.
+/// Parses the name in a package URL as a Python project name.
 pub fn project_of(package: &Purl) -> Result<ProjectName, ChoiceError> {
     package.name().parse().map_err(|_| ChoiceError::NoProject(Box::new(package.clone())))
 }
 
-/// The files of one version. Skips files whose names belong to another project, even if this project lists them.
+/// Returns the files of the release `package`. A file whose name belongs to another project is skipped, even if this project's page lists
+/// it.
 pub fn files_of<'a>(project: &'a Project, package: &Purl) -> Result<Vec<&'a PublishedFile>, ChoiceError> {
     let (name, version) = (project_of(package)?, version_of(package)?);
     let belongs = |file: &&PublishedFile| {
         if let Some(distribution) = Distribution::parse(&file.name) {
             return distribution.project == name.as_str() && distribution.version == version;
         }
-        // Names of eggs and installers also begin with project and version.
+        // Legacy formats such as eggs and Windows installers also have names that begin with `PROJECT-VERSION`.
         let mut parts = file.name.as_str().split('-');
         let is_project = parts.next().is_some_and(|project| normal_name(project) == name.as_str());
         is_project && parts.next().and_then(|text| text.parse::<Version>().ok()).as_ref() == Some(&version)
@@ -77,8 +78,8 @@ pub fn files_of<'a>(project: &'a Project, package: &Purl) -> Result<Vec<&'a Publ
     Ok(project.files.iter().filter(belongs).collect())
 }
 
-/// Chooses a file of the release: `wanted` if given, else the wheel for every platform, else the source distribution, else
-/// the first file.
+/// Selects one of a release's files: `wanted` if given, and otherwise the pure-Python wheel, the source distribution or the first platform
+/// wheel, in that order of preference.
 pub fn choose<'a>(
     files: &[&'a PublishedFile],
     wanted: Option<&FileName>,
@@ -101,7 +102,7 @@ pub fn choose<'a>(
     files.iter().min_by_key(rank).copied().ok_or_else(unknown)
 }
 
-/// The kind of file to build, or the reason why this node does not build it.
+/// Returns the kind of distribution to build for the file `name`, or the reason why such a file cannot be rebuilt.
 pub fn target_of(name: &FileName) -> Result<Target, NotAttemptedReason> {
     match Distribution::parse(name).map(|distribution| distribution.kind) {
         Some(Kind::PureWheel) => Ok(Target::Wheel),
@@ -111,7 +112,9 @@ pub fn target_of(name: &FileName) -> Result<Target, NotAttemptedReason> {
     }
 }
 
-/// The files that this node rebuilds. If there are none, the first file, whose result says why.
+/// Returns the names of the files that can be rebuilt.
+///
+/// If there are none, returns the first file, so that the release still gets an attestation that says why it was not rebuilt.
 pub fn rebuildable<'a>(files: impl Iterator<Item = &'a PublishedFile>) -> Vec<FileName> {
     let (mut wanted, others): (Vec<_>, Vec<_>) = files.map(|file| file.name.clone()).partition(|name| target_of(name).is_ok());
     if wanted.is_empty() {
@@ -120,20 +123,21 @@ pub fn rebuildable<'a>(files: impl Iterator<Item = &'a PublishedFile>) -> Vec<Fi
     wanted
 }
 
-/// The release's source distribution, unless that is `than` itself.
+/// Returns the release's source distribution, unless it is the file named `than`.
 pub fn source_distribution(files: &[&PublishedFile], than: &FileName) -> Option<PublishedFile> {
     let is_source = |file: &&&PublishedFile| Distribution::parse(&file.name).is_some_and(|d| d.kind == Kind::SourceTar);
     files.iter().filter(is_source).find(|file| file.name != *than).map(|file| (*file).clone())
 }
 
-/// The release's wheel for every platform, unless that is `than` itself.
+/// Returns a pure-Python wheel of the release other than the file named `than`.
 pub fn sibling_wheel(files: &[&PublishedFile], than: &FileName) -> Option<PublishedFile> {
     let is_wheel = |file: &&&PublishedFile| Distribution::parse(&file.name).is_some_and(|d| d.kind == Kind::PureWheel);
     files.iter().filter(is_wheel).find(|file| file.name != *than).map(|file| (*file).clone())
 }
 
-/// A file of the newest release, if that is later than `version`: its wheel for every platform, else its source
-/// distribution. Skips files larger than `bytes_max`.
+/// Returns a file of the newest release after `version`: its pure-Python wheel, or else its source distribution.
+///
+/// Stable releases are preferred to pre-releases. Files larger than `bytes_max` are skipped.
 pub fn newest(project: &Project, version: &Version, bytes_max: u64) -> Option<PublishedFile> {
     let rank = |file: &PublishedFile| {
         let distribution = Distribution::parse(&file.name)?;
@@ -149,7 +153,7 @@ pub fn newest(project: &Project, version: &Version, bytes_max: u64) -> Option<Pu
     ranked.max_by(|(a, _), (b, _)| a.cmp(b)).map(|(_, file)| file.clone())
 }
 
-/// The registry's data about a file, for a result.
+/// Returns the index's metadata about a file, in the form that a rebuild attestation records.
 pub fn registry_view(file: &PublishedFile, size_bytes: u64, observed_at: Timestamp) -> RegistryView {
     RegistryView {
         url: file.url.to_string(),

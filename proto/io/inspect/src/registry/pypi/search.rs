@@ -1,4 +1,4 @@
-//! Describes a Python release to the search for its commit.
+//! Builds the query with which the git search finds the commit of a Python release.
 
 use std::collections::{BTreeMap, HashSet};
 use std::path::{Path, PathBuf};
@@ -10,9 +10,10 @@ use crate::registry::pypi::manifest::Manifest;
 use crate::registry::pypi::release::{Facts, Target, target_of, wheel_members};
 use crate::release::Release;
 
-/// Describes the release to the git search. All `files` of a release come from one commit, so they are compared together.
+/// Builds the query for the search for the release's commit. The contents of all `files` are combined, because all files of a release come
+/// from one commit.
 pub async fn wanted(release: &Release<Facts>, files: Vec<(PathBuf, FileName)>) -> Wanted<'_> {
-    // If a file cannot be read, candidates are ordered only by the others and by how they were found.
+    // If an archive cannot be read, candidate commits are ranked only by the remaining archives and by how each commit was found.
     let members = tokio::task::spawn_blocking(move || members_of(&files)).await.unwrap_or_default();
     let name = release.package.name();
     let bare = name.strip_prefix("python-").unwrap_or(name);
@@ -30,7 +31,7 @@ pub async fn wanted(release: &Release<Facts>, files: Vec<(PathBuf, FileName)>) -
     }
 }
 
-/// The members of all files. A content that several files have counts once.
+/// Returns the files inside all of the given archives. A file is skipped if an earlier archive has a file with the same content.
 fn members_of(files: &[(PathBuf, FileName)]) -> Vec<PublishedMember> {
     let mut all: Vec<PublishedMember> = Vec::new();
     for (path, name) in files {
@@ -43,7 +44,7 @@ fn members_of(files: &[(PathBuf, FileName)]) -> Vec<PublishedMember> {
 
 fn members(path: &Path, name: &FileName) -> Option<Vec<PublishedMember>> {
     let mut members = Vec::new();
-    // A compiled wheel is not built, but its members tell its commit as well.
+    // A platform wheel cannot be rebuilt, but its files still help to identify the commit, so it is read like any other wheel.
     match target_of(name).unwrap_or(Target::Wheel) {
         Target::Wheel => {
             for (path, content) in wheel_members(path, MEMBERS_MAX, MEMBERS_BYTES_MAX)? {
@@ -56,10 +57,10 @@ fn members(path: &Path, name: &FileName) -> Option<Vec<PublishedMember>> {
     Some(members)
 }
 
-/// Whether a packaging tool writes this member, so that it is not in the source.
+/// Returns whether a packaging tool generates the file at `path`, in which case the repository is not expected to have it.
 fn is_generated(path: &str) -> bool {
     path == "PKG-INFO" || path == "setup.cfg" || path.split('/').any(|part| part.ends_with(".egg-info")) || {
-        // Other files in this folder, such as licences, are copies from the source.
+        // Only these files in `.dist-info` are generated. Others, such as licences, are copied from the source.
         let generated = ["METADATA", "WHEEL", "RECORD", "entry_points.txt", "top_level.txt", "zip-safe", "namespace_packages.txt"];
         path.split_once('/').is_some_and(|(folder, file)| folder.ends_with(".dist-info") && generated.contains(&file))
     }
@@ -89,7 +90,8 @@ impl ManifestRule for PythonManifest {
     }
 }
 
-/// Reads the text arguments of the call of `setup`. Computed values are skipped, because nothing is run.
+/// Returns the keyword arguments of the last `setup(...)` call whose values are string literals. Computed values are skipped, because
+/// `setup.py` is not run.
 fn setup_arguments(text: &str) -> Option<BTreeMap<String, String>> {
     let starts = text.match_indices("setup(").filter(|(at, _)| !text[..*at].ends_with(|c: char| c.is_alphanumeric() || c == '_'));
     let (at, call) = starts.last()?;
@@ -106,7 +108,7 @@ fn setup_arguments(text: &str) -> Option<BTreeMap<String, String>> {
                     literal.push(inner);
                 }
                 rest.next();
-                // A literal counts only if it is the whole value. `"a" + b` is computed.
+                // Accept a string literal only if it is the argument's whole value. For example, `"a" + b` is a computed value.
                 argument =
                     argument.map(|(key, value)| (key, if value.is_none() && word.is_empty() && depth == 1 { Some(literal) } else { None }));
             }

@@ -1,4 +1,4 @@
-//! Shows the index as it will be once the maintainer's files are uploaded.
+//! Adds a maintainer's unpublished files to the index's responses, so that they can be checked as if they had been uploaded.
 
 use std::path::Path;
 
@@ -17,7 +17,8 @@ use crate::registry::ListError;
 use crate::release::unpublished::{Identity, Unpublished, UnpublishedError, page_or, top_member};
 
 impl PypiIndex {
-    /// Reads name and version of a wheel or source distribution. An index takes them from the file's name, so both must agree.
+    /// Reads the name and version from the metadata of a wheel or source distribution. Fails if the file's name disagrees with the
+    /// metadata, because an index takes both values from the file name.
     pub(crate) fn identify(path: &Path) -> Result<Identity, UnpublishedError> {
         let file: FileName = path.file_name().and_then(|name| name.to_str()?.parse().ok()).ok_or(UnpublishedError::Kind)?;
         let (manifest, text) = match path.extension() {
@@ -44,7 +45,7 @@ impl PypiIndex {
         Ok(project)
     }
 
-    /// Downloads a listed file, unless it is unpublished.
+    /// Downloads a file that the index lists. For an unpublished file, returns the local copy instead.
     pub(crate) async fn get(&self, file: &PublishedFile, limit: u64) -> Result<Download, RegistryError> {
         match self.unpublished(file) {
             Some(own) if own.size_bytes > limit => Err(RegistryError::TooLarge { url: Box::new(file.url.clone()), limit }),
@@ -53,6 +54,7 @@ impl PypiIndex {
         }
     }
 
+    /// Returns the local unpublished file that has the same SHA-256 as `file`, if there is one.
     pub fn unpublished(&self, file: &PublishedFile) -> Option<&Unpublished> {
         self.unpublished.iter().find(|own| file.sha256 == Some(own.digest))
     }

@@ -1,37 +1,37 @@
-//! Finds out which versions of cargo can have written an archive. Pure.
+//! Infers which versions of cargo could have packed a `.crate` file. Does no I/O.
 //!
-//! What cargo writes into headers and manifests changed every few years. The numbers here were measured on
-//! published crates. Where the exact version of a change is unknown, the wider range is used.
+//! The tar headers and manifests that cargo writes have changed every few years. The version numbers here were measured on published
+//! crates. Where the exact version of a change is unknown, the wider range is used.
 
 use std::ops::RangeInclusive;
 
-/// Fixed times that cargo gives to copied files, with the minor versions that use them. Before 1.50, cargo kept each
-/// file's own time.
+/// The fixed modification times that cargo sets on the files that it copies from the source, each with the minor versions of cargo that use
+/// it. Before 1.50, cargo kept each file's own time.
 const TIMES: [(u64, RangeInclusive<u64>); 3] = [(0, 50..=53), (123_456_789, 54..=63), (1_153_704_088, 64..=u64::MAX)];
-/// Files that cargo writes itself.
+/// The files that cargo generates instead of copying them from the source.
 const GENERATED: [&str; 3] = ["Cargo.toml", "Cargo.lock", ".cargo_vcs_info.json"];
 
-/// Traces of the cargo that wrote an archive.
+/// The features of a `.crate` file that reveal which version of cargo packed it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Fingerprint {
     copied: Times,
-    /// The time of the generated manifest.
+    /// The modification time of the generated `Cargo.toml`.
     generated: Option<u64>,
     is_ustar: bool,
     has_lock: bool,
-    /// Whether `.cargo_vcs_info.json` names the folder; `None` without that file.
+    /// Whether `.cargo_vcs_info.json` has the key `path_in_vcs`, or `None` if the crate has no such file.
     pub has_path_in_vcs: Option<bool>,
     /// Whether the generated manifest has `autobins`; `None` without a manifest.
     pub has_autobins: Option<bool>,
     /// Whether the generated manifest has `autolib`; `None` without a manifest.
     pub has_autolib: Option<bool>,
-    /// Whether the generated manifest describes the library.
+    /// Whether the generated manifest has a `[lib]` table.
     pub has_lib: bool,
-    /// Whether the comment above the manifest mentions `Cargo.toml.orig`; `None` without a manifest.
+    /// Whether the manifest's header comment mentions `Cargo.toml.orig`, or `None` if the crate has no generated manifest.
     pub names_original: Option<bool>,
 }
 
-/// The times of all files that cargo copied from the source.
+/// A summary of the modification times of the files that cargo copied from the source.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Times {
     #[default]
@@ -40,7 +40,7 @@ enum Times {
     Several,
 }
 
-/// Facts from the header of an archive member.
+/// The fields of a tar header that depend on the version of cargo.
 #[derive(Clone, Copy, Debug)]
 pub struct Stamp {
     /// The modification time.
@@ -50,7 +50,8 @@ pub struct Stamp {
 }
 
 impl Fingerprint {
-    /// Adds a member. `name` is its name in the crate's top folder, and empty for members in deeper folders.
+    /// Records one entry of the archive. `name` is the entry's file name if it is in the crate's top-level directory, and empty if it is in
+    /// a subdirectory.
     pub fn see(&mut self, name: &str, stamp: Stamp) {
         self.is_ustar |= !stamp.is_gnu;
         self.has_lock |= name == "Cargo.lock";
@@ -65,15 +66,15 @@ impl Fingerprint {
         }
     }
 
-    /// The minor versions of cargo 1 that can have written the archive.
+    /// Returns the range of cargo versions that could have packed the crate, as minor versions: `80..=82` means 1.80 to 1.82.
     pub fn bounds(&self) -> RangeInclusive<u64> {
         let all = [self.by_headers(), self.by_note(), self.by_manifest(), self.by_comment(), self.by_lock()];
         let (from, to) = all.iter().fold((0, u64::MAX), |(from, to), range| (from.max(*range.start()), to.min(*range.end())));
-        // Contradictory traces come from no known cargo, so they exclude nothing.
+        // If the clues contradict each other, they match no known version of cargo, so no version is ruled out.
         if from <= to { from..=to } else { 0..=u64::MAX }
     }
 
-    /// Whether files carry the times of the publisher's disk, which no rebuild can reproduce.
+    /// Returns whether the files kept their modification times from the publisher's disk, which a rebuild cannot reproduce.
     pub fn has_own_times(&self) -> bool {
         match self.copied {
             Times::NoFile => false,
@@ -98,7 +99,7 @@ impl Fingerprint {
         }
     }
 
-    /// Cargo writes `path_in_vcs` since 1.57.
+    /// Returns the cargo versions that fit `.cargo_vcs_info.json`. Cargo writes `path_in_vcs` to that file since 1.57.
     fn by_note(&self) -> RangeInclusive<u64> {
         match self.has_path_in_vcs {
             Some(true) => 57..=u64::MAX,
@@ -107,7 +108,8 @@ impl Fingerprint {
         }
     }
 
-    /// Since 1.80 cargo writes out every kind of target or switches it off. It writes `autolib` since 1.83.
+    /// Returns the cargo versions that fit the generated manifest. Since 1.80, cargo lists the targets explicitly and writes keys such as
+    /// `autobins = false`. Since 1.83, it also writes `autolib`.
     fn by_manifest(&self) -> RangeInclusive<u64> {
         match (self.has_autobins, self.has_autolib) {
             (Some(true), Some(true)) => 83..=u64::MAX,
@@ -117,7 +119,7 @@ impl Fingerprint {
         }
     }
 
-    /// The text of the comment changed in 1.55.
+    /// Returns the cargo versions that fit the manifest's header comment, which mentions `Cargo.toml.orig` since 1.55.
     fn by_comment(&self) -> RangeInclusive<u64> {
         match self.names_original {
             Some(true) => 55..=u64::MAX,
@@ -126,7 +128,7 @@ impl Fingerprint {
         }
     }
 
-    /// Since about 1.90 every crate has a lock file.
+    /// Returns the cargo versions that fit the presence or absence of `Cargo.lock`. Since about 1.90, every crate includes that file.
     fn by_lock(&self) -> RangeInclusive<u64> {
         if self.has_lock || self.generated.is_none() { 0..=u64::MAX } else { 0..=89 }
     }

@@ -1,4 +1,4 @@
-//! Reads from a published tarball how it was made: its gzip header, its tar headers, its manifest and its files.
+//! Reads the facts that show how an npm tarball was packed from its gzip header, tar headers, `package.json` and files.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -15,21 +15,22 @@ use crate::git::address::repository;
 use crate::tarball::commit_id::commit_in;
 use crate::tarball::meter::Meter;
 
-/// Most bytes to read of a tarball's content, and of its manifest.
+/// The maximum number of decompressed bytes to read from a tarball.
 const ARCHIVE_BYTES_MAX: u64 = 512 << 20;
+/// The maximum number of bytes to parse from `package.json` or the README.
 const MANIFEST_BYTES_MAX: u64 = 4 << 20;
-/// Most links of a README to look at.
+/// The maximum number of links in a README that are checked for repository URLs.
 const LINKS_MAX: usize = 1000;
-/// Most members to remember.
+/// The maximum number of files that are recorded for one tarball.
 const MEMBERS_MAX: usize = 50_000;
-/// Most bytes of a header for the whole archive. `git archive` writes 52.
+/// The maximum size of a pax global header that is read, in bytes. The one that `git archive` writes has 52 bytes.
 const GLOBAL_BYTES_MAX: u64 = 64 << 10;
 /// The time that npm writes for every file since version 6: 1985-10-26T08:15:00Z.
 const NPM_TIME: u64 = 499_162_500;
 /// The time that yarn writes for every file since version 2: 1984-06-22T21:50:00Z.
 const YARN_TIME: u64 = 456_789_000;
 
-/// Facts from the bytes of a published tarball.
+/// The facts that were read from a published tarball.
 #[derive(Clone, Debug, Default, PartialEq)]
 #[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub struct Archive {
@@ -39,21 +40,21 @@ pub struct Archive {
     pub has_npm_times: bool,
     /// Whether all files have the fixed time that yarn 2 and later write.
     pub has_yarn_times: bool,
-    /// Whether the top folder has an entry of its own, as yarn 1 writes it.
+    /// Whether the tarball has a separate entry for its top-level directory, which yarn 1 writes.
     pub has_top_entry: bool,
-    /// `package.json`; null if there is none.
+    /// The parsed `package.json`, or null if the tarball has no valid one.
     pub manifest: Value,
     /// The bytes of `package.json`.
     pub manifest_text: Vec<u8>,
-    /// The repositories that the README links to, in its order.
+    /// The repositories that the README links to, in order of appearance.
     pub linked: Vec<String>,
     /// The files, by their paths in the package.
     pub members: BTreeMap<String, Member>,
-    /// Whether a file is executable.
+    /// Whether any file in the tarball is executable.
     pub has_executables: bool,
-    /// The folder at the top. npm names it `package`.
+    /// The name of the top-level directory. npm names it `package`.
     pub top: String,
-    /// The commit in the header that `git archive` writes, if there is one.
+    /// The commit hash from the pax global header, which is present if `git archive` created the tarball.
     pub commit: Option<String>,
 }
 
@@ -69,25 +70,25 @@ pub struct GzipHeader {
 /// A file in a tarball.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Member {
-    /// Its size.
+    /// The file's size in bytes.
     pub size_bytes: u64,
-    /// SHA-256 of its content.
+    /// The SHA-256 of the file's content.
     pub digest: Digest,
 }
 
 impl GzipHeader {
-    /// Whether the compression level is 9, which npm uses since version 7, and not zlib's default.
+    /// Returns whether the tarball was compressed at level 9, which npm uses since version 7, instead of at zlib's default level.
     pub fn is_strongest(self) -> bool {
         self.extra_flags == 2
     }
 
-    /// Whether the header was not written on Linux.
+    /// Returns whether the header names an operating system other than Unix or "unknown", which means that it was not written on Linux.
     pub fn is_foreign(self) -> bool {
         !matches!(self.system, 3 | 255)
     }
 }
 
-/// Reads a published tarball.
+/// Reads the facts from the gzipped tarball at `path`.
 pub fn read_archive(path: &Path) -> io::Result<Archive> {
     let mut header = [0; 10];
     File::open(path)?.read_exact(&mut header)?;
@@ -95,7 +96,7 @@ pub fn read_archive(path: &Path) -> io::Result<Archive> {
     Ok(Archive { gzip, ..read_members(MultiGzDecoder::new(File::open(path)?))? })
 }
 
-/// Reads the decompressed content of a tarball.
+/// Reads the facts from an already decompressed tar stream. The `gzip` field of the result keeps its default value.
 pub fn read_members(tar: impl Read) -> io::Result<Archive> {
     let (reader, meter) = Meter::before(tar.take(ARCHIVE_BYTES_MAX), ARCHIVE_BYTES_MAX);
     let mut tar = tar::Archive::new(reader);
@@ -113,13 +114,13 @@ pub fn read_members(tar: impl Read) -> io::Result<Archive> {
             archive.commit = archive.commit.or(commit_in(&records));
             continue;
         }
-        // Two different times already show that npm did not write them.
+        // Stop collecting at two distinct times, which already prove that the files do not share npm's or yarn's fixed time.
         if times.len() < 2 {
             times.insert(entry.header().mtime().unwrap_or_default());
         }
         let name = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
         archive.has_top_entry |= name == "package";
-        // npm names the top folder `package`, but other tools use other names.
+        // Strip the top-level directory whatever its name is: npm names it `package`, but other tools use other names.
         let inside = name.split_once('/').map(|(_, inside)| inside).filter(|inside| !inside.is_empty() && !inside.ends_with('/'));
         if let Some((top, _)) = name.split_once('/').filter(|_| archive.top.is_empty()) {
             top.clone_into(&mut archive.top);
@@ -145,7 +146,7 @@ pub fn read_members(tar: impl Read) -> io::Result<Archive> {
     Ok(archive)
 }
 
-/// The repositories whose addresses stand in a text, each once.
+/// Returns the repositories that `text` links to, without duplicates.
 fn linked(text: &str) -> Vec<String> {
     let mut found = Vec::new();
     for (at, _) in text.match_indices("https://").take(LINKS_MAX) {

@@ -1,4 +1,4 @@
-//! Reads from a published file how it was made: generator, repository and times.
+//! Reads the metadata that shows how a wheel or source distribution was built, such as its build tool, repository and timestamps.
 
 use std::fs;
 use std::io::{Cursor, Read};
@@ -15,13 +15,13 @@ use crate::git::address::repository;
 use crate::tarball::meter::Meter;
 use crate::tarball::{entry_name, top_file_name};
 
-/// Most bytes to read of an archive.
+/// The maximum number of bytes to read from an archive.
 const ARCHIVE_BYTES_MAX: u64 = 512 << 20;
-/// Most bytes to read of a member.
+/// The maximum number of bytes to read from one file in an archive.
 const MEMBER_BYTES_MAX: u64 = 8 << 20;
-/// Most members of a wheel.
+/// The maximum number of entries in a wheel.
 const MEMBERS_MAX: usize = 100_000;
-/// Most members of a wheel that are searched for notes of setuptools-scm.
+/// The maximum number of files in a wheel that are searched for the output of setuptools-scm.
 const NOTES_MAX: usize = 32;
 
 /// Facts about how a published file was made.
@@ -29,31 +29,31 @@ const NOTES_MAX: usize = 32;
 pub struct Metadata {
     /// The `Generator:` field of a wheel, such as `flit 3.10.1`.
     pub generator: Option<String>,
-    /// Possible addresses of the repository, best first.
+    /// The candidate URLs of the source repository, most likely first.
     pub repositories: Vec<String>,
-    /// The versions of setuptools that can have written the metadata, such as `>=57,<62`.
+    /// The range of setuptools versions that could have written the metadata, such as `>=57,<62`.
     pub setuptools: Option<String>,
-    /// Older versions of setuptools to try if those give other metadata, such as `<41.4`.
+    /// A range of older setuptools versions, such as `<41.4`, to try if a build with the `setuptools` range produces different metadata.
     pub setuptools_hint: Option<&'static str>,
-    /// Parts of names that depend on the publisher's tools.
+    /// The parts of the archive's file names that depend on the publisher's tools.
     pub names: Names,
-    /// The time of all members, in Unix seconds; `None` if they differ.
+    /// The modification time that all entries share, in Unix seconds, or `None` if their times differ.
     pub uniform_time: Option<i64>,
     /// The `Requires-Python` field.
     pub requires_python: Option<String>,
-    /// The members of a wheel that end in `.gz`.
+    /// The paths of the `.gz` files in a wheel.
     pub compressed: Vec<String>,
-    /// What setuptools-scm has noted about the publisher's checkout.
+    /// What setuptools-scm recorded about the publisher's git checkout.
     pub scm: ScmNotes,
 }
 
 /// Reasons why a published file cannot be read.
 #[derive(Debug, thiserror::Error)]
 pub enum FactsError {
-    /// The disk failed.
+    /// The file could not be read from disk.
     #[error("reading the published file failed")]
     Disk(#[source] std::io::Error),
-    /// The file is not an archive of the kind that its name says.
+    /// The file is not a valid archive of the kind that its name indicates.
     #[error("the published file is not a valid {0}")]
     Malformed(&'static str),
 }
@@ -74,15 +74,16 @@ pub fn read_facts(path: &Path, target: Target) -> Result<Metadata, FactsError> {
     }
 }
 
-/// The members of a wheel and their contents, up to `count_max` members and `bytes_max` bytes. Skips members that are
-/// packed in an unusual way.
+/// Returns the names and contents of the files in the wheel at `path`, or `None` if the wheel cannot be read.
+///
+/// Reading stops at `count_max` files or at `bytes_max` bytes in total. Files that cannot be decompressed are skipped.
 pub fn wheel_members(path: &Path, count_max: usize, bytes_max: u64) -> Option<Vec<(String, Vec<u8>)>> {
     let mut bytes = Vec::new();
     fs::File::open(path).ok()?.take(ARCHIVE_BYTES_MAX).read_to_end(&mut bytes).ok()?;
     members_of(&bytes, count_max, bytes_max)
 }
 
-/// Does the same as [`wheel_members`] for a wheel in memory.
+/// Returns the names and contents of the files in an in-memory wheel, with the limits that [`wheel_members`] describes.
 pub fn members_of(bytes: &[u8], count_max: usize, bytes_max: u64) -> Option<Vec<(String, Vec<u8>)>> {
     let mut left = bytes_max;
     let mut members = Vec::new();
@@ -130,22 +131,22 @@ pub fn wheel_facts(bytes: &[u8]) -> Option<Metadata> {
     })
 }
 
-/// What a wheel needs to run.
+/// The runtime requirements of a wheel.
 #[derive(Debug)]
 pub struct WheelNeeds {
-    /// Its `Requires-Python`.
+    /// The wheel's `Requires-Python` field.
     pub python: Option<String>,
-    /// Each `Requires-Dist`.
+    /// The values of the wheel's `Requires-Dist` fields.
     pub projects: Vec<String>,
 }
 
-/// Reads the requirements of a wheel. `None` unless it has exactly one `METADATA`.
+/// Reads the requirements of a wheel. Returns `None` unless the wheel has exactly one readable `METADATA` file.
 pub fn wheel_needs(path: &Path) -> Option<WheelNeeds> {
     let metadata = wheel_metadata(path)?;
     Some(WheelNeeds { python: requires_python(&metadata), projects: fields(&metadata, "requires-dist").collect() })
 }
 
-/// Reads the `METADATA` of a wheel. `None` unless it has exactly one.
+/// Returns the text of a wheel's `METADATA` file, or `None` unless the wheel has exactly one and it is readable.
 pub(crate) fn wheel_metadata(path: &Path) -> Option<String> {
     let bytes = fs::read(path).ok()?;
     let (mut zip, names) = open_wheel(&bytes)?;
@@ -161,7 +162,7 @@ fn requires_python(metadata: &str) -> Option<String> {
 
 type Wheel<'a> = ZipArchive<Cursor<&'a [u8]>>;
 
-/// Opens a wheel and lists the names of its members. Manipulated archives are detected later, by the comparison.
+/// Opens a wheel and lists the names of its entries. This does not check for manipulated archives, which the comparison detects later.
 fn open_wheel(bytes: &[u8]) -> Option<(Wheel<'_>, Vec<String>)> {
     let zip = ZipArchive::new(Cursor::new(bytes)).ok().filter(|zip| zip.len() <= MEMBERS_MAX)?;
     let names = zip.file_names_raw().map(|name| String::from_utf8_lossy(name).into_owned()).collect();
@@ -208,7 +209,7 @@ pub fn sdist_facts(tar: impl Read) -> Option<Metadata> {
     }
     let own = own.unwrap_or_default();
     metadata.requires_python = requires_python(&own);
-    // A source distribution has its entry points in a folder that every tool names in its own way.
+    // Entry points are not used here, because a source distribution keeps them in a directory whose name differs from tool to tool.
     metadata.setuptools =
         setuptools::bounds(Traces { metadata: &own, entry_points: None, target: Target::SourceDistribution, has_licence });
     metadata.setuptools_hint = setuptools::hint(&own);
@@ -216,7 +217,7 @@ pub fn sdist_facts(tar: impl Read) -> Option<Metadata> {
     Some(metadata)
 }
 
-/// The values of a field in an RFC 822 header.
+/// Returns every value of the field `name` in the RFC 822 style header of `text`. Field names are case-insensitive.
 pub(crate) fn fields<'a>(text: &'a str, name: &'a str) -> impl Iterator<Item = String> + 'a {
     let header = text.lines().take_while(|line| !line.is_empty());
     header.filter_map(move |line| {
@@ -225,7 +226,7 @@ pub(crate) fn fields<'a>(text: &'a str, name: &'a str) -> impl Iterator<Item = S
     })
 }
 
-/// Possible repository addresses: links labelled as source first, then the home page, then the others.
+/// Returns the repository URLs in a package's metadata: links labelled as source code first, then the home page, then all others.
 fn repositories(metadata: &str) -> Vec<String> {
     let mut ranked = Vec::new();
     for url in fields(metadata, "project-url") {
@@ -245,7 +246,8 @@ fn repositories(metadata: &str) -> Vec<String> {
     ranked.into_iter().filter_map(|(_, url)| repository(&url)).filter(|url| seen.insert(url.to_lowercase())).collect()
 }
 
-/// Reads the time of a member as UTC. Builds with a fixed `SOURCE_DATE_EPOCH` write it like this.
+/// Converts a zip timestamp, which has no time zone, to Unix seconds. UTC is assumed, because builds that set `SOURCE_DATE_EPOCH` write
+/// UTC.
 fn unix_seconds(time: zip::DateTime) -> Option<i64> {
     let [month, day, hour, minute, second] = [time.month(), time.day(), time.hour(), time.minute(), time.second()].map(u8::cast_signed);
     let civil = jiff::civil::DateTime::new(time.year().cast_signed(), month, day, hour, minute, second, 0).ok()?;

@@ -1,37 +1,38 @@
-//! Reads the parts of member names that depend on the publisher's tools. Pure.
+//! Extracts the parts of a distribution's file names that depend on the publisher's tools. Does no I/O.
 
 use pep440_rs::Version;
 use quorate_proto::FileName;
 use quorate_registries::pypi::file_name::Distribution;
 
-/// Parts of member names that depend on the publisher's tools, and not on the source.
+/// The parts of the file names in a distribution that depend on the publisher's tools instead of on the source.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Names {
-    /// The top folder of a source distribution. Tools disagree about `.`, `-`, `_` and capital letters in it.
+    /// The top-level directory of a source distribution. Tools differ in how they normalise `.`, `-`, `_` and capital letters in its name.
     pub top_folder: Option<String>,
     /// The Python version in the names of a wheel's `.pth` files for namespace packages, such as `3.6`.
     pub python: Option<String>,
-    /// The tool that wrote a wheel, as its `WHEEL` names it. Only for a build that must not use this tool.
+    /// The `Generator` field in the published wheel's `WHEEL` file. Only set if the rebuild was told to use a different tool.
     pub generator: Option<String>,
 }
 
-/// The end of the name of a `.pth` file for a namespace package. Before it stands `-py3.6`.
+/// The suffix of a namespace package's `.pth` file. The Python version comes right before it, as in `demo-1.0-py3.6-nspkg.pth`.
 const NAMESPACE: &str = "-nspkg.pth";
 
 impl Names {
-    /// Reads the names of a wheel's members.
+    /// Extracts the tool-dependent parts from the paths of a wheel's files.
     pub(super) fn of_wheel<'a>(mut members: impl Iterator<Item = &'a str>) -> Self {
         Self { python: members.find_map(python_of), ..Self::default() }
     }
 
-    /// Reads the name of one more member of a source distribution. The first one decides.
+    /// Records the top-level directory from the path of an entry in a source distribution. Once a directory is recorded, later entries are
+    /// ignored.
     pub(super) fn see_in_source_distribution(&mut self, member: &str) {
         if self.top_folder.is_none() {
             self.top_folder = member.split('/').next().filter(|top| !matches!(*top, "" | "." | "..")).map(str::to_owned);
         }
     }
 
-    /// The names without a top folder that belongs to another package or version.
+    /// Returns a copy in which `top_folder` is cleared unless it names the given package and version.
     #[must_use]
     pub fn checked(&self, package: &str, version: &str) -> Self {
         let is_own = |folder: &String| {
@@ -43,7 +44,7 @@ impl Names {
     }
 }
 
-/// The Python version in the name of a `.pth` file for a namespace package.
+/// Returns the Python version in the name of a namespace package's `.pth` file, or `None` for any other file.
 fn python_of(member: &str) -> Option<String> {
     let (_, version) = member.strip_suffix(NAMESPACE)?.rsplit_once("-py")?;
     let (major, minor) = version.split_once('.')?;

@@ -1,12 +1,14 @@
-//! Finds out which versions of setuptools can have written a published file's metadata. Pure.
+//! Infers which versions of setuptools could have written a published file's metadata. Does no I/O.
 //!
-//! A wheel by `bdist_wheel` names the version of `wheel`, but not that of setuptools, which wrote most of the metadata.
-//! Many publishers used a setuptools that was years old. The rules here were found by building one small project with 23
-//! versions, from 49.6 to 70.0, and by reading how 20 versions from 40.8 to 67.0 write the files.
+//! A wheel built by `bdist_wheel` records the version of `wheel`, but not the version of setuptools, which wrote most of the metadata.
+//! Assuming a current version does not work, because many publishers used a setuptools that was years old.
+//!
+//! The rules were derived by building one small project with 23 versions from 49.6 to 70.0, and by reading how 20 versions from 40.8 to
+//! 67.0 write the files.
 
 use super::Target;
 
-/// The parts of a published file that show the version of setuptools.
+/// The parts of a published file that reveal which version of setuptools built it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Traces<'a> {
     /// The text of `METADATA` or `PKG-INFO`.
@@ -15,14 +17,14 @@ pub(super) struct Traces<'a> {
     pub(super) entry_points: Option<&'a str>,
     /// The kind of the published file.
     pub(super) target: Target,
-    /// Whether it has a licence file that setuptools would find.
+    /// Whether the distribution contains a licence file that setuptools would detect.
     pub(super) has_licence: bool,
 }
 
-/// A visible change in setuptools, and the version that introduced it.
+/// A change in the output of setuptools, and the version that introduced it.
 struct Change {
     since: &'static str,
-    /// `true` for metadata from after the change, `false` from before it, `None` if this file does not show it.
+    /// Returns `Some(true)` if the metadata was written after the change, `Some(false)` if before, and `None` if the file does not tell.
     shows: fn(&Seen<'_>) -> Option<bool>,
 }
 
@@ -53,21 +55,21 @@ const CHANGES: [Change; 5] = [
     },
     Change {
         since: "60.9",
-        // Before, a blank line came after every section. Entry points that the source gives as text are not changed, so a text
-        // without that line shows nothing.
+        // Older versions wrote a blank line after every section of `entry_points.txt`. The absence of that line proves nothing, because
+        // entry points that the project provides as text are copied unchanged.
         shows: |seen| seen.traces.entry_points.filter(|text| text.ends_with("\n\n")).map(|_| false),
     },
     Change {
         since: "62",
         shows: |seen| {
             let is_unknown = seen.fields.contains(&("Platform", "UNKNOWN"));
-            // A package that names a platform never had `UNKNOWN`, so it shows nothing.
+            // Older versions wrote `Platform: UNKNOWN` only if the package declared no platform, so a declared platform reveals nothing.
             (is_unknown || !seen.has("Platform")).then_some(!is_unknown)
         },
     },
     Change {
         since: "68.1",
-        // In wheels, `wheel` writes the requirements, so only source distributions show this change.
+        // Only source distributions show this change, because in a wheel the requirements are written by the `wheel` package.
         shows: |seen| match (seen.traces.target, seen.has("Requires-Dist"), seen.has("Provides-Extra")) {
             (Target::SourceDistribution, true, _) => Some(true),
             (Target::SourceDistribution, false, true) => Some(false),
@@ -76,8 +78,8 @@ const CHANGES: [Change; 5] = [
     },
 ];
 
-/// The range of versions that can have written the metadata, such as `>=57,<62`. `None` if the fields show nothing or
-/// contradict each other.
+/// Returns the range of setuptools versions that could have written the metadata, such as `>=57,<62`. Returns `None` if the metadata has no
+/// clues or its clues contradict each other.
 pub(super) fn bounds(traces: Traces<'_>) -> Option<String> {
     let fields: Vec<_> = header(traces.metadata).collect();
     let seen = Seen { fields: &fields, traces };
@@ -89,10 +91,11 @@ pub(super) fn bounds(traces: Traces<'_>) -> Option<String> {
     (is_ordered && !parts.is_empty()).then(|| parts.join(","))
 }
 
-/// Versions that may have written the metadata although the newer ones in its [`bounds`] may have too. `None` if it shows none.
+/// Returns a range of old setuptools versions that is worth trying if the newer versions in [`bounds`] do not reproduce the metadata.
 ///
-/// Since 41.4, setuptools sorts the Python versions of `setup.cfg` and writes them without spaces. A value from `setup.py` is
-/// never changed, so a space proves nothing.
+/// Since 41.4, setuptools sorts the `python_requires` specifiers from `setup.cfg` and writes them without spaces, so a space suggests an
+/// older version. That is only a hint, because every version copies a value from `setup.py` unchanged. Returns `None` if nothing suggests
+/// an old version.
 pub(super) fn hint(metadata: &str) -> Option<&'static str> {
     let has_space = header(metadata).any(|(key, value)| key == "Requires-Python" && value.contains(", "));
     let is_newer = header(metadata).any(|(key, _)| key == "License-File");
@@ -104,7 +107,7 @@ fn header(metadata: &str) -> impl Iterator<Item = (&str, &str)> {
     lines.filter_map(|line| line.split_once(':')).map(|(key, value)| (key.trim(), value.trim()))
 }
 
-/// Whether setuptools treats a file at the top of a package as a licence file.
+/// Returns whether setuptools treats a file of this name in the package's root as a licence file.
 pub(super) fn is_licence(file: &str) -> bool {
     ["LICEN", "COPYING", "NOTICE", "AUTHORS"].iter().any(|begin| file.starts_with(begin))
 }
