@@ -1,4 +1,4 @@
-//! Lists the members of a published or rebuilt file, and the fields of its manifests, in terms that every ecosystem has.
+//! Lists the files and manifest fields of a published or rebuilt package, in a form that is the same for every ecosystem.
 
 pub mod file_kinds;
 
@@ -13,171 +13,184 @@ use serde::{Deserialize, Serialize};
 use crate::git::blob::BlobIds;
 use file_kinds::{extension, file_name, is_compiled, is_inert, loaded_as_code, module_name};
 
-/// Most bytes of contents that are held of one file.
+/// The most file content that is kept in memory for one package, in bytes.
 const HELD_BYTES_MAX: u64 = 128 << 20;
-/// Stands for the release's own version in paths and fields, so that those of two releases can be compared.
+/// The placeholder that replaces a release's own version in paths and fields, so that two releases can be compared.
 pub const OWN_VERSION: &str = "{version}";
-/// The name of the member that stands for the registry's entry. No path in an archive begins with a slash.
+/// The name of the pseudo-file that represents the registry's metadata for a release.
+///
+/// The name cannot collide with a real file, because no path in an archive begins with a slash.
 pub const REGISTRY_ENTRY: &str = "/registry entry";
 
-/// What an ecosystem's packing tools write, and what its installers run.
+/// The rules of one ecosystem: which files its packaging tools write, and which files and fields its installers run.
 pub trait PackagingRules: Sync {
-    /// Whether all members of such a file are below one folder that installers remove.
+    /// Returns whether a package with this file name has all its files in one top-level directory, which installers strip.
     fn has_top_folder(&self, _file: &str) -> bool {
         true
     }
 
-    /// The path in the source of a file that is no archive. Such a file is its own only member.
+    /// Returns the source path of an artifact that is not an archive, such as `pom.xml` for a `.pom` file.
+    ///
+    /// Such an artifact is treated as a package with a single file.
     fn single(&self, _file: &str) -> Option<&'static str> {
         None
     }
 
-    /// Whether any build may make a member at this path, so that only a rebuild can judge it.
+    /// Returns whether any build may generate a file at this path, so that only a rebuild can check the file.
     fn may_make(&self, _path: &str) -> bool {
         false
     }
 
-    /// Whether nodes can build a source with these manifests.
+    /// Returns whether nodes can build a source that has these manifests.
     fn builds(&self, _source: &Manifests) -> bool {
         true
     }
 
-    /// The platform that a file's name limits it to, if it does.
+    /// Returns the platform that a package's file name restricts it to, or `None` if the package is for every platform.
     fn platform(&self, _file: &str) -> Option<String> {
         None
     }
 
-    /// The build tool whose version a member states, if a rebuild needs that.
+    /// Returns the name of the build tool whose version this file states, if a rebuild needs that version.
     fn named_tool(&self, _member: &PackageFile) -> Option<&'static str> {
         None
     }
 
-    /// The members that differ from the rebuilt ones only in what the packer notes about itself and the checkout, without effect.
+    /// Returns the published files that differ from their rebuilt versions only in metadata that has no effect.
+    ///
+    /// Examples are the version of the packaging tool and the branch of the checkout.
     fn other_notes<'a>(&self, _published: &'a Contents, _rebuilt: &Contents) -> Vec<&'a PackageFile> {
         Vec::new()
     }
 
-    /// How the ecosystem's tools come to load a member.
+    /// Returns how the ecosystem's installers and loaders can load this file.
     fn loading(&self, _file: &Contents, _member: &PackageFile) -> Loading {
         Loading::Unknown
     }
 
-    /// The part of a member that can make others load. The packer's own lists of files are left out.
+    /// Returns the part of a file's content that can cause other files to be loaded. File lists that the packaging tool wrote are left out.
     fn naming_part(&self, member: &PackageFile) -> Vec<u8> {
         member.content().to_vec()
     }
 
-    /// Whether release tools leave a file at this path. It is the packer's, unless code names it.
+    /// Returns whether release tools leave a file behind at this path. Such a file counts as packaging metadata, unless code mentions it.
     fn leaves(&self, _path: &str) -> bool {
         false
     }
 
-    /// The role of the member at `path`, below the top folder.
+    /// Returns the role of the file at `path`, which is relative to the package's top-level directory.
     fn role(&self, path: &str, member: &ArchiveMember) -> Role;
 
-    /// The fields of a manifest for comparing it with a rebuilt one: dependencies have their versions, in one spelling.
+    /// Returns a manifest's fields in the form used for comparing it with a rebuilt manifest.
+    ///
+    /// In this form, dependencies include their version requirements in a normalized spelling.
     fn terms(&self, member: &PackageFile) -> Vec<Field> {
         member.fields().to_vec()
     }
 
-    /// Whether a source file at this path, in the package's folder or above it, may declare fields.
+    /// Returns whether a source file at this path, in the package's directory or above it, is a manifest that may declare fields.
     fn is_source_manifest(&self, path: &str) -> bool;
 
-    /// Whether the source declares a field of a published manifest.
+    /// Returns whether the source's manifests declare a field of a published manifest.
     fn declares(&self, source: &Manifests, field: &Field) -> Declared;
 }
 
-/// How installers and loaders come to a member.
+/// How an ecosystem's installers and loaders can load a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Loading {
-    /// They never take it. Only code of the package could open it.
+    /// Installers and loaders never load the file. Only the package's own code could open it.
     Never,
-    /// It is a module in the package's own folders, and is loaded if something imports it.
+    /// The file is a module in the package's own directories, and is loaded only if something imports it.
     ByName,
-    /// Neither is shown.
+    /// The file may be loaded automatically, because the rules cannot show otherwise.
     Unknown,
 }
 
-/// The texts of a source's manifests.
+/// The texts of the manifests in a commit.
 #[derive(Clone, Debug, Default)]
 pub struct Manifests {
-    /// Those of the package, by their paths in its folder.
+    /// The package's own manifests, by their path relative to the package's directory.
     pub own: BTreeMap<String, String>,
-    /// Those in folders above it.
+    /// The manifests in the directories above the package, such as a workspace manifest.
     pub above: Vec<String>,
 }
 
-/// The role of a member.
+/// The role that a file has in its package.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Role {
     /// An ordinary file.
     Plain,
-    /// A file that installers act on because of its name.
+    /// A file that installers act on because of its name, such as `build.rs` or `binding.gyp`.
     Hook(Effect),
-    /// Metadata of the packer that makes nothing run.
+    /// Metadata that the packaging tool wrote, and that causes no code to run.
     Metadata,
-    /// A manifest, with the fields that make something run.
+    /// A manifest, with those of its fields that can cause code to run.
     Manifest(Vec<Field>),
 }
 
-/// A field of a manifest that makes something run.
+/// A manifest field that can cause code to run, such as an install script, a dependency or an entry point.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Field {
-    /// What it does.
+    /// The way in which the field causes code to run.
     pub effect: Effect,
     /// The name of the script, dependency or entry point.
     pub name: String,
-    /// Its value.
+    /// The field's value, such as a command, a version range or a path.
     pub value: String,
 }
 
-/// Whether a source declares a field.
+/// Whether a package's source declares a field of its published manifest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Declared {
-    /// It does.
+    /// The source declares the field.
     Yes,
-    /// Release tools are known to derive such a field from such a source.
+    /// The source does not declare the field as published, but release tools are known to derive fields like it from this kind of source.
     Derivable,
-    /// It does not.
+    /// The source does not declare the field.
     No,
 }
 
-/// The members of one file.
+/// The files in one published or rebuilt package.
 #[derive(Debug)]
 pub struct Contents {
-    /// The file's name.
+    /// The package's file name, such as `demo-1.0.tar.gz`.
     pub file: String,
     /// The release's version.
     pub version: String,
-    /// Whether the file has a top folder. This tells a source distribution from a wheel.
+    /// Whether all files are in one top-level directory. This distinguishes a source distribution from a wheel.
     pub has_top_folder: bool,
-    /// The members.
+    /// The files in the package.
     pub members: Vec<PackageFile>,
 }
 
-/// One member.
+/// One file in a package.
 #[derive(Debug)]
 pub struct PackageFile {
-    /// The member as the archive has it.
+    /// The file as it is stored in the archive.
     pub packed: ArchiveMember,
-    /// Its path below the top folder.
+    /// The file's path, without the package's top-level directory.
     pub path: String,
-    /// The path with [`OWN_VERSION`].
+    /// The path with the release's version replaced by [`OWN_VERSION`], for matching files across releases.
     pub key: String,
-    /// SHA-256 of the content with [`OWN_VERSION`].
+    /// The SHA-256 of the content with the release's version replaced by [`OWN_VERSION`].
     pub unstamped: Digest,
-    /// Git's object names of the content, also with other line endings and as a pointer of Git LFS. Empty if the content is not held.
+    /// The git object IDs that the content can have: as published, with LF line endings, and as a Git LFS pointer.
+    ///
+    /// Empty if the content was not kept in memory.
     pub blobs: Vec<String>,
-    /// Its role.
+    /// The file's role in the package.
     pub role: Role,
-    /// Whether it is a document by its name, but a manifest or another member has it run as code.
+    /// Whether the file looks like inert data by its name, but a manifest or another file runs it as code.
     pub is_run: bool,
 }
 
 impl Contents {
-    /// Reads a file. If it cannot be read to its end, the file as a whole is one more member, which nothing explains.
+    /// Lists the files in a package.
+    ///
+    /// If the archive cannot be read completely, the whole archive is added as one more code file, so that the unread part counts as
+    /// unexplained.
     pub fn of(bytes: &[u8], file: &str, version: &str, packaging: &dyn PackagingRules) -> Self {
         let mut read = quorate_normalize::members(bytes, file, &Limits::default(), HELD_BYTES_MAX).unwrap_or_default();
         if !read.is_complete {
@@ -212,12 +225,12 @@ impl Contents {
         Self { file: file.to_owned(), version: version.to_owned(), has_top_folder, members }
     }
 
-    /// Whether a member is machine code.
+    /// Returns whether any file in the package is compiled code.
     pub fn has_compiled(&self) -> bool {
         self.members.iter().any(|member| is_compiled(&member.path, member.content()))
     }
 
-    /// Adds fields that only the registry's entry has, as one more manifest.
+    /// Adds the fields that only the registry's metadata has, as an additional manifest.
     #[must_use]
     pub fn with_entry(mut self, fields: &[Field]) -> Self {
         if !fields.is_empty() {
@@ -239,7 +252,7 @@ impl Contents {
     }
 }
 
-/// Marks the documents that an entry point or an install script names, or that code loads as a module.
+/// Sets `is_run` on each data file that an entry point or an install script names, or that code loads as a module.
 fn mark_run_documents(members: &mut [PackageFile]) {
     let fields = members.iter().flat_map(PackageFile::fields).filter(|field| field.effect != Effect::Dependency);
     let loaded = members.iter().flat_map(|member| loaded_as_code(&member.path, member.content()));
@@ -250,46 +263,50 @@ fn mark_run_documents(members: &mut [PackageFile]) {
 }
 
 impl PackageFile {
-    /// The content; empty if it is not held.
+    /// Returns the file's content, which is empty if the content was not kept in memory.
     pub fn content(&self) -> &[u8] {
         self.packed.content.as_deref().unwrap_or_default()
     }
 
-    /// Whether it is code, and no manifest.
+    /// Returns whether the file is code, as opposed to inert data, packaging metadata or a manifest.
     pub fn is_code(&self) -> bool {
         matches!(self.role, Role::Plain | Role::Hook(_)) && !self.is_data()
     }
 
-    /// Whether it is inert data.
+    /// Returns whether the file is inert data, such as documentation or an image, that nothing runs.
     pub(crate) fn is_data(&self) -> bool {
         !self.is_run && is_inert(&self.path, self.content())
     }
 
-    /// Whether git would store both as one content: they differ at most in line ends, or one is the other's pointer of Git LFS.
+    /// Returns whether git could store both files as the same object.
+    ///
+    /// That is the case if they differ at most in line endings, or if one is the Git LFS pointer to the other.
     pub(crate) fn is_stored_like(&self, other: &Self) -> bool {
         self.packed.digest == other.packed.digest || self.blobs.iter().any(|blob| other.blobs.contains(blob))
     }
 
-    /// The fields, if it is a manifest.
+    /// Returns the fields of a manifest, or an empty slice for any other file.
     pub fn fields(&self) -> &[Field] {
         if let Role::Manifest(fields) = &self.role { fields } else { &[] }
     }
 }
 
 impl Field {
-    /// Makes a field.
+    /// Creates a field.
     pub fn new(effect: Effect, name: &str, value: &str) -> Self {
         Self { effect, name: name.to_owned(), value: value.to_owned() }
     }
 
-    /// The address or alias that a dependency is installed from, without its version. Empty for the registry's package of its name.
+    /// Returns the URL or alias that a dependency is installed from, without its version.
+    ///
+    /// The result is empty for an ordinary dependency, which is installed from the registry by its name.
     pub fn place(&self) -> &str {
         let place = self.value.split('#').next().unwrap_or_default();
         let place = place.rsplit_once('@').filter(|(_, version)| !version.contains('/')).map_or(place, |(place, _)| place);
         if place.contains([':', '/']) { place } else { "" }
     }
 
-    /// The field with [`OWN_VERSION`].
+    /// Returns a copy of the field in whose value `version` is replaced by [`OWN_VERSION`].
     #[must_use]
     pub fn unstamped(&self, version: &str) -> Self {
         Self::new(self.effect, &self.name, &self.value.replace(version, OWN_VERSION))
@@ -297,18 +314,18 @@ impl Field {
 }
 
 impl Manifests {
-    /// The text of the package's own manifest of this name; empty if there is none.
+    /// Returns the text of the package's own manifest with this name, or an empty string if there is none.
     pub fn text(&self, name: &str) -> &str {
         self.own.get(name).map_or("", String::as_str)
     }
 
-    /// All texts.
+    /// Returns the texts of all manifests, including those above the package's directory.
     pub fn texts(&self) -> impl Iterator<Item = &str> {
         self.own.values().chain(&self.above).map(String::as_str)
     }
 }
 
-/// Splits a text into names of files and packages.
+/// Splits a text into words that could be names of files or packages.
 pub fn words(text: &str) -> impl Iterator<Item = &str> {
     text.split(|c: char| !c.is_alphanumeric() && !"-_.".contains(c)).filter(|word| !word.is_empty())
 }

@@ -1,5 +1,10 @@
-//! Tells what is new in a file that differs from its rebuild, with the rebuild of its predecessor as the control. Does no I/O.
-//! SPEC account: The control.
+//! Weighs the differences between a published package and its rebuild, to tell new code from build noise. Does no I/O.
+//!
+//! A rebuild can differ merely because the node's build recipe is not the publisher's. A *control build* reveals that: the node rebuilds
+//! the previous release in the same way, and differences that appear there too are attributed to the recipe.
+//!
+//! Text files are compared in *pieces*, which are lines or statements. A published piece is *foreign* if it has a word that occurs neither
+//! in the rebuilt file nor in all previous releases. SPEC account: The control.
 
 mod machine_code;
 mod noise;
@@ -27,83 +32,85 @@ pub use noise::ControlBuild;
 use pairing::{Counterparts, top};
 use text::{Surplus, differs_only_in_commit_id, words};
 
-/// With more foreign pieces than this in the control, an injected one cannot be told from those of the recipe.
+/// The most foreign pieces that a control build may have. With more, injected code cannot be told apart from the recipe's noise.
 const NOISE_MAX: usize = 8;
 
-/// A published file with its rebuild.
+/// A published package together with its rebuild.
 #[derive(Clone, Copy, Debug)]
 pub struct Rebuild<'a> {
-    /// The published file.
+    /// The published package.
     pub published: &'a Contents,
-    /// The rebuilt file.
+    /// The rebuilt package.
     pub rebuilt: &'a Contents,
-    /// The structural faults that only the published file has.
+    /// The structural anomalies that only the published archive has.
     pub anomalies: &'a BTreeSet<AnomalyKind>,
 }
 
-/// What a difference says about a release, the lightest first.
+/// How strongly a difference counts against a release, ordered from least to most severe.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum DifferenceWeight {
-    /// It is not in code.
+    /// The difference is in the packaging, and not in code.
     #[default]
     Packing,
-    /// The predecessor has it too.
+    /// The previous release has the same difference.
     Known,
-    /// The package has always generated such code, and the rebuild makes none.
+    /// The rebuild did not produce this code, but the publisher's build usually generates code of this kind.
     Unmade,
-    /// It is in code, and may be the recipe's fault or not.
+    /// Code differs, and it is unclear whether the node's build recipe is the cause.
     Unclear,
-    /// It is new code, unless a control says otherwise.
+    /// The difference looks like new code, but a control build could still explain it.
     Suspected,
-    /// It is new code.
+    /// The difference is new code.
     New,
 }
 
-/// The weights of all differences of a file.
+/// The weights of all differences between a package and its rebuild.
 #[derive(Debug, Default)]
 pub struct DifferenceWeights {
-    /// By the member's place in the inventory, and the field if it is a manifest.
+    /// The weight of each differing file, by its index in `Contents::members`. For a manifest, the key also has the differing field.
     pub members: BTreeMap<(usize, Option<Field>), DifferenceWeight>,
-    /// That of the archive's structure.
+    /// The weight of the anomalies in the archive's structure.
     pub structure: DifferenceWeight,
-    /// The places of generated members that the rebuild lacks, and that would accuse if anything reached them.
+    /// The indices of stray files: files that the rebuild lacks, and that would count as new code if anything referred to them.
     pub stray: BTreeSet<usize>,
 }
 
 /// Everything that is known about a release that differs from its rebuild.
 #[derive(Clone, Copy)]
 pub struct Differences<'a> {
-    /// The release.
+    /// The published package and its rebuild.
     pub release: Rebuild<'a>,
-    /// The evidence that the ledger was made of.
+    /// The evidence from which the file origins in `ledger` were computed.
     pub evidence: &'a Evidence<'a>,
-    /// The origins of the members, given the rebuild.
+    /// The origins of the published files, computed with the rebuild as evidence.
     pub ledger: &'a FileOrigins,
-    /// The published files of the predecessors.
+    /// The published packages of the previous releases.
     pub earlier: &'a [Contents],
-    /// The control, if there is one.
+    /// The control build of the previous release, if there is one.
     pub control: Option<&'a ControlBuild<'a>>,
-    /// Whether the rebuild lacked a step of the release workflow. Such steps remove comments, or format code anew.
+    /// Whether the rebuild skipped a step of the release workflow. Such a step may remove comments or reformat code.
     pub lacks_a_step: bool,
-    /// The people and subjects of the commit's history, if the rebuild asked git for it in vain.
+    /// The names and commit subjects in the git history, if the build asked git for that history and did not get it.
     pub git_history: Option<&'a str>,
 }
 
 impl DifferenceWeights {
-    /// The heaviest of all.
+    /// Returns the most severe weight among all files and the archive's structure.
     pub fn heaviest(&self) -> DifferenceWeight {
         self.members.values().copied().fold(self.structure, DifferenceWeight::max)
     }
 
-    /// The members and fields of the published file that accuse it.
+    /// Returns the files and manifest fields of `published` that count as new code.
     pub fn new_in<'a>(&'a self, published: &'a Contents) -> impl Iterator<Item = (&'a PackageFile, Option<&'a Field>)> {
-        // Once one is certain, no control is built that could clear the others.
+        // If any file is certainly new, leave out the merely suspected files, because no control build will run that could clear them.
         let least = self.members.values().copied().fold(DifferenceWeight::Suspected, DifferenceWeight::max);
         let new = self.members.iter().filter(move |(_, weight)| **weight == least);
         new.filter_map(|((place, field), _)| Some((published.members.get(*place)?, field.as_ref())))
     }
 
-    /// Whether only generated members that the rebuild made otherwise accuse, so that another build can change the answer.
+    /// Returns whether a second build of the release could change the result.
+    ///
+    /// That is the case if all new code is in generated files that the rebuild also produced, but with different content.
     pub fn want_a_second_build(&self, release: Rebuild<'_>, evidence: &Evidence<'_>) -> bool {
         let made = Counterparts::of(release.rebuilt, release.published);
         let is_generated = |(member, field): (&PackageFile, Option<&Field>)| {
@@ -114,7 +121,8 @@ impl DifferenceWeights {
             && self.new_in(release.published).all(is_generated)
     }
 
-    /// Takes back the weight of members that differ only where other rebuilds of the release do too.
+    /// Lowers a file's weight to `Unclear` if the file differs from the rebuild only where one of the further rebuilds in `others` does
+    /// too.
     pub fn discount(&mut self, release: Rebuild<'_>, others: &[Contents]) {
         let made = Counterparts::of(release.rebuilt, release.published);
         let others: Vec<_> = others.iter().map(|other| Counterparts::of(other, release.published)).collect();
@@ -133,14 +141,14 @@ impl DifferenceWeights {
         }
     }
 
-    /// Whether the answer depends on a control.
+    /// Returns whether a control build could change the result.
     pub fn want_a_control(&self) -> bool {
         matches!(self.heaviest(), DifferenceWeight::Known | DifferenceWeight::Unclear | DifferenceWeight::Suspected)
     }
 }
 
 impl<'a> Differences<'a> {
-    /// Weighs every difference.
+    /// Weighs every difference between the published package and its rebuild.
     pub fn weigh(&self) -> DifferenceWeights {
         let Rebuild { published, rebuilt, anomalies } = self.release;
         let made = Counterparts::of(rebuilt, published);
@@ -175,7 +183,7 @@ impl<'a> Differences<'a> {
                 _ if is_unproven && bundled_folder(&member.path).is_some_and(|folder| other_bundles.contains(folder)) => {
                     DifferenceWeight::Unclear
                 }
-                // A file of the commit proves nothing in the place of a generated one.
+                // A file that was copied from elsewhere in the commit is not trusted where the rebuild generates a different file.
                 Some(other) if is_unproven || (other.key == member.key && self.is_misplaced(member)) => {
                     let is_known = |word: &str| vocabulary.contains(word) || (self.may_lack_history(other) && of_history.contains(word));
                     self.of_content((member, other), open, &is_known)
@@ -207,7 +215,9 @@ impl<'a> Differences<'a> {
         DifferenceWeights { members, structure, stray }
     }
 
-    /// Weighs a member that both files have, with other contents. `open` is `None` if the predecessor had this very content.
+    /// Weighs a published file `member` whose content differs from that of its rebuilt counterpart `other`.
+    ///
+    /// `open` is the file's unexplained change, and is `None` if the previous release had the same content.
     fn of_content(
         &self,
         (member, other): (&'a PackageFile, &PackageFile),
@@ -230,15 +240,17 @@ impl<'a> Differences<'a> {
             _ if is_of_source && foreign > 0 => DifferenceWeight::New,
             (Some(Some(_)), _) if is_old && self.takes_a_change_back(member, other) => DifferenceWeight::Unclear,
             (Some(Some(_)), _) if is_old => DifferenceWeight::Known,
-            // A publisher can forget to generate a member anew. An old file of the commit takes a fix back.
+            // An unchanged generated file may mean that the publisher forgot to regenerate it. An outdated copy of a committed file is not
+            // excused here, because it can revert a fix.
             _ if is_old && !self.evidence.tree.originals.contains_key(&member.path) => DifferenceWeight::Unclear,
-            // The rebuild is exact, but for some inserted words that no predecessor had.
+            // Without a control build, suspect a changed source file, or a file that equals the rebuild apart from inserted foreign code.
             (None, Some(surplus)) if is_of_source || (foreign > 0 && surplus.is_insertion) => DifferenceWeight::Suspected,
             (None, _) | (Some(Some(_)), None) => DifferenceWeight::Unclear,
             (Some(None), Some(surplus)) if surplus.is_reordered && !is_of_source => DifferenceWeight::Unclear,
             (Some(None), _) => DifferenceWeight::New,
             (Some(Some(noise)), Some(surplus)) => {
-                // A piece of the control that this release lacks, such as a date, may have a successor here.
+                // A foreign piece of the control build that this release lacks, such as a date, may have been replaced by a new value. So
+                // one foreign piece is tolerated for each.
                 let varying = noise.foreign.iter().filter(|piece| !surplus.added.contains(*piece)).count();
                 match foreign {
                     0 if surplus.added.is_subset(&noise.added) => DifferenceWeight::Known,
@@ -250,8 +262,9 @@ impl<'a> Differences<'a> {
         weight.min(heaviest)
     }
 
-    /// Weighs a member that has an origin, although the rebuild has other content at its path: a version stamp, an empty file, or a
-    /// file of the repository under its own name.
+    /// Weighs a file that has a known origin, although the rebuild has different content at its path.
+    ///
+    /// Such a file is a version-stamped source file, an empty file, or a file from the repository under its own name.
     fn of_replaced(&self, member: &'a PackageFile, other: &PackageFile) -> DifferenceWeight {
         let tree = self.evidence.tree;
         let stamp = tree.stamp(member, &self.release.published.version);
@@ -282,7 +295,7 @@ impl<'a> Differences<'a> {
         }
     }
 
-    /// Weighs a field that the rebuild did not write as it was published, and that release tools may have written.
+    /// Weighs a published manifest field that the rebuild did not write in the same form, but that release tools may have written.
     fn of_term(&self, field: &Field) -> DifferenceWeight {
         let own = field.unstamped(&self.release.published.version);
         let has = |file: &Contents| {
@@ -297,18 +310,20 @@ impl<'a> Differences<'a> {
         }
     }
 
-    /// Whether a copy or an empty file can hide a module, in a place where the control's rebuild lacks nothing.
+    /// Returns whether `member` is a copied or empty file that can shadow a module.
+    ///
+    /// The file is excused if the control build also failed to produce files of this kind.
     fn can_hide_a_module(&self, member: &PackageFile) -> bool {
         let is_usual = self.control.is_some_and(|control| control.lacks_alike(member));
         !is_usual && (self.evidence.hides_own_module(member) || self.evidence.can_hide_a_dependency(member))
     }
 
-    /// Whether the commit's file at the path of an unchanged member has changed since the control.
+    /// Returns whether the unchanged file `member` may revert a change, because the committed file has changed since the previous release.
     fn takes_a_change_back(&self, member: &PackageFile, rebuilt: &PackageFile) -> bool {
         self.evidence.tree.originals.contains_key(&member.path) && self.control.is_some_and(|control| control.made_otherwise(rebuilt))
     }
 
-    /// Whether the rebuild wrote this member, and may have written it otherwise with the commit's history.
+    /// Returns whether `rebuilt` is a generated file that might have come out differently if the build had had the git history.
     fn may_lack_history(&self, rebuilt: &PackageFile) -> bool {
         self.git_history.is_some() && !self.evidence.tree.has_content(rebuilt)
     }
@@ -317,7 +332,9 @@ impl<'a> Differences<'a> {
         self.evidence.tree.has_content(member) && !self.evidence.tree.has_by_name(member)
     }
 
-    /// The words that every predecessor had, and those in the names of members. A word that one predecessor lacks stays new.
+    /// Returns the words that are not foreign: those that every previous release contains, and those in the published file paths.
+    ///
+    /// A word that even one previous release lacks stays foreign, so uploading a payload twice does not clear it.
     fn vocabulary(&self) -> HashSet<&'a str> {
         let of = |file: &'a Contents| file.members.iter().filter_map(text).flat_map(words).collect::<HashSet<_>>();
         let mut shared = self.earlier.iter().map(of).reduce(|all, one| &all & &one).unwrap_or_default();
@@ -326,7 +343,9 @@ impl<'a> Differences<'a> {
     }
 }
 
-/// The folders of bundled packages that the rebuild has with another manifest, as if it had installed another version.
+/// Returns the directories of bundled npm dependencies whose `package.json` differs in the rebuild.
+///
+/// The rebuild has probably installed another version of these dependencies.
 fn other_bundles<'a>(published: &'a Contents, made: &Counterparts<'_>) -> HashSet<&'a str> {
     let differs = |member: &&PackageFile| made.find(member).is_some_and(|other| other.key == member.key && !other.is_stored_like(member));
     let folder =
@@ -334,7 +353,7 @@ fn other_bundles<'a>(published: &'a Contents, made: &Counterparts<'_>) -> HashSe
     published.members.iter().filter(|member| folder(member).is_some()).filter(differs).filter_map(folder).collect()
 }
 
-/// The terms of published manifests that no rebuilt one has, each with the place of its member.
+/// Returns the fields of the published manifests that no rebuilt manifest has, each with the index of its file.
 fn surplus_terms(Rebuild { published, rebuilt, .. }: Rebuild<'_>, packaging: &dyn PackagingRules) -> Vec<(usize, Field)> {
     let written: BTreeSet<_> = rebuilt.members.iter().flat_map(|member| packaging.terms(member)).collect();
     let terms =

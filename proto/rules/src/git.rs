@@ -10,9 +10,9 @@ pub mod url;
 pub struct Entry {
     /// The kind of entry.
     pub kind: EntryKind,
-    /// The object name.
+    /// The git object ID.
     pub id: String,
-    /// The path from the top of the tree.
+    /// The path relative to the repository's root.
     pub path: String,
 }
 
@@ -29,17 +29,19 @@ pub enum EntryKind {
     Submodule,
 }
 
-/// An author, committer or tagger, as an object states it.
+/// An author, committer or tagger, as a commit or tag records them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Identity {
-    /// The name.
+    /// The person's name.
     pub name: String,
-    /// The mail address, in one spelling for each mailbox.
+    /// The email address, normalized so that each mailbox has one spelling.
     pub mail: String,
 }
 
 impl Identity {
-    /// Takes a name and a mail address. GitHub's private addresses exist with and without a number before the `+`.
+    /// Creates an identity with a normalized email address.
+    ///
+    /// The number before the `+` in a GitHub `noreply` address is removed, because these addresses occur both with and without it.
     pub fn new(name: &str, mail: &str) -> Self {
         let mail = mail.trim().to_lowercase();
         let unnumbered = mail.split_once('+').map(|(_, rest)| rest).filter(|rest| rest.ends_with("@users.noreply.github.com"));
@@ -47,16 +49,16 @@ impl Identity {
     }
 }
 
-/// A commit with its people.
+/// A commit with its author and committer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Authored {
-    /// The object name.
+    /// The commit ID.
     pub id: String,
-    /// The parents, the first one first.
+    /// The IDs of the parent commits, starting with the first parent.
     pub parents: Vec<String>,
-    /// Who wrote the change.
+    /// The person who wrote the change.
     pub author: Identity,
-    /// Who made the commit.
+    /// The person who created the commit.
     pub committer: Identity,
     /// The first line of the message.
     pub subject: String,
@@ -65,10 +67,10 @@ pub struct Authored {
 /// A file or submodule that differs between two commits.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChangedFile {
-    /// The path from the top of the tree.
+    /// The path relative to the repository's root.
     pub path: String,
-    /// The earlier object name. `None` if the file was added.
+    /// The object ID in the earlier commit. `None` if the file was added.
     pub before: Option<String>,
-    /// The later object name. `None` if the file was removed.
+    /// The object ID in the later commit. `None` if the file was removed.
     pub after: Option<String>,
 }

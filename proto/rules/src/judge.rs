@@ -1,7 +1,17 @@
-//! Takes the facts of a release to its conclusion, or to the next thing that the conclusion needs. Does no I/O.
+//! Decides whether a release is flagged, held or has no findings. Does no I/O.
 //!
-//! This is the only place that chooses a [`Conclusion`]. It implements the tables of `docs/spec/account.md`, The judge, and its test
-//! reads them from there.
+//! The caller puts what it knows about the release into a [`Case`] and asks for a [`Judgement`]. If the answer is a [`Need`], such as a
+//! rebuild, the caller collects those facts and asks again, until it gets a [`Ruling`]. The decision has four stages:
+//!
+//! 1. Before any rebuild, the judge looks for findings that a rebuild could not clear. For example, it flags a release that has unexplained
+//!    code and no commit, although the previous release has a commit.
+//! 2. After a rebuild, it draws the conclusion from the outcome. If the rebuild differs, the most severe difference may decide: new code
+//!    counts against the release, and a changed README does not.
+//! 3. It corrects results that would mislead, such as a mismatch that only a missing compiler caused.
+//! 4. If there is no finding so far, it checks the risk signals, and marks the ruling if one of them is a trust downgrade.
+//!
+//! This is the only module that chooses a [`Conclusion`]. It implements the tables in the section "The judge" of `docs/spec/account.md`,
+//! and its tests read the tables from that file.
 
 pub mod case;
 pub mod source_status;
@@ -16,54 +26,56 @@ use quorate_proto::result::{Outcome, Phase};
 use case::{Case, Code, End, Extent, FileForm, Heaviest, Lacked, RebuildFacts, Signals, Weighing};
 use source_status::{CommitMatch, CommitPresence, RepositoryStatus, SourceStatus};
 
-/// What the judge says about the facts so far.
+/// The judge's answer for the facts that have been collected so far.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Judgement {
     /// The conclusion depends on more facts.
     Needs(Need),
-    /// A setting of this node may hide the commit, so there is no result.
+    /// There is no result yet, because a setting of this node, such as disabled cloning, may hide the release's commit.
     Waits,
-    /// The facts are enough.
+    /// The facts are sufficient for this final ruling.
     Rules(Ruling),
 }
 
 /// The next facts to collect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Need {
-    /// A rebuild from the release's own source, and from these others unless that one matches.
+    /// A rebuild from the release's own source. If that rebuild does not match, the fallback sources are tried too.
     Rebuild(Fallback),
-    /// The predecessors, because the rebuild differs.
+    /// The previous releases, which are needed because the rebuild differs from the published package.
     Predecessors,
-    /// The weights of the differences.
+    /// The weight (severity) of each difference between the published package and its rebuild.
     Weights,
-    /// A second build that shows which differences the node's own recipe causes.
+    /// A control build: a rebuild of the previous release, which shows the differences that the node's own build recipe causes.
     Control,
-    /// Further builds of the release, which show whether its generated code varies.
+    /// Further builds of the release, which show whether its generated code varies from build to build.
     SecondBuild,
-    /// The departures from earlier releases.
+    /// The risk signals, which come from a comparison with earlier releases.
     TrackRecord {
-        /// Whether the rebuild verifies the file.
+        /// Whether the rebuild has verified the published package.
         is_verified: bool,
     },
 }
 
-/// The sources that may stand in for the release's own.
+/// The sources that may be built if the release's own source is missing or does not give a match.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fallback {
+    /// No other source may be built.
     None,
-    /// An archive that a distribution has signed.
+    /// A source archive that a distribution, such as Debian, has signed.
     SignedArchive,
-    /// That archive, and then the published source distribution.
+    /// A signed source archive, and after that the source distribution that was published with the release.
     Any,
 }
 
-/// The judge's last word.
+/// The judge's final decision about a release.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Ruling {
-    /// The conclusion without the release's departures.
+    /// The conclusion before the release's risk signals are taken into account.
     pub conclusion: Conclusion,
-    /// Why the outcome of the rebuild must not be signed, if it must not.
+    /// The reason why the rebuild's outcome must not be signed, or `None` if it may be signed.
     pub withheld: Option<Withheld>,
+    /// Whether the release has a trust downgrade, which blocks it until a reviewer approves it.
     pub is_downgraded: bool,
 }
 
@@ -72,7 +84,9 @@ impl Ruling {
         Self { conclusion, withheld, is_downgraded: false }
     }
 
-    /// The outcome that replaces a misleading one, if the ruling withholds it. `reason` explains the ruling to people.
+    /// Returns the outcome to sign in place of the rebuild's misleading outcome, or `None` if the rebuild's outcome may be signed.
+    ///
+    /// `reason` supplies a human-readable explanation of the ruling.
     pub fn withheld_outcome(self, reason: impl FnOnce() -> String) -> Option<Outcome> {
         Some(match self.withheld? {
             Withheld::Downgraded => Outcome::SourceUnavailable { summary: "the rebuild matches, but the release is downgraded".to_owned() },
@@ -82,26 +96,29 @@ impl Ruling {
         })
     }
 
-    /// The conclusion for the account. Programs that know no track records must not pass a downgraded file by its age.
+    /// Returns the conclusion to sign.
+    ///
+    /// A trust downgrade is signed as `TooDifferent`, because clients that do not read risk signals would otherwise let the release pass
+    /// once its cooldown ends.
     pub const fn signed(self) -> Conclusion {
         if self.is_downgraded { Conclusion::TooDifferent } else { self.conclusion }
     }
 }
 
-/// Why the outcome of a rebuild would mislead.
+/// The reason why signing the outcome of a rebuild would mislead clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Withheld {
-    /// The match proves nothing, and programs that know no accounts would take it for a pass.
+    /// The rebuild matches, but that does not verify the release. Clients that read only the outcome would take the match for a pass.
     Unproven,
-    /// The files match, but the release is downgraded.
+    /// The rebuild matches, but the release has a trust downgrade.
     Downgraded,
-    /// The files differ because the build lacked something.
+    /// The rebuild differs because the build lacked part of the source or a compiler.
     Lacked(Lacked),
-    /// The file is not the one that Go's checksum database has.
+    /// The module's checksum differs from the checksum in Go's checksum database.
     OtherSum,
 }
 
-/// Judges a release by the facts so far. It needs nothing twice.
+/// Returns the ruling for a release, or the facts to collect next. Never asks for facts that `case` already has.
 pub fn judge(case: &Case) -> Judgement {
     if must_wait(case) {
         return Judgement::Waits;
@@ -116,7 +133,10 @@ pub fn judge(case: &Case) -> Judgement {
     }
 }
 
-/// Holds a file that nothing speaks against to the habits of its package. A departure never softens a vote against a file.
+/// Applies the release's risk signals to a ruling.
+///
+/// A ruling that already counts against the release is returned unchanged, because a risk signal must never turn a finding into a mere
+/// hold.
 fn by_track_record(case: &Case, ruling: Ruling) -> Result<Ruling, Need> {
     let signed = case.rebuild.filter(|_| ruling.withheld.is_none());
     let is_match = signed.is_some_and(|rebuild| rebuild.end == End::Match);
@@ -131,7 +151,10 @@ fn by_track_record(case: &Case, ruling: Ruling) -> Result<Ruling, Need> {
     }
 }
 
-/// A node that may not see the commit can still verify a release, or build a signed archive. It can say nothing else.
+/// Returns whether the node must give no result, because one of its settings may hide the release's commit.
+///
+/// Such a node can still report a match that verifies the release, or a build of a signed archive. Any other result could be caused by the
+/// hidden commit.
 fn must_wait(case: &Case) -> bool {
     case.is_hidden
         && match case.rebuild {
@@ -143,12 +166,12 @@ fn must_wait(case: &Case) -> bool {
         }
 }
 
-/// The conclusion that no rebuild can change, if there is one.
+/// Returns the conclusion if no rebuild could change it, or `None` if a rebuild is needed.
 fn before_rebuild(case: &Case) -> Option<Conclusion> {
     let has_new_code = case.unexplained.code >= Code::New;
     match case.form {
         FileForm::Package => package_before_rebuild(case),
-        // The code is in the signed source itself, so a match would not explain it.
+        // The new code is in the signed source archive itself, so a matching rebuild would not explain it.
         FileForm::Debian => has_new_code.then_some(Conclusion::UnexplainedCode),
         FileForm::Copy => match case.source_status.presence {
             CommitPresence::Commit(_) => None,
@@ -160,7 +183,7 @@ fn before_rebuild(case: &Case) -> Option<Conclusion> {
 }
 
 fn package_before_rebuild(Case { source_status, unexplained, .. }: &Case) -> Option<Conclusion> {
-    // A rebuild that matches the file says nothing about the registry's entry.
+    // A matching rebuild cannot explain a script or dependency that appears only in the registry's metadata.
     if unexplained.entry >= Code::New {
         match source_status.commit_match() {
             Some(CommitMatch::Versioned) => return Some(Conclusion::UnexplainedCode),
@@ -181,7 +204,7 @@ fn package_before_rebuild(Case { source_status, unexplained, .. }: &Case) -> Opt
     is_accused.then(|| without_commit(*source_status))
 }
 
-/// Chooses the sources that can still tell something.
+/// Chooses the fallback sources whose build could still give useful evidence about this release.
 fn fallback(case: &Case) -> Fallback {
     match case.source_status.presence {
         _ if case.form != FileForm::Package => Fallback::None,
@@ -225,7 +248,7 @@ fn package_after_rebuild(case: &Case, rebuild: RebuildFacts) -> Result<Conclusio
     }
 }
 
-/// The conclusion about a package whose differences are not weighed.
+/// Returns the conclusion that follows from the outcome of a package's rebuild, without weighing the individual differences.
 fn by_outcome(case: &Case, rebuild: RebuildFacts) -> Conclusion {
     let is_match = rebuild.end == End::Match;
     let matched = if case.unexplained.entry == Code::None { Conclusion::NoObjection } else { Conclusion::IncompleteSource };
@@ -244,25 +267,28 @@ fn by_outcome(case: &Case, rebuild: RebuildFacts) -> Conclusion {
     }
 }
 
-/// The accusation of a package that has a commit and no match, if there is one.
+/// Returns the conclusion that flags a package which has a commit but no matching rebuild, or `None` if there is no reason to flag it.
 fn accusation(Case { source_status, unexplained, .. }: &Case, commit_match: CommitMatch, rebuild: RebuildFacts) -> Option<Conclusion> {
     let has_predecessor = source_status.predecessor.is_some();
     match commit_match {
         CommitMatch::Versioned => {
-            // Without a predecessor, a build that did not finish might have made anything.
+            // Without a previous release, only a finished or refused build is evidence, because a failed build might have generated any
+            // file.
             let is_comparable = source_status.has_manifest && matches!(rebuild.end, End::Difference(_) | End::Refusal);
             let is_accused = unexplained.code >= Code::New && (has_predecessor || is_comparable);
             is_accused.then_some(Conclusion::UnexplainedCode)
         }
         CommitMatch::Nearest => {
-            // Generated code needs a commit to generate it from.
+            // Generated code needs a commit that it was generated from, so it is flagged too, unless commits without a version are normal
+            // here.
             let accusing = if source_status.may_be_unversioned { Code::New } else { Code::Generated };
             (has_predecessor && unexplained.code >= accusing).then(|| without_commit(*source_status))
         }
     }
 }
 
-/// Says why a package that has a commit and no match is neither accused nor verified.
+/// Returns the conclusion for a package that has a commit but no matching rebuild, and that is not flagged. The conclusion says why the
+/// package could not be verified.
 fn doubt(Case { source_status, unexplained, .. }: &Case, commit_match: CommitMatch, rebuild: RebuildFacts) -> Conclusion {
     let is_guessed_commit = commit_match == CommitMatch::Nearest && !source_status.has_manifest;
     let has_open_code = unexplained.code != Code::None;
@@ -281,7 +307,10 @@ fn doubt(Case { source_status, unexplained, .. }: &Case, commit_match: CommitMat
     }
 }
 
-/// A rebuild can differ by the node's own fault. Where a predecessor can show that, only weighed differences count against a package.
+/// Returns whether the differences must be weighed before this conclusion is final.
+///
+/// A rebuild can differ through the node's own fault. If a previous release exists that can reveal such a fault, only weighed differences
+/// count against the package.
 fn must_weigh(source_status: SourceStatus, conclusion: Conclusion) -> bool {
     let is_against = matches!(conclusion, Conclusion::UnexplainedCode | Conclusion::NoObjection);
     is_against && source_status.commit_match().is_some() && source_status.predecessor.is_some()
@@ -296,7 +325,9 @@ fn weighed(case: &Case) -> Result<Conclusion, Need> {
     }
 }
 
-/// The conclusion about weighed differences. With `NoObjection`, the outcome `different` counts against the file.
+/// Returns the conclusion that follows from the most severe difference.
+///
+/// `NoObjection` is not a pass here: it leaves the decision to the outcome `different`, which counts against the package.
 fn by_weight(source_status: SourceStatus, heaviest: Heaviest) -> Conclusion {
     match heaviest {
         Heaviest::Packing => Conclusion::OtherPacking,
@@ -315,7 +346,7 @@ fn without_commit(source_status: SourceStatus) -> Conclusion {
     if source_status.address == RepositoryStatus::Other { Conclusion::OtherRepository } else { Conclusion::NoCommit }
 }
 
-/// Corrects a conclusion and an outcome that would mislead.
+/// Turns a conclusion into a ruling. Corrects the conclusion, or withholds the rebuild's outcome, if either would mislead clients.
 fn ruling(case: &Case, conclusion: Conclusion) -> Ruling {
     if case.has_other_sum && !conclusion.accuses() {
         return Ruling::new(conclusion, Some(Withheld::OtherSum));
@@ -336,14 +367,17 @@ fn ruling(case: &Case, conclusion: Conclusion) -> Ruling {
     }
 }
 
-/// Keeps an old commit under a new version from looking like a harmless difference, which a standing vouch could clear.
+/// Replaces a harmless conclusion with `NotInRepository` if a match with the commit would not verify the release.
+///
+/// Otherwise an old commit that was uploaded under a new version would look like a harmless difference, which an existing signed approval
+/// for the package could clear.
 fn as_far_as_believable(source_status: SourceStatus, conclusion: Conclusion) -> Conclusion {
     use Conclusion::{IncompleteSource, InertData, LikePredecessor, OtherPacking};
     let is_harmless = matches!(conclusion, InertData | LikePredecessor | IncompleteSource | OtherPacking);
     if is_harmless && !source_status.is_believable { Conclusion::NotInRepository } else { conclusion }
 }
 
-/// Whether something that the build lacked can explain all differences.
+/// Returns whether missing source files or a missing compiler could explain all differences of the rebuild.
 fn may_be_of_a_lack(case: &Case, rebuild: RebuildFacts, conclusion: Conclusion) -> bool {
     match conclusion {
         Conclusion::IncompleteSource | Conclusion::OtherPacking => true,

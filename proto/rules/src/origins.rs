@@ -1,4 +1,17 @@
-//! Gives every member of a published file its origin, and lists what stays unexplained. Does no I/O.
+//! Finds the origin of every file in a published package, and lists the files and manifest fields that remain unexplained. Does no I/O.
+//!
+//! Each file gets one of five origins:
+//!
+//! - *Source*: the release's commit contains the file.
+//! - *Rebuilt*: a rebuild from the commit produced the same file.
+//! - *Packaging tool*: the file is metadata, a manifest whose fields are all explained, an empty marker, or a source file with the version
+//!   stamped in.
+//! - *Unchanged*: earlier releases had the same file.
+//! - *Unexplained*: none of the above.
+//!
+//! Unexplained code is further divided into code that the package's build may have generated, such as a bundle in `dist/`, and new code.
+//! New code is the main reason for which the judge flags a release. Possibly generated code is checked by a rebuild, and by the risk
+//! signals, which can hold the release.
 
 pub mod commit_files;
 pub(crate) mod generated;
@@ -17,46 +30,47 @@ use crate::releases::baseline::Baseline;
 use commit_files::CommitFiles;
 use generated::{Generated, Known};
 
-/// Everything that can explain a member.
+/// Everything that can explain the files of a published package.
 #[derive(Clone, Copy)]
 pub struct Evidence<'a> {
-    /// The ecosystem's rules.
+    /// The packaging rules of the package's ecosystem.
     pub packer: &'a dyn PackagingRules,
-    /// The published file.
+    /// The published package.
     pub published: &'a Contents,
-    /// The release's commit, or the nearest one.
+    /// The files of the release's commit, or of the commit that matches the release most closely.
     pub tree: &'a CommitFiles,
-    /// The predecessors, the nearest first.
+    /// The previous releases, the nearest first.
     pub baselines: &'a [&'a Baseline],
-    /// The rebuilt file, if there is one.
+    /// The rebuilt package, if there is one.
     pub rebuilt: Option<&'a Contents>,
 }
 
-/// The origins of all members.
+/// The origins of all files in a published package.
 #[derive(Clone, Debug, Default)]
 pub struct FileOrigins {
-    /// The number of members of each origin.
+    /// The number of files with each origin.
     pub origins: Origins,
-    /// What is unexplained.
+    /// The unexplained files and manifest fields.
     pub open: Vec<UnexplainedChange>,
-    /// The places in the inventory of the members that are unchanged or unexplained.
+    /// The indices in `Contents::members` of the files that are unexplained, or explained only by an earlier release.
     pub unproven: BTreeSet<usize>,
-    /// The number of those that are machine code.
+    /// The number of files in `unproven` that are compiled code.
     pub compiled: u32,
-    /// The places of added members that nothing reaches. They are listed as data.
+    /// The indices of the stray files: added files that nothing in the package refers to or loads. They are reported as data.
     pub stray: BTreeSet<usize>,
-    /// The places of added members that only other commits have, as from a stale checkout. They are listed as generated.
+    /// The indices of added files that only other commits contain, as after publishing from a stale checkout. They are reported as
+    /// generated.
     pub(crate) stale: BTreeSet<usize>,
 }
 
-/// An unexplained member or field.
+/// A file or manifest field that no source explains.
 #[derive(Clone, Debug)]
 pub struct UnexplainedChange {
-    /// The change, with the effect that it has if nobody generated it.
+    /// The change, with the effect that it has if the build did not generate it.
     pub change: Change,
-    /// Whether it is of a kind that the package generates.
+    /// Whether the file or field is of a kind that the package's build generates.
     pub is_generated: bool,
-    /// Whether it is a field of a kind that release tools have always added, and that the rebuild did not write at all.
+    /// Whether this is a manifest field of a kind that release tools have always added, and the rebuild wrote no field of that name.
     pub is_added_at_release: bool,
 }
 
@@ -69,7 +83,7 @@ enum Origin {
 }
 
 impl FileOrigins {
-    /// Accounts for all members.
+    /// Finds the origin of every file in the published package.
     pub fn of(evidence: &Evidence<'_>) -> Self {
         let rebuilt = || evidence.rebuilt.into_iter().flat_map(|rebuilt| &rebuilt.members);
         let made: HashMap<_, _> = rebuilt().map(|member| (&member.path, member)).collect();
@@ -97,7 +111,9 @@ impl FileOrigins {
         origins
     }
 
-    /// Sets the new code aside, if all of it is in members that nothing reaches, or in members that other commits have.
+    /// Stops counting added files as new code in two harmless cases.
+    ///
+    /// Either all new code is in files that nothing refers to, or all new code is in files that other commits contain.
     fn weigh_added(&mut self, evidence: &Evidence<'_>, made: &HashMap<&String, &PackageFile>) {
         let new: Vec<_> = self.open.iter().filter(|open| !open.is_generated && open.change.effect.accuses()).collect();
         let names: HashSet<_> = new.iter().map(|open| &open.change.member).collect();
@@ -115,7 +131,7 @@ impl FileOrigins {
         }
     }
 
-    /// Records that nothing reaches the members at these places.
+    /// Marks the files at the given indices as stray, which means that nothing refers to them. They then count as data.
     pub fn set_aside(&mut self, published: &Contents, places: BTreeSet<usize>) {
         let names: HashSet<_> = places.iter().map(|place| &published.members[*place].packed.name).collect();
         for open in self.open.iter_mut().filter(|open| names.contains(&open.change.member)) {
@@ -124,14 +140,14 @@ impl FileOrigins {
         self.stray.extend(places);
     }
 
-    /// Records that a rebuild gave the whole file.
+    /// Records that a rebuild reproduced the whole package, so that nothing remains unexplained.
     pub fn settle(&mut self) {
         let Origins { rebuilt, unchanged, unexplained, .. } = self.origins;
         let origins = Origins { rebuilt: rebuilt + unchanged + unexplained, unchanged: 0, unexplained: 0, ..self.origins };
         *self = Self { origins, ..Self::default() };
     }
 
-    /// The same, but what only the registry's entry has stays unexplained.
+    /// Records that a rebuild reproduced the whole package, but keeps the fields that only the registry's metadata has as unexplained.
     pub fn settle_file(&mut self) {
         let entry: Vec<_> = self.only_indexed().cloned().collect();
         self.settle();
@@ -140,7 +156,9 @@ impl FileOrigins {
         self.open = entry;
     }
 
-    /// Records what a control has shown: only these members and fields are new, whether or not the package generates them.
+    /// Records the result of a control build: only the files and fields in `new` are new code, even if they are of a generated kind.
+    ///
+    /// All other unexplained code is then reported as generated.
     pub fn narrow<'a>(&mut self, new: impl Iterator<Item = (&'a PackageFile, Option<&'a Field>)>) {
         let before = self.open.clone();
         for open in self.open.iter_mut().filter(|open| open.change.effect.accuses()) {
@@ -155,49 +173,52 @@ impl FileOrigins {
         }
     }
 
-    /// The unexplained fields that only the registry's entry has.
+    /// Returns the unexplained fields that appear only in the registry's metadata, and not in the package's own manifest.
     pub fn only_indexed(&self) -> impl Iterator<Item = &UnexplainedChange> {
         self.open.iter().filter(|open| open.change.member == REGISTRY_ENTRY)
     }
 
-    /// The effects of unexplained code that the package does not generate.
+    /// Returns the effect of each piece of new code: unexplained code that is not of a kind that the package generates.
     pub fn new_code(&self) -> impl Iterator<Item = Effect> {
         self.open.iter().filter(|open| !open.is_generated).map(|open| open.change.effect).filter(|effect| effect.accuses())
     }
 
-    /// Whether there is unexplained code that the package does not generate.
+    /// Returns whether the package has unexplained code that is not of a kind that it generates.
     pub fn has_new_code(&self) -> bool {
         self.new_code().next().is_some()
     }
 
-    /// Whether there is any unexplained code.
+    /// Returns whether the package has any unexplained code, including code that may be generated.
     pub fn has_open_code(&self) -> bool {
         self.open.iter().any(|open| open.change.effect.accuses())
     }
 }
 
 impl UnexplainedChange {
-    /// Whether it is about this field of a manifest.
+    /// Returns whether this change refers to the given manifest field.
     pub fn is_about(&self, field: &Field) -> bool {
         self.change.effect == field.effect && self.change.field.as_ref() == Some(&field.name)
     }
 }
 
 impl Evidence<'_> {
-    /// Whether a file of the same name from another folder has taken the place of the commit's own, which the predecessor published.
+    /// Returns whether `member` is a same-named file from another directory of the commit, and replaces the file that belongs at its path.
+    ///
+    /// This counts only if the previous release published the file that belongs there.
     fn displaces_a_file(&self, member: &PackageFile) -> bool {
         let own = self.tree.displaced.get(&member.path);
         own.zip(self.alike().next()).is_some_and(|(own, nearest)| nearest.has_at_path(member, *own))
     }
 
-    /// Whether another commit has a member, and it takes the place of nothing that the release's own commit gives.
+    /// Returns whether `member` looks like a leftover of a stale checkout: another commit contains it, and it replaces no file of the
+    /// release's own commit.
     fn is_stale(&self, member: &PackageFile) -> bool {
         let is_changed = self.rebuilt.is_none() && self.tree.originals.contains_key(&member.path);
         let is_added = member.role == Role::Plain && !is_changed && !self.takes_over_an_import(member);
         is_added && member.blobs.iter().any(|blob| self.tree.former.contains(blob))
     }
 
-    /// Whether a member is an empty file that the commit lacks, such as `py.typed`.
+    /// Returns whether `member` is an empty file that the commit lacks, such as `py.typed`.
     fn is_marker(&self, member: &PackageFile) -> bool {
         let is_empty = member.packed.content.as_ref().is_some_and(|content| content.is_empty());
         is_empty && !self.tree.originals.contains_key(&member.path) && !self.tree.has_in_place(member)
@@ -209,7 +230,7 @@ impl Evidence<'_> {
             return self.beyond_source(member, made);
         }
         if !is_made && self.hides_own_module(member) {
-            // The package's build may have put it there.
+            // The file counts as possibly generated, because the package's build may have copied it to this path.
             let open =
                 UnexplainedChange { change: change(member, Effect::AddedCode, None), is_generated: true, is_added_at_release: false };
             return Origin::Unexplained(vec![open]);
@@ -231,7 +252,7 @@ impl Evidence<'_> {
 
     fn beyond_source(&self, member: &PackageFile, made: Option<&PackageFile>) -> Origin {
         let is_generated = self.could_be_generated(member, Known::Commit { rebuilt: made }) == Generated::Usually;
-        // Code stays new as long as one predecessor lacks it.
+        // Code that is not generated counts as unchanged only if every previous release has it, so uploading it twice does not clear it.
         let is_in_all = || self.alike().all(|baseline| baseline.has(member));
         if self.alike().next().is_some_and(|nearest| nearest.has(member)) && (is_generated || is_in_all()) {
             return Origin::Unchanged;
@@ -262,7 +283,7 @@ impl Evidence<'_> {
         Some(UnexplainedChange { change: change(member, field.effect, Some(field.name.clone())), is_generated, is_added_at_release })
     }
 
-    /// The predecessors whose file is of the same kind.
+    /// Returns the previous releases that are the same kind of package, so that a wheel is not compared with a source distribution.
     fn alike(&self) -> impl Iterator<Item = &Baseline> {
         self.baselines.iter().copied().filter(|baseline| baseline.has_top_folder == self.published.has_top_folder)
     }

@@ -1,4 +1,4 @@
-//! Chooses the earlier releases that a release is held against, from the registry's list. Does no I/O.
+//! Chooses, from the registry's list, the earlier releases that a release is compared with. Does no I/O.
 
 pub mod baseline;
 pub mod habits;
@@ -8,54 +8,57 @@ use std::time::Duration;
 
 use quorate_proto::Timestamp;
 
-/// How much older than a release its predecessor is. A burst of uploads is thus never its own predecessor.
+/// How much older a release must be to serve as the previous release.
+///
+/// This keeps the uploads in an attacker's burst from being compared only with each other.
 pub const SETTLED: Duration = Duration::from_hours(14 * 24);
-/// How long releases must have named an address before it counts without other evidence.
+/// How long releases must have named a repository before that repository is trusted without other evidence.
 pub const ESTABLISHED: Duration = Duration::from_hours(365 * 24);
-/// How long the name of a package is young.
+/// How long a package counts as recently registered after its first upload.
 pub const YOUNG: Duration = Duration::from_hours(30 * 24);
-/// How long it may take to upload all files of a release.
+/// The longest time that uploading all files of one release is assumed to take.
 pub const ONE_UPLOAD: Duration = Duration::from_hours(24);
-/// Most releases that are tried as predecessors, besides the founders.
+/// The most releases that are tried as the previous release, not counting those from `ReleaseList::founders`.
 const WALK_MAX: usize = 8;
-/// Most releases that are asked for the established address.
+/// The most releases that are consulted to find the package's established repository.
 const FOUNDERS_MAX: usize = 3;
 
-/// The other releases of a package.
+/// The releases of a package other than the release that is being checked.
 #[derive(Clone, Debug)]
 pub struct ReleaseList<F> {
-    /// One file of each release, the lowest version first.
+    /// One artifact of each release, the lowest version first.
     pub others: Vec<OtherRelease<F>>,
-    /// Whether the release in question is a pre-release.
+    /// Whether the release that is being checked is a pre-release.
     pub is_prerelease: bool,
     /// Whether the registry shows that an earlier release was deleted.
     pub has_deleted: bool,
 }
 
-/// Another release, or another file of the same release.
+/// An artifact of another release, or another artifact of the release that is being checked.
 #[derive(Clone, Debug)]
 pub struct OtherRelease<F> {
-    /// Its version.
+    /// The release's version.
     pub version: String,
-    /// How its version compares with that of the release in question.
+    /// How `version` compares with the version that is being checked.
     pub order: Ordering,
-    /// Whether it is a pre-release.
+    /// Whether the release is a pre-release.
     pub is_prerelease: bool,
-    /// When the file was uploaded.
+    /// When the artifact was uploaded, if the registry says so.
     pub published_at: Option<Timestamp>,
-    /// The file.
+    /// The registry's description of the artifact.
     pub file: F,
 }
 
 impl<F> OtherRelease<F> {
-    /// Whether it was uploaded at least `span` before `at`. Without times, every lower version was.
+    /// Returns whether this release was uploaded at least `span` before `at`. If either time is unknown, returns whether its version is
+    /// lower.
     fn precedes(&self, at: Option<Timestamp>, span: Duration) -> bool {
         self.published_at.zip(at).map_or(self.order.is_lt(), |(own, at)| own.plus(span) <= at)
     }
 }
 
 impl<F> ReleaseList<F> {
-    /// The releases before one that was uploaded at `at`, the oldest first.
+    /// Returns the releases that precede a release uploaded at `at`, the oldest first.
     fn earlier(&self, at: Option<Timestamp>) -> Vec<&OtherRelease<F>> {
         let lead = |other: &OtherRelease<F>| match other.order {
             Ordering::Less => Duration::ZERO,
@@ -67,8 +70,10 @@ impl<F> ReleaseList<F> {
         earlier
     }
 
-    /// The releases whose address is the established one: the last ones that are a year older, or else the package's first ones.
-    /// A first release that only reserves the name has no address. So those of the next 14 days follow it, once they have settled.
+    /// Returns the founders: the releases that determine the package's established repository.
+    ///
+    /// These are the latest releases that are at least a year older than `at`, or else the package's first release. A first release may
+    /// only reserve the name and have no repository URL. So the releases of its first 14 days are included too, once they are 14 days old.
     pub fn founders(&self, at: Option<Timestamp>) -> Vec<&OtherRelease<F>> {
         let earlier = self.earlier(at);
         let is_old = |other: &&OtherRelease<F>| at.is_some() && other.published_at.is_some() && other.precedes(at, ESTABLISHED);
@@ -79,7 +84,9 @@ impl<F> ReleaseList<F> {
         [*first].into_iter().chain(early).take(FOUNDERS_MAX).collect()
     }
 
-    /// The founders, and then the settled releases after them. A departure that they lack does not become usual by being repeated.
+    /// Returns the founders, followed by the next few releases that are at least 14 days older than `at`.
+    ///
+    /// Comparing with these old releases keeps an attacker from making a risk signal look normal by repeating it.
     pub fn anchors(&self, at: Option<Timestamp>) -> Vec<&OtherRelease<F>> {
         let mut anchors = self.founders(at);
         let last = anchors.iter().filter_map(|one| one.published_at).max();
@@ -88,16 +95,18 @@ impl<F> ReleaseList<F> {
         anchors
     }
 
-    /// Whether a pre-release is a year older, or is among the first releases.
+    /// Returns whether the package has a pre-release that is at least a year older than `at`, or that is among its founders.
     pub fn has_established_prereleases(&self, at: Option<Timestamp>) -> bool {
         let is_old = |other: &&OtherRelease<F>| other.published_at.is_some() && other.precedes(at, ESTABLISHED);
         self.others.iter().filter(is_old).chain(self.founders(at)).any(|other| other.is_prerelease)
     }
 
-    /// The releases to try as predecessors, best first. The founders come last, so that no number of uploads uses up the walk.
+    /// Returns the candidates for the previous release, the best first.
+    ///
+    /// The founders are always appended, so that an attacker cannot push all legitimate releases off the list by uploading many versions.
     pub fn predecessors(&self, at: Option<Timestamp>) -> Vec<&OtherRelease<F>> {
         let mut walk: Vec<_> = self.others.iter().rev().filter(|other| other.precedes(at, SETTLED)).collect();
-        // The sort is stable, so lower versions stay nearest first.
+        // The sort is stable, so the lower versions keep their order, with the nearest version first.
         walk.sort_by_key(|other| {
             let is_other_channel = other.is_prerelease && !self.is_prerelease;
             (other.order.is_ge(), is_other_channel, Reverse(other.published_at.filter(|_| other.order.is_ge())))
@@ -112,20 +121,20 @@ impl<F> ReleaseList<F> {
     }
 }
 
-/// How long a registry has had a package.
+/// How long a package has existed in a registry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum NameAge {
-    /// Since its first upload that is still listed.
+    /// The package has existed since this time, which is that of its oldest upload that is still listed.
     Since(Timestamp),
-    /// The registry has no times.
+    /// The registry does not report upload times.
     Undated,
-    /// The registry does not have it, so anybody may register it. Or it comes from another place.
+    /// The registry does not list the package, so anybody could register the name. Also used for a dependency from outside the registry.
     Unlisted,
 }
 
 impl NameAge {
-    /// The age of a package with uploads at these times.
+    /// Returns the age of a package whose uploads happened at these times.
     pub fn of(uploads: impl IntoIterator<Item = Option<Timestamp>>) -> Self {
         uploads.into_iter().min().map_or(Self::Unlisted, |first| first.map_or(Self::Undated, Self::Since))
     }
@@ -139,7 +148,8 @@ mod tests {
         Timestamp::from_unix_seconds(number * 86_400)
     }
 
-    /// Founders and predecessors of version 50, uploaded on day 1000, among `(version, day)`.
+    /// Returns the founders and the candidate previous releases for version 50, uploaded on day 1000. `releases` holds `(version, day)`
+    /// pairs.
     fn chosen(releases: &[(u32, i64)]) -> [String; 2] {
         let other = |(version, at): &(u32, i64)| OtherRelease {
             version: version.to_string(),

@@ -1,4 +1,4 @@
-//! Writes the evidence of an account: its changes, and their lines. Does no I/O.
+//! Writes the evidence for a source comparison: the unexplained changes and their diffs. Does no I/O.
 
 pub mod draft;
 pub mod versionless;
@@ -13,15 +13,20 @@ use quorate_proto::provenance::BLOB_BYTES_MAX;
 use crate::contents::{Contents, PackageFile};
 use crate::origins::{Evidence, FileOrigins, UnexplainedChange};
 
-/// Most changes and diffs in a report, and the longest diff and name in bytes.
+/// The maximum number of changes in a report.
 pub const CHANGES_MAX: usize = 1000;
+/// The maximum number of diffs in a report.
 pub const DIFFS_MAX: usize = 16;
+/// The maximum length of one diff, in bytes.
 pub const DIFF_BYTES_MAX: usize = 8 << 10;
+/// The maximum length of a name in a report, in bytes.
 pub const NAME_BYTES_MAX: usize = 300;
 
-/// Lists what is unexplained. Lines are compared with the rebuilt file, else with the source, else with the predecessor.
+/// Lists the unexplained files and fields, with diffs for the first few.
+///
+/// Each diff is against the file in the rebuild, or else in the commit, or else in the previous release.
 pub fn report(origins: &FileOrigins, conclusion: Conclusion, evidence: &Evidence<'_>, predecessor: Option<&Contents>) -> Report {
-    // Being generated is no excuse without a commit to generate it from, or after a rebuild that gave something else.
+    // A file is not excused as generated if there is no commit to generate it from, or if a rebuild produced something else.
     let made: HashSet<_> = evidence.rebuilt.iter().flat_map(|rebuilt| &rebuilt.members).map(|member| &member.packed.name).collect();
     let is_judged = |change: &Change| match conclusion {
         Conclusion::NoCommit | Conclusion::OtherRepository => true,
@@ -58,7 +63,9 @@ fn diff(member: &PackageFile, evidence: &Evidence<'_>, predecessor: Option<&Cont
     Some(MemberDiff { member: member.packed.name.clone(), diff })
 }
 
-/// Puts the first changes and the report's digest into an account. Returns the report as an evidence file, unless it is empty.
+/// Stores the first changes of `report`, and the report's digest, in `account`.
+///
+/// Returns the serialized report, shortened to fit an evidence file. Returns `None` if the report has no changes.
 pub fn attach(account: &mut Account, mut report: Report) -> Option<Vec<u8>> {
     account.changes = report.changes.iter().take(CHANGES_LISTED_MAX).cloned().collect();
     while !report.changes.is_empty() {

@@ -1,8 +1,13 @@
 //! Finds the risk signals of a release: the ways in which it differs from the earlier releases of its package.
 //!
-//! [`detect`] is the only source of risk signals, for every ecosystem. A signal does not claim that a release is malicious. Its
-//! [`Weight`] decides how long the release is held: a notable signal starts a cooldown, and a trust downgrade stays blocked until
-//! somebody approves it. Signed results call a signal a "departure". The rules are specified in `docs/spec/track-record.md`.
+//! A risk signal does not claim that a release is malicious. It holds the release, and its [`Weight`] decides for how long:
+//!
+//! - A *notable* signal starts a cooldown. Examples are a first-time committer, or a new install script that is also in the commit.
+//! - A *trust downgrade* stays blocked until a reviewer approves it. It is a change that a stolen registry token is enough to make, such as
+//!   a new install script that the commit lacks.
+//!
+//! [`detect`] is the only source of risk signals, for every ecosystem. The judge asks for the signals only if it has no finding against the
+//! release. Signed results call a signal a "departure". The rules are specified in `docs/spec/track-record.md`.
 
 pub mod capability;
 pub mod commits;
@@ -23,20 +28,22 @@ pub enum Observations<'a> {
     FirstRelease,
     /// A package of PyPI, npm, cargo or Maven, with its earlier releases.
     Package(Upload<'a>, &'a PackageHistory),
-    /// A package that is too large to inspect, although an earlier release was small. Padding a package must not help an attacker.
+    /// A package that is too large to inspect, although an earlier release was small enough.
+    ///
+    /// This is a trust downgrade, because an attacker could otherwise avoid inspection by padding the package.
     Oversized {
-        /// The version of the small release.
+        /// The version of the earlier release that was small enough.
         since: &'a str,
         /// The size limit that the package exceeds.
         limit_bytes: u64,
     },
     /// A version of a Go module.
     GoModule(&'a GoModule),
-    /// Only the commits between two releases.
+    /// An artifact for which only the commits since the previous release are known.
     Commits(&'a CommitFacts),
 }
 
-/// Finds the risk signals of a release, the gravest first.
+/// Returns the risk signals of a release, the most severe first.
 pub fn detect(observations: Observations<'_>) -> TrackRecord {
     match observations {
         Observations::FirstRelease => TrackRecord::of(None, vec![Departure::new(Weight::Notable, DepartureKind::FirstRelease)]),

@@ -1,26 +1,26 @@
-//! Tells inert data and machine code from other contents. Does no I/O.
+//! Classifies files by name and content, for example as inert data, machine code or build files. Does no I/O.
 
 use memchr::memmem;
 use quorate_proto::machine_code::MachineCode;
 
 pub use crate::origins::version_stamp::is_stamped;
 
-/// How far the name of a file may stand behind the words that load it, in bytes.
+/// How many bytes after a call such as `require(` are searched for the name of the loaded file.
 const LOADED_BYTES_MAX: usize = 256;
-/// Extensions of inert data. Everything else is code: JSON and YAML, too, steer programs.
+/// The extensions of inert data. Other files count as code, including JSON and YAML, because they can control what programs do.
 const INERT: [&str; 12] = ["md", "markdown", "rst", "adoc", "txt", "map", "png", "jpg", "jpeg", "gif", "ico", "webp"];
-/// Extensions of the files that editors, compilers and file managers leave in a publisher's folder.
+/// The extensions of files that editors, compilers and file managers leave in a publisher's directory.
 const LEFT_BEHIND: [&str; 7] = ["log", "tsbuildinfo", "iml", "swp", "ds_store", "eslintcache", "coverage"];
-/// Beginnings of the names of inert files without an extension.
+/// The name prefixes of inert files that have no extension.
 const DOCUMENTS: [&str; 8] = ["readme", "license", "licence", "copying", "notice", "authors", "changelog", "changes"];
-/// Parts of the paths of text files that build tools act on.
+/// Substrings that mark a `.txt` file as an input of build tools, as in `requirements.txt` or `CMakeLists.txt`.
 const ACTED_ON: [&str; 5] = ["req", "dep", "constraint", "cmake", "entry_points"];
 const COMPILED: [&str; 7] = ["so", "pyd", "dll", "dylib", "node", "exe", "wasm"];
 const COMPILABLE: [&str; 11] = ["c", "cc", "cpp", "cxx", "pyx", "rs", "go", "zig", "f", "f90", "cu"];
-/// Extensions of files that steer a build.
+/// The extensions of files that control a build.
 const BUILD_EXTENSIONS: [&str; 15] =
     ["toml", "cfg", "in", "lock", "lockb", "yml", "yaml", "gradle", "kts", "cmake", "mk", "sh", "gyp", "mod", "sum"];
-/// Parts of the paths of further such files, in lower case.
+/// Lower-case path substrings that identify build files which `BUILD_EXTENSIONS` does not cover.
 const BUILD_NAMES: [&str; 19] = [
     "package.json",
     "package-lock.",
@@ -42,7 +42,7 @@ const BUILD_NAMES: [&str; 19] = [
     "/scripts/",
     "/.",
 ];
-/// Extensions of backups, patches, notes, reports and scripts for a shell. No loader takes them.
+/// The extensions of backups, patches, notes, reports and shell scripts. No module loader loads these files.
 const LEFTOVERS: [&str; 21] = [
     "bk",
     "bak",
@@ -66,10 +66,10 @@ const LEFTOVERS: [&str; 21] = [
     "heapsnapshot",
     "code-workspace",
 ];
-/// Extensions of files that only a program of the package itself can load.
+/// The extensions of files that only the package's own code can load.
 const RESOURCES: [&str; 18] =
     ["html", "css", "csv", "svg", "pdf", "docx", "xlsx", "mp4", "sql", "db", "sqlite", "ipynb", "snap", "lock", "zip", "tar", "gz", "tgz"];
-/// Beginnings of the names of files and folders that only the tools of a package's own developers read.
+/// The name prefixes of files and directories that only the development tools of a package's maintainers read.
 const OF_DEVELOPERS: [&str; 24] = [
     ".circleci",
     ".claude",
@@ -97,36 +97,36 @@ const OF_DEVELOPERS: [&str; 24] = [
     ".vscode",
 ];
 
-/// The last part of a path.
+/// Returns the last component of a path.
 pub fn file_name(path: &str) -> &str {
     path.rsplit('/').next().unwrap_or_default()
 }
 
-/// The extension of a path; empty if it has none.
+/// Returns the extension of a path, or an empty string if it has none.
 pub fn extension(path: &str) -> &str {
     file_name(path).rsplit_once('.').map_or("", |(_, extension)| extension)
 }
 
-/// A file's name without its extensions. A nested Java class has that of its outer class.
+/// Returns a file's name without any extensions. For a nested Java class such as `A$B.class`, returns the outer class's name.
 pub(crate) fn stem(path: &str) -> &str {
     let stem = file_name(path).split(['.', '$']).next().unwrap_or_default();
     // Kotlin compiles the functions of `A.kt` to `AKt.class`.
     stem.strip_suffix("Kt").filter(|_| extension(path) == "class").unwrap_or(stem)
 }
 
-/// The name under which Python or Node.js imports the file at this path. `a.js` and `a/index.js` have the same one.
+/// Returns the name under which Python or Node.js imports the file at `path`. For example, both `a.js` and `a/index.js` give `a`.
 pub(crate) fn module_name(path: &str) -> Option<&str> {
     let stem = match extension(path) {
         "" => path,
         "py" | "js" | "json" | "node" => path.rsplit_once('.')?.0,
-        // Such a name may have the interpreter in it, as `a.cpython-312-darwin.so` does.
+        // The name of a compiled module may include the interpreter and platform, as in `a.cpython-312-darwin.so`.
         "so" | "pyd" => &path[..path.len() - file_name(path).len() + file_name(path).find('.')?],
         _ => return None,
     };
     Some(stem.strip_suffix("/__init__").or(stem.strip_suffix("/index")).unwrap_or(stem))
 }
 
-/// Whether a member is inert data.
+/// Returns whether a file is inert data, such as documentation or an image. A file with a shebang or with machine code is never inert.
 pub fn is_inert(path: &str, content: &[u8]) -> bool {
     let path = path.to_ascii_lowercase();
     let is_named_so = match extension(&path) {
@@ -137,7 +137,9 @@ pub fn is_inert(path: &str, content: &[u8]) -> bool {
     is_named_so && !content.starts_with(b"#!") && !is_compiled(&path, content)
 }
 
-/// The names of the files that a module has run as code, whatever their extensions are.
+/// Returns the names of the files that a Rust or JavaScript module loads as code, whatever their extension.
+///
+/// For example, `require('./a.txt')` gives `a.txt`.
 pub(crate) fn loaded_as_code<'a>(path: &str, content: &'a [u8]) -> impl Iterator<Item = &'a str> + use<'a> {
     let loaders: &[&str] = match extension(path) {
         "rs" => &["include!(", "#[path"],
@@ -152,42 +154,46 @@ pub(crate) fn loaded_as_code<'a>(path: &str, content: &'a [u8]) -> impl Iterator
     })
 }
 
-/// The folder of the package that npm has bundled a member with, with a slash at its end.
+/// Returns the directory of the bundled npm dependency that contains `path`, such as `node_modules/a/`, with a trailing slash.
 pub(crate) fn bundled_folder(path: &str) -> Option<&str> {
     let inner = path.rsplit_once("node_modules/")?.1;
     let name_end = inner.match_indices('/').nth(usize::from(inner.starts_with('@')))?.0;
     Some(&path[..=path.len() - inner.len() + name_end])
 }
 
-/// Whether a member is machine code. A script stays a script, whatever it begins with.
+/// Returns whether a file is compiled code, judging by its extension or its magic number.
+///
+/// A magic number counts only if the file also has a NUL byte, so that a script cannot pose as a binary by its first bytes.
 pub fn is_compiled(path: &str, content: &[u8]) -> bool {
     COMPILED.contains(&extension(path)) || (MachineCode::of(content).is_some() && content.contains(&0))
 }
 
-/// The same without Java classes, which begin as some programs for macOS do.
+/// Returns whether a file is compiled code other than a Java class. Java classes share their magic number with some macOS programs.
 pub(crate) fn is_machine_code(path: &str, content: &[u8]) -> bool {
     is_compiled(path, content) && extension(path) != "class"
 }
 
-/// Whether a file of a repository steers its builds: a manifest, lock file, workflow, or a tool's script or settings.
+/// Returns whether a file in a repository controls the build: a manifest, a lock file, a workflow, or a build tool's script or settings.
 pub fn is_build_file(path: &str) -> bool {
     let path = format!("/{}", path.to_ascii_lowercase());
     BUILD_EXTENSIONS.contains(&extension(&path)) || BUILD_NAMES.iter().any(|part| path.contains(part))
 }
 
-/// Whether a file pins the versions of dependencies.
+/// Returns whether a file pins the versions of dependencies.
 pub(crate) fn is_lock_file(path: &str) -> bool {
     ["lock", "shrinkwrap", "requirements", "constraints", "go.sum"].iter().any(|part| path.contains(part))
 }
 
-/// Whether a file is a backup, a patch, a note, a report or a script for a shell.
+/// Returns whether a file is a backup, a patch, a note, a report or a shell script.
 pub(crate) fn is_leftover(path: &str) -> bool {
     let is_report = ["coverage.xml", "junit.xml"].contains(&path);
     let is_note = file_name(path).bytes().all(|byte| byte.is_ascii_uppercase() || byte == b'_');
     LEFTOVERS.contains(&extension(path)) || path.ends_with('~') || is_report || (is_note && !path.contains('/'))
 }
 
-/// Whether the installers and loaders of Python, Node.js and Rust leave such a file alone. Tools read their settings at the top.
+/// Returns whether the installers and loaders of Python, Node.js and Rust ignore this file.
+///
+/// A settings file such as `a.json` qualifies only in a subdirectory, because tools read their settings from the package's root.
 pub(crate) fn is_resource(path: &str) -> bool {
     let is_setting = ["json", "yml", "yaml", "toml", "ini", "cfg", "xml"].contains(&extension(path));
     let is_hidden = path.split('/').any(|part| part.starts_with('.'));
@@ -195,25 +201,27 @@ pub(crate) fn is_resource(path: &str) -> bool {
     is_leftover(path) || is_of_developers(path) || RESOURCES.contains(&extension(path)) || is_inner_setting
 }
 
-/// Whether only the tools of a package's own developers read a file: their settings, or their hidden state such as `.sass-cache`.
+/// Returns whether only the maintainers' development tools read this file, as their settings or as hidden state such as `.sass-cache`.
 pub(crate) fn is_of_developers(path: &str) -> bool {
     let top = path.split('/').next().unwrap_or_default();
     let is_state = top.starts_with('.') && ["cache", "history", "metadata"].iter().any(|ending| top.ends_with(ending));
-    // Git itself runs the programs that `.git/config` names.
+    // `.git` is excluded, because git runs the programs that `.git/config` names.
     is_state || (OF_DEVELOPERS.iter().any(|name| top.starts_with(name)) && top != ".git")
 }
 
-/// For the start-up file that setuptools writes for a namespace package: its name up to the version of Python.
+/// If `path` is the start-up file that setuptools writes for a namespace package, returns the part before the Python version.
+///
+/// For example, `demo-1.0-py3.12-nspkg.pth` gives `demo-1.0`.
 pub(crate) fn namespace_of(path: &str) -> Option<&str> {
     Some(path.strip_suffix("-nspkg.pth")?.rsplit_once("-py")?.0)
 }
 
-/// Whether a compiler makes machine code of such a source file.
+/// Returns whether `path` is a source file that is compiled to machine code, such as a C or Rust file.
 pub fn is_compilable(path: &str) -> bool {
     COMPILABLE.contains(&extension(path))
 }
 
-/// Whether a package's name has an operating system and a processor in it, as `demo-linux-x64` does.
+/// Returns whether a package name contains both an operating system and a processor architecture, as `demo-linux-x64` does.
 pub fn names_a_platform(name: &str) -> bool {
     let systems = ["linux", "darwin", "macos", "win32", "windows", "android", "bsd", "wasi", "sunos", "aix", "openharmony"];
     let processors = ["64", "arm", "ia32", "x86", "s390", "wasm32", "universal"];

@@ -1,4 +1,6 @@
-//! Spares machine code that the build made otherwise: any fault of the recipe changes it. SPEC account: Machine code from a build image.
+//! Excuses machine code that the rebuild compiled differently, because any inaccuracy in the build recipe changes machine code.
+//!
+//! SPEC account: Machine code from a build image.
 
 use quorate_proto::comparison::{Difference, DifferenceClass};
 use quorate_proto::result::Outcome;
@@ -10,7 +12,9 @@ use crate::contents::{PackageFile, Role};
 use crate::origins::Evidence;
 
 impl DifferenceWeights {
-    /// Takes back the weight of such members. They accuse only with an exact control.
+    /// Lowers the weight of machine code that the rebuild also compiled to at most `Unclear`.
+    ///
+    /// Such files count against a release only if a control build reproduces the previous release exactly.
     pub fn spare_machine_code(&mut self, release: Rebuild<'_>, evidence: &Evidence<'_>) {
         let made = Counterparts::of(release.rebuilt, release.published);
         for ((place, _), weight) in &mut self.members {
@@ -21,7 +25,9 @@ impl DifferenceWeights {
     }
 }
 
-/// Whether a file differs from its rebuild in such members, and otherwise only in the content of data and of the packer's notes.
+/// Returns whether the only code that differs from the rebuild is machine code that the rebuild also compiled.
+///
+/// The content of inert data and of packaging metadata may differ too.
 pub fn differs_only_in_machine_code(outcome: &Outcome, evidence: &Evidence<'_>) -> bool {
     let (Outcome::Different { differences, .. }, Some(rebuilt)) = (outcome, evidence.rebuilt) else { return false };
     let changed = |difference: &Difference| {
@@ -37,7 +43,7 @@ pub fn differs_only_in_machine_code(outcome: &Outcome, evidence: &Evidence<'_>) 
 
 fn is_compiled_by_the_build<'a>(member: &'a PackageFile, made: &Counterparts<'a>, evidence: &Evidence<'_>) -> bool {
     let is_machine_code = |one: &PackageFile| one.role == Role::Plain && is_compiled(&one.path, one.content());
-    // auditwheel copies libraries of the image into this folder, under names that depend on their content.
+    // auditwheel copies the build image's libraries into a `*.libs` directory, under names that depend on their content.
     let is_same = |other: &PackageFile| other.key == member.key || extension(top(member)) == "libs";
     is_machine_code(member)
         && made.find(member).is_some_and(|other| is_same(other) && is_machine_code(other) && !evidence.tree.has_content(other))

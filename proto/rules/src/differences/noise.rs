@@ -1,4 +1,4 @@
-//! Measures a control: how a predecessor differs from its own rebuild.
+//! Analyzes a control build: how the previous release differs from its own rebuild. Those differences are the build recipe's noise.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
@@ -10,26 +10,26 @@ use super::{Rebuild, surplus_terms, text};
 use crate::contents::file_kinds::extension;
 use crate::contents::{Contents, Field, PackageFile, PackagingRules, Role};
 
-/// From this number of differing members with one extension, the recipe is taken to affect all such members.
+/// If at least this many files with the same extension differ, the recipe is assumed to affect all files with that extension.
 const SYSTEMATIC_MIN: usize = 3;
 
-/// The differences between a predecessor and its rebuild.
+/// The differences between the previous release and its rebuild.
 #[derive(Debug)]
 pub struct ControlBuild<'a> {
     published: Counterparts<'a>,
     rebuilt: &'a Contents,
-    /// The differing members by their key.
+    /// The noise in each differing file, by the file's `key`.
     by_member: HashMap<&'a str, Noise>,
-    /// The same by their extension, each with their number.
+    /// For each extension, the number of differing files and their combined noise.
     by_extension: HashMap<&'a str, (usize, Noise)>,
-    /// First folder and extension of the members that the rebuild did not make.
+    /// The top-level directory and the extension of each file that the rebuild did not produce.
     unmade: HashSet<(&'a str, &'a str)>,
-    /// The fields that the rebuild did not write.
+    /// The published manifest fields that the rebuild did not write.
     terms: Vec<Field>,
     pub(crate) anomalies: &'a BTreeSet<AnomalyKind>,
 }
 
-/// The pieces of a [`Surplus`] that the recipe causes.
+/// The pieces of a [`Surplus`] that the build recipe causes.
 #[derive(Debug, Default)]
 pub(crate) struct Noise {
     pub(crate) added: BTreeSet<String>,
@@ -37,7 +37,7 @@ pub(crate) struct Noise {
 }
 
 impl<'a> ControlBuild<'a> {
-    /// Measures the rebuild of a predecessor, as a control for `release`.
+    /// Analyzes `control`, the rebuild of a previous release, for use in weighing the differences of `release`.
     pub fn of(control: Rebuild<'a>, release: &Contents, packaging: &dyn PackagingRules) -> Self {
         let Rebuild { published, rebuilt, anomalies } = control;
         let made = Counterparts::of(rebuilt, published);
@@ -63,7 +63,7 @@ impl<'a> ControlBuild<'a> {
         Self { published: Counterparts::of(published, release), rebuilt, by_member, by_extension, unmade, terms, anomalies }
     }
 
-    /// How the recipe affects such a member. `None` if the control shows that it makes such a member exactly.
+    /// Returns the noise that the recipe causes in files like `member`, or `None` if the control build shows no noise in such files.
     pub(crate) fn noise(&self, member: &'a PackageFile) -> Option<&Noise> {
         let earlier = self.published.find(member);
         let alike = self.by_extension.get(extension(&member.key));
@@ -71,18 +71,18 @@ impl<'a> ControlBuild<'a> {
         systematic.map(|(_, noise)| noise).or_else(|| self.by_member.get(&*earlier?.key))
     }
 
-    /// Whether the control's rebuild has other content at the path of a rebuilt member, apart from the version.
+    /// Returns whether the control build produced different content at the path of the rebuilt file `member`, ignoring the version.
     pub(crate) fn made_otherwise(&self, member: &PackageFile) -> bool {
         let is_other = |made: &PackageFile| made.packed.digest != member.packed.digest && made.unstamped != member.unstamped;
         self.rebuilt.members.iter().any(|made| made.key == member.key && is_other(made))
     }
 
-    /// Whether the control's rebuild, too, left out a member of this kind.
+    /// Returns whether the control build also failed to produce a file with the top-level directory and the extension of `member`.
     pub(crate) fn lacks_alike(&self, member: &PackageFile) -> bool {
         self.unmade.contains(&(top(member), extension(&member.key)))
     }
 
-    /// Whether the control's rebuild, too, did not write a field of this kind as it was published.
+    /// Returns whether the control build also failed to reproduce a published manifest field with the same effect as `field`.
     pub(crate) fn rewrites(&self, field: &Field) -> bool {
         self.terms.iter().any(|term| term.effect == field.effect)
     }

@@ -1,23 +1,23 @@
-//! Pairs the members of two files: by path, or by kind where names vary, as those of hashed bundles do.
+//! Pairs the files of two packages by path. Files whose names vary, such as hashed bundles, are paired by directory and extension.
 
 use std::collections::{HashMap, HashSet};
 
 use crate::contents::file_kinds::extension;
 use crate::contents::{Contents, PackageFile};
 
-/// Most members of one kind that are searched for a similar name.
+/// The maximum number of files with the same directory and extension that are searched for a similar name.
 const SPARE_MAX: usize = 512;
 
-/// Finds the member of a file that stands for one of another file.
+/// An index of one package's files, for finding the counterpart of a file from another package.
 #[derive(Debug)]
 pub(crate) struct Counterparts<'a> {
     by_key: HashMap<&'a str, &'a PackageFile>,
-    /// The members whose path the other file lacks, by folder and extension.
+    /// The files whose path the other package lacks, by directory and extension.
     spare: HashMap<(&'a str, &'a str), Vec<&'a PackageFile>>,
 }
 
 impl<'a> Counterparts<'a> {
-    /// Prepares to look in `file` for the members of `other`.
+    /// Indexes the package `file`, so that counterparts for the files of `other` can be looked up in it.
     pub(crate) fn of(file: &'a Contents, other: &Contents) -> Self {
         let taken: HashSet<_> = other.members.iter().map(|member| &*member.key).collect();
         let mut spare: HashMap<_, Vec<_>> = HashMap::new();
@@ -27,7 +27,10 @@ impl<'a> Counterparts<'a> {
         Self { by_key: file.members.iter().map(|member| (&*member.key, member)).collect(), spare }
     }
 
-    /// The member with the same path, or else the spare one of that kind with the same content or the most similar name.
+    /// Returns the file with the same path as `member`.
+    ///
+    /// If there is none, returns an unpaired file with the same directory and extension: one with the same content, or else the one with
+    /// the most similar name.
     pub(crate) fn find(&self, member: &'a PackageFile) -> Option<&'a PackageFile> {
         let likeness = |other: &&PackageFile| {
             let shared = other.key.bytes().zip(member.key.bytes()).take_while(|(one, other)| one == other).count();
@@ -38,7 +41,7 @@ impl<'a> Counterparts<'a> {
     }
 }
 
-/// The first folder of a member's path; empty for a file at the top.
+/// Returns the top-level directory of a file's path, or an empty string for a file at the package's root.
 pub(crate) fn top(member: &PackageFile) -> &str {
     member.key.split_once('/').map_or("", |(top, _)| top)
 }

@@ -1,4 +1,4 @@
-//! Compares two rebuilds of one release. What differs between them proves nothing about the published file.
+//! Compares two rebuilds of the same release. Content that varies between them is nondeterministic, and so is no evidence of tampering.
 
 use std::collections::HashSet;
 
@@ -6,7 +6,7 @@ use super::text;
 use super::text::pieces;
 use crate::contents::PackageFile;
 
-/// Whether a published member differs from its rebuild only where a second rebuild does too.
+/// Returns whether a published file differs from the first rebuild only where the second rebuild differs from the first too.
 pub(crate) fn differs_only_where_builds_do(published: &PackageFile, first: &PackageFile, second: &PackageFile) -> bool {
     if first.packed.digest == second.packed.digest {
         return false;
@@ -18,6 +18,6 @@ pub(crate) fn differs_only_where_builds_do(published: &PackageFile, first: &Pack
     };
     let replaced: HashSet<_> = first.difference(&published).collect();
     let own = published.iter().filter(|piece| !first.contains(*piece) && !second.contains(*piece)).count();
-    // A piece of its own must take the place of a varying one. An inserted one stays new.
+    // Each piece that only the published file has must replace a piece that varies between builds. An inserted piece is still new code.
     replaced.iter().all(|piece| !second.contains(*piece)) && own <= replaced.len()
 }

@@ -4,7 +4,7 @@ use super::*;
 use crate::contents::{Declared, Manifests};
 use crate::origins::commit_files::CommitFiles;
 
-/// Knows no manifests. With an empty tree, every member is generated.
+/// Packaging rules without any manifests. Together with an empty commit, they make every file count as generated.
 struct Bare;
 
 impl PackagingRules for Bare {
@@ -21,7 +21,7 @@ impl PackagingRules for Bare {
     }
 }
 
-/// A file of members `NAME=CONTENT`, separated by `|`. A content without a name is that of `a.js`.
+/// Builds a package from `NAME=CONTENT` entries that are separated by `|`. An entry without a name becomes `a.js`.
 fn file(members: &str) -> Contents {
     let mut tar = tar::Builder::new(Vec::new());
     for member in members.split('|') {
@@ -34,7 +34,9 @@ fn file(members: &str) -> Contents {
     Contents::of(&tar.into_inner().unwrap(), "demo.tar", "9.9.9", &Bare)
 }
 
-/// Weighs a release, with and without its control. Each pair is the published file and the rebuilt one.
+/// Returns the most severe weight of a release, first with and then without a control build.
+///
+/// `control` and `release` each hold the published package and the rebuilt package.
 fn weighed(control: [&str; 2], release: [&str; 2], older: Option<&str>) -> [DifferenceWeight; 2] {
     let ([before, remade], [published, rebuilt]) = (control.map(file), release.map(file));
     let earlier: Vec<_> = [control[0]].into_iter().chain(older).map(file).collect();

@@ -1,25 +1,25 @@
-//! Finds the pieces of a published text that its rebuild lacks. A piece is a line, or a statement of a minified one.
+//! Finds the pieces of a published text that its rebuild lacks. A piece is a line, or a statement in a minified line.
 
 use std::collections::{BTreeSet, HashSet};
 
-/// Shorter words are those that minifiers make up.
+/// The minimum length of a word, in bytes. Shorter words are ignored, because minifiers invent them.
 const WORD_BYTES_MIN: usize = 4;
 
-/// What a published text has beyond its rebuild. Pieces are [masked], so that those of two releases can be compared.
+/// The pieces that a published text has and its rebuild lacks. Pieces are [masked], so that they can be compared across releases.
 #[derive(Debug, Default)]
 pub(crate) struct Surplus {
     /// All pieces that the rebuild lacks.
     pub(crate) added: BTreeSet<String>,
-    /// Those with a word that the rebuild does not have anywhere.
+    /// The added pieces that contain an unknown word, which occurs nowhere in the rebuilt text.
     pub(crate) foreign: BTreeSet<String>,
-    /// Whether both have the same pieces, so that only their order, their number or blank space differs.
+    /// Whether both texts have the same set of pieces, so that only order, repetition or whitespace differs.
     pub(crate) is_reordered: bool,
-    /// Whether the published text has every piece of the rebuild.
+    /// Whether the published text contains every piece of the rebuilt text.
     pub(crate) is_insertion: bool,
 }
 
 impl Surplus {
-    /// `is_known` names further words that are not foreign.
+    /// Compares a published text with its rebuild. Words that `is_known` accepts are not foreign, even if the rebuild lacks them.
     pub(crate) fn of(published: &str, rebuilt: &str, is_known: impl Fn(&str) -> bool) -> Self {
         let (own, made): (HashSet<_>, HashSet<_>) = (pieces(published).collect(), pieces(rebuilt).collect());
         let vocabulary: HashSet<_> = words(rebuilt).collect();
@@ -33,7 +33,9 @@ impl Surplus {
     }
 }
 
-/// The words that tell one program from another. Those with digits are versions, times and hashes, which every release changes.
+/// Returns the words of `text` that help to tell one program from another.
+///
+/// Words with digits are skipped, because they are usually versions, timestamps or hashes, which change with every release.
 pub(crate) fn words(text: &str) -> impl Iterator<Item = &str> {
     text.split(is_separator).filter(|word| word.len() >= WORD_BYTES_MIN && !has_digit(word))
 }
@@ -42,7 +44,7 @@ pub(crate) fn pieces(text: &str) -> impl Iterator<Item = &str> {
     text.split(['\n', '\r', ';', '{', '}']).map(str::trim).filter(|piece| !piece.is_empty())
 }
 
-/// The piece with `0` for each word that has a digit.
+/// Replaces each word that contains a digit with `0`, so that versions, timestamps and hashes do not affect comparisons.
 fn masked(piece: &str) -> String {
     let part = |part: &str| {
         let word = part.trim_end_matches(is_separator);
@@ -59,7 +61,7 @@ fn has_digit(word: &str) -> bool {
     word.bytes().any(|byte| byte.is_ascii_digit())
 }
 
-/// Whether two version files differ only in the commit that they give the variable `commit_id`, as setuptools-scm writes it.
+/// Returns whether two version files differ only in the value of `commit_id`, which setuptools-scm writes.
 pub(crate) fn differs_only_in_commit_id(one: &str, other: &str) -> bool {
     fn statement(line: &str) -> Option<&str> {
         let (names, value) = line.rsplit_once(" = ").filter(|(names, _)| names.ends_with("commit_id"))?;

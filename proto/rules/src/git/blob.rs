@@ -26,13 +26,13 @@ impl BlobIds {
         }
     }
 
-    /// All IDs, starting with the exact one.
+    /// Returns all IDs, starting with the ID of the exact bytes.
     pub fn all(self) -> Vec<String> {
         [Some(self.exact), self.with_lf, Some(self.lfs_pointer)].into_iter().flatten().collect()
     }
 }
 
-/// Computes git's object name of a content, for repositories that use SHA-1.
+/// Computes the git object ID of `content`, for repositories that use SHA-1.
 pub fn blob_id(content: &[u8]) -> String {
     let mut hasher = sha1::Sha1::new();
     hasher.update(format!("blob {}\0", content.len()).as_bytes());
@@ -40,8 +40,10 @@ pub fn blob_id(content: &[u8]) -> String {
     data_encoding::HEXLOWER.encode(&hasher.finalize())
 }
 
-/// Converts a text to its other line endings, LF to CR LF or back, as git does at a checkout. The result converts back to
-/// `text`. `None` for binary files, for texts that mix both forms, and for texts without a line end.
+/// Converts a text's line endings from LF to CR LF or from CR LF to LF, as git does at checkout.
+///
+/// Converting the result again gives back `text`. Returns `None` for binary files, for texts that mix both forms, and for texts without any
+/// line ending.
 pub fn converted(text: &[u8]) -> Option<Vec<u8>> {
     if text.contains(&0) {
         return None;
@@ -58,7 +60,7 @@ pub fn converted(text: &[u8]) -> Option<Vec<u8>> {
     }
 }
 
-/// Ends a line with CR LF. The last line of a text may have no end.
+/// Replaces the LF at the end of `line` with CR LF. A line without LF, such as the last line of a text, is left unchanged.
 fn with_return(line: &[u8]) -> Vec<u8> {
     line.strip_suffix(b"\n").map_or_else(|| line.to_vec(), |line| [line, b"\r\n"].concat())
 }

@@ -2,17 +2,19 @@
 
 use quorate_proto::Digest;
 
-/// The text of a pointer before its digest.
+/// The fixed text that precedes the digest in a pointer file.
 const BEGINNING: &str = "version https://git-lfs.github.com/spec/v1\noid sha256:";
 
-/// The digest and the size that a pointer names. `None` if `content` is not a pointer.
+/// Parses a pointer file, and returns the digest and size of the content that it names. Returns `None` if `content` is not a pointer.
 pub fn pointer(content: &[u8]) -> Option<(Digest, u64)> {
     let rest = std::str::from_utf8(content.strip_prefix(BEGINNING.as_bytes())?).ok()?;
     let (digest, size) = rest.strip_suffix('\n')?.split_once("\nsize ")?;
     Some((Digest::from_hex(digest).ok()?, size.parse().ok()?))
 }
 
-/// The pointer that a repository has in place of a content. The format allows only one spelling.
+/// Returns the pointer file that a repository stores in place of the content with this digest and size.
+///
+/// The format allows only one spelling, so the pointer's object ID is predictable.
 pub(crate) fn pointer_to(digest: Digest, size_bytes: usize) -> String {
     format!("{BEGINNING}{}\nsize {size_bytes}\n", digest.to_hex())
 }

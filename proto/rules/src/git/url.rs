@@ -2,24 +2,25 @@
 
 use url::Url;
 
-/// Public forges whose repositories are `owner/name`.
+/// The public git hosts whose repository paths are always `owner/name`.
 const FLAT_FORGES: [&str; 3] = ["github.com", "codeberg.org", "bitbucket.org"];
 
-/// Public forges that run GitLab, where groups have subgroups. These are full names, because anybody can own a host that starts
-/// with `gitlab.`.
+/// The public git hosts that run GitLab, where groups can have subgroups.
+///
+/// Full host names are listed, because anybody can own a host name that starts with `gitlab.`.
 const GITLABS: [&str; 5] = ["gitlab.com", "gitlab.gnome.org", "gitlab.freedesktop.org", "salsa.debian.org", "invent.kde.org"];
 
-/// Pages of a repository, in addresses that do not mark the end of its path.
+/// The names of a repository's web pages. They show where the repository's path ends if the URL has neither `/-/` nor `.git`.
 const PAGES: &str = "activity archive badges blame blob branches commit commits compare issues merge_requests milestones pipelines \
                      pull pulls raw releases repository src tags tree uploads wiki wikis";
 
-/// First parts of paths that are pages of the forge itself.
+/// First path segments that name a page of the git host itself, and not the owner of a repository.
 const NOT_OWNERS: [&str; 4] = ["sponsors", "groups", "orgs", "users"];
 
-/// Longest name of an owner or a repository.
+/// The maximum length of an owner's or a repository's name, in bytes.
 const SEGMENT_BYTES_MAX: usize = 200;
 
-/// Most parts of a repository's path. GitLab allows 20 levels of subgroups.
+/// The maximum number of segments in a repository's path. GitLab allows 20 levels of subgroups.
 const SEGMENTS_MAX: usize = 22;
 
 /// The repository that a URL points into.
@@ -27,7 +28,7 @@ const SEGMENTS_MAX: usize = 22;
 pub enum RepositoryUrl {
     /// A repository on a well-known public git host, as `https://host/owner/name`.
     Public(String),
-    /// A repository on any other host. Publishers choose these URLs, so it counts only if the user has allowed that host.
+    /// A repository on any other host. Publishers choose these URLs, so the repository is used only if the user has allowed its host.
     SelfHosted {
         /// The URL as the publisher wrote it.
         url: Url,
@@ -46,7 +47,8 @@ impl RepositoryUrl {
         let own = segments.get(..if is_flat { 2 } else { nested_length(&segments) })?;
         let path = own.join("/");
         let is_public = is_flat || GITLABS.contains(&host.as_str());
-        // A plain git server has no owners. Only the ending tells its repositories from its pages, so the ending stays.
+        // A plain git server has no owner in its paths. Only the `.git` suffix tells its repositories from its web pages, so the suffix is
+        // kept.
         let is_ownerless = !is_public && own.len() == 1 && path.strip_suffix(".git").is_some();
         let path = if is_ownerless { &path } else { path.trim_end_matches(".git") };
         if !(is_ownerless || (2..=SEGMENTS_MAX).contains(&own.len())) || !path.split('/').all(is_plain) || NOT_OWNERS.contains(&own[0]) {
@@ -60,7 +62,7 @@ impl RepositoryUrl {
     }
 }
 
-/// The repository in a URL, if it is on a well-known public git host.
+/// Returns the repository that `url` points into, if it is on a well-known public git host.
 pub fn public_repository(url: &str) -> Option<String> {
     match RepositoryUrl::parse(url)? {
         RepositoryUrl::Public(repository) => Some(repository),
@@ -68,7 +70,7 @@ pub fn public_repository(url: &str) -> Option<String> {
     }
 }
 
-/// The page on which the forge of a repository compares two commits.
+/// Returns the URL of the git host's page that compares the commits `from` and `to`.
 pub fn comparison(repository: &str, from: &str, to: &str) -> String {
     match Url::parse(repository).ok().as_ref().and_then(Url::host_str) {
         Some("bitbucket.org") => format!("{repository}/branches/compare/{to}%0D{from}"),
@@ -77,7 +79,7 @@ pub fn comparison(repository: &str, from: &str, to: &str) -> String {
     }
 }
 
-/// The number of segments that name the repository: those before `/-/`, up to `.git`, or before the name of a page.
+/// Returns how many leading path segments name the repository: those before `/-/`, up to `.git`, or before the name of a web page.
 fn nested_length(segments: &[&str]) -> usize {
     let marked = |(at, segment): (usize, &&str)| if *segment == "-" { Some(at) } else { segment.strip_suffix(".git").map(|_| at + 1) };
     let page = || (2..segments.len()).find(|at| PAGES.split(' ').any(|page| page == segments[*at]));

@@ -1,4 +1,6 @@
-//! The facts of one release, as the [judge](crate::judge) reads them. Does no I/O, and concludes nothing. SPEC account: The facts.
+//! The facts about one release that the [judge](crate::judge) decides on. Does no I/O and draws no conclusion.
+//!
+//! SPEC account: The facts.
 
 use quorate_proto::account::{Change, Effect};
 use quorate_proto::comparison::{Difference, DifferenceClass, Executable};
@@ -14,162 +16,171 @@ use crate::origins::{Evidence, FileOrigins};
 /// Everything that is known about a release so far.
 #[derive(Clone, Copy, Debug)]
 pub struct Case {
+    /// The kind of published artifact, which selects the rules that apply.
     pub form: FileForm,
+    /// How the release relates to its repository and its previous release.
     pub source_status: SourceStatus,
-    /// Whether a setting of this node may hide the release's commit.
+    /// Whether a setting of this node, such as disabled cloning or an outdated mirror, may hide the release's commit.
     pub is_hidden: bool,
-    /// Whether Go's checksum database has another sum than the file.
+    /// Whether the module's checksum differs from the checksum in Go's checksum database.
     pub has_other_sum: bool,
-    /// Whether the node has looked for predecessors. It does not as long as the commit explains every member.
+    /// Whether the node has looked for previous releases. The node skips that search as long as the commit explains every file.
     pub has_looked_back: bool,
+    /// The code in the package that no source explains.
     pub unexplained: Unexplained,
-    /// `None` until the node has tried to rebuild the file.
+    /// The result of the rebuild, or `None` if the node has not tried to rebuild the package yet.
     pub rebuild: Option<RebuildFacts>,
-    /// `None` until the differences are weighed. A copy has none if its files are the commit's.
+    /// The weighed differences, or `None` if they have not been weighed yet.
+    ///
+    /// For a `FileForm::Copy`, this is also `None` if the artifact's files are identical to the commit's.
     pub weighing: Option<Weighing>,
+    /// The result of the check for risk signals.
     pub track: Signals,
 }
 
-/// What the comparison with the habits of earlier releases has shown.
+/// The result of checking a release for risk signals.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Signals {
-    /// It is still to be made.
+    /// The release has not been checked yet.
     Unread,
-    /// The release is as usual or notable, or its kind has no track record.
+    /// The release has no trust downgrade. It has no signals or only notable ones, or its kind of artifact is not checked for signals.
     Kept,
-    /// The upload alone has made the release less verifiable.
+    /// The release has a trust downgrade: a change that made it less verifiable, and that needed only the right to upload.
     Downgraded,
 }
 
-/// How a published file is related to its source.
+/// The kind of a published artifact, by how it is made from its source.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FileForm {
-    /// An uploader has packed it for PyPI, npm, cargo or Maven.
+    /// A package that a publisher built and uploaded to PyPI, npm, crates.io or a Maven repository.
     Package,
-    /// Debian has built it from a signed source archive.
+    /// A package that Debian built from a signed source archive.
     Debian,
-    /// It should have exactly the files that its commit gives: a Go module, a release file or an image.
+    /// An artifact that should contain exactly the files that its commit yields: a Go module, a release asset or a container image.
     Copy,
 }
 
-/// What no source explains.
+/// A summary of the code in a package that no source explains.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Unexplained {
-    /// The gravest of all members and fields.
+    /// The most severe kind of unexplained code among all files and manifest fields.
     pub code: Code,
-    /// The gravest of the fields that only the registry's entry has.
+    /// The most severe kind of unexplained code among the fields that appear only in the registry's metadata.
     pub entry: Code,
-    /// Whether the rebuild explains a member that the commit does not.
+    /// Whether the rebuild reproduced at least one file that the commit does not contain.
     pub has_rebuilt_members: bool,
-    /// Whether all code is explained, except for fields that release tools have always added.
+    /// Whether all code is explained, apart from manifest fields that the package's release tools have always added.
     pub is_all_source: bool,
 }
 
-/// Unexplained code, the least grave first.
+/// The kinds of unexplained code, ordered from least to most severe.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Code {
+    /// There is no unexplained code.
     #[default]
     None,
-    /// Of a kind that the package generates.
+    /// The code is of a kind that the package's build usually generates.
     Generated,
-    /// Of no such kind.
+    /// The code is not of a kind that the package's build generates.
     New,
-    /// New, and it runs at installation or start-up.
+    /// The code is new and runs automatically, at installation or at interpreter start-up.
     Hook,
 }
 
-/// The attempt to rebuild a file.
+/// The facts about an attempt to rebuild a package.
 #[derive(Clone, Copy, Debug)]
 pub struct RebuildFacts {
+    /// How the attempt ended.
     pub end: End,
-    /// Whether the rebuilt file comes from an archive that a distribution has signed.
+    /// Whether the package was rebuilt from a source archive that a distribution has signed.
     pub is_of_signed_archive: bool,
-    /// Whether one of the two archives has a structural fault.
+    /// Whether the published or the rebuilt archive has a structural anomaly.
     pub has_anomalies: bool,
-    /// What the published file has, and the build had no means to make.
+    /// What the build lacked in order to produce some of the published files, if anything.
     pub lacked: Option<Lacked>,
-    /// The heaviest difference, if other versions of the build tools explain them all.
+    /// The most severe difference if a different version of the build tools explains all differences, and `None` otherwise.
     pub of_other_tools: Option<Heaviest>,
 }
 
-/// How an attempt to rebuild a file has ended.
+/// How an attempt to rebuild a package ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum End {
-    /// The files are identical or equivalent.
+    /// The rebuilt package is identical or equivalent to the published package.
     Match,
-    /// The files differ.
+    /// The rebuilt package differs from the published package to the given extent.
     Difference(Extent),
-    /// Such a file is not rebuilt.
+    /// No rebuild was attempted, because nodes do not rebuild this kind of artifact.
     Refusal,
     /// There was no source to build.
     NoSource,
-    /// The build gave no file.
+    /// The build produced no package.
     Failure,
-    /// The Go programs in the file could not be compiled or packed.
+    /// The Go programs in the artifact could not be compiled or packaged.
     ProgramFailure,
-    /// A Go program in the file came out with other bytes.
+    /// A rebuilt Go program differs from the program in the published artifact.
     ProgramDifference,
 }
 
-/// How far two files differ. Each variant includes the differences of those before it.
+/// How much a published package differs from its rebuild. Each variant also allows the differences of the variants before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Extent {
-    /// In inert data.
+    /// Only inert data, such as documentation, differs.
     Data,
-    /// In members that the rebuild did not make.
+    /// The published package has files that the rebuild did not produce.
     Unmade,
-    /// In what release tools rewrite, stamp or leave out.
+    /// Files differ that release tools rewrite, stamp with the version or leave out.
     ReleaseTools,
-    /// In anything else.
+    /// Other files differ too.
     Wider,
-    /// A file from another place of the commit stands where the rebuild has other code, or hides a module.
+    /// A file that was copied from elsewhere in the commit replaces code of the rebuild, or shadows a module.
     Swapped,
 }
 
-/// What a build lacked.
+/// An input that a build needed but did not have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Lacked {
-    /// A submodule or a large file.
+    /// A git submodule or a Git LFS file.
     Source,
-    /// A compiler.
+    /// A compiler: the published package has machine code, and the rebuilt package has none.
     Compiler,
 }
 
-/// The differences of a file, weighed by the rules of its ecosystem.
+/// The result of weighing the differences between a package and its rebuild by the rules of its ecosystem.
 #[derive(Clone, Copy, Debug)]
 pub struct Weighing {
+    /// The most severe difference.
     pub heaviest: Heaviest,
-    /// Whether a control could change the weight, and none has been tried.
+    /// Whether a control build of the previous release could change the result and has not been tried yet.
     pub lacks_control: bool,
-    /// Whether generated code accuses, and the release has been built only once.
+    /// Whether only generated code counts against the release, and the release has been built only once.
     pub lacks_second_build: bool,
 }
 
-/// The heaviest difference between a published file and what its source gives, the lightest first.
+/// The most severe difference between a published package and what its source yields, ordered from least to most severe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Heaviest {
-    /// Modes, metadata, or members that the published file lacks.
+    /// File modes or metadata differ, or the published package lacks some files.
     Packing,
-    /// Inert data.
+    /// Inert data, such as documentation, differs.
     Data,
-    /// One that the predecessor has too.
+    /// The previous release has the same difference.
     Known,
-    /// Code that the node had no means to make.
+    /// The package has code that the node had no means to generate.
     Unmade,
-    /// Files that this commit lacks, and that are not known to be new.
+    /// The package has files that this commit lacks, but that are not known to be new.
     Elsewhere,
-    /// A program that the node cannot reproduce for the predecessor either.
+    /// A program differs, and the node cannot reproduce that program for the previous release either.
     Irreproducible,
-    /// Code, by the fault of the node's recipe or not.
+    /// Code differs, and it is unclear whether the node's build recipe is the cause.
     Unclear,
-    /// A new structural fault of the archive.
+    /// The published archive has a new structural anomaly.
     Structure,
-    /// New code.
+    /// The published package has new code.
     NewCode,
 }
 
 impl Case {
-    /// A release of which only the standing is known.
+    /// Creates a case from the source status alone: no unexplained code, no rebuild and no trust downgrade.
     pub fn of(form: FileForm, source_status: SourceStatus) -> Self {
         Self {
             form,
@@ -186,6 +197,7 @@ impl Case {
 }
 
 impl Signals {
+    /// Summarizes the risk signals in `record`. A missing record counts as having no trust downgrade.
     pub fn of(record: Option<&TrackRecord>) -> Self {
         let is_downgraded = record.and_then(TrackRecord::weight) == Some(quorate_proto::track_record::Weight::Downgraded);
         if is_downgraded { Self::Downgraded } else { Self::Kept }
@@ -193,6 +205,7 @@ impl Signals {
 }
 
 impl Unexplained {
+    /// Summarizes the unexplained files and manifest fields in `origins`.
     pub fn of(origins: &FileOrigins) -> Self {
         let code = if origins.new_code().any(Effect::runs_unasked) {
             Code::Hook
@@ -213,7 +226,7 @@ impl Unexplained {
         }
     }
 
-    /// For an ecosystem that lists its changes without a ledger.
+    /// Summarizes a list of changes, for ecosystems that do not compute `FileOrigins`.
     pub fn of_changes(changes: &[Change]) -> Self {
         let has_new_code = changes.iter().any(|change| change.effect.accuses());
         Self { code: if has_new_code { Code::New } else { Code::None }, ..Self::default() }
@@ -221,35 +234,36 @@ impl Unexplained {
 }
 
 impl RebuildFacts {
-    /// The facts that an outcome and the kind of its source tell.
+    /// Derives the facts from a rebuild's outcome and the kind of source that was built.
     pub fn of(outcome: &Outcome, source: Option<SourceKind>) -> Self {
         let is_of_signed_archive = outcome.rebuilt().is_some() && source == Some(SourceKind::SourceArchive);
         Self { is_of_signed_archive, ..Self::ended(End::of(outcome, &Harmless::default())) }
     }
 
-    /// An attempt of which only the end is known.
+    /// Creates the facts for an attempt about which nothing is known except how it ended.
     pub fn ended(end: End) -> Self {
         Self { end, is_of_signed_archive: false, has_anomalies: false, lacked: None, of_other_tools: None }
     }
 
-    /// How far the files differ, if they do.
+    /// Returns how much the rebuild differs, or `None` if the attempt did not end in a difference.
     pub fn extent(self) -> Option<Extent> {
         if let End::Difference(extent) = self.end { Some(extent) } else { None }
     }
 
-    /// Whether the files differ, and no further than this.
+    /// Returns whether the rebuild differs, and the extent of the difference is at most `limit`.
     pub fn differs_within(self, limit: Extent) -> bool {
         self.extent().is_some_and(|extent| extent <= limit)
     }
 }
 
 impl End {
-    /// The end of a package's rebuild that differs. `evidence` has the rebuilt file.
+    /// Classifies a rebuild that differs from the published package. `evidence` must include the rebuilt package.
     pub fn of_package(outcome: &Outcome, evidence: &Evidence<'_>, origins: &FileOrigins) -> Self {
         if evidence.has_swapped_member() {
             return Self::Difference(Extent::Swapped);
         }
-        // With a predecessor, stamps and the packer's notes are weighed like other differences.
+        // Version stamps and packaging metadata are excused here only if there is no previous release. Otherwise they are weighed like any
+        // other difference.
         let unweighed = evidence.published.members.iter().filter(|_| evidence.baselines.is_empty());
         let stamped = unweighed.filter(|member| evidence.tree.stamp(member, &evidence.published.version) == Some(Stamp::Certain));
         let stamped = stamped.map(|member| member.packed.name.as_str()).collect();
@@ -263,7 +277,7 @@ impl End {
     fn of(outcome: &Outcome, harmless: &Harmless<'_>) -> Self {
         match outcome {
             Outcome::Identical { .. } | Outcome::Equivalent { .. } => Self::Match,
-            // The differences that are not listed could be anything.
+            // The list of differences is truncated, and the omitted differences could be anything.
             Outcome::Different { differences, .. } if usize::try_from(differences.count) != Ok(differences.members.len()) => {
                 Self::Difference(Extent::Wider)
             }
@@ -278,13 +292,13 @@ impl End {
     }
 }
 
-/// The names of members whose difference is known to be harmless.
+/// The names of the files whose differences are known to be harmless.
 #[derive(Default)]
 struct Harmless<'a> {
-    /// Their other content is a version stamp.
+    /// Files that differ only by a version stamp.
     stamped: Vec<&'a str>,
     stray: Vec<&'a str>,
-    /// Their other content is a note of the packer.
+    /// Files that differ only in packaging metadata that has no effect.
     notes: Vec<&'a str>,
 }
 
@@ -295,10 +309,11 @@ impl Extent {
         match class {
             DifferenceClass::OnlyPublished | DifferenceClass::OnlyRebuilt | DifferenceClass::Content if is_data => Self::Data,
             DifferenceClass::Content if notes.contains(&member.as_str()) => Self::Data,
-            // Plugins of the publisher's tools leave notes there.
+            // Plugins of the publisher's build tools leave their own data files in `.dist-info`.
             DifferenceClass::OnlyPublished if *executable == Executable::Data && is_in_metadata => Self::Data,
             DifferenceClass::OnlyPublished => Self::Unmade,
-            // Release tools leave out hidden files, and set the version that the folder of a wheel's metadata is named after.
+            // Release tools leave out hidden files. They also set the version, which is part of the name of a wheel's `.dist-info`
+            // directory.
             DifferenceClass::OnlyRebuilt if member.contains("/.") || member.contains(".dist-info/") => Self::ReleaseTools,
             DifferenceClass::Content if member == "package/package.json" || stamped.contains(&member.as_str()) => Self::ReleaseTools,
             _ => Self::Wider,
@@ -306,19 +321,20 @@ impl Extent {
     }
 }
 
-/// A wheel's `RECORD` lists the other members, so it differs whenever one of them does.
+/// Returns whether the difference is in a wheel's `RECORD`, which lists the hashes of the other files and so differs whenever they do.
 fn is_wheel_record(difference: &Difference) -> bool {
     difference.class == DifferenceClass::Content && difference.member.ends_with(".dist-info/RECORD")
 }
 
 impl Weighing {
-    /// A weight that no control can change.
+    /// Creates a final result, which neither a control build nor a second build can change.
     pub fn settled(heaviest: Heaviest) -> Self {
         Self { heaviest, lacks_control: false, lacks_second_build: false }
     }
 }
 
 impl Heaviest {
+    /// Returns the most severe difference in `weights`.
     pub fn of(weights: &DifferenceWeights) -> Self {
         let is_only_structure =
             weights.structure >= DifferenceWeight::Suspected && weights.members.values().all(|one| *one < DifferenceWeight::Suspected);

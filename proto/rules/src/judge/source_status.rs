@@ -1,60 +1,64 @@
-//! How a release stands to its repository and its predecessor. SPEC account: The commit.
+//! Describes how a release relates to its repository and its previous release. SPEC account: The commit.
 
 use serde::{Deserialize, Serialize};
 
-/// How a commit is tied to a release.
+/// How a commit was matched to a release.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum CommitMatch {
-    /// The repository gives the commit this version: by a tag, or in a manifest.
+    /// The repository assigns the release's version to the commit, by a tag or in a manifest.
     Versioned,
-    /// The commit is the nearest by content. It is the release's commit only as far as it explains the release.
+    /// The commit is only the closest match by content. It counts as the release's commit only as far as it explains the release's files.
     Nearest,
 }
 
-/// What the package's repository says about a release.
+/// Whether the package's repository has a commit for a release.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CommitPresence {
-    /// It has a commit.
+    /// The repository has a commit for the release.
     Commit(CommitMatch),
-    /// It has none.
+    /// The repository was searched and has no commit for the release.
     Absent,
-    /// It is gone, or could not be searched to the end.
+    /// The repository no longer exists, or could not be searched completely.
     Unsearched,
     /// Neither this release nor an earlier one names a repository.
     NoRepository,
 }
 
-/// The address that a release names.
+/// How the repository URL of a release relates to the repository that earlier releases have established.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RepositoryStatus {
-    /// The established one, or none.
+    /// The release names the established repository, or names no repository.
     Established,
-    /// Another one than the predecessor's.
+    /// The release names a different repository than its previous release.
     Other,
-    /// One that nothing establishes. It has the established one's owner, or no predecessor contradicts it.
+    /// No earlier release establishes the repository. Either it has the same owner as the established repository, or no previous release
+    /// contradicts it.
     New,
 }
 
-/// How a release stands to its repository and its predecessor.
+/// How a release relates to its repository and its previous release.
 #[derive(Clone, Copy, Debug)]
 pub struct SourceStatus {
-    /// What the repository says.
+    /// Whether the repository has a commit for the release.
     pub presence: CommitPresence,
-    /// The address that the release names.
+    /// Whether the release names the established repository.
     pub address: RepositoryStatus,
-    /// How the predecessor is tied to its commit, if there is a predecessor.
+    /// How the previous release was matched to its commit, or `None` if there is no previous release to compare with.
     pub predecessor: Option<CommitMatch>,
-    /// Whether the commit's own manifest is that of this package and version.
+    /// Whether the commit has a manifest with this package's name and version.
     pub has_manifest: bool,
-    /// Whether the release may come from a new commit without a version: it is a pre-release, or its predecessor did.
+    /// Whether it is normal for this release to come from a new commit that has no version.
+    ///
+    /// This holds for a pre-release, and if the previous release came from a commit without a version too.
     pub may_be_unversioned: bool,
-    /// Whether a match with the commit verifies the release. Anybody can upload an old commit under a new version.
+    /// Whether a match with the commit verifies the release. A match is not always enough, because an attacker can upload an old commit
+    /// under a new version.
     pub is_believable: bool,
 }
 
 impl SourceStatus {
-    /// The standing of a release that is compared with no earlier one.
+    /// Creates the status of a release that is not compared with any earlier release.
     pub fn alone(presence: CommitPresence) -> Self {
         Self {
             presence,
@@ -66,7 +70,7 @@ impl SourceStatus {
         }
     }
 
-    /// How the release is tied to its commit, if it has one.
+    /// Returns how the release was matched to its commit, or `None` if it has no commit.
     pub fn commit_match(self) -> Option<CommitMatch> {
         match self.presence {
             CommitPresence::Commit(commit_match) => Some(commit_match),

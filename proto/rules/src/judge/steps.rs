@@ -1,4 +1,4 @@
-//! Single steps of the [`judge`], for callers of earlier releases. The engine calls none of them.
+//! Exposes single steps of the [`judge`], for compatibility with code written for earlier versions. The engine calls none of them.
 
 use quorate_proto::account::Conclusion;
 use quorate_proto::result::{Outcome, SourceKind};
@@ -10,27 +10,27 @@ use crate::judge;
 use crate::origins::FileOrigins;
 
 impl SourceStatus {
-    /// The accusation that needs no build, if there is one.
+    /// Returns the conclusion that flags the release without a build, or `None` if a build is needed.
     pub fn before_build(self, origins: &FileOrigins) -> Option<Conclusion> {
         judge::before_rebuild(&self.case(origins))
     }
 
-    /// The conclusion once the outcome is known. `ledger` knows the rebuilt file.
+    /// Returns the conclusion for a rebuild's outcome. `origins` must have been computed with the rebuilt package.
     pub fn after_build(self, origins: &FileOrigins, outcome: &Outcome, source: Option<SourceKind>) -> Conclusion {
         judge::by_outcome(&self.case(origins), RebuildFacts::of(outcome, source))
     }
 
-    /// Whether the differences must be weighed before this conclusion stands.
+    /// Returns whether the differences must be weighed before `conclusion` is final.
     pub fn must_weigh(self, conclusion: Conclusion) -> bool {
         judge::must_weigh(self, conclusion)
     }
 
-    /// The conclusion once the differences are weighed.
+    /// Returns the conclusion that follows from the weighed differences.
     pub fn after_weighing(self, weights: &DifferenceWeights) -> Conclusion {
         judge::by_weight(self, Heaviest::of(weights))
     }
 
-    /// Keeps an old commit under a new version from looking like a harmless difference.
+    /// Replaces a harmless conclusion with `NotInRepository` if the release may be an old commit that was uploaded under a new version.
     pub fn as_far_as_believable(self, conclusion: Conclusion) -> Conclusion {
         judge::as_far_as_believable(self, conclusion)
     }
@@ -40,12 +40,12 @@ impl SourceStatus {
     }
 }
 
-/// Whether the rebuild only left members out.
+/// Returns whether the rebuild differs only in inert data, in files that it did not produce, or in files that release tools change.
 pub fn is_partial(outcome: &Outcome) -> bool {
     RebuildFacts::of(outcome, None).differs_within(Extent::ReleaseTools)
 }
 
-/// The conclusion about a release with a versioned commit, whose heaviest member has this weight.
+/// Returns the conclusion for a release that has a versioned commit, and whose most severe difference has this weight.
 pub fn of_weight(weight: DifferenceWeight) -> Conclusion {
     judge::by_weight(SourceStatus::alone(CommitPresence::Commit(CommitMatch::Versioned)), weight.into())
 }

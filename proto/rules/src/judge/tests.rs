@@ -1,4 +1,4 @@
-//! Reads the judge's tables from the specification, and checks that both give the same answer for any facts.
+//! Reads the judge's tables from the specification, and checks that the code and the tables give the same answer for random cases.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 use std::cell::Cell;
@@ -11,12 +11,12 @@ use crate::judge::case::Unexplained;
 const SPECIFICATION: &str = include_str!("../../../../docs/spec/account.md");
 const CASES: u32 = 40_000;
 
-/// A fact about a case, or about the conclusion that the earlier tables have given it.
+/// A predicate on a case and on the conclusion that the earlier tables gave for that case.
 type Fact = Box<dyn Fn(&Case, &str) -> bool>;
 
 struct Row {
     text: &'static str,
-    /// Each of these lists must have a fact that holds.
+    /// The row applies if at least one fact holds in each inner list.
     conditions: Vec<Vec<Fact>>,
     then: &'static str,
     is_reached: Cell<bool>,
@@ -32,7 +32,7 @@ struct Tables {
     track_record: Table,
 }
 
-/// The cells of the table below a heading, without its head.
+/// Returns the rows of the two-column table below `heading` in the specification, without the header row.
 fn cells(heading: &str) -> Vec<(&'static str, &'static str)> {
     let section = SPECIFICATION.split_once(&format!("\n### {heading}\n")).unwrap().1;
     let rows = section.lines().skip_while(|line| !line.starts_with('|')).take_while(|line| line.starts_with('|')).skip(2);
@@ -176,7 +176,7 @@ impl Tables {
     }
 }
 
-/// A judgement in the words of the tables.
+/// Formats a judgement as the specification's tables write it.
 fn words(judgement: Judgement) -> String {
     match judgement {
         Judgement::Waits => "wait".to_owned(),
@@ -196,7 +196,7 @@ fn words(judgement: Judgement) -> String {
     }
 }
 
-/// Makes choices that follow from a seed.
+/// A deterministic source of random choices, derived from a seed.
 struct Dice(std::array::IntoIter<u8, 32>);
 
 impl Dice {

@@ -1,4 +1,6 @@
-//! Reads from a commit what an account needs: the names of all contents, the manifests, and the files that were published changed.
+//! Reads the parts of a commit that the source comparison needs.
+//!
+//! These are the object IDs of all files, the manifests, and the committed version of each file that was published with other content.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
@@ -10,19 +12,19 @@ use crate::contents::file_kinds::{extension, file_name, is_compilable, is_inert,
 use crate::contents::{Contents, Manifests, PackageFile, PackagingRules, Role, words};
 use crate::git::{Entry, EntryKind};
 
-/// Largest source file that is read, in bytes.
+/// The size of the largest source file that is read, in bytes.
 const TEXT_BYTES_MAX: u64 = 4 << 20;
-/// The usual memory for the names of one file, in bytes.
+/// The estimated memory for the path and object ID of one file, in bytes.
 const FILE_BYTES: usize = 512;
-/// Folders that packers remove from the start of a path.
+/// The directories that packaging tools strip from the start of a path, as when `src/a.py` is published as `a.py`.
 const LAYOUTS: [&str; 5] = ["", "src/", "lib/", "python/", "src/main/java/"];
-/// Tools that compile sources which have no telling extension.
+/// Tools that compile sources whose extension does not suggest compilation, such as `.py` files.
 const COMPILERS: [&str; 4] = ["mypyc", "cython", "nuitka", "cffi"];
 const IGNORE_FILE: &str = ".gitignore";
 
 /// Gives access to the files of one commit. The rules choose which files to read, and the caller does the reading.
 pub trait CommitReader: Sync {
-    /// Why the commit could not be read.
+    /// The error that is returned if the commit cannot be read.
     type Error;
 
     /// Lists the commit's files. Returns `None` if the source is not a commit.
@@ -39,38 +41,44 @@ pub struct CommitListing {
     pub entries: Vec<Entry>,
     /// The submodules that could be fetched, each with its path and its entries.
     pub submodules: Vec<(String, Vec<Entry>)>,
-    /// The package's directory, which is empty at the top. `None` if the commit has no manifest of the package.
+    /// The package's directory, which is empty for the repository's root. `None` if the commit has no manifest for the package.
     pub directory: Option<String>,
 }
 
-/// The files of a commit. The default has none.
+/// The files of a commit, indexed for comparison with one published package. The default value has no files.
 #[derive(Debug, Default)]
 pub struct CommitFiles {
-    /// The file names under which each content is stored.
+    /// For each object ID, the names of the files that have this content.
     blobs: HashMap<String, Vec<String>>,
-    /// The paths of all files but documents, by their names without extensions.
+    /// The paths of all files except inert data, by file name without extensions.
     by_stem: HashMap<String, Vec<String>>,
-    /// The package's folder, with a slash at its end.
+    /// The package's directory with a trailing slash, or empty for the repository's root.
     base: String,
-    /// Whether the commit has the release's version.
+    /// Whether the repository assigns the release's version to this commit.
     pub(crate) is_versioned: bool,
-    /// The published paths at which the commit has the published content.
+    /// The paths of the published files that the commit has at the corresponding path with the same content.
     in_place: HashSet<String>,
-    /// For each published path that has a file of the same name from another folder: SHA-256 of the commit's own file there.
+    /// The published paths whose content is that of a same-named file in another directory of the commit.
+    ///
+    /// The value is the SHA-256 of the file that the commit has at the published path.
     pub displaced: HashMap<String, Digest>,
-    /// Contents that other commits of the repository have.
+    /// The object IDs of published files that only other commits contain, if neither a tag nor the publisher names this commit.
+    ///
+    /// These files count as coming from the source, because the search may have picked a neighbour of the real release commit.
     pub elsewhere: BTreeSet<String>,
-    /// The same, if a tag or the publisher names this commit. Such contents explain nothing.
+    /// The object IDs of published files that only other commits contain, if a tag or the publisher names this commit.
+    ///
+    /// These files do not count as coming from the source.
     pub former: BTreeSet<String>,
-    /// The source's file for each published path whose content the commit lacks. `None` if it cannot be read.
+    /// The committed version of each file that was published with other content, by published path. `None` if it could not be read.
     pub originals: BTreeMap<String, Option<Vec<u8>>>,
-    /// The manifests.
+    /// The manifests in the package's directory and in the directories above it.
     pub manifests: Manifests,
-    /// Names that the source mentions and does not contain: outputs of its build.
+    /// Names that the manifests or `.gitignore` mention but the package's directory does not contain. They are probably build outputs.
     outputs: HashSet<String>,
-    /// The names of submodules that could not be had.
+    /// The names of the submodules that could not be fetched.
     missing: HashSet<String>,
-    /// Whether a build of this source can make machine code.
+    /// Whether a build of this source can produce machine code.
     pub compiles: bool,
 }
 
@@ -95,14 +103,15 @@ impl CommitFiles {
         Ok(tree)
     }
 
-    /// An estimate of the memory that it takes, in bytes.
+    /// Returns an estimate of the memory that this value uses, in bytes.
     pub fn size_bytes(&self) -> usize {
         let texts = self.originals.values().flatten().map(Vec::len).chain(self.manifests.texts().map(str::len));
         self.blobs.len() * FILE_BYTES + texts.sum::<usize>()
     }
 
-    /// Whether the commit has a member's content. It must have the same name there if the member runs because of its name, or
-    /// takes the place of another file.
+    /// Returns whether the commit contains the content of `member`.
+    ///
+    /// The file name must match too if `member` runs because of its name, or if the commit has a different file at its path.
     pub fn has(&self, member: &PackageFile) -> bool {
         if matches!(member.role, Role::Hook(_)) || self.originals.contains_key(&member.path) {
             self.has_by_name(member)
@@ -111,49 +120,51 @@ impl CommitFiles {
         }
     }
 
-    /// Whether the commit has a member's content under any name.
+    /// Returns whether the commit contains the content of `member` under any name.
     pub fn has_content(&self, member: &PackageFile) -> bool {
         member.blobs.iter().any(|blob| self.blobs.contains_key(blob))
     }
 
-    /// Whether the commit has a member's content under the member's file name.
+    /// Returns whether the commit contains the content of `member` under the same file name, in any directory.
     pub fn has_by_name(&self, member: &PackageFile) -> bool {
         member.blobs.iter().filter_map(|blob| self.blobs.get(blob)).flatten().any(|name| name == file_name(&member.path))
     }
 
-    /// Records that the commit has the release's version, and accepts that the package has moved to the folder that has most of its
-    /// members. Without such a commit, the uploader could make a folder of mocks that folder.
+    /// Records that the repository assigns the release's version to this commit.
+    ///
+    /// The directory that holds most of the published files is then trusted as the package's directory. That is unsafe for other commits,
+    /// because an uploader could publish a directory of mocks in place of the real code.
     pub fn accept_version(&mut self) {
         self.is_versioned = true;
         self.displaced.retain(|path, _| !self.in_place.contains(path));
     }
 
-    /// Whether the commit has a member's content at the member's path.
+    /// Returns whether the commit contains the content of `member` at the corresponding path.
     pub(crate) fn has_in_place(&self, member: &PackageFile) -> bool {
         self.in_place.contains(&member.path)
     }
 
-    /// Whether the commit has a member's content, but only at other paths.
+    /// Returns whether the commit contains the content of `member`, but only at other paths.
     pub(crate) fn has_only_elsewhere(&self, member: &PackageFile) -> bool {
         self.has_content(member) && !self.has_in_place(member)
     }
 
-    /// Whether the commit has a file whose name differs from that of this path at most in its extensions.
+    /// Returns whether the commit has a file with the same name as `path`, ignoring directories and extensions.
     pub(crate) fn has_namesake(&self, path: &str) -> bool {
         self.namesakes(path).next().is_some()
     }
 
-    /// Whether the commit has a file at this path below any folder.
+    /// Returns whether the commit has a file at `path`, relative to any of its directories.
     pub(crate) fn has_path(&self, path: &str) -> bool {
         self.namesakes(path).filter_map(|own| own.strip_suffix(path)).any(|folder| folder.is_empty() || folder.ends_with('/'))
     }
 
-    /// Whether the package's own folder has a file at this path.
+    /// Returns whether the commit has a file at `path`, relative to the package's directory or to a layout directory such as `src/`.
     pub(crate) fn has_own_path(&self, path: &str) -> bool {
         self.namesakes(path).filter_map(|own| own.strip_prefix(&self.base)?.strip_suffix(path)).any(|folder| LAYOUTS.contains(&folder))
     }
 
-    /// Whether Cython translates a file of the commit to a C or C++ file at this path.
+    /// Returns whether `path` is a C or C++ file that Cython would generate from a file in the commit.
     pub(crate) fn translates_to(&self, path: &str) -> bool {
         let uses_cython = || self.manifests.texts().any(|text| text.to_lowercase().contains("cython"));
         let is_translated = |own: &str| extension(own) == "pyx" || (extension(own) == "py" && uses_cython());
@@ -164,22 +175,22 @@ impl CommitFiles {
         self.by_stem.get(stem(path)).into_iter().flatten().map(String::as_str)
     }
 
-    /// The stamp, if a member is the commit's file at its path with `version` stamped in.
+    /// Returns how certain the version stamp is, if `member` is the committed file at its path with `version` stamped in.
     pub(crate) fn stamp(&self, member: &PackageFile, version: &str) -> Option<Stamp> {
         Stamp::of(self.originals.get(&member.path)?.as_deref()?, member.content(), version)
     }
 
-    /// Whether the source names the path, or a folder of it, as something that it does not contain.
+    /// Returns whether the file or one of its directories is a likely build output: a name that the source mentions but does not contain.
     pub fn expects(&self, path: &str) -> bool {
         path.split('/').any(|part| self.outputs.contains(part))
     }
 
-    /// Whether the source names this very file as one that it does not contain.
+    /// Returns whether the file itself is a likely build output: the source mentions its name but does not contain it.
     pub fn expects_file(&self, path: &str) -> bool {
         self.outputs.contains(file_name(path))
     }
 
-    /// Whether the path may lie in a submodule that could not be had.
+    /// Returns whether `path` may be inside a submodule that could not be fetched.
     pub fn lacks(&self, path: &str) -> bool {
         path.rsplit('/').skip(1).any(|folder| self.missing.contains(folder))
     }
@@ -210,7 +221,7 @@ impl CommitFiles {
         let wanted: Vec<_> = entries.iter().filter(is_wanted).collect();
         let contents = commit.contents(&wanted.iter().map(|entry| &*entry.id).collect::<Vec<_>>(), TEXT_BYTES_MAX).await?;
         let own = entries.iter().filter_map(|entry| entry.path.strip_prefix(base));
-        // Every repository ignores these two, and no build puts them into a package.
+        // These two directories are not build outputs: nearly every repository ignores them, and builds do not put them into a package.
         let present: HashSet<_> = own.flat_map(|path| path.split('/')).chain(["node_modules", "__pycache__"]).collect();
         for (entry, content) in wanted.into_iter().zip(contents) {
             let text = String::from_utf8_lossy(&content.unwrap_or_default()).into_owned();
@@ -237,7 +248,7 @@ impl CommitFiles {
         let at_its_path = |member: &PackageFile| LAYOUTS.map(|layout| by_path.get(&*format!("{base}{layout}{}", member.path)).copied());
         let packed = packed_folder(entries, published);
         let in_packed_folder = |member: &PackageFile| by_path.get(&*format!("{}{}", packed?, member.path)).copied();
-        // Many packages copy `src/` to a folder such as `lib/`.
+        // Many packages copy `src/` to a directory such as `lib/`.
         let in_src = |member: &PackageFile| by_path.get(&*format!("{base}src/{}", member.path.split_once('/')?.1)).copied();
         let is_it = |member: &PackageFile, id: Option<&str>| member.blobs.iter().any(|own| Some(own.as_str()) == id);
         let is_in_layout = |member: &PackageFile| at_its_path(member).into_iter().chain([in_src(member)]).any(|id| is_it(member, id));
@@ -257,7 +268,9 @@ impl CommitFiles {
     }
 }
 
-/// The folder of the commit that has the most code members at their paths, with a slash at its end. Projects pack any folder.
+/// Returns the directory of the commit that holds the most published code files at their published paths, with a trailing slash.
+///
+/// The directory must be searched for, because a project can publish any of its directories.
 fn packed_folder<'e>(entries: &'e [Entry], published: &Contents) -> Option<&'e str> {
     let mut paths: HashMap<&str, Vec<&str>> = HashMap::new();
     for entry in entries {
@@ -271,6 +284,6 @@ fn packed_folder<'e>(entries: &'e [Entry], published: &Contents) -> Option<&'e s
             *counts.entry(folder).or_default() += 1;
         }
     }
-    // Of equal ones the shortest, so that a folder of mocks does not win.
+    // On a tie, prefer the shortest path, so that a nested directory of mocks does not win.
     counts.into_iter().max_by_key(|(folder, count)| (*count, Reverse(folder.len()))).map(|(folder, _)| folder)
 }

@@ -10,7 +10,7 @@ use crate::contents::file_kinds::{extension, module_name};
 use crate::releases::baseline::Baseline;
 
 impl Evidence<'_> {
-    /// Whether a file from another place of the commit stands where the rebuild has other code, or can hide a module.
+    /// Returns whether a file that was copied from elsewhere in the commit replaces code of the rebuild, or can shadow a module.
     pub(crate) fn has_swapped_member(&self) -> bool {
         let made: HashMap<_, _> = self.rebuilt.iter().flat_map(|rebuilt| &rebuilt.members).map(|member| (&member.key, member)).collect();
         self.published.members.iter().filter(|member| member.is_code()).any(|member| match made.get(&member.key) {
@@ -19,10 +19,10 @@ impl Evidence<'_> {
         })
     }
 
-    /// Whether a [new copy](Self::new_copy) is imported under the name of another member of the predecessor.
+    /// Returns whether `member` is a [new copy](Self::new_copy) with the same import name as a file of the previous release.
     pub(crate) fn hides_own_module(&self, member: &PackageFile) -> bool {
         let Some((name, nearest)) = self.new_copy(member) else { return false };
-        // Node.js prefers `a.js` to `a.json`.
+        // A new `a.json` shadows nothing if there is an `a.js`, because Node.js prefers `a.js`.
         let script = format!("{name}.js");
         let is_hidden_itself = extension(&member.key) == "json" && self.published.members.iter().any(|other| other.key == script);
         let is_for_python = |path: &str| ["py", "so", "pyd"].contains(&extension(path));
@@ -30,7 +30,9 @@ impl Evidence<'_> {
         !is_hidden_itself && nearest.paths().any(is_hidden)
     }
 
-    /// Whether a [new copy](Self::new_copy) is in `node_modules`, or is a new top-level name of a wheel.
+    /// Returns whether `member` is a [new copy](Self::new_copy) that can shadow a dependency.
+    ///
+    /// That is the case if the file is in `node_modules`, or if it adds a top-level module to a wheel.
     pub(crate) fn can_hide_a_dependency(&self, member: &PackageFile) -> bool {
         let Some((name, nearest)) = self.new_copy(member) else { return false };
         let is_top_of_wheel = !self.published.has_top_folder && extension(&member.key) == "py" && !name.contains('/');
@@ -38,15 +40,19 @@ impl Evidence<'_> {
         name.split('/').any(|part| part == "node_modules") || (is_top_of_wheel && !nearest.paths().any(|path| path.starts_with(&folder)))
     }
 
-    /// The import name of a member that needs no commit, at a path that no predecessor has: it is empty, or a file from another place
-    /// of the commit. Returns the nearest predecessor too.
+    /// If `member` is a new copy, returns its import name and the nearest previous release.
+    ///
+    /// A new copy is a code file at a path that no previous release has, and is either empty or copied from elsewhere in the commit. An
+    /// attacker can add such a file without pushing a commit.
     fn new_copy<'m>(&self, member: &'m PackageFile) -> Option<(&'m str, &Baseline)> {
         let needs_no_commit = self.tree.has_only_elsewhere(member) || self.is_marker(member);
         let is_new = member.is_code() && needs_no_commit && self.alike().all(|baseline| !baseline.has_path(member));
         module_name(&member.key).zip(self.alike().next()).filter(|_| is_new)
     }
 
-    /// Whether there is no rebuild, and a new member would be imported in place of a committed module or of a dependency.
+    /// Returns whether `member` is a new file that would be imported in place of a committed module or a dependency.
+    ///
+    /// For example, a new `a/__init__.py` shadows `a.py`. Always false if there is a rebuild.
     pub(super) fn takes_over_an_import(&self, member: &PackageFile) -> bool {
         let is_new = self.rebuilt.is_none() && self.alike().next().is_some_and(|nearest| !nearest.has_path(member));
         let path = member.path.as_str();
@@ -56,7 +62,8 @@ impl Evidence<'_> {
             _ => format!("{path}.js"),
         };
         let was_published = || self.alike().next().is_some_and(|nearest| nearest.paths().any(|known| known == hidden));
-        // Bundlers copy dependencies into their own output folder, where no committed code imports them.
+        // A `node_modules` directory matters only next to committed code. Bundlers also copy dependencies into their output directory, but
+        // no committed code imports them from there.
         let is_beside_source = |(folder, _): (&str, &str)| {
             let is_there = |other: &&PackageFile| other.path.strip_prefix(folder).is_some_and(|rest| rest.starts_with('/'));
             self.published.members.iter().filter(is_there).any(|other| other.is_code() && self.tree.has_in_place(other))

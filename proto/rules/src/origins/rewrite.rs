@@ -1,11 +1,11 @@
-//! Recognises committed files that a release rewrites, for an account that has no rebuild to show it. Does no I/O.
+//! Recognises committed files that release tools rewrite, for source comparisons that have no rebuild to check them. Does no I/O.
 
 use crate::contents::file_kinds::extension;
 
-/// The words with which a script names its output.
+/// The operators and options that precede the output file in a shell command.
 const OUTPUTS: [&str; 5] = [">", " -o", " --outfile", " --output", " --file"];
 
-/// Whether a script in a manifest writes the file at this path.
+/// Returns whether a script in `manifest` writes the file at `path`, as `bundle lib/a.js > dist/a.js` writes `dist/a.js`.
 pub(crate) fn is_output(manifest: &str, path: &str) -> bool {
     manifest.match_indices(path).any(|(at, _)| {
         let before = manifest[..at].trim_end_matches("./").trim_end_matches([' ', '=']);
@@ -14,7 +14,7 @@ pub(crate) fn is_output(manifest: &str, path: &str) -> bool {
     })
 }
 
-/// Whether a published script is the committed one, less some lines that are blank or comments.
+/// Returns whether a published JavaScript or TypeScript file is the committed file with only blank lines and comment lines removed.
 pub(crate) fn only_lacks_comments(path: &str, committed: &[u8], published: &[u8]) -> bool {
     let is_script = ["js", "cjs", "mjs", "ts", "cts", "mts"].contains(&extension(path));
     let (true, Ok(committed), Ok(published)) = (is_script, str::from_utf8(committed), str::from_utf8(published)) else { return false };
@@ -23,7 +23,7 @@ pub(crate) fn only_lacks_comments(path: &str, committed: &[u8], published: &[u8]
     adds_nothing && code(committed).eq(code(published))
 }
 
-/// The lines that are neither blank nor wholly a comment.
+/// Returns the lines of `text` that are neither blank nor entirely a comment.
 fn code(text: &str) -> impl Iterator<Item = &str> {
     let mut is_in_block = false;
     text.lines().filter(move |line| {

@@ -1,4 +1,6 @@
-//! Shows that nothing reaches a member which no commit has. Does no I/O. SPEC track-record: Stray members.
+//! Finds stray files: files that no commit contains, but that nothing in the package refers to or loads. Does no I/O.
+//!
+//! SPEC track-record: Stray members.
 
 use std::collections::BTreeSet;
 
@@ -8,10 +10,10 @@ use super::Evidence;
 use crate::contents::file_kinds::{extension, file_name, is_compiled, is_of_developers, module_name};
 use crate::contents::{Loading, PackageFile, PackagingRules, Role, words};
 
-/// With more candidates than this, none is stray. Each takes a search through all other members.
+/// The most candidates that are checked, because each needs a search through all other files. With more, no file counts as stray.
 const CANDIDATES_MAX: usize = 256;
 
-/// Parts of the calls that list a folder, in lower case.
+/// Lower-case substrings of the calls that list a directory.
 const LISTINGS: [&str; 23] = [
     "listdir",
     "scandir",
@@ -37,7 +39,7 @@ const LISTINGS: [&str; 23] = [
     "autodiscover",
     ".scan(",
 ];
-/// The ways in which code refers to its own folder or package, in lower case.
+/// Lower-case expressions with which code refers to its own directory or package.
 const OWN_FOLDER: [&str; 12] = [
     "__dirname",
     "__filename",
@@ -52,21 +54,23 @@ const OWN_FOLDER: [&str; 12] = [
     "'.'",
     "./",
 ];
-/// Calls that import a module, whose name is their first argument.
+/// The Python calls that import the module which their first argument names.
 const PYTHON_IMPORTS: [&str; 7] =
     ["import_module(", "__import__(", "spec_from_file_location(", "run_module(", "run_path(", "load_source(", "SourceFileLoader("];
 const SCRIPT_IMPORTS: [&str; 2] = ["require(", "import("];
 
-/// Selects the members at these places that nothing reaches. Only a release with a versioned commit has any.
+/// Returns the stray files among the indices in `places`: the files that nothing in the package refers to or loads.
+///
+/// The result is empty unless the release has a versioned commit.
 pub(crate) fn among(evidence: &Evidence<'_>, places: &BTreeSet<usize>) -> BTreeSet<usize> {
     let members = &evidence.published.members;
-    // A content that is not held could name anything.
+    // A file whose content was not kept in memory could refer to any other file.
     let is_all_read = members.iter().all(|member| member.packed.content.is_some());
     if !evidence.tree.is_versioned || !is_all_read || places.len() > CANDIDATES_MAX {
         return BTreeSet::new();
     }
     let mut stray: BTreeSet<_> = places.iter().copied().filter(|place| may_be_stray(evidence, &members[*place])).collect();
-    // A member that is reached can reach others.
+    // References are transitive: a candidate that turns out to be referenced can itself refer to other candidates.
     let mut readers: Vec<_> = (0..members.len()).filter(|place| !stray.contains(place)).collect();
     while let Some(reader) = readers.pop().filter(|_| !stray.is_empty()) {
         let Some(reader) = Reader::of(&members[reader], evidence.packer) else { continue };
@@ -78,7 +82,7 @@ pub(crate) fn among(evidence: &Evidence<'_>, places: &BTreeSet<usize>) -> BTreeS
     stray
 }
 
-/// Whether a member is added, and of a kind that nothing loads unasked.
+/// Returns whether `member` can be stray: the commit has no file at its path, and no tool loads a file of its kind automatically.
 fn may_be_stray(evidence: &Evidence<'_>, member: &PackageFile) -> bool {
     let is_alike = |other: &&PackageFile| other.path.eq_ignore_ascii_case(&member.path) || is_same_module(other, member);
     member.role == Role::Plain
@@ -89,15 +93,15 @@ fn may_be_stray(evidence: &Evidence<'_>, member: &PackageFile) -> bool {
         && evidence.published.members.iter().filter(is_alike).count() == 1
 }
 
-/// Whether one import name can mean both members.
+/// Returns whether both files have the same import name, ignoring case.
 fn is_same_module(one: &PackageFile, other: &PackageFile) -> bool {
     module_name(&one.path).zip(module_name(&other.path)).is_some_and(|(one, other)| one.eq_ignore_ascii_case(other))
 }
 
-/// A member that may load others.
+/// A file that may load other files.
 struct Reader<'a> {
     member: &'a PackageFile,
-    /// Its content in lower case, since file systems may ignore case.
+    /// The file's content in lower case, because file systems may ignore case.
     text: Vec<u8>,
     lists_folders: bool,
     knows_own_folder: bool,
@@ -105,9 +109,11 @@ struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    /// `None` for documents, for the packer's lists of files, and for the settings of the developers' own tools.
+    /// Prepares `member` for the search for references.
+    ///
+    /// Returns `None` for files that load nothing for users: documentation, packaging metadata and the settings of development tools.
     fn of(member: &'a PackageFile, packaging: &dyn PackagingRules) -> Option<Self> {
-        // An installation may run a script among them.
+        // Only settings files are skipped, because an installation may run a script from a development tool's directory.
         let is_setting = is_of_developers(&member.path) && ["yml", "yaml", "toml", "xml"].contains(&extension(&member.path));
         if member.role == Role::Metadata || member.is_data() || is_setting {
             return None;
@@ -130,19 +136,21 @@ impl<'a> Reader<'a> {
             let may_import = self.computes_imports && is_for_python(&self.member.path) == is_for_python(&path);
             name.is_empty() || self.names_module(name, folder) || may_import || lists_it
         } else {
-            // A name may be put together from its parts.
+            // Code can assemble a file name from parts, so a string with just the extension, such as `".sql"`, counts as a reference too.
             let names_kind = ending != "." && ["\"", "'", "`", "*", "}"].iter().any(|before| self.has_word(&format!("{before}{ending}")));
             self.has_word(file_name(&path)) || names_kind || lists_it || self.imports_from_hidden_folder(&path)
         }
     }
 
-    /// Whether it is a script that names the hidden folder of a module. Node.js needs no extension to import one.
+    /// Returns whether this file is JavaScript that names the hidden top-level directory of the module at `path`.
+    ///
+    /// The full file name need not appear, because Node.js imports modules without their extension.
     fn imports_from_hidden_folder(&self, path: &str) -> bool {
         let Some((top, _)) = path.split_once('/').filter(|(top, _)| top.starts_with('.')) else { return false };
         module_name(path).is_some() && ["js", "cjs", "mjs"].contains(&extension(&self.member.path)) && self.names_module(top, "")
     }
 
-    /// Whether it may go through the files of a folder: by a call, or by a pattern such as `steps/*`.
+    /// Returns whether this file may iterate over the files in `folder`, either by a call or by a glob such as `steps/*`.
     fn lists(&self, folder: &str) -> bool {
         let name = file_name(folder);
         if let Role::Manifest(fields) = &self.member.role {
@@ -155,7 +163,9 @@ impl<'a> Reader<'a> {
         has_pattern || (self.lists_folders && ((is_beside && self.knows_own_folder) || self.has_word(name)))
     }
 
-    /// Whether the name stands where this kind of member can load a module. A variable or a comment may have the same name.
+    /// Returns whether `name` appears in this file in a position that can load a module, such as an import or a path.
+    ///
+    /// The position matters because a variable or a comment may use the same word.
     fn names_module(&self, name: &str, folder: &str) -> bool {
         let has_field = || self.member.fields().iter().any(|field| words(&field.value.to_ascii_lowercase()).any(|word| word == name));
         match extension(&self.member.path) {
@@ -175,7 +185,7 @@ impl<'a> Reader<'a> {
         self.places(word).next().is_some()
     }
 
-    /// The text before and after each occurrence of a whole word.
+    /// Returns the text before and after each occurrence of `word` as a whole word.
     fn places<'s>(&'s self, word: &'s str) -> impl Iterator<Item = (&'s [u8], &'s [u8])> {
         let is_joined =
             |own: Option<&u8>, other: Option<&u8>| own.zip(other).is_some_and(|(own, other)| is_of_name(*own) && is_of_name(*other));
@@ -187,21 +197,23 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Whether a word follows one of these marks, or has an extension.
+/// Returns whether the word between `before` and `after` looks like part of a path: it follows one of `marks`, or has a script extension.
 fn is_in_path(before: &[u8], after: &[u8], marks: &[u8]) -> bool {
     let has_extension = [".py", ".js", ".cjs", ".mjs", ".ts"].iter().any(|ending| after.starts_with(ending.as_bytes()));
     has_extension || before.last().is_some_and(|byte| marks.contains(byte))
 }
 
-/// Whether a word follows the name of a package that is none of these folders, as `config` does in `import logging.config`.
+/// Returns whether the word after `before` belongs to an unrelated package, as `config` does in `import logging.config`.
+///
+/// A package is unrelated if its name is not one of the directories in the path `folders`.
 fn is_of_other_package(before: &[u8], folders: &str) -> bool {
     let Some(before) = before.strip_suffix(b".") else { return false };
     let (start, package) = before.split_at(before.iter().rposition(|byte| !is_of_name(*byte)).map_or(0, |at| at + 1));
-    // A format such as `%s.config` stands for any package.
+    // A format string such as `%s.config` could name any package.
     !package.is_empty() && !start.ends_with(b"%") && folders.split('/').all(|folder| folder.as_bytes() != package)
 }
 
-/// Whether a word is in an import statement of Python, or on a line that may continue one.
+/// Returns whether the word between `before` and `after` is in a Python import statement, or on a line that may continue one.
 fn is_in_import(before: &[u8], after: &[u8]) -> bool {
     let start = before.rsplit(|byte| *byte == b'\n').next().unwrap_or_default();
     let end = after.split(|byte| b"\n#".contains(byte)).next().unwrap_or_default();
@@ -210,12 +222,12 @@ fn is_in_import(before: &[u8], after: &[u8]) -> bool {
     !start.trim_ascii_start().starts_with(b"#") && (has_keyword || is_list)
 }
 
-/// Whether a text has a call. `glob` is no part of `global`.
+/// Returns whether `text` contains `call`. A match that is followed by `al` is ignored, so that `global` does not count as `glob`.
 fn has_call(text: &[u8], call: &str) -> bool {
     memmem::find_iter(text, call).any(|at| !text[at + call.len()..].starts_with(b"al"))
 }
 
-/// Whether a member imports a module by anything but one plain string.
+/// Returns whether `member` imports a module by a computed name, that is, by anything other than a single string literal.
 fn computes_imports(member: &PackageFile) -> bool {
     let calls: &[&str] = match extension(&member.path) {
         "py" => &PYTHON_IMPORTS,
@@ -226,7 +238,7 @@ fn computes_imports(member: &PackageFile) -> bool {
     calls.iter().any(|call| memmem::find_iter(content, call).any(|at| !is_plain_string(&content[at + call.len()..])))
 }
 
-/// Whether the arguments of a call begin with a string that nothing is added to.
+/// Returns whether the first argument of a call is a single string literal without escapes.
 fn is_plain_string(arguments: &[u8]) -> bool {
     let Some((quote @ (b'"' | b'\''), rest)) = arguments.trim_ascii_start().split_first() else { return false };
     let Some(end) = memchr::memchr(*quote, rest) else { return false };

@@ -1,29 +1,30 @@
-//! Recognises a source file into which release tools have stamped the version. Does no I/O. SPEC account: Members.
+//! Recognises version stamps: source files into which release tools have written the release's version. Does no I/O.
 //!
-//! The uploader chooses the version. So a stamp may replace only text that is shown to stand for a version, and never code.
+//! The uploader chooses the version string, so an attacker could use it to overwrite code. A stamp may therefore replace only text that
+//! evidently represents a version. SPEC account: Members.
 
-/// The quotes of string literals.
+/// The characters that delimit string literals.
 const QUOTES: [char; 3] = ['"', '\'', '`'];
-/// Parts of the words that stand in a source until release tools write the version.
+/// Substrings of the dummy values, such as `dev`, that a source file holds until release tools write the real version.
 const DUMMIES: [&str; 13] =
     ["dev", "git", "head", "local", "main", "master", "placeholder", "replace", "snapshot", "unknown", "unreleased", "version", "x.y"];
 
-/// How certain it is that a change is only a stamp, the less certain first.
+/// How certain it is that a change is only a version stamp, ordered from less to more certain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Stamp {
-    /// It replaces something that stands for a version, which could also be that of another program.
+    /// The replaced text represents a version, but possibly the version of another program.
     Likely,
-    /// It replaces a placeholder, or the package's own version.
+    /// The replaced text is a placeholder or the package's own version.
     Certain,
 }
 
-/// Whether a published text is that of the source, with the release's version in the place of another one or of a placeholder.
+/// Returns whether `published` equals `source`, except that `version` replaces another version or a placeholder.
 pub fn is_stamped(source: &[u8], published: &[u8], version: &str) -> bool {
     Stamp::of(source, published, version).is_some()
 }
 
 impl Stamp {
-    /// The least certain stamp of all changed lines. `None` if any change is not a stamp.
+    /// Returns the lowest certainty among all changed lines, or `None` if any change is not a version stamp.
     pub(crate) fn of(source: &[u8], published: &[u8], version: &str) -> Option<Self> {
         let source = std::str::from_utf8(source).ok()?;
         let published = std::str::from_utf8(published).ok()?;
@@ -47,7 +48,7 @@ impl Stamp {
     }
 }
 
-/// Whether a statement gives the package's version as a tuple, such as `version_info = (1, 2, 3)`, in the place of another one.
+/// Returns whether the change from `old` to `new` only sets a version tuple, such as `version_info = (1, 2, 3)`, to `version`.
 fn is_stamped_tuple(old: &str, new: &str, version: &str) -> bool {
     let Some(((target, before, rest), (same_target, after, same_rest))) = tuple(old).zip(tuple(new)) else { return false };
     let name = target.split([':', '=']).next().unwrap_or_default().trim().trim_matches('_').to_ascii_lowercase();
@@ -64,14 +65,14 @@ fn is_stamped_tuple(old: &str, new: &str, version: &str) -> bool {
         && has_version
 }
 
-/// Splits `NAME = (A, B) REST` into what stands before the tuple, its items, and the rest.
+/// Splits a line of the form `NAME = (A, B) REST` into the text before the tuple, the tuple's items and the text after the tuple.
 fn tuple(line: &str) -> Option<(&str, Vec<&str>, &str)> {
     let (target, rest) = line.split_once('(').filter(|(target, _)| target.trim_end().ends_with('=') && !target.contains("=="))?;
     let (items, rest) = rest.split_once(')')?;
     Some((target, items.split(',').map(str::trim).collect(), rest))
 }
 
-/// The text that the version has replaced, with the rest of its line.
+/// The source text that the version replaced, with the text before and after it on its line.
 struct Replaced<'a> {
     before: &'a str,
     text: &'a str,
@@ -88,19 +89,19 @@ impl Replaced<'_> {
         as_version.max(self.as_placeholder()).max(self.as_value())
     }
 
-    /// The text without the `v` that a version may begin with.
+    /// Returns the replaced text without a leading `v`.
     fn number(&self) -> &str {
         self.text.strip_prefix('v').unwrap_or(self.text)
     }
 
-    /// Whether it is more than a part of a number or name.
+    /// Returns whether the replaced text is a whole token, and not part of a longer number or name.
     fn is_whole(&self) -> bool {
         let before = self.before.strip_suffix('v').unwrap_or(self.before);
         let after = self.after.strip_prefix('.').unwrap_or(self.after);
         !before.ends_with(|c: char| c.is_alphanumeric() || c == '.') && !after.starts_with(char::is_alphanumeric)
     }
 
-    /// Whether it can only be a version. `0.5` is also a number, and `127.0.0.1` an address.
+    /// Returns whether the replaced text can only be a version. `0.5` could be a number and `127.0.0.1` an IP address, so neither counts.
     fn is_version(&self) -> bool {
         let parts: Vec<_> = self.number().split('.').collect();
         let is_number = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
@@ -112,7 +113,9 @@ impl Replaced<'_> {
         }
     }
 
-    /// The stamp if it is a placeholder that names the version, such as `@VERSION@`, `${project.version}` or `"__VERSION__"`.
+    /// Returns the certainty of the stamp if the replaced text is a version placeholder.
+    ///
+    /// Examples are `@VERSION@`, `${project.version}` and `"__VERSION__"`.
     fn as_placeholder(&self) -> Option<Stamp> {
         let is_between = |open: &str, close: &str| self.text.strip_prefix(open).is_some_and(|rest| rest.ends_with(close));
         let is_in_string = QUOTES.iter().any(|quote| self.before.matches(*quote).count() % 2 == 1);
@@ -122,19 +125,19 @@ impl Replaced<'_> {
         } else if is_between("@", "@") || is_between("%", "%") || is_constant || self.text == "${project.version}" {
             Some(Stamp::Certain)
         } else {
-            // Shells and templates have variables of these forms. In a template literal of JavaScript it is always one.
+            // These forms may also be real variables of a shell or a template. In a JavaScript template literal they always are.
             let is_variable = is_between("${", "}") || is_between("{{", "}}") || is_between("$", "$");
             (is_variable && !self.before.contains('`')).then_some(Stamp::Likely)
         }
     }
 
-    /// The stamp if it is the value of a variable or key that is named for a version.
+    /// Returns the certainty of the stamp if the replaced text is the value of a variable or key with a name such as `__version__`.
     fn as_value(&self) -> Option<Stamp> {
         let name = self.assigned_name()?.trim_matches('_').to_ascii_lowercase();
         let text = self.text.to_ascii_lowercase();
         let is_numbered = self.number().starts_with(|c: char| c.is_ascii_digit()) && text.contains('.');
         let is_dummy = !is_numbered && (text.is_empty() || DUMMIES.iter().any(|word| text.contains(word)));
-        // An argument or a key may have the version of anything, such as a download.
+        // A function argument or a key in a table may hold the version of something else, such as a download.
         let is_in_list = self.before.contains(['(', '{', ',']) || self.after.trim_start_matches(QUOTES).starts_with(',');
         let is_statement = self.before.contains('=') && !is_in_list;
         if !name.ends_with("version") && name != "release" {
@@ -146,7 +149,7 @@ impl Replaced<'_> {
         }
     }
 
-    /// The variable or key that is set to it.
+    /// Returns the name of the variable or key to which the replaced text is assigned.
     fn assigned_name(&self) -> Option<&str> {
         let operator = self.before.trim_end_matches(QUOTES).trim_end();
         let target = operator.strip_suffix(":=").or(operator.strip_suffix(['=', ':']))?;
@@ -155,7 +158,7 @@ impl Replaced<'_> {
             Some((name, annotation)) if operator.ends_with('=') && is_type(annotation) => name,
             _ => target,
         };
-        // A comparison ends in an operator here, and so has no name.
+        // For a comparison such as `version == "1.0"`, `target` still ends in an operator character, so the name comes out empty.
         target.trim_end().trim_end_matches(QUOTES).rsplit(|c: char| !c.is_alphanumeric() && c != '_').next()
     }
 
@@ -168,7 +171,7 @@ impl Replaced<'_> {
 mod tests {
     use super::*;
 
-    /// The stamp if release 2.1 has its version in the place of the text between `«` and `»`.
+    /// Replaces the text between `«` and `»` with the version 2.1, and returns how that change is classified.
     fn stamp(line: &str) -> Option<Stamp> {
         let (before, rest) = line.split_once('«').expect("a row marks the replaced text");
         let (text, after) = rest.split_once('»').expect("a row marks the replaced text");

@@ -1,4 +1,4 @@
-//! What cargo writes into a crate, and which of it makes something run. Does no I/O.
+//! The packaging rules for crates: which files cargo writes, and which files and manifest fields can cause code to run. Does no I/O.
 
 use quorate_normalize::ArchiveMember;
 use quorate_proto::account::Effect;
@@ -9,10 +9,10 @@ use crate::contents::{Contents, Declared, Field, Loading, Manifests, PackageFile
 
 const MANIFEST: &str = "Cargo.toml";
 const BUILD_SCRIPT: &str = "build.rs";
-/// The tables of dependencies that users of a crate get.
+/// The dependency tables that affect the users of a crate, unlike `dev-dependencies`.
 const DEPENDENCIES: [&str; 3] = ["dependencies", "build-dependencies", "build_dependencies"];
 
-/// The rules of cargo.
+/// The packaging rules of cargo.
 #[derive(Clone, Copy, Debug)]
 pub struct CargoPackaging;
 
@@ -21,7 +21,7 @@ impl PackagingRules for CargoPackaging {
         let Some(mut manifest) = toml::from_slice::<Table>(member.content()).ok().filter(|_| member.path == MANIFEST) else {
             return member.content().to_vec();
         };
-        // Cargo lists these targets when it packs a crate, and never builds them for the crate's users.
+        // Cargo lists these targets when it packages a crate, but never builds them for the crate's users.
         manifest.retain(|key, _| !["example", "test", "bench"].contains(&key));
         manifest.to_string().into_bytes()
     }
@@ -68,7 +68,9 @@ impl PackagingRules for CargoPackaging {
     }
 }
 
-/// The dependencies by the names of their crates, the features, and the targets that differ from cargo's defaults.
+/// Returns the fields of a `Cargo.toml` that choose which code is compiled.
+///
+/// These are the dependencies (by their real crate names), the features, and the targets that differ from cargo's defaults.
 fn fields(manifest: &Table, workspaces: &[Value]) -> Vec<Field> {
     let mut fields = Vec::new();
     for (key, own) in dependencies(manifest) {
@@ -90,7 +92,7 @@ fn fields(manifest: &Table, workspaces: &[Value]) -> Vec<Field> {
     fields
 }
 
-/// The programs that cargo would not find by itself. A path that it infers from the name counts as none.
+/// Returns the `[[bin]]` targets that cargo would not discover automatically. A path that cargo would infer is recorded as empty.
 fn programs(manifest: &Table) -> impl Iterator<Item = Field> {
     let package = manifest.get("package").and_then(|package| package.get("name")?.as_str());
     manifest.get("bin").and_then(Value::as_array).into_iter().flatten().filter_map(move |program| {
@@ -104,7 +106,7 @@ fn programs(manifest: &Table) -> impl Iterator<Item = Field> {
     })
 }
 
-/// Whether the compiler runs a library while it builds the library's users.
+/// Returns whether a `[lib]` table declares a procedural macro, which the compiler runs while it builds the crate's users.
 fn is_macro(library: &Value) -> bool {
     let is_set = |key| library.get(key).and_then(Value::as_bool) == Some(true);
     let is_listed = |key| texts(library.get(key)).any(|kind| kind == "proc-macro");
@@ -125,7 +127,7 @@ mod tests {
     #![expect(clippy::unwrap_used, reason = "tests")]
     use super::*;
 
-    /// The names of the published fields that the source does not declare.
+    /// Returns the names of the published fields that the source does not declare.
     fn undeclared(source: &str, published: &str) -> Vec<String> {
         let whole = |rest: &str| format!("[package]\nname = 'demo'\n{rest}");
         let above = vec!["[workspace.dependencies]\nleaf = { version = '1', features = ['std'] }".to_owned()];

@@ -1,4 +1,6 @@
-//! What Maven writes into a jar, which of it makes something run, and which differences another JDK explains. Does no I/O.
+//! The packaging rules for Maven artifacts. Does no I/O.
+//!
+//! They say which files Maven writes into a jar, which files and fields can cause code to run, and which differences another JDK explains.
 
 pub mod class;
 pub mod pom;
@@ -19,7 +21,7 @@ use pom::{GRADLE, POM, Pom, may_be};
 pub const OTHER_JDK: &str = "other-jdk";
 /// The path of a jar's manifest.
 pub const MANIFEST: &str = "META-INF/MANIFEST.MF";
-/// Fields of a jar's manifest that choose the code that runs.
+/// The attributes of a jar's manifest that choose which code runs, in lower case.
 const ENTRY_POINTS: [&str; 8] = [
     "main-class",
     "class-path",
@@ -30,12 +32,12 @@ const ENTRY_POINTS: [&str; 8] = [
     "boot-class-path",
     "bundle-activator",
 ];
-/// Extensions of source files.
+/// The extensions of source files in JVM languages.
 pub const SOURCES: [&str; 4] = ["java", "kt", "scala", "groovy"];
-/// Plugins that publish another POM than the source has.
+/// The plugins that publish a different POM than the one in the source.
 pub const POM_WRITERS: [&str; 2] = ["flatten-maven-plugin", "maven-shade-plugin"];
 
-/// The rules of Maven.
+/// The packaging rules of Maven.
 #[derive(Clone, Copy, Debug)]
 pub struct MavenPackaging;
 
@@ -61,7 +63,7 @@ impl PackagingRules for MavenPackaging {
     }
 
     fn loading(&self, _: &Contents, member: &PackageFile) -> Loading {
-        // Frameworks search the class path for resources of any other kind.
+        // Only leftovers such as backups are never loaded, because frameworks search the class path for resources of any other kind.
         if is_leftover(&member.path) { Loading::Never } else { Loading::Unknown }
     }
 
@@ -90,7 +92,7 @@ impl PackagingRules for MavenPackaging {
 
     fn declares(&self, source: &Manifests, field: &Field) -> Declared {
         let poms = || source.texts().filter_map(|text| Pom::parse(text.as_bytes()));
-        // A parent's `${project.groupId}` is that of each module.
+        // In a parent POM, `${project.groupId}` resolves to the group of each child module, so the unresolved name is matched too.
         let names =
             |pom: Pom| pom.fields.into_iter().chain(pom.terms.into_iter().filter(|term| term.name.starts_with("${project.groupId}:")));
         let is_written = source.text(POM).is_empty() || source.texts().any(|text| POM_WRITERS.iter().any(|plugin| text.contains(plugin)));
@@ -104,12 +106,16 @@ impl PackagingRules for MavenPackaging {
     }
 }
 
-/// Whether a name with a property of another POM may be this one. It must have some text of its own.
+/// Returns whether `own`, a dependency name with a property that another POM defines, could resolve to `name`.
+///
+/// `own` must not both begin and end with a property, because it could then match any name.
 fn is_open(own: &str, name: &str) -> bool {
     (!own.starts_with('$') || !own.ends_with('}')) && may_be(own, name)
 }
 
-/// `None` if a difference may be new code. SPEC build-maven: Differences of the compiler.
+/// Returns the weight of a jar's differences if another compiler or JDK can explain all of them.
+///
+/// Returns `None` if any difference may be new code. SPEC build-maven: Differences of the compiler.
 pub fn weight_of_other_tools(published: &Contents, rebuilt: &Contents, assists: &[Assist]) -> Option<DifferenceWeight> {
     let made: HashMap<_, _> = rebuilt.members.iter().map(|member| (&*member.path, member)).collect();
     let is_other_jdk = assists.iter().any(|assist| assist.name == OTHER_JDK);
@@ -139,20 +145,20 @@ pub fn weight_of_other_tools(published: &Contents, rebuilt: &Contents, assists: 
             _ => return None,
         }
     }
-    // Two members of one name hide each other.
+    // A jar with duplicate paths is never excused, because one of the two files hides the other.
     weight.filter(|_| {
         published.members.iter().map(|own| &own.path).collect::<std::collections::HashSet<_>>().len() == published.members.len()
     })
 }
 
-/// The version of the JDK that a jar's manifest states.
+/// Returns the JDK version that a jar's manifest states.
 pub fn stated_jdk(manifest: &[u8]) -> Option<String> {
     let main = jar_manifest(manifest)?.into_iter().next()?;
     let field = |wanted: &str| main.iter().find(|(name, _)| name.eq_ignore_ascii_case(wanted));
     ["Build-Jdk", "Created-By", "Build-Jdk-Spec"].into_iter().find_map(|name| version_at(&field(name)?.1))
 }
 
-/// The version at the start of a text.
+/// Returns the version number at the start of `text`, such as `17.0.2` for `17.0.2 (Vendor)`.
 pub fn version_at(text: &str) -> Option<String> {
     let version = text.split(|c: char| !c.is_ascii_digit() && !"._".contains(c)).next()?.trim_end_matches(['.', '_']);
     (version.starts_with(|c: char| c.is_ascii_digit()) && version.len() < 20).then(|| version.to_owned())

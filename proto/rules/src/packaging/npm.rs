@@ -1,4 +1,4 @@
-//! What npm's packers write into `package.json`, and which of it makes something run. Does no I/O.
+//! The packaging rules for npm: what packaging tools write into `package.json`, and which fields can cause code to run. Does no I/O.
 
 use std::collections::BTreeSet;
 
@@ -14,17 +14,18 @@ const MANIFEST: &str = "package.json";
 const INSTALL_SCRIPTS: [&str; 3] = ["preinstall", "install", "postinstall"];
 const DEPENDENCIES: [&str; 3] = ["dependencies", "optionalDependencies", "peerDependencies"];
 const ENTRY_POINTS: [&str; 5] = ["main", "module", "browser", "exports", "imports"];
-/// Beginnings of ranges that packers replace.
+/// The prefixes of version ranges that packaging tools replace when they publish.
 const REWRITTEN: [&str; 5] = ["workspace:", "catalog:", "file:", "link:", "*"];
 
-/// The rules of npm, pnpm and yarn.
+/// The packaging rules of npm, pnpm and yarn.
 #[derive(Clone, Copy, Debug)]
 pub struct NpmPackaging;
 
 impl PackagingRules for NpmPackaging {
     fn loading(&self, file: &Contents, member: &PackageFile) -> Loading {
         let name = file_name(&member.path);
-        // npm runs `server.js`, and links every file in `directories.bin`. Other tools look for their settings in each dependency.
+        // Some files are loaded without an import: npm runs `server.js` and links every file in `directories.bin`, and other tools look for
+        // their settings in each dependency.
         let is_manifest = |own: &&PackageFile| own.path == MANIFEST;
         let links_folder =
             file.members.iter().find(is_manifest).is_some_and(|own| !manifest(own.content())["directories"]["bin"].is_null());
@@ -43,7 +44,7 @@ impl PackagingRules for NpmPackaging {
         match path {
             MANIFEST => {
                 let manifest = manifest(member.content.as_deref().unwrap_or_default());
-                // npm may read what this parser cannot, so such a manifest is compared as a whole.
+                // npm may accept a manifest that this parser rejects, so an unparsable manifest is compared as an ordinary file.
                 if manifest.is_object() { Role::Manifest(fields(&manifest)) } else { Role::Plain }
             }
             "binding.gyp" => Role::Hook(Effect::InstallScript),
@@ -63,7 +64,7 @@ impl PackagingRules for NpmPackaging {
         if declared.contains(field) {
             return Declared::Yes;
         }
-        // An address or an alias installs something else than the name says.
+        // A dependency with a URL or an alias installs a different package than its name says, so it must be declared exactly.
         if field.effect != Effect::Dependency || field.value.contains([':', '/']) {
             return Declared::No;
         }
@@ -76,14 +77,16 @@ impl PackagingRules for NpmPackaging {
     }
 }
 
-/// Whether a dependency is named as release tools name the binaries of `package`.
+/// Returns whether `dependency` is named like a platform-specific binary package of `package`, as `demo-linux-x64` is for `demo`.
 fn is_platform_package(dependency: &str, package: &str) -> bool {
     let family = package.trim_start_matches('@').split('/').next().unwrap_or_default();
     let rest = dependency.trim_start_matches('@').strip_prefix(family);
     rest.is_some_and(|rest| rest.starts_with(['/', '-']) && names_a_platform(rest))
 }
 
-/// The fields of the registry's entry that the tarball's manifest lacks. The uploader writes both, and npm obeys the entry.
+/// Returns the fields that the registry's metadata (`entry`) has and the tarball's `package.json` (`packed`) lacks.
+///
+/// The uploader controls both, and npm obeys the registry's metadata, so an attacker can hide a script or a dependency there.
 pub fn only_indexed(entry: &Value, packed: &Value) -> Vec<Field> {
     let indexed = json!({
         "scripts": entry["scripts"],
@@ -93,7 +96,8 @@ pub fn only_indexed(entry: &Value, packed: &Value) -> Vec<Field> {
     });
     let own = fields(packed);
     let bundled = ["bundleDependencies", "bundledDependencies"].map(|key| packed[key].as_array());
-    // When npm publishes, it adds a script for `binding.gyp` and a range for each bundled package, and spells addresses anew.
+    // Some differences are normal: when npm publishes, it adds an install script for `binding.gyp`, adds a range for each bundled package,
+    // and normalizes URLs.
     let is_known = |field: &Field| {
         let mut known = own.iter().filter(|known| known.effect == field.effect && known.name == field.name);
         let is_bundled = field.value == "*" && bundled.iter().flatten().any(|names| names.iter().any(|name| *name == field.name));
@@ -105,7 +109,9 @@ pub fn only_indexed(entry: &Value, packed: &Value) -> Vec<Field> {
     found
 }
 
-/// Whether a manifest has a program of the registry's entry. npm writes the entry's from a table, a path, a list or a folder.
+/// Returns whether the tarball's manifest declares `program`, which is a `bin` entry in the registry's metadata.
+///
+/// npm derives those entries from a `bin` object, string or array, or from `directories.bin`.
 fn links(packed: &Value, program: &Field) -> bool {
     let parts = |path: &str| -> Vec<String> {
         path.split(['/', '\\', ':']).filter(|part| !matches!(*part, "" | "." | "..")).map(str::to_owned).collect()
@@ -118,12 +124,12 @@ fn links(packed: &Value, program: &Field) -> bool {
         Value::Array(list) => list.iter().any(|own| is_it(own.as_str().unwrap_or_default(), own)),
         own => is_it(packed["name"].as_str().unwrap_or_default(), own),
     };
-    // An entry may repeat a list as it is, and an empty path links nothing.
+    // The registry's metadata may repeat a `bin` array verbatim. An empty path is harmless, because it links nothing.
     let is_repeated = packed["bin"].is_array() && serde_json::from_str::<Value>(&program.value).is_ok_and(|list| list == packed["bin"]);
     is_declared || is_repeated || path.is_empty() || (is_in_folder && path.last() == name.as_ref())
 }
 
-/// Whether two fields differ at most in spelling.
+/// Returns whether a field of the tarball's manifest and a field of the registry's metadata differ at most in spelling.
 fn is_respelt(packed: &Field, indexed: &Field) -> bool {
     if indexed.effect == Effect::InstallScript {
         return packed.value.trim_start_matches("node_modules/.bin/") == indexed.value.trim_start_matches("node_modules/.bin/");
@@ -131,7 +137,7 @@ fn is_respelt(packed: &Field, indexed: &Field) -> bool {
     installs(&packed.value) == installs(&indexed.value)
 }
 
-/// What a dependency installs: a range or an address, and the revision after `#`.
+/// Normalizes a dependency specifier to a pair: the version range or URL, and the git revision after `#`.
 fn installs(value: &str) -> (String, &str) {
     let value = value.trim();
     let (place, revision) = value.split_once('#').or_else(|| value.split_once("/tree/")).unwrap_or((value, ""));
@@ -140,12 +146,14 @@ fn installs(value: &str) -> (String, &str) {
         url if url.contains("://") => url.trim_start_matches("git+").trim_end_matches('/').trim_end_matches(".git"),
         other => other,
     };
-    // A longer path names a file of the repository, such as the archive of some commit.
+    // A URL with a longer path is not reduced to its repository, because it names a specific file, such as the archive of a commit.
     let repository = repository_in(place, public_repository).filter(|address| place.matches('/').count() <= address.matches('/').count());
     (repository.unwrap_or_else(|| place.to_owned()), revision)
 }
 
-/// The scripts that run at an installation, with those that they name, as in `npm run setup`, and the hooks of these.
+/// Returns the names of all scripts that can run at installation.
+///
+/// These are the install scripts, the scripts that they call (as in `npm run setup`), and the `pre` and `post` hooks of each.
 fn install_scripts(scripts: &Value) -> BTreeSet<&str> {
     let (mut reached, mut open) = (BTreeSet::new(), INSTALL_SCRIPTS.map(str::to_owned).to_vec());
     while let Some(name) = open.pop() {
@@ -164,7 +172,7 @@ fn fields(manifest: &Value) -> Vec<Field> {
         (!value.is_null()).then(|| Field::new(effect, name, &text))
     };
     let bare = manifest["name"].as_str().and_then(|name| name.rsplit('/').next()).unwrap_or("bin");
-    // npm also takes a text or a list where it expects a table.
+    // npm also accepts a string or an array where it expects an object.
     let table = |effect, key: &str, single: &str| match &manifest[key] {
         Value::Object(table) => table.iter().map(|(name, value)| field(effect, name, value)).collect(),
         other => vec![field(effect, single, other)],
@@ -178,13 +186,15 @@ fn fields(manifest: &Value) -> Vec<Field> {
     scripts.chain(dependencies).chain(entry_points).chain(programs).flatten().collect()
 }
 
-/// Parses a `package.json`, with or without a byte order mark. Null if it is not an object.
+/// Parses a `package.json`, with or without a byte order mark. Returns JSON `null` if the text is not a JSON object.
 pub fn manifest(text: &[u8]) -> Value {
     let text = text.strip_prefix(b"\xef\xbb\xbf").unwrap_or(text);
     serde_json::from_slice(text).ok().filter(Value::is_object).unwrap_or_default()
 }
 
-/// Finds the repository in one of npm's spellings, such as `github:owner/name`. `repository` decides which git hosts count.
+/// Returns the repository URL for any of npm's notations, such as `github:owner/name`.
+///
+/// The `repository` callback decides which git hosts are accepted.
 pub fn repository_in(text: &str, repository: fn(&str) -> Option<String>) -> Option<String> {
     let text = text.trim();
     let text = text.strip_prefix("git+").unwrap_or(text);

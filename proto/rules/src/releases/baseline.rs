@@ -1,4 +1,6 @@
-//! What an earlier release had, and which of it came from its commit. That tells which members a package generates. Does no I/O.
+//! Records the files of an earlier release and which of them came from its commit. Does no I/O.
+//!
+//! The remaining files show what the package's build usually generates.
 
 use std::collections::BTreeMap;
 
@@ -13,27 +15,27 @@ use crate::differences::text::words;
 use crate::origins::commit_files::CommitFiles;
 use crate::origins::rewrite::only_lacks_comments;
 
-/// Largest text whose words are kept, in bytes.
+/// The size of the largest text file for which a digest of its words is kept, in bytes.
 const SMALL_BYTES_MAX: usize = 4 << 10;
 
-/// The members and fields of an earlier release.
+/// A summary of the files and manifest fields of an earlier release.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Baseline {
-    /// As in its [`Contents`].
+    /// Whether all files of the package were in one top-level directory, as recorded in its [`Contents`].
     pub has_top_folder: bool,
     members: BTreeMap<String, Known>,
     fields: Vec<(Field, Declared)>,
-    /// For each of the [`families`] of code: the number of generated members, less that of members from the source.
+    /// For each group of code files (see [`families`]): the number of generated files minus the number of files from the source.
     surplus: BTreeMap<String, i64>,
-    /// Whether it had machine code that its commit lacks.
+    /// Whether the release had compiled code that its commit lacks.
     pub compiles: bool,
-    /// `None` if an earlier version of the node has remembered it.
+    /// How the release was published. `None` if this baseline was cached by an older version of the node, which did not record that.
     #[serde(default)]
     habits: Option<Habits>,
 }
 
-/// A member of an earlier release.
+/// The facts about one file of an earlier release.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 #[expect(clippy::struct_excessive_bools, reason = "independent facts about one member")]
@@ -43,24 +45,24 @@ pub(crate) struct Known {
     pub(crate) is_generated: bool,
     #[serde(default)]
     pub(crate) is_machine_code: bool,
-    /// Whether the commit has a source file of its name, with any extension.
+    /// Whether the commit has a source file with the same name, ignoring directories and extensions.
     #[serde(default)]
     pub(crate) has_namesake: bool,
-    /// Whether it is the commit's file without comments.
+    /// Whether the file is the committed file with its comments removed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_stripped: bool,
-    /// SHA-256 of the words of a generated text. Versions, times and hashes have no effect on it.
+    /// The SHA-256 of the words in a small generated text file. Versions, timestamps and hashes do not affect this digest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) words: Option<Digest>,
 }
 
 impl Baseline {
-    /// Holds a release against its own commit.
+    /// Builds the baseline by comparing a published release with its own commit.
     pub fn of(published: &Contents, tree: &CommitFiles, packaging: &dyn PackagingRules) -> Self {
         let mut baseline =
             Self { has_top_folder: published.has_top_folder, habits: Some(Habits::of(published, packaging)), ..Self::default() };
         for member in &published.members {
-            // A compiler's output can equal its input, as `index.js` does `index.ts`.
+            // The name must match too, because a compiler's output can equal its input: `index.js` may be identical to `index.ts`.
             let is_generated = !tree.has_by_name(member) && tree.stamp(member, &published.version).is_none();
             let committed = tree.originals.get(&member.path).and_then(Option::as_deref);
             let known = Known {
@@ -88,16 +90,19 @@ impl Baseline {
         baseline
     }
 
+    /// Returns how the release was published, or `None` if the node that cached this baseline did not record that.
     pub fn habits(&self) -> Option<&Habits> {
         self.habits.as_ref()
     }
 
-    /// Its members by their paths, with a placeholder for the version.
+    /// Returns the release's files with their paths, in which a placeholder replaces the version.
     pub(crate) fn members(&self) -> impl Iterator<Item = (&str, &Known)> {
         self.members.iter().map(|(path, known)| (path.as_str(), known))
     }
 
-    /// Its member at the same path. The start-up file of a namespace package may be named after another Python.
+    /// Returns the earlier release's file at the same path as `member`.
+    ///
+    /// The start-up file of a namespace package also matches if its name has a different Python version.
     pub(crate) fn known(&self, member: &PackageFile) -> Option<&Known> {
         let of_other_python = || {
             let own = namespace_of(&member.key)?;
@@ -106,37 +111,39 @@ impl Baseline {
         self.members.get(&member.key).or_else(of_other_python)
     }
 
-    /// Whether it had this member, at most with its own version in it.
+    /// Returns whether the earlier release had the same file at the same path, ignoring each release's own version.
     pub fn has(&self, member: &PackageFile) -> bool {
         self.known(member).is_some_and(|known| known.digest == member.packed.digest || known.unstamped == member.unstamped)
     }
 
-    /// Whether it had a member at this path.
+    /// Returns whether the earlier release had a file at the path of `member`.
     pub fn has_path(&self, member: &PackageFile) -> bool {
         self.known(member).is_some()
     }
 
-    /// Whether it had exactly this content at the member's path.
+    /// Returns whether the earlier release had exactly `content` at the path of `member`.
     pub(crate) fn has_at_path(&self, member: &PackageFile, content: Digest) -> bool {
         self.known(member).is_some_and(|known| known.digest == content)
     }
 
-    /// The paths of its members, with a placeholder for the version.
+    /// Returns the paths of the release's files, in which a placeholder replaces the version.
     pub(crate) fn paths(&self) -> impl Iterator<Item = &str> {
         self.members.keys().map(String::as_str)
     }
 
-    /// SHA-256 of its content at the member's path, with a placeholder for the version.
+    /// Returns the SHA-256 of the earlier release's file at the path of `member`, computed with a placeholder for the version.
     pub fn unstamped(&self, member: &PackageFile) -> Option<Digest> {
         self.known(member).map(|known| known.unstamped)
     }
 
-    /// Whether it had a member with this file name, in any folder.
+    /// Returns whether the earlier release had a file with the same name as `member`, in any directory.
     pub fn has_name(&self, member: &PackageFile) -> bool {
         self.members.keys().any(|key| file_name(key) == file_name(&member.key))
     }
 
-    /// Whether it generated the member at this path, or else most members of the nearest family.
+    /// Returns whether the earlier release generated the file at the path of `member`.
+    ///
+    /// If it had no file at that path, returns whether it generated most files in the closest group of similar files, such as `dist/*.js`.
     pub fn generates(&self, member: &PackageFile) -> bool {
         match self.known(member) {
             Some(known) => known.is_generated,
@@ -145,29 +152,31 @@ impl Baseline {
         }
     }
 
-    /// Whether it had this field, at most with its own version in it.
+    /// Returns whether the earlier release had the same manifest field, ignoring each release's own version.
     pub fn has_field(&self, field: &Field, version: &str) -> bool {
         let unstamped = field.unstamped(version);
         self.fields.iter().any(|(known, _)| *known == unstamped || known == field)
     }
 
-    /// Whether it had a field of this kind and name, with any value.
+    /// Returns whether the earlier release had a manifest field with this effect and name, whatever its value.
     pub(crate) fn has_field_named(&self, effect: Effect, name: &str) -> bool {
         self.fields.iter().any(|(known, _)| known.effect == effect && known.name == name)
     }
 
-    /// Whether it installed the same package as this dependency, in any version.
+    /// Returns whether the earlier release depended on the same package as `dependency`, in any version.
     pub(crate) fn installs(&self, dependency: &Field) -> bool {
         let mut alike = self.fields.iter().filter(|(known, _)| known.effect == dependency.effect && known.name == dependency.name);
         alike.any(|(known, _)| known.place() == dependency.place())
     }
 
-    /// Whether it had any field of this kind that its source does not declare.
+    /// Returns whether the earlier release had a manifest field with this effect that its source did not declare.
     pub fn adds(&self, effect: Effect) -> bool {
         self.fields.iter().any(|(known, declared)| known.effect == effect && *declared != Declared::Yes)
     }
 
-    /// Whether its release process wrote such fields: this entry point, or every field of this kind. Never an install script.
+    /// Returns whether the earlier release's tools generated manifest fields like `field`.
+    ///
+    /// That is the case if they generated this entry point, or every field with this effect. An install script never counts as generated.
     pub fn generates_field(&self, field: &Field) -> bool {
         let alike = || self.fields.iter().filter(|(known, _)| known.effect == field.effect);
         let writes_all = alike().next().is_some() && alike().all(|(_, declared)| *declared == Declared::No);
@@ -179,14 +188,15 @@ impl Baseline {
     }
 }
 
-/// `None` for anything but a short text, such as a file with the version.
+/// Returns the SHA-256 of the words in a small text file, such as a version file. Returns `None` for large or binary files.
 fn words_of_small_text(member: &PackageFile) -> Option<Digest> {
     let text = std::str::from_utf8(member.packed.content.as_deref().filter(|content| content.len() <= SMALL_BYTES_MAX)?).ok()?;
     Some(Digest::of(words(text).collect::<Vec<_>>().join(" ").as_bytes()))
 }
 
-/// The groups that a path belongs to, the narrowest first: in each folder above it, the members with its extension and then all.
-/// A file at the top belongs only to those beside it with its extension.
+/// Returns the groups of similar files that `path` belongs to, the narrowest first.
+///
+/// For example, `a/b/c.js` belongs to `a/b/*.js`, `a/b/`, `a/*.js` and `a/`. The top-level file `c.js` belongs only to `*.js`.
 fn families(path: &str) -> Vec<String> {
     let extension = extension(path);
     if !path.contains('/') {

@@ -1,4 +1,6 @@
-//! Makes an account of its grounds and the judge's conclusion. Does no I/O. SPEC account: Format.
+//! Combines the collected evidence and the judge's conclusion into an `Account`, the signed result of a source comparison. Does no I/O.
+//!
+//! SPEC account: Format.
 
 use std::collections::BTreeMap;
 
@@ -11,27 +13,41 @@ use quorate_proto::{Digest, ModuleSum};
 use super::attach;
 use crate::judge::Ruling;
 
-/// The evidence of an [`Account`], whose fields these are. Those who collect it cannot state a conclusion.
+/// The evidence for an [`Account`], without a conclusion. The code that collects evidence fills this in, and only the judge concludes.
 #[derive(Debug, Default)]
 pub struct AccountDraft {
+    /// The URL of the package's established repository.
     pub repository: Option<String>,
+    /// The URL of the repository that the release names, if that is not the established repository.
     pub named_repository: Option<String>,
+    /// The ID of the release's commit.
     pub commit: Option<String>,
+    /// Whether the commit is on no default or release branch, although the previous release's commit is.
     pub off_branch: bool,
+    /// The previous release that the package was compared with.
     pub predecessor: Option<Predecessor>,
+    /// The number of files with each origin.
     pub members: Origins,
+    /// The number of compiled files that neither the repository nor a rebuild contains.
     pub compiled: u32,
+    /// Maps the digest of each reported file to a digest that ignores the release's version. Signed approvals compare the latter.
     pub unstamped: BTreeMap<Digest, Digest>,
+    /// The checksum of the published artifact, if it is a Go module.
     pub sum: Option<ModuleSum>,
+    /// The entry of Go's checksum database that has this checksum, if the node has verified one.
     pub sum_entry: Option<SumEntry>,
+    /// The publisher's provenance. `None` if neither this release nor the previous release has any.
     pub attested: Option<Attested>,
+    /// The risk signals of the release. `None` if the release was not checked for them.
     pub track_record: Option<TrackRecord>,
-    /// All changes, with their lines.
+    /// All unexplained changes, with their diffs.
     pub report: Report,
 }
 
 impl AccountDraft {
-    /// Makes the track record agree with the ruling. One that did not downgrade the file, such as an accusation, drops that weight.
+    /// Makes the recorded risk signals consistent with `ruling`.
+    ///
+    /// If the ruling is not a trust downgrade, for example because it flags the release, the trust downgrade signals are dropped.
     pub fn ruled(mut self, ruling: Ruling) -> Self {
         if let Some(record) = &mut self.track_record {
             record.otherwise = ruling.is_downgraded.then_some(ruling.conclusion);
@@ -40,7 +56,7 @@ impl AccountDraft {
         self
     }
 
-    /// Returns the account, and its report as an evidence file unless that is empty.
+    /// Returns the `Account` with this conclusion, and the serialized report unless the report is empty.
     pub fn account(self, conclusion: Conclusion) -> (Account, Option<Vec<u8>>) {
         let mut account = Account {
             conclusion,

@@ -1,4 +1,6 @@
-//! Gives listed members a digest that a later release has too, if it differs only in its version. Vouches compare it. Does no I/O.
+//! Computes digests of reported files that ignore the release's version. Does no I/O.
+//!
+//! Signed approvals compare these digests, so that approving a file also covers later releases in which only the version differs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,20 +11,25 @@ use quorate_proto::result::Outcome;
 use crate::contents::{Field, OWN_VERSION, PackageFile, Role};
 use crate::origins::{Evidence, FileOrigins};
 
-/// The [digests](quorate_proto::account::Account::unstamped) for the published contents of these changes and of the outcome's differences.
+/// Returns the [version-independent digests](quorate_proto::account::Account::unstamped) of the reported files.
+///
+/// The reported files are the published files in `changes` and in the differences of `outcome`.
 pub fn unstamped(evidence: &Evidence<'_>, origins: &FileOrigins, changes: &[Change], outcome: &Outcome) -> BTreeMap<Digest, Digest> {
     let differences = if let Outcome::Different { differences, .. } = outcome { &differences.members[..] } else { &[] };
     let listed: BTreeSet<_> = changes.iter().map(|one| one.published).chain(differences.iter().filter_map(|one| one.published)).collect();
     let mut found: BTreeMap<Digest, Option<Digest>> = BTreeMap::new();
     for member in evidence.published.members.iter().filter(|member| listed.contains(&member.packed.digest)) {
         let own = Some(of_manifest(evidence, origins, member).unwrap_or(member.unstamped));
-        // Members with one content and different roles must not stand for each other.
+        // Two files with the same content can get different digests because their roles differ. Neither digest is kept then, so that
+        // approving one file does not approve the other.
         found.entry(member.packed.digest).and_modify(|known| *known = known.filter(|_| *known == own)).or_insert(own);
     }
     found.into_iter().filter_map(|(content, own)| Some((content, own.filter(|own| *own != content)?))).collect()
 }
 
-/// A manifest changes with every release, so only its unexplained part counts: the fields, and the lines that differ from the rebuild.
+/// Returns a digest of the unexplained part of a manifest: its unexplained fields, and the lines that differ from the rebuild.
+///
+/// The rest is left out because a manifest changes with every release. Returns `None` for files that are neither manifests nor metadata.
 fn of_manifest(evidence: &Evidence<'_>, origins: &FileOrigins, member: &PackageFile) -> Option<Digest> {
     if !matches!(member.role, Role::Manifest(_) | Role::Metadata) {
         return None;
@@ -34,7 +41,7 @@ fn of_manifest(evidence: &Evidence<'_>, origins: &FileOrigins, member: &PackageF
         None => origins.open.iter().any(|open| open.change.member == member.packed.name && open.is_about(field)),
     };
     let fields: BTreeSet<_> = member.fields().iter().filter(is_open).map(|field| field.unstamped(version)).collect();
-    // For each line, how many more copies the published manifest has.
+    // For each line, count how many more times it occurs in the published manifest than in the rebuilt manifest.
     let mut lines: BTreeMap<String, i64> = BTreeMap::new();
     for (content, step) in made.into_iter().flat_map(|made| [(member.content(), 1), (made.map_or(&[][..], PackageFile::content), -1)]) {
         for line in std::str::from_utf8(content).ok()?.split('\n') {
@@ -42,8 +49,8 @@ fn of_manifest(evidence: &Evidence<'_>, origins: &FileOrigins, member: &PackageF
         }
     }
     lines.retain(|_, more| *more != 0);
-    // A difference in the order alone is not described by the lines.
+    // If only the order of the lines differs, the counts are all zero and do not describe the difference, so no digest is returned.
     let is_described = !fields.is_empty() || !lines.is_empty();
-    // The first byte is not valid UTF-8, so no text has this digest.
+    // The leading byte `0xff` is not valid UTF-8, so this digest cannot collide with the digest of a text file.
     is_described.then(|| Digest::of(&[&[0xff], &serde_json::to_vec(&(fields, lines)).expect("plain data")[..]].concat()))
 }

@@ -1,6 +1,7 @@
-//! Recognises code that uses the network, starts processes or evaluates text. Does no I/O.
+//! Detects code that uses the network, starts processes or evaluates text. Does no I/O.
 //!
-//! The patterns are plain texts, and code can evade them. They show a change of habit, and prove nothing.
+//! The patterns are plain substrings, so an attacker can evade them. A match shows that a package's behaviour has changed between releases,
+//! but does not prove an attack.
 
 use std::collections::BTreeMap;
 
@@ -10,19 +11,19 @@ use serde::{Deserialize, Serialize};
 
 use crate::contents::file_kinds::{extension, file_name};
 
-/// Something that code does beyond computing.
+/// A security-relevant operation that code can perform.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Capability {
-    /// It opens connections.
+    /// The code opens network connections.
     Network,
-    /// It starts other programs.
+    /// The code starts other programs.
     Processes,
-    /// It runs text or bytes as code.
+    /// The code runs text or bytes as code.
     Evaluation,
 }
 
-/// The texts that show each capability in one language.
+/// The substrings that indicate each capability in one programming language.
 type Patterns = [(Capability, &'static [&'static str]); 3];
 
 const PYTHON: Patterns = [
@@ -73,21 +74,21 @@ const CLASS: Patterns = [
     (Evaluation, &["javax/script/ScriptEngine", "defineClass", "java/net/URLClassLoader"]),
 ];
 
-/// Folders whose code users of a package do not run.
+/// Directories whose code the users of a package do not run.
 const ASIDE: [&str; 11] =
     ["test", "tests", "__tests__", "testdata", "example", "examples", "_examples", "doc", "docs", "benches", "benchmarks"];
-/// Parts of the names of tests and type declarations.
+/// Substrings that mark a file name as that of a test or a type declaration.
 const ASIDE_NAMES: [&str; 7] = ["_test.", ".test.", ".spec.", "conftest.", ".d.ts", ".d.mts", ".d.cts"];
 /// How many bytes before a match are searched for the start of a comment.
 const LINE_BYTES_MAX: usize = 200;
 
 impl Capability {
-    /// Says that the file at `path` has this capability. This text is the subject of a risk signal.
+    /// Returns the subject of a risk signal about this capability, such as `a.py uses the network`.
     pub fn used_in(self, path: &str) -> String {
         format!("{path} {}", self.meaning())
     }
 
-    /// What the code does, as a predicate.
+    /// Returns a verb phrase that describes the capability, such as `uses the network`.
     pub const fn meaning(self) -> &'static str {
         match self {
             Self::Network => "uses the network",
@@ -97,7 +98,9 @@ impl Capability {
     }
 }
 
-/// The capabilities of a file, each with the text that shows it. Tests, examples, documents and type declarations have none.
+/// Returns the capabilities that a file uses, each with the pattern that matched.
+///
+/// Tests, examples, documentation and type declarations are skipped, because users do not run them.
 pub fn used_by(path: &str, content: &[u8]) -> BTreeMap<Capability, &'static str> {
     let patterns = match extension(path) {
         _ if is_aside(path) => return BTreeMap::new(),
@@ -118,7 +121,7 @@ pub fn used_by(path: &str, content: &[u8]) -> BTreeMap<Capability, &'static str>
 }
 
 fn is_aside(path: &str) -> bool {
-    // The folders of a class are the name of its package, such as `com/example`.
+    // The directories of a Java class spell its package name, so `com/example` does not hold examples.
     let has_folders = !matches!(extension(path), "class" | "java");
     let name = file_name(path);
     (has_folders && path.split('/').rev().skip(1).any(|folder| ASIDE.contains(&folder)))
@@ -127,7 +130,9 @@ fn is_aside(path: &str) -> bool {
         || ASIDE_NAMES.iter().any(|part| name.contains(part))
 }
 
-/// Whether a text stands in the code: outside of comment lines, and neither as the end of another name nor as a method.
+/// Returns whether `pattern` occurs in the code.
+///
+/// Matches in comment lines, at the end of a longer name (`literal_eval(`) or as a method (`model.eval(`) do not count.
 fn states(content: &[u8], pattern: &str) -> bool {
     let is_function = pattern.ends_with('(') && pattern.bytes().filter(|byte| !byte.is_ascii_lowercase()).count() == 1;
     memmem::find_iter(content, pattern).any(|at| {
@@ -139,7 +144,7 @@ fn states(content: &[u8], pattern: &str) -> bool {
     })
 }
 
-/// Whether JavaScript imports a module of Node.js.
+/// Returns whether the JavaScript in `content` imports the given built-in module of Node.js.
 fn imports(content: &[u8], module: &str) -> bool {
     let is_quote = |byte: &u8| b"'\"`".contains(byte);
     memmem::find_iter(content, module).filter(|at| content.get(at + module.len()).is_some_and(is_quote)).any(|at| {
@@ -150,7 +155,9 @@ fn imports(content: &[u8], module: &str) -> bool {
     })
 }
 
-/// The part of a line before a place. In a long line, the result begins with something else than a comment.
+/// Returns the text between the start of the line and offset `at`, limited to `LINE_BYTES_MAX` bytes.
+///
+/// If the line is cut, leading punctuation is dropped too, so that the result cannot be mistaken for the start of a comment.
 fn line_before(content: &[u8], at: usize) -> &[u8] {
     let near = &content[at.saturating_sub(LINE_BYTES_MAX)..at];
     match memchr::memrchr(b'\n', near) {

@@ -1,4 +1,4 @@
-//! Turns facts about commits into departures and people. Does no I/O.
+//! Derives risk signals and the list of contributors from the commits since the previous release. Does no I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -7,51 +7,55 @@ use quorate_proto::track_record::{Departure, DepartureKind, PEOPLE_LISTED_MAX, P
 
 use crate::git::{Authored, Identity};
 
-/// The addresses with which forges commit for their users.
+/// The email addresses that git hosts use as the committer when they commit on behalf of a user.
 const FORGES: [&str; 4] = ["noreply@github.com", "noreply@gitlab.com", "noreply@codeberg.org", "commits-noreply@bitbucket.org"];
 
-/// What a repository says about a release.
+/// The facts that a repository's history gives about a release.
 #[derive(Debug, Default)]
 pub struct CommitFacts {
-    /// The release commit.
+    /// The ID of the release commit.
     pub commit: String,
-    /// The commits since the predecessor, the newest first.
+    /// The commits since the previous release, the newest first.
     pub since: Vec<Authored>,
-    /// Those of them that change the package's folder. `None` for a package at the top.
+    /// The IDs of the commits in `since` that change the package's directory. `None` if the package is at the repository's root.
     pub in_folder: Option<BTreeSet<String>>,
+    /// The people who had contributed up to the previous release.
     pub known: Known,
-    /// Who made the release's annotated tag.
+    /// The person who created the release's annotated tag, if it has one.
     pub tagger: Option<Identity>,
-    /// The merge by which the default branch got the release commit.
+    /// The merge commit that brought the release commit into the default branch, if there is one.
     pub merge: Option<Authored>,
+    /// Whether the release has lost the signature that the previous releases had.
     pub signing: Signing,
-    /// The earlier version whose history was rewritten.
+    /// The version of an earlier release whose git history has been rewritten, if there is one.
     pub rewritten: Option<String>,
+    /// Where the release commit is, if it is not on the branch of the previous releases.
     pub off_branch: Option<Elsewhere>,
 }
 
-/// The mail addresses of people up to the predecessor.
+/// The email addresses of the people who had contributed up to the previous release.
 #[derive(Debug, Default)]
 pub struct Known {
-    /// Authors and committers.
+    /// The addresses of authors and committers.
     pub committers: Arc<BTreeSet<String>>,
-    /// Those who tagged the predecessors.
+    /// The addresses of the people who tagged the previous releases.
     pub taggers: BTreeSet<String>,
 }
 
-/// How the signature of a release stands to those of its predecessors.
+/// Whether a release is still signed in git, as its previous releases were.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Signing {
+    /// The release is signed, or not all previous releases were signed.
     #[default]
     AsUsual,
-    /// All predecessors have one, and this release has none.
+    /// All previous releases are signed, and this release is not.
     Dropped,
 }
 
-/// The place of a commit that is off the predecessors' branch.
+/// The location of a release commit that is not on the branch of the previous releases.
 #[derive(Debug)]
 pub struct Elsewhere {
-    /// A branch that has the commit.
+    /// The name of a branch that contains the commit, if there is one.
     pub branch: Option<String>,
 }
 
@@ -68,7 +72,9 @@ impl CommitFacts {
         found.into_iter().flatten().collect()
     }
 
-    /// The newcomer who made the release commit, unless somebody known took it in.
+    /// Returns the first-time contributor who made the release commit.
+    ///
+    /// Returns `None` if a known contributor made, tagged or merged that commit.
     pub fn new_committer(&self) -> Option<&Identity> {
         let own = self.since.iter().find(|commit| commit.id == self.commit)?;
         let is_tagged = self.tagger.as_ref().is_some_and(|tagger| !self.is_new(tagger));
@@ -76,12 +82,15 @@ impl CommitFacts {
         self.newcomer_of(own).filter(|_| !is_tagged && !is_merged)
     }
 
-    /// Whether anybody who matters for this release is missing among the known people.
+    /// Returns whether the tagger, or an author or committer of a relevant commit, is a first-time contributor.
     pub fn has_stranger(&self) -> bool {
         self.relevant().flat_map(people_of).chain(&self.tagger).any(|who| self.is_new(who))
     }
 
-    /// The people since the predecessor: the new ones first, then the tagger, then by their number of commits.
+    /// Lists the contributors since the previous release.
+    ///
+    /// First-time contributors come first, then the tagger, then the people of the newest commit, and then the rest by their number of
+    /// commits.
     pub(super) fn people(&self) -> Vec<Person> {
         let mut people = BTreeMap::new();
         let person = |who: &Identity| Person::named(&who.name, self.is_new(who));
@@ -99,18 +108,20 @@ impl CommitFacts {
         people.into_iter().map(|(_, person)| person).take(PEOPLE_LISTED_MAX).collect()
     }
 
-    /// The commits since the predecessor whose author or committer is new.
+    /// Returns the IDs of the relevant commits whose author or committer is a first-time contributor.
     pub fn by_newcomers(&self) -> BTreeSet<String> {
         self.relevant().filter(|commit| people_of(commit).any(|who| self.is_new(who))).map(|commit| commit.id.clone()).collect()
     }
 
-    /// The release commit, and the commits that change the package.
+    /// Returns the commits that are relevant to the release: the release commit, and the commits that change the package's directory.
     pub fn relevant(&self) -> impl Iterator<Item = &Authored> {
         self.since.iter().filter(|commit| commit.id == self.commit || self.in_folder.as_ref().is_none_or(|ids| ids.contains(&commit.id)))
     }
 
-    /// The newcomer who put a commit into the repository. A forge squashes and merges only for those who may write to it.
-    /// Its other commits are edits in the browser, which their author made.
+    /// Returns the person who put `commit` into the repository, if that person is a first-time contributor.
+    ///
+    /// If a git host committed a merge or a squashed pull request, the result is `None`, because hosts do that only for users with write
+    /// access. Any other commit by a git host is an edit in the browser, and is attributed to its author.
     fn newcomer_of<'a>(&self, commit: &'a Authored) -> Option<&'a Identity> {
         let is_proposal = commit.parents.len() > 1 || names_a_proposal(&commit.subject);
         let maker = if is_forge(&commit.committer) { (!is_proposal).then_some(&commit.author) } else { Some(&commit.committer) };
@@ -122,19 +133,21 @@ impl CommitFacts {
     }
 }
 
-/// Finds the merge that took `commit` into the line of first parents of `tip`. `later` are the commits between the two.
+/// Finds the merge commit that brought `commit` into the first-parent history of `tip`.
+///
+/// `later` lists the commits between `commit` and `tip`.
 pub fn merge_among(later: Vec<Authored>, tip: &str, commit: &str) -> Option<Authored> {
     let mut later: BTreeMap<_, _> = later.into_iter().map(|one| (one.id.clone(), one)).collect();
     let mut oldest = later.remove(tip)?;
     while let Some(parent) = later.remove(oldest.parents.first()?) {
         oldest = parent;
     }
-    // In a list that was cut short, the other parents may lead anywhere.
+    // If `later` was truncated, the oldest commit may be an unrelated merge. So check that one of its other parents leads to `commit`.
     let takes_in = oldest.parents[0] != commit && oldest.parents[1..].iter().any(|parent| parent == commit || later.contains_key(parent));
     takes_in.then_some(oldest)
 }
 
-/// The author, and the committer if that is another person.
+/// Returns the commit's author, and also its committer unless that is the same person or a git host.
 fn people_of(commit: &Authored) -> impl Iterator<Item = &Identity> {
     let committer = Some(&commit.committer).filter(|who| who.mail != commit.author.mail && !is_forge(who));
     std::iter::once(&commit.author).chain(committer)
@@ -144,7 +157,7 @@ fn is_forge(who: &Identity) -> bool {
     FORGES.contains(&who.mail.as_str())
 }
 
-/// Whether a subject has the number that forges give a squashed proposal, as in `Fix it (#12)`.
+/// Returns whether a commit subject has the number that git hosts add when they squash a pull request, as in `Fix it (#12)`.
 fn names_a_proposal(subject: &str) -> bool {
     subject.split(['#', '!']).skip(1).any(|rest| rest.split_once(')').is_some_and(|(number, _)| number.parse::<u32>().is_ok()))
 }

@@ -23,16 +23,16 @@ pub struct GoModule {
 /// The result of the search for a module's commit.
 #[derive(Debug)]
 pub enum ModuleCommit {
-    /// No commit has the module.
+    /// No commit in the repository matches the module.
     Missing {
         /// The paths of the code files that no branch or tag contains.
         uncommitted_code: Vec<String>,
     },
     /// The repository has the module's commit.
     Found {
-        /// What the version's tag contains.
+        /// The state of the version's tag.
         tag: ModuleTag,
-        /// What has happened since the previous version.
+        /// The repository's history since the previous version.
         history: ModuleHistory,
     },
 }
@@ -54,7 +54,7 @@ pub enum ModuleTag {
 /// What a repository's history says about a module.
 #[derive(Debug)]
 pub enum ModuleHistory {
-    /// The history is too large, or the git host refused it.
+    /// The history is too large, or the git host refused to serve it.
     NotRead,
     /// The repository has no commit of an earlier version.
     NoPreviousCommit,
@@ -62,9 +62,9 @@ pub enum ModuleHistory {
     Read {
         /// The commits since the previous version.
         commits: Arc<CommitFacts>,
-        /// What the code does for the first time, each with the path of a file that does it.
+        /// The capabilities that the module uses for the first time, each with the path of a file that uses it.
         new_capabilities: Vec<(Capability, String)>,
-        /// The new requirements that are less than 30 days old.
+        /// The newly required modules that are less than 30 days old.
         young_dependencies: Vec<String>,
     },
 }
@@ -83,7 +83,7 @@ pub(super) fn detect(module: &GoModule) -> TrackRecord {
 }
 
 fn without_commit(module: &GoModule, uncommitted_code: &[String]) -> Vec<Departure> {
-    // Under a tagged version, uncommitted code makes the judge flag the module, so it needs no signal.
+    // If the version is a tag, the judge already flags the module for uncommitted code, so no signal is needed for that code.
     if !module.is_pseudo_version {
         return module.previous_version.is_none().then(|| notable(DepartureKind::FirstRelease)).into_iter().collect();
     }
@@ -117,7 +117,7 @@ fn of_history(module: &GoModule, history: &ModuleHistory) -> Vec<Departure> {
     }
 }
 
-/// Repeats a signal for each subject, up to the number that a record can list.
+/// Returns one copy of `signal` for each subject, up to the number of signals that a `TrackRecord` can list.
 fn about_each(signal: &Departure, subjects: &[String]) -> Vec<Departure> {
     subjects.iter().take(DEPARTURES_LISTED_MAX).map(|subject| signal.clone().about(subject)).collect()
 }

@@ -1,8 +1,10 @@
 //! Finds the risk signals of a PyPI, npm, cargo or Maven package.
 //!
-//! `upload` compares what needs no commit, such as install scripts. `files` compares the code that no source explains. `source` compares
-//! how the releases are tied to their repository. A signal is a trust downgrade if a stolen registry token is enough to cause it, and is
-//! only held for review if the repository shows the same change.
+//! The rules are in three submodules. `upload` compares the properties that need no commit, such as install scripts. `files` compares the
+//! code that no source explains. `source` compares how the releases are linked to their repository, such as by tags and provenance.
+//!
+//! A signal is a trust downgrade if a stolen registry token is enough to cause it. If the repository shows the same change, the release is
+//! only held for review.
 
 mod comparison;
 pub(crate) mod counterparts;
@@ -29,7 +31,7 @@ use source::SourceFacts;
 /// The number of releases in which a file must be identical to count as constant.
 pub const CONSTANT_MIN: usize = 3;
 
-/// The published package whose risk signals are wanted.
+/// The published package that is checked for risk signals.
 #[derive(Clone, Copy)]
 pub struct Upload<'a> {
     /// The package, its commit and its rebuild.
@@ -38,20 +40,20 @@ pub struct Upload<'a> {
     pub origins: &'a FileOrigins,
     /// How the package was published.
     pub habits: &'a Habits,
-    /// What supports the package, apart from the uploader's word.
+    /// The independent evidence for the package's contents.
     pub backing: Backing,
     /// What the repository's history says about the release commit.
     pub commits: &'a CommitHistory,
 }
 
-/// What supports a release, apart from the uploader's word.
+/// The strongest evidence for a release's contents that does not come from the uploader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Backing {
     /// A rebuild produced the package from a source that the uploader cannot write to.
     Rebuild,
     /// The established repository has a commit for the release.
     Commit,
-    /// Nothing.
+    /// There is no independent evidence.
     None,
 }
 
@@ -60,12 +62,12 @@ pub enum Backing {
 pub enum CommitHistory {
     /// There is nothing to compare, because the release or its previous release has no commit.
     NotCompared,
-    /// The history is too large, or the git host refused it.
+    /// The history is too large, or the git host refused to serve it.
     NotRead,
     /// The history was read, and the repository names the commits of both releases.
     Read(Arc<CommitFacts>),
-    /// The history was read, but one of the commits was only chosen as the closest match. Its committer and its signature therefore say
-    /// nothing about the release.
+    /// The history was read, but the commit of one of the two releases is only the closest match by content. The committer and the
+    /// signature therefore say nothing about the release.
     OfClosestCommit(Arc<CommitFacts>),
 }
 
@@ -91,9 +93,9 @@ pub enum EarlierReleases {
         version: String,
         /// The previous releases.
         previous: Reference,
-        /// Much older releases. They are compared too, so that an attacker cannot make a payload usual by uploading it twice.
+        /// Much older releases. They are compared too, so that an attacker cannot make a payload look normal by uploading it twice.
         older: Option<Reference>,
-        /// How the release and the previous releases are tied to their repository.
+        /// How the release and the previous releases are linked to their repository.
         source: SourceFacts,
     },
     /// No earlier release has a commit.
@@ -102,9 +104,10 @@ pub enum EarlierReleases {
         version: String,
         /// The previous release.
         previous: Reference,
-        /// The releases that established the package, which play the part of the much older releases.
+        /// Releases that are at least a year older, or else the package's first releases. They are compared too, so that an attacker cannot
+        /// make a payload look normal by uploading it twice.
         founders: Vec<Reference>,
-        /// Whether the repository has a commit for this release, but none for the previous one that named the same repository.
+        /// Whether the repository has a commit for this release but none for the previous release, which named the same repository.
         has_lost_commit: bool,
     },
     /// The registry no longer serves any earlier release.
@@ -114,20 +117,20 @@ pub enum EarlierReleases {
 /// One or more earlier releases, as the reference for a comparison.
 #[derive(Debug)]
 pub struct Reference {
-    /// The files and manifest fields of each release, the nearest first. Never empty.
+    /// The files and manifest fields of each release, starting with the nearest release. Never empty.
     pub baselines: Vec<Baseline>,
     /// What the repository has changed since the nearest release. `None` if that release has no commit.
     pub changes: Option<SourceChanges>,
-    /// The nearest release's package, if its text can affect a signal.
+    /// The contents of the nearest release's package. `None` if its text is not needed to decide any signal.
     pub contents: Option<Arc<Contents>>,
 }
 
 /// A repository that earlier releases did not come from.
 #[derive(Debug)]
 pub struct NewRepository {
-    /// Its URL.
+    /// The repository's URL.
     pub url: String,
-    /// Whether nothing but a link connects it with the earlier repository.
+    /// Whether only a link connects the earlier repository to this one, with no announcement or new major version to confirm a move.
     pub is_only_linked: bool,
 }
 
@@ -145,7 +148,7 @@ pub(super) fn detect(upload: Upload<'_>, history: &PackageHistory) -> TrackRecor
             (Some(version), found)
         }
         EarlierReleases::Deleted => {
-            // Deleting the earlier releases must not make an install script look usual.
+            // Compare with an empty release, so that an attacker cannot hide a new install script by deleting the earlier releases.
             let mut found = upload.against(&Reference::without_commit(Baseline::default())).departures();
             found.push(Departure::new(Weight::Notable, DepartureKind::FirstRelease));
             (None, found)
@@ -163,7 +166,7 @@ pub(super) fn detect(upload: Upload<'_>, history: &PackageHistory) -> TrackRecor
     record
 }
 
-/// Whether a signal already tells the reader why two commits cannot be compared.
+/// Returns whether `signal` already tells the reader why the commits of two releases cannot be compared.
 fn explains_unknown_changes(signal: &Departure) -> bool {
     matches!(signal.kind, DepartureKind::RewrittenHistory | DepartureKind::NewRepository)
 }
@@ -187,14 +190,14 @@ impl<'a> Upload<'a> {
         found
     }
 
-    /// The signals that follow from the files and dependencies of the previous releases.
+    /// Returns the signals that come from comparing files and dependencies with the previous releases.
     fn since_previous(self, history: &PackageHistory, previous: &Reference) -> Vec<Departure> {
         let mut found = previous.without_unproven_swaps(self.against(previous).departures());
         found.extend(self.young_dependencies(history, previous));
         found
     }
 
-    /// The trust downgrades that show against every one of these releases.
+    /// Returns the trust downgrades that appear in the comparison with every one of `releases`.
     fn since_all(self, releases: &[Reference]) -> Vec<Departure> {
         let of_each = releases.iter().map(|release| self.against(release).lasting_departures());
         of_each.reduce(|shared, other| shared.into_iter().filter(|signal| other.contains(signal)).collect()).unwrap_or_default()
@@ -228,35 +231,37 @@ impl<'a> Upload<'a> {
     }
 }
 
-/// These questions tell the caller which facts are worth fetching. None of them raises a signal.
+/// Queries that tell the caller which further facts are worth fetching. None of them raises a signal.
 impl Upload<'_> {
-    /// Whether the package has code that neither its commit nor a rebuild contains.
+    /// Returns whether the package has code that neither its commit nor a rebuild contains.
     pub fn has_unchecked_code(self) -> bool {
         let files = &self.evidence.published.members;
         self.origins.has_open_code() || self.origins.unproven.iter().any(|place| files[*place].is_code())
     }
 
-    /// Whether such code has changed since the reference.
+    /// Returns whether the package has code that is not in its commit, not in a rebuild and not in the nearest release of `reference`.
     pub fn has_changed_code(self, reference: &Reference) -> bool {
         self.against(reference).has_changed_code()
     }
 
-    /// Whether the package lacks a module that the reference and the commit both have.
+    /// Returns whether the package lacks a module that `reference` published and that the commit still has.
     pub fn has_removed_modules(self, reference: &Reference) -> bool {
         self.against(reference).removed().next().is_some()
     }
 
-    /// Whether a file that may have been constant has changed. Confirming that takes [`CONSTANT_MIN`] releases.
+    /// Returns whether a file has changed that was identical in all releases of `reference`.
+    ///
+    /// That becomes a signal only if the file was identical in at least [`CONSTANT_MIN`] releases.
     pub fn may_have_swapped_file(self, reference: &Reference) -> bool {
         self.against(reference).lasting_departures().iter().any(is_swap)
     }
 
-    /// The dependencies that the reference lacks.
+    /// Returns the dependencies that the nearest release of `reference` does not have.
     pub fn new_dependencies(self, reference: &Reference) -> Vec<Field> {
         self.against(reference).new_dependencies().into_iter().map(|(dependency, _)| dependency.clone()).collect()
     }
 
-    /// Whether a control build of the previous release could add a signal.
+    /// Returns whether a control build of the previous release could add a signal.
     pub fn depends_on_control_build(self, history: &PackageHistory) -> bool {
         let EarlierReleases::WithCommits { previous, .. } = &history.earlier else { return false };
         self.habits.platform.is_none()
@@ -266,7 +271,7 @@ impl Upload<'_> {
 }
 
 impl CommitHistory {
-    /// Whether the release commit has left the branch of the previous releases.
+    /// Returns whether the release commit is outside the branch of the previous releases.
     pub fn is_off_branch(&self) -> bool {
         self.facts().is_some_and(|facts| facts.off_branch.is_some())
     }
@@ -291,7 +296,9 @@ impl CommitHistory {
 }
 
 impl EarlierReleases {
-    /// Whether the source changes since a reference could not be read. Unknown changes excuse every generated file, so they must be reported.
+    /// Returns whether the source changes since the previous release could not be read.
+    ///
+    /// This must be reported, because unknown source changes would excuse a change to any generated file.
     fn has_unknown_changes(&self) -> bool {
         let Self::WithCommits { previous, .. } = self else { return false };
         previous.changes.as_ref().is_some_and(SourceChanges::is_unknown)
@@ -299,7 +306,7 @@ impl EarlierReleases {
 }
 
 impl Reference {
-    /// The reference for a single release that has no commit.
+    /// Creates the reference for a single release that has no commit.
     pub fn without_commit(baseline: Baseline) -> Self {
         Self { baselines: vec![baseline], changes: None, contents: None }
     }
@@ -315,7 +322,7 @@ fn is_swap(signal: &Departure) -> bool {
     signal.kind == DepartureKind::ConstantMember
 }
 
-/// The weight of a signal. A change that the repository also has is held for review, and any other is a trust downgrade.
+/// Returns the weight of a signal: a change that the repository also has is held for review, and any other change is a trust downgrade.
 const fn weight(is_committed: bool) -> Weight {
     if is_committed { Weight::Notable } else { Weight::Downgraded }
 }

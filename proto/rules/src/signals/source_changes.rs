@@ -1,4 +1,4 @@
-//! What a repository has changed between two releases, apart from their versions and documents.
+//! Describes what has changed in a repository between two releases, ignoring version bumps and documentation.
 
 use std::collections::HashSet;
 use std::sync::OnceLock;
@@ -7,7 +7,7 @@ use crate::contents::file_kinds::{bundled_folder, extension, is_build_file, is_c
 use crate::contents::{PackageFile, words as names};
 use crate::differences::text::words;
 
-/// Words with which a build begins to compile, in lower case.
+/// Lower-case words whose first appearance in a build file shows that the build has begun to compile code.
 const COMPILERS: [&str; 16] = [
     "cffi",
     "cibuildwheel",
@@ -26,40 +26,42 @@ const COMPILERS: [&str; 16] = [
     "prebuildify",
     "wasm",
 ];
-/// Extensions of files that compilers read besides the [compilable](is_compilable) ones.
+/// The extensions of headers and other files that compilers read in addition to the [compilable](is_compilable) sources.
 const INCLUDED: [&str; 8] = ["h", "hpp", "hh", "inc", "pxd", "pxi", "s", "asm"];
 
-/// A file that two commits differ in.
+/// A file that differs between two commits.
 pub struct FileChange {
     /// The path in the repository.
     pub path: String,
-    /// Its earlier text, which is empty for a new file. `None` if it was not read.
+    /// The file's text in the earlier commit, which is empty for an added file. `None` if the text was not read.
     pub before: Option<String>,
-    /// Its later text, likewise.
+    /// The file's text in the later commit, which is empty for a removed file. `None` if the text was not read.
     pub after: Option<String>,
 }
 
-/// The changes between two commits. The default has none.
+/// The changes between two commits. The default value means that nothing has changed.
 #[derive(Debug, Default)]
 pub struct SourceChanges {
-    /// The changed files that steer the build: manifests, lock files, workflows and submodules.
+    /// Whether a file that controls the build has changed: a manifest, a lock file, a workflow or a submodule.
     has_changed_build: bool,
-    /// The paths of the other changed files.
+    /// The paths of the changed files that do not control the build.
     sources: Vec<String>,
-    /// The names that build files have gained, whole and in parts, in lower case.
+    /// The names that were added to build files, in lower case. A name such as `a-b.c` is stored both whole and in parts.
     new_in_build: HashSet<String>,
-    /// The paths and later texts of all changed files.
+    /// The paths and the new texts of all changed files.
     texts: Vec<String>,
-    /// Their words, which few comparisons need.
+    /// The words in `texts`. They are computed on first use, because few comparisons need them.
     words: OnceLock<HashSet<String>>,
-    /// Whether a changed file was not read, so that it may have any word.
+    /// Whether a changed file was not read. Such a file is assumed to contain every word.
     has_unread: bool,
     /// Whether the two commits could not be compared at all.
     is_unknown: bool,
 }
 
 impl SourceChanges {
-    /// `versions` are those of the earlier and the later release.
+    /// Summarizes the changed files, ignoring files in which only the version changed.
+    ///
+    /// `versions` holds the versions of the earlier and the later release, in that order.
     pub fn of(files: Vec<FileChange>, versions: [&str; 2]) -> Self {
         let mut changes = Self::default();
         for file in files.into_iter().filter(|file| !file.changes_only(versions)) {
@@ -67,7 +69,7 @@ impl SourceChanges {
             let may_be_submodule = file.after.is_none() && extension(&file.path).is_empty();
             if may_be_submodule || is_build_file(&file.path) {
                 changes.has_changed_build = true;
-                // A lock file names every tool that any dependency needs.
+                // Lock files are skipped, because they name every tool that any dependency needs.
                 if !is_lock_file(&file.path) {
                     changes.new_in_build.extend(file.new_names());
                 }
@@ -79,26 +81,29 @@ impl SourceChanges {
         changes
     }
 
-    /// The changes in a repository whose history cannot be read. Anything may have changed, but nothing is shown to be generated.
+    /// Returns the value to use if the repository's history cannot be read.
+    ///
+    /// Any existing file may then have changed, but there is no evidence that the build generates a new file.
     pub fn unknown() -> Self {
         Self { has_changed_build: true, has_unread: true, is_unknown: true, ..Self::default() }
     }
 
-    /// Whether the two commits could not be compared.
+    /// Returns whether the two commits could not be compared.
     pub(crate) fn is_unknown(&self) -> bool {
         self.is_unknown
     }
 
+    /// Returns whether a file that controls the build has changed: a manifest, a lock file, a workflow or a submodule.
     pub fn has_changed_build(&self) -> bool {
         self.has_changed_build
     }
 
-    /// Whether only versions and documents have changed.
+    /// Returns whether nothing has changed apart from versions and documentation.
     pub(crate) fn is_empty(&self) -> bool {
         !self.has_changed_build && self.sources.is_empty()
     }
 
-    /// Whether a changed file has this word, or may have it.
+    /// Returns whether a changed file contains `word`. Always true if a changed file was not read.
     pub(crate) fn has_word(&self, word: &str) -> bool {
         let all = || self.texts.iter().flat_map(|text| words(text)).map(str::to_owned).collect();
         self.has_unread || self.words.get_or_init(all).contains(word)
@@ -109,18 +114,18 @@ impl SourceChanges {
         self.has_word(word) || self.texts.iter().flat_map(|text| words(text)).any(|own| own.eq_ignore_ascii_case(word))
     }
 
-    /// Whether the build files newly have this name.
+    /// Returns whether `name` was added to a build file.
     pub(crate) fn newly_names(&self, name: &str) -> bool {
         self.new_in_build.contains(&name.to_ascii_lowercase())
     }
 
-    /// Whether the build has begun to compile, or to compile more.
+    /// Returns whether the changes suggest that the build has begun to compile code, or compiles more code than before.
     pub(crate) fn begins_to_compile(&self) -> bool {
         let has_compiled_sources = self.has_changed_build && self.sources.iter().any(|path| is_compilable(path));
         has_compiled_sources || COMPILERS.iter().any(|word| self.new_in_build.contains(*word))
     }
 
-    /// Whether a file has changed that the member is made of, for all that names can tell.
+    /// Returns whether a likely input of the generated file `member` has changed. Inputs are guessed from file names.
     pub(crate) fn has_changed_input_of(&self, member: &PackageFile) -> bool {
         let is_machine_code = is_machine_code(&member.path, member.content());
         let is_compiled = |path: &str| is_compilable(path) || INCLUDED.contains(&&*extension(path).to_ascii_lowercase());
@@ -130,7 +135,7 @@ impl SourceChanges {
 }
 
 impl FileChange {
-    /// Whether the later version stands in the place of the earlier one, and nothing else differs.
+    /// Returns whether the only change to the file is that the later version replaces the earlier version.
     fn changes_only(&self, [earlier, later]: [&str; 2]) -> bool {
         let Some((before, after)) = self.before.as_ref().zip(self.after.as_ref()) else { return false };
         before.lines().count() == after.lines().count()

@@ -1,9 +1,9 @@
-//! Reads the constants and instructions of a class file, to tell the work of another compiler from other code. Does no I/O.
+//! Reads the constants and instructions of a Java class file, to tell differences between compilers from changed code. Does no I/O.
 
 use std::collections::HashSet;
 
 const UTF8: u8 = 1;
-/// Names that some releases of the compiler use on their own, and others do not.
+/// Names that some versions of the Java compiler add to a class file and other versions do not.
 const OF_COMPILERS: [&str; 14] = [
     "java/lang/Object",
     "java/lang/String",
@@ -21,14 +21,14 @@ const OF_COMPILERS: [&str; 14] = [
     "this",
 ];
 
-/// One class file.
+/// A parsed Java class file.
 #[derive(Debug)]
 pub struct Class<'c> {
-    /// The major version of its format.
+    /// The major version of the class file format.
     pub format: u16,
-    /// Each constant, with its tag before it.
+    /// The entries of the constant pool, each starting with its tag byte.
     constants: Vec<&'c [u8]>,
-    /// The flags, names and types of its members, each method with its instructions and exception handlers.
+    /// The raw flags, names and types of the class and its fields and methods, and each method's instructions and exception handlers.
     members: Vec<&'c [u8]>,
     methods: usize,
 }
@@ -46,6 +46,7 @@ impl<'c> Reader<'c> {
 }
 
 impl<'c> Class<'c> {
+    /// Parses a class file. Returns `None` if `bytes` is not a class file or is malformed.
     pub fn parse(bytes: &'c [u8]) -> Option<Self> {
         let mut reader = Reader(bytes.strip_prefix(b"\xca\xfe\xba\xbe")?);
         let (format, count) = (u16::try_from(reader.number(4)? & 0xffff).ok()?, reader.number(2)?);
@@ -60,7 +61,7 @@ impl<'c> Class<'c> {
                 _ => return None,
             };
             let constant = reader.take(length)?;
-            // A long number takes two places.
+            // A `long` or `double` takes two slots in the constant pool.
             constants.extend(std::iter::repeat_n(constant, if matches!(constant[0], 5 | 6) { 2 } else { 1 }));
         }
         let mut members = vec![reader.take(6)?];
@@ -84,11 +85,14 @@ impl<'c> Class<'c> {
         Some(Self { format, constants, members, methods })
     }
 
+    /// Returns whether the class has no methods.
     pub fn has_no_code(&self) -> bool {
         self.methods == 0
     }
 
-    /// Whether it has no name, text or number that `other` lacks. With the very same constants, it must have the same instructions.
+    /// Returns whether this class has no name, string or number that `other` lacks, apart from names that compilers add.
+    ///
+    /// If both constant pools are identical, the instructions must be identical too.
     pub fn adds_nothing_to(&self, other: &Self) -> bool {
         if self.constants == other.constants {
             return self.members == other.members;
@@ -118,7 +122,7 @@ mod tests {
 
     use super::*;
 
-    /// A class with one method, these further constants, these instructions, and a table of lines.
+    /// Builds a class file with the given extra constants and one method. `line` stands in for the method's line number table.
     fn class(constants: &[&[u8]], instructions: [u8; 2], line: u8) -> Vec<u8> {
         let count = [0, u8::try_from(constants.len()).unwrap() + 2];
         let method =

@@ -1,4 +1,4 @@
-//! Reads a POM, as far as that needs no other POM. Does no I/O.
+//! Parses a Maven POM on its own, without resolving parent POMs. Does no I/O.
 
 use std::collections::BTreeMap;
 
@@ -7,56 +7,70 @@ use roxmltree::{Document, Node, ParsingOptions};
 
 use crate::contents::Field;
 
+/// The file name of a POM in a source tree.
 pub const POM: &str = "pom.xml";
+/// The size of the largest POM that is read, in bytes.
 pub const POM_BYTES_MAX: u64 = 4 << 20;
+/// The file names of Gradle build scripts.
 pub const GRADLE: [&str; 2] = ["build.gradle", "build.gradle.kts"];
 
-/// A release, or with an empty version an artifact.
+/// The Maven coordinates of a release. With an empty version, they identify the artifact as a whole.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Coordinates {
+    /// The `groupId`.
     pub group: String,
+    /// The `artifactId`.
     pub artifact: String,
+    /// The version, which is empty if the coordinates identify the artifact as a whole.
     pub version: String,
 }
 
 impl Coordinates {
+    /// Returns the coordinates of the same artifact at `version`.
     pub fn at(&self, version: &str) -> Self {
         Self { version: version.to_owned(), ..self.clone() }
     }
 
-    /// The name of a file. `ending` is such as `.jar`.
+    /// Returns the name of one of the release's files. `ending` is the text after the version, such as `.jar`.
     pub fn file(&self, ending: &str) -> String {
         format!("{}-{}{ending}", self.artifact, self.version)
     }
 
-    /// The folder of all releases.
+    /// Returns the directory that holds all releases of the artifact in a Maven repository, with a trailing slash.
     pub fn folder(&self) -> String {
         format!("{}/{}/", self.group.replace('.', "/"), self.artifact)
     }
 
+    /// Returns the path of one of the release's files in a Maven repository. `ending` is the text after the version, such as `.jar`.
     pub fn path(&self, ending: &str) -> String {
         format!("{}{}/{}", self.folder(), self.version, self.file(ending))
     }
 }
 
-/// A POM. Its own properties are filled in.
+/// A parsed POM. The properties that the POM itself defines are substituted in `addresses` and `fields`.
 #[derive(Clone, Debug, Default)]
 pub struct Pom {
+    /// The project's coordinates. A missing group or version is inherited from the parent.
     pub own: Coordinates,
+    /// The coordinates of the parent POM, if there is one.
     pub parent: Option<Coordinates>,
     packaging: String,
-    /// The texts of `<scm>`, and then the home page.
+    /// The URLs in `<scm>`, followed by the project's home page.
     pub addresses: Vec<String>,
+    /// The properties that the POM defines, plus `project.groupId`, `project.artifactId` and `project.version`.
     pub properties: BTreeMap<String, String>,
+    /// The IDs of the build profiles.
     pub profiles: Vec<String>,
+    /// The paths of the modules, including modules that only a profile lists.
     pub modules: Vec<String>,
-    /// What it makes its users fetch.
+    /// What the POM makes its users fetch, without versions: the parent, dependencies, relocations and extra repositories.
     pub fields: Vec<Field>,
-    /// The same with the versions.
+    /// The entries of `fields` with their versions, and without properties substituted.
     pub terms: Vec<Field>,
 }
 
 impl Pom {
+    /// Parses a POM. Returns `None` if `bytes` is not XML with a `<project>` root.
     pub fn parse(bytes: &[u8]) -> Option<Self> {
         let text = quorate_lockfile::decode(bytes).unwrap_or_else(|| bytes.iter().copied().map(char::from).collect());
         let options = ParsingOptions { allow_dtd: true, ..ParsingOptions::default() };
@@ -90,20 +104,20 @@ impl Pom {
         })
     }
 
-    /// The extension of the release's main file.
+    /// Returns the extension of the release's main file, such as `jar`.
     pub fn extension(&self) -> &str {
         if ["pom", "war", "ear", "aar"].contains(&&*self.packaging) { &self.packaging } else { "jar" }
     }
 }
 
-/// Whether `text` is `value`, if its properties may stand for anything.
+/// Returns whether `text` could equal `value`, if each `${property}` in `text` may have any value.
 pub fn may_be(text: &str, value: &str) -> bool {
     let Some((start, rest)) = text.split_once("${") else { return text == value };
     let end = rest.rsplit_once('}').map_or("", |(_, end)| end);
     value.strip_prefix(start).is_some_and(|value| value.ends_with(end))
 }
 
-/// Fills in the properties that are known.
+/// Substitutes the known properties in `text`, and leaves unknown properties as they are.
 pub fn filled(text: &str, properties: &BTreeMap<String, String>) -> String {
     let mut pieces = text.split("${");
     let first = pieces.next().unwrap_or_default().to_owned();
@@ -113,7 +127,7 @@ pub fn filled(text: &str, properties: &BTreeMap<String, String>) -> String {
     })
 }
 
-/// A parent, a dependency that users get, a relocation, or a further repository.
+/// Returns the field for an XML element that makes users fetch something: a parent, a dependency, a relocation or an extra repository.
 fn term(node: Node) -> Option<Field> {
     let is_of_build = node.ancestors().any(|above| ["build", "reporting", "properties"].contains(&above.tag_name().name()));
     let within = |name: &str| node.ancestors().any(|above| above.tag_name().name() == name);
@@ -127,7 +141,7 @@ fn term(node: Node) -> Option<Field> {
     }
 }
 
-/// Maven knows the entities of HTML, which occur in people's names.
+/// Escapes the entities that XML does not define, such as `&oslash;`. Maven accepts these HTML entities, and they occur in people's names.
 fn without_entities(text: &str) -> String {
     let mut pieces = text.split('&');
     let is_known = |piece: &str| ["#", "lt;", "gt;", "amp;", "quot;", "apos;"].iter().any(|name| piece.starts_with(name));
@@ -147,7 +161,7 @@ fn text_of(node: Node, name: &'static str) -> String {
     children(node, name).last().map(content).unwrap_or_default()
 }
 
-/// A comment can divide a text.
+/// Returns the text of an element. All its text nodes are joined, because an XML comment can split the text.
 fn content(node: Node) -> String {
     node.children().filter(Node::is_text).filter_map(|piece| piece.text()).collect::<String>().trim().to_owned()
 }

@@ -1,4 +1,4 @@
-//! Recognises metadata that differs only by the version of the backend, or by the branch of the checkout. Does no I/O.
+//! Recognises Python package metadata that differs only because of the build backend's version or the checkout's branch. Does no I/O.
 //!
 //! SPEC build-pypi: Notes of the backend.
 
@@ -9,12 +9,12 @@ use serde_json::{Map, Value};
 use crate::contents::file_kinds::file_name;
 use crate::contents::{Contents, PackageFile, Role};
 
-/// The beginnings of the keys in core metadata that installers act on.
+/// The prefixes of the core metadata keys that installers act on.
 const EFFECTIVE: [&str; 5] = ["name", "version", "requires", "provides", "obsoletes"];
-/// The keys that tell two versions of a backend apart. A source distribution has only the second.
+/// The keys that differ between versions of a build backend. A source distribution has only `metadata-version`.
 const OF_BACKEND: [&str; 2] = ["generator", "metadata-version"];
 
-/// The published members whose other content has no effect.
+/// Returns the published metadata files that differ from their rebuilt versions only in ways that have no effect.
 pub(super) fn differing<'a>(published: &'a Contents, rebuilt: &Contents) -> Vec<&'a PackageFile> {
     let made: HashMap<_, _> = rebuilt.members.iter().map(|member| (&member.packed.name, member)).collect();
     let pair = |own: &'a PackageFile| Some((own, *made.get(&own.packed.name)?));
@@ -29,16 +29,16 @@ pub(super) fn differing<'a>(published: &'a Contents, rebuilt: &Contents) -> Vec<
         "scm_version.json" => without_branch(own).is_some_and(|rest| Some(rest) == without_branch(other)),
         _ => false,
     };
-    // An archive can have a name twice, and each of the two must be harmless.
+    // An archive can contain the same name twice. The name is excused only if both files are harmless.
     let others: Vec<_> = pairs.iter().filter(|(own, other)| !is_note(own, other)).map(|(own, _)| &own.packed.name).collect();
     pairs.iter().map(|(own, _)| *own).filter(|own| !others.contains(&&own.packed.name)).collect()
 }
 
-/// Whether two members have the same header lines among those that count, in any order.
+/// Returns whether two files have the same header lines, in any order. Only the lines that `counts` accepts are compared.
 fn agree(own: &PackageFile, other: &PackageFile, counts: fn(&str) -> bool) -> bool {
     let lines = |member: &PackageFile| {
         let text = super::unfolded(&String::from_utf8_lossy(member.content()));
-        // A line that is no header ends the headers, and so hides those after it.
+        // Parsers stop at the first line that is not a header, so later headers have no effect and are not collected.
         let is_header = |line: &&str| line.split_once(':').is_some_and(|(key, _)| key.bytes().all(|byte| byte.is_ascii_graphic()));
         let mut lines: Vec<_> = text.lines().take_while(is_header).filter(|line| counts(line)).map(str::to_owned).collect();
         lines.sort();

@@ -1,4 +1,4 @@
-//! Compares a release with one set of earlier releases. The neighbouring modules add the rules for each kind of signal.
+//! Compares a release with one set of earlier releases. The modules `upload`, `files` and `source` add the rules for each kind of signal.
 
 use quorate_proto::track_record::{Departure, DepartureKind, Weight};
 
@@ -9,32 +9,34 @@ use crate::releases::baseline::Baseline;
 use crate::releases::habits::Habits;
 use crate::signals::source_changes::SourceChanges;
 
-/// A release beside earlier ones.
+/// A release together with the earlier releases that it is compared with.
 #[derive(Clone, Copy)]
 pub(super) struct ReleaseComparison<'a> {
     pub(super) evidence: &'a Evidence<'a>,
     pub(super) origins: &'a FileOrigins,
     pub habits: &'a Habits,
     pub(super) backing: Backing,
-    /// Whether the commit has left the branch of the predecessors.
+    /// Whether the release commit is outside the branch of the previous releases.
     pub(super) is_off_branch: bool,
-    /// The release that it is measured by.
+    /// The nearest earlier release, which is the main reference for the comparison.
     pub(super) nearest: &'a Baseline,
-    /// Further ones. They only show which members are constant.
+    /// Further earlier releases. They are used only to tell which files stay the same from release to release.
     pub(super) others: &'a [Baseline],
-    /// The file of the nearest one, if its words can matter.
+    /// The contents of the nearest release's package. `None` if its text is not needed to decide any signal.
     pub(super) nearest_file: Option<&'a Contents>,
-    /// What the repository has changed since the nearest one. `None` if that release has no commit.
+    /// What has changed in the repository since the nearest release. `None` if that release has no commit.
     pub(super) changes: Option<&'a SourceChanges>,
 }
 
 impl<'a> ReleaseComparison<'a> {
-    /// The departures that the files show. A member counts as constant if all given releases have it, however few they are.
+    /// Returns the risk signals that come from the package's files.
+    ///
+    /// A file counts as constant here if it is identical in all given releases. The caller must check that there are enough releases.
     pub(super) fn departures(&self) -> Vec<Departure> {
         let mut found = self.of_upload();
         if let Some(changes) = self.changes.filter(|_| self.backing != Backing::Rebuild) {
             let mut of_members = self.of_members(changes);
-            // A first hook or library needs no second mention.
+            // A file that is already reported, for example as a new install script or new machine code, needs no second signal.
             let is_told = |one: &Departure| found.iter().any(|told| told.subject == one.subject && told.weight >= one.weight);
             of_members.retain(|one| !matches!(one.kind, DepartureKind::UnexplainedMember | DepartureKind::NewlyGenerated) || !is_told(one));
             found.extend(of_members);
@@ -42,26 +44,30 @@ impl<'a> ReleaseComparison<'a> {
         found
     }
 
-    /// The departures that neither time nor repetition excuses, if the comparison is with a much older release.
+    /// Returns the trust downgrades that are still meaningful in a comparison with a much older release.
+    ///
+    /// Neither the passing of time nor a repeated upload excuses these signals.
     pub(super) fn lasting_departures(&self) -> Vec<Departure> {
-        // Members come and go in a year, and a predecessor shows the loss of one.
+        // Removed files are ignored, because files come and go over a year. The comparison with the previous release reports them.
         let is_lasting = |one: &Departure| one.weight == Weight::Downgraded && one.kind != DepartureKind::RemovedMember;
         self.departures().into_iter().filter(is_lasting).collect()
     }
 
-    /// The code that neither the commit nor a rebuild has, each with its place. Stray members are left out.
+    /// Returns the code files that neither the commit nor a rebuild contains, each with its index in the package.
+    ///
+    /// Stray files, which nothing in the package refers to, are left out.
     pub(super) fn unproven(&self) -> impl Iterator<Item = (usize, &'a PackageFile)> {
         let members = &self.evidence.published.members;
         let places = self.origins.unproven.iter().filter(|place| self.backing != Backing::Rebuild && !self.origins.stray.contains(place));
         places.map(move |place| (*place, &members[*place])).filter(|(_, member)| member.is_code())
     }
 
-    /// The same, without what the nearest release had.
+    /// Returns the code files that are not in the commit, not in a rebuild and not in the nearest release, each with its index.
     pub(super) fn changed(&self) -> impl Iterator<Item = (usize, &'a PackageFile)> {
         self.unproven().filter(|(_, member)| !self.nearest.has(member))
     }
 
-    /// Whether the release has code that nothing proves, and that the nearest release lacks.
+    /// Returns whether the release has code that is not in the commit, not in a rebuild and not in the nearest release.
     pub(super) fn has_changed_code(&self) -> bool {
         self.changed().next().is_some()
     }

@@ -1,4 +1,4 @@
-//! Pairs members with those of an earlier release, across ABI tags and hashed names.
+//! Pairs each file of a release with its counterpart in an earlier release, even if an ABI tag or a hash in its name has changed.
 
 use std::collections::{HashMap, HashSet};
 
@@ -6,32 +6,34 @@ use crate::contents::file_kinds::{extension, file_name, is_machine_code, module_
 use crate::contents::{Contents, PackageFile};
 use crate::releases::baseline::{Baseline, Known};
 
-/// A shorter part of a name is taken for a word, and not for a hash.
+/// The minimum length of a hash in a file name. Shorter parts of a name are treated as ordinary words.
 const HASH_BYTES_MIN: usize = 8;
 
-/// What an earlier release had in the place of a member.
+/// What an earlier release had in place of a file of the current release.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Counterpart {
-    /// A member that its commit lacked.
+    /// A generated file, which the earlier release's commit did not contain.
     Generated,
-    /// A file of its commit.
+    /// A file from the earlier release's commit.
     Source,
-    /// None, but it generated others of this kind.
+    /// No corresponding file, but the earlier release generated other files of the same kind.
     Kin {
-        /// Whether each of those was named after a file of the commit.
+        /// Whether each of those generated files was named after a file in the commit, as `a.js` is after `a.ts`.
         has_namesakes: bool,
     },
-    /// Nothing like it.
+    /// No corresponding file, and no generated file of the same kind.
     None,
 }
 
-/// The members of an earlier release.
+/// The files of an earlier release, indexed for finding counterparts.
 pub(crate) struct Counterparts<'a> {
     baseline: &'a Baseline,
     by_name: HashMap<String, &'a Known>,
-    /// For each kind that it generated, whether all such members had namesakes.
+    /// For each kind of file that the earlier release generated: whether all files of that kind were named after a file in the commit.
     kinds: HashMap<Kind<'a>, bool>,
-    /// The import names that several members of the release share, unless the earlier one compiled its modules in place too.
+    /// The import names that several files of the current release share, such as `a` for `a.py` and `a.so`.
+    ///
+    /// Empty if the earlier release also had compiled modules next to their sources.
     shared: HashSet<&'a str>,
 }
 
@@ -65,7 +67,7 @@ impl<'a> Counterparts<'a> {
             && !self.baseline.has_path(member)
             && module_name(&member.key).is_some_and(|name| self.shared.contains(name))
         {
-            // The loader prefers it to the other member.
+            // Python would import this new compiled module in place of the other file with the same import name.
             Counterpart::None
         } else if self.by_name.get(&steady_name(&member.key, is_machine_code)).is_some_and(is_alike) {
             Counterpart::Generated
@@ -86,14 +88,18 @@ impl<'a> Kind<'a> {
     }
 }
 
-/// The import names that more than one of these paths has. Python imports no file without an extension, and no JSON.
+/// Returns the Python import names that more than one of `paths` has.
+///
+/// Only `.py`, `.so` and `.pyd` files count, because Python imports neither JSON nor files without an extension.
 fn shared_names<'p>(paths: impl Iterator<Item = &'p str>) -> HashSet<&'p str> {
     let mut seen = HashSet::new();
     let modules = paths.filter(|path| ["py", "so", "pyd"].contains(&extension(path)));
     modules.filter_map(module_name).filter(|name| !seen.insert(*name)).collect()
 }
 
-/// A path without hashes. Machine code also loses its extensions, which name the interpreter and the platform.
+/// Normalizes a path so that it stays the same across releases, by replacing each hash in the file name with `*`.
+///
+/// Machine code also loses its extensions, because they name the interpreter and the platform.
 fn steady_name(path: &str, is_machine_code: bool) -> String {
     let name = file_name(path);
     let folder = &path[..path.len() - name.len()];

@@ -1,4 +1,6 @@
-//! Holds each member and field that no source explains against its counterpart. SPEC track-record: Members.
+//! Compares each file and manifest field that no source explains with its counterpart in an earlier release.
+//!
+//! SPEC track-record: Members.
 
 use std::cell::LazyCell;
 use std::collections::{BTreeSet, HashSet};
@@ -18,7 +20,7 @@ use crate::origins::unreferenced;
 use crate::releases::baseline::Baseline;
 use crate::signals::source_changes::SourceChanges;
 
-/// Extensions of the members that programs import. Losing one can change what the package does.
+/// The extensions of files that programs import. Removing such a file can change what the package does.
 const MODULES: [&str; 6] = ["py", "js", "cjs", "mjs", "json", "rs"];
 
 impl<'a> ReleaseComparison<'a> {
@@ -54,7 +56,7 @@ impl<'a> ReleaseComparison<'a> {
         found
     }
 
-    /// The departure, if a generated member has changed without a cause in the repository.
+    /// Returns the kind of signal to raise if a generated file has changed although nothing in the repository explains the change.
     fn unprompted_change(
         &self,
         member: &PackageFile,
@@ -72,7 +74,9 @@ impl<'a> ReleaseComparison<'a> {
         }
     }
 
-    /// Whether the earlier files all had one content at the member's path. Machine code counts only for the same platform.
+    /// Returns whether all earlier releases had the same content at this file's path.
+    ///
+    /// Machine code counts as constant only if all releases were compiled for the same platform.
     fn was_constant(&self, member: &PackageFile) -> bool {
         let earlier = || self.others.iter().chain([self.nearest]);
         let is_constant =
@@ -85,7 +89,7 @@ impl<'a> ReleaseComparison<'a> {
         }
     }
 
-    /// Whether changed code has a word that neither the nearest release, nor a changed source, nor the rebuild has.
+    /// Returns whether changed code contains a foreign word: a word that is not in the nearest release, the source or the rebuild.
     pub(crate) fn has_any_foreign_words(&self) -> bool {
         let known = LazyCell::new(|| self.known_words());
         self.changes.is_some_and(|changes| self.changed().any(|(_, member)| self.has_foreign_words(member, changes, &known)))
@@ -95,7 +99,8 @@ impl<'a> ReleaseComparison<'a> {
         self.nearest_file.is_some() && words_of(member).any(|word| !known.contains(word) && !changes.has_word(word))
     }
 
-    /// The words of the nearest release, of the rebuild, of all members that the commit has, and of the paths.
+    /// Returns the words that are not suspicious: those in the nearest release, the rebuild, the package's explained code and its file
+    /// paths.
     fn known_words(&self) -> HashSet<&'a str> {
         let members = &self.evidence.published.members;
         let proven = members.iter().enumerate().filter(|(place, member)| member.is_code() && !self.origins.unproven.contains(place));
@@ -104,7 +109,10 @@ impl<'a> ReleaseComparison<'a> {
         texts.chain(members.iter().flat_map(|member| words(&member.path))).collect()
     }
 
-    /// The departure, if release tools have not written such a field before, or the commit has no cause for it.
+    /// Returns the signal for an unexplained manifest field.
+    ///
+    /// There is no signal if release tools have added fields of this kind before, and either the name is the same or a source change
+    /// explains the field. Install scripts are reported by `new_hooks` instead.
     fn of_field(&self, open: &UnexplainedChange, changes: &SourceChanges) -> Option<Departure> {
         let (effect, name) = (open.change.effect, open.change.field.as_deref()?);
         let is_indexed = open.change.member == REGISTRY_ENTRY;
@@ -119,7 +127,8 @@ impl<'a> ReleaseComparison<'a> {
         (!is_usual && !effect.runs_unasked()).then(|| Departure::new(weight(is_committed), kind).about(&subject))
     }
 
-    /// The paths of the modules that the earlier releases took from their commits, and that this commit still has.
+    /// Returns the paths of the modules that this release lacks, although the earlier releases published them and the commit still has
+    /// them.
     pub(crate) fn removed(&self) -> impl Iterator<Item = &'a str> {
         let own: HashSet<_> = self.evidence.published.members.iter().map(|member| member.key.as_str()).collect();
         let is_alike = self.nearest.has_top_folder == self.evidence.published.has_top_folder
@@ -131,7 +140,7 @@ impl<'a> ReleaseComparison<'a> {
     }
 }
 
-/// The words of a text, or the names and strings of a Java class.
+/// Returns the words of a text file, or the names and strings of a Java class. Other binary files have no words.
 fn words_of(member: &PackageFile) -> impl Iterator<Item = &str> {
     let content = member.content();
     let has_words = extension(&member.path) == "class" || !content.contains(&0);

@@ -1,43 +1,47 @@
-//! Compares how a release and its predecessors are tied to their repository. SPEC track-record: The source.
+//! Compares how a release and its previous releases are linked to their repository. SPEC track-record: The source.
 
 use quorate_proto::track_record::{Departure, DepartureKind, Weight};
 
 use super::{Backing, ReleaseComparison, weight};
 use crate::judge::source_status::{CommitMatch, RepositoryStatus, SourceStatus};
 
-/// The facts about the source that the files do not show.
+/// The facts about a release's source that cannot be read from the package's files.
 #[derive(Clone, Copy, Debug)]
 pub struct SourceFacts {
+    /// How the release relates to its repository and its previous release.
     pub source_status: SourceStatus,
+    /// Whether the release continues a series of pre-releases that have no versioned commit.
     pub prereleases: Prereleases,
-    /// Whether the contents are those of a commit before the predecessor's.
+    /// Whether the package's contents match a commit that is older than the previous release's commit.
     pub is_rollback: bool,
-    /// What the predecessors all had, and the release lacks.
+    /// The evidence of origin that all previous releases had and this release lacks.
     pub lost: Lost,
-    /// Whether the node has rebuilt the predecessor exactly.
+    /// Whether a control build reproduced the previous release exactly.
     pub is_control_exact: bool,
 }
 
-/// Marks of origin that a release has lost.
+/// The evidence of origin that all previous releases had and this release lacks.
 #[derive(Clone, Copy, Debug)]
 pub struct Lost {
+    /// Whether the release lacks a git tag, although the previous releases had one.
     pub tag: bool,
+    /// Whether the release lacks a provenance attestation, although the previous releases had one.
     pub provenance: bool,
 }
 
-/// Whether a release is a pre-release like earlier ones that had no versioned commit, as a nightly is.
+/// Whether a release continues a series of pre-releases that have no versioned commit, such as nightly builds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Prereleases {
-    /// It is not.
+    /// The release does not continue such a series.
     No,
-    /// It is, but the package has had pre-releases for less than a year.
+    /// The release continues such a series, but the package has had pre-releases for less than a year.
     Recent,
-    /// It is, and they are established.
+    /// The release continues such a series, and the package has had pre-releases for a year or since its first releases.
     Established,
 }
 
 impl ReleaseComparison<'_> {
-    /// The departures of a release that is not verified, and whose predecessor has a commit.
+    /// Returns the signals about the source of a release whose previous release has a commit. A release that a rebuild verifies has none.
     pub(super) fn of_source(&self, facts: SourceFacts) -> Vec<Departure> {
         if self.backing == Backing::Rebuild {
             return Vec::new();
@@ -71,13 +75,15 @@ impl ReleaseComparison<'_> {
     fn is_usual_prerelease(&self, prereleases: Prereleases) -> bool {
         match prereleases {
             Prereleases::No => false,
-            // A thief can repeat a pre-release. So its code must be shown to come from the source.
+            // An attacker could have started the recent series of pre-releases, so the code must be shown to come from the source.
             Prereleases::Recent => !self.has_any_foreign_words(),
             Prereleases::Established => true,
         }
     }
 
-    /// Whether the release has code of other commits than its nearest one. An old file can take a fix back.
+    /// Returns whether the release has changed code that comes from other commits than its closest commit.
+    ///
+    /// This is a risk because an old version of a file can revert a security fix.
     fn mixes_commits(&self) -> bool {
         let tree = self.evidence.tree;
         let code = self.evidence.published.members.iter().filter(|member| member.is_code() && !self.nearest.has(member));

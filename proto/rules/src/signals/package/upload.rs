@@ -1,4 +1,6 @@
-//! Compares the traits of an upload, which a package without a repository has too. SPEC track-record: The upload.
+//! Compares the properties of an upload that need no repository, such as install scripts and dependencies.
+//!
+//! SPEC track-record: The upload.
 
 use quorate_proto::account::Effect;
 use quorate_proto::track_record::{Departure, DepartureKind, Weight};
@@ -26,7 +28,9 @@ impl<'a> ReleaseComparison<'a> {
         found
     }
 
-    /// The dependencies that the nearest release lacks, each with the weight that it has if its name is young.
+    /// Returns the dependencies that the nearest release lacks.
+    ///
+    /// Each comes with the weight that its signal gets if the dependency turns out to be a recently registered package.
     pub(crate) fn new_dependencies(&self) -> Vec<(&'a Field, Weight)> {
         let is_new = |(_, field): &(_, &Field)| field.effect == Effect::Dependency && !self.nearest.installs(field);
         let mut found: Vec<_> =
@@ -36,7 +40,7 @@ impl<'a> ReleaseComparison<'a> {
         found
     }
 
-    /// What runs at installation or start-up, and did not in the nearest release.
+    /// Returns a signal for each script or file that runs at installation or start-up, and that the nearest release did not have.
     fn new_hooks(&self) -> Vec<Departure> {
         let hook = |effect, subject: &str, is_committed: bool| {
             let kind = if effect == Effect::StartupFile { DepartureKind::StartupFile } else { DepartureKind::InstallScript };
@@ -73,7 +77,9 @@ impl<'a> ReleaseComparison<'a> {
         self.habits.capabilities.difference(&usual.capabilities).filter_map(departure).collect()
     }
 
-    /// The changes of form that keep a node from rebuilding the file.
+    /// Returns signals for changes that keep a node from rebuilding the package.
+    ///
+    /// These are a first platform-specific package, first machine code, and a build tool whose version is no longer stated.
     fn of_form(&self, usual: &Habits) -> Vec<Departure> {
         let begins_to_compile = self.backing == Backing::Commit && self.changes.is_some_and(SourceChanges::begins_to_compile);
         let mut found = Vec::new();
@@ -85,14 +91,14 @@ impl<'a> ReleaseComparison<'a> {
             let is_generated = self.is_newly_generated(member);
             found.push(Departure::new(weight(self.is_backed(is_generated)), DepartureKind::MachineCode).about(&member.path));
         }
-        // Without a source, no tool would be used.
+        // The tool's version is needed only for a rebuild, so its absence matters only if there is a source to build.
         for tool in usual.tools.difference(&self.habits.tools).filter(|_| self.changes.is_some() && self.has_changed_code()) {
             found.push(Departure::new(weight(self.has_changed_build()), DepartureKind::UnnamedTool).about(tool));
         }
         found
     }
 
-    /// Whether the commit shows that its build writes a file of a kind that the previous release did not have.
+    /// Returns whether the commit shows that its build generates this file, although the previous release had no file of this kind.
     fn is_newly_generated(&self, member: &PackageFile) -> bool {
         let known = self.changes.map(|changes| Known::SourceChanges { counterpart: Counterpart::None, changes });
         known.is_some_and(|known| self.evidence.could_be_generated(member, known) == Generated::Newly)
@@ -102,14 +108,15 @@ impl<'a> ReleaseComparison<'a> {
         self.evidence.published.members.iter().flat_map(|member| member.fields().iter().map(move |field| (member, field)))
     }
 
-    /// Whether the repository has a field, or its release tools write such fields.
+    /// Returns whether the source declares this manifest field, or the field is a dependency that the package's release tools usually
+    /// write.
     fn is_declared(&self, member: &PackageFile, field: &Field) -> bool {
         let open = self.origins.open.iter().find(|open| open.change.member == member.packed.name && open.is_about(field));
         let is_of_source = self.evidence.packer.declares(&self.evidence.tree.manifests, field) != Declared::No;
         self.is_backed(is_of_source || open.is_some_and(|open| open.is_generated && field.effect == Effect::Dependency))
     }
 
-    /// Whether something that a commit may have takes more than a registry token.
+    /// Returns whether a change needed more than a registry token: a rebuild reproduced it, or the release's commit contains it.
     fn is_backed(&self, is_of_commit: bool) -> bool {
         self.backing == Backing::Rebuild || (self.backing == Backing::Commit && is_of_commit)
     }
