@@ -3,7 +3,7 @@
   name: quorate audit
   description: Checks whether the packages of changed lock files match their source
   entry: deploy/pre-commit/audit
-  # The script runs the installed programs: pre-commit's own installation of Rust programs does not find one in a workspace.
+  # The script runs the installed `quorate`: pre-commit's own installation of Rust programs does not find one in a workspace.
   language: script
   require_serial: true
   files: >-

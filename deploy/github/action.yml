@@ -4,7 +4,7 @@ description: Checks whether the packages of your lock files match their source
 
 inputs:
   policy:
-    description: Your policy, a file of your repository. With it, the verdicts of its operators count. Without it, the runner checks what has changed
+    description: Your policy, a file of your repository. With it, the verdicts of its operators count. Without it, `quorate scan` checks what has changed
     default: ""
   server:
     description: Address of the coordinator, for a policy. Not needed with a pack
@@ -16,7 +16,7 @@ inputs:
     description: Format of the report, which is written to `quorate-audit.FORMAT`. `sarif` is also uploaded to code scanning. Without this input, SARIF is only written
     default: ""
   arguments:
-    description: Lock files and other options of the audit, such as `--no-build` or `--min-age 14d`. No spaces within one
+    description: Lock files and options for `quorate scan`, or for `quorate audit` with a policy, such as `--no-build` or `--min-age 14d`. No spaces within one
     default: ""
   token:
     description: Token with which git reads the repositories of packages, and the base of the change
@@ -25,7 +25,7 @@ inputs:
     description: Address of Quorate's wheel. Without it, the program comes from the machine, from this revision's release, or is compiled
     default: ""
   binary:
-    description: Address of the released `quorate`, in place of the wheel. It is enough with a policy
+    description: Address of the released `quorate`, in place of the wheel. Only rebuilds also need `quorate-node`
     default: ""
   sha256:
     description: SHA-256 of the wheel, or of the binary
@@ -53,8 +53,10 @@ runs:
         SHA256: ${{ inputs.sha256 }}
         ACTION_REPOSITORY: ${{ github.action_repository }}
         ACTION_REF: ${{ github.action_ref }}
-        PROGRAM: ${{ steps.plan.outputs.program }}
-      run: '"$GITHUB_ACTION_PATH/setup/programs" find "$PROGRAM"'
+        PROGRAMS: ${{ steps.plan.outputs.programs }}
+      run: |
+        # shellcheck disable=SC2086 # There can be two programs.
+        "$GITHUB_ACTION_PATH/setup/programs" find $PROGRAMS
 
     - name: Restore the compiled programs
       id: compiled
@@ -68,8 +70,10 @@ runs:
       if: steps.find.outputs.key && steps.compiled.outputs.cache-hit != 'true'
       shell: bash
       env:
-        PROGRAM: ${{ steps.plan.outputs.program }}
-      run: '"$GITHUB_ACTION_PATH/setup/programs" compile "$PROGRAM"'
+        PROGRAMS: ${{ steps.plan.outputs.programs }}
+      run: |
+        # shellcheck disable=SC2086 # There can be two programs.
+        "$GITHUB_ACTION_PATH/setup/programs" compile $PROGRAMS
 
     - name: Keep the compiled programs
       if: steps.find.outputs.key && steps.compiled.outputs.cache-hit != 'true'
@@ -99,7 +103,7 @@ runs:
 
     - name: Restore downloads and repositories
       id: restored
-      if: steps.plan.outputs.program == 'quorate-node'
+      if: steps.plan.outputs.command == 'scan'
       uses: actions/cache/restore@v5
       with:
         path: ${{ runner.temp }}/quorate/cache
@@ -111,7 +115,7 @@ runs:
       id: audit
       shell: bash
       env:
-        PROGRAM: ${{ steps.plan.outputs.program }}
+        COMMAND: ${{ steps.plan.outputs.command }}
         POLICY: ${{ inputs.policy }}
         SERVER: ${{ inputs.server }}
         BASELINE: ${{ inputs.baseline }}
@@ -124,7 +128,7 @@ runs:
 
     - name: Measure the cache
       id: measured
-      if: ${{ !cancelled() && steps.plan.outputs.program == 'quorate-node' }}
+      if: ${{ !cancelled() && steps.plan.outputs.command == 'scan' }}
       shell: bash
       env:
         PREFIX: quorate-cache-${{ runner.arch }}-

@@ -3,7 +3,7 @@
 spec:
   inputs:
     policy:
-      description: Your policy, a file of your repository. With it, the verdicts of its operators count. Without it, the job checks what has changed
+      description: Your policy, a file of your repository. With it, the verdicts of its operators count. Without it, `quorate scan` checks what has changed
       default: ""
     server:
       description: Address of the coordinator, for a policy. Not needed with a pack
@@ -15,19 +15,19 @@ spec:
       description: Format of the report, which is kept as `quorate-audit.FORMAT`. `junit` is also shown in merge requests
       default: junit
     arguments:
-      description: Lock files and other options of the audit, such as `--no-build` or `--min-age 14d`. No spaces within one
+      description: Lock files and options for `quorate scan`, or for `quorate audit` with a policy, such as `--no-build` or `--min-age 14d`. No spaces within one
       default: ""
     wheel:
-      description: Address of Quorate's wheel. Not needed with `binary` or `source`, or if the image has the program
+      description: Address of Quorate's wheel. Not needed with `binary` or `source`, or if the image has `quorate`
       default: ""
     binary:
-      description: Address of the released `quorate`, in place of the wheel. It is enough with a policy
+      description: Address of the released `quorate`, in place of the wheel. Only rebuilds also need `quorate-node`
       default: ""
     sha256:
       description: SHA-256 of the wheel, or of the binary
       default: ""
     image:
-      description: Image with git, and with the program, or curl and unzip to fetch it, or cargo to build it
+      description: Image with git, and with `quorate`, or curl and unzip to fetch it, or cargo to build it
       default: rust:1
     source:
       description: Where cargo finds Quorate, such as `--git https://forge.example/quorate --rev COMMIT`, in place of the wheel
@@ -47,16 +47,18 @@ quorate-audit:
     QUORATE_AUDIT_SOURCE: $[[ inputs.source ]]
   script:
     - |
-      # Choose the audit. A policy without its server must fail, so either input chooses `quorate`.
-      program=quorate-node crate=quorate-node
-      if [ -n "$QUORATE_POLICY$QUORATE_SERVER" ]; then program=quorate crate=quorate-client; fi
+      # Choose the command. A policy without its server must fail, so either input chooses `quorate audit`.
+      subcommand=scan
+      if [ -n "$QUORATE_POLICY$QUORATE_SERVER" ]; then subcommand=audit; fi
+      # GitLab also sets the variable of an input that was not given, and `quorate` rejects an empty file name.
+      [ -n "$QUORATE_POLICY" ] || unset QUORATE_POLICY
       given() { printf ' %s ' "$QUORATE_AUDIT_ARGUMENTS" | tr '\n=' '  ' | grep -qF " $1 "; }
       scratch=$(mktemp -d)
       # The cache must be in the project's folder, where the audit would find the lock files in it.
       mkdir -p .quorate
       echo '*' >.quorate/.gitignore
     - |
-      # Get the program.
+      # Get `quorate`.
       download() {
         curl --fail --silent --show-error --location --retry 3 --output "$scratch/download" "$1"
         echo "${QUORATE_AUDIT_SHA256:?set the input sha256}  $scratch/download" | sha256sum -c
@@ -73,11 +75,12 @@ quorate-audit:
         # Status 11 says that the wheel has no such file.
         unzip -q -j "$scratch/download" '*/registries.toml' -d "$scratch/share/quorate" 2>/dev/null || [ $? -eq 11 ]
       fi
-      if ! command -v $program; then
+      compile() {
         # shellcheck disable=SC2086 # The source is several words.
-        cargo install --locked --root .quorate ${QUORATE_AUDIT_SOURCE:?include the template of a release, or set the input wheel or source} $crate
+        cargo install --locked --root .quorate ${QUORATE_AUDIT_SOURCE:?$1 is not installed: include the template of a release, or set the input wheel or source} "$2"
         export PATH="$PATH:$PWD/.quorate/bin"
-      fi
+      }
+      command -v quorate || compile quorate quorate-client
     - |
       # Find the base of the change. Compared with the push before it, a branch would pass with the package that failed then.
       base=${CI_MERGE_REQUEST_TARGET_BRANCH_SHA:-${CI_MERGE_REQUEST_DIFF_BASE_SHA:-}}
@@ -91,7 +94,7 @@ quorate-audit:
         git fetch --quiet --no-tags --no-recurse-submodules ${depth:+"$depth"} origin "$base" && git rev-parse 'FETCH_HEAD^{commit}'
       }
       set -- --report "$QUORATE_AUDIT_FORMAT=quorate-audit.$QUORATE_AUDIT_FORMAT"
-      if [ $program = quorate-node ] && ! given --since; then
+      if [ $subcommand = scan ] && ! given --since; then
         if [ -n "$base" ] && commit=$(fetch_base); then
           set -- "$@" --since "$commit"
         else
@@ -99,9 +102,14 @@ quorate-audit:
         fi
       fi
     - |
-      # Prepare an audit without a network of operators. Its folder has private keys, so it is outside the cache.
-      if [ $program = quorate-node ]; then
+      # Prepare the scan.
+      if [ $subcommand = scan ]; then
+        if ! quorate scan --help >/dev/null 2>&1; then
+          echo "$(command -v quorate) is too old to have 'quorate scan'. Install a newer quorate, or set the inputs wheel and sha256 to a newer release."
+          exit 2
+        fi
         set -- "$@" --report markdown=quorate-audit.md
+        # This directory holds the private keys that sign rebuild results, so it is outside the cache.
         given --dir || set -- "$@" --dir "$scratch/data"
         export QUORATE_CACHE_DIR="${QUORATE_CACHE_DIR:-$PWD/.quorate/cache}"
         # Above 2 GiB, only the memory of earlier releases stays.
@@ -109,17 +117,25 @@ quorate-audit:
           chmod -R u+w .quorate/cache
           find .quorate/cache -mindepth 1 -maxdepth 1 ! -name 'memory-*' -exec rm -r {} +
         fi
-        if given --no-build || quorate-node doctor >/dev/null 2>&1; then
-          given --allow-unverified || set -- "$@" --allow-unverified
+      fi
+    - |
+      # Rebuild if the job has a sandbox. `quorate-node` takes long to compile, so it is only compiled if bubblewrap starts.
+      if [ $subcommand = scan ] && ! given --no-build; then
+        if [ -n "$QUORATE_AUDIT_SOURCE" ] && ! command -v quorate-node && bwrap --unshare-user --ro-bind / / true; then
+          compile quorate-node quorate-node
+        fi
+        if given --rebuild; then
+          echo "The arguments have --rebuild, so this job needs quorate-node and a sandbox."
+        elif quorate-node doctor >/dev/null 2>&1; then
+          set -- "$@" --rebuild
         else
-          echo "This job cannot build in a sandbox, so the audit runs with --no-build: no package is rebuilt. 'quorate-node doctor' says why."
-          set -- "$@" --no-build
+          echo "No package is rebuilt, because this job lacks quorate-node or a sandbox. 'quorate-node doctor' checks the sandbox."
         fi
       fi
     - |
       # shellcheck disable=SC2086 # The arguments are several words.
-      $program audit $QUORATE_AUDIT_ARGUMENTS ${QUORATE_AUDIT_BASELINE:+--baseline "$QUORATE_AUDIT_BASELINE"} "$@"
-  # It has downloads, repositories, and the program if cargo built it.
+      quorate $subcommand $QUORATE_AUDIT_ARGUMENTS ${QUORATE_AUDIT_BASELINE:+--baseline "$QUORATE_AUDIT_BASELINE"} "$@"
+  # It has downloads, repositories, and the programs if cargo built them.
   cache:
     key: quorate
     paths: [.quorate]

@@ -1,4 +1,4 @@
-//! The GitHub action, the GitLab template and the pre-commit hook without any input: the files in `deploy/`, with the real program.
+//! The GitHub action, the GitLab template and the pre-commit hook without any input: the files in `deploy/`, with the real programs.
 
 mod action;
 mod gitlab;
@@ -6,9 +6,10 @@ mod hook;
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use quorate_tests::ci::Runner;
+use quorate_tests::programs::program;
 
 use super::history::{PURE, ago, committed, source, wheel};
 use super::index::{Answer, Index};
@@ -21,6 +22,10 @@ const ABSENT: &str = "absent==1.0\n";
 const INJECTED: &str = "print('not reviewed')\n";
 /// Saves the seconds of `quorate-node doctor` in tests that are not about the sandbox.
 const NO_BUILD: &[(&str, &str)] = &[("arguments", "--no-build")];
+/// Options of `quorate-node audit` that a job may pass whether or not it rebuilds.
+const AUDIT_OPTIONS: &str = "--allow-unverified --again --machine-toolchains --jobs 1 --dir ../data requirements.txt";
+/// A `quorate` from before `scan` existed.
+const WITHOUT_SCAN: &str = "[ \"$1\" != scan ] || exit 2";
 /// What a push event names as the earlier commit of a new branch.
 const NO_COMMIT: &str = "0000000000000000000000000000000000000000";
 
@@ -52,9 +57,14 @@ impl Team {
             team.index.url(),
             team.folder.path().display()
         );
-        let (node, token) = (env!("CARGO_BIN_EXE_quorate-node"), team.path("token"));
-        let record = format!("printf %s \"$GITHUB_TOKEN\" >{}", token.display());
-        team.program("quorate-node", &format!("[ \"$1\" != audit ] || {{ {record}; set -- \"$@\" {places}; }}\nexec {node} \"$@\""));
+        let node = env!("CARGO_BIN_EXE_quorate-node");
+        let quorate = program(Path::new(node).parent().unwrap(), "quorate");
+        let record = format!("printf %s \"$GITHUB_TOKEN\" >{}", team.path("token").display());
+        team.program(
+            "quorate",
+            &format!("[ \"$1\" != scan ] || {{ {record}; set -- \"$@\" {places}; }}\nexec {} \"$@\"", quorate.display()),
+        );
+        team.program("quorate-node", &format!("exec {node} \"$@\""));
         team.program("bwrap", "echo 'bwrap: setting up uid map: Permission denied' >&2; exit 1");
         team
     }
@@ -67,6 +77,11 @@ impl Team {
         let path = self.path("bin").join(name);
         fs::write(&path, format!("#!/bin/sh\n{lines}\n")).unwrap();
         fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
+    }
+
+    /// Removes a program from the machine. Without the broken `bwrap`, jobs find the real one and have a sandbox.
+    fn remove(&self, name: &str) {
+        fs::remove_file(self.path("bin").join(name)).unwrap();
     }
 
     /// Commits another pin of `demo` to a branch, which is made from `main` if it is new. Returns the commit.
@@ -92,7 +107,7 @@ impl Team {
     }
 
     /// Whether a folder has a private key, at any depth.
-    fn has_key(folder: &std::path::Path) -> bool {
+    fn has_key(folder: &Path) -> bool {
         let mut paths = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
         paths.any(|path| if path.is_dir() { Self::has_key(&path) } else { path.extension().is_some_and(|ending| ending == "key") })
     }

@@ -6,7 +6,7 @@ use std::path::Path;
 use quorate_tests::ci::{Job, Runner, Used, Values};
 
 use super::super::release::git;
-use super::{HIJACKED, HONEST, INJECTED, NO_BUILD, NO_COMMIT, Team};
+use super::{AUDIT_OPTIONS, HIJACKED, HONEST, INJECTED, NO_BUILD, NO_COMMIT, Team, WITHOUT_SCAN};
 
 const ACTION: &str = "deploy/github";
 const SAVE: &str = "actions/cache/save";
@@ -31,7 +31,7 @@ fn push(team: &Team, branch: &str, before: &str) -> Job {
 async fn a_pull_request_is_judged_without_a_sandbox_and_the_action_says_so() {
     let team = Team::new().await;
     let job = pull_request(&team, HONEST).action(ACTION, &[]);
-    assert!(job.code == 0 && job.log.contains("::warning::The audit runs with --no-build"), "{}", job.log);
+    assert!(job.code == 0 && job.log.contains("::warning::No package is rebuilt"), "{}", job.log);
     assert!(job.summary.contains("no package was rebuilt") && job.summary.contains("demo"), "{}", job.summary);
     assert_eq!(fs::read_to_string(team.path("token")).unwrap(), "the job's token");
     assert_eq!(git(&team.path("checkout"), &["rev-parse", "--is-shallow-repository"]), "true");
@@ -51,7 +51,7 @@ async fn only_a_runner_of_github_is_prepared_and_then_it_rebuilds() {
     team.program("sudo", &format!("case $* in *install*bubblewrap*) rm {} ;; esac", team.path("bin/bwrap").display()));
     let runner = pull_request(&team, HONEST).context("runner.environment", "self-hosted");
     let job = runner.action(ACTION, &[]);
-    assert!(job.code == 0 && job.summary.contains("no package was rebuilt") && job.log.contains("missing  bubblewrap"), "{job:?}");
+    assert!(job.code == 0 && job.summary.contains("no package was rebuilt") && job.log.contains("bwrap: setting up uid map"), "{job:?}");
     let runner = runner.context("runner.environment", "github-hosted");
     let job = runner.action(ACTION, NO_BUILD);
     assert!(job.code == 0 && !job.log.contains("::warning::") && team.path("bin/bwrap").exists(), "{}", job.log);
@@ -59,6 +59,42 @@ async fn only_a_runner_of_github_is_prepared_and_then_it_rebuilds() {
     assert!(job.code == 0 && job.log.contains("rebuilt from git (1)") && !job.log.contains("::warning::"), "{}", job.log);
     let cache = Path::new(&job.uses_of(SAVE)[0]["path"]);
     assert!(Team::has_key(&runner.temporary()) && !Team::has_key(cache) && fs::read_dir(cache).unwrap().count() > 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn quorate_alone_is_enough_unless_the_action_rebuilds() {
+    let team = Team::new().await;
+    team.remove("quorate-node");
+    let runner = pull_request(&team, HIJACKED);
+    let without_sandbox = runner.action(ACTION, &[]);
+    team.remove("bwrap");
+    for job in [without_sandbox, runner.action(ACTION, NO_BUILD)] {
+        assert!(job.code == 1 && job.summary.contains(INJECTED) && !job.log.contains("is compiled"), "{job:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_quorate_without_scan_is_named_as_too_old() {
+    let team = Team::new().await;
+    team.program("quorate", WITHOUT_SCAN);
+    let job = pull_request(&team, HONEST).action(ACTION, NO_BUILD);
+    assert!(job.code == 2 && job.log.contains("bin/quorate is too old") && job.log.contains("Install a newer quorate"), "{}", job.log);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn arguments_may_have_the_options_of_quorate_node_audit() {
+    let team = Team::new().await;
+    let runner = pull_request(&team, HONEST);
+    let run = |more: &str| runner.action(ACTION, &[("arguments", &format!("{AUDIT_OPTIONS} {more}"))]);
+    for job in [run(""), run("--no-build")] {
+        assert!(job.code == 0 && job.summary.contains("demo") && !job.log.contains("rebuilt from git"), "{job:?}");
+    }
+    team.remove("bwrap");
+    let job = run("--results signed.results");
+    assert!(job.code == 0 && job.log.contains("rebuilt from git (1)"), "{}", job.log);
+    assert!(team.path("checkout/signed.results").exists() && Team::has_key(&team.path("data")));
+    let job = run("--rebuild");
+    assert!(job.code == 0 && job.log.contains("Signed results"), "{}", job.log);
 }
 
 #[tokio::test(flavor = "multi_thread")]

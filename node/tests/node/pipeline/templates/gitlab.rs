@@ -4,10 +4,15 @@ use std::fs;
 
 use quorate_tests::ci::{Job, Runner};
 
-use super::{HIJACKED, HONEST, INJECTED, NO_BUILD, NO_COMMIT, Team};
+use super::{AUDIT_OPTIONS, HIJACKED, HONEST, INJECTED, NO_BUILD, NO_COMMIT, Team, WITHOUT_SCAN};
 
 fn run(runner: &Runner<'_>, inputs: &[(&str, &str)]) -> Job {
     runner.gitlab("deploy/gitlab/audit.yml", "quorate-audit", inputs)
+}
+
+fn merge_request(team: &Team, pin: &str) -> Runner<'static> {
+    team.push("change", pin);
+    team.runner("change").variable("CI_MERGE_REQUEST_DIFF_BASE_SHA", &team.first)
 }
 
 fn push(team: &Team, branch: &str, before: &str) -> Job {
@@ -18,25 +23,78 @@ fn push(team: &Team, branch: &str, before: &str) -> Job {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_merge_request_is_judged_with_or_without_a_sandbox() {
     let team = Team::new().await;
-    let merge_request = |pin| {
-        team.push("change", pin);
-        team.runner("change").variable("CI_MERGE_REQUEST_DIFF_BASE_SHA", &team.first)
-    };
-    let job = run(&merge_request(HIJACKED), &[]);
-    assert!(job.code == 1 && job.log.contains("the audit runs with --no-build"), "{}", job.log);
+    let job = run(&merge_request(&team, HIJACKED), &[]);
+    assert!(job.code == 1 && job.log.contains("No package is rebuilt"), "{}", job.log);
     let read = |name| fs::read_to_string(team.path("checkout").join(name)).unwrap();
     assert!(read("quorate-audit.md").contains(INJECTED) && read("quorate-audit.junit").contains("<failure"));
 
-    let runner = merge_request(HONEST);
+    let runner = merge_request(&team, HONEST);
     let cache = team.path("checkout/.quorate/cache");
     fs::create_dir_all(&cache).unwrap();
     fs::write(cache.join("requirements.txt"), HIJACKED).unwrap();
     let job = run(&runner, NO_BUILD);
     assert_eq!(job.code, 0, "the cache is not a part of the project: {}", job.log);
-    fs::remove_file(team.path("bin/bwrap")).unwrap();
+    team.remove("bwrap");
     let job = run(&runner, &[]);
     assert!(job.code == 0 && job.log.contains("rebuilt from git (1)"), "{}", job.log);
     assert!(Team::has_key(&runner.temporary()) && !Team::has_key(&team.path("checkout")));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn quorate_alone_is_enough_and_the_job_says_that_it_does_not_rebuild() {
+    let team = Team::new().await;
+    team.remove("quorate-node");
+    team.remove("bwrap");
+    let job = run(&merge_request(&team, HIJACKED), &[]);
+    assert!(job.code == 1 && job.log.contains("No package is rebuilt"), "{}", job.log);
+    assert!(fs::read_to_string(team.path("checkout/quorate-audit.md")).unwrap().contains(INJECTED));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn quorate_node_is_only_compiled_for_a_job_that_can_rebuild() {
+    let team = Team::new().await;
+    team.remove("quorate-node");
+    team.remove("quorate");
+    // This cargo names the crate, which is its last argument, and installs a `quorate` that does nothing.
+    team.program("cargo", "for crate; do :; done; echo \"compiled $crate\"; mkdir -p .quorate/bin; ln -sf /bin/true .quorate/bin/quorate");
+    let runner = team.runner("main");
+    let compiled = |arguments: &str| {
+        let job = run(&runner, &[("source", "--path quorate"), ("arguments", arguments)]);
+        assert_eq!(job.code, 0, "{}", job.log);
+        job.log.lines().filter_map(|line| line.strip_prefix("compiled ")).collect::<Vec<_>>().join(" ")
+    };
+    assert_eq!(compiled(""), "quorate-client");
+    team.remove("bwrap");
+    assert_eq!(compiled("--no-build"), "quorate-client");
+    assert_eq!(compiled(""), "quorate-client quorate-node");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_image_without_quorate_scan_is_told_what_to_install() {
+    let team = Team::new().await;
+    let runner = team.runner("main");
+    team.program("quorate", WITHOUT_SCAN);
+    let job = run(&runner, &[]);
+    assert!(job.code == 2 && job.log.contains("Install a newer quorate"), "{}", job.log);
+    team.remove("quorate");
+    let job = run(&runner, &[]);
+    assert!(job.code != 0 && job.log.contains("quorate is not installed: include the template of a release"), "{}", job.log);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn arguments_may_have_the_options_of_quorate_node_audit() {
+    let team = Team::new().await;
+    let runner = merge_request(&team, HONEST);
+    let run_with = |more: &str| run(&runner, &[("arguments", &format!("{AUDIT_OPTIONS} {more}"))]);
+    for job in [run_with(""), run_with("--no-build")] {
+        assert!(job.code == 0 && !job.log.contains("rebuilt from git"), "{}", job.log);
+    }
+    team.remove("bwrap");
+    let job = run_with("--results signed.results");
+    assert!(job.code == 0 && job.log.contains("rebuilt from git (1)"), "{}", job.log);
+    assert!(team.path("checkout/signed.results").exists() && Team::has_key(&team.path("data")));
+    let job = run_with("--rebuild");
+    assert!(job.code == 0 && job.log.contains("Signed results"), "{}", job.log);
 }
 
 #[tokio::test(flavor = "multi_thread")]

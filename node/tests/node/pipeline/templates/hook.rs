@@ -6,7 +6,7 @@ use std::process::Command;
 
 use super::super::history::committed;
 use super::super::release::{git, head};
-use super::{ABSENT, HIJACKED, HONEST, Team};
+use super::{ABSENT, AUDIT_OPTIONS, HIJACKED, HONEST, Team, WITHOUT_SCAN};
 
 /// A file of each name that the audit reads.
 const LOCK_FILES: &str = "Cargo.lock uv.lock poetry.lock pdm.lock Pipfile.lock pylock.dev.toml tool.py.lock requirements.txt \
@@ -39,6 +39,38 @@ fn shell(team: &Team, line: &str) -> (bool, String) {
     (output.status.success(), String::from_utf8(output.stdout).unwrap())
 }
 
+/// Runs the hook's script as pre-commit does, in a project that pins `pins`.
+fn run_script(team: &Team, pins: &str, arguments: &str) -> (bool, String) {
+    let project = team.path("project");
+    fs::create_dir_all(&project).unwrap();
+    git(&project, &["init", "--quiet"]);
+    fs::write(project.join("requirements.txt"), pins).unwrap();
+    shell(team, &format!("'{}/../deploy/pre-commit/audit' {arguments}", env!("CARGO_MANIFEST_DIR")))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_hook_needs_only_quorate_and_takes_the_options_of_quorate_node_audit() {
+    let team = Team::new().await;
+    team.remove("quorate-node");
+    for arguments in ["", "requirements.txt", &format!("--no-build {AUDIT_OPTIONS}")] {
+        let (passed, said) = run_script(&team, HONEST, arguments);
+        assert!(passed, "{said}");
+        let (passed, said) = run_script(&team, HIJACKED, arguments);
+        assert!(!passed && said.contains("BLOCKED  pkg:pypi/demo@1.3"), "{said}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_machine_without_quorate_scan_is_told_what_to_install() {
+    let team = Team::new().await;
+    team.program("quorate", WITHOUT_SCAN);
+    let (passed, said) = run_script(&team, HONEST, "requirements.txt");
+    assert!(!passed && said.contains("Install a newer quorate"), "{said}");
+    team.remove("quorate");
+    let (passed, said) = run_script(&team, HONEST, "requirements.txt");
+    assert!(!passed && said.contains("needs the program quorate"), "{said}");
+}
+
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "foreign: pre-commit"]
 async fn a_commit_with_a_hijacked_release_is_refused() {
@@ -67,7 +99,7 @@ async fn a_commit_with_a_hijacked_release_is_refused() {
 async fn the_hook_gets_each_kind_of_lock_file_and_no_other_file() {
     let team = Team::new().await;
     install(&team);
-    team.program("quorate-node", &format!("printf '%s\\n' \"$@\" >{}", team.path("arguments").display()));
+    team.program("quorate", &format!("printf '%s\\n' \"$@\" >{}", team.path("arguments").display()));
     let mut expected: Vec<_> = LOCK_FILES.split(' ').collect();
     assert!(expected.iter().all(|name| quorate_projects::is_dependency_file(Path::new(name))));
     let files: Vec<_> = expected.iter().chain(&["README.txt", "package.json", "pom.xml"]).map(|name| (name, "")).collect();
@@ -75,7 +107,7 @@ async fn the_hook_gets_each_kind_of_lock_file_and_no_other_file() {
     committed(&team.path("project"), &files, 1);
     assert!(shell(&team, "pre-commit run --all-files").0);
     let arguments = fs::read_to_string(team.path("arguments")).unwrap();
-    let mut passed: Vec<_> = arguments.strip_prefix("audit\n--no-build\n").unwrap().lines().collect();
+    let mut passed: Vec<_> = arguments.strip_prefix("scan\n").unwrap().lines().collect();
     passed.sort_unstable();
     expected.sort_unstable();
     assert_eq!(passed, expected);
