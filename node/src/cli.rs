@@ -195,10 +195,13 @@ fn start_logging(command: &Command) {
     tracing_subscriber::fmt().with_env_filter(filter).with_writer(io::stderr).with_ansi(io::stderr().is_terminal()).init();
 }
 
-/// Applies the directives for `quorate_node` to the engine too. Those that name `quorate_engine` come last, and so they win.
+/// Applies the directives for `quorate_node` to the engine too, and those for either of them to the source comparison.
+///
+/// Directives that name a crate itself come last, and so they win.
 fn with_engine(filter: &str) -> String {
     let engine = filter.replace("quorate_node", "quorate_engine").replace("::workshop", "::build_dir").replace("::ladder", "::fallback");
-    format!("{engine},{filter}")
+    let comparison = engine.replace("quorate_engine::resolve", "quorate_inspect").replace("quorate_engine", "quorate_inspect");
+    format!("{comparison},{engine},{filter}")
 }
 
 /// Replaces control characters. Strangers wrote some of the text in errors, and it could send commands to the terminal.

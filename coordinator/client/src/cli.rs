@@ -60,25 +60,29 @@ pub(crate) struct Cli {
 }
 
 impl Cli {
-    /// Parses the command line. For an error it is parsed again without the environment: clap would list the options that
-    /// the environment provides as if they were missing.
+    /// Parses the command line.
+    ///
+    /// After an error it is parsed again without the environment, because clap would list the options that the environment provides as
+    /// if they were missing. A scan continues with that result: it reads `QUORATE_POLICY` itself, and accepts an empty value.
     pub(crate) fn read() -> Self {
-        with_groups(Self::command()).try_get_matches().and_then(|matches| Self::from_arg_matches(&matches)?.checked()).unwrap_or_else(
-            |error| {
-                // `--help` and `--version` come here as well.
-                if !error.use_stderr() {
-                    error.exit();
-                }
-                let without = |command: clap::Command, option| command.mut_arg(option, |argument| argument.env(None::<&'static str>));
-                let command = ["policy", "server"].into_iter().fold(Self::command(), without);
-                with_groups(command).try_get_matches().err().unwrap_or(error).exit()
-            },
-        )
+        let parse = |command| with_groups(command).try_get_matches().and_then(|matches| Self::from_arg_matches(&matches)?.checked());
+        parse(Self::command()).unwrap_or_else(|error| match parse(Self::without_environment()) {
+            // `--help` and `--version` come here as well.
+            _ if !error.use_stderr() => error.exit(),
+            Ok(cli) if matches!(cli.command, Command::Scan(_)) => cli,
+            Ok(_) => error.exit(),
+            Err(clearer) => clearer.exit(),
+        })
+    }
+
+    fn without_environment() -> clap::Command {
+        let without = |command: clap::Command, option| command.mut_arg(option, |argument| argument.env(None::<&'static str>));
+        ["policy", "server"].into_iter().fold(Self::command(), without)
     }
 
     /// The definition of `quorate scan`, and what the user has typed for it. Call this only if that is the command.
     pub(crate) fn typed_scan() -> (clap::Command, clap::ArgMatches) {
-        let program = Self::command();
+        let program = Self::without_environment();
         let scan = program.find_subcommand("scan").expect("scan is a command").clone();
         let (_, typed) = program.get_matches().remove_subcommand().expect("the command line was already parsed");
         (scan, typed)

@@ -76,11 +76,7 @@ async fn dispatch(setup: &Setup<'_>) -> anyhow::Result<Answer> {
     let (cli, paint) = (setup.cli, paint());
     let format = cli.format.plain();
     match &cli.command {
-        Command::Scan(args) if args.rebuild => {
-            let (command, typed) = Cli::typed_scan();
-            scan::rebuild::hand_over(&command, &typed).map(|replaced| match replaced {})
-        }
-        Command::Scan(args) => Box::pin(scan::run(args, paint)).await,
+        Command::Scan(args) => Box::pin(scan::run(args, Cli::typed_scan(), paint)).await,
         Command::Verify(args) => {
             let (format, (trust, found)) = (format?, setup.find(args).await?);
             Ok(verify::answer(&trust, found, format, paint))

@@ -5,7 +5,6 @@ pub(crate) mod run;
 pub(crate) mod setup;
 
 use std::fmt::Write as _;
-use std::io::IsTerminal as _;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
@@ -18,9 +17,13 @@ use quorate_verify::{Server, Trust};
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 
+use crate::output::logging;
 use crate::input::settings::user_folder;
 use crate::output::answer::Answer;
 use crate::output::exit::Exit;
+
+
+
 
 /// `gate`.
 #[derive(Debug, clap::Args)]
@@ -90,13 +93,7 @@ pub(super) fn start(
     pack: Option<&Path>,
     node: Option<&Path>,
 ) -> anyhow::Result<(PathBuf, Verdicts)> {
-    let filter = tracing_subscriber::EnvFilter::try_from_default_env().unwrap_or_else(|_| "warn,quorate=info".into());
-    tracing_subscriber::fmt()
-        .with_env_filter(filter)
-        .with_writer(std::io::stderr)
-        .with_ansi(std::io::stderr().is_terminal())
-        .with_target(false)
-        .init();
+    logging::start("warn,quorate=info");
     let usual = || Some(user_folder("XDG_CACHE_HOME", ".cache")?.join(name));
     let folder = data.map(Path::to_owned).or_else(usual).context("there is no home folder: pass `--data FOLDER`")?;
     let rules = trust.policy.gate();

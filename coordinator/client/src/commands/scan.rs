@@ -1,16 +1,20 @@
 //! `quorate scan`: compares a project's packages with their source, on this machine. It needs no policy and no server.
 
-pub(crate) mod rebuild;
+mod rebuild;
 
 use std::path::PathBuf;
 
 use quorate_report::text::Paint;
 use quorate_scan::{Invocation, ScanOptions, SourceOptions};
 
+use crate::output::logging;
 use crate::output::answer::Answer;
 use crate::output::exit::Exit;
 use crate::output::format::FormatName;
 use rebuild::RebuildOptions;
+
+
+
 
 /// The first lines of `quorate scan --help`, which must fit on one screen together with the common options.
 const ABOUT: &str = "\
@@ -24,7 +28,7 @@ Examples:
 const EXIT_CODES: &str = "\
 Exit codes:
   0  no findings
-  1  a package is suspect, has an advisory, or does not have its pinned hash
+  1  a package is suspect, has an advisory, lacks its pinned hash, or is younger than --min-age
   2  wrong arguments, or the scan failed
   3  a package is held for review, or could not be checked";
 
@@ -46,7 +50,7 @@ pub(crate) struct Args {
     options: ScanOptions,
     /// Also rebuild the packages in a sandbox (Linux, needs quorate-node)
     #[arg(long)]
-    pub(crate) rebuild: bool,
+    rebuild: bool,
     /// Report format: human, json, sarif, junit, markdown or csv
     #[arg(long, value_enum, default_value = "human", hide_possible_values = true, hide_default_value = true)]
     format: FormatName,
@@ -97,8 +101,15 @@ pub(crate) fn with_help(command: clap::Command) -> clap::Command {
     })
 }
 
-/// Runs the scan, and writes the files of `--report`.
-pub(crate) async fn run(args: &Args, paint: Paint) -> anyhow::Result<Answer> {
+/// Runs the scan, and writes the files of `--report`. `command` is the definition of `quorate scan`, and `typed` what the user gave it.
+pub(crate) async fn run(args: &Args, (command, typed): (clap::Command, clap::ArgMatches), paint: Paint) -> anyhow::Result<Answer> {
+    if args.rebuild {
+        return rebuild::hand_over(&command, &typed).map(|replaced| match replaced {});
+    }
+    for option in rebuild::typed_options(&command, &typed) {
+        eprintln!("note: --{option} has no effect without --rebuild");
+    }
+    logging::start("warn,rustls_platform_verifier=off");
     let format = args.format.of_audit()?;
     let invocation =
         Invocation { command: "quorate scan", options: &args.options, sources: &args.sources, policy: args.policy.as_ref(), format };

@@ -369,7 +369,7 @@ mod tests {
     /// this file must always parse to the same value.
     #[test]
     fn a_definition_of_the_first_release_is_still_read() {
-        let file = include_bytes!("../../tests/data/golden/definition.yaml");
+        let file = include_bytes!("../../../../node/tests/data/golden/definition.yaml");
         let change = Override { field: Field::Variable("FROZEN".to_owned()), to: "1".to_owned(), instead_of: None };
         let definition = Definition {
             package: "pkg:pypi/click@8.1.8".parse().unwrap(),

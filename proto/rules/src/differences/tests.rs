@@ -43,12 +43,12 @@ fn weighed(control: [&str; 2], release: [&str; 2], older: Option<&str>) -> [Diff
     let (tree, anomalies) = (CommitFiles::default(), BTreeSet::new());
     let baselines: Vec<_> = earlier.iter().map(|file| Baseline::of(file, &tree, &Bare)).collect();
     let baselines: Vec<_> = baselines.iter().collect();
-    let evidence = Evidence { packaging: &Bare, published: &published, tree: &tree, baselines: &baselines, rebuilt: Some(&rebuilt) };
+    let evidence = Evidence { packer: &Bare, published: &published, tree: &tree, baselines: &baselines, rebuilt: Some(&rebuilt) };
     let control = ControlBuild::of(Rebuild { published: &before, rebuilt: &remade, anomalies: &anomalies }, &published, &Bare);
     let release = Rebuild { published: &published, rebuilt: &rebuilt, anomalies: &anomalies };
     let origins = FileOrigins::of(&evidence);
     [Some(&control), None].map(|control| {
-        Differences { release, evidence: &evidence, origins: &origins, earlier: &earlier, control, lacks_a_step: false, git_history: None }
+        Differences { release, evidence: &evidence, ledger: &origins, earlier: &earlier, control, lacks_a_step: false, git_history: None }
             .weigh()
             .heaviest()
     })
@@ -56,7 +56,7 @@ fn weighed(control: [&str; 2], release: [&str; 2], older: Option<&str>) -> [Diff
 
 #[test]
 fn only_what_is_new_accuses() {
-    use Weight::{Known, New, Packing, Unclear, Unmade};
+    use DifferenceWeight::{Known, New, Packing, Unclear, Unmade};
     let exact = ["old()", "old()"];
     let banner = ["/* built 2024 */ ;old()", "old()"];
     let weekday = ["/* Monday */ ;old()", "old()"];

@@ -189,9 +189,9 @@ fn words(judgement: Judgement) -> String {
         Judgement::Needs(Need::SecondBuild) => "build again".to_owned(),
         Judgement::Needs(Need::TrackRecord { is_verified: true }) => "track as verified".to_owned(),
         Judgement::Needs(Need::TrackRecord { is_verified: false }) => "track".to_owned(),
-        Judgement::Rules(ruling) => match ruling.withheld {
+        Judgement::Rules(ruling) => match ruling.withheld_outcome(String::new) {
             None => format!("`{}`", ruling.signed().name()),
-            Some(withheld) => format!("`{}`, sign `{}`", ruling.signed().name(), withheld.outcome(String::new()).class()),
+            Some(outcome) => format!("`{}`, sign `{}`", ruling.signed().name(), outcome.class()),
         },
     }
 }
@@ -209,7 +209,7 @@ impl Dice {
     }
 
     fn case(seed: u32) -> Case {
-        use Presence::{Absent, Commit, NoRepository, Unsearched};
+        use CommitPresence::{Absent, Commit, NoRepository, Unsearched};
         let mut dice = Self((*Digest::of(&seed.to_be_bytes()).as_bytes()).into_iter());
         let source_status = SourceStatus {
             presence: dice.pick(&[

@@ -235,7 +235,7 @@ mod tests {
             (json!({ "directories": { "bin": "./bin" } }), json!({ "a": "bin/a", "tsc": "bin/a", "b": "b" }), vec!["b", "tsc"]),
         ] {
             packed["name"] = "@scope/demo".into();
-            let mut found: Vec<_> = only_indexed(&Entry { bin, ..Entry::default() }, &packed).into_iter().map(|field| field.name).collect();
+            let mut found: Vec<_> = only_indexed(&json!({ "bin": bin }), &packed).into_iter().map(|field| field.name).collect();
             found.sort();
             assert_eq!(found, expected, "{packed}");
         }

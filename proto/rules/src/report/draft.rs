@@ -48,6 +48,7 @@ impl AccountDraft {
     /// Makes the recorded risk signals consistent with `ruling`.
     ///
     /// If the ruling is not a trust downgrade, for example because it flags the release, the trust downgrade signals are dropped.
+    #[must_use]
     pub fn ruled(mut self, ruling: Ruling) -> Self {
         if let Some(record) = &mut self.track_record {
             record.otherwise = ruling.is_downgraded.then_some(ruling.conclusion);

@@ -35,7 +35,7 @@ pub(super) struct RebuildOptions {
     /// Image in which wheels with this platform tag are built
     #[arg(long, value_name = "TAG=PATH")]
     build_image: Vec<String>,
-    /// Allow pulling pinned build images from here, as PREFIX[=MIRROR]
+    /// Allow pulling pinned build images from here
     #[arg(long, value_name = "PREFIX")]
     build_image_repository: Vec<String>,
     /// Do not search for sources in Debian
@@ -59,7 +59,7 @@ pub(super) struct RebuildOptions {
 }
 
 /// Replaces this process with `quorate-node audit`. `scan` is the definition of the command, and `typed` is what the user gave it.
-pub(crate) fn hand_over(scan: &clap::Command, typed: &clap::ArgMatches) -> anyhow::Result<Infallible> {
+pub(super) fn hand_over(scan: &clap::Command, typed: &clap::ArgMatches) -> anyhow::Result<Infallible> {
     anyhow::ensure!(
         cfg!(target_os = "linux"),
         "--rebuild needs Linux, because packages are built in a Linux sandbox. Scan without --rebuild here, or run it in CI"
@@ -73,6 +73,12 @@ pub(crate) fn hand_over(scan: &clap::Command, typed: &clap::ArgMatches) -> anyho
         ),
         error => Err(anyhow::Error::from(error).context(format!("starting `{PROGRAM}`"))),
     }
+}
+
+/// The names of the [`RebuildOptions`] that the user has typed.
+pub(super) fn typed_options<'a>(scan: &'a clap::Command, typed: &'a clap::ArgMatches) -> impl Iterator<Item = &'a str> {
+    let is_typed = |option: &&clap::Arg| typed.value_source(option.get_id().as_str()) == Some(ValueSource::CommandLine);
+    scan.get_arguments().filter(|option| option.get_help_heading() == Some(HEADING)).filter(is_typed).filter_map(clap::Arg::get_long)
 }
 
 /// Prefers the program beside this one, because that belongs to the same release. Otherwise it is looked up in `PATH`.

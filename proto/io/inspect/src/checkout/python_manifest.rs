@@ -50,15 +50,6 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_tree_without_a_build_system_is_built_by_setuptools() {
-        let manifest = Manifest::parse("", "[metadata]\nname = Demo_X\nversion = attr: demo.v\n", "").unwrap();
-        assert_eq!(manifest.build, BuildSystem::default());
-        assert_eq!((manifest.name.as_deref(), manifest.version), (Some("demo-x"), None));
-        let manifest = Manifest::parse("[build-system]\nrequires=['setuptools']\n", "", "").unwrap();
-        assert_eq!((manifest.build.requires.len(), manifest.build.backend.as_str()), (1, LEGACY));
-    }
-
-    #[test]
     fn a_source_of_another_version_or_package_is_refused() {
         let manifest = Manifest::parse("[project]\nname='demo'\nversion='1.0'\n", "", "").unwrap();
         let check = |name, version: &str| manifest.check(name, &version.parse().unwrap());

@@ -8,11 +8,13 @@ use std::fs::{self, File};
 use std::io::{self, Read};
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::{Component, Path, PathBuf};
-use std::path::{Component, PathBuf};
 
 use tar::{Entry, EntryType};
 
 use crate::tarball::{Limits, UnpackError, reader, walk_tar};
+
+
+
 
 /// The last second of the year 9999, in Unix seconds. Later modification times are treated as invalid and ignored.
 const TIME_MAX: u64 = 253_402_300_799;
@@ -178,7 +180,7 @@ fn below_top(name: &Path) -> Option<PathBuf> {
 mod tests {
     #![expect(clippy::unwrap_used, reason = "tests")]
     use super::*;
-    use crate::tarball::{is_ours, is_source_distribution, xz};
+    use crate::tarball::{is_ours, is_source_distribution, walk};
 
     fn archive(entries: &[(&str, EntryType, &str)]) -> tempfile::TempDir {
         let dir = tempfile::tempdir().unwrap();

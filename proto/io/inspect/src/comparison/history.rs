@@ -18,6 +18,8 @@ use quorate_rules::releases::baseline::Baseline;
 use quorate_rules::releases::{ESTABLISHED, ONE_UPLOAD, OtherRelease, ReleaseList};
 use tokio::sync::OnceCell;
 
+use crate::error::answered;
+use crate::source::ResolveError;
 use super::baselines::CachedBaseline;
 use super::locate::{Located, Rewrite};
 use crate::comparison::contents_of;
@@ -30,8 +32,11 @@ use crate::memory::PreviousRelease;
 use crate::registry::{Artifact, ListedFile};
 use crate::release::release_of;
 use crate::release::{ARTIFACT_BYTES_MAX, Release};
-use crate::source::{Candidate, ResolveError};
+use crate::source::Candidate;
 use moves::Lead;
+
+
+
 
 /// The maximum number of previous releases that a release is compared with.
 const PREDECESSORS: usize = 3;
@@ -378,13 +383,6 @@ pub(super) fn previous_release(
     }
 }
 
-/// Converts a permanent failure to read a repository into `None`. A temporary failure stays an error, so that the caller can retry.
-pub(super) fn answered<T>(answer: Result<T, ResolveError>) -> Result<Option<T>, InspectError> {
-    match answer {
-        Err(error) if error.is_temporary() => Err(error.into()),
-        answer => Ok(answer.ok()),
-    }
-}
 
 /// Returns the parts of a version that make up its major version: `["2"]` for 2.1.0, and `["0", "3"]` for 0.3.1.
 fn major(version: &str) -> Vec<&str> {

@@ -27,6 +27,7 @@ pub struct Coordinates {
 
 impl Coordinates {
     /// Returns the coordinates of the same artifact at `version`.
+    #[must_use]
     pub fn at(&self, version: &str) -> Self {
         Self { version: version.to_owned(), ..self.clone() }
     }

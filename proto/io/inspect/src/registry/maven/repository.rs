@@ -225,7 +225,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let cache = Cache::open(folder.path()).unwrap();
         let repository = Repository { base, http: Http::new().unwrap().keeping(cache.clone(), Reuse::Kept) };
-        let release = Coordinates::of(&"pkg:maven/org.example/demo@1".parse().unwrap()).unwrap();
+        let release = release_of(&"pkg:maven/org.example/demo@1".parse().unwrap()).unwrap();
         assert_eq!(repository.uploaded_at(&release, ".jar").await.unwrap(), Some(Timestamp::from_unix_seconds(1_760_173_200)));
         for content in ["one", "one", "two"] {
             *jar.lock().unwrap() = content;

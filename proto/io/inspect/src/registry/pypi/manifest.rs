@@ -151,3 +151,18 @@ fn cfg_value(text: &str, key: &str) -> Option<String> {
     }
     None
 }
+
+#[cfg(test)]
+mod tests {
+    #![expect(clippy::unwrap_used, reason = "tests")]
+    use super::*;
+
+    #[test]
+    fn a_tree_without_a_build_system_is_built_by_setuptools() {
+        let manifest = Manifest::parse("", "[metadata]\nname = Demo_X\nversion = attr: demo.v\n", "").unwrap();
+        assert_eq!(manifest.build, BuildSystem::default());
+        assert_eq!((manifest.name.as_deref(), manifest.version), (Some("demo-x"), None));
+        let manifest = Manifest::parse("[build-system]\nrequires=['setuptools']\n", "", "").unwrap();
+        assert_eq!((manifest.build.requires.len(), manifest.build.backend.as_str()), (1, LEGACY));
+    }
+}

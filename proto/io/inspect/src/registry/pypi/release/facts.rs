@@ -103,7 +103,7 @@ pub fn wheel_facts(bytes: &[u8]) -> Option<Metadata> {
     let times: Vec<_> = (0..zip.len()).map(|index| zip.by_index_data(index).ok()?.last_modified()).collect();
     let first = *times.first()?;
     let mut scm = ScmNotes::default();
-    for (index, path) in names.iter().map(Path::new).enumerate().filter(|(_, path)| ScmNotes::may_be_in(path)).take(NOTES_MAX) {
+    for (index, path) in names.iter().enumerate().filter(|(_, path)| ScmNotes::may_be_in(path)).take(NOTES_MAX) {
         scm.see(path, &content(&mut zip, index).unwrap_or_default());
     }
     let dist_info = || names.iter().map(|name| name.split_once('/').filter(|(dir, _)| dir.ends_with(".dist-info")).map(|(_, file)| file));
