@@ -61,6 +61,7 @@ fn refuse_exposed(path: &Path) -> anyhow::Result<()> {
 }
 
 #[cfg(not(unix))]
+#[expect(clippy::unnecessary_wraps, reason = "the same function can fail on Unix")]
 fn refuse_exposed(_: &Path) -> anyhow::Result<()> {
     Ok(())
 }

@@ -115,7 +115,7 @@ impl Draft {
         if flush == Flush::ContentAndName { sync_dir(parent(path)) } else { Ok(()) }
     }
 
-    #[cfg_attr(not(unix), expect(clippy::unnecessary_wraps, clippy::match_single_binding, reason = "only Unix has modes"))]
+    #[cfg_attr(not(unix), expect(clippy::unnecessary_wraps, reason = "only Unix has modes"))]
     fn allowing(self, access: Access) -> io::Result<Self> {
         match access {
             #[cfg(unix)]

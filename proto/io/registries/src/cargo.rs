@@ -75,7 +75,8 @@ pub async fn default_index(configured: Option<&str>) -> Result<Url, AddressError
     if let Some(text) = replaced(&config()) {
         return behind_gate(sparse(&text, "cargo's configuration")?, "cargo");
     }
-    match built_in().await {
+    // On Windows this future is about 20 kB, which would add to that of every caller.
+    match Box::pin(built_in()).await {
         Some(text) => sparse(&text, "cargo"),
         None => packaged::address("cargo", "cargo"),
     }
