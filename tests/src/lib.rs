@@ -4,14 +4,17 @@
 
 pub mod accounts;
 pub mod ci;
+#[cfg(unix)]
 pub mod cluster;
 pub mod example;
 pub mod images;
+#[cfg(unix)]
 pub mod pooler;
 pub mod programs;
 pub mod project;
 pub mod rebuilders;
 pub mod releases;
+#[cfg(unix)]
 pub mod services;
 pub mod sigstore;
 pub mod wire;

@@ -69,6 +69,7 @@ fn agree(path: &Path, theirs: &Packages) {
 }
 
 #[test]
+#[cfg_attr(windows, ignore = "needs pip on Unix")]
 fn requirements_are_read_as_pip_reads_them() {
     let folder = tempfile::tempdir().unwrap();
     let paths = (0..100).map(|seed| {
@@ -98,6 +99,7 @@ fn requirements_are_read_as_pip_reads_them() {
 }
 
 #[test]
+#[cfg_attr(windows, ignore = "needs Go on Unix")]
 fn a_module_is_read_as_go_reads_it() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("go.mod");
@@ -121,6 +123,7 @@ fn a_module_is_read_as_go_reads_it() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs dpkg")]
 fn a_status_file_is_read_as_dpkg_reads_it() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("status");
@@ -138,6 +141,7 @@ fn a_status_file_is_read_as_dpkg_reads_it() {
 }
 
 #[test]
+#[cfg_attr(windows, ignore = "needs npm on Unix")]
 fn a_lock_file_is_read_as_npm_reads_it() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("package-lock.json");

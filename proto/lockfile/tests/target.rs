@@ -84,6 +84,7 @@ fn found(wish: Wish<'_>, entries: Vec<Entry>) -> Target {
 }
 
 #[test]
+#[cfg_attr(windows, ignore = "needs pip on Unix")]
 fn files_are_preferred_in_the_order_of_pip() {
     let folder = tempfile::tempdir().unwrap();
     for name in FILES {
