@@ -8,7 +8,102 @@ on:
 permissions: {}
 
 jobs:
+  # Runs the tests of `quorate scan` on every system that gets a binary.
+  tests:
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm, macos-15, macos-15-intel, windows-2025]
+    runs-on: ${{ matrix.runner }}
+    permissions:
+      contents: read
+    defaults:
+      run:
+        shell: bash
+    env:
+      QUORATE_GIT_DIRECT: never
+    steps:
+      # Tests compare files of the checkout byte by byte.
+      - name: Keep line endings as they are committed
+        run: git config --global core.autocrlf false
+
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+
+      # The tests of lock files compare our results with those of pip and Go.
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.11"
+
+      - uses: actions/setup-go@v6
+        with:
+          go-version: stable
+          cache: false
+
+      - name: Install the toolchain of rust-toolchain.toml
+        run: rustup toolchain install
+
+      - name: Test the libraries
+        run: cargo test --locked -p quorate-rules -p quorate-inspect -p quorate-scan -p quorate-lockfile -p quorate-normalize
+
+      - name: Test the cache
+        run: cargo test --locked -p quorate-registries -p quorate-durable
+
+      - name: Test the command
+        run: cargo test --locked -p quorate-client --test scan
+
+  # Builds the programs for every system except Linux on x86-64, which the job `packages` builds for.
+  programs:
+    strategy:
+      matrix:
+        include:
+          - { target: aarch64-unknown-linux-gnu, runner: ubuntu-24.04-arm, container: "rust:1-bookworm" }
+          - { target: aarch64-apple-darwin, runner: macos-15 }
+          - { target: x86_64-apple-darwin, runner: macos-15-intel }
+          - { target: x86_64-pc-windows-msvc, runner: windows-2025 }
+    runs-on: ${{ matrix.runner }}
+    container: ${{ matrix.container }}
+    permissions:
+      contents: read
+    defaults:
+      run:
+        shell: bash
+    env:
+      TARGET: ${{ matrix.target }}
+      # deploy/packages/build writes this version into the names of the wheels for macOS.
+      MACOSX_DEPLOYMENT_TARGET: "11.0"
+      # With the C runtime linked in, users need not install the Visual C++ Redistributable.
+      CARGO_TARGET_X86_64_PC_WINDOWS_MSVC_RUSTFLAGS: -C target-feature=+crt-static
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+
+      - name: Install the toolchain of rust-toolchain.toml
+        run: rustup toolchain install
+
+      - name: Build the programs
+        run: |
+          case $TARGET in
+          *-linux-*) crates=(-p quorate-client -p quorate-node) programs=(quorate quorate-node) ;;
+          *-windows-*) crates=(-p quorate-client) programs=(quorate.exe) ;;
+          *) crates=(-p quorate-client) programs=(quorate) ;;
+          esac
+          cargo build --locked --release --bins --target "$TARGET" "${crates[@]}"
+          mkdir -p "cross/$TARGET"
+          for program in "${programs[@]}"; do
+            "target/$TARGET/release/$program" --version
+            cp "target/$TARGET/release/$program" "cross/$TARGET"
+          done
+
+      - uses: actions/upload-artifact@v5
+        with:
+          name: programs-${{ matrix.target }}
+          path: cross
+
   packages:
+    needs: programs
     runs-on: ubuntu-24.04
     # The programs need the glibc that they were built on. Making the image needs mounts.
     container:
@@ -26,6 +121,12 @@ jobs:
           version=$(sed -n 's/^version = "\(.*\)"$/\1/p' Cargo.toml)
           [ "$GITHUB_REF_NAME" = "v$version" ] || { echo "::error::Cargo.toml has the version $version: tag it as v$version" && exit 1; }
 
+      - uses: actions/download-artifact@v5
+        with:
+          pattern: programs-*
+          merge-multiple: true
+          path: cross
+
       - name: Make the packages
         shell: bash
         env:
@@ -33,12 +134,13 @@ jobs:
           STORAGE_DRIVER: vfs
         run: |
           git config --global --add safe.directory "$PWD"
-          deploy/packages/build deb rpm binary wheel image \
+          deploy/packages/build deb rpm binary wheel image --cross cross \
             --address "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/releases/download/$GITHUB_REF_NAME" >"$RUNNER_TEMP/files"
           mkdir release
           xargs -d '\n' cp -t release <"$RUNNER_TEMP/files"
           (cd release && sha256sum -- *) >"$RUNNER_TEMP/SHA256SUMS"
-          mv "$RUNNER_TEMP/SHA256SUMS" release
+          # The action takes the first wheel whose name ends in its machine's architecture, so the wheels for macOS must come last.
+          { sed /macosx/d "$RUNNER_TEMP/SHA256SUMS" && sed -n /macosx/p "$RUNNER_TEMP/SHA256SUMS"; } >release/SHA256SUMS
 
       - uses: actions/upload-artifact@v5
         with:
@@ -47,7 +149,7 @@ jobs:
 
   # A job of its own, so that no build script of a dependency runs beside the token that can write.
   publish:
-    needs: packages
+    needs: [tests, packages]
     runs-on: ubuntu-24.04
     permissions:
       contents: write
