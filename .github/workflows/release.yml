@@ -139,8 +139,7 @@ jobs:
           mkdir release
           xargs -d '\n' cp -t release <"$RUNNER_TEMP/files"
           (cd release && sha256sum -- *) >"$RUNNER_TEMP/SHA256SUMS"
-          # The action takes the first wheel whose name ends in its machine's architecture, so the wheels for macOS must come last.
-          { sed /macosx/d "$RUNNER_TEMP/SHA256SUMS" && sed -n /macosx/p "$RUNNER_TEMP/SHA256SUMS"; } >release/SHA256SUMS
+          mv "$RUNNER_TEMP/SHA256SUMS" release
 
       - uses: actions/upload-artifact@v5
         with:

@@ -13,7 +13,6 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
-pub use BuildDir as Workshop;
 use quorate_proto::result::Phase;
 pub(crate) use quorate_rules::report::clip;
 
@@ -65,6 +64,7 @@ pub(crate) struct System {
 }
 
 /// The former name of [`BuildDir`].
+pub use BuildDir as Workshop;
 
 /// One command to run in a build directory.
 #[derive(Debug)]

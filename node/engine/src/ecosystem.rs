@@ -11,7 +11,6 @@ use std::future::Future;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-pub use Context as Facilities;
 use quorate_inspect::Services;
 use quorate_inspect::definition::{self, Definitions, Settings};
 use quorate_inspect::git::GitAccess;
@@ -79,6 +78,7 @@ pub struct Context {
 }
 
 /// The former name of [`Context`].
+pub use Context as Facilities;
 
 impl Context {
     /// Makes an empty build directory.

@@ -17,13 +17,10 @@ use quorate_verify::{Server, Trust};
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::output::logging;
 use crate::input::settings::user_folder;
 use crate::output::answer::Answer;
 use crate::output::exit::Exit;
-
-
-
+use crate::output::logging;
 
 /// `gate`.
 #[derive(Debug, clap::Args)]

@@ -7,14 +7,11 @@ use std::path::PathBuf;
 use quorate_report::text::Paint;
 use quorate_scan::{Invocation, ScanOptions, SourceOptions};
 
-use crate::output::logging;
 use crate::output::answer::Answer;
 use crate::output::exit::Exit;
 use crate::output::format::FormatName;
+use crate::output::logging;
 use rebuild::RebuildOptions;
-
-
-
 
 /// The first lines of `quorate scan --help`, which must fit on one screen together with the common options.
 const ABOUT: &str = "\

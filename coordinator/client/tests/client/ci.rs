@@ -152,7 +152,8 @@ fn an_action_at_a_release_takes_its_wheel() {
     let world = World::new();
     let repository = world.home.path().join("owner/quorate");
     let commit = small_quorate(&repository);
-    let (workspace, name) = (world.home.path().join("tagged"), format!("quorate-7.0.0-py3-none-any_{}.whl", std::env::consts::ARCH));
+    let (workspace, name) =
+        (world.home.path().join("tagged"), format!("quorate-7.0.0-py3-none-manylinux_2_36_{}.whl", std::env::consts::ARCH));
     let job = release(&workspace, &name, "v7.0.1");
     assert!(job.code == 1 && job.log.contains("tag it as v7.0.0") && job.uses_of("actions/upload-artifact").is_empty(), "{job:?}");
     let job = release(&workspace, &name, "v7.0.0");

@@ -504,6 +504,8 @@ impl Search {
 #[cfg(test)]
 mod tests {
     #![expect(clippy::unwrap_used, reason = "tests")]
+    use std::path::PathBuf;
+
     use super::*;
     use quorate_proto::comparison::{Difference, DifferenceClass, Executable};
     use quorate_proto::result::{DifferenceList, Phase, RebuiltFile};

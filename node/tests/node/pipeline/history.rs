@@ -3,17 +3,13 @@
 pub(crate) mod track;
 mod vouched;
 
-use std::path::Path;
-use std::time::SystemTime;
-
 use quorate_node::attest::Finding;
 use quorate_node::pipeline::{Engine, Job, RebuildError, Silent};
-use quorate_proto::Timestamp;
 pub(crate) use quorate_tests::releases::{ago, committed};
 
 use super::Bench;
 use super::index::{Answer, Index};
-use super::release::{commit, git, packed, packed_below, wheel_files};
+use super::release::{git, packed, packed_below, wheel_files};
 
 pub(super) const PURE: &str = "py3-none-any";
 const COMPILED: &str = "cp311-cp311-win_amd64";

@@ -1,14 +1,10 @@
 //! Makes tiny releases: wheels, and sources whose own backend makes the wheel without other tools.
 
 use std::fmt::Display;
-use std::io::{Cursor, Write as _};
 use std::path::Path;
-use std::process::Command;
 
-use data_encoding::BASE64URL_NOPAD;
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use quorate_proto::Digest;
 pub(crate) use quorate_tests::releases::{commit, git, head, packed, wheel_files, wheel_of};
 
 pub(crate) const WHEEL: &str = "demo-1.0-py3-none-any.whl";

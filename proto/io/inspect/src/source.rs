@@ -7,8 +7,6 @@
 
 use std::path::PathBuf;
 
-/// The former name of [`SourceTier`].
-pub use SourceTier as Rung;
 use quorate_proto::result::{FoundBy, Source, SourceKind};
 use quorate_proto::{Digest, FileName};
 use quorate_registries::RegistryError;
@@ -32,6 +30,9 @@ pub enum SourceTier {
     /// A source that the registry publishes beside the artifact: a source distribution or a signed source package.
     Index,
 }
+
+/// The former name of [`SourceTier`].
+pub use SourceTier as Rung;
 
 impl SourceTier {
     /// Returns a short name to show to users.
@@ -197,6 +198,7 @@ impl ResolveError {
     }
 
     /// Chooses which of two errors to report. A temporary error is preferred, because a retry might still find a source.
+    #[must_use]
     pub fn or(self, other: Self) -> Self {
         if other.is_temporary() && !self.is_temporary() { other } else { self }
     }

@@ -44,7 +44,9 @@ pub(crate) async fn item(named: Releases, inspector: &Inspector) -> anyhow::Resu
     let version = match versions {
         Versions::One(version) => version,
         Versions::Any => inspector.newest_version(&package).await?,
-        _ => anyhow::bail!("a scan checks one release of {package}, not a range: name one version, or none for the newest"),
+        Versions::Range(_) => {
+            anyhow::bail!("a scan checks one release of {package}, not a range: name one version, or none for the newest")
+        }
     };
     let release = Purl::of(package.package_type(), &package.path(), Some(&version))?;
     let release = package.qualifier("repository_url").into_iter().fold(release, Purl::in_repository);

@@ -13,9 +13,6 @@ use tar::{Entry, EntryType};
 
 use crate::tarball::{Limits, UnpackError, reader, walk_tar};
 
-
-
-
 /// The last second of the year 9999, in Unix seconds. Later modification times are treated as invalid and ignored.
 const TIME_MAX: u64 = 253_402_300_799;
 

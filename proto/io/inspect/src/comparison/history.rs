@@ -18,13 +18,12 @@ use quorate_rules::releases::baseline::Baseline;
 use quorate_rules::releases::{ESTABLISHED, ONE_UPLOAD, OtherRelease, ReleaseList};
 use tokio::sync::OnceCell;
 
-use crate::error::answered;
-use crate::source::ResolveError;
 use super::baselines::CachedBaseline;
 use super::locate::{Located, Rewrite};
 use crate::comparison::contents_of;
 use crate::definition::Field;
 use crate::error::InspectError;
+use crate::error::answered;
 use crate::git::PublishedMember;
 use crate::git::{Upstream, Wanted};
 use crate::inspector::Inspector;
@@ -33,10 +32,8 @@ use crate::registry::{Artifact, ListedFile};
 use crate::release::release_of;
 use crate::release::{ARTIFACT_BYTES_MAX, Release};
 use crate::source::Candidate;
+use crate::source::ResolveError;
 use moves::Lead;
-
-
-
 
 /// The maximum number of previous releases that a release is compared with.
 const PREDECESSORS: usize = 3;
@@ -321,7 +318,7 @@ impl ReleaseHistory {
             has_unversioned_prerelease |= other.is_prerelease && located.commit_match() != Some(CommitMatch::Versioned);
             match (located.commit_match(), located.candidates.into_iter().next()) {
                 (Some(commit_match @ CommitMatch::Versioned), Some(candidate)) => {
-                    versioned.push((artifact.clone(), candidate, commit_match))
+                    versioned.push((artifact.clone(), candidate, commit_match));
                 }
                 (Some(commit_match), Some(candidate)) => nearest.push((artifact.clone(), candidate, commit_match)),
                 _ => {}
@@ -382,7 +379,6 @@ pub(super) fn previous_release(
         baseline,
     }
 }
-
 
 /// Returns the parts of a version that make up its major version: `["2"]` for 2.1.0, and `["0", "3"]` for 0.3.1.
 fn major(version: &str) -> Vec<&str> {

@@ -112,6 +112,7 @@ impl ManifestRule for CargoManifest {
 
 #[cfg(test)]
 mod tests {
+    #![expect(clippy::unwrap_used, reason = "tests")]
     use super::*;
 
     #[test]

@@ -151,7 +151,7 @@ pub fn facts(name: PackageName, published: &Published, archive: Archive) -> Fact
         later_repository: address(&published.later_repository),
         directory: directory.and_then(plain_folder),
         attestation: attestation(published),
-        only_indexed: only_indexed(&installed_fields(&entry), manifest),
+        only_indexed: only_indexed(&installed_fields(entry), manifest),
         archive,
     }
 }
