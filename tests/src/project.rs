@@ -208,7 +208,8 @@ impl World {
         let all = self.list(name, json!({ "name": name, "version": version, "dist": dist, "at": time }));
         let by_version =
             |of: fn(&Value) -> &Value| all.iter().map(|one| (one["version"].as_str().unwrap(), of(one).clone())).collect::<Value>();
-        let page = json!({ "name": name, "versions": by_version(|one| one), "time": by_version(|one| &one["at"]) });
+        let tags = json!({ "latest": version });
+        let page = json!({ "name": name, "dist-tags": tags, "versions": by_version(|one| one), "time": by_version(|one| &one["at"]) });
         self.put(&format!("npm/{name}"), page.to_string());
         self.put(&file, bytes);
         integrity

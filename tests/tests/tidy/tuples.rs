@@ -19,7 +19,7 @@ const TUPLE_PARAMETERS: &[(&str, usize)] = &[
     ("coordinator/src/store/faults/table.rs", 1),
     ("coordinator/src/verdicts.rs", 1),
     ("deploy/devnet/src/upstream/project.rs", 1),
-    ("node/engine/src/account/control.rs", 1),
+    ("proto/rules/src/differences.rs", 1),
     ("node/engine/src/ecosystems/deb/release.rs", 1),
     ("node/engine/src/ecosystems/deb/upstream.rs", 1),
     ("node/engine/src/ecosystems/maven/plan.rs", 1),

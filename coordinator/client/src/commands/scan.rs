@@ -99,11 +99,11 @@ pub(crate) fn with_help(command: clap::Command) -> clap::Command {
 }
 
 /// Runs the scan, and writes the files of `--report`. `command` is the definition of `quorate scan`, and `typed` what the user gave it.
-pub(crate) async fn run(args: &Args, (command, typed): (clap::Command, clap::ArgMatches), paint: Paint) -> anyhow::Result<Answer> {
+pub(crate) async fn run(args: &Args, command: &clap::Command, typed: &clap::ArgMatches, paint: Paint) -> anyhow::Result<Answer> {
     if args.rebuild {
-        return rebuild::hand_over(&command, &typed).map(|replaced| match replaced {});
+        return rebuild::hand_over(command, typed).map(|replaced| match replaced {});
     }
-    for option in rebuild::typed_options(&command, &typed) {
+    for option in rebuild::typed_options(command, typed) {
         eprintln!("note: --{option} has no effect without --rebuild");
     }
     logging::start("warn,rustls_platform_verifier=off");

@@ -52,7 +52,7 @@ fn the_settings_of_other_commands_do_not_disturb_a_scan() {
 fn the_help_leads_to_scan_and_has_its_common_options_on_one_screen() {
     let (world, _) = World::upgraded(Lock::Npm);
     let (_, help, _) = quorate(&world, &["--help"]);
-    let first_command = help.lines().skip_while(|line| *line != "Check:").nth(1).unwrap();
+    let first_command = help.lines().skip_while(|line| *line != " Check").nth(1).unwrap();
     assert!(first_command.trim_start().starts_with("scan "), "{help}");
 
     let (_, help, _) = quorate(&world, &["scan", "--help"]);

@@ -19,7 +19,7 @@ fn a_release_whose_history_cannot_be_read_is_held() {
         let (mut world, mut pins) = World::upgraded(lock);
         let repository = world.path("forge/bravo");
         committed(&repository, &[("notes/between.txt", "a change between two releases")], 50);
-        let lost = git(&repository, &["rev-parse", "HEAD"]);
+        let lost = git(&repository, &["rev-parse", "HEAD^{tree}"]);
         git(&repository, &["rm", "--quiet", "-r", "notes"]);
         pins[1] = world.release("bravo", "1.3.0", 2);
         world.pin(&pins);
@@ -29,6 +29,6 @@ fn a_release_whose_history_cannot_be_read_is_held() {
         let object = repository.join(".git/objects").join(&lost[..2]).join(&lost[2..]);
         std::fs::rename(object, world.path("lost")).unwrap();
         let (code, table, notes) = scan_changes(&world, &["--cache-dir=../other-cache"]);
-        assert!(code == Some(3) && table.contains("history"), "{lock:?}: {table}{notes}");
+        assert!(code == Some(3) && table.contains("history could not be read"), "{lock:?}: {table}{notes}");
     }
 }
