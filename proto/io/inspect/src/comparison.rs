@@ -52,22 +52,26 @@ pub struct SourceComparison {
     commit_files: Arc<CommitFiles>,
     /// What the search found out about the release's repository and commit, such as whether the release names a new repository.
     pub status: SourceStatus,
-    /// The previous releases, nearest first. May be empty if the commit alone explains the package, because they are not needed then.
+    /// The previous releases, nearest first. May be empty if the commit accounts for every file of the package, because they are not needed
+    /// then.
     pub previous: Arc<[PreviousRelease]>,
-    /// The files of the previous release, if no release has a commit. Files that the previous release already had are not treated as new.
+    /// The files of the previous release, if no commit was found for it or for this release. Files that the previous release already had
+    /// are not treated as new.
     previous_upload: Option<Arc<Baseline>>,
     /// Where each file of the package came from, such as the commit or the packaging tool.
     pub origins: FileOrigins,
     /// A description of the local setting that may have kept the search from finding the release's commit, such as an outdated mirror.
     pub obstacle: Option<String>,
-    /// This release in the form that later releases are compared with.
+    /// The record of this release and its commit, for comparing later releases with it.
     ///
-    /// `None` unless the package's established repository has a commit for this version, and that commit is not a rollback.
+    /// Set only if the commit was found by the release's version, is in the repository that earlier releases came from, and is not a
+    /// rollback to older code.
     as_previous: Option<Arc<PreviousRelease>>,
-    /// Whether the release may be a rollback: the uploader could choose its commit, and that commit is older than the previous release's.
+    /// Whether the release may republish old code: the uploader could choose its commit, and that commit is older than the previous
+    /// release's commit.
     is_rollback: bool,
-    /// A "provenance was dropped" record, set if the previous release had provenance. If this release has provenance that verifies, that
-    /// provenance is reported instead.
+    /// The "provenance was dropped" record to report unless this release has provenance that verifies. Set only if the previous release had
+    /// provenance.
     dropped_provenance: Option<Attested>,
     /// Whether the search for previous releases has run, even if it found none.
     has_looked_back: bool,
@@ -99,7 +103,7 @@ impl Inspector {
 }
 
 impl SourceComparison {
-    /// Repeats the comparison and includes the previous releases, even if the commit alone explains the package.
+    /// Repeats the comparison and includes the previous releases, even if the commit accounts for every file of the package.
     pub async fn with_previous_releases(&self) -> Result<Self, InspectError> {
         let search = Search {
             inspector: self.inspector.clone(),
@@ -171,7 +175,8 @@ impl SourceComparison {
         }
     }
 
-    /// Calls `apply` with all evidence that can explain a file of the package: the commit, the earlier releases and the `rebuilt` package.
+    /// Calls `apply` with everything that a file of the package can be traced to: the commit, the earlier releases and the `rebuilt`
+    /// package.
     pub fn with_evidence<T>(&self, rebuilt: Option<&Contents>, apply: impl FnOnce(&Evidence<'_>) -> T) -> T {
         let baselines: Vec<_> = self.previous.iter().map(|release| &release.baseline).chain(self.previous_upload.as_deref()).collect();
         let packaging = self.artifact.packaging;
@@ -188,7 +193,7 @@ impl SourceComparison {
         self.located.has_recipe(self.artifact.stamps_version)
     }
 
-    /// Returns whether the release's commit has a tag in the package's established repository.
+    /// Returns whether the release's commit has a tag in the repository that earlier releases came from.
     ///
     /// If so, the match is final: no later push can give the release a better commit.
     pub fn is_tagged(&self) -> bool {

@@ -22,7 +22,8 @@ pub struct Inspection {
     pub anomalies: Vec<Anomaly>,
     /// The source comparison: its conclusion, evidence and risk signals. `None` if the file could not be read.
     pub account: Option<Account>,
-    /// The diffs of the files that the source does not explain, as a JSON-encoded [`Report`](quorate_proto::account::Report).
+    /// The diffs of the package's files that could not be traced to its source, as a JSON-encoded
+    /// [`Report`](quorate_proto::account::Report).
     pub report: Option<Vec<u8>>,
     /// The differences between a Go module and the zip file made from its commit, as JSON.
     pub differences: Option<Vec<u8>>,

@@ -30,7 +30,7 @@ use crate::registry::{Artifact, PackageRegistry, Registry};
 use crate::release::{ARTIFACT_BYTES_MAX, Release, chosen_file};
 use crate::services::Services;
 
-/// Inspects releases. Clones of an inspector share the same caches, reviewed definitions and trusted signers.
+/// Inspects releases. Clones of an inspector share the same caches, build definitions and trusted signers.
 #[derive(Clone, Debug)]
 pub struct Inspector {
     pub(crate) services: Arc<Services>,
@@ -83,13 +83,13 @@ impl Inspector {
         Self { forges: Arc::new(forges), ..self }
     }
 
-    /// Sets the reviewed definitions, which can name the repository, commit or directory of a release.
+    /// Sets the reviewed build definitions, which can override the repository, commit or directory of a release.
     #[must_use]
     pub fn with_definitions(self, definitions: Definitions) -> Self {
         Self { definitions: Arc::new(definitions), ..self }
     }
 
-    /// Stores the remembered releases in `memory_folder` instead of in the cache.
+    /// Sets the directory that stores each package's latest trusted release for later comparisons. By default, it is in the cache.
     #[must_use]
     pub fn with_memory(self, memory_folder: MemoryFolder) -> Self {
         Self { memory_folder, ..self }
@@ -101,8 +101,8 @@ impl Inspector {
         Self { go: ModuleProxy::new(Arc::clone(&self.services), Some(source)), ..self }
     }
 
-    /// Stops remembering inspected releases. Use this for files that have not been published, so that no real release is compared with
-    /// them.
+    /// Stops storing inspected releases for later comparisons. Use this for files that have not been published, so that no real release is
+    /// compared with them.
     #[must_use]
     pub fn without_remembering(self) -> Self {
         Self { remembers: false, ..self }
@@ -120,7 +120,7 @@ impl Inspector {
         Memory::in_folder(&self.memory_folder, package, self.services.registries.get(package.package_type()).map(String::as_str))
     }
 
-    /// Returns the store in which this machine remembers the latest reproduced release of a release file or container image.
+    /// Returns this machine's store for the latest reproduced version of a container image or of a file attached to a release.
     pub fn origin_memory(&self, package: &Purl) -> OriginMemory<'_> {
         OriginMemory::in_folder(&self.memory_folder, package)
     }
@@ -187,7 +187,7 @@ impl Inspector {
         }
     }
 
-    /// Finds and downloads a release's file, and applies the settings from the release's reviewed definition, if there is one.
+    /// Finds and downloads a release's file, and applies the settings from the release's reviewed build definition, if there is one.
     async fn look_up<R: Registry>(&self, registry: &R, package: &Purl, file: Option<&FileName>) -> Result<Found<R::Facts>, InspectError> {
         let listed = registry.list(package, file).await.map_err(InspectError::list(package))?;
         let fetched = match listed.reason_to_skip() {

@@ -1,4 +1,4 @@
-//! Remembers, for each package, release file and container image, the latest release whose commit is known.
+//! Stores on this machine the latest release whose commit is known, for each package, container image and file attached to a release.
 //!
 //! An attacker who can upload a release can often delete the earlier releases too. The local record keeps a release to compare with.
 
@@ -39,7 +39,7 @@ pub struct PreviousRelease {
     pub baseline: Baseline,
 }
 
-/// The most recent reproduced release of a release file or container image.
+/// The most recent reproduced version of a container image or of a file attached to a release.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
@@ -64,14 +64,14 @@ struct OriginV1 {
     was_attested: bool,
 }
 
-/// The store for the remembered release of one package in one registry.
+/// This machine's store for the latest trusted release of one package in one registry.
 #[derive(Debug)]
 pub struct Memory<'a> {
     folder: Cow<'a, MemoryFolder>,
     name: String,
 }
 
-/// The store for the remembered release of one release file or container image.
+/// This machine's store for the latest reproduced version of one container image or of one file attached to a release.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct OriginMemory<'a> {

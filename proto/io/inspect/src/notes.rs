@@ -10,10 +10,10 @@ use serde::{Deserialize, Serialize};
 
 /// How long a host must keep refusing a request before the refusal is treated as permanent.
 ///
-/// The refusal must also be seen [`SIGHTINGS_MIN`] times, so that two short outages a day apart are not enough.
+/// The host must also refuse at least [`SIGHTINGS_MIN`] times, so that two short outages a day apart are not enough.
 const LASTING: Duration = Duration::from_hours(24);
 const SIGHTINGS_MIN: u32 = 4;
-/// The minimum time between two refusals for them to be counted separately.
+/// If a host refuses the same request twice within this time, it counts as one refusal.
 const SIGHTINGS_APART: Duration = Duration::from_hours(1);
 
 /// The cache entry for one fact. Each operating system user has separate entries.
@@ -22,7 +22,7 @@ pub(crate) struct Note<'a> {
     name: String,
 }
 
-/// The record of an unbroken series of refusals from one URL: when the series began, when it last grew, and how long it is.
+/// An unbroken series of refused requests to one URL: the times of the first and last counted refusals, and their number.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 struct Refusals {
     first: Timestamp,

@@ -34,7 +34,8 @@ impl Inspector {
         Ok(())
     }
 
-    /// Verifies the provenance of the file `subject` in `documents`, and returns the best claim. Returns `None` if `documents` is empty.
+    /// Verifies the provenance `documents` against the file `subject`, and returns the best result among them. Returns `None` if
+    /// `documents` is empty.
     ///
     /// `repository` is the URL of the package's repository, if it is known.
     pub fn claim_for(&self, documents: &[impl AsRef<[u8]>], subject: Subject<'_>, repository: Option<&str>) -> Option<Claim> {
@@ -73,8 +74,9 @@ impl Inspector {
 
     /// Returns a "provenance was dropped" record if the previous release had provenance.
     ///
-    /// If this release lists provenance too, the record is returned only if the previous release's provenance verifies, and the caller
-    /// replaces the record if this release's provenance verifies as well. `established` holds the URLs of the package's known repositories.
+    /// If this release lists provenance too, the record is returned only if the previous release's provenance verifies. The caller then
+    /// discards the record if this release's provenance also verifies. `established` holds the URLs of the repositories that earlier
+    /// releases came from.
     pub(crate) async fn dropped_provenance(
         &self,
         artifact: &Artifact,

@@ -1,4 +1,4 @@
-//! Types for the possible sources of a release. A search returns a list of candidates, with the most trustworthy first.
+//! Types for the commits and archives that a release may have been built from. A search returns the most trustworthy first.
 //!
 //! A source can come from three places, called tiers: the project's repository, a signed Debian source archive, and the published source
 //! distribution. The next tier is tried only if the earlier tiers did not reproduce the file.
@@ -63,7 +63,7 @@ pub struct Candidate {
 }
 
 impl Candidate {
-    /// Creates a candidate for a downloaded source, which is identified by its digest instead of by a commit.
+    /// Describes a downloaded source, which is identified by its digest instead of by a commit.
     pub fn downloaded(kind: SourceKind, uri: String, digest: Digest, found_by: FoundBy, material: Material) -> Self {
         let digest = Some(digest);
         let source = Source {
@@ -108,7 +108,7 @@ impl Lack {
     }
 }
 
-/// The location of a candidate's files on this machine.
+/// Where the files of a commit or source archive are on this machine.
 #[derive(Clone, Debug)]
 pub enum Material {
     /// A commit of a repository on this machine.
@@ -131,18 +131,18 @@ pub enum Material {
     Files(Vec<(FileName, PathBuf)>),
 }
 
-/// A candidate whose files have been written to a directory.
+/// A commit or source archive whose files have been written to a directory.
 #[derive(Clone, Debug)]
 pub struct LaidOut<M> {
     /// The package's directory, relative to the root of the source tree. Empty if the package is at the root.
     pub folder: PathBuf,
     /// Facts about the package, from its manifests.
     pub manifest: M,
-    /// The time of the candidate's commit or archive in Unix seconds, if it is known.
+    /// The time of the commit or archive in Unix seconds, if it is known.
     pub time: Option<i64>,
 }
 
-/// Why a tier or a candidate gave no usable source.
+/// Why no usable source was found for a release, or why a commit or archive that was found cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum ResolveError {
     /// There is no source. The text says why.

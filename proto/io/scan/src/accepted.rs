@@ -27,7 +27,8 @@ pub(crate) struct Acceptance {
     /// A digest of what was reviewed: the published files or, for a package without a verdict, its version, URL and hashes in the
     /// dependency file.
     digest: Digest,
-    /// Whether the package was accepted as `suspect`, which means that the reviewer knew it was flagged and not merely held for review.
+    /// Whether the line ends in `suspect` instead of `held`: the reviewer accepted a package that was flagged, and not merely held for
+    /// review.
     is_suspect: bool,
 }
 

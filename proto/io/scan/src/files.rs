@@ -14,7 +14,8 @@ pub type ChosenFile = Option<FileName>;
 
 /// Chooses the files to check without asking the registry.
 ///
-/// Returns `None` for a Python release that names no file, because only the package index knows which files the release has.
+/// Returns `None` for a Python release whose package URL has no `file_name`, because only the package index knows which files the release
+/// has.
 pub fn without_index(package: &Purl, entries: &[Entry]) -> anyhow::Result<Option<Vec<ChosenFile>>> {
     let named: BTreeSet<_> = entries.iter().flat_map(Entry::maven_files).collect();
     if !named.is_empty() {

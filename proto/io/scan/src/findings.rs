@@ -20,7 +20,8 @@ pub trait Findings: Sync {
         Names::default()
     }
 
-    /// Returns how much of a published file its commit explains. Returns `None` unless the file was compared without a rebuild.
+    /// Returns how much of a published package's code was found in its commit. Returns `None` unless the package was compared without a
+    /// rebuild.
     fn look(&self, _package: &Purl, _digest: Digest) -> Option<Look> {
         None
     }
@@ -35,7 +36,7 @@ pub struct Evidence {
     pub source: Option<Source>,
     /// The result of the source comparison.
     pub account: Option<Account>,
-    /// The diffs of the files that the source does not explain, as JSON.
+    /// The diffs of the package's files that could not be traced to its source, as JSON.
     pub report: Option<Vec<u8>>,
     /// The differences between the published file and the rebuilt file, as JSON.
     pub differences: Option<Vec<u8>>,

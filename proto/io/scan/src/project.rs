@@ -30,7 +30,8 @@ pub type Packages = BTreeMap<Purl, Vec<Entry>>;
 pub enum Start {
     /// `--accept` added findings to `.quorate-accepted`, so there is nothing to check.
     Accepted,
-    /// The report is already complete, because no package was selected or because `--against` only matches the packages against a list.
+    /// The report is already complete, because no package was selected, or because the user passed `--against`, which only looks the
+    /// packages up in a list.
     Reported(Box<Report>),
     /// These packages must be checked.
     Selected(Box<Project>),
@@ -63,7 +64,7 @@ pub struct Checked<'a> {
     pub cache: &'a Cache,
     /// Whether a package that no rebuild has verified may pass, provided that its source comparison has no findings.
     pub allows_unverified: bool,
-    /// The digest of the policy under which the conclusions were drawn.
+    /// The digest of the policy that was applied to the results.
     pub policy: Digest,
 }
 
@@ -133,7 +134,8 @@ impl Project {
         by_package(self.items.iter())
     }
 
-    /// Returns the releases that are worth checking: those that the target platform installs and that no advisory already blocks.
+    /// Returns the releases that are worth checking. Releases that the target platform does not install, or that an advisory already
+    /// blocks, are left out.
     pub fn packages_to_check(&self, findings: &dyn Findings) -> Packages {
         let is_open = |Item { file, entry }: &&Item| {
             Row::of(file, entry, self.facts(&[])).outcome != Outcome::Violated && !self.choice(entry, findings).is_left_out
@@ -162,7 +164,7 @@ impl Project {
         self.repinned.contains(package) && known.iter().any(|file| cache.get(file.artifact.digest).is_none())
     }
 
-    /// Builds the report. `inspector` is only called if a report lists the commits of upgrades.
+    /// Builds the report. `inspector` is only called if the report lists the commits between the old and new versions of upgraded packages.
     pub async fn report(
         &self,
         invocation: Invocation<'_>,

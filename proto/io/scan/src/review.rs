@@ -1,4 +1,5 @@
-//! Collects the details that help a person review a package: its risk signals, the diffs of its unexplained files, and its commits.
+//! Collects the details that help a person review a package: its risk signals, its commits, and the diffs of the files that could not be
+//! traced to its source.
 
 use futures::StreamExt as _;
 use quorate_inspect::Inspector;
@@ -53,7 +54,7 @@ impl Evidence {
     }
 }
 
-/// Adds to the row of each upgraded package the commits since the version that the project used before.
+/// For each upgraded package, adds to its row the commits between the version that the project used before and the current version.
 ///
 /// An error only prints a note, because no verdict depends on these commits.
 pub(crate) async fn add_commits(rows: &mut [Row], findings: &dyn Findings, inspector: &Inspector) {

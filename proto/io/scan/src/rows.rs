@@ -53,7 +53,8 @@ impl Rows<'_> {
         Row { review: Some(Box::new(review)), ..row }
     }
 
-    /// Builds the row for a package without review details. Also returns the digests of the published files that the row covers.
+    /// Builds the row for a package, without the diffs and risk signals that reviewers see. Also returns the digests of the published files
+    /// that the row covers.
     fn decided(&self, item @ Item { file, entry }: &Item) -> (Row, BTreeSet<Digest>) {
         let facts = self.facts;
         let known = entry.purl.as_ref().map(|package| self.conclusions(package)).unwrap_or_default();
@@ -69,7 +70,7 @@ impl Rows<'_> {
         if Row::outside(file, entry).is_some() {
             return (row.under(self.tolerance, FileAge::NotConsidered), BTreeSet::new());
         }
-        // Files for other platforms are left out, unless they violate the policy and so block the whole release.
+        // Keep the files for the target platform. Also keep any other file that violates the policy, because it blocks the whole release.
         let is_judged = |digest: &Digest, disposition| !choice.apart.contains_key(digest) || disposition == Disposition::Violated;
         let pinned = entry.sha256();
         let files = known.iter().filter(|file| is_judged(&file.artifact.digest, file.disposition)).map(|file| file.artifact.digest);
@@ -85,8 +86,8 @@ impl Rows<'_> {
         let mut known = self.findings.conclusions(package);
         for file in &mut known {
             let digest = file.artifact.digest;
-            // `--allow-unverified` does not apply to a local result that has no source comparison, because such a result says nothing about
-            // the file.
+            // Apply `--allow-unverified`, except to a file that was checked on this machine without a source comparison, because such a
+            // check says nothing about the file.
             if self.findings.evidence(package, digest).is_none_or(|evidence| evidence.account.is_some()) {
                 file.disposition = self.tolerance.disposition_of(file);
             }

@@ -93,7 +93,7 @@ impl SourceComparison {
 
     /// Remembers a trusted release, so that later releases can be compared with it even if an attacker deletes it from the registry.
     fn remember(&self, ruled: &Ruled<'_>) -> Result<(), InspectError> {
-        // Generated code is not trusted while a pending rebuild may still flag it. If the release were remembered now, the same code would
+        // Do not remember a release with generated code while a pending rebuild may still flag that code, because the same code would then
         // look normal in later releases.
         let has_pending_code = ruled.awaits_rebuild && ruled.origins.has_open_code();
         let is_trusted = !ruled.ruling.conclusion.accuses() && !ruled.ruling.is_downgraded && !has_pending_code;
@@ -105,9 +105,10 @@ impl SourceComparison {
         }
     }
 
-    /// Returns the outcome to report for a release that was flagged without a rebuild being needed.
+    /// Returns the "source unavailable" outcome, with its reason, for a release that the source comparison flagged without a rebuild.
     pub fn outcome_without_source(&self) -> Outcome {
-        // If the release's commit was found, the only possible reason is that the registry entry adds something to the package.
+        // A release whose commit was found by version can only be flagged here because its registry entry installs or runs more than the
+        // package's own manifest declares.
         let summary = if self.versioned_commit().is_some() { ONLY_INDEXED.to_owned() } else { self.why_no_source() };
         Outcome::SourceUnavailable { summary }
     }

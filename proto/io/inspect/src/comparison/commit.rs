@@ -17,7 +17,7 @@ use crate::source::ResolveError;
 /// The condition under which a comparison fetches the previous releases.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum LookBack {
-    /// Fetch the previous releases only if the commit alone does not explain every file of the package.
+    /// Fetch the previous releases only if some file of the package cannot be traced to the commit.
     IfUnexplained,
     /// Always fetch the previous releases. This is used when a rebuild differs from the published package.
     Always,
@@ -34,8 +34,8 @@ pub(super) fn presence(located: &Located) -> CommitPresence {
 
 /// Reads the files of the release's commit or, if the release has no commit, those of the previous release's commit.
 ///
-/// If the commit does not explain every file of the package, this also searches for the previous releases, and may look for the unexplained
-/// files in the repository's other commits.
+/// If some files of the package cannot be traced to the commit, this also searches for the previous releases, and may look for those files
+/// in the repository's other commits.
 pub(super) async fn read_tree(
     history: &ReleaseHistory,
     located: &Located,
@@ -66,8 +66,8 @@ pub(super) async fn read_tree(
     let precedents = history.known_previous();
     let baselines: Vec<_> = precedents.iter().map(|previous_release| &previous_release.baseline).collect();
     if !is_named {
-        // Neither a tag nor the publisher names the commit, so the search may have picked one next to the real release commit. Files from
-        // other commits therefore count as explained.
+        // Neither a tag nor the publisher names the commit, so the search may have picked one next to the real release commit. A published
+        // file is therefore accepted if any other commit has it.
         tree.elsewhere = in_other_commits(history, &address, published, &tree).await?;
     } else if FileOrigins::of(&Evidence { packer: packaging, published, tree: &tree, baselines: &baselines, rebuilt: None }).has_new_code()
     {
@@ -76,7 +76,8 @@ pub(super) async fn read_tree(
     Ok(tree)
 }
 
-/// Returns whether the release may be a rollback: the uploader could choose its commit, which is older than the previous release's.
+/// Returns whether the release may republish old code: the uploader could choose its commit, and that commit is older than the previous
+/// release's commit.
 ///
 /// The uploader can choose a commit that was matched only by content, and an untagged commit that the publisher names. Anybody who can
 /// upload could use this to publish old code under a new version.

@@ -1,4 +1,4 @@
-//! Finds a package's established repository, the release's commit in that repository, and the package's previous releases.
+//! Finds the repository that a package's earlier releases came from, the release's commit in it, and the package's previous releases.
 //!
 //! A repository is *established* if the package's older releases name it: those that are at least a year older or, for a younger package,
 //! the first releases. The code calls these releases *founders*. The URL that a new release names is not trusted by itself, because an
@@ -46,11 +46,12 @@ pub(super) struct ReleaseHistory {
     inspector: Inspector,
     artifact: Artifact,
     pub(super) releases: ReleaseList<Box<dyn ListedFile>>,
-    /// An earlier release that this machine remembers, even if the registry no longer lists it.
+    /// An earlier release that this machine has checked and stored, so that it is known even if the registry no longer lists it.
     remembered: Option<PreviousRelease>,
-    /// The URLs of the repositories that earlier releases establish as the package's own, in the order in which they are searched.
+    /// The URLs of the repositories that are trusted as the package's own because older releases name them, in search order.
     pub(super) established: Vec<String>,
-    /// Whether the release was found in a new repository that is merely linked from an earlier release or from the old README.
+    /// Whether the release's commit is in a new repository, and the only evidence of the move is a link in an earlier release or in the old
+    /// repository's README.
     ///
     /// A link is weak evidence of a move, because an attacker could have taken over any linked repository.
     pub(super) is_only_linked: bool,
@@ -74,14 +75,15 @@ impl Walk {
     }
 }
 
-/// A previous release and its commit. `candidate` is `None` if the release was remembered on this machine instead of found by a search.
+/// A previous release and its commit. `candidate` is `None` if the release was loaded from this machine's records instead of found by a
+/// search.
 pub(super) struct Predecessor {
     pub(super) previous_release: PreviousRelease,
     pub(super) candidate: Option<Candidate>,
 }
 
 impl ReleaseHistory {
-    /// Creates the history of `artifact` from the registry's list of releases and the release that this machine remembers.
+    /// Creates the history of `artifact` from the registry's list of releases and the earlier release that this machine has stored, if any.
     pub(super) async fn of(inspector: &Inspector, artifact: &Artifact) -> Result<Self, InspectError> {
         let release = &artifact.release;
         let releases = artifact.registry.history().await.map_err(InspectError::list(&release.package))?;
@@ -104,12 +106,14 @@ impl ReleaseHistory {
         })
     }
 
-    /// Returns whether this is the package's first release: no earlier release is listed, remembered or known to have been deleted.
+    /// Returns whether this is the package's first release: the registry lists no earlier release, this machine has stored none, and none
+    /// is known to have been deleted.
     pub(super) fn is_first(&self) -> bool {
         self.remembered.is_none() && !self.releases.has_deleted && self.releases.founders(self.at()).is_empty()
     }
 
-    /// Finds the release's commit, and classifies the repository that the release names as established, new or other.
+    /// Finds the release's commit, and returns it with a [`RepositoryStatus`] that says whether earlier releases came from the same
+    /// repository.
     pub(super) async fn locate(&mut self) -> Result<(Located, RepositoryStatus), InspectError> {
         let defined = self.artifact.release.settings.get(&Field::Repository);
         if defined.is_some() || self.is_first() {
@@ -133,9 +137,9 @@ impl ReleaseHistory {
         let is_accepted = named.is_some_and(|named| self.inspector.definitions.moves.accept(&self.artifact.release.package, named));
         if let Some(named) = named.filter(|named| !has(&self.established, named)) {
             let has_moved = self.has_moved_to(named, &located).await?;
-            // A repository with the same owner as an established one is worth searching, because an attacker with only a registry token
-            // cannot create it. The shared owner does not prove a move, but it does not suggest a hijack either. Such an attacker also
-            // cannot add a link to earlier releases, so the linked repositories in `neighbours` are searched too.
+            // Also search a repository that has the same owner as the old one, because an attacker with only a registry token cannot create
+            // it. The shared owner does not prove a move, but it does not suggest a hijack either. Such an attacker cannot add a link to
+            // earlier releases either, so also search a repository that they link to (`neighbours`).
             let is_backed = has_moved || is_accepted || self.established.iter().any(|old| owner(old).eq_ignore_ascii_case(owner(named)));
             if is_backed || has(&neighbours, named) {
                 let there = self.search(std::slice::from_ref(named)).await?;
@@ -207,14 +211,15 @@ impl ReleaseHistory {
     async fn find_predecessors(&self, count: usize) -> Result<Walk, InspectError> {
         let earlier = || self.releases.predecessors(self.at());
         let mut walk = Box::pin(self.walk(earlier(), count, |_| self.established.clone())).await?;
-        // Prefer the remembered release if no listed release was matched to a commit by version, or if no founder is left. An attacker may
-        // have deleted the real releases and uploaded others, which must not become the basis of the comparison.
+        // Use the release that this machine has stored if no earlier release's commit was found by version, or if the registry no longer
+        // lists the package's early releases. An attacker may have deleted the real releases and uploaded others, which must not become the
+        // basis of the comparison.
         let is_unversioned = walk.found.iter().all(|one| one.previous_release.tie == CommitMatch::Nearest);
         if let Some(previous_release) = self.remembered.clone().filter(|_| is_unversioned || self.founders().is_empty()) {
             walk.found = vec![Predecessor { previous_release, candidate: None }];
         }
-        // Fall back to the repositories that the earlier releases name but that are not established yet. Such a repository cannot verify a
-        // release, but it can still show that the release has no commit.
+        // Fall back to the repositories that recent releases name, but that no release is old enough to confirm as the package's own. Such
+        // a repository cannot verify a release, but it can still show that the release has no commit.
         if walk.found.is_empty() {
             let unestablished = |named: &[String]| named.iter().filter(|one| !has(&self.established, one)).cloned().collect();
             walk = Box::pin(self.walk(earlier(), count, unestablished)).await?;
@@ -256,10 +261,11 @@ impl ReleaseHistory {
         Ok(Located { misses: located.misses, ..self.search(self.named()).await? })
     }
 
-    /// Returns the founders: the older releases whose repository URLs count as established.
+    /// Returns the older releases whose repository URLs are trusted as the package's own.
     ///
-    /// Releases uploaded after the remembered release are left out, unless they belong to the same upload or are a year older than the
-    /// release being checked. Otherwise an attacker could delete the early releases to make their own upload the package's first.
+    /// If this machine has stored a release, releases uploaded after it are left out, unless they are files of the same upload or are at
+    /// least a year older than the release being checked. Otherwise an attacker could delete the early releases to make their own upload
+    /// the package's first.
     fn founders(&self) -> Vec<&Listing> {
         let mut founders = self.releases.founders(self.at());
         let is_in_time = |founder: &OtherRelease<_>, known: &PreviousRelease| {
@@ -272,9 +278,10 @@ impl ReleaseHistory {
         founders
     }
 
-    /// Fills `self.established` with the repository URLs that the remembered release and the founders name.
+    /// Fills `self.established` with the repository URLs of the release that this machine has stored and of the older releases from
+    /// [`Self::founders`].
     ///
-    /// Returns only the main repositories: that of the remembered release, and the first URL of each founder that was read.
+    /// Returns only the main repositories: that of the stored release, and the first URL of each older release that was read.
     async fn establish(&mut self) -> Result<Vec<String>, InspectError> {
         let mut established: Vec<String> = self.remembered.iter().map(|known| known.repository.clone()).collect();
         let mut foremost = established.clone();
@@ -287,8 +294,8 @@ impl ReleaseHistory {
                     established.push(address.clone());
                 }
             }
-            // Stop once the release's own repository is established. For a package that is less than a year old, stop at the first founder
-            // that names a repository, because only that founder is trusted.
+            // Stop once an older release confirms the repository that this release names. For a package that is less than a year old, stop
+            // at the first release that names any repository, because only that release is trusted.
             if (is_young && !established.is_empty()) || self.named().first().is_some_and(|named| has(&established, named)) {
                 break;
             }
@@ -324,8 +331,8 @@ impl ReleaseHistory {
                 _ => {}
             }
         }
-        // A match by content alone is weak, because every upload has some closest commit. Such releases are used only if no release was
-        // matched by version. When trimming their list, keep the last entry, which is the oldest.
+        // Use the releases that were matched to a commit only by content as a last resort, because every upload has some closest commit.
+        // When trimming their list, keep the last entry, which is the oldest.
         if nearest.len() > PREDECESSORS {
             nearest.drain(PREDECESSORS - 1..nearest.len() - 1);
         }

@@ -102,10 +102,11 @@ impl SourceComparison {
         Ok(Observed { package, history: Some(history) })
     }
 
-    /// Returns a copy of the comparison that also uses the previous release in `signals`, or `None` if `signals` has no such release.
+    /// Returns a copy of the comparison that also compares the package with the previous release's files in `signals`, or `None` if
+    /// `signals` has no such files.
     ///
-    /// This applies when neither release has a commit. The previous release then cannot verify any file, but it shows which files are not
-    /// new.
+    /// `signals` has them only if no commit was found for either release. The previous release then cannot verify any file, but it shows
+    /// which files are not new.
     pub fn with_previous_upload(&self, signals: &RiskSignals) -> Option<Self> {
         let comparison = Self { previous_upload: Some(Arc::new(signals.previous_upload.clone()?)), ..self.clone() };
         Some(Self { origins: comparison.with_evidence(None, FileOrigins::of), ..comparison })
@@ -230,8 +231,8 @@ impl<'a> Package<'a> {
 
     /// Fetches much older releases to compare with, or returns `None` if there are none.
     ///
-    /// One release is usually enough. [`CONSTANT_MIN`] releases are fetched only to confirm that a file that has now changed used to be the
-    /// same in every release.
+    /// One release is usually enough. If a file seems to have been replaced, [`CONSTANT_MIN`] releases are fetched, to confirm that the
+    /// file used to be the same in every release.
     async fn older_reference(&self, nearest: &PreviousRelease) -> Result<Option<Reference>, InspectError> {
         let mut older = None;
         for count in [1, CONSTANT_MIN] {
@@ -259,7 +260,8 @@ impl<'a> Package<'a> {
         })
     }
 
-    /// Builds the reference that the release is compared with from `releases`, which must be sorted nearest first and not be empty.
+    /// Collects the data from the earlier `releases` that this release is compared with. `releases` must be sorted nearest first and not be
+    /// empty.
     ///
     /// The source changes since the nearest release, and that release's files, are read only if they can affect a risk signal.
     async fn reference(&self, releases: &[PreviousRelease]) -> Result<Reference, InspectError> {

@@ -22,15 +22,16 @@ impl Inspector {
     /// How long later jobs for the same release may reuse the lists of refs that an inspection has fetched.
     pub const LISTING_LIFETIME: Duration = Duration::from_hours(1);
 
-    /// Starts the git scope for a new job that does not reuse the lists of refs shared by earlier jobs for the release.
+    /// Creates the [`Scope`] for a new job's git requests. The job does not reuse the lists of refs that earlier jobs for the release have
+    /// shared.
     pub fn scope(&self, package: &Purl) -> Arc<Scope> {
         Scope::begin(Arc::clone(&self.forges), self.services.cache.clone(), package.clone(), None)
     }
 
     /// Runs `job` for a release, and runs it a second time if it flagged the release based on a list of refs that has changed since.
     ///
-    /// `account` extracts the source comparison from the job's result. Returns the job's result and the time since which its lists of refs
-    /// were fetched, which can be passed to [`Self::share_listings`].
+    /// `account` extracts the source comparison from the job's result. Returns the job's result, and a time for [`Self::share_listings`]:
+    /// the job used only lists of refs that were fetched after that time.
     pub async fn with_listings<T, E: From<InspectError>, F: Future<Output = Result<T, E>>>(
         &self,
         package: &Purl,

@@ -21,7 +21,7 @@ const SMALL_BYTES_MAX: u64 = ARTIFACT_BYTES_MAX / 2;
 impl Inspector {
     /// Reports a trust downgrade for a package that is too large to download, if an earlier release was at most half the size limit.
     ///
-    /// Two earlier releases are checked: the previous release, and one of the older releases that establish the package's repository. A
+    /// Two earlier releases are checked: the previous release, and a much older one (at least a year older, or else the first release). A
     /// release that the registry no longer serves is treated as small. Returns `None` if no small release is found.
     pub async fn account_of_oversized<R: PackageRegistry>(
         &self,

@@ -14,8 +14,8 @@ use crate::registry::Artifact;
 impl Inspector {
     /// Inspects a package by calling [`judge`] repeatedly, supplying the facts that it asks for, until it returns a decision.
     ///
-    /// A request for a rebuild is always declined. `refusal` is the reason why the package could not be rebuilt in any case, if there is
-    /// one.
+    /// If [`judge`] asks for a rebuild, this function declines. `refusal` is the reason why not even a node could rebuild the package, if
+    /// there is one.
     pub(super) async fn inspect_package(
         &self,
         artifact: Artifact,

@@ -115,7 +115,7 @@ impl Task {
     }
 }
 
-/// Returns a one-line summary that says how much of a release its commit explains, and then lists the release's risk signals.
+/// Returns a one-line summary that says how much of a release's code was found in its commit, and then lists the release's risk signals.
 fn summary(version: &str, account: &Account) -> String {
     let mut clauses = vec![format!("{version} has {}", Look::of(account).meaning())];
     clauses.extend(account.track_record.iter().flat_map(TrackRecord::clauses));

@@ -15,15 +15,15 @@ use crate::memory::PreviousRelease;
 pub(crate) struct Upload {
     pub(crate) version: String,
     pub(crate) baseline: Baseline,
-    /// Whether this earlier release and the release being checked both name the same established repository.
+    /// Whether this earlier release and the release being checked both name a repository that the package's older releases came from.
     pub(crate) names_repository: bool,
 }
 
 impl ReleaseHistory {
     /// Returns the previous releases if the search for them has already run, and otherwise searches for only the nearest one.
     ///
-    /// `home` is the repository of the release being checked, if that repository counts as established. It is searched as a fallback,
-    /// because it may have the commits of earlier releases that do not name it.
+    /// `home` is the repository of the release being checked, if it is trusted as the package's own. It is searched as a fallback, because
+    /// it may have the commits of earlier releases that do not name it.
     pub(crate) async fn known_or_nearest(&self, home: Option<&String>) -> Result<Vec<PreviousRelease>, InspectError> {
         let walk = match self.previous.get() {
             Some(walk) => walk,
@@ -35,11 +35,12 @@ impl ReleaseHistory {
         }
     }
 
-    /// Returns up to `count` much older releases with commits, so that a risky change cannot come to look normal by being repeated.
+    /// Returns up to `count` much older releases whose commits were found. Comparing with them keeps an attacker from making a risky change
+    /// look normal by repeating it.
     ///
-    /// `nearest` is the nearest previous release. The search stops when it reaches that release, so the result is empty if `nearest` is
-    /// itself the first of the older releases. Releases matched to a commit only by content are returned only if `nearest` was matched that
-    /// way too.
+    /// Only the releases before `nearest`, the nearest previous release, in the list of older releases are searched, so the result is empty
+    /// if `nearest` heads that list. A release whose commit was found only by similar content is returned only if the commit of `nearest`
+    /// was found that way too.
     pub(crate) async fn anchors(&self, count: usize, nearest: &PreviousRelease) -> Result<Vec<PreviousRelease>, InspectError> {
         let mut anchors = self.releases.anchors(self.at());
         anchors.truncate(anchors.iter().position(|one| one.version == nearest.version).unwrap_or(anchors.len()));
@@ -57,7 +58,8 @@ impl ReleaseHistory {
         Ok(None)
     }
 
-    /// Returns the older releases that establish the package's repository, skipping those that the registry no longer serves.
+    /// Downloads the older releases that determine which repository is the package's own, skipping those that the registry no longer
+    /// serves.
     pub(crate) async fn founding_uploads(&self) -> Result<Vec<Upload>, InspectError> {
         let mut uploads = Vec::new();
         for founder in self.founders() {

@@ -1,4 +1,4 @@
-//! Asks an established repository whether its project has moved. SPEC account: Earlier releases.
+//! Checks whether a project has moved, using the repositories that its earlier releases came from. SPEC account: Earlier releases.
 
 use std::collections::HashSet;
 use std::path::Path;
@@ -16,9 +16,9 @@ use crate::git::address::repository;
 use crate::git::location::Location;
 use crate::source::{Candidate, ResolveError};
 
-/// The files in which a project announces a move.
+/// The README file names that are searched for an announcement that the project has moved.
 const READMES: [&str; 4] = ["README.md", "README.rst", "README", "readme.md"];
-/// The words and phrases with which it does. A README links to many other repositories.
+/// The words and phrases that announce a move in a README. A link alone is not enough, because a README links to many other repositories.
 const ANNOUNCEMENTS: [&str; 12] = [
     "archived",
     "continues",
@@ -33,29 +33,32 @@ const ANNOUNCEMENTS: [&str; 12] = [
     "relocated",
     "transferred",
 ];
-/// Most addresses from a README that are searched for a release.
+/// The maximum number of repositories linked from READMEs that are searched for a release's commit.
 const LEADS_MAX: usize = 2;
 
-/// An address in a README at which the project may go on.
+/// A repository that the project may have moved to, according to the README of its old repository.
 pub(super) struct Lead {
     pub(super) address: String,
-    /// Whether neither an announcement nor a new major version speaks for a move.
+    /// Whether the only evidence of the move is a link. A confirmed announcement, or a repository for a new major version, is stronger
+    /// evidence.
     pub(super) is_only_linked: bool,
 }
 
-/// The way in which a README refers to another repository, the strongest first.
+/// How a README refers to another repository. The variants are ordered from the strongest evidence of a move to the weakest.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Mention {
-    /// The address continues the old one, and the release is a new major version.
+    /// The linked URL is the old URL plus a suffix, such as `demo-next` for `demo`, and the release is a new major version.
     NextMajor,
-    /// The link is in or after a paragraph that announces a move.
+    /// The link is in a paragraph that announces a move, or in the next paragraph.
     Announcement,
     /// Any other link.
     Link,
 }
 
 impl ReleaseHistory {
-    /// Whether an established address redirects to `named`, or the package's manifest on its default branch names that address.
+    /// Returns whether a repository that earlier releases came from shows that the project has moved to the URL `named`.
+    ///
+    /// It does if it redirects to `named`, or if the package's manifest on its default branch names that URL instead of the old one.
     pub(super) async fn has_moved_to(&self, named: &str, located: &Located) -> Result<bool, InspectError> {
         let is_named = |text: &str| repository(text).is_some_and(|address| address.eq_ignore_ascii_case(named));
         if located.misses.iter().any(|miss| matches!(miss, Miss::Moved { to, .. } if is_named(to))) {
@@ -63,7 +66,7 @@ impl ReleaseHistory {
         }
         let wanted = self.wanted().await?;
         let folder = located.candidates.first().and_then(|nearest| nearest.directory.clone()).unwrap_or_default();
-        // A link between two folders is a mirror's redirect.
+        // A local mirror represents a redirect as a symbolic link, so both URLs then resolve to the same directory.
         let mirror = |address: &str| match self.inspector.services.git.location(address)? {
             Location::Folder(folder) => folder.canonicalize().ok(),
             Location::Forge(_) => None,
@@ -78,7 +81,8 @@ impl ReleaseHistory {
                 let text = String::from_utf8_lossy(&text);
                 let words = || text.split(['"', '\'', ' ', '\n']);
                 let links: Vec<_> = words().filter_map(repository).collect();
-                // A manifest that still names the old address only links to the other one.
+                // Count this as a move only if the old URL is gone from the manifest. A manifest with both URLs merely links to the other
+                // repository.
                 if has(&links, named) && !has(&links, address) && !words().any(|word| is_short_for(word, address)) {
                     return Ok(true);
                 }
@@ -87,7 +91,7 @@ impl ReleaseHistory {
         Ok(false)
     }
 
-    /// Finds the release in a repository to which the README of an established one leads.
+    /// Searches for the release's commit in the repositories that are linked from the README of the package's old repository.
     pub(super) async fn in_readme(&self, is_next_major: bool) -> Result<Option<(Lead, Located)>, InspectError> {
         let mut leads = self.leads(is_next_major).await?;
         leads.retain(|(address, _)| !has(&self.established, address));
@@ -95,7 +99,7 @@ impl ReleaseHistory {
             let there = self.search(std::slice::from_ref(&address)).await?;
             let is_declared = self.declares(&address);
             if there.commit_match() == Some(CommitMatch::Versioned) && there.manifest == Rewrite::Kept {
-                // An announcement is only a text pattern, so the repository must also show that it continues the project.
+                // An announcement is detected only by keywords, so also check that the linked repository holds the same project.
                 let continues = mention == Mention::NextMajor || self.continues_project(&there.candidates[0]).await?;
                 if continues || is_declared {
                     return Ok(Some((Lead { address, is_only_linked: mention == Mention::Link || !continues }, there)));
@@ -107,12 +111,15 @@ impl ReleaseHistory {
         Ok(None)
     }
 
-    /// Whether the release names this address as its repository. It may link to others.
+    /// Returns whether `address` is the release's own repository URL, which is the first that it names. Any further URLs are only links.
     fn declares(&self, address: &str) -> bool {
         self.named().first().is_some_and(|named| named.eq_ignore_ascii_case(address))
     }
 
-    /// Whether a commit has code of the release, or its repository has the predecessor. An example may have the package's name too.
+    /// Returns whether the commit `found` belongs to this project: it contains one of the release's code files, or its repository has the
+    /// previous release's commit.
+    ///
+    /// A matching package name is not enough, because an example in another project may have the same name.
     async fn continues_project(&self, found: &Candidate) -> Result<bool, InspectError> {
         let published = contents_of(&self.artifact).await?;
         let tree = CommitFiles::read(found, &published, self.artifact.packaging).await.map_err(ResolveError::Git)?;
@@ -125,7 +132,8 @@ impl ReleaseHistory {
         Ok(answered(upstream.changed_files(&nearest.commit, &nearest.commit).await)?.flatten().is_some())
     }
 
-    /// Whether the README of another established repository announces a move to this one, and this one continues the project.
+    /// Returns whether the README of an old repository announces a move to `address`, and the repository at `address` holds the same
+    /// project.
     pub(super) async fn is_announced(&self, address: &str) -> Result<bool, InspectError> {
         let leads = self.leads(false).await?;
         if !leads.iter().any(|(link, mention)| *mention == Mention::Announcement && link.eq_ignore_ascii_case(address)) {
@@ -137,7 +145,10 @@ impl ReleaseHistory {
         }
     }
 
-    /// Each address once. Those that the release names come first, and mere links last.
+    /// Returns the repositories that the project may have moved to, according to the READMEs of its old repositories.
+    ///
+    /// Each URL appears once. The URLs that the release itself names come first, and within each group the strongest [`Mention`] comes
+    /// first.
     async fn leads(&self, is_next_major: bool) -> Result<Vec<(String, Mention)>, InspectError> {
         let of_successor = if is_next_major { Mention::NextMajor } else { Mention::Link };
         let mut leads = Vec::new();
@@ -150,7 +161,7 @@ impl ReleaseHistory {
                 let found = (announced(&text).into_iter().map(|address| (address, Mention::Announcement)))
                     .chain(successors(&text, address).into_iter().map(|address| (address, of_successor)))
                     .chain(declared.map(|address| (address, Mention::Link)));
-                // No repository speaks for itself.
+                // Ignore a README's links to its own repository, because a repository cannot confirm a move to itself.
                 leads.extend(found.filter(|(link, _)| !link.eq_ignore_ascii_case(address)));
             }
         }
@@ -161,18 +172,18 @@ impl ReleaseHistory {
     }
 }
 
-/// The path of a file in a directory of a commit. Git separates paths with slashes on every system.
+/// Returns the path of `file` in `directory` of a commit. The separator is always a slash, because git uses slashes on every system.
 fn path_in(directory: &Path, file: &str) -> String {
     if directory.as_os_str().is_empty() { file.to_owned() } else { format!("{}/{file}", directory.display()) }
 }
 
-/// Whether a word is `owner/name` or `forge:owner/name` of this address, as npm allows.
+/// Returns whether `word` is npm's shorthand for the repository URL `address`, such as `owner/name` or `github:owner/name`.
 fn is_short_for(word: &str, address: &str) -> bool {
     let path = word.rsplit(':').next().unwrap_or_default();
     address.splitn(4, '/').nth(3).is_some_and(|own| own.eq_ignore_ascii_case(path))
 }
 
-/// The repositories in the paragraphs that announce a move, and in those that follow them.
+/// Returns the repository URLs in each paragraph that announces a move, and in the paragraph after it.
 fn announced(readme: &str) -> Vec<String> {
     let readme = readme.replace('\r', "");
     let (mut addresses, mut follows) = (Vec::new(), false);
@@ -187,7 +198,7 @@ fn announced(readme: &str) -> Vec<String> {
     addresses
 }
 
-/// Whether a paragraph has one of the [`ANNOUNCEMENTS`] as whole words. Parts of URLs and of identifiers do not count.
+/// Returns whether a paragraph contains one of the [`ANNOUNCEMENTS`] as whole words. Parts of URLs and of identifiers do not count.
 fn announces_move(paragraph: &str) -> bool {
     let paragraph = paragraph.to_lowercase();
     let prose = split_at_markup(&paragraph).filter(|piece| !piece.contains("://"));
@@ -197,7 +208,9 @@ fn announces_move(paragraph: &str) -> bool {
     ANNOUNCEMENTS.iter().any(|phrase| text.contains(&format!(" {phrase} ")))
 }
 
-/// The linked repositories whose address continues `own`, as that of a next major version does. Only its owner can make one.
+/// Returns the repository URLs in `readme` that consist of the URL `own` plus a suffix, such as `owner/demo-next` for `owner/demo`.
+///
+/// Projects use such names for a new major version, and only the owner of `own` can create such a repository.
 fn successors(readme: &str, own: &str) -> Vec<String> {
     let continues = |link: &String| {
         let rest = link.split_at_checked(own.len()).filter(|(start, _)| start.eq_ignore_ascii_case(own)).map(|(_, rest)| rest);
