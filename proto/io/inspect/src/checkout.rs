@@ -17,9 +17,10 @@ use crate::source::{Candidate, Material, ResolveError};
 use crate::tarball::UNPACKED_BYTES_MAX;
 
 impl Candidate {
-    /// Writes this source candidate's files to the empty directory `into`.
+    /// Writes the files of this source (a commit, an archive or a list of files) to the empty directory `into`.
     ///
-    /// Returns the source's timestamp in Unix seconds, if known. For an archive without one, that is the time of its newest file.
+    /// Returns the source's timestamp in Unix seconds, if known. For an archive with no known timestamp, returns the modification time of
+    /// its newest file.
     pub async fn lay_out(&self, into: &Path) -> Result<Option<i64>, ResolveError> {
         match &self.material {
             Material::Commit { repository, commit, submodules } => {
@@ -43,8 +44,7 @@ impl Candidate {
         }
     }
 
-    /// Describes the git `HEAD` of a shallow checkout of this candidate: its commit and tag, without history. Returns `None` if the
-    /// candidate is not a git commit.
+    /// Returns the commit and tag that `HEAD` has in a shallow checkout of this source. Returns `None` if the source is not a git commit.
     pub fn head(&self) -> Option<Head> {
         let Material::Commit { repository, commit, .. } = &self.material else { return None };
         Some(Head { repository: repository.clone(), commit: commit.clone(), tag: self.source.reference.clone(), depth: Depth::Tips })
@@ -52,8 +52,8 @@ impl Candidate {
 }
 
 impl Submodule {
-    /// Writes the submodule's files to its path below `tree`, the release's source tree. Returns how much of the size budget `bytes_left`
-    /// remains.
+    /// Writes the submodule's files to its directory in the source tree `tree`. Writes at most `bytes_left` bytes, and returns how many of
+    /// those bytes are still unused.
     async fn lay_out(&self, tree: &Path, bytes_left: u64) -> Result<u64, ResolveError> {
         let occupied = || ResolveError::None(format!("submodule {} has the same path as another file", self.path));
         let folder = tree::make_folder(tree, Path::new(&self.path))?.ok_or_else(occupied)?;

@@ -94,8 +94,8 @@ pub struct Drift {
 #[derive(Clone, Debug, Default)]
 pub struct Definitions {
     all: Vec<Definition>,
-    /// The repository moves that reviewers have approved. They come from signed approvals instead of definition files, and can change while
-    /// the engine runs.
+    /// The new repository URLs that reviewers have approved for packages. They come from signed approvals instead of definition files, and
+    /// can change while the engine runs.
     pub(crate) moves: moves::Moves,
 }
 
@@ -188,7 +188,8 @@ impl Definition {
         Ok(Self { package, artifact, reason: text.reason.trim().to_owned(), overrides, digest: Digest::of(bytes) })
     }
 
-    /// Returns the outdated overrides: those whose `instead-of` value differs from the value that the node has `inferred` now.
+    /// Returns the overrides that are outdated because the node now infers a different value than the one recorded in their `instead-of`.
+    /// `inferred` holds the values that the node infers now.
     pub fn drift(&self, inferred: &Settings) -> Vec<Drift> {
         let drifted = self.overrides.iter().filter(|change| inferred.get(&change.field) != change.instead_of.as_ref());
         drifted

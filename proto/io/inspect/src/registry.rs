@@ -36,7 +36,8 @@ pub const JUST_LISTED: Currency = Currency::Within(Duration::from_hours(1));
 pub trait Registry: Clone + Send + Sync + 'static {
     /// The registry's metadata about one published file, which is available without downloading the file.
     type Listing: Clone + Send + Sync + 'static;
-    /// The facts about a release that are read from the registry's metadata and from the downloaded file.
+    /// The ecosystem-specific data about a release, such as its repository URLs. It is read from the registry's metadata and from the
+    /// downloaded file.
     type Facts: Send + Sync + 'static;
 
     /// Looks up a release in the registry and selects one of its files, without downloading it. Selects `file` if given, and otherwise the
@@ -54,23 +55,26 @@ pub trait Registry: Clone + Send + Sync + 'static {
     /// size in bytes.
     fn download(&self, listed: &Listed<Self::Listing>, limit: u64) -> impl Future<Output = Result<Download, RegistryError>> + Send;
 
-    /// Extracts the release's facts from the downloaded file.
+    /// Reads the ecosystem-specific data about the release (`Facts`) from the downloaded file and the registry's metadata.
     ///
-    /// An unreadable file gives default facts instead of an error, because the comparison later reports what is wrong with the file.
+    /// An unreadable file gives default values instead of an error, because the comparison with the source later reports what is wrong with
+    /// the file.
     fn facts(&self, listed: Listed<Self::Listing>, download: &Download) -> impl Future<Output = Self::Facts> + Send;
 
-    /// Returns why the file cannot be rebuilt, for reasons that are only known after the download. [`Listed::refusal`] has the reasons that
-    /// are known before it.
+    /// Returns the reason why the downloaded file cannot be rebuilt, if there is one. Reasons that are known before the download are in
+    /// [`Listed::refusal`] instead.
     fn refusal(_facts: &Self::Facts) -> Option<NotAttemptedReason> {
         None
     }
 }
 
-/// A registry to which publishers upload packages. Here a stolen token is enough to publish code that is in no repository.
+/// A registry to which publishers upload packages, unlike a Go proxy, which fetches them from git.
+///
+/// In such a registry, an attacker with a stolen token can publish code that is in no repository.
 pub trait PackageRegistry: Registry {
     /// The ecosystem's rules for which files its packaging tools generate, and which code runs at installation.
     const PACKAGING: &'static dyn PackagingRules;
-    /// Whether a build can give the package a version that differs from the version in the source's manifest.
+    /// Whether a rebuild can set the package's version itself, for projects whose committed manifest does not have the release's version.
     const STAMPS_VERSION: bool;
 
     /// Returns the URLs of the source repositories that the release's metadata names, most likely first.
@@ -104,13 +108,13 @@ pub trait PackageRegistry: Registry {
     /// Looks up when the package that `dependency` refers to first appeared in the registry.
     fn age_of(&self, release: &Release<Self::Facts>, dependency: &Field) -> impl Future<Output = Result<NameAge, ListError>> + Send;
 
-    /// Builds the query for the search for the release's commit: its repositories, names, version and files.
+    /// Collects what is needed to search for the release's commit: its repository URLs, names, version and files.
     fn wanted<'a>(&self, release: &'a Release<Self::Facts>) -> impl Future<Output = Result<Wanted<'a>, ResolveError>> + Send;
 
-    /// Builds the query for the commit search without the package's files, which avoids reading the archive.
+    /// Collects what is needed to search for the release's commit, except for the package's files, so that the archive need not be read.
     fn wanted_without_members<'a>(&self, release: &'a Release<Self::Facts>) -> impl Future<Output = Wanted<'a>> + Send;
 
-    /// Searches for the release's commit, and returns the candidates, best first.
+    /// Searches for the commit that the release was built from, and returns the possible commits, most likely first.
     ///
     /// Depending on the ecosystem, the repositories to search come from the release's metadata, its provenance or a later release.
     fn commits(&self, release: &Release<Self::Facts>) -> impl Future<Output = Result<Vec<Candidate>, ResolveError>> + Send;
@@ -156,7 +160,8 @@ pub enum ListError {
 }
 
 impl ListError {
-    /// Returns whether the registry failed or its URL is unknown. An answer that the package does not exist is not an outage.
+    /// Returns whether the registry could not be queried, because a request failed or its URL is unknown. A "not found" response does not
+    /// count as a failure.
     pub fn is_outage(&self) -> bool {
         match self {
             Self::Registry(error) => !matches!(error, RegistryError::NotFound { .. }),

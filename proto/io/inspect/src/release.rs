@@ -32,7 +32,8 @@ pub struct Release<F> {
     pub path: PathBuf,
     /// The file's URL, size, checksum and publication time, as the registry reported them.
     pub registry: RegistryView,
-    /// Values that replace inferred build settings. They come from a reviewed definition or a rebuild request, and are usually absent.
+    /// Values to use instead of the build settings that the node would infer. They come from a reviewed build definition file or from a
+    /// rebuild request, and are usually empty.
     pub settings: Settings,
     /// The changes to the default build that a rebuild request asks for, if any.
     pub way: BuildOverrides,
@@ -108,7 +109,7 @@ impl<F> Release<F> {
 /// Splits the `file_name` qualifier off a package URL, and returns the remaining URL and the selected file.
 ///
 /// `wanted` is a file name that was given separately, and it is an error if the qualifier names a different file. The qualifier is removed
-/// because attestations only add up to a quorum if they use the same package URL.
+/// because the attestations of different nodes only count towards the same quorum if they have identical package URLs.
 pub fn chosen_file(package: &Purl, wanted: Option<FileName>) -> Result<(Purl, Option<FileName>), ChoiceError> {
     let Some(text) = package.qualifier(FILE_NAME) else { return Ok((package.clone(), wanted)) };
     let chosen: FileName = text.parse().map_err(|_| ChoiceError::InvalidFile { package: Box::new(package.clone()) })?;

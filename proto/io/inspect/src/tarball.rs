@@ -17,44 +17,45 @@ use meter::{HEADERS_BYTES_MAX, Meter};
 pub const ENTRIES_MAX: usize = 200_000;
 /// The maximum unpacked size of a source archive, in bytes.
 pub const UNPACKED_BYTES_MAX: u64 = 4 << 30;
-/// The memory limit of the xz decoder. The highest compression level needs 65 MiB, but a crafted header can ask for gigabytes.
+/// The memory limit of the xz decoder, in KiB. The highest compression level needs 65 MiB, but a crafted header can ask for gigabytes.
 const XZ_MEMORY_KIB_MAX: u32 = 256 << 10;
 
-/// Why an archive was not unpacked.
+/// The reason why an archive could not be read or unpacked.
 #[derive(Debug, thiserror::Error)]
 pub enum UnpackError {
-    /// The file name does not tell a supported compression.
+    /// The file name does not have the extension of a supported archive format.
     #[error("cannot unpack {0}: expected .tar, .tar.gz or .tar.xz")]
     UnknownCompression(String),
     /// The archive is damaged, or this machine's disk failed. [`UnpackError::is_ours`] tells them apart.
     #[error("unpacking failed")]
     Io(#[from] io::Error),
-    /// A path leads out of the folder, or an entry is not a file, folder or link.
+    /// An entry is unsafe to unpack, for example because its path leads out of the target directory or it is not a file, directory or link.
     #[error("archive entry {entry:?} is not safe to unpack: {reason}")]
     Refused {
         /// The entry's name.
         entry: String,
-        /// Why.
+        /// The reason why the entry is unsafe.
         reason: &'static str,
     },
     /// The archive is too large.
     #[error("the archive has more than {limit} {what}")]
     TooLarge {
-        /// The unit that is limited.
+        /// What was counted, such as `entries` or `bytes`.
         what: &'static str,
-        /// The limit.
+        /// The maximum that is allowed.
         limit: u64,
     },
 }
 
 impl UnpackError {
-    /// Whether this machine failed, so that the error says nothing about the archive.
+    /// Returns whether the error was caused by this machine, for example by a full disk, instead of by the archive.
     pub fn is_ours(&self) -> bool {
         matches!(self, Self::Io(error) if is_ours(error))
     }
 }
 
-/// Whether an error comes from this machine and not from the data: a full or broken disk, or too many open files.
+/// Returns whether an I/O error was caused by this machine instead of by the data: a full, read-only or broken disk, too little memory, or
+/// too many open files.
 pub fn is_ours(error: &io::Error) -> bool {
     use io::ErrorKind::{OutOfMemory, QuotaExceeded, ReadOnlyFilesystem, StorageFull};
     matches!(error.kind(), StorageFull | QuotaExceeded | ReadOnlyFilesystem | OutOfMemory) || has_machine_error_number(error)
@@ -66,13 +67,13 @@ fn has_machine_error_number(error: &io::Error) -> bool {
     matches!(Errno::from_io_error(error), Some(Errno::IO | Errno::MFILE | Errno::NFILE))
 }
 
-/// The decoders never report an operating system's error, so any such error comes from this machine.
+/// Returns whether the error has an operating system error code. The decompressors never report one, so this machine caused the error.
 #[cfg(not(unix))]
 fn has_machine_error_number(error: &io::Error) -> bool {
     error.raw_os_error().is_some()
 }
 
-/// The limits for one archive.
+/// The limits on how much is read from one archive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
     /// The maximum number of entries.
@@ -87,7 +88,8 @@ impl Default for Limits {
     }
 }
 
-/// Opens a compressed tar. The ending of `name` tells the compression.
+/// Opens the tar archive at `path`, and returns a reader of its decompressed bytes. The extension of the file name `name` determines the
+/// compression format.
 pub fn reader(path: &Path, name: &str) -> Result<Box<dyn Read>, UnpackError> {
     let file = BufReader::new(File::open(path)?);
     match name.rsplit('.').next() {
@@ -98,13 +100,13 @@ pub fn reader(path: &Path, name: &str) -> Result<Box<dyn Read>, UnpackError> {
     }
 }
 
-/// Unpacks xz with limited memory.
+/// Returns a reader that decompresses the xz stream `packed`, and fails if the stream needs more than 256 MiB of memory.
 pub fn xz(packed: impl Read) -> impl Read {
     Bounded(XzReader::new_mem_limit(packed, true, XZ_MEMORY_KIB_MAX))
 }
 
-/// Reports an exceeded memory limit as invalid data. `OutOfMemory` would blame this machine, but the archive asked for too
-/// much.
+/// Wraps the xz decoder and turns its `OutOfMemory` errors into `InvalidData`. Otherwise `is_ours` would blame this machine when an archive
+/// asks for more memory than the limit allows.
 struct Bounded<R>(R);
 
 impl<R: Read> Read for Bounded<R> {
@@ -117,7 +119,7 @@ impl<R: Read> Read for Bounded<R> {
     }
 }
 
-/// Whether an archive is a Python source distribution: only these have `PKG-INFO` at the top.
+/// Returns whether an archive is a Python source distribution, which is recognised by a `PKG-INFO` file in its top-level directory.
 pub fn is_source_distribution(path: &Path, name: &str) -> Result<bool, UnpackError> {
     let mut found = false;
     walk(path, name, |entry| {
@@ -127,7 +129,8 @@ pub fn is_source_distribution(path: &Path, name: &str) -> Result<bool, UnpackErr
     Ok(found)
 }
 
-/// Calls `take` for every entry of the archive at `path`, within the default limits. The file name `name` tells the compression.
+/// Calls `take` for every entry of the archive at `path`, and fails if the archive exceeds the default [`Limits`]. The extension of the
+/// file name `name` determines the compression format.
 pub fn walk(
     path: &Path,
     name: &str,
@@ -136,7 +139,7 @@ pub fn walk(
     walk_tar(reader(path, name)?, Limits::default(), take)
 }
 
-/// Like [`walk`], for an uncompressed tar.
+/// Calls `take` for every entry of the uncompressed stream `tar`, and fails if the archive exceeds `limits`.
 pub fn walk_tar(
     tar: impl Read + 'static,
     limits: Limits,
@@ -158,20 +161,21 @@ pub fn walk_tar(
         }
         meter.content(entry.size()).map_err(|_| UnpackError::TooLarge { what: "bytes", limit: limits.bytes })?;
         take(&mut entry)?;
-        // `headers` expects that the content was read to its end.
+        // Read the rest of the entry's content, because `meter.headers()` would otherwise count it against the size limit for headers.
         io::copy(&mut entry, &mut io::sink())?;
     }
     Ok(())
 }
 
-/// Returns the name of an entry as text. Bytes that are not UTF-8 are replaced.
+/// Returns the path of an entry as text. Invalid UTF-8 is replaced with U+FFFD.
 pub(crate) fn entry_name<R: Read>(entry: &Entry<'_, R>) -> String {
     String::from_utf8_lossy(&entry.path_bytes()).into_owned()
 }
 
-/// Splits a name from an archive into its components. The first one is empty if the name is absolute.
+/// Splits the path of an archive entry into its components. The first component is empty if the path is absolute.
 ///
-/// [`Path`] is not used, because on Windows it also splits at `\` and reads `C:` as a drive. The same archive would have other files there.
+/// [`Path`] is not used, because on Windows it also splits at `\` and reads `C:` as a drive. The same archive would then appear to contain
+/// different files on Windows than on other systems.
 pub(crate) fn components(name: &str) -> Vec<&str> {
     let is_component = |(place, part): &(usize, &str)| *place == 0 || !matches!(*part, "" | ".");
     name.split('/').enumerate().filter(is_component).map(|(_, part)| part).collect()
@@ -185,7 +189,7 @@ pub(crate) fn top_file_name(name: &str) -> Option<&str> {
     }
 }
 
-/// Returns an entry's path without the archive's top directory, or `None` if the path leads out of the archive.
+/// Returns an entry's path without the archive's top-level directory, or `None` if the path is absolute or contains `..`.
 pub(crate) fn below_top(name: &str) -> Option<String> {
     let parts = components(name);
     if name.starts_with('/') || parts.contains(&"..") {

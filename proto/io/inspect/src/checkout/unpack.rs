@@ -107,8 +107,8 @@ impl Unpacking<'_> {
     fn link(&self) -> Result<(), UnpackError> {
         for (inside, target) in &self.links {
             let refused = |reason| UnpackError::Refused { entry: inside.display().to_string(), reason };
-            // If a parent directory is itself a symlink, a relative target resolves from a different directory than the path suggests, so
-            // the check in `stays_inside` would not hold.
+            // Reject a symlink whose parent directory is also a symlink. Its relative target would be resolved from a different directory
+            // than its path suggests, so it could escape although `stays_inside` accepted it.
             if inside.ancestors().skip(1).any(|parent| self.links.contains_key(parent)) {
                 return Err(refused("a link below a link"));
             }
@@ -130,7 +130,8 @@ fn make_parent(path: &Path) -> io::Result<()> {
     path.parent().map_or(Ok(()), fs::create_dir_all)
 }
 
-/// Returns whether the symlink at `link` stays inside the root at every component of `target`. Only the text of the paths is checked.
+/// Returns whether following `target` from the symlink at `link` never leaves the root, not even temporarily. Only the text of the paths is
+/// checked.
 fn stays_inside(link: &Path, target: &Path) -> bool {
     let mut depth = link.components().count() - 1;
     for part in target.components() {
@@ -160,7 +161,8 @@ fn goes_up_through(link: &Path, target: &Path, is_link: impl Fn(&Path) -> bool) 
     false
 }
 
-/// The path without the archive's top folder, or empty for the top folder itself. `None` if it leads out.
+/// Strips the archive's top-level directory from `name`, which leaves an empty path for that directory itself. Returns `None` if `name` is
+/// absolute or contains `..`.
 fn below_top(name: &Path) -> Option<PathBuf> {
     let mut parts = Vec::new();
     for part in name.components() {

@@ -1,7 +1,8 @@
 //! Repository moves: new repository URLs that reviewers have approved for a package.
 //!
-//! The engine searches these repositories for releases, but does not treat them as the package's established repository. A match there is
-//! signed as `new-repository`, and each verifier's policy decides whether to accept it. SPEC account: Earlier releases.
+//! The engine also searches these repositories for a release's commit, but does not trust them as it trusts the repository that earlier
+//! releases came from. If the commit is found in one of them, the attestation says `new-repository`, and each verifier's policy decides
+//! whether to accept that. SPEC account: Earlier releases.
 
 use std::sync::{Arc, PoisonError, RwLock};
 

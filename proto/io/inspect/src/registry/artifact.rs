@@ -21,7 +21,7 @@ use crate::source::{Candidate, ResolveError};
 /// A downloaded package, together with the registry that it came from. Cloning it is cheap.
 #[derive(Clone)]
 pub struct Artifact {
-    /// The release, without its ecosystem-specific facts.
+    /// The release's package URL and downloaded file, without the ecosystem-specific data.
     pub release: Arc<Release<()>>,
     /// The ecosystem's rules for which files its packaging tools generate, and which code runs at installation.
     pub packaging: &'static dyn PackagingRules,
@@ -29,7 +29,7 @@ pub struct Artifact {
     pub(crate) registry: Arc<dyn InRegistry>,
 }
 
-/// A dyn-compatible form of [`PackageRegistry`], whose methods are bound to one downloaded release.
+/// The methods of [`PackageRegistry`] for one downloaded release, in a form that can be used as a trait object.
 pub(crate) trait InRegistry: Send + Sync {
     fn repositories(&self) -> &[String];
     fn attestation(&self) -> Option<&Attestation>;

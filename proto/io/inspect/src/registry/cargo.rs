@@ -25,7 +25,7 @@ use crate::release::{ChoiceError, Release};
 use crate::services::Services;
 use release::{Facts, archive};
 
-/// The maximum size, in bytes, of a newer crate that is downloaded only to read its repository URL.
+/// The download size limit, in bytes, for a crate's newest release, which is fetched only to read its repository URL.
 const NEWEST_BYTES_MAX: u64 = 16 << 20;
 
 /// The maximum length of a download URL in a rebuild attestation, in bytes.
@@ -96,8 +96,8 @@ impl CrateRegistry {
         }
     }
 
-    /// Returns the repository URLs in the crate's newest release. The list is empty if there is no later release or the download fails,
-    /// because the search can continue without these URLs.
+    /// Returns the repository URLs in the crate's newest release. Returns an empty list if there is no later release or the download fails,
+    /// because the search for the commit can continue without these URLs.
     async fn later_repositories(&self, release: &Release<Facts>) -> Vec<String> {
         let Some(line) = &release.facts.newest else { return Vec::new() };
         let Ok(registry) = self.client_for(&release.package).await else { return Vec::new() };
@@ -141,7 +141,7 @@ impl Registry for CrateRegistry {
         let Listing { line, newest, .. } = listed.listing;
         let path = download.path.clone();
         let read = tokio::task::spawn_blocking(move || archive::read(&path)).await;
-        // An unreadable archive gives no hints, but the rebuild can still be tried.
+        // Ignore an unreadable archive: the rebuild then has no hints about how the crate was packed, but can still be tried.
         let published = read.ok().and_then(Result::ok).unwrap_or_default();
         Facts { name: line.name, version: line.version, published, cargos: Vec::new(), held: BTreeSet::new(), newest }
     }

@@ -64,7 +64,7 @@ impl<L> Listed<L> {
     }
 }
 
-/// Extracts the facts from a downloaded file, and returns the file and its facts as a [`Release`].
+/// Builds a [`Release`] from a downloaded file, which includes reading the ecosystem-specific data from that file.
 pub(crate) async fn release_in<R: Registry>(
     registry: &R,
     package: Purl,

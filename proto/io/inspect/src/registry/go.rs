@@ -35,7 +35,7 @@ use archive::Archive;
 pub(crate) use database::Recorded;
 use module::Module;
 
-/// The note that is added to a source's `evidence` text if the repository's history could not be read.
+/// The note that is added to the `evidence` field, which explains how a commit was found, if the git history could not be read.
 pub const UNREAD_HISTORY: &str = "the history could not be read, so the commit's branch and people are not checked";
 
 /// The maximum size of a metadata response, such as a version list or an `.info` file, in bytes.

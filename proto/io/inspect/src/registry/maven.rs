@@ -56,7 +56,8 @@ pub struct Facts {
     pub description: Description,
     /// The facts that were read from the published file.
     pub published: Published,
-    /// For the main jar, what its POM makes consumers download, such as dependencies. Empty for other files.
+    /// For the main jar, the entries in its POM that make Maven download more for the jar's users, such as dependencies. Empty for other
+    /// files.
     fields: Vec<Field>,
 }
 

@@ -76,7 +76,9 @@ impl PypiIndex {
         Ok(found?.clone())
     }
 
-    /// Returns the highest version, preferring stable versions to pre-releases, as an installer does when no version is requested.
+    /// Returns the highest version, preferring stable versions to pre-releases. It is used when no version is requested.
+    ///
+    /// Unlike an installer, this does not skip yanked versions.
     pub(crate) async fn newest_version(&self, package: &Purl) -> Result<String, ListError> {
         let project = self.project(package, Currency::Now).await?;
         let versions = project.files.iter().filter_map(|file| Some(Distribution::parse(&file.name)?.version));

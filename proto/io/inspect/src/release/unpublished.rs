@@ -42,7 +42,7 @@ pub struct Unpublished {
     pub published_at: Timestamp,
 }
 
-/// The release and the registry file name that follow from a package's manifest.
+/// The package URL and the file name that the registry will give a file, both derived from the file's manifest.
 pub(crate) struct Identity {
     pub(crate) package: Purl,
     pub(crate) file: FileName,
@@ -98,7 +98,7 @@ impl Unpublished {
     }
 }
 
-/// Returns the registry's `page` for a package, or `empty`, if given, when the registry does not know the package yet.
+/// Returns `page`, the registry's response for a package. If that response is "not found" and `empty` is given, returns `empty` instead.
 ///
 /// This lets a maintainer check a first release. Only "not found" is replaced: any other error does not show that the package is new.
 pub(crate) fn page_or<T>(page: Result<T, RegistryError>, empty: Option<T>) -> Result<T, RegistryError> {

@@ -1,16 +1,16 @@
-//! Reads the commit that `git archive` writes into its tars, like `git get-tar-commit-id`.
+//! Reads the commit hash that `git archive` records in a tar archive, as `git get-tar-commit-id` does.
 //!
-//! It is the first entry: a pax global header with `comment=<hex>`.
+//! The hash is in the archive's first entry, a pax global header with the record `comment=<hex>`.
 
 use std::io::Read;
 
 use quorate_proto::result::is_commit;
 
 const BLOCK: usize = 512;
-/// Longest accepted header. `git archive` writes about fifty bytes.
+/// The maximum size of the records in the pax global header, in bytes. `git archive` writes about fifty bytes.
 const RECORDS_BYTES_MAX: usize = 4096;
 
-/// Returns the commit of an uncompressed tar, if its first entry names one.
+/// Returns the commit hash that `git archive` recorded in the first entry of the uncompressed stream `tar`, or `None` if there is none.
 pub fn commit_id(mut tar: impl Read) -> Option<String> {
     let mut header = [0; BLOCK];
     tar.read_exact(&mut header).ok()?;
@@ -25,7 +25,7 @@ pub fn commit_id(mut tar: impl Read) -> Option<String> {
     commit_in(&records)
 }
 
-/// The commit that the `comment` among these pax records names.
+/// Returns the commit hash in the `comment` record of a pax header, or `None` if `records` has no such record or its value is not a hash.
 pub fn commit_in(records: &[u8]) -> Option<String> {
     let comment = tar::PaxExtensions::new(records).flatten().find(|record| record.key() == Ok("comment"))?;
     comment.value().ok().filter(|text| is_commit(text)).map(str::to_owned)

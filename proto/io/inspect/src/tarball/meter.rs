@@ -1,27 +1,27 @@
-//! Limits how much a tar reader reads between two entries.
+//! Limits the size of a tar archive's headers and contents while the archive is read.
 //!
-//! Long names and extended headers are read whole into memory before the caller sees an entry, and the archive itself
-//! states their size. So this module counts the bytes that are really read. Parsing the headers ahead could count other
-//! records than the tar reader sees.
+//! The `tar` crate reads long names and extended headers completely into memory before the caller sees an entry, and the untrusted archive
+//! states their size. This module therefore counts the bytes that the `tar` crate actually reads. Parsing the headers in advance would not
+//! be safe, because a second parser could see different records than the `tar` crate does.
 //!
-//! The holes of sparse files are never read, but a reader must produce their zeros. So the sizes that entries state count
-//! as well.
+//! The content sizes that the entries declare are limited as well, because the holes of a sparse file expand to zeros without any bytes
+//! being read from the archive.
 
 use std::cell::Cell;
 use std::io::{self, Read};
 use std::rc::Rc;
 
-/// Most bytes of headers, long names and extended records before an entry.
+/// The maximum total size, in bytes, of the headers, long names and extended records that precede one entry's content.
 pub const HEADERS_BYTES_MAX: u64 = 1 << 20;
 
-/// A reader that fails after it has used up its allowance.
+/// A reader that fails once it has read as many bytes as its [`Meter`] allows.
 #[derive(Debug)]
 pub struct Metered<R> {
     inner: R,
     left: Rc<Cell<u64>>,
 }
 
-/// Sets the allowance of a [`Metered`].
+/// A handle that sets how many more bytes a [`Metered`] reader may read.
 #[derive(Clone, Debug)]
 pub struct Meter {
     left: Rc<Cell<u64>>,
@@ -29,18 +29,21 @@ pub struct Meter {
 }
 
 impl Meter {
-    /// Wraps `inner`. Its entries may state at most `content_max` bytes of content together.
+    /// Wraps the tar stream `inner` in a [`Metered`] reader, and returns that reader with the `Meter` that controls it. `content_max`
+    /// limits the total content size, in bytes, that the archive's entries may declare.
     pub fn before<R: Read>(inner: R, content_max: u64) -> (Metered<R>, Self) {
         let left = Rc::new(Cell::new(HEADERS_BYTES_MAX));
         (Metered { inner, left: Rc::clone(&left) }, Self { left, content: Rc::new(Cell::new(content_max)) })
     }
 
-    /// Allows the next headers. The content of the previous entry must have been read to its end.
+    /// Limits the reader to [`HEADERS_BYTES_MAX`] more bytes. Call this before reading each entry's headers, once the previous entry's
+    /// content has been read to its end.
     pub fn headers(&self) {
         self.left.set(HEADERS_BYTES_MAX);
     }
 
-    /// Allows the content of an entry, which has `size` bytes according to the archive.
+    /// Lifts the limit for headers, so that an entry's content can be read. `size` is the content size that the entry declares. Fails if
+    /// the declared sizes of all entries so far exceed the limit for the archive.
     pub fn content(&self, size: u64) -> io::Result<()> {
         let too_much = || io::Error::new(io::ErrorKind::InvalidData, "the entries are larger than the limit for an archive");
         self.content.set(self.content.get().checked_sub(size).ok_or_else(too_much)?);

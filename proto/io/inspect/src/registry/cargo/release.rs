@@ -1,4 +1,4 @@
-//! Reads facts about a published crate version from the index and from its only file.
+//! Looks up a crate version in the registry's index, and holds what the index and the `.crate` file reveal about it.
 
 pub mod archive;
 pub mod fingerprint;

@@ -1,4 +1,4 @@
-//! Builds the query with which the git search finds a crate's commit, and reads the name and version from a `Cargo.toml`.
+//! Collects what is needed to search git for a crate's commit, and reads the name and version from a `Cargo.toml`.
 
 use std::path::Path;
 
@@ -61,10 +61,10 @@ fn parse(bytes: &[u8]) -> Option<CargoToml> {
     toml::from_str(&String::from_utf8_lossy(bytes)).ok()
 }
 
-/// Builds the query for the search for the release's commit, including the files in its crate.
+/// Collects what is needed to search for the release's commit, including the files in its crate.
 pub async fn wanted(release: &Release<Facts>) -> Wanted<'_> {
     let path = release.path.clone();
-    // If the crate cannot be read, candidate commits are ranked only by how each was found.
+    // If the crate cannot be read, the search cannot compare files. It then ranks commits only by how it found them, such as by a tag.
     let members = tokio::task::spawn_blocking(move || members(&path)).await.unwrap_or_default();
     Wanted { members, ..without_members(release) }
 }

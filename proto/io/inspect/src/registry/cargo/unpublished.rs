@@ -19,7 +19,7 @@ impl CrateRegistry {
         top_member(path, MANIFEST)?.as_deref().and_then(identity).ok_or(UnpublishedError::Manifest(MANIFEST))
     }
 
-    /// Fetches the versions of a crate, and adds the unpublished ones.
+    /// Fetches the index entries of a crate's versions, and adds entries for the local files that the maintainer has not published yet.
     pub(crate) async fn lines(&self, registry: &Registry, package: &Purl, currency: Currency) -> Result<Vec<Line>, ListError> {
         let own: Vec<_> = self.unpublished.iter().filter(|file| file.is_of(package)).collect();
         let mut lines = page_or(registry.lines(&release::name_of(package)?, currency).await, (!own.is_empty()).then(Vec::new))?;

@@ -40,8 +40,8 @@ pub(super) struct File {
 
 /// The content of a file that is written to a zip.
 pub(super) enum Content<'a> {
-    /// The content of a file in the published zip. Its compressed bytes are reused, because no other deflate implementation produces the
-    /// same bytes as Go's.
+    /// The file is identical to this one in the published zip. Its compressed bytes are copied from there, because no other deflate
+    /// implementation produces the same bytes as Go's.
     AsPublished(&'a File),
     Other(Vec<u8>),
 }

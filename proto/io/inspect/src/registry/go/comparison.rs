@@ -28,20 +28,21 @@ use crate::source::{Candidate, ResolveError};
 
 /// The result of comparing a module with its repository.
 pub(crate) struct ModuleComparison {
-    /// The facts for the judge, as far as they are known before the published zip is compared with the rebuilt one.
+    /// The input to the rules that decide the verdict. It does not yet say whether the published zip matches the rebuilt one.
     pub(crate) case: Case,
     pub(crate) draft: AccountDraft,
     /// The module's commit and the zip that was built from it, or `None` if no commit was found.
     pub(crate) rebuilt: Option<(Candidate, Vec<u8>)>,
-    /// An explanation of why no commit was found, why the commit that the version names does not match, or why the repository is not
-    /// trusted. Empty if there is nothing to explain.
+    /// A message that explains one of three problems: no commit was found, the commit that the version refers to has different files, or
+    /// only the proxy names the repository. Empty if there is no such problem.
     pub(crate) reason: String,
-    /// A problem in this node's own setup that may hide the commit, such as a git mirror that is missing or ends before the release.
+    /// A problem in this node's own setup that may be why the commit was not found, such as a git mirror that is missing or was last
+    /// updated before the release.
     pub(crate) obstacle: Option<String>,
 }
 
 impl ModuleProxy {
-    /// Compares a module with its repository. If there are several candidate repositories, uses the first one that exists.
+    /// Compares a module with its source repository. If several repository URLs are possible, uses the first one that exists.
     pub(crate) async fn compare_with_repository(&self, release: &Release<Facts>) -> Result<ModuleComparison, ResolveError> {
         let Facts { listing, archive } = &release.facts;
         let archive = archive.as_ref().map_err(|reason| ResolveError::None(reason.clone()))?;
@@ -110,8 +111,8 @@ impl ModuleProxy {
         let elsewhere = if is_settled { [].into() } else { revisions.holding(&blobs).await? };
         let unexplained: Vec<_> = lacking.iter().copied().filter(|file| !elsewhere.contains(&file.blob)).collect();
         let report = report(search, base, &unexplained).await?;
-        // A repository from the built-in table or from the proxy may belong to another project. Code that is missing from such a repository
-        // is only flagged if the repository has more than half of the module's files.
+        // A repository URL that came from the built-in table or from the proxy may belong to another project. Treat such a repository as
+        // the module's own, and so flag code that is missing from it, only if it has more than half of the module's files.
         let is_its_own = !matches!(place.told_by, ToldBy::Table | ToldBy::Proxy) || unexplained.len() * 2 < archive.files.len();
         let code = if is_its_own { Unexplained::of_changes(&report.changes) } else { Unexplained::default() };
         let case = case(search, place, own, code);
@@ -145,8 +146,8 @@ impl ModuleProxy {
     }
 }
 
-/// Collects the facts about a module for the judge. `own` is the commit whose files match the module or, if none matches, the commit that
-/// the version names.
+/// Collects the input to the rules that decide a module's verdict. `own` is the commit whose files match the module or, if none matches,
+/// the commit that the version's tag or pseudo-version points to.
 fn case(search: &Search<'_>, place: &Place, own: Option<&Compared<'_>>, unexplained: Unexplained) -> Case {
     let source_status = SourceStatus {
         address: if place.told_by == ToldBy::Proxy { RepositoryStatus::New } else { RepositoryStatus::Established },

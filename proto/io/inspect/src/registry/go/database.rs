@@ -1,5 +1,6 @@
-//! Looks up a module in Go's checksum database. Verifies the entry's inclusion proof, and that the database is consistent with the tree
-//! head that this node saw last.
+//! Looks up a module in Go's checksum database, which is a transparency log.
+//!
+//! Verifies that the log includes the module's entry, and that the log is consistent with the last tree head that this node saw.
 
 use quorate_proto::module_sum::SumEntry;
 use quorate_proto::{Digest, ModuleSum};
@@ -18,8 +19,8 @@ use crate::error::describe;
 use crate::git::Direct;
 use crate::services::Services;
 
-/// The verifier key of Go's default checksum database, without the database's name. The key ID at its start is a hash that covers the name,
-/// so this key is rejected for any other database.
+/// The public key of Go's default checksum database, in Go's `NAME+ID+KEY` format but without `NAME`. The ID is a hash of the name and the
+/// key, so parsing fails if any other database's name is put in front.
 const DEFAULT_KEY: &str = "+033de0ae+Ac4zctda0e5eza+HJyk9SxEdh+s3Ux18htTTAD8OuAn8";
 const ANY: &str = "*/*";
 

@@ -45,8 +45,8 @@ fn is_vendored(path: &str, is_recent: bool) -> bool {
     let rest = match (path.strip_prefix("vendor/"), path.find(INNER)) {
         (Some("modules.txt"), _) => return is_recent,
         (Some(rest), _) => rest.as_bytes(),
-        // Before 1.24, Go skipped the length of `/vendor/` from the start of the path instead of from the match. That bug is reproduced for
-        // modules that declare an older Go version, because their checksums must not change.
+        // Go before 1.24 had a bug: it skipped `INNER.len()` bytes from the start of the path, instead of from where `/vendor/` occurs.
+        // Reproduce the bug for modules that declare such a Go version, because their checksums must not change.
         (None, Some(at)) => &path.as_bytes()[if is_recent { at } else { 0 } + INNER.len()..],
         (None, None) => return false,
     };

@@ -79,8 +79,8 @@ impl Past<'_> {
         };
         let history = match Box::pin(self.read_history(search, own)).await {
             Ok(history) => history,
-            // A temporary failure, such as a refused request, is returned so that the inspection is retried. Retrying does not help if the
-            // history is too large or too slow to fetch, so the next arm reports it as not read.
+            // Return a temporary failure, such as a request that the git host refused, so that the inspection is retried. Retrying does not
+            // help if the history is too large or too slow to fetch, so the next arm reports that the history was not read.
             Err(ResolveError::Git(error)) if error.is_temporary() && !matches!(error, GitError::TooLong { .. }) => return Err(error.into()),
             Err(
                 ResolveError::Git(GitError::TooLarge { .. } | GitError::TooLong { .. } | GitError::Forge { .. }) | ResolveError::Missing(_),
@@ -113,7 +113,8 @@ impl Past<'_> {
         let Some(nearest) = earlier.first() else { return Ok(None) };
         let upstream = search.revisions.upstream().await?;
         let released = Released { commit: &own.commit.id, version: &search.module.version, tag: own.tag.map(|tag| &*tag.name) };
-        // A pseudo-version has no tag of its own. Leave out the earlier tags too, because there is no tag signature to compare with theirs.
+        // Omit the tags of the earlier versions if this is a pseudo-version. It has no tag, so there is no tag signature to compare with
+        // the signatures of those tags.
         let before = earlier.iter().map(|one| Released {
             commit: &one.commit,
             version: &one.version,
@@ -151,8 +152,8 @@ impl Past<'_> {
             if !search.module.is_pseudo() {
                 return Ok(Vec::new());
             }
-            // In a module without an earlier tagged version, every commit can be installed as a pseudo-version. So the previous version is
-            // taken to be the commit's ancestor from `SETTLED` (14 days) earlier.
+            // This is a pseudo-version with no earlier tagged version to compare it with. Any commit can be installed as a pseudo-version,
+            // so use the ancestor commit from `SETTLED` (14 days) earlier as the previous version.
             let settled = self.at.unix_seconds().saturating_sub(SETTLED.as_secs().cast_signed());
             let commit = search.revisions.ancestor_at(&own.commit, settled).await?;
             return Ok(commit.into_iter().map(|commit| Earlier { version: commit[..12].to_owned(), commit, tag: None }).collect());
@@ -167,7 +168,7 @@ impl Past<'_> {
         Ok([nearest].into_iter().chain(further).collect())
     }
 
-    /// Finds the commit that has the code which the proxy serves for the previous version.
+    /// Finds the commit of the previous version, as the proxy serves that version.
     ///
     /// The version's tag alone is not proof, because a new owner of the repository can point it at any commit. The tag is accepted if the
     /// proxy recorded the same commit, or if the previous version's zip cannot be downloaded or read. Otherwise the commit must contain the
@@ -243,8 +244,8 @@ impl Changes<'_> {
         Ok(new.into_iter().map(|(capability, (path, text))| NewCapability { capability, path: path.to_owned(), text }).collect())
     }
 
-    /// Annotates `signal` with the commit that introduced the new capability or young dependency that it reports. If that commit cannot be
-    /// found, the signal is kept without it.
+    /// If `signal` reports a new capability or a recently created dependency, adds the commit that introduced it to the signal. Leaves the
+    /// signal unchanged if that commit cannot be found.
     async fn name_commit(&self, signal: &mut Departure, new_capabilities: &[NewCapability]) -> Result<(), ResolveError> {
         let subject = signal.subject.as_deref().unwrap_or_default();
         let (path, text) = match new_capabilities.iter().find(|found| found.capability.used_in(&found.path) == subject) {

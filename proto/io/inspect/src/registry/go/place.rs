@@ -43,7 +43,7 @@ const KNOWN: [(&str, &str); 26] = [
 /// the usual three.
 const PARTS_MAX: usize = 6;
 
-/// A candidate location of a module's source: a repository and a directory in it.
+/// A possible location of a module's source: a repository and a directory in it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Place {
     pub(super) repository: String,
@@ -52,7 +52,7 @@ pub(super) struct Place {
     pub(super) told_by: ToldBy,
 }
 
-/// The source from which the URL of a module's repository was taken.
+/// Where the URL of a module's repository came from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ToldBy {
     Path,
@@ -75,7 +75,7 @@ impl ToldBy {
 }
 
 impl ModuleProxy {
-    /// Returns the candidate locations of a module's source, most likely first. `path` is the module path without its major version suffix.
+    /// Returns the possible locations of a module's source, most likely first. `path` is the module path without its major version suffix.
     pub(super) async fn places(&self, path: &str, info: &Info) -> Result<Vec<Place>, ResolveError> {
         let mut places = known(path);
         if places.is_empty() && self.services.git.direct == Direct::Clone {

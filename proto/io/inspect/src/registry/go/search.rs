@@ -10,9 +10,9 @@ use super::module::{Module, Revision};
 use crate::git::repository::{Commit, Entry, GitError, Tag};
 use crate::git::{PublishedMember, Revisions};
 
-/// The maximum number of rounds in the search by content.
+/// The maximum number of rounds in which `by_content` looks for more commits that contain the module's files.
 const ROUNDS_MAX: usize = 4;
-/// The maximum number of blobs whose commits are looked up in one round.
+/// The maximum number of published files for which one round of `by_content` looks up the commits that add or remove their content.
 const CONTENTS_MAX: usize = 3;
 
 /// A search for a module's commit in one repository.
@@ -31,8 +31,8 @@ pub(super) struct Compared<'a> {
     pub(super) tag: Option<&'a Tag>,
     /// The module's directory in the commit with a trailing slash, or an empty string for the repository's root.
     pub(super) base: String,
-    /// The files that Go would pack from this commit. Each has its full name in the zip, its git tree entry, and the published file if the
-    /// two have the same content.
+    /// The files that Go would pack from this commit, as tuples of: the file's full name in the zip, its git tree entry, and the matching
+    /// file in the published zip (`None` if that file is missing or has different content).
     pub(super) files: Vec<(String, Entry, Option<&'a File>)>,
     /// The published files that are missing from the commit or have different content there.
     pub(super) lacking: Vec<&'a File>,
@@ -66,7 +66,8 @@ impl<'a> Search<'a> {
         Ok(Some(Compared { tag, ..self.compare(commit, by).await? }))
     }
 
-    /// Searches all branches and tags for the commit that is most similar to the module. Returns `None` if no commit is closer than `best`.
+    /// Searches all branches and tags for the commit that is most similar to the module. Returns `None` if it finds no commit that is more
+    /// similar than `best`, the best match so far.
     ///
     /// The search starts with the commits made at `time`, the commit time that the proxy reports. Each later round adds the commits that
     /// add or remove the content of a published file that is still unmatched.

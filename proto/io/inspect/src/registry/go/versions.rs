@@ -16,13 +16,13 @@ use super::files::MANIFEST;
 use super::module::{Module, order};
 use super::{Info, Listing, ModuleProxy, PAGE_BYTES_MAX};
 
-/// The positions in the list of lower versions, newest first, whose times are requested from the proxy.
+/// Which of the lower versions to ask the proxy about when looking for the previous version. Index 0 is the highest lower version.
 ///
 /// The gaps grow, so that the search gets past a burst of recent releases with few requests.
 const PROBES: [usize; 14] = [0, 1, 2, 3, 4, 6, 9, 14, 22, 35, 60, 120, 300, 1000];
 /// The number of versions before the previous one that are used to learn the project's usual practice, such as signing its tags.
 const FURTHER_MAX: usize = 2;
-/// The maximum number of new dependencies whose age is looked up. Any further ones are assumed to be young.
+/// The maximum number of new dependencies whose age is looked up. Any further ones are reported as recently created, without a lookup.
 const REQUIREMENTS_MAX: usize = 32;
 
 /// The earlier versions that a module version is compared with.
@@ -37,8 +37,8 @@ pub(super) struct Predecessors {
 impl ModuleProxy {
     /// Selects the earlier versions to compare `own` with. Returns `None` if the proxy serves no lower version.
     ///
-    /// The previous version is the highest lower version, among those at the `PROBES` positions, that was at least `SETTLED` (14 days) old
-    /// at the time `at`. If none is that old, the lowest version is used.
+    /// The lower versions at the `PROBES` positions are tried from highest to lowest. The first one that was at least `SETTLED` (14 days)
+    /// old at the time `at` counts as the previous version. If none is that old, the lowest version is used.
     pub(super) async fn predecessors(&self, own: &Listing, at: Timestamp) -> Result<Option<Predecessors>, RegistryError> {
         let Some(order) = order(&own.module.version) else { return Ok(None) };
         let mut lower = self.versions(&own.module.path, &own.proxy).await?;
@@ -70,7 +70,8 @@ impl ModuleProxy {
         manifests: [&str; 2],
         at: Timestamp,
     ) -> Result<Vec<String>, RegistryError> {
-        // Another major version of a known module, or a module below its path, is not a new dependency, because it has the same owner.
+        // Collect the paths of this module and of its previous dependencies. Another major version of one of them, or a module below one of
+        // their paths, has the same owner and so does not count as a new dependency.
         let before = requirements(manifests[0].lines());
         let known: BTreeSet<_> = before.iter().chain([&own.module]).map(|module| format!("{}/", module.split_major().0)).collect();
         let mut new = requirements(manifests[1].lines().filter(|line| !line.trim_end().ends_with("// indirect")));

@@ -21,13 +21,13 @@ use crate::release::Release;
 use crate::source::Candidate;
 use crate::source::ResolveError;
 
-/// The number of immediately preceding releases that are always listed.
+/// The number of releases directly before the inspected one that `history` returns without skipping any.
 ///
-/// Beyond those, only the 4th, 8th, 16th and so on and the very first release are listed, until one is a year older than the inspected
-/// release.
+/// Further back, it returns only the 4th, 8th, 16th and so on, and the artifact's first release. It stops once it reaches a release that is
+/// a year older than the inspected one.
 const NEAREST: usize = 3;
-/// The number of preceding releases that are listed if the Maven repository reports no publication times. The oldest of them determines
-/// which source repository is considered established.
+/// The number of earlier releases that `history` returns if the Maven repository reports no publication times. The oldest of them
+/// determines which source repository the inspected release is expected to come from.
 const UNDATED: usize = 2;
 
 impl PackageRegistry for MavenRepository {

@@ -20,7 +20,8 @@ use crate::git::{MEMBERS_BYTES_MAX, MEMBERS_MAX, PublishedMember};
 
 /// The largest offset of a time zone from UTC, in seconds.
 const ZONE_SECONDS_MAX: i64 = 14 * 3600;
-/// Time zone offsets are multiples of a quarter of an hour. `zone` allows an error of two seconds, the resolution of zip timestamps.
+/// A quarter of an hour in seconds. Every time zone offset is a multiple of it, although an offset computed from zip timestamps can be off
+/// by two seconds, which is their resolution.
 const ZONE_STEP: i64 = 900;
 /// The difference between a class file's major version and its Java version. For example, Java 8 writes major version 52.
 const FORMAT_BASE: u16 = 44;

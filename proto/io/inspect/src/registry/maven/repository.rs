@@ -69,8 +69,9 @@ impl Repository {
         let mut release_profiles: Vec<_> = poms.iter().flat_map(|pom| pom.profiles.clone()).filter(|id| is_for_release(id)).collect();
         release_profiles.sort_unstable();
         release_profiles.dedup();
-        // Ignore the URLs in an organisation-wide parent POM, because that POM's source repository does not contain the projects that
-        // inherit from it.
+        // Take repository URLs only from POMs of the same project: the release's own POM, and parents that have the same version or list
+        // modules. Any other parent is taken to be organisation-wide, and its source repository does not contain the projects that inherit
+        // from it.
         let is_of_project = |pom: &&Pom| pom.own == poms[0].own || pom.own.version == release.version || !pom.modules.is_empty();
         Ok(Description {
             parents: poms[1..].iter().map(|pom| pom.own.artifact.clone()).collect(),
@@ -113,7 +114,8 @@ impl Repository {
         self.http.download_checked(&url, &integrity, &family, limit, cache).await
     }
 
-    /// Downloads a POM through the API for metadata pages, because the API for file downloads rejects XML as a probable error page.
+    /// Downloads a POM with `Http::lasting`, which is meant for metadata. The usual download method would reject the XML as a probable
+    /// error page.
     async fn download_pom(&self, url: Url, integrity: &Integrity, cache: &Cache) -> Result<Download, RegistryError> {
         let disk = |source| RegistryError::Disk { url: Box::new(url.clone()), source };
         let bytes = self.http.lasting(&url, POM_BYTES_MAX).await?;

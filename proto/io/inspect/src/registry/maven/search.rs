@@ -8,8 +8,8 @@ use crate::git::{ManifestRule, Named};
 /// The URL prefixes of Apache's own git servers. Their repositories are mirrored on GitHub under the same names.
 const APACHE: [&str; 2] = ["gitbox.apache.org/repos/asf", "git-wip-us.apache.org/repos/asf"];
 
-/// Recognises a release by the coordinates in a commit's POMs. Gradle build files are not parsed, so a directory that has one could contain
-/// any package.
+/// Recognises a release by the coordinates in a commit's POMs. Gradle build files are not parsed, so a directory with a Gradle build file
+/// counts as a possible match for any package.
 impl ManifestRule for Coordinates {
     fn files(&self) -> &[&str] {
         &[POM, GRADLE[0], GRADLE[1]]

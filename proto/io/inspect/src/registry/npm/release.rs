@@ -38,7 +38,7 @@ pub struct Facts {
     pub npm_version: Option<Version>,
     /// The version of Node.js that the publisher used, if the registry records it.
     pub node_version: Option<Version>,
-    /// The candidate URLs of the source repository, most likely first.
+    /// The possible URLs of the source repository, most likely first.
     pub repositories: Vec<String>,
     /// The repository URL in the metadata of the `latest` release.
     pub later_repository: Option<String>,
@@ -158,8 +158,9 @@ pub fn facts(name: PackageName, published: &Published, archive: Archive) -> Fact
 
 /// Returns whether `address`, a repository that the README links to, could be the package's own repository.
 ///
-/// The repository must have the same owner as one of the `named` repositories, and its name must contain the package's name. README links
-/// are considered because a project that was copied from another one sometimes keeps the old URL in its `package.json`.
+/// `named` holds the repositories that the package's metadata names. `address` must have the same owner as one of them, and its name must
+/// contain the package's name. README links are considered because a project that was copied from another one sometimes keeps the old URL
+/// in its `package.json`.
 fn is_own(address: &str, package: &PackageName, named: &[String]) -> bool {
     let letters = |text: &str| text.chars().filter(char::is_ascii_alphanumeric).collect::<String>().to_lowercase();
     let owner = |address: &str| address.rsplit_once('/').map(|(owner, _)| owner.to_lowercase());

@@ -1,4 +1,4 @@
-//! Builds the query with which the git search finds the commit of an npm release.
+//! Collects what is needed to search git for the commit of an npm release.
 
 use quorate_registries::npm::packument::word;
 
@@ -6,10 +6,10 @@ use crate::git::{ManifestRule, Named, VersionRule, Wanted, tar_members};
 use crate::registry::npm::release::{Facts, manifest};
 use crate::release::Release;
 
-/// Builds the query for the search for the release's commit, including the files in its tarball.
+/// Collects what is needed to search for the release's commit, including the files in its tarball.
 pub async fn wanted(release: &Release<Facts>) -> Wanted<'_> {
     let path = release.path.clone();
-    // If the tarball cannot be read, candidate commits are ranked only by how each was found.
+    // If the tarball cannot be read, the search cannot compare files. It then ranks commits only by how it found them, such as by a tag.
     let members = tokio::task::spawn_blocking(move || tar_members(&path, "published.tgz")).await.unwrap_or_default();
     Wanted { members, ..without_members(release) }
 }

@@ -25,7 +25,7 @@ impl NpmRegistry {
         identity(&manifest).ok_or(UnpublishedError::Manifest("package.json"))
     }
 
-    /// Fetches a package's packument, and adds the unpublished versions to it.
+    /// Fetches the registry's metadata document for a package, and adds the local files that the maintainer has not published yet.
     pub(crate) async fn packument(&self, package: &Purl, currency: Currency) -> Result<Packument, ListError> {
         let own: Vec<_> = self.unpublished.iter().filter(|file| file.is_of(package)).collect();
         let (registry, name) = (self.client_for(package).await?, release::name_of(package)?);

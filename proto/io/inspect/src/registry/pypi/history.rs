@@ -84,10 +84,12 @@ impl PackageRegistry for PypiIndex {
     }
 }
 
-/// Returns the file of a release that is most comparable to the file `name`, judged by its kind and by the ending of its name.
+/// Returns the file in `files`, the files of another release, that best corresponds to the inspected file `name`.
 ///
-/// Only files that were uploaded within a day of the release's first file are considered, so that a file added later cannot represent the
-/// release.
+/// Files are ranked by extension, then by whether both or neither are platform-specific, and then by how much of the name's ending matches.
+///
+/// Only files that were uploaded within a day of the release's first file are considered, so that nobody can change the choice by adding a
+/// file later.
 fn most_alike<'a>(files: &[&'a PublishedFile], name: &str) -> Option<&'a PublishedFile> {
     let until = files.iter().filter_map(|file| file.uploaded_at).min().map(|first| first.plus(ONE_UPLOAD));
     let shared = |file: &&PublishedFile| file.name.as_str().bytes().rev().zip(name.bytes().rev()).take_while(|(a, b)| a == b).count();

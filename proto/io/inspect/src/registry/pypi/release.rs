@@ -32,7 +32,7 @@ pub enum Target {
 /// Facts about how a published Python file was made.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Facts {
-    /// The version, in comparable form.
+    /// The release's version, parsed according to PEP 440.
     pub version: Version,
     /// The kind of file.
     pub target: Target,

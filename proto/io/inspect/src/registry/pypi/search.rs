@@ -1,4 +1,4 @@
-//! Builds the query with which the git search finds the commit of a Python release.
+//! Collects what is needed to search git for the commit of a Python release.
 
 use std::collections::{BTreeMap, HashSet};
 use std::path::{Path, PathBuf};
@@ -10,10 +10,10 @@ use crate::registry::pypi::manifest::Manifest;
 use crate::registry::pypi::release::{Facts, Target, target_of, wheel_members};
 use crate::release::Release;
 
-/// Builds the query for the search for the release's commit. The contents of all `files` are combined, because all files of a release come
-/// from one commit.
+/// Collects what is needed to search for the release's commit. The contents of all archives in `files` are combined, because all archives
+/// of a release come from one commit.
 pub async fn wanted(release: &Release<Facts>, files: Vec<(PathBuf, FileName)>) -> Wanted<'_> {
-    // If an archive cannot be read, candidate commits are ranked only by the remaining archives and by how each commit was found.
+    // An unreadable archive is skipped. The search then ranks commits by the other archives and by how it found them, such as by a tag.
     let members = tokio::task::spawn_blocking(move || members_of(&files)).await.unwrap_or_default();
     let name = release.package.name();
     let bare = name.strip_prefix("python-").unwrap_or(name);

@@ -36,7 +36,7 @@ impl PypiIndex {
         Ok(Identity { package, file })
     }
 
-    /// Fetches the list of a project's files, and adds the unpublished ones.
+    /// Fetches the list of a project's files, and adds the local files that the maintainer has not published yet.
     pub(crate) async fn project(&self, package: &Purl, currency: Currency) -> Result<Project, ListError> {
         let own: Vec<_> = self.unpublished.iter().filter(|file| file.is_of(package)).filter_map(listed).collect();
         let page = self.index_for(package).await?.project(&release::project_of(package)?, currency).await;

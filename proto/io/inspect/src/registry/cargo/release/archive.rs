@@ -36,7 +36,7 @@ pub struct Published {
     pub is_dirty: bool,
     /// The package's directory in its repository, if cargo recorded it.
     pub folder: Option<String>,
-    /// The candidate URLs of the source repository, most likely first.
+    /// The possible URLs of the source repository, from the manifest's `repository` and `homepage`, in that order.
     pub repositories: Vec<String>,
     /// The published lock file.
     pub lock: Option<Vec<u8>>,

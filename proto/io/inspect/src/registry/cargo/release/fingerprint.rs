@@ -5,8 +5,8 @@
 
 use std::ops::RangeInclusive;
 
-/// The fixed modification times that cargo sets on the files that it copies from the source, each with the minor versions of cargo that use
-/// it. Before 1.50, cargo kept each file's own time.
+/// Pairs of a fixed modification time and the minor versions of cargo that set it on every file copied from the source. Before 1.50, cargo
+/// kept each file's own time.
 const TIMES: [(u64, RangeInclusive<u64>); 3] = [(0, 50..=53), (123_456_789, 54..=63), (1_153_704_088, 64..=u64::MAX)];
 /// The files that cargo generates instead of copying them from the source.
 const GENERATED: [&str; 3] = ["Cargo.toml", "Cargo.lock", ".cargo_vcs_info.json"];
@@ -21,9 +21,9 @@ pub struct Fingerprint {
     has_lock: bool,
     /// Whether `.cargo_vcs_info.json` has the key `path_in_vcs`, or `None` if the crate has no such file.
     pub has_path_in_vcs: Option<bool>,
-    /// Whether the generated manifest has `autobins`; `None` without a manifest.
+    /// Whether the generated `Cargo.toml` has the key `autobins`, or `None` if the crate has no readable `Cargo.toml`.
     pub has_autobins: Option<bool>,
-    /// Whether the generated manifest has `autolib`; `None` without a manifest.
+    /// Whether the generated `Cargo.toml` has the key `autolib`, or `None` if the crate has no readable `Cargo.toml`.
     pub has_autolib: Option<bool>,
     /// Whether the generated manifest has a `[lib]` table.
     pub has_lib: bool,

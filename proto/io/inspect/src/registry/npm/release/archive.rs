@@ -1,4 +1,4 @@
-//! Reads the facts that show how an npm tarball was packed from its gzip header, tar headers, `package.json` and files.
+//! Inspects an npm tarball's gzip header, tar headers, `package.json` and files for clues to how it was packed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -61,7 +61,7 @@ pub struct Archive {
 /// Fields of a gzip header that differ between compressors.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct GzipHeader {
-    /// 2 for the strongest compression, 4 for the fastest, 0 for others.
+    /// The compression level in the header's `XFL` byte: 2 for the strongest compression, 4 for the fastest, and 0 for any other.
     pub extra_flags: u8,
     /// The operating system: 3 is Unix, 19 is Darwin, 255 is unknown.
     pub system: u8,
@@ -114,7 +114,8 @@ pub fn read_members(tar: impl Read) -> io::Result<Archive> {
             archive.commit = archive.commit.or(commit_in(&records));
             continue;
         }
-        // Stop collecting at two distinct times, which already prove that the files do not share npm's or yarn's fixed time.
+        // Collect at most two distinct modification times, because two already prove that the files do not all have npm's or yarn's fixed
+        // time.
         if times.len() < 2 {
             times.insert(entry.header().mtime().unwrap_or_default());
         }

@@ -29,11 +29,12 @@ const NOTES_MAX: usize = 32;
 pub struct Metadata {
     /// The `Generator:` field of a wheel, such as `flit 3.10.1`.
     pub generator: Option<String>,
-    /// The candidate URLs of the source repository, most likely first.
+    /// The possible URLs of the source repository, most likely first.
     pub repositories: Vec<String>,
     /// The range of setuptools versions that could have written the metadata, such as `>=57,<62`.
     pub setuptools: Option<String>,
-    /// A range of older setuptools versions, such as `<41.4`, to try if a build with the `setuptools` range produces different metadata.
+    /// A range of older setuptools versions, such as `<41.4`. It is tried if a rebuild with a version from the `setuptools` field does not
+    /// reproduce the published metadata.
     pub setuptools_hint: Option<&'static str>,
     /// The parts of the archive's file names that depend on the publisher's tools.
     pub names: Names,

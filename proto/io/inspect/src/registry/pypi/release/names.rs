@@ -11,7 +11,8 @@ pub struct Names {
     pub top_folder: Option<String>,
     /// The Python version in the names of a wheel's `.pth` files for namespace packages, such as `3.6`.
     pub python: Option<String>,
-    /// The `Generator` field in the published wheel's `WHEEL` file. Only set if the rebuild was told to use a different tool.
+    /// The `Generator` field in the published wheel's `WHEEL` file. Only set if the rebuild was told to use a different build tool than the
+    /// one that this field names.
     pub generator: Option<String>,
 }
 

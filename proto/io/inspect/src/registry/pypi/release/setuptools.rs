@@ -55,15 +55,16 @@ const CHANGES: [Change; 5] = [
     },
     Change {
         since: "60.9",
-        // Older versions wrote a blank line after every section of `entry_points.txt`. The absence of that line proves nothing, because
-        // entry points that the project provides as text are copied unchanged.
+        // Versions before 60.9 wrote a blank line after every section of `entry_points.txt`, so a trailing blank line indicates such a
+        // version. Its absence proves nothing, because entry points that the project provides as text are copied unchanged.
         shows: |seen| seen.traces.entry_points.filter(|text| text.ends_with("\n\n")).map(|_| false),
     },
     Change {
         since: "62",
         shows: |seen| {
             let is_unknown = seen.fields.contains(&("Platform", "UNKNOWN"));
-            // Older versions wrote `Platform: UNKNOWN` only if the package declared no platform, so a declared platform reveals nothing.
+            // Versions before 62 wrote `Platform: UNKNOWN` if the package declared no platform, and later ones omit the field. Any other
+            // value reveals nothing about the version.
             (is_unknown || !seen.has("Platform")).then_some(!is_unknown)
         },
     },
