@@ -6,9 +6,9 @@
 //! 3. the history of the package manifest;
 //! 4. commits that contain the published files.
 //!
-//! Nothing is built. A commit qualifies only if its manifests are consistent with the release's name and version ([`package`]). Commits
-//! are ranked by how many published files they contain byte for byte ([`order`]). Each candidate records how its commit was found, and
-//! the supporting evidence.
+//! Nothing is built. A commit qualifies only if its manifests are consistent with the release's name and version ([`package`]). Commits are
+//! ranked by how many published files they contain byte for byte ([`order`]). Each result records how its commit was found, and the
+//! supporting evidence.
 //!
 //! The search does not depend on archive formats, registries or builds.
 
@@ -74,9 +74,9 @@ pub use version::VersionRule;
 
 /// Maximum number of repositories to search for one release.
 const REPOSITORIES_MAX: usize = 3;
-/// Maximum number of candidate commits to return from one repository.
+/// Maximum number of possible source commits to return from one repository.
 const CANDIDATES_MAX: usize = 4;
-/// Maximum number of commits to inspect from the manifest history search, and from each round of the content search.
+/// Maximum number of commits to inspect among those found in the manifest's history, and in each round of the search by file content.
 const FOUND_MAX: usize = 8;
 /// Maximum number of rounds of the content search.
 const CONTENT_ROUNDS_MAX: usize = 3;
@@ -88,7 +88,7 @@ pub const MEMBERS_MAX: usize = 5_000;
 pub struct GitAccess {
     /// Rules that map repository URLs to mirrors. The rule with the longest matching prefix applies.
     pub mirrors: Vec<Mirror>,
-    /// The times up to which mirrors are up to date. A mirror without a cutoff time is assumed to be current.
+    /// The time at which each mirror was last updated. A mirror without such a time is assumed to be current.
     pub mirror_ends: Vec<MirrorEnd>,
     /// Self-hosted git hosts to recognise in addition to the well-known public ones.
     pub forges: Vec<Forge>,
@@ -135,9 +135,10 @@ impl Wanted<'_> {
 impl GitAccess {
     /// Finds candidate source commits like [`Self::candidates`], but falls back to the repository URLs that later releases name.
     ///
-    /// Repositories move, and old releases keep naming the old URL. If none of the release's own repositories has the source, the URLs
-    /// in `later` are searched. They are also searched if all candidates were found only by content, because an outdated copy of the
-    /// repository may have a commit that is merely similar. In that case, commits found at a later URL by a stronger method rank first.
+    /// Repositories move, and old releases keep naming the old URL. The URLs in `later` are searched in two cases:
+    /// - None of the release's own repositories has the source.
+    /// - Commits were found there only by file content. An outdated copy of the repository may have a commit that is merely similar, so a
+    ///   commit that a URL in `later` yields in any other way, such as by its tag, ranks first.
     pub async fn candidates_or_later(
         &self,
         wanted: &Wanted<'_>,
@@ -301,8 +302,8 @@ impl Search<'_> {
     async fn is_foreign(&self, commit: &str) -> Result<bool, GitError> {
         self.target.fetch_history().await?;
         match self.target.fetch_commit(commit).await {
-            // The commit had to be fetched separately, so it is not in the project's history. Treat a timeout as foreign too, because
-            // an outsider can make such a commit arbitrarily large.
+            // The commit had to be fetched separately, so it is not in the project's history. Return `true` on a timeout too, because an
+            // outsider can make such a commit arbitrarily large.
             Err(GitError::TooLong { .. }) => return Ok(true),
             fetched => fetched?,
         }
@@ -333,7 +334,8 @@ impl Search<'_> {
 
     /// Inspects the commits that a search step found, and keeps those that can be the source.
     ///
-    /// If the step hit a time or size limit, this records a miss that names `what`, and the remaining steps still run.
+    /// If the step hit a time or size limit, this records a [`Miss::TooLong`] with `what` as the name of the step. The remaining steps
+    /// still run.
     async fn take(&mut self, found: Result<Vec<String>, GitError>, by: FoundBy, what: &str) -> Result<(), GitError> {
         let found = match found {
             Ok(found) => found,
@@ -366,7 +368,7 @@ impl Search<'_> {
         }
     }
 
-    /// Records a candidate commit. If the commit was already found, keeps the stronger of the two [`FoundBy`] methods.
+    /// Records a possible source commit. If the commit was already found, keeps whichever [`FoundBy`] variant is declared first.
     fn add(&mut self, inspection: Arc<InspectedCommit>, by: FoundBy, tag: Option<Tag>) {
         match self.found.iter_mut().find(|found| found.inspection.commit.id == inspection.commit.id) {
             Some(known) => (known.by, known.tag) = (known.by.min(by), known.tag.take().or(tag)),
@@ -404,8 +406,8 @@ impl Search<'_> {
         }
         let is_younger = |found: &Found| is_late(&found.inspection);
         let best = self.best().map_or((0, 0), |best| (best.inspection.fit.matched, best.inspection.fit.slack()));
-        // Commits that match clearly fewer files than the best commit rank last. Among the others, prefer commits made before the
-        // release, and then those found by a stronger method.
+        // Commits that match clearly fewer files than the best commit rank last. Among the others, prefer commits made before the release,
+        // and then follow the order of `FoundBy`, e.g. a tagged commit before one that was found by file content.
         let shortfall =
             |found: &Found| if found.inspection.fit.matched + best.1 >= best.0 { 0 } else { best.0 - found.inspection.fit.matched };
         let sureness = |found: &Found| found.inspection.package.as_ref().map(|package| package.sureness).ok();
@@ -466,7 +468,7 @@ impl Search<'_> {
     }
 }
 
-/// Builds the miss for a commit that has the wanted version but was rejected as a candidate because it was made after the release.
+/// Builds the [`Miss`] that reports a commit which has the wanted version, but cannot be the source because it was made after the release.
 fn late_commit(inspection: &InspectedCommit, version: String) -> Miss {
     Miss::LateCommit {
         commit: inspection.commit.id.clone(),

@@ -23,9 +23,10 @@ use crate::notes::{Note, now};
 
 /// How long a repository is assumed to be public after the git host has served it without a token.
 const PUBLIC_FOR: Duration = Duration::from_hours(1);
-/// How long a repository that was once served without a token is still assumed to be public while anonymous requests are throttled.
+/// While the git host throttles anonymous requests, a repository is assumed to be public for this long after the host last served it
+/// without a token.
 const PUBLIC_IN_NEED_FOR: Duration = Duration::from_hours(30 * 24);
-/// Maximum number of public repositories to remember per host, and to probe after a denial.
+/// Maximum number of public repositories to remember per host. They are requested to check whether a "not found" is really throttling.
 const WITNESSES_MAX: usize = 3;
 
 const UNPROVEN: &str = "; that may be throttling, because the forge shows no public repository either. \
@@ -74,7 +75,9 @@ impl<'a> Access<'a> {
         Box::pin(self.answering_witness(&host, None)).await.is_none() && !self.denial_note().count_refusal(now())
     }
 
-    /// Runs a download `command`. The git host has already listed the repository, so a denial or redirect is treated as temporary.
+    /// Runs a download `command` for a repository whose branches and tags the git host has already listed.
+    ///
+    /// The repository is known to exist, so a redirect or a "private or not found" response is treated as a temporary error.
     pub(super) async fn download<F: Future<Output = Result<(), GitError>>>(self, command: impl Fn() -> F) -> Result<(), GitError> {
         match (self.try_download(command).await, Host::of(self.url, self.cache)) {
             (Err(failure), Some(host)) if failure.kind != FailureKind::Settled => Err(host.pause(&failure, None, "")),
@@ -82,7 +85,9 @@ impl<'a> Access<'a> {
         }
     }
 
-    /// Runs a download `command` for a repository that may have been deleted or moved. Denials and redirects are left to the caller.
+    /// Runs a download `command` for a repository that may have been deleted or moved.
+    ///
+    /// The caller decides what a redirect or a "private or not found" response means.
     pub(super) async fn try_download<F: Future<Output = Result<(), GitError>>>(self, command: impl Fn() -> F) -> Result<(), Failure> {
         let Some(host) = Host::of(self.url, self.cache) else { return Ok(Box::pin(command()).await?) };
         let ((), login) = Box::pin(self.request(&host, command)).await?;
@@ -151,22 +156,23 @@ impl<'a> Access<'a> {
         is_throttled.then_some(login)
     }
 
-    /// Checks whether a denial is real or the result of throttling.
+    /// Checks whether the git host's "private or not found" response is true, or is the result of throttling.
     ///
-    /// Returns the original error if the denial is confirmed. Otherwise backs off and returns a temporary error.
+    /// Returns the original error if the response is confirmed. Otherwise backs off and returns a temporary error.
     async fn weigh(self, host: &Host, failure: Failure) -> GitError {
         let (forges, login) = (scope::forges(), failure.login.as_ref());
         let is_token_refused = login.is_some() && failure.status == Some(401);
         let (is_believed, advice) = match self.answering_witness(host, login).await {
-            // Throttling may have started or stopped between the denied request and the witness request, so repeat both.
+            // Another public repository (`witness`) responds. Throttling may have started or stopped between the two requests, so repeat
+            // both.
             Some(witness) => {
                 let is_denied = self.greet(host, login).await.is_err_and(|again| again.kind == FailureKind::Denied);
                 (is_denied && Access { url: &witness, cache: self.cache }.greet(host, login).await.is_ok(), "")
             }
             None if is_token_refused => (false, TOKEN_REFUSED),
             None => {
-                // A small git host may have no known public repository to probe. In that case, believe a denial that has lasted for a
-                // day.
+                // A small git host may have no known public repository to probe. In that case, believe the response once the host has kept
+                // giving it for a day.
                 let has_lasted = forges.public_at(&host.origin).is_empty() && self.denial_note().count_refusal(now());
                 (has_lasted, if login.is_none() && forges.login(&host.origin).is_some() { TOKEN_WITHHELD } else { UNPROVEN })
             }
@@ -210,7 +216,8 @@ impl<'a> Access<'a> {
         Ok(())
     }
 
-    /// Records that the git host has served the repository. If that proves the repository public, remembers it as a witness.
+    /// Records that the git host has served the repository. If that proves the repository public, adds it to the repositories that are
+    /// requested to detect throttling.
     fn note_answer(self, host: &Host, login: Option<&Login>) {
         self.denial_note().remove();
         if login.is_none() {

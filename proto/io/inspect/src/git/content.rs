@@ -1,7 +1,7 @@
 //! Searches for commits by content: looks for commits that contain published files which the best commit so far is missing.
 //!
-//! A commit found this way was selected because it matches, which is weaker evidence than a commit that the publisher names. The
-//! candidate is therefore marked as `FoundBy::Content`.
+//! A commit found this way was selected because it matches, which is weaker evidence than a commit that the publisher names. The commit is
+//! therefore marked as `FoundBy::Content`.
 
 use super::history::{SEARCH_MAX, bounds, newest};
 use super::inspect::CommitInspector;

@@ -24,12 +24,12 @@ use crate::source::ResolveError;
 
 /// Maximum number of commits since the previous release whose authors and committers are read.
 pub(crate) const SINCE_MAX: usize = 2_000;
-/// How many commits of earlier history to search for known contributors. The larger limit is used only if the first search leaves
-/// someone unrecognised.
+/// How many older commits to read to decide whether someone has contributed before. The second limit is used only if someone was not found
+/// within the first.
 const KNOWN_STEPS: [usize; 2] = [200, 200_000];
 /// Maximum number of changes to a file to search for the commit that added a given text.
 const EDITS_MAX: usize = 64;
-/// Number of consecutive releases that establish a practice, such as signing.
+/// Number of consecutive releases that must do something, such as sign their tags, before the next release is expected to do it too.
 const HABIT: usize = 3;
 
 /// A release and its commit.
@@ -46,7 +46,7 @@ pub struct Released<'a> {
 /// How the commit of a release relates to the commits of previous releases.
 #[derive(Clone, Debug, Default)]
 pub struct Descent {
-    /// The risk signals found in the commit history. All of them are notable, i.e. they hold the release for review.
+    /// The risk signals found in the commit history. Each of them causes the release to be held for review.
     pub departures: Vec<Departure>,
     /// The people who have committed or tagged since the previous release, first-time contributors first.
     pub people: Vec<Person>,
@@ -196,8 +196,8 @@ impl Upstream {
 
     /// Returns whether the project was already signing releases before the previous one.
     ///
-    /// One signed release does not establish a practice, so if `earlier` has a single release, this checks the next lower version tags.
-    /// With more releases it returns `true`, because the caller has already checked them.
+    /// One signed release is too few to expect a signature on the next. If `earlier` has a single release, this therefore checks the tags
+    /// of the versions just below it. If `earlier` has more, it returns `true`, because the caller has already checked them.
     async fn was_signed_before(&self, earlier: &[Released<'_>]) -> Result<bool, GitError> {
         let [only] = earlier else { return Ok(true) };
         let tags = self.repository().tags().await?;

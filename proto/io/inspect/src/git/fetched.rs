@@ -13,7 +13,7 @@ use super::MirrorEnd;
 /// The name of the file that records the last fetch. It is in the mirror's directory or in a parent directory.
 const MARK: &str = "quorate-fetched";
 
-/// Reads the operator's file of mirror cutoff times, which has one [`MirrorEnd`] per line.
+/// Reads the file in which the operator states when each mirror was last updated. It has one [`MirrorEnd`] per line.
 pub(super) fn in_file(path: &Path) -> Vec<MirrorEnd> {
     let text = std::fs::read_to_string(path).map_err(|error| error.to_string());
     let ends = text.and_then(|text| {

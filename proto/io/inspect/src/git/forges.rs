@@ -1,4 +1,4 @@
-//! The operator's settings for git hosts: tokens, repositories that are known to be public, and the file of mirror cutoff times.
+//! The operator's settings for git hosts: tokens, known public repositories, and the file that says when mirrors were last updated.
 //!
 //! The settings store only where to find each token, never the token itself. Tokens are read on every use, so rotating one does not
 //! require a restart.
@@ -98,7 +98,7 @@ impl Forges {
         Ok(self)
     }
 
-    /// Adds hosts on which everything that the token can read may be made public.
+    /// Adds hosts for which the operator allows Quorate to publish anything that the token can read.
     ///
     /// For these hosts, the token is sent without first checking that the repository is public.
     #[must_use]
@@ -114,7 +114,7 @@ impl Forges {
         self
     }
 
-    /// Sets the file of mirror cutoff times, which has one [`MirrorEnd`](super::MirrorEnd) per line.
+    /// Sets the file that says when each mirror was last updated. It has one [`MirrorEnd`](super::MirrorEnd) per line.
     #[must_use]
     pub fn with_mirror_ends_file(self, path: Option<PathBuf>) -> Self {
         Self { mirror_ends_file: path, ..self }

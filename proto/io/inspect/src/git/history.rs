@@ -42,7 +42,7 @@ fn git_date(seconds: i64) -> String {
 
 /// Returns commits that have the wanted version.
 ///
-/// The last commits with that version before the release come first, followed by the commits that set the version.
+/// First come the newest commits that still had that version before the release, then the commits that introduced the version.
 pub(super) async fn commits(inspector: &mut CommitInspector<'_>) -> Result<Vec<String>, GitError> {
     let touched = touching(inspector, bounds(inspector)).await?;
     let (mut last, mut first) = (Vec::new(), Vec::new());

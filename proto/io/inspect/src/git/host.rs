@@ -1,8 +1,8 @@
 //! Runs git commands against one host, and backs off when the host refuses them.
 //!
 //! All jobs in the process that use the same cache share the backoff state. Anonymous and authenticated requests back off separately,
-//! because git hosts rate-limit them separately. Each refused repository also has its own backoff, so that one blocked or broken
-//! repository does not prevent reading the others.
+//! because git hosts rate-limit them separately. Each repository that the host refuses to serve also has its own backoff, so that one
+//! blocked or broken repository does not prevent reading the others.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -80,7 +80,7 @@ impl Host {
 
     /// Runs a git command once the current backoff has ended, or fails if the backoff lasts longer than [`WAIT_MAX`].
     ///
-    /// If the host refuses the request with anything other than a denial or a redirect, a new backoff starts.
+    /// If the host refuses the request, a new backoff starts, unless the response is a redirect or says "private or not found".
     pub(super) async fn send<T>(&self, login: Option<&Login>, command: impl Future<Output = Result<T, GitError>>) -> Result<T, Failure> {
         self.wait(login).await?;
         let (done, exchange) = exchange::observed(login.cloned(), command).await;

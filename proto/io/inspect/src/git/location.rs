@@ -57,8 +57,8 @@ pub enum Location {
 pub(super) enum Age {
     /// The listing must have been fetched since the current job began. Only a listing this fresh can prove that a tag is missing.
     OfJob,
-    /// An older listing is also acceptable if it was fetched since the release's source comparison began, or well after the given
-    /// publication time.
+    /// Also accepts a listing from before the current job, if it was fetched after Quorate began to compare the release with its source, or
+    /// well after the publication time that this variant holds.
     Serving(Option<Timestamp>),
 }
 

@@ -9,7 +9,7 @@ use super::location::{Location, in_any_case};
 use super::{GitAccess, fetched, scope};
 
 tokio::task_local! {
-    /// The mirror cutoff time for the rebuild that this task runs. It overrides the configured cutoff times.
+    /// The time at which every mirror is assumed to have been last updated during this task's rebuild. It overrides the configured times.
     static END: Option<Timestamp>;
 }
 
@@ -115,40 +115,42 @@ impl TryFrom<String> for MirrorEnd {
     }
 }
 
-/// Runs `rebuild` with `end` as the cutoff time of every mirror, ignoring the prefix of `end`.
+/// Runs `rebuild` as if every mirror had last been updated at the time in `end`, whichever URL prefix `end` names.
 ///
-/// If `end` is `None`, the configured cutoff times apply.
+/// If `end` is `None`, the times that the operator configured apply.
 pub fn ending<F: Future>(end: Option<&MirrorEnd>, rebuild: F) -> impl Future<Output = F::Output> {
     END.scope(end.map(|end| end.at), rebuild)
 }
 
 impl GitAccess {
-    /// Returns whether `address` is read from a mirror whose cutoff time is before `published_at`.
+    /// Returns whether `address` is read from a mirror that was last updated before `published_at`, and so may lack the release's commit.
     ///
-    /// A release with an unknown publication time may be newer than any cutoff, so it is treated as published after a fixed cutoff.
+    /// If the publication time is unknown, the release may be newer than the mirror, so the result is `true`. The exception is a mirror
+    /// whose update time is read from a file: that time is compared with when this node first saw the release.
     pub fn ends_before(&self, address: &str, published_at: Option<Timestamp>) -> bool {
         self.early_end(address, published_at).is_some()
     }
 
-    /// Returns the cutoff time of the mirror for `address`, if the release may have been published after that time.
+    /// Returns when the mirror for `address` was last updated, if the release may have been published after that time.
     pub(super) fn early_end(&self, address: &str, published_at: Option<Timestamp>) -> Option<Timestamp> {
         self.mirror(address)?;
         let (end, published_at) = match (END.try_with(|end| *end).ok().flatten(), self.stated_end(address)) {
             (Some(end), _) => (end, published_at),
-            // This cutoff advances with every mirror update. If the publication time is unknown, use the time at which the release was
-            // first seen, so that the cutoff eventually passes it.
+            // This time comes from a file, and advances with every mirror update. If the publication time is unknown, use the time at which
+            // the release was first seen, so that the mirror eventually counts as newer than the release.
             (None, Some(end)) => (end, published_at.or_else(scope::first_seen)),
             (None, None) => (end_among(&self.mirror_ends, address)?, published_at),
         };
         published_at.is_none_or(|published| end < published).then_some(end)
     }
 
-    /// Returns when the mirror for `address` was last fetched, according to a marker file in the mirror or the operator's cutoff file.
+    /// Returns when the mirror for `address` was last fetched, according to its `quorate-fetched` file or the operator's file of such
+    /// times.
     pub(super) fn stated_end(&self, address: &str) -> Option<Timestamp> {
         let template = &self.mirror(address)?.template;
         let of_folder = || {
             let Location::Folder(folder) = self.location(address)? else { return None };
-            // Search for the marker file up to the deepest directory that all repositories of this rule share.
+            // Search for `quorate-fetched` in parent directories too, up to the deepest one that all repositories of this rule share.
             let top = template.split_once('{').map_or(template.as_str(), |(fixed, _)| fixed.rsplit_once('/').map_or("", |(top, _)| top));
             fetched::of_folder(&in_any_case(&folder).unwrap_or(folder), Path::new(top))
         };

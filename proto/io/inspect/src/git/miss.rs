@@ -21,12 +21,12 @@ pub enum Miss {
     /// A mirror rule points to a directory that contains no repository. The repository may still exist on its git host.
     #[error("no-mirror: the mirror folder for {0} has no repository: clone it there, or change the mirror rule")]
     NoMirrorFolder(String),
-    /// No commit was found, but the mirror's cutoff time is before the release, so the mirror may just be out of date.
+    /// No commit was found, but the mirror was last updated before the release, so it may just be out of date.
     #[error("mirror-ends: the mirror of {address} ends at {at}, before the release: update the mirror and its end date")]
     MirrorEnds {
         /// The repository URL.
         address: String,
-        /// The mirror's cutoff time, as stated by its operator.
+        /// When the mirror was last updated, as stated by its operator.
         at: Timestamp,
     },
     /// The commit that the publisher names is not on any branch or tag of the project.

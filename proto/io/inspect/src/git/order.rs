@@ -19,8 +19,7 @@ pub struct PublishedMember {
     pub path: String,
     /// The git blob ID of the content: the hex SHA-1 of `blob <length>`, a NUL and the bytes.
     pub blob: String,
-    /// The blob ID of the content converted to LF, if the file was published with CRLF line endings, as git on Windows checks files
-    /// out.
+    /// The blob ID that the content has with LF line endings. Set only if the file was published with CRLF, as git on Windows writes it.
     pub lf_blob: Option<String>,
     /// The blob ID of the Git LFS pointer file for the content.
     pub lfs_blob: String,
@@ -100,7 +99,7 @@ impl Fit {
         self.matched > self.changed.len()
     }
 
-    /// Returns how many fewer files another commit may match and still rank as equally good.
+    /// Returns the tolerance for ranking: another commit that matches up to this many files fewer than this one ranks as equally good.
     ///
     /// This is zero if no file differs. Otherwise it is 5% of the matches and at least one, because files that were modified before
     /// publishing match no commit.
@@ -108,7 +107,7 @@ impl Fit {
         if self.is_whole() { 0 } else { (self.matched / 20).max(1) }
     }
 
-    /// Returns a summary for the candidate's evidence, or `None` if no files were compared.
+    /// Describes how many published files the commit matches, for the report. Returns `None` if no files were compared.
     pub(super) fn words(&self) -> Option<String> {
         (self.of > 0).then(|| format!("matched {} of {} members", self.matched, self.of))
     }

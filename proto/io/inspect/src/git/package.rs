@@ -127,7 +127,7 @@ fn judge(folders: &[(&str, BTreeMap<&str, Vec<u8>>)], wanted: &Wanted<'_>) -> Re
         }
     }
     others.truncate(5);
-    // If a manifest declares the package with a different version, that outweighs a match on a manifest without a name.
+    // If one manifest names the package with another version, reject the commit even though a manifest without a name matched.
     match (best, other_version) {
         (Some(package), Some(version)) if package.sureness == Sureness::Open => Err(Contradiction::OtherVersion(version)),
         (Some(package), _) => Ok(package),

@@ -9,16 +9,16 @@ use quorate_proto::Timestamp;
 const FIRST: Duration = Duration::from_secs(2);
 /// The maximum backoff, unless the git host asks for a longer one with `Retry-After`.
 const LONGEST: Duration = Duration::from_mins(15);
-/// After a backoff ends, the next one starts at [`FIRST`] again if no request is refused for the backoff's length plus this time.
+/// A backoff doubles only if the git host refuses again soon after the last one ended: within that backoff's length plus this time.
 const CALM: Duration = Duration::from_mins(1);
-/// How long a refused repository is remembered after its backoff has ended.
+/// How long to remember that the git host refused to serve a repository, counted from the end of that repository's backoff.
 const REMEMBERED: Duration = Duration::from_hours(24);
 
 /// The backoff state of one host and of its repositories.
 #[derive(Debug, Default)]
 pub(super) struct Pauses {
     host: Pause,
-    /// The backoff of each repository that has been refused since its last successful download.
+    /// The backoff of each repository that the git host has refused to serve since the repository was last downloaded.
     refused: BTreeMap<String, Pause>,
 }
 
@@ -39,8 +39,8 @@ impl Pauses {
 
     /// Starts a backoff after a refusal, and returns when it ends.
     ///
-    /// A rate limit, or a repository's first refusal, pauses the whole host. Further refusals of the same repository pause only that
-    /// repository.
+    /// If the host reports a rate limit, or refuses this repository for the first time, all requests to the host are paused. If it refuses
+    /// the same repository again, only requests for that repository are paused.
     pub(super) fn begin(&mut self, repository: &str, refusal: Refusal, now: Timestamp) -> Timestamp {
         self.refused.retain(|_, pause| pause.until.is_some_and(|until| now < until.plus(REMEMBERED)));
         match refusal {

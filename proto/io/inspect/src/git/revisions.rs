@@ -114,7 +114,7 @@ impl Revisions {
         self.target.blobs.complete(&commit.id).await
     }
 
-    /// Builds a source [`Candidate`] for `commit`, and checks the signature of its tag or commit against `keys`.
+    /// Describes `commit` as a possible source of a release, and checks the signature of its tag or commit against `keys`.
     pub async fn candidate(&self, commit: &Commit, by: FoundBy, tag: Option<&Tag>, keys: &SourceKeys) -> Result<Candidate, GitError> {
         let tag_object = tag.filter(|tag| tag.object != commit.id).map(|tag| tag.object.as_str());
         let source = Source {

@@ -28,17 +28,17 @@ pub struct Scope {
     cache: Cache,
     package: Purl,
     began: SystemTime,
-    /// When an earlier source comparison of the same release began, if that comparison found the release's tag.
+    /// When an earlier job began to compare the same release with its source. Set only if that job found the release's tag.
     accounted: Option<SystemTime>,
-    /// The mirror cutoff times from the operator's file. They are read when the job begins, because a mirror that is updated during the
-    /// job would otherwise look newer than the data that was searched.
+    /// When each mirror was last updated, according to the operator's file. The file is read when the job begins, because a mirror that is
+    /// updated during the job would otherwise look newer than the data that was searched.
     ends: Vec<MirrorEnd>,
     seen: Mutex<Seen>,
 }
 
 #[derive(Default)]
 struct Seen {
-    /// The repository URLs that were searched using a ref listing from before the job began, each with the digest of that listing.
+    /// The URLs of repositories that were searched using a list of branches and tags cached before the job began, each with its digest.
     older: BTreeMap<String, Digest>,
     sightings: Sightings,
     /// Git's error message for each URL that is confirmed to be private or missing.
@@ -83,7 +83,8 @@ impl Sightings {
 impl Scope {
     /// Creates the state for a new job.
     ///
-    /// Ref listings fetched since `accounted` may be reused to find tags, but not to conclude that a tag is missing.
+    /// `accounted` is when an earlier job, which found the release's tag, began. Lists of branches and tags that were fetched since then
+    /// may be reused to find tags, but not to conclude that a tag is missing.
     pub(crate) fn begin(forges: Arc<Forges>, cache: Cache, package: Purl, accounted: Option<SystemTime>) -> Arc<Self> {
         let ends = forges.mirror_ends_file().map(fetched::in_file).unwrap_or_default();
         Arc::new(Self { forges, cache, package, began: SystemTime::now(), accounted, ends, seen: Mutex::default() })
@@ -94,7 +95,9 @@ impl Scope {
         CURRENT.scope(Arc::clone(self), work)
     }
 
-    /// Returns the time from which ref listings count as fresh for this job: the start of the source comparison, or else of the job.
+    /// Returns the earliest fetch time at which a list of branches and tags counts as fresh for this job.
+    ///
+    /// This is when an earlier job that found the release's tag began, or else when this job began.
     pub(crate) fn since(&self) -> SystemTime {
         self.accounted.unwrap_or(self.began)
     }
@@ -106,7 +109,7 @@ impl Scope {
         Err(std::io::Error::other(format!("{} was damaged or replaced; the next try makes a new copy", folder.display())))
     }
 
-    /// Refreshes every ref listing that the job used from before it began, and returns whether any has changed.
+    /// Fetches again each list of branches and tags that was cached before this job and used by it. Returns whether any has changed.
     ///
     /// Must be called inside [`Self::run`].
     pub(crate) async fn has_outdated_listing(&self, git: &GitAccess) -> Result<bool, ResolveError> {
@@ -139,7 +142,7 @@ pub(super) fn began() -> Option<SystemTime> {
     current().map(|scope| scope.began)
 }
 
-/// Returns when the source comparison that found the release's tag began, if there was one.
+/// Returns the start time of an earlier job that compared the release with its source and found its tag, if there was one.
 pub(super) fn accounted() -> Option<SystemTime> {
     current()?.accounted
 }
@@ -165,7 +168,7 @@ pub(super) fn note_denial(url: &str, message: &str) {
     }
 }
 
-/// Returns the mirror cutoff times that were read from the operator's file when the current job began.
+/// Returns when each mirror was last updated, as the operator's file stated when the current job began.
 pub(super) fn stated_ends() -> Vec<MirrorEnd> {
     current().map(|scope| scope.ends.clone()).unwrap_or_default()
 }

@@ -1,7 +1,7 @@
 //! Reads the signatures of tags and commits, and verifies them with the operator's trusted keys.
 //!
-//! A signature by an unknown key proves nothing. It is recorded with its key, because a reader of the result may know the
-//! key.
+//! A signature by an unknown key proves nothing. Its key's fingerprint or ID is still recorded, because whoever reads the rebuild
+//! attestation may recognise the key.
 
 mod packet;
 mod structure;
@@ -16,12 +16,12 @@ use tokio::process::Command;
 
 use crate::git::repository::{GitError, Repository};
 
-/// Trusted keys for signatures.
+/// The keys that the operator trusts to sign tags and commits.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SourceKeys {
-    /// An allowed-signers file for ssh-keygen.
+    /// The path of a file of trusted SSH keys, in the allowed signers format of `ssh-keygen`.
     pub allowed_signers: Option<PathBuf>,
-    /// A keyring for gpgv.
+    /// The path of a keyring of trusted OpenPGP keys, for `gpgv`.
     pub keyring: Option<PathBuf>,
 }
 
@@ -38,7 +38,9 @@ struct Signed {
     payload: Vec<u8>,
 }
 
-/// Reads and verifies the signature of a tag object or a commit. Returns `None` if it has none.
+/// Reads and verifies the signature of the tag object `tag`, or else of `commit`.
+///
+/// Returns `None` if neither has an OpenPGP or SSH signature that identifies its key.
 pub(super) async fn of(
     repository: &Repository,
     tag: Option<&str>,
@@ -58,15 +60,15 @@ pub(super) async fn of(
     Ok(Some(SourceSignature { object, format: signed.format, key, state }))
 }
 
-/// Returns the format of a signature and the key that it names.
+/// Returns the format of the signature in a raw tag or commit object, and the signing key's fingerprint or ID. Verifies nothing.
 pub fn named_key(bytes: &[u8], object: SignedObject) -> Option<(SignatureFormat, String)> {
     let signed = signed_in(bytes, object)?;
     Some((signed.format, key(&signed)?))
 }
 
-/// Whether an object has a well-formed OpenPGP, SSH or X.509 signature. The signature is not verified.
+/// Returns whether a raw tag or commit object has a well-formed OpenPGP, SSH or X.509 signature. The signature is not verified.
 pub(super) fn is_signed(bytes: &[u8], object: SignedObject) -> bool {
-    // Names and messages may be in any encoding, but the armor is ASCII.
+    // A lossy conversion is enough: names and messages may be in any encoding, but the signature block is ASCII.
     let text = String::from_utf8_lossy(bytes);
     match object {
         SignedObject::Tag => {
@@ -97,21 +99,21 @@ fn signed_in(bytes: &[u8], object: SignedObject) -> Option<Signed> {
     }
 }
 
-/// Splits a tag object. Its signature comes after the message.
+/// Splits a tag object into its signature, which follows the message, and the signed bytes before it.
 fn in_tag(bytes: &[u8]) -> Option<Signed> {
     let text = std::str::from_utf8(bytes).ok()?;
     let at = [PGP, SSH].iter().filter_map(|begin| text.rfind(&format!("\n{begin}"))).max()? + 1;
     signed(text[at..].to_owned(), bytes[..at].to_vec())
 }
 
-/// Splits a commit object. Its signature is the header `gpgsig` with indented lines; everything else is signed.
+/// Splits a commit object into its signature, which is the multi-line `gpgsig` header, and the signed bytes, which are all the rest.
 fn in_commit(bytes: &[u8]) -> Option<Signed> {
     let end = bytes.windows(2).position(|pair| pair == b"\n\n")? + 1;
     let (armor, rest) = split_header(std::str::from_utf8(&bytes[..end]).ok()?, "gpgsig ");
     signed(armor, [rest.as_bytes(), &bytes[end..]].concat())
 }
 
-/// Separates the value of the commit header that begins with `name` from the other headers.
+/// Splits a commit's headers in two: the value of the header that begins with `name`, and all other headers.
 fn split_header(header: &str, name: &str) -> (String, String) {
     let (mut armor, mut rest, mut inside) = (String::new(), String::new(), false);
     for line in header.split_inclusive('\n') {
@@ -137,7 +139,7 @@ fn signed(armor: String, payload: Vec<u8>) -> Option<Signed> {
     Some(Signed { format, armor, payload })
 }
 
-/// The key that a signature names.
+/// Returns the fingerprint or ID of the key that the signature claims to be made with.
 fn key(signed: &Signed) -> Option<String> {
     let bytes = unarmored(&signed.armor)?;
     match signed.format {
@@ -146,7 +148,7 @@ fn key(signed: &Signed) -> Option<String> {
     }
 }
 
-/// Decodes the armor, without its headers and without OpenPGP's checksum.
+/// Decodes the Base64 body of an ASCII-armored signature, skipping the armor headers and OpenPGP's checksum line.
 fn unarmored(armor: &str) -> Option<Vec<u8>> {
     let lines = armor.lines().skip(1).take_while(|line| !line.starts_with("-----END"));
     let body: String = lines.map(str::trim).filter(|line| !line.contains(':') && !line.starts_with('=')).collect();
@@ -178,7 +180,7 @@ async fn openpgp_state(signed: &Signed, keyring: Option<&Path>) -> SignatureStat
     let Some((_, said)) = run("gpgv", &[&args[..], &files[..]].concat(), &[]).await else { return SignatureState::UnknownKey };
     let has =
         |word: &str| said.lines().any(|line| line.strip_prefix("[GNUPG:] ").is_some_and(|status| status.split(' ').next() == Some(word)));
-    // gpgv prints `VALIDSIG` even for expired and revoked keys, so it is not enough alone.
+    // Require `GOODSIG` too, because `gpgv` prints `VALIDSIG` even for expired and revoked keys.
     match (has("VALIDSIG") && has("GOODSIG"), has("BADSIG") || has("REVKEYSIG")) {
         (true, false) => SignatureState::Verified,
         (_, true) => SignatureState::Bad,
@@ -193,7 +195,7 @@ fn file_of(bytes: &[u8]) -> std::io::Result<tempfile::NamedTempFile> {
     Ok(file)
 }
 
-/// Runs a program. Returns whether it succeeded, and its output. `None` if it could not run.
+/// Runs a program, and returns whether it succeeded and its standard output. Returns `None` if it cannot be started or times out.
 async fn run(program: &str, args: &[&std::ffi::OsStr], input: &[u8]) -> Option<(bool, String)> {
     let input_file = file_of(input).ok()?;
     let mut command = Command::new(program);

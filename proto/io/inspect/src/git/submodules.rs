@@ -36,7 +36,8 @@ struct Open {
 }
 
 impl GitAccess {
-    /// Adds to `candidate` the submodules that are available from a mirror or git host. The others remain in [`Candidate::lacks`].
+    /// Fetches the submodules of the commit in `candidate`, and adds them to it. Those that no mirror or git host provides remain in
+    /// [`Candidate::lacks`].
     ///
     /// The caller must not hold the lock of any cached clone. This function locks other clones, so two processes could deadlock.
     pub(super) async fn add_submodules(

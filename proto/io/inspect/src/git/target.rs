@@ -1,7 +1,8 @@
-//! A repository that is open for a search: a mirror folder, or the copy of a forge's repository in the cache.
+//! A repository that is open for a search: either a local mirror directory, or a cached clone of a remote repository.
 //!
-//! A copy begins with single commits and their files. History follows when a search needs it, without file contents.
-//! From its second use on, one fetch updates it and takes the place of the forge's listing. A damaged copy is replaced.
+//! A cached clone starts with only the wanted commits and their files. When a search needs the history, it is fetched without blobs. From
+//! the clone's second use on, a single fetch both updates it and yields the branches and tags, so `git ls-remote` is not needed. A corrupt
+//! clone is replaced.
 
 use std::path::Path;
 use std::time::Duration;
@@ -21,18 +22,18 @@ use crate::git::repository::remote::{self, Depth};
 use crate::git::repository::{GitError, Repository, Tag};
 use crate::source::ResolveError;
 
-/// Longest tag name that is considered.
+/// Maximum length in bytes of a tag name. Longer tags are ignored.
 const TAG_BYTES_MAX: usize = 255;
-/// Most tags of a repository that are inspected.
+/// Maximum number of tags to inspect for one version.
 const TAGS_MAX: usize = 6;
-/// A file in a copy that has history. It holds a digest of the forge's listing and the copy's references at that time.
+/// The file that shows that a cached clone has its history. It holds a digest of the remote and local refs as of the last fetch.
 const HISTORY_MARK: &str = "quorate-branches";
-/// A file in a copy whose history was too large, and the time until the next attempt.
+/// The file that shows that a clone's history was too large to fetch. The fetch is not retried for [`TOO_LARGE_PAUSE`].
 const TOO_LARGE_MARK: &str = "quorate-too-large";
 const TOO_LARGE_PAUSE: Duration = Duration::from_hours(24);
-/// A file in a copy without history, if that history is too large to come with its contents.
+/// The file that shows that a shallow clone's history is too large or too slow to fetch together with its blobs.
 const LARGE_MARK: &str = "quorate-large";
-/// The name under which a copy keeps the tip of the forge's default branch.
+/// The ref in which a cached clone stores the newest commit of the remote's default branch.
 const DEFAULT_TIP: &str = "refs/quorate/default";
 
 /// A repository that is ready to be searched.
@@ -40,23 +41,23 @@ const DEFAULT_TIP: &str = "refs/quorate/default";
 pub(super) struct Target {
     pub(super) address: String,
     pub(super) blobs: Blobs,
-    /// The repository's new address, if it was moved.
+    /// The repository's new URL, if it has moved.
     pub(super) moved: Option<String>,
-    /// Whether the list of branches and tags is older than the job.
+    /// Whether the list of branches and tags was cached before the current job began.
     pub(super) is_stored: bool,
-    /// The forge's list of branches and tags. Empty for a folder.
+    /// The remote's branches and tags, in the format of `git ls-remote`. Empty for a local mirror directory.
     state: String,
     _lock: Option<CacheLock>,
 }
 
 impl Target {
-    /// Opens a mirror folder.
+    /// Opens a local mirror directory.
     pub(super) fn folder(address: &str, repository: Repository, cache: &Cache) -> Self {
         let blobs = Blobs { repository, url: None, cache: cache.clone() };
         Self { address: address.to_owned(), blobs, moved: None, is_stored: false, state: String::new(), _lock: None }
     }
 
-    /// Opens the copy of a forge's repository, or makes an empty one. `lock` is the copy's.
+    /// Opens the cached clone of a remote repository, or creates an empty one. `lock` must be the lock of that clone.
     pub(super) async fn copy(address: &str, access: Access<'_>, state: String, lock: CacheLock) -> Result<Self, ResolveError> {
         let repository = if let Some(repository) = sound_copy(access)? {
             repository
@@ -72,7 +73,7 @@ impl Target {
         Ok(Self { address: address.to_owned(), blobs, moved: None, is_stored: false, state, _lock: Some(lock) })
     }
 
-    /// Tells one listing of the forge from another.
+    /// Returns a digest of the remote's list of branches and tags, which callers compare to detect a change.
     pub(super) fn listing_digest(&self) -> Digest {
         Digest::of(self.state.as_bytes())
     }
@@ -85,7 +86,7 @@ impl Target {
         if self.blobs.url.is_some() { Ok(remote::tags_in(&self.state)) } else { self.repository().tags().await }
     }
 
-    /// Tags that may mean the wanted version, best first.
+    /// Returns the tags that may refer to `version`, best match first.
     pub(super) async fn tags(&self, names: &[String], version: &str, rule: VersionRule) -> Result<Vec<Tag>, GitError> {
         let all = self.all_tags().await?;
         let short = all.iter().map(|tag| tag.name.as_str()).filter(|name| name.len() <= TAG_BYTES_MAX);
@@ -93,12 +94,12 @@ impl Target {
         Ok(best.into_iter().filter_map(|name| all.iter().find(|tag| tag.name == name).cloned()).take(TAGS_MAX).collect())
     }
 
-    /// Whether the forge lists a branch or a tag at this commit.
+    /// Returns whether a branch or tag on the git host points directly to `commit`.
     pub(super) fn is_tip(&self, commit: &str) -> bool {
         self.state.lines().any(|line| line.split('\t').next() == Some(commit))
     }
 
-    /// Whether the copy has a tag or a named commit of the release, and all such tags.
+    /// Returns whether the cached clone already has what is needed to find the release's commit.
     pub(super) async fn has_wanted(&self, wanted: &Wanted<'_>) -> Result<bool, GitError> {
         if let Some(commit) = wanted.settings.get(&Field::Commit) {
             return self.has(commit).await;
@@ -116,7 +117,7 @@ impl Target {
         Ok(self.repository().sizes(&[commit]).await? != [None])
     }
 
-    /// Copies the tags that the copy lacks.
+    /// Fetches those of `tags` that the cached clone is missing.
     pub(super) async fn fetch_tags(&self, tags: &[Tag]) -> Result<(), GitError> {
         if self.blobs.url.is_none() {
             return Ok(());
@@ -133,7 +134,9 @@ impl Target {
         }
     }
 
-    /// Copies a commit. If the forge does not have it, or if it is too large, the copy lacks it afterwards.
+    /// Fetches `commit` into the cached clone.
+    ///
+    /// Only temporary errors are returned. If the git host does not have the commit, or it is too large, the commit just stays missing.
     pub(super) async fn fetch_commit(&self, commit: &str) -> Result<(), GitError> {
         if self.blobs.url.is_none() || self.has(commit).await? {
             return Ok(());
@@ -144,7 +147,7 @@ impl Target {
         }
     }
 
-    /// Copies the history of all branches and tags, unless the copy is up to date with the forge.
+    /// Fetches the history of all branches and tags, unless the cached clone is already up to date with the git host.
     pub(super) async fn fetch_history(&self) -> Result<(), GitError> {
         if self.blobs.url.is_none() {
             return Ok(());
@@ -161,7 +164,7 @@ impl Target {
             return Err(remote::too_large());
         }
         let copied = match self.fetch(&with_default_branch(), Depth::History).await {
-            // The forge names a default branch that does not exist.
+            // The remote's `HEAD` points to a branch that does not exist, so fetch again without the default branch.
             Err(error) if remote::is_lacking(&error) => {
                 repository.remove_reference(DEFAULT_TIP).await?;
                 self.fetch(&remote::BRANCHES_AND_TAGS.map(str::to_owned), Depth::History).await
@@ -181,7 +184,7 @@ impl Target {
         Access { url, cache: &self.blobs.cache }.download(|| self.repository().copy_from(url, wanted, depth)).await
     }
 
-    /// The newest commit of the default branch. A copy has it together with its history.
+    /// Returns the newest commit of the default branch. For a cached clone, the history must have been fetched first.
     pub(super) async fn default_tip(&self) -> Result<Option<String>, GitError> {
         let own: &[&str] = if self.blobs.url.is_some() { &[DEFAULT_TIP] } else { &["refs/remotes/origin/HEAD", "HEAD"] };
         for name in own.iter().chain(&["refs/heads/main", "refs/heads/master"]) {
@@ -192,12 +195,17 @@ impl Target {
         Ok(None)
     }
 
-    /// Once a copy has history, every commit comes with its own. A shallow fetch would hide the commit's ancestors.
+    /// Returns how much history to fetch with a commit.
+    ///
+    /// Once the clone has history, every commit is fetched with its ancestors, because a shallow fetch would hide them.
     fn depth(&self) -> Depth {
         if self.blobs.is_partial() || self.repository().path().join(HISTORY_MARK).exists() { Depth::History } else { Depth::Tips }
     }
 
-    /// Refspecs of the tags that the copy lacks. They name the listed objects, which saves a request and ignores a later move.
+    /// Returns the refspecs that fetch those of `tags` that the cached clone is missing.
+    ///
+    /// Each refspec names the object ID from the git host's list of tags. This saves a request, and fetches the same object even if the tag
+    /// has moved since.
     async fn missing(&self, tags: &[Tag]) -> Result<Vec<String>, GitError> {
         let held = self.repository().tags().await?;
         let is_held = |tag: &&Tag| held.iter().any(|held| held.name == tag.name && held.object == tag.object);
@@ -205,9 +213,10 @@ impl Target {
     }
 }
 
-/// Updates an existing copy in one fetch, and returns its branches and tags as the forge lists them. The caller holds the lock.
+/// Updates an existing cached clone with a single fetch, and returns its branches and tags in the format of `git ls-remote`.
 ///
-/// Returns `None` if there is no copy, or if the fetch fails. A listing then shows whether the repository has moved or gone.
+/// Returns `None` if there is no clone that can be updated, or if the fetch fails. The caller then runs `git ls-remote`, which shows
+/// whether the repository has moved or been deleted. The caller must hold the clone's lock.
 pub(super) async fn update(access: Access<'_>) -> Result<Option<String>, ResolveError> {
     let Some(repository) = sound_copy(access)?.filter(Repository::is_sealed) else { return Ok(None) };
     let has = |mark| repository.path().join(mark).exists();
@@ -229,12 +238,12 @@ pub(super) async fn update(access: Access<'_>) -> Result<Option<String>, Resolve
     Ok(Some(state))
 }
 
-/// The refspecs of all branches and tags, and of the default branch.
+/// Returns the refspecs that fetch all branches and tags, and store the default branch as [`DEFAULT_TIP`].
 fn with_default_branch() -> Vec<String> {
     remote::BRANCHES_AND_TAGS.into_iter().map(str::to_owned).chain([format!("+HEAD:{DEFAULT_TIP}")]).collect()
 }
 
-/// The content of [`HISTORY_MARK`]. It covers the copy's references, so that a lost one is fetched again.
+/// Computes the digest to store in [`HISTORY_MARK`]. It includes the clone's own refs, so that losing a ref causes a new fetch.
 async fn history_mark(copy: &Repository, state: &str) -> Result<String, GitError> {
     Ok(Digest::of(format!("{state}\n{}", copy.references().await?).as_bytes()).to_hex())
 }
@@ -243,7 +252,9 @@ fn write_mark(copy: &Repository, name: &str, content: &str) -> Result<(), GitErr
     std::fs::write(copy.path().join(name), content).map_err(|source| GitError::Run { command: "fetch".to_owned(), source })
 }
 
-/// Opens the copy of a repository, if there is one. Removes one that is damaged. The caller holds the lock.
+/// Opens the cached clone, if there is one. The caller must hold the clone's lock.
+///
+/// A clone that is corrupt or has too many pack files is deleted, and `None` is returned.
 fn sound_copy(access: Access<'_>) -> std::io::Result<Option<Repository>> {
     let folder = access.cache.derived(&copy_name(access.url));
     if folder.symlink_metadata().is_err() {
@@ -254,13 +265,13 @@ fn sound_copy(access: Access<'_>) -> std::io::Result<Option<Repository>> {
         return Ok(Some(copy));
     }
     tracing::info!(repository = redacted(access.url), "the copy of the repository is replaced by a new one");
-    // Without this file, what a crash leaves of the copy is no repository. It may be missing already.
+    // Delete `HEAD` first, so that a half-deleted clone is not mistaken for a repository after a crash. `HEAD` may already be missing.
     let _ = std::fs::remove_file(folder.join("HEAD"));
     std::fs::remove_dir_all(&folder)?;
     Ok(None)
 }
 
-/// Locks the copy of the repository at `url`.
+/// Locks the cached clone of the repository at `url`.
 pub(super) async fn lock(url: &str, cache: &Cache) -> std::io::Result<CacheLock> {
     let (cache, name) = (cache.clone(), copy_name(url));
     tokio::task::spawn_blocking(move || cache.lock(&name)).await.map_err(std::io::Error::other)?

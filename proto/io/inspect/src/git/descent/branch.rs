@@ -35,7 +35,8 @@ impl Upstream {
         self.repository().descends(tip, commit).await
     }
 
-    /// Checks a release whose commit is not on the default branch, and returns where the commit is if that is unusual for the project.
+    /// Checks a release whose commit is not on the default branch. If that is unusual for the project, returns which branch has the commit,
+    /// if any.
     ///
     /// Returns `None` if the release continues a maintenance branch, only backports changes from the default branch, or follows
     /// previous releases that were not made from the default branch either.
@@ -76,8 +77,8 @@ impl Upstream {
         let tags = if earlier.len() == 1 { repository.tags().await? } else { Vec::new() };
         for pair in [earlier, &nearest.preceding(&tags)].concat().windows(2) {
             let common = repository.merge_base(pair[0].commit, pair[1].commit).await?;
-            // If the new release shares no history at all with the previous one, flag it even if earlier releases only had a common
-            // ancestor and did not descend from each other.
+            // Check that this pair of earlier releases descended from each other. If the new release shares no history at all with the
+            // previous one (`base` is `None`), a common ancestor of the pair is enough.
             let was_in_line = if base.is_some() { common.as_deref() == Some(pair[1].commit) } else { common.is_some() };
             if !was_in_line {
                 return Ok(false);
@@ -97,8 +98,8 @@ impl Upstream {
 
     /// Returns the base commit against which the changes of the release `own` are computed.
     ///
-    /// This is normally the commit at which the release forked from the default branch. If a lower version includes later commits of
-    /// that branch, its fork point is used instead, so that omitting those commits shows up as a change.
+    /// This is normally the commit at which the release forked from the default branch. If a release with a lower version forked later,
+    /// that later commit is returned, so that the commits which `own` lacks show up as changes.
     async fn base_of(&self, own: Released<'_>, earlier: &[Released<'_>], tip: &str) -> Result<Option<String>, GitError> {
         let Some(fork) = self.repository().merge_base(own.commit, tip).await? else { return Ok(None) };
         for lower in earlier.iter().filter(|one| one.numbers() < own.numbers()) {

@@ -23,7 +23,7 @@ pub(super) const GIT_MAX: Duration = Duration::from_mins(10);
 
 /// The maximum size of a command's standard output.
 const ANSWER_BYTES_MAX: u64 = 64 << 20;
-/// How much of standard error is kept. It includes the trace of all HTTP requests.
+/// Maximum number of bytes of standard error to keep. That output includes git's trace of all HTTP requests.
 const COMPLAINT_BYTES_MAX: u64 = 1 << 20;
 
 /// Environment variables that git inherits: only those needed to reach the network.
@@ -55,7 +55,7 @@ const FIXED: &[(&str, &str)] = &[
     ("GIT_OPTIONAL_LOCKS", "0"),
     // A partial clone would otherwise fetch missing objects from a URL in the repository's own configuration.
     ("GIT_NO_LAZY_FETCH", "1"),
-    // No passwords and no ssh: both could use the operator's own credentials.
+    // Disable password prompts and SSH, because both could use the operator's own credentials.
     ("GIT_ASKPASS", "/bin/false"),
     ("GIT_SSH_COMMAND", "/bin/false"),
     // Git's HTTP client would read passwords from `.netrc` in the home directory.
@@ -67,13 +67,13 @@ const FIXED: &[(&str, &str)] = &[
     ("GIT_DEFAULT_REF_FORMAT", if cfg!(target_os = "linux") { "files" } else { "reftable" }),
 ];
 
-/// The configuration of every git command. It overrides that of a mirror.
+/// The configuration of every git command. It overrides the settings in a mirror's own `config` file.
 const SETTINGS: &[&str] = &[
     "core.hooksPath=/dev/null",
     // A mirror's own configuration could name a program here, which git would run.
     "core.fsmonitor=false",
     "core.attributesFile=/dev/null",
-    // These four have other defaults on Windows or macOS. A commit must have the same files everywhere.
+    // The defaults of these four settings depend on the operating system, but a commit must yield the same files everywhere.
     "core.autocrlf=false",
     "core.eol=lf",
     "core.ignoreCase=false",
@@ -138,7 +138,7 @@ pub enum GitError {
     TooLarge {
         /// The subcommand.
         command: String,
-        /// The unit that is limited.
+        /// What the limit counts, such as `bytes` or `entries`.
         what: &'static str,
         /// The limit.
         limit: u64,
@@ -158,7 +158,7 @@ const MACHINE_WORDS: &[&str] = &[
 ];
 
 impl GitError {
-    /// Whether a retry may succeed without a change of the repository.
+    /// Returns whether a retry may succeed even if the repository stays the same.
     pub fn is_temporary(&self) -> bool {
         match self {
             Self::Run { .. } | Self::TooLong { .. } => true,
@@ -264,7 +264,7 @@ impl<'a> Call<'a> {
         let (name, reach) = (self.name(), self.reach);
         let (success, answer, complaint) = self.ended().await?;
         let complaint = String::from_utf8_lossy(&complaint);
-        // Some commands report a damaged object as missing, and succeed.
+        // Check standard error even after a success, because some commands report a corrupt object as missing and still succeed.
         if let Some(report) = self.git_dir.and_then(|git_dir| damage::note(git_dir, &complaint)) {
             let source = std::io::Error::other(format!("the copy of the repository is damaged, and the next try replaces it: {report}"));
             return Err(GitError::Run { command: name, source });
@@ -322,7 +322,9 @@ fn program() -> PathBuf {
     platform::program("git")
 }
 
-/// Runs a command. Reads at most one byte more than the limit. Then the pipe closes, which ends the command.
+/// Runs a command, and returns its exit status, standard output and standard error.
+///
+/// Reading stops one byte past [`ANSWER_BYTES_MAX`]. The output pipe is then closed, which ends the command.
 async fn ended(mut command: Command, input: &[u8]) -> std::io::Result<(std::process::ExitStatus, Vec<u8>, Vec<u8>)> {
     let mut child = command.spawn()?;
     let (Some(mut stdin), Some(stdout), Some(mut stderr)) = (child.stdin.take(), child.stdout.take(), child.stderr.take()) else {
@@ -330,7 +332,7 @@ async fn ended(mut command: Command, input: &[u8]) -> std::io::Result<(std::proc
     };
     let (mut answer, mut complaint) = (Vec::new(), Vec::new());
     let asking = async move {
-        // A command that has read enough closes its input. That is not an error.
+        // Ignore a write error, because git may close its standard input once it has read enough.
         let _ = stdin.write_all(input).await;
         Ok(())
     };

@@ -12,7 +12,7 @@ use super::Repository;
 
 /// The name of the seal file, which lists the size and name of each pack file. Cached clones have one, and mirrors do not.
 const SEAL: &str = "quorate-packs";
-/// The name of the marker file that is created in a cached clone when git reports corruption.
+/// The name of the empty file that is created in a cached clone when git reports corruption.
 const DAMAGED: &str = "quorate-damaged";
 /// Maximum number of files in a clone's pack directory. Each fetch adds up to four, and git slows down when there are many.
 const PACK_FILES_MAX: usize = 3_000;
@@ -41,7 +41,7 @@ const REPORTS: [&str; 19] = [
 ];
 
 impl Repository {
-    /// Writes the sizes and names of the clone's pack files to its seal file.
+    /// Records the sizes and names of the clone's pack files in `quorate-packs`, so that a deleted or truncated pack can be detected later.
     pub(crate) fn seal(&self) -> io::Result<()> {
         let line = |path: std::path::PathBuf| {
             let name = path.file_name()?.to_str().filter(|name| name.starts_with("pack-") && !name.contains(".keep"))?;
@@ -50,12 +50,12 @@ impl Repository {
         fs::write(self.git_dir.join(SEAL), self.pack_files().filter_map(line).collect::<String>())
     }
 
-    /// Returns whether the clone has a seal file. Clones made by older versions of Quorate do not.
+    /// Returns whether the clone has a record of its pack files (`quorate-packs`). Clones made by older versions of Quorate do not.
     pub(crate) fn is_sealed(&self) -> bool {
         self.git_dir.join(SEAL).exists()
     }
 
-    /// Returns whether the clone is intact: every pack in the seal file has its recorded size, and git has reported no corruption.
+    /// Returns whether the clone is intact: every pack listed in `quorate-packs` has its recorded size, and git has reported no corruption.
     pub(crate) fn is_sound(&self) -> bool {
         let is_there = |line: &str| {
             let found = line.split_once(' ').map(|(size, name)| (size, self.git_dir.join("objects/pack").join(name).metadata()));
@@ -80,13 +80,13 @@ impl Repository {
 
 /// Marks a cached clone as corrupt if git's standard error (`complaint`) reports corruption, and returns the line that reports it.
 ///
-/// Returns `None` for a repository without a seal file, so nothing is ever written into a mirror.
+/// Returns `None` for a repository without a `quorate-packs` file, such as a mirror, so nothing is ever written into a mirror.
 pub(super) fn note<'a>(git_dir: &Path, complaint: &'a str) -> Option<&'a str> {
     let report = complaint.lines().find(|line| REPORTS.iter().any(|start| line.starts_with(start)))?;
     if !git_dir.join(SEAL).exists() {
         return None;
     }
-    // A write error can be ignored: the next job hits the same corruption and tries to write the marker again.
+    // A write error can be ignored: the next job hits the same corruption and tries to write the file again.
     let _ = fs::write(git_dir.join(DAMAGED), "");
     Some(report)
 }

@@ -25,10 +25,11 @@ pub const BLOBS_AT_ONCE_MAX: usize = 10_000;
 /// They are passed on the command line and never saved in the clone's configuration, because git would then abort at a missing object
 /// instead of reporting it as missing.
 const PARTIAL: [&str; 4] = ["-c", "remote.forge.promisor=true", "-c", "remote.forge.partialCloneFilter=blob:none"];
-/// Settings for every fetch. They keep all objects in pack files and stop git from repacking, so that the seal file stays accurate.
+/// Settings for every fetch. They keep all objects in pack files and stop git from repacking, because corruption is detected by comparing
+/// the pack files with their recorded names and sizes.
 const PACKED: [&str; 4] = ["-c", "fetch.unpackLimit=1", "-c", "maintenance.auto=false"];
-/// An update omits blobs larger than this. If the update exceeds [`UPDATE_BYTES_MAX`] or [`UPDATE_MAX`], it is aborted, and the history
-/// is fetched without blobs when needed.
+/// When an existing clone is updated, blobs larger than this are omitted. If the update exceeds [`UPDATE_BYTES_MAX`] or [`UPDATE_MAX`], it
+/// is aborted, and the history is fetched without blobs when needed.
 const UPDATE_FILTER: &str = "--filter=blob:limit=8m";
 const UPDATE_BYTES_MAX: u64 = 64 << 20;
 const UPDATE_MAX: Duration = Duration::from_mins(2);

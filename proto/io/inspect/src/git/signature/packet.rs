@@ -1,4 +1,4 @@
-//! Finds the key that a signature names, in OpenPGP packets (RFC 4880, RFC 9580) and in OpenSSH's format. Does no I/O.
+//! Extracts the signing key's fingerprint or ID from OpenPGP (RFC 4880, RFC 9580) and OpenSSH signatures. Does no I/O.
 
 use data_encoding::{BASE64_NOPAD, HEXLOWER};
 use sha2::{Digest as _, Sha256};
@@ -7,11 +7,11 @@ const SIGNATURE_TAG: u8 = 2;
 const ISSUER: u8 = 16;
 const ISSUER_FINGERPRINT: u8 = 33;
 
-/// The issuer's fingerprint in an OpenPGP signature, or else the key id, in lower-case hex.
+/// Returns the signing key's fingerprint from an OpenPGP signature, or its key ID if there is no fingerprint, in lower-case hex.
 pub(super) fn issuer(bytes: &[u8]) -> Option<String> {
     let body = signature_body(bytes)?;
     match body.first()? {
-        // Version 3: version, length, type, 4 bytes of time, then the key id.
+        // A version 3 packet has one byte each for version, length and type, four bytes for the time, and then the key ID.
         3 => body.get(7..15).map(|id| HEXLOWER.encode(id)),
         4 => {
             let (hashed, rest) = counted(body.get(4..)?)?;
@@ -27,18 +27,18 @@ pub(super) fn issuer(bytes: &[u8]) -> Option<String> {
     }
 }
 
-/// Whether the bytes begin with a complete OpenPGP signature packet of a known version.
+/// Returns whether `bytes` begin with a complete OpenPGP signature packet of a known version.
 pub(super) fn is_openpgp_signature(bytes: &[u8]) -> bool {
-    // The value follows two bytes of the hash, and has at least a length and one byte.
+    // At least five bytes must follow the subpackets: two of the signed hash, two for the signature's length, and one of the signature.
     signature_body(bytes).and_then(after_subpackets).is_some_and(|rest| rest.len() >= 5)
 }
 
-/// The part of a signature packet after its fixed fields and its two areas of subpackets.
+/// Returns the part of a signature packet that follows its fixed fields and its hashed and unhashed subpackets.
 fn after_subpackets(body: &[u8]) -> Option<&[u8]> {
     match body.first()? {
         3 => body.get(17..),
         4 | 5 => Some(counted(counted(body.get(4..)?)?.1)?.1),
-        // Version 6 gives the length of each area in four bytes.
+        // Version 6 uses four bytes instead of two for the lengths of the hashed and unhashed subpacket areas.
         6 => (0..2).try_fold(body.get(4..)?, |rest, _| {
             let (length, rest) = rest.split_first_chunk()?;
             rest.get(usize::try_from(u32::from_be_bytes(*length)).ok()?..)
@@ -47,7 +47,7 @@ fn after_subpackets(body: &[u8]) -> Option<&[u8]> {
     }
 }
 
-/// The content of the first packet. `None` if it is not a signature.
+/// Returns the body of the first OpenPGP packet in `bytes`, or `None` if that packet is not a signature.
 fn signature_body(bytes: &[u8]) -> Option<&[u8]> {
     let head = *bytes.first()?;
     if head & 0x80 == 0 {
@@ -64,7 +64,7 @@ fn signature_body(bytes: &[u8]) -> Option<&[u8]> {
     (tag == SIGNATURE_TAG).then(|| bytes.get(at..at.checked_add(length)?)).flatten()
 }
 
-/// Reads a length in the format of packets and subpackets. Also returns how many bytes it used.
+/// Parses the variable-size length field of an OpenPGP packet or subpacket. Returns the length, and the field's own size in bytes.
 fn new_length(bytes: &[u8]) -> Option<(usize, usize)> {
     let first = usize::from(*bytes.first()?);
     match first {
@@ -74,7 +74,7 @@ fn new_length(bytes: &[u8]) -> Option<(usize, usize)> {
     }
 }
 
-/// Splits off an area that starts with its length in two bytes.
+/// Reads a two-byte length. Returns that many of the following bytes, and the remaining bytes.
 fn counted(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
     let length = usize::from(u16::from_be_bytes(bytes.get(..2)?.try_into().ok()?));
     bytes.get(2..)?.split_at_checked(length)
@@ -84,7 +84,7 @@ fn subpacket(mut area: &[u8], kind: u8) -> Option<&[u8]> {
     while !area.is_empty() {
         let (length, used) = new_length(area)?;
         let body = area.get(used..used.checked_add(length)?)?;
-        // The highest bit only marks the subpacket as critical.
+        // Ignore the highest bit of the type, which only marks the subpacket as critical.
         if *body.first()? & 0x7f == kind {
             return body.get(1..);
         }
@@ -93,7 +93,7 @@ fn subpacket(mut area: &[u8], kind: u8) -> Option<&[u8]> {
     None
 }
 
-/// The fingerprint of the key in an OpenSSH signature, as ssh-keygen prints it.
+/// Returns the fingerprint of the key in an OpenSSH signature, as `ssh-keygen` prints it.
 pub(super) fn ssh_fingerprint(bytes: &[u8]) -> Option<String> {
     let rest = bytes.strip_prefix(b"SSHSIG")?.get(4..)?;
     let length = usize::try_from(u32::from_be_bytes(rest.get(..4)?.try_into().ok()?)).ok()?;

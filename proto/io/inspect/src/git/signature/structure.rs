@@ -10,7 +10,7 @@ const SIGNED_DATA: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 0x01, 0x07, 0x0
 /// Maximum depth of nested BER elements with an indefinite length.
 const DEPTH_MAX: usize = 16;
 
-/// Whether the bytes are a signature in OpenSSH's `SSHSIG` format.
+/// Returns whether `bytes` are a signature in OpenSSH's `SSHSIG` format.
 pub(super) fn is_ssh_signature(bytes: &[u8]) -> bool {
     let Some(mut rest) = bytes.strip_prefix(b"SSHSIG\0\0\0\x01") else { return false };
     let strings = std::iter::from_fn(|| {
@@ -22,12 +22,12 @@ pub(super) fn is_ssh_signature(bytes: &[u8]) -> bool {
     matches!(strings.collect::<Vec<_>>()[..], [key, _namespace, _reserved, _hash, signature] if !key.is_empty() && !signature.is_empty())
 }
 
-/// Whether the bytes are CMS `SignedData` (RFC 5652) with a signer, as gpgsm and gitsign write it.
+/// Returns whether `bytes` are a CMS `SignedData` structure (RFC 5652) with at least one signer, as `gpgsm` and `gitsign` write it.
 pub(super) fn is_cms_signature(bytes: &[u8]) -> bool {
     first_signer(bytes).is_some_and(|fields| fields.iter().any(|(tag, signature)| *tag == OCTET_STRING && !signature.is_empty()))
 }
 
-/// The fields of the first `SignerInfo`.
+/// Returns the fields of the first `SignerInfo` in a CMS signature, each as its BER tag and content.
 fn first_signer(bytes: &[u8]) -> Option<Vec<(u8, &[u8])>> {
     let [(SEQUENCE, content_info)] = elements(bytes)?[..] else { return None };
     let [(OBJECT_IDENTIFIER, SIGNED_DATA), (EXPLICIT_CONTENT, content)] = elements(content_info)?[..] else { return None };
@@ -48,12 +48,12 @@ fn elements(mut bytes: &[u8]) -> Option<Vec<(u8, &[u8])>> {
     Some(found)
 }
 
-/// Reads the length after a tag. Returns the content of the element, and the bytes after the element.
+/// Parses a BER element whose tag byte has already been read. Returns the element's content, and the bytes after the element.
 fn split_content(bytes: &[u8], depth: usize) -> Option<(&[u8], &[u8])> {
     let (first, body) = bytes.split_first()?;
     match first {
         0..0x80 => body.split_at_checked(usize::from(*first)),
-        // An indefinite length: nested elements follow, up to two zero bytes.
+        // The length is indefinite, so the content consists of nested elements and ends with two zero bytes.
         0x80 if depth < DEPTH_MAX => {
             let mut rest = body;
             while !rest.starts_with(&[0, 0]) {

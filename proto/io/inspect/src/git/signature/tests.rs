@@ -28,7 +28,7 @@ AQcBMYGNMIGKAgEBMCQwDDEKMAgGA1UEAwwBYQIUZj0m47WiAgZvMgbD7bloT2lU
 iHMw
 -----END SIGNED MESSAGE-----
 ";
-/// Has indefinite lengths, as gpgsm writes them.
+/// An X.509 signature whose BER elements have indefinite lengths, as `gpgsm` writes them.
 const CMS_IN_BER: &str = "\
 -----BEGIN SIGNED MESSAGE-----
 MIAGCSqGSIb3DQEHAqCAMIACAQExDTALBglghkgBZQMEAgEwgAYJKoZIhvcNAQcB
