@@ -29,7 +29,7 @@ pub trait PackagingRules: Sync {
         true
     }
 
-    /// Returns the source path of an artifact that is not an archive, such as `pom.xml` for a `.pom` file.
+    /// Returns the path that an artifact has in the source tree, if the artifact is not an archive. A `.pom` file gives `pom.xml`.
     ///
     /// Such an artifact is treated as a package with a single file.
     fn single(&self, _file: &str) -> Option<&'static str> {
@@ -41,7 +41,7 @@ pub trait PackagingRules: Sync {
         false
     }
 
-    /// Returns whether nodes can build a source that has these manifests.
+    /// Returns whether rebuilding is supported for a project that has these manifests.
     fn builds(&self, _source: &Manifests) -> bool {
         true
     }
@@ -68,7 +68,9 @@ pub trait PackagingRules: Sync {
         Loading::Unknown
     }
 
-    /// Returns the part of a file's content that can cause other files to be loaded. File lists that the packaging tool wrote are left out.
+    /// Returns the part of a file's content to search for references to other files.
+    ///
+    /// Lists of files that the packaging tool wrote are left out, because they do not cause those files to be loaded.
     fn naming_part(&self, member: &PackageFile) -> Vec<u8> {
         member.content().to_vec()
     }
@@ -88,7 +90,9 @@ pub trait PackagingRules: Sync {
         member.fields().to_vec()
     }
 
-    /// Returns whether a source file at this path, in the package's directory or above it, is a manifest that may declare fields.
+    /// Returns whether a committed file at this path is a manifest that may declare fields.
+    ///
+    /// This is asked about the files in the package's directory and in the directories above it.
     fn is_source_manifest(&self, path: &str) -> bool;
 
     /// Returns whether the source's manifests declare a field of a published manifest.
@@ -146,7 +150,7 @@ pub struct Field {
 pub enum Declared {
     /// The source declares the field.
     Yes,
-    /// The source does not declare the field as published, but release tools are known to derive fields like it from this kind of source.
+    /// The source does not declare this exact field, but release tools are known to generate such a field from what the source declares.
     Derivable,
     /// The source does not declare the field.
     No,
@@ -230,7 +234,7 @@ impl Contents {
         self.members.iter().any(|member| is_compiled(&member.path, member.content()))
     }
 
-    /// Adds the fields that only the registry's metadata has, as an additional manifest.
+    /// Adds a pseudo-file, [`REGISTRY_ENTRY`], for the fields that the registry's metadata has and the package's own manifest lacks.
     #[must_use]
     pub fn with_entry(mut self, fields: &[Field]) -> Self {
         if !fields.is_empty() {
@@ -252,7 +256,7 @@ impl Contents {
     }
 }
 
-/// Sets `is_run` on each data file that an entry point or an install script names, or that code loads as a module.
+/// Sets `is_run` on each data file that is run as code: an entry point or install script mentions it, or code loads it as a module.
 fn mark_run_documents(members: &mut [PackageFile]) {
     let fields = members.iter().flat_map(PackageFile::fields).filter(|field| field.effect != Effect::Dependency);
     let loaded = members.iter().flat_map(|member| loaded_as_code(&member.path, member.content()));

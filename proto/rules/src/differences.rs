@@ -1,7 +1,7 @@
-//! Weighs the differences between a published package and its rebuild, to tell new code from build noise. Does no I/O.
+//! Rates the differences between a published package and its rebuild, to tell new code from harmless build variation. Does no I/O.
 //!
-//! A rebuild can differ merely because the node's build recipe is not the publisher's. A *control build* reveals that: the node rebuilds
-//! the previous release in the same way, and differences that appear there too are attributed to the recipe.
+//! A rebuild can differ merely because the node uses other tools or build steps than the publisher. A *control build* reveals that: the
+//! node rebuilds the previous release in the same way, and differences that appear there too are attributed to the node's build.
 //!
 //! Text files are compared in *pieces*, which are lines or statements. A published piece is *foreign* if it has a word that occurs neither
 //! in the rebuilt file nor in all previous releases. SPEC account: The control.
@@ -32,7 +32,9 @@ pub use noise::ControlBuild;
 use pairing::{Counterparts, top};
 use text::{Surplus, differs_only_in_commit_id, words};
 
-/// The most foreign pieces that a control build may have. With more, injected code cannot be told apart from the recipe's noise.
+/// The maximum number of lines or statements with unknown words by which the previous release may differ from its own rebuild.
+///
+/// With more, injected code cannot be told apart from the usual differences between the node's build and the publisher's.
 const NOISE_MAX: usize = 8;
 
 /// A published package together with its rebuild.
@@ -42,7 +44,7 @@ pub struct Rebuild<'a> {
     pub published: &'a Contents,
     /// The rebuilt package.
     pub rebuilt: &'a Contents,
-    /// The structural anomalies that only the published archive has.
+    /// The anomalies in the archive's structure that the published package has and the rebuilt package does not.
     pub anomalies: &'a BTreeSet<AnomalyKind>,
 }
 
@@ -52,26 +54,28 @@ pub enum DifferenceWeight {
     /// The difference is in the packaging, and not in code.
     #[default]
     Packing,
-    /// The previous release has the same difference.
+    /// The previous release differs from its own rebuild in the same way.
     Known,
     /// The rebuild did not produce this code, but the publisher's build usually generates code of this kind.
     Unmade,
-    /// Code differs, and it is unclear whether the node's build recipe is the cause.
+    /// Code differs, but possibly only because the node builds the package differently than the publisher does.
     Unclear,
-    /// The difference looks like new code, but a control build could still explain it.
+    /// The difference looks like new code, but rebuilding the previous release (a control build) could still show that it is normal.
     Suspected,
     /// The difference is new code.
     New,
 }
 
-/// The weights of all differences between a package and its rebuild.
+/// The severity of each difference between a package and its rebuild.
 #[derive(Debug, Default)]
 pub struct DifferenceWeights {
-    /// The weight of each differing file, by its index in `Contents::members`. For a manifest, the key also has the differing field.
+    /// The severity for each file that differs from the rebuild, by its index in `Contents::members`.
+    ///
+    /// A manifest has one entry for each field that differs, with that field in the key.
     pub members: BTreeMap<(usize, Option<Field>), DifferenceWeight>,
-    /// The weight of the anomalies in the archive's structure.
+    /// The severity of the anomalies in the published archive's structure.
     pub structure: DifferenceWeight,
-    /// The indices of stray files: files that the rebuild lacks, and that would count as new code if anything referred to them.
+    /// The indices of the files that the rebuild lacks, but that do not count as new code because nothing in the package refers to them.
     pub stray: BTreeSet<usize>,
 }
 
@@ -95,14 +99,15 @@ pub struct Differences<'a> {
 }
 
 impl DifferenceWeights {
-    /// Returns the most severe weight among all files and the archive's structure.
+    /// Returns the severity of the worst difference from the rebuild, in any file or in the archive's structure.
     pub fn heaviest(&self) -> DifferenceWeight {
         self.members.values().copied().fold(self.structure, DifferenceWeight::max)
     }
 
     /// Returns the files and manifest fields of `published` that count as new code.
     pub fn new_in<'a>(&'a self, published: &'a Contents) -> impl Iterator<Item = (&'a PackageFile, Option<&'a Field>)> {
-        // If any file is certainly new, leave out the merely suspected files, because no control build will run that could clear them.
+        // If any file is certainly new code, leave out the files that are only suspected. They may be harmless, and the node will not run
+        // the control build that could show it.
         let least = self.members.values().copied().fold(DifferenceWeight::Suspected, DifferenceWeight::max);
         let new = self.members.iter().filter(move |(_, weight)| **weight == least);
         new.filter_map(|((place, field), _)| Some((published.members.get(*place)?, field.as_ref())))
@@ -121,8 +126,9 @@ impl DifferenceWeights {
             && self.new_in(release.published).all(is_generated)
     }
 
-    /// Lowers a file's weight to `Unclear` if the file differs from the rebuild only where one of the further rebuilds in `others` does
-    /// too.
+    /// Lowers a file's severity to `Unclear` if nondeterminism in the build explains how it differs from the first rebuild.
+    ///
+    /// That is the case if one of the further rebuilds in `others` differs from the first rebuild in the same places.
     pub fn discount(&mut self, release: Rebuild<'_>, others: &[Contents]) {
         let made = Counterparts::of(release.rebuilt, release.published);
         let others: Vec<_> = others.iter().map(|other| Counterparts::of(other, release.published)).collect();
@@ -141,14 +147,14 @@ impl DifferenceWeights {
         }
     }
 
-    /// Returns whether a control build could change the result.
+    /// Returns whether rebuilding the previous release (a control build) could change the result.
     pub fn want_a_control(&self) -> bool {
         matches!(self.heaviest(), DifferenceWeight::Known | DifferenceWeight::Unclear | DifferenceWeight::Suspected)
     }
 }
 
 impl<'a> Differences<'a> {
-    /// Weighs every difference between the published package and its rebuild.
+    /// Rates the severity of every difference between the published package and its rebuild.
     pub fn weigh(&self) -> DifferenceWeights {
         let Rebuild { published, rebuilt, anomalies } = self.release;
         let made = Counterparts::of(rebuilt, published);
@@ -183,7 +189,8 @@ impl<'a> Differences<'a> {
                 _ if is_unproven && bundled_folder(&member.path).is_some_and(|folder| other_bundles.contains(folder)) => {
                     DifferenceWeight::Unclear
                 }
-                // A file that was copied from elsewhere in the commit is not trusted where the rebuild generates a different file.
+                // Also compare a file that the commit has only under another name, because it may have been copied over the file that the
+                // build generates at this path.
                 Some(other) if is_unproven || (other.key == member.key && self.is_misplaced(member)) => {
                     let is_known = |word: &str| vocabulary.contains(word) || (self.may_lack_history(other) && of_history.contains(word));
                     self.of_content((member, other), open, &is_known)
@@ -215,9 +222,9 @@ impl<'a> Differences<'a> {
         DifferenceWeights { members, structure, stray }
     }
 
-    /// Weighs a published file `member` whose content differs from that of its rebuilt counterpart `other`.
+    /// Rates the difference between the published file `member` and its rebuilt counterpart `other`.
     ///
-    /// `open` is the file's unexplained change, and is `None` if the previous release had the same content.
+    /// `open` is the file's entry in the list of unexplained changes, and is `None` if the previous release had the same content.
     fn of_content(
         &self,
         (member, other): (&'a PackageFile, &PackageFile),
@@ -243,14 +250,14 @@ impl<'a> Differences<'a> {
             // An unchanged generated file may mean that the publisher forgot to regenerate it. An outdated copy of a committed file is not
             // excused here, because it can revert a fix.
             _ if is_old && !self.evidence.tree.originals.contains_key(&member.path) => DifferenceWeight::Unclear,
-            // Without a control build, suspect a changed source file, or a file that equals the rebuild apart from inserted foreign code.
+            // Without a control build, suspect a changed source file, or a file that only adds code with unknown words to the rebuilt file.
             (None, Some(surplus)) if is_of_source || (foreign > 0 && surplus.is_insertion) => DifferenceWeight::Suspected,
             (None, _) | (Some(Some(_)), None) => DifferenceWeight::Unclear,
             (Some(None), Some(surplus)) if surplus.is_reordered && !is_of_source => DifferenceWeight::Unclear,
             (Some(None), _) => DifferenceWeight::New,
             (Some(Some(noise)), Some(surplus)) => {
-                // A foreign piece of the control build that this release lacks, such as a date, may have been replaced by a new value. So
-                // one foreign piece is tolerated for each.
+                // The previous release may have had a line that its rebuild lacked and that changes with every release, such as a date. For
+                // each such line that is gone now, tolerate one new line with unknown words, which may be its replacement.
                 let varying = noise.foreign.iter().filter(|piece| !surplus.added.contains(*piece)).count();
                 match foreign {
                     0 if surplus.added.is_subset(&noise.added) => DifferenceWeight::Known,
@@ -262,7 +269,7 @@ impl<'a> Differences<'a> {
         weight.min(heaviest)
     }
 
-    /// Weighs a file that has a known origin, although the rebuild has different content at its path.
+    /// Rates a published file that the commit or the packaging tool explains, although the rebuild has different content at its path.
     ///
     /// Such a file is a version-stamped source file, an empty file, or a file from the repository under its own name.
     fn of_replaced(&self, member: &'a PackageFile, other: &PackageFile) -> DifferenceWeight {
@@ -284,7 +291,7 @@ impl<'a> Differences<'a> {
         }
     }
 
-    /// Weighs a file that the rebuild did not write.
+    /// Rates how suspicious it is that the rebuild did not write this published file.
     fn of_unmade(&self, member: &PackageFile, change: Option<&UnexplainedChange>, has_generated_neighbours: bool) -> DifferenceWeight {
         let missing = MissingFromRebuild { change, has_generated_neighbours, previous: self.earlier, control: self.control };
         match self.evidence.could_be_generated(member, Known::MissingFromRebuild(missing)) {
@@ -295,7 +302,7 @@ impl<'a> Differences<'a> {
         }
     }
 
-    /// Weighs a published manifest field that the rebuild did not write in the same form, but that release tools may have written.
+    /// Rates a published manifest field that the rebuild did not write in the same form, but that release tools may have written.
     fn of_term(&self, field: &Field) -> DifferenceWeight {
         let own = field.unstamped(&self.release.published.version);
         let has = |file: &Contents| {
@@ -312,13 +319,13 @@ impl<'a> Differences<'a> {
 
     /// Returns whether `member` is a copied or empty file that can shadow a module.
     ///
-    /// The file is excused if the control build also failed to produce files of this kind.
+    /// Returns false if the previous release also had files of this kind that its rebuild did not produce.
     fn can_hide_a_module(&self, member: &PackageFile) -> bool {
         let is_usual = self.control.is_some_and(|control| control.lacks_alike(member));
         !is_usual && (self.evidence.hides_own_module(member) || self.evidence.can_hide_a_dependency(member))
     }
 
-    /// Returns whether the unchanged file `member` may revert a change, because the committed file has changed since the previous release.
+    /// Returns whether `member`, which is the same as in the previous release, may revert a change that has been committed since then.
     fn takes_a_change_back(&self, member: &PackageFile, rebuilt: &PackageFile) -> bool {
         self.evidence.tree.originals.contains_key(&member.path) && self.control.is_some_and(|control| control.made_otherwise(rebuilt))
     }
@@ -332,9 +339,9 @@ impl<'a> Differences<'a> {
         self.evidence.tree.has_content(member) && !self.evidence.tree.has_by_name(member)
     }
 
-    /// Returns the words that are not foreign: those that every previous release contains, and those in the published file paths.
+    /// Returns the words that are no sign of new code: those that every previous release contains, and those in the published file paths.
     ///
-    /// A word that even one previous release lacks stays foreign, so uploading a payload twice does not clear it.
+    /// A word must be in every previous release, so that an attacker cannot get a payload accepted by uploading it twice.
     fn vocabulary(&self) -> HashSet<&'a str> {
         let of = |file: &'a Contents| file.members.iter().filter_map(text).flat_map(words).collect::<HashSet<_>>();
         let mut shared = self.earlier.iter().map(of).reduce(|all, one| &all & &one).unwrap_or_default();

@@ -4,14 +4,14 @@
 //!
 //! - *Source*: the release's commit contains the file.
 //! - *Rebuilt*: a rebuild from the commit produced the same file.
-//! - *Packaging tool*: the file is metadata, a manifest whose fields are all explained, an empty marker, or a source file with the version
-//!   stamped in.
+//! - *Packaging tool*: the file is metadata, a manifest whose fields are all explained, an empty file such as `py.typed`, or a source file
+//!   with the version stamped in.
 //! - *Unchanged*: earlier releases had the same file.
 //! - *Unexplained*: none of the above.
 //!
 //! Unexplained code is further divided into code that the package's build may have generated, such as a bundle in `dist/`, and new code.
-//! New code is the main reason for which the judge flags a release. Possibly generated code is checked by a rebuild, and by the risk
-//! signals, which can hold the release.
+//! New code is the main reason for flagging a release. Possibly generated code is checked by a rebuild, and by the risk signals, which can
+//! hold the release for review.
 
 pub mod commit_files;
 pub(crate) mod generated;
@@ -56,21 +56,24 @@ pub struct FileOrigins {
     pub unproven: BTreeSet<usize>,
     /// The number of files in `unproven` that are compiled code.
     pub compiled: u32,
-    /// The indices of the stray files: added files that nothing in the package refers to or loads. They are reported as data.
+    /// The indices of the files that the commit lacks, but that nothing in the package refers to or loads. They are reported as data.
     pub stray: BTreeSet<usize>,
-    /// The indices of added files that only other commits contain, as after publishing from a stale checkout. They are reported as
-    /// generated.
+    /// The indices of the files that the release's commit lacks but another commit contains. They are reported as generated.
+    ///
+    /// Such files appear when a maintainer publishes from a stale checkout.
     pub(crate) stale: BTreeSet<usize>,
 }
 
-/// A file or manifest field that no source explains.
+/// A published file or manifest field that neither the commit, a rebuild, the packaging tool nor an earlier release explains.
 #[derive(Clone, Debug)]
 pub struct UnexplainedChange {
-    /// The change, with the effect that it has if the build did not generate it.
+    /// The file or field and its effect, such as an added install script. The effect is stated as if the build had not generated it.
     pub change: Change,
     /// Whether the file or field is of a kind that the package's build generates.
     pub is_generated: bool,
-    /// Whether this is a manifest field of a kind that release tools have always added, and the rebuild wrote no field of that name.
+    /// Whether this is a manifest field that release tools probably added.
+    ///
+    /// This requires that every previous release had an undeclared field with the same effect, and the rebuild wrote no field of this name.
     pub is_added_at_release: bool,
 }
 
@@ -111,9 +114,9 @@ impl FileOrigins {
         origins
     }
 
-    /// Stops counting added files as new code in two harmless cases.
+    /// Stops counting the files that the commit lacks as new code, if they are all harmless for the same reason.
     ///
-    /// Either all new code is in files that nothing refers to, or all new code is in files that other commits contain.
+    /// Either nothing in the package refers to any of them, or other commits contain all of them. Does nothing if there is other new code.
     fn weigh_added(&mut self, evidence: &Evidence<'_>, made: &HashMap<&String, &PackageFile>) {
         let new: Vec<_> = self.open.iter().filter(|open| !open.is_generated && open.change.effect.accuses()).collect();
         let names: HashSet<_> = new.iter().map(|open| &open.change.member).collect();
@@ -131,7 +134,7 @@ impl FileOrigins {
         }
     }
 
-    /// Marks the files at the given indices as stray, which means that nothing refers to them. They then count as data.
+    /// Records that nothing in the package refers to the files at the given indices. They then count as data, and not as code.
     pub fn set_aside(&mut self, published: &Contents, places: BTreeSet<usize>) {
         let names: HashSet<_> = places.iter().map(|place| &published.members[*place].packed.name).collect();
         for open in self.open.iter_mut().filter(|open| names.contains(&open.change.member)) {
@@ -147,7 +150,7 @@ impl FileOrigins {
         *self = Self { origins, ..Self::default() };
     }
 
-    /// Records that a rebuild reproduced the whole package, but keeps the fields that only the registry's metadata has as unexplained.
+    /// Records that a rebuild reproduced the whole package. Fields that appear only in the registry's metadata remain unexplained.
     pub fn settle_file(&mut self) {
         let entry: Vec<_> = self.only_indexed().cloned().collect();
         self.settle();
@@ -156,9 +159,9 @@ impl FileOrigins {
         self.open = entry;
     }
 
-    /// Records the result of a control build: only the files and fields in `new` are new code, even if they are of a generated kind.
+    /// Marks exactly the files and fields in `new` as new code, once a comparison with a rebuild has identified them.
     ///
-    /// All other unexplained code is then reported as generated.
+    /// This applies even if they look like the build's usual output. All other unexplained code is then reported as generated.
     pub fn narrow<'a>(&mut self, new: impl Iterator<Item = (&'a PackageFile, Option<&'a Field>)>) {
         let before = self.open.clone();
         for open in self.open.iter_mut().filter(|open| open.change.effect.accuses()) {
@@ -178,12 +181,12 @@ impl FileOrigins {
         self.open.iter().filter(|open| open.change.member == REGISTRY_ENTRY)
     }
 
-    /// Returns the effect of each piece of new code: unexplained code that is not of a kind that the package generates.
+    /// Returns the effect of each file or field that is new code: it is unexplained, and the package's build is unlikely to generate it.
     pub fn new_code(&self) -> impl Iterator<Item = Effect> {
         self.open.iter().filter(|open| !open.is_generated).map(|open| open.change.effect).filter(|effect| effect.accuses())
     }
 
-    /// Returns whether the package has unexplained code that is not of a kind that it generates.
+    /// Returns whether the package has new code: unexplained code that its build is unlikely to have generated.
     pub fn has_new_code(&self) -> bool {
         self.new_code().next().is_some()
     }
@@ -202,9 +205,9 @@ impl UnexplainedChange {
 }
 
 impl Evidence<'_> {
-    /// Returns whether `member` is a same-named file from another directory of the commit, and replaces the file that belongs at its path.
+    /// Returns whether `member` was swapped for a file of the same name from another directory of the commit.
     ///
-    /// This counts only if the previous release published the file that belongs there.
+    /// A swap counts only if the previous release published the file that the commit has at `member`'s own path.
     fn displaces_a_file(&self, member: &PackageFile) -> bool {
         let own = self.tree.displaced.get(&member.path);
         own.zip(self.alike().next()).is_some_and(|(own, nearest)| nearest.has_at_path(member, *own))
@@ -252,7 +255,8 @@ impl Evidence<'_> {
 
     fn beyond_source(&self, member: &PackageFile, made: Option<&PackageFile>) -> Origin {
         let is_generated = self.could_be_generated(member, Known::Commit { rebuilt: made }) == Generated::Usually;
-        // Code that is not generated counts as unchanged only if every previous release has it, so uploading it twice does not clear it.
+        // Generated code counts as unchanged if the nearest previous release has it. Other code must be in every previous release, so that
+        // an attacker cannot get it accepted by uploading it twice.
         let is_in_all = || self.alike().all(|baseline| baseline.has(member));
         if self.alike().next().is_some_and(|nearest| nearest.has(member)) && (is_generated || is_in_all()) {
             return Origin::Unchanged;

@@ -201,7 +201,7 @@ pub(crate) fn is_resource(path: &str) -> bool {
     is_leftover(path) || is_of_developers(path) || RESOURCES.contains(&extension(path)) || is_inner_setting
 }
 
-/// Returns whether only the maintainers' development tools read this file, as their settings or as hidden state such as `.sass-cache`.
+/// Returns whether this file is only for the maintainers' development tools: their settings, or a cache such as `.sass-cache`.
 pub(crate) fn is_of_developers(path: &str) -> bool {
     let top = path.split('/').next().unwrap_or_default();
     let is_state = top.starts_with('.') && ["cache", "history", "metadata"].iter().any(|ending| top.ends_with(ending));
@@ -209,7 +209,7 @@ pub(crate) fn is_of_developers(path: &str) -> bool {
     is_state || (OF_DEVELOPERS.iter().any(|name| top.starts_with(name)) && top != ".git")
 }
 
-/// If `path` is the start-up file that setuptools writes for a namespace package, returns the part before the Python version.
+/// If `path` is the `.pth` file that setuptools writes for a namespace package, returns the part before the Python version.
 ///
 /// For example, `demo-1.0-py3.12-nspkg.pth` gives `demo-1.0`.
 pub(crate) fn namespace_of(path: &str) -> Option<&str> {

@@ -1,4 +1,4 @@
-//! Excuses machine code that the rebuild compiled differently, because any inaccuracy in the build recipe changes machine code.
+//! Tolerates machine code that differs from its rebuild, because any small difference in the build environment changes machine code.
 //!
 //! SPEC account: Machine code from a build image.
 
@@ -12,7 +12,7 @@ use crate::contents::{PackageFile, Role};
 use crate::origins::Evidence;
 
 impl DifferenceWeights {
-    /// Lowers the weight of machine code that the rebuild also compiled to at most `Unclear`.
+    /// Lowers the severity to at most `Unclear` for each machine code file that the rebuild also compiled.
     ///
     /// Such files count against a release only if a control build reproduces the previous release exactly.
     pub fn spare_machine_code(&mut self, release: Rebuild<'_>, evidence: &Evidence<'_>) {

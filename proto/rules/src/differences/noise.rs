@@ -1,4 +1,6 @@
-//! Analyzes a control build: how the previous release differs from its own rebuild. Those differences are the build recipe's noise.
+//! Analyzes a control build: how the previous release differs from its own rebuild.
+//!
+//! Those differences are called *noise*, because they arise when the node builds a package differently than its publisher does.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
@@ -10,7 +12,7 @@ use super::{Rebuild, surplus_terms, text};
 use crate::contents::file_kinds::extension;
 use crate::contents::{Contents, Field, PackageFile, PackagingRules, Role};
 
-/// If at least this many files with the same extension differ, the recipe is assumed to affect all files with that extension.
+/// If at least this many files with the same extension differ from their rebuilds, all files with that extension are expected to differ.
 const SYSTEMATIC_MIN: usize = 3;
 
 /// The differences between the previous release and its rebuild.
@@ -18,9 +20,9 @@ const SYSTEMATIC_MIN: usize = 3;
 pub struct ControlBuild<'a> {
     published: Counterparts<'a>,
     rebuilt: &'a Contents,
-    /// The noise in each differing file, by the file's `key`.
+    /// How each file of the previous release differs from its rebuild, by the file's `key`. Identical files have no entry.
     by_member: HashMap<&'a str, Noise>,
-    /// For each extension, the number of differing files and their combined noise.
+    /// For each extension, the number of files that differ from their rebuilds, and all their differences combined.
     by_extension: HashMap<&'a str, (usize, Noise)>,
     /// The top-level directory and the extension of each file that the rebuild did not produce.
     unmade: HashSet<(&'a str, &'a str)>,
@@ -29,7 +31,7 @@ pub struct ControlBuild<'a> {
     pub(crate) anomalies: &'a BTreeSet<AnomalyKind>,
 }
 
-/// The pieces of a [`Surplus`] that the build recipe causes.
+/// The lines and statements that the previous release has and its rebuild lacks. The fields are as in [`Surplus`].
 #[derive(Debug, Default)]
 pub(crate) struct Noise {
     pub(crate) added: BTreeSet<String>,
@@ -37,7 +39,7 @@ pub(crate) struct Noise {
 }
 
 impl<'a> ControlBuild<'a> {
-    /// Analyzes `control`, the rebuild of a previous release, for use in weighing the differences of `release`.
+    /// Analyzes how a previous release differs from its rebuild (`control`), so that the same differences can be recognised in `release`.
     pub fn of(control: Rebuild<'a>, release: &Contents, packaging: &dyn PackagingRules) -> Self {
         let Rebuild { published, rebuilt, anomalies } = control;
         let made = Counterparts::of(rebuilt, published);
@@ -63,7 +65,7 @@ impl<'a> ControlBuild<'a> {
         Self { published: Counterparts::of(published, release), rebuilt, by_member, by_extension, unmade, terms, anomalies }
     }
 
-    /// Returns the noise that the recipe causes in files like `member`, or `None` if the control build shows no noise in such files.
+    /// Returns how files like `member` differed between the previous release and its rebuild, or `None` if they did not differ.
     pub(crate) fn noise(&self, member: &'a PackageFile) -> Option<&Noise> {
         let earlier = self.published.find(member);
         let alike = self.by_extension.get(extension(&member.key));
@@ -71,18 +73,18 @@ impl<'a> ControlBuild<'a> {
         systematic.map(|(_, noise)| noise).or_else(|| self.by_member.get(&*earlier?.key))
     }
 
-    /// Returns whether the control build produced different content at the path of the rebuilt file `member`, ignoring the version.
+    /// Returns whether the rebuilt file `member` differs from the same file in the previous release's rebuild, apart from the version.
     pub(crate) fn made_otherwise(&self, member: &PackageFile) -> bool {
         let is_other = |made: &PackageFile| made.packed.digest != member.packed.digest && made.unstamped != member.unstamped;
         self.rebuilt.members.iter().any(|made| made.key == member.key && is_other(made))
     }
 
-    /// Returns whether the control build also failed to produce a file with the top-level directory and the extension of `member`.
+    /// Returns whether the previous release's rebuild also lacked a published file with the top-level directory and extension of `member`.
     pub(crate) fn lacks_alike(&self, member: &PackageFile) -> bool {
         self.unmade.contains(&(top(member), extension(&member.key)))
     }
 
-    /// Returns whether the control build also failed to reproduce a published manifest field with the same effect as `field`.
+    /// Returns whether the previous release's rebuild also lacked a published manifest field with the same effect as `field`.
     pub(crate) fn rewrites(&self, field: &Field) -> bool {
         self.terms.iter().any(|term| term.effect == field.effect)
     }

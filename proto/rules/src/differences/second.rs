@@ -18,6 +18,7 @@ pub(crate) fn differs_only_where_builds_do(published: &PackageFile, first: &Pack
     };
     let replaced: HashSet<_> = first.difference(&published).collect();
     let own = published.iter().filter(|piece| !first.contains(*piece) && !second.contains(*piece)).count();
-    // Each piece that only the published file has must replace a piece that varies between builds. An inserted piece is still new code.
+    // Each line or statement that only the published file has must replace one that varies between the two rebuilds. Anything beyond that
+    // was inserted, and is still new code.
     replaced.iter().all(|piece| !second.contains(*piece)) && own <= replaced.len()
 }

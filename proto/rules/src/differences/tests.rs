@@ -34,7 +34,7 @@ fn file(members: &str) -> Contents {
     Contents::of(&tar.into_inner().unwrap(), "demo.tar", "9.9.9", &Bare)
 }
 
-/// Returns the most severe weight of a release, first with and then without a control build.
+/// Returns the severity of the worst difference between a release and its rebuild, first with and then without a control build.
 ///
 /// `control` and `release` each hold the published package and the rebuilt package.
 fn weighed(control: [&str; 2], release: [&str; 2], older: Option<&str>) -> [DifferenceWeight; 2] {

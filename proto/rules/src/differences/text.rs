@@ -5,21 +5,23 @@ use std::collections::{BTreeSet, HashSet};
 /// The minimum length of a word, in bytes. Shorter words are ignored, because minifiers invent them.
 const WORD_BYTES_MIN: usize = 4;
 
-/// The pieces that a published text has and its rebuild lacks. Pieces are [masked], so that they can be compared across releases.
+/// The lines and statements that a published text has and its rebuild lacks.
+///
+/// They are stored with versions, timestamps and hashes [masked], so that they can be compared across releases.
 #[derive(Debug, Default)]
 pub(crate) struct Surplus {
-    /// All pieces that the rebuild lacks.
+    /// All published lines and statements that the rebuild lacks.
     pub(crate) added: BTreeSet<String>,
-    /// The added pieces that contain an unknown word, which occurs nowhere in the rebuilt text.
+    /// The entries of `added` that contain an unknown word: one that is not in the rebuilt text, and that the caller does not know either.
     pub(crate) foreign: BTreeSet<String>,
-    /// Whether both texts have the same set of pieces, so that only order, repetition or whitespace differs.
+    /// Whether both texts have the same set of lines and statements, so that only order, repetition or whitespace differs.
     pub(crate) is_reordered: bool,
-    /// Whether the published text contains every piece of the rebuilt text.
+    /// Whether the published text contains every line and statement of the rebuilt text.
     pub(crate) is_insertion: bool,
 }
 
 impl Surplus {
-    /// Compares a published text with its rebuild. Words that `is_known` accepts are not foreign, even if the rebuild lacks them.
+    /// Compares a published text with its rebuild. A word counts as unknown if the rebuild lacks it and `is_known` returns false for it.
     pub(crate) fn of(published: &str, rebuilt: &str, is_known: impl Fn(&str) -> bool) -> Self {
         let (own, made): (HashSet<_>, HashSet<_>) = (pieces(published).collect(), pieces(rebuilt).collect());
         let vocabulary: HashSet<_> = words(rebuilt).collect();

@@ -1,4 +1,4 @@
-//! Decides whether the change of a file repeats changes of another branch.
+//! Decides whether a change to a file only repeats changes that were made on another branch, as a backport or cherry-pick does.
 
 mod hunks;
 
@@ -8,37 +8,39 @@ use hunks::{Diff, has_substance};
 
 use crate::git::ChangedFile;
 
-/// Extensions of documents, and beginnings of the names of those that are plain text.
+/// The extensions of documentation files. `PLAIN_DOCUMENTS` has the name prefixes for documentation that has `.txt` or no extension.
 const DOCUMENTS: [&str; 9] = ["md", "mdx", "markdown", "rst", "adoc", "png", "jpg", "gif", "cff"];
 const PLAIN_DOCUMENTS: [&str; 8] = ["readme", "change", "history", "news", "release", "authors", "contributors", "licen"];
-/// Maximum number of hunks in a file that is compared. With more, the change counts as new.
+/// The maximum number of hunks that are compared for one file. A change with more hunks is never accepted as a copy of other changes.
 const HUNKS_MAX: usize = 1024;
 
-/// Texts by their object names. Binary and large files are missing.
+/// The contents of text files, by git object ID. Binary and large files are left out.
 pub type Texts = BTreeMap<String, String>;
 
-/// The change of one file on a side branch, and the changes of that file on the default branch.
+/// A change to one file on a side branch, together with the changes on the default branch that it may have been backported from.
 pub struct Backport<'a> {
-    /// The file as the side branch changes it.
+    /// The change that the side branch makes to the file.
     pub file: &'a ChangedFile,
-    /// The version that the side branch releases.
+    /// The version that is released from the side branch.
     pub version: &'a str,
-    /// The changes of the same file on the default branch.
+    /// The changes to the same file on the default branch.
     pub originals: &'a [&'a ChangedFile],
-    /// The last change on the default branch.
+    /// The most recent change to the file on the default branch.
     pub newest: Option<&'a ChangedFile>,
-    /// The contents that these changes refer to.
+    /// The contents of the file before and after each of these changes.
     pub texts: &'a Texts,
 }
 
 impl Backport<'_> {
-    /// Whether the default branch has each hunk of the change, whole and in the same place. Version bumps are ignored.
+    /// Returns whether every hunk of the side branch's change was also made on the default branch, in full and in the same place.
+    ///
+    /// Lines that only change a version number are ignored.
     pub fn is_faithful(&self) -> bool {
         let without_bumps = |first: &ChangedFile, last: &ChangedFile| {
             Some(diff(first, last, self.texts)?.ignoring(|old, new| is_version_bump(old, new, &self.file.path, self.version)))
         };
         let Some(own) = without_bumps(self.file, self.file).filter(|own| own.hunks.len() <= HUNKS_MAX) else { return false };
-        // A backport may combine a change with its later corrections, so spans of several commits count too.
+        // A backport may squash a change and its later fixes, so also compare with the combined diffs of several commits.
         let single = self.originals.iter().map(|original| (*original, *original));
         let since_fork = self.originals.iter().map(|original| (self.file, *original));
         let until_newest = self.originals.iter().filter_map(|original| Some((*original, self.newest?)));
@@ -52,7 +54,7 @@ impl Backport<'_> {
     }
 }
 
-/// Whether some of `copies`, which are in the order of their commits, together have exactly the hunks of `file`.
+/// Returns whether some of the changes in `copies` together make exactly the same change as `file`. `copies` must be in commit order.
 pub fn is_repeated(file: &ChangedFile, copies: &[&ChangedFile], texts: &Texts) -> bool {
     let Some(own) = diff(file, file, texts).filter(|own| own.hunks.len() <= HUNKS_MAX) else { return false };
     let own_lines = changed_lines(&own);
@@ -60,19 +62,19 @@ pub fn is_repeated(file: &ChangedFile, copies: &[&ChangedFile], texts: &Texts) -
     let (files, diffs): (Vec<_>, Vec<_>) = related.filter(|(_, copy)| changed_lines(copy).is_subset(&own_lines)).unzip();
     let adds_nothing = |copy: &Diff<'_>| copy.hunks.iter().all(|hunk| own.contains(copy, hunk));
     let are_complete = |parts: &[&Diff<'_>]| own.hunks.iter().all(|hunk| parts.iter().any(|part| part.contains(&own, hunk)));
-    // Commits that change adjacent lines give the release's hunks only together.
+    // If several commits change adjacent lines, only their combined diff has the same hunks as `file`, so try ranges of commits too.
     let mut spans = files.iter().enumerate().flat_map(|(at, first)| files[at + 1..].iter().filter_map(|last| diff(first, last, texts)));
     are_complete(&diffs.iter().filter(|copy| adds_nothing(copy)).collect::<Vec<_>>())
         || spans.any(|span| adds_nothing(&span) && are_complete(&[&span]))
 }
 
-/// The lines that a change removes (`-`) and adds (`+`), apart from lines of brackets.
+/// Returns the lines that a change removes (`-`) and adds (`+`), except lines that have only brackets and separators.
 fn changed_lines<'a>(diff: &Diff<'a>) -> BTreeSet<(char, &'a str)> {
     let sides = diff.hunks.iter().flat_map(|hunk| [('-', diff.removed(hunk)), ('+', diff.added(hunk))]);
     sides.flat_map(|(sign, lines)| lines.iter().map(move |line| (sign, *line))).filter(|(_, line)| has_substance(line)).collect()
 }
 
-/// Whether a file is only for people to read.
+/// Returns whether a file is documentation or an image, judging by its name.
 pub fn is_document(path: &str) -> bool {
     let name = path.rsplit('/').next().unwrap_or_default().to_ascii_lowercase();
     match name.rsplit_once('.') {
@@ -81,13 +83,16 @@ pub fn is_document(path: &str) -> bool {
     }
 }
 
-/// Whether two lines differ only in a version, and that is the release's or is called a version.
+/// Returns whether the change from the line `old` to the line `new` is only a version bump.
+///
+/// The lines must be equal apart from version numbers. In addition, `new` must contain the release's `version`, or the word "version" must
+/// occur in `new` or in the file name.
 fn is_version_bump(old: &str, new: &str, path: &str, version: &str) -> bool {
     let is_named = [new, path.rsplit('/').next().unwrap_or_default()].iter().any(|text| text.to_ascii_lowercase().contains("version"));
     (is_named || new.contains(version.trim_start_matches('v'))) && without_versions(old) == without_versions(new)
 }
 
-/// Splits a line at everything that begins with a digit and goes on like a version.
+/// Returns the parts of a line around its version numbers. Any word that starts with a digit, such as `1.2.0-rc1`, counts as one.
 fn without_versions(line: &str) -> Vec<&str> {
     let (mut parts, mut rest) = (Vec::new(), line);
     while let Some(start) = rest.find(|c: char| c.is_ascii_digit()) {
@@ -98,12 +103,12 @@ fn without_versions(line: &str) -> Vec<&str> {
     parts
 }
 
-/// Compares a file before the change `first` with the file after the change `last`. Returns `None` if either state is not a text.
+/// Returns the diff from the file before the change `first` to the file after the change `last`, or `None` if either is not in `texts`.
 fn diff<'a>(first: &ChangedFile, last: &ChangedFile, texts: &'a Texts) -> Option<Diff<'a>> {
     Some(Diff::new(&lines(&first.path, first.before.as_deref(), texts)?, &lines(&last.path, last.after.as_deref(), texts)?))
 }
 
-/// The lines of a text that are not blank. JSON lines lose their final comma, because it depends only on the line that follows.
+/// Returns the non-blank lines of a file. In JSON, trailing commas are removed, because they depend only on whether another item follows.
 fn lines<'a>(path: &str, id: Option<&str>, texts: &'a Texts) -> Option<Vec<&'a str>> {
     let text = id.map_or(Some(""), |id| texts.get(id).map(String::as_str))?;
     let is_json = path.rsplit_once('.').is_some_and(|(_, extension)| extension == "json");

@@ -47,8 +47,8 @@ impl RepositoryUrl {
         let own = segments.get(..if is_flat { 2 } else { nested_length(&segments) })?;
         let path = own.join("/");
         let is_public = is_flat || GITLABS.contains(&host.as_str());
-        // A plain git server has no owner in its paths. Only the `.git` suffix tells its repositories from its web pages, so the suffix is
-        // kept.
+        // On a plain git server, a repository's path may be a single name without an owner. Only the `.git` suffix distinguishes such a
+        // path from a web page, so the suffix is kept.
         let is_ownerless = !is_public && own.len() == 1 && path.strip_suffix(".git").is_some();
         let path = if is_ownerless { &path } else { path.trim_end_matches(".git") };
         if !(is_ownerless || (2..=SEGMENTS_MAX).contains(&own.len())) || !path.split('/').all(is_plain) || NOT_OWNERS.contains(&own[0]) {

@@ -54,23 +54,24 @@ pub struct CommitFiles {
     by_stem: HashMap<String, Vec<String>>,
     /// The package's directory with a trailing slash, or empty for the repository's root.
     base: String,
-    /// Whether the repository assigns the release's version to this commit.
+    /// Whether this commit was identified by the release's version, for example through its tag.
     pub(crate) is_versioned: bool,
     /// The paths of the published files that the commit has at the corresponding path with the same content.
     in_place: HashSet<String>,
-    /// The published paths whose content is that of a same-named file in another directory of the commit.
+    /// The paths of the published files that were swapped for a file of the same name from another directory of the commit.
     ///
     /// The value is the SHA-256 of the file that the commit has at the published path.
     pub displaced: HashMap<String, Digest>,
-    /// The object IDs of published files that only other commits contain, if neither a tag nor the publisher names this commit.
+    /// The object IDs of the published files that this commit lacks but other commits contain. These files count as coming from the source.
     ///
-    /// These files count as coming from the source, because the search may have picked a neighbour of the real release commit.
+    /// The set is filled only if neither a tag nor the publisher names this commit, because the search may then have picked a commit next
+    /// to the real one.
     pub elsewhere: BTreeSet<String>,
-    /// The object IDs of published files that only other commits contain, if a tag or the publisher names this commit.
+    /// Like `elsewhere`, but filled only if a tag or the publisher names this commit.
     ///
-    /// These files do not count as coming from the source.
+    /// These files do not count as coming from the source, but they suggest that the package was published from a stale checkout.
     pub former: BTreeSet<String>,
-    /// The committed version of each file that was published with other content, by published path. `None` if it could not be read.
+    /// The committed content of each published file that differs from the commit, by published path. `None` if it could not be read.
     pub originals: BTreeMap<String, Option<Vec<u8>>>,
     /// The manifests in the package's directory and in the directories above it.
     pub manifests: Manifests,
@@ -111,7 +112,8 @@ impl CommitFiles {
 
     /// Returns whether the commit contains the content of `member`.
     ///
-    /// The file name must match too if `member` runs because of its name, or if the commit has a different file at its path.
+    /// The file name must match too in two cases: installers run `member` because of its name (as with `build.rs`), or the commit has a
+    /// different file at its path.
     pub fn has(&self, member: &PackageFile) -> bool {
         if matches!(member.role, Role::Hook(_)) || self.originals.contains_key(&member.path) {
             self.has_by_name(member)
@@ -130,7 +132,7 @@ impl CommitFiles {
         member.blobs.iter().filter_map(|blob| self.blobs.get(blob)).flatten().any(|name| name == file_name(&member.path))
     }
 
-    /// Records that the repository assigns the release's version to this commit.
+    /// Records that this commit was identified by the release's version, for example through its tag.
     ///
     /// The directory that holds most of the published files is then trusted as the package's directory. That is unsafe for other commits,
     /// because an uploader could publish a directory of mocks in place of the real code.
@@ -175,17 +177,19 @@ impl CommitFiles {
         self.by_stem.get(stem(path)).into_iter().flatten().map(String::as_str)
     }
 
-    /// Returns how certain the version stamp is, if `member` is the committed file at its path with `version` stamped in.
+    /// If `member` is the committed file with only `version` written into it, returns how certain it is that no code was changed.
     pub(crate) fn stamp(&self, member: &PackageFile, version: &str) -> Option<Stamp> {
         Stamp::of(self.originals.get(&member.path)?.as_deref()?, member.content(), version)
     }
 
-    /// Returns whether the file or one of its directories is a likely build output: a name that the source mentions but does not contain.
+    /// Returns whether the file or one of its directories is probably a build output.
+    ///
+    /// That is assumed if a manifest or `.gitignore` mentions its name, but the package's directory in the commit does not contain it.
     pub fn expects(&self, path: &str) -> bool {
         path.split('/').any(|part| self.outputs.contains(part))
     }
 
-    /// Returns whether the file itself is a likely build output: the source mentions its name but does not contain it.
+    /// Like [`Self::expects`], but checks only the file's own name, and not the names of its directories.
     pub fn expects_file(&self, path: &str) -> bool {
         self.outputs.contains(file_name(path))
     }
@@ -268,9 +272,10 @@ impl CommitFiles {
     }
 }
 
-/// Returns the directory of the commit that holds the most published code files at their published paths, with a trailing slash.
+/// Returns the directory of the commit (with a trailing slash) that the package was probably packed from.
 ///
-/// The directory must be searched for, because a project can publish any of its directories.
+/// This is the directory in which the largest number of the package's code files have the same relative path and content. It must be
+/// searched for, because a project can publish any of its directories.
 fn packed_folder<'e>(entries: &'e [Entry], published: &Contents) -> Option<&'e str> {
     let mut paths: HashMap<&str, Vec<&str>> = HashMap::new();
     for entry in entries {

@@ -10,7 +10,9 @@ use crate::contents::file_kinds::{extension, module_name};
 use crate::releases::baseline::Baseline;
 
 impl Evidence<'_> {
-    /// Returns whether a file that was copied from elsewhere in the commit replaces code of the rebuild, or can shadow a module.
+    /// Returns whether a published file was copied from another path of the commit in order to take the place of other code.
+    ///
+    /// Such a file either differs from the rebuilt file at its path, or can shadow a module. An empty file can shadow a module too.
     pub(crate) fn has_swapped_member(&self) -> bool {
         let made: HashMap<_, _> = self.rebuilt.iter().flat_map(|rebuilt| &rebuilt.members).map(|member| (&member.key, member)).collect();
         self.published.members.iter().filter(|member| member.is_code()).any(|member| match made.get(&member.key) {

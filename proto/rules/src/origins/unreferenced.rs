@@ -10,7 +10,9 @@ use super::Evidence;
 use crate::contents::file_kinds::{extension, file_name, is_compiled, is_of_developers, module_name};
 use crate::contents::{Loading, PackageFile, PackagingRules, Role, words};
 
-/// The most candidates that are checked, because each needs a search through all other files. With more, no file counts as stray.
+/// The maximum number of files that are checked for references, because each needs a search through all other files.
+///
+/// If there are more, all of them are assumed to be referenced.
 const CANDIDATES_MAX: usize = 256;
 
 /// Lower-case substrings of the calls that list a directory.
@@ -59,9 +61,9 @@ const PYTHON_IMPORTS: [&str; 7] =
     ["import_module(", "__import__(", "spec_from_file_location(", "run_module(", "run_path(", "load_source(", "SourceFileLoader("];
 const SCRIPT_IMPORTS: [&str; 2] = ["require(", "import("];
 
-/// Returns the stray files among the indices in `places`: the files that nothing in the package refers to or loads.
+/// Returns those of the file indices in `places` whose files nothing in the package refers to or loads.
 ///
-/// The result is empty unless the release has a versioned commit.
+/// The result is empty unless the commit was identified by the release's version, for example through its tag.
 pub(crate) fn among(evidence: &Evidence<'_>, places: &BTreeSet<usize>) -> BTreeSet<usize> {
     let members = &evidence.published.members;
     // A file whose content was not kept in memory could refer to any other file.
@@ -70,7 +72,7 @@ pub(crate) fn among(evidence: &Evidence<'_>, places: &BTreeSet<usize>) -> BTreeS
         return BTreeSet::new();
     }
     let mut stray: BTreeSet<_> = places.iter().copied().filter(|place| may_be_stray(evidence, &members[*place])).collect();
-    // References are transitive: a candidate that turns out to be referenced can itself refer to other candidates.
+    // References are transitive: once a file turns out to be referenced, the files that it refers to count as referenced too.
     let mut readers: Vec<_> = (0..members.len()).filter(|place| !stray.contains(place)).collect();
     while let Some(reader) = readers.pop().filter(|_| !stray.is_empty()) {
         let Some(reader) = Reader::of(&members[reader], evidence.packer) else { continue };
@@ -82,7 +84,9 @@ pub(crate) fn among(evidence: &Evidence<'_>, places: &BTreeSet<usize>) -> BTreeS
     stray
 }
 
-/// Returns whether `member` can be stray: the commit has no file at its path, and no tool loads a file of its kind automatically.
+/// Returns whether `member` is harmless if nothing refers to it.
+///
+/// The commit must have no file at its path, and no tool may load a file of its kind automatically.
 fn may_be_stray(evidence: &Evidence<'_>, member: &PackageFile) -> bool {
     let is_alike = |other: &&PackageFile| other.path.eq_ignore_ascii_case(&member.path) || is_same_module(other, member);
     member.role == Role::Plain
@@ -113,7 +117,7 @@ impl<'a> Reader<'a> {
     ///
     /// Returns `None` for files that load nothing for users: documentation, packaging metadata and the settings of development tools.
     fn of(member: &'a PackageFile, packaging: &dyn PackagingRules) -> Option<Self> {
-        // Only settings files are skipped, because an installation may run a script from a development tool's directory.
+        // In a development tool's directory, only the settings files are skipped, because an installation may run a script from there.
         let is_setting = is_of_developers(&member.path) && ["yml", "yaml", "toml", "xml"].contains(&extension(&member.path));
         if member.role == Role::Metadata || member.is_data() || is_setting {
             return None;
@@ -142,7 +146,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Returns whether this file is JavaScript that names the hidden top-level directory of the module at `path`.
+    /// Returns whether `path` is a module in a hidden top-level directory, and this file is JavaScript that mentions that directory.
     ///
     /// The full file name need not appear, because Node.js imports modules without their extension.
     fn imports_from_hidden_folder(&self, path: &str) -> bool {

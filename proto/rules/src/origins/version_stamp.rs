@@ -113,7 +113,7 @@ impl Replaced<'_> {
         }
     }
 
-    /// Returns the certainty of the stamp if the replaced text is a version placeholder.
+    /// If the replaced text is a version placeholder, returns how certain it is that the change only fills in the version.
     ///
     /// Examples are `@VERSION@`, `${project.version}` and `"__VERSION__"`.
     fn as_placeholder(&self) -> Option<Stamp> {
@@ -131,7 +131,7 @@ impl Replaced<'_> {
         }
     }
 
-    /// Returns the certainty of the stamp if the replaced text is the value of a variable or key with a name such as `__version__`.
+    /// If the replaced text is assigned to a name such as `__version__`, returns how certain it is that the change only sets the version.
     fn as_value(&self) -> Option<Stamp> {
         let name = self.assigned_name()?.trim_matches('_').to_ascii_lowercase();
         let text = self.text.to_ascii_lowercase();

@@ -68,7 +68,7 @@ impl PackagingRules for CargoPackaging {
     }
 }
 
-/// Returns the fields of a `Cargo.toml` that choose which code is compiled.
+/// Returns the fields of a `Cargo.toml` that determine which code is compiled.
 ///
 /// These are the dependencies (by their real crate names), the features, and the targets that differ from cargo's defaults.
 fn fields(manifest: &Table, workspaces: &[Value]) -> Vec<Field> {

@@ -17,7 +17,7 @@ use crate::differences::DifferenceWeight;
 use class::Class;
 use pom::{GRADLE, POM, Pom, may_be};
 
-/// The name of the inferred build setting which says that a rebuild used another major version of the JDK.
+/// The name of the [`Assist`] which records that a rebuild used a different major version of the JDK than the publisher.
 pub const OTHER_JDK: &str = "other-jdk";
 /// The path of a jar's manifest.
 pub const MANIFEST: &str = "META-INF/MANIFEST.MF";
@@ -63,7 +63,7 @@ impl PackagingRules for MavenPackaging {
     }
 
     fn loading(&self, _: &Contents, member: &PackageFile) -> Loading {
-        // Only leftovers such as backups are never loaded, because frameworks search the class path for resources of any other kind.
+        // Leftovers such as backups are never loaded. Any other file may be, because frameworks search the class path for resources.
         if is_leftover(&member.path) { Loading::Never } else { Loading::Unknown }
     }
 
@@ -113,7 +113,7 @@ fn is_open(own: &str, name: &str) -> bool {
     (!own.starts_with('$') || !own.ends_with('}')) && may_be(own, name)
 }
 
-/// Returns the weight of a jar's differences if another compiler or JDK can explain all of them.
+/// Returns how severely a jar differs from its rebuild, if the use of another compiler or JDK can explain every difference.
 ///
 /// Returns `None` if any difference may be new code. SPEC build-maven: Differences of the compiler.
 pub fn weight_of_other_tools(published: &Contents, rebuilt: &Contents, assists: &[Assist]) -> Option<DifferenceWeight> {
@@ -145,7 +145,7 @@ pub fn weight_of_other_tools(published: &Contents, rebuilt: &Contents, assists: 
             _ => return None,
         }
     }
-    // A jar with duplicate paths is never excused, because one of the two files hides the other.
+    // Accept the differences only if all paths in the jar are unique, because one of two files with the same path hides the other.
     weight.filter(|_| {
         published.members.iter().map(|own| &own.path).collect::<std::collections::HashSet<_>>().len() == published.members.len()
     })

@@ -1,4 +1,6 @@
-//! What Python's packers write into wheels and source distributions, and which of it makes something run. Does no I/O.
+//! The packaging rules for wheels and source distributions. Does no I/O.
+//!
+//! They say which files Python's build backends write, and which files and fields can cause code to run.
 
 mod declared;
 mod notes;
@@ -16,9 +18,9 @@ use quorate_proto::result::canonical_tool_name as normal_name;
 use crate::contents::file_kinds::{extension, file_name, is_resource};
 use crate::contents::{Contents, Declared, Field, Loading, Manifests, PackageFile, PackagingRules, Role, words};
 
-/// Folders of a source distribution that are no packages of their own.
+/// The top-level directories of a source distribution that are normally not installed as Python packages.
 const NOT_INSTALLED: [&str; 7] = ["benchmarks", "doc", "docs", "examples", "scripts", "test", "tests"];
-/// Modules and folders that Python or a framework loads because of their names.
+/// The modules and directories that Python or a framework loads because of their names, without an explicit import.
 const BY_CONVENTION: [&str; 13] = [
     "__main__.py",
     "admin.py",
@@ -35,7 +37,7 @@ const BY_CONVENTION: [&str; 13] = [
     "wagtail_hooks.py",
 ];
 
-/// The rules of Python's build backends.
+/// The packaging rules of Python's build backends.
 #[derive(Clone, Copy, Debug)]
 pub struct PythonPackaging;
 
@@ -47,7 +49,7 @@ impl PackagingRules for PythonPackaging {
     fn platform(&self, file: &str) -> Option<String> {
         let mut tags = file.strip_suffix(".whl")?.rsplit('-');
         let (platform, abi) = (tags.next()?.split('.').next()?, tags.next()?);
-        // The uploader chooses the version of the system, as in `manylinux_2_28_x86_64`.
+        // Drop the operating system's version, such as `2_28` in `manylinux_2_28_x86_64`, because the uploader can choose it freely.
         let (system, rest) = platform.split_once('_').unwrap_or((platform, ""));
         let [system, processor] =
             [system.trim_end_matches(char::is_numeric), rest.trim_start_matches(|c: char| c.is_numeric() || c == '_')];
@@ -86,7 +88,7 @@ impl PackagingRules for PythonPackaging {
         let text = || String::from_utf8_lossy(member.content.as_deref().unwrap_or_default());
         let mut folders = path.rsplit('/').skip(1);
         let is_metadata = folders.any(|folder| matches!(extension(folder), "dist-info" | "egg-info") || folder == "EGG-INFO");
-        // Installers move these folders to the top.
+        // Installers move the contents of these directories to the top level of `site-packages`.
         let installed = [".data/purelib/", ".data/platlib/", "/site-packages/"].iter().find_map(|folder| path.split_once(folder));
         let installed = installed.map_or(path, |(_, inside)| inside);
         let module = installed.split(['/', '.']).next().unwrap_or_default();
@@ -125,7 +127,9 @@ impl PackagingRules for PythonPackaging {
     }
 }
 
-/// The requirements in core metadata. `value_of` takes a field's value from its requirement.
+/// Returns a field for each `Requires-Dist` header in a `METADATA` or `PKG-INFO` file.
+///
+/// `value_of` extracts the field's value from the text of the requirement.
 fn requirements(metadata: &str, value_of: fn(&str) -> String) -> Vec<Field> {
     let unfolded = unfolded(metadata);
     let requirement = |line: &str| {
@@ -135,17 +139,19 @@ fn requirements(metadata: &str, value_of: fn(&str) -> String) -> Vec<Field> {
     unfolded.lines().take_while(|line| !line.is_empty()).filter_map(requirement).collect()
 }
 
-/// Core metadata with each header on one line.
+/// Joins the continuation lines in a `METADATA` or `PKG-INFO` file, so that each header is on one line.
 fn unfolded(metadata: &str) -> String {
     metadata.replace("\r\n", "\n").replace('\r', "\n").replace("\n ", " ").replace("\n\t", " ")
 }
 
-/// The address that replaces the index; empty if there is none.
+/// Returns the URL in `name @ URL`, which is downloaded instead of asking the package index. Empty if there is none.
 fn address(requirement: &str) -> String {
     requirement.split_once('@').and_then(|(_, rest)| rest.split_whitespace().next()).unwrap_or_default().to_owned()
 }
 
-/// The extras and versions of a requirement, sorted. Backends differ in their order, and in how they write markers.
+/// Returns the extras and version numbers of a requirement, sorted and without its environment marker.
+///
+/// Build backends order extras and versions differently, and spell markers differently.
 fn versions(requirement: &str) -> String {
     let mut all: Vec<_> = words(requirement.split(';').next().unwrap_or_default()).skip(1).map(normal_name).collect();
     all.sort();

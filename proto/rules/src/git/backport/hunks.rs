@@ -1,16 +1,16 @@
-//! Splits the change of a text into hunks, and compares hunks by their lines and their position.
+//! Splits a diff into hunks, and compares the hunks of two diffs by their lines and their position.
 
 use std::ops::Range;
 
 use similar::{Algorithm, DiffTag, capture_diff_slices};
 
-/// Mark the two ends of a text, so that they count as context. No line can equal them.
+/// Pseudo-lines for the start and the end of a text, so that both count as a hunk's context. No real line can equal them.
 const START: &str = "\nstart";
 const END: &str = "\nend";
 /// Maximum number of lines of context that are compared on each side of a hunk.
 const CONTEXT_LINES_MAX: usize = 64;
 
-/// Two states of a text, and the hunks in which they differ.
+/// A text before and after a change, and the hunks in which the two differ.
 pub(super) struct Diff<'a> {
     before: Vec<&'a str>,
     after: Vec<&'a str>,
@@ -29,14 +29,14 @@ impl<'a> Diff<'a> {
         let [before, after] = [before, after].map(|lines| [&[START], lines, &[END]].concat());
         let mut hunks: Vec<Hunk> = Vec::new();
         for change in capture_diff_slices(Algorithm::Myers, &before, &after).iter().filter(|change| change.tag() != DiffTag::Equal) {
-            // The changes come in order, so the unchanged lines before one are as many in both states.
+            // The changes come in order, so the number of unchanged lines since the last hunk is the same in `before` and `after`.
             let (removed_end, added_end) = hunks.last().map_or((0, 0), |last| (last.removed.end, last.added.end));
             let gap =
                 if change.tag() == DiffTag::Insert { change.new_range().start - added_end } else { change.old_range().start - removed_end };
             let removed = removed_end + gap..removed_end + gap + change.old_range().len();
             let added = added_end + gap..added_end + gap + change.new_range().len();
             match hunks.last_mut() {
-                // A diff pairs lines of brackets at random, so such lines do not separate hunks.
+                // Merge two hunks if only lines of brackets lie between them, because the diff algorithm matches such lines arbitrarily.
                 Some(last) if !before[removed_end..removed.start].iter().any(|line| has_substance(line)) => {
                     last.removed.end = removed.end;
                     last.added.end = added.end;
@@ -49,7 +49,7 @@ impl<'a> Diff<'a> {
         diff
     }
 
-    /// The same change without the replacements of single lines that `is_ignored` accepts.
+    /// Returns this diff without the line replacements for which `is_ignored(old, new)` is true.
     pub(super) fn ignoring(&self, is_ignored: impl Fn(&str, &str) -> bool) -> Self {
         let mut after = self.after.clone();
         for hunk in &self.hunks {
@@ -72,7 +72,7 @@ impl<'a> Diff<'a> {
         &self.after[hunk.added.clone()]
     }
 
-    /// Whether this diff makes the change of `other`'s hunk, in the same place.
+    /// Returns whether this diff makes the same change as the hunk `wanted` of the diff `other`, in the same place.
     ///
     /// The place is the same if the context that both hunks share occurs only once in each text. That context may lie on one side
     /// only, because the branches can differ next to the hunk.
@@ -87,7 +87,7 @@ impl<'a> Diff<'a> {
         })
     }
 
-    /// The removed lines of two equal hunks, with the lines around them that both texts have.
+    /// Returns the lines that two equal hunks remove, together with the surrounding lines that are the same in both original texts.
     fn shared_context(&self, hunk: &Hunk, other: &Self, its: &Hunk) -> &[&'a str] {
         let above = self.before[..hunk.removed.start].iter().rev().zip(other.before[..its.removed.start].iter().rev());
         let below = self.before[hunk.removed.end..].iter().zip(&other.before[its.removed.end..]);
@@ -100,7 +100,7 @@ impl<'a> Diff<'a> {
         !lines.is_empty() && self.before.windows(lines.len()).filter(|window| *window == lines).take(2).count() == 1
     }
 
-    /// Removes the lines at both ends of a hunk that it leaves as they are.
+    /// Shrinks a hunk by dropping the unchanged lines at its start and its end.
     fn trimmed(&self, mut hunk: Hunk) -> Hunk {
         while !hunk.removed.is_empty() && self.removed(&hunk).first() == self.added(&hunk).first() {
             hunk.removed.start += 1;
@@ -113,7 +113,9 @@ impl<'a> Diff<'a> {
         hunk
     }
 
-    /// The first of the equivalent positions of a hunk. An insertion has several if it ends with the line that precedes it.
+    /// Moves a hunk up as far as possible without changing its result.
+    ///
+    /// For example, an insertion can move up by one line if its last line equals the line above it.
     fn shifted_up(&self, Hunk { mut removed, mut added }: Hunk) -> Hunk {
         while removed.start > 1 && added.start > 1 && self.agree_at(&removed, &added, 1) {
             removed = removed.start - 1..removed.end - 1;
@@ -122,7 +124,7 @@ impl<'a> Diff<'a> {
         Hunk { removed, added }
     }
 
-    /// The last of the equivalent positions of a hunk.
+    /// Moves a hunk down as far as possible without changing its result.
     fn shifted_down(&self, Hunk { mut removed, mut added }: Hunk) -> Hunk {
         while removed.end + 1 < self.before.len() && added.end + 1 < self.after.len() && self.agree_at(&removed, &added, 0) {
             removed = removed.start + 1..removed.end + 1;
@@ -131,14 +133,14 @@ impl<'a> Diff<'a> {
         Hunk { removed, added }
     }
 
-    /// Whether both states have equal lines `offset` lines above the start of a hunk, and as far above its end.
+    /// Returns whether `before` and `after` have the same line at `offset` lines above the hunk's start, and likewise above its end.
     fn agree_at(&self, removed: &Range<usize>, added: &Range<usize>, offset: usize) -> bool {
         self.before[removed.start - offset] == self.after[added.start - offset]
             && self.before[removed.end - offset] == self.after[added.end - offset]
     }
 }
 
-/// Whether a line has more than brackets and separators.
+/// Returns whether a line contains anything other than brackets, commas, semicolons and whitespace.
 pub(super) fn has_substance(line: &str) -> bool {
     line.contains(|c: char| !c.is_whitespace() && !"{}[](),;".contains(c))
 }

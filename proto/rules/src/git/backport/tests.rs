@@ -2,14 +2,14 @@
 
 use super::*;
 
-/// The changes that lead from each text to the next. Each text is its own object name.
+/// Returns the changes that lead from each text in `states` to the next. Each text serves as its own git object ID.
 fn history(states: &[&str], texts: &mut Texts) -> Vec<ChangedFile> {
     texts.extend(states.iter().map(|state| ((*state).to_owned(), state.replace('|', "\n"))));
     let change = |pair: &[&str]| ChangedFile { path: "code".to_owned(), before: Some(pair[0].to_owned()), after: Some(pair[1].to_owned()) };
     states.windows(2).map(change).collect()
 }
 
-/// Whether `side` is a faithful backport onto the first state of the default branch.
+/// Returns whether changing the first text of `default_branch` to `side` only repeats changes that the default branch makes.
 fn is_faithful(default_branch: &[&str], side: &str) -> bool {
     let mut texts = Texts::new();
     let originals = history(default_branch, &mut texts);

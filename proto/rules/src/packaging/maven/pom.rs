@@ -64,7 +64,7 @@ pub struct Pom {
     pub profiles: Vec<String>,
     /// The paths of the modules, including modules that only a profile lists.
     pub modules: Vec<String>,
-    /// What the POM makes its users fetch, without versions: the parent, dependencies, relocations and extra repositories.
+    /// What Maven downloads for users of this POM, without versions: the parent, dependencies, relocations and extra repositories.
     pub fields: Vec<Field>,
     /// The entries of `fields` with their versions, and without properties substituted.
     pub terms: Vec<Field>,

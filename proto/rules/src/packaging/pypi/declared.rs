@@ -1,6 +1,7 @@
 //! Decides whether the committed manifests declare a published dependency or entry point.
 //!
-//! Only a parsed declaration gives [`Declared::Yes`]. If code computes the metadata, a matching string gives [`Declared::Derivable`].
+//! The answer is [`Declared::Yes`] only if a manifest states the field literally. If code such as `setup.py` computes the metadata, a
+//! matching string in that code or in a requirements file gives [`Declared::Derivable`].
 
 use toml::{Table, Value};
 
@@ -13,10 +14,10 @@ use crate::contents::{Declared, Field, Manifests};
 
 /// The keys of `[project]` that hold requirements. Hatch's metadata hooks use the same keys.
 const DEPENDENCY_KEYS: [&str; 2] = ["dependencies", "optional-dependencies"];
-/// Stands for a part of a string that code fills in.
+/// The character that replaces a format field such as `{name}` or `%s`, whose value is not known without running `setup.py`.
 const PLACEHOLDER: char = '\0';
 
-/// Whether the source requires a project of this name, from the same URL if the field has one.
+/// Returns whether the committed manifests declare the dependency `field`. If the field has a URL, they must give the same URL.
 pub(super) fn dependency(source: &Manifests, field: &Field) -> Declared {
     let pyproject = pyproject(source);
     let url = field.value.trim_end_matches(';');
@@ -47,7 +48,7 @@ pub(super) fn dependency(source: &Manifests, field: &Field) -> Declared {
     }
 }
 
-/// Whether the source has an entry point with this name and this target, in any group.
+/// Returns whether the committed manifests declare an entry point with the name and target of `field`, in any entry point group.
 pub(super) fn entry_point(source: &Manifests, field: &Field) -> Declared {
     let script = Arguments::read(source.text("setup.py"), &["entry_points"]);
     let mut stated = pyproject_entry_points(source);
@@ -58,7 +59,7 @@ pub(super) fn entry_point(source: &Manifests, field: &Field) -> Declared {
     let mut templates = script.candidates.iter().flat_map(|candidate| candidate.text.lines()).map(with_placeholders);
     let can_give = |template: String| {
         template.split_once('=').is_some_and(|(name, value)| {
-            // An empty side is joined to the string by code.
+            // If the text on one side of the `=` is empty, the script probably concatenates it at run time, so it matches anything.
             let fits = |part: &str, text: &str| part.is_empty() || fits_template(part, text);
             template.trim() != "=" && fits(name.trim(), wanted.0) && fits(&target(value), &wanted.1)
         })
@@ -85,7 +86,7 @@ fn entries<'a>(value: &'a Value, path: &[&str]) -> impl Iterator<Item = (&'a Str
     lookup(value, path).and_then(Value::as_table).into_iter().flatten()
 }
 
-/// All string values at or below a path. Keys are left out.
+/// Returns all string values in the TOML item at the key path `path`, including nested values. The keys of tables are left out.
 fn strings<'a>(value: &'a Value, path: &[&str]) -> Vec<&'a str> {
     match lookup(value, path) {
         Some(Value::String(text)) => vec![text],
@@ -103,7 +104,7 @@ fn requirements<'a>(texts: impl IntoIterator<Item = &'a str>) -> Vec<Requirement
     texts.into_iter().flat_map(Requirement::parse_lines).collect()
 }
 
-/// The requirements in the tables of build backends, and in the files that those tables name.
+/// Returns the requirements in the `[tool.*]` tables of build backends, and in the requirements files that those tables refer to.
 fn backend_requirements(source: &Manifests, pyproject: &Value) -> Vec<Requirement> {
     let mut texts = Vec::new();
     let mut paths = Vec::new();
@@ -128,7 +129,7 @@ fn backend_requirements(source: &Manifests, pyproject: &Value) -> Vec<Requiremen
     found
 }
 
-/// The URL that Poetry writes for a constraint. Empty for a dependency from the index.
+/// Returns the URL that Poetry writes into the metadata for a git or URL dependency. Empty for a dependency from the package index.
 fn poetry_url(constraint: &Value) -> String {
     let text = |key: &str| constraint.get(key).and_then(Value::as_str);
     let Some(repository) = text("git") else { return text("url").unwrap_or_default().to_owned() };
@@ -147,19 +148,19 @@ fn setup_cfg_requirements(source: &Manifests) -> Vec<Requirement> {
                 None => texts.extend(option.items(';')),
             }
         } else if option.section == "extras" {
-            // pbr puts a colon before the marker.
+            // pbr separates a requirement from its environment marker with a colon.
             texts.extend(option.lines.iter().filter_map(|line| line.split(':').next()));
         }
     }
     requirements(texts)
 }
 
-/// The requirements that code can take from the strings of `setup.py` and from requirements files.
+/// Returns the requirements that a build script could compute from the string literals in `setup.py` and from requirements files.
 fn candidate_requirements(source: &Manifests, candidates: &[Candidate]) -> Vec<Requirement> {
     let mut texts = Vec::new();
     for candidate in candidates {
         let lines = candidate.text.lines().filter_map(|line| line.split(['{', '%']).next());
-        // Any word is a valid requirement, so a name without a version counts only where a requirement can stand.
+        // Any word parses as a requirement, so a bare name counts only if it is an item of a collection or is assigned to a variable.
         texts.extend(lines.filter(|line| candidate.is_item || !line.trim().chars().all(is_name_character)));
     }
     for (_, text) in source.own.iter().filter(|(path, _)| matches!(extension(path), "txt" | "in")) {
@@ -197,7 +198,7 @@ fn setup_cfg_entry_points(source: &Manifests) -> Vec<String> {
     texts.into_iter().map(str::to_owned).collect()
 }
 
-/// The `module:object` of an entry point, without the extras and the spaces in which backends differ.
+/// Returns the `module:object` part of an entry point. Extras and spaces are removed, because build backends write them differently.
 fn target(value: &str) -> String {
     let is_extras = |rest: &str| rest.chars().all(|c| is_name_character(c) || ", ]".contains(c));
     let reference = value.split_once('[').filter(|(_, rest)| is_extras(rest)).map_or(value, |(reference, _)| reference);

@@ -29,7 +29,7 @@ pub(super) fn differing<'a>(published: &'a Contents, rebuilt: &Contents) -> Vec<
         "scm_version.json" => without_branch(own).is_some_and(|rest| Some(rest) == without_branch(other)),
         _ => false,
     };
-    // An archive can contain the same name twice. The name is excused only if both files are harmless.
+    // An archive can contain two files with the same name. They are returned only if the differences in both are harmless.
     let others: Vec<_> = pairs.iter().filter(|(own, other)| !is_note(own, other)).map(|(own, _)| &own.packed.name).collect();
     pairs.iter().map(|(own, _)| *own).filter(|own| !others.contains(&&own.packed.name)).collect()
 }

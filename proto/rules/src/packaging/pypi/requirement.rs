@@ -12,7 +12,7 @@ const OPERATORS: [&str; 5] = ["==", "!=", "~=", "<", ">"];
 pub(super) struct Requirement {
     /// The normalized project name.
     pub(super) name: String,
-    /// The URL that replaces the index. Empty if there is none.
+    /// The URL in `name @ URL`, which is downloaded instead of asking the package index. Empty if there is none.
     pub(super) url: String,
 }
 
@@ -32,7 +32,7 @@ impl Requirement {
             return Some(Self { name: normal_name(name), url: url.split_whitespace().next()?.trim_end_matches(';').to_owned() });
         }
         let versions = rest.split(';').next().unwrap_or_default().trim_start_matches([' ', '\t', '(']);
-        // A comparison with a quoted value is a marker, such as `os_name == "nt"`.
+        // A comparison with a quoted value, such as `os_name == "nt"`, is an environment marker and not a version specifier.
         let is_specifier = OPERATORS.iter().any(|operator| versions.starts_with(operator)) && !versions.contains(['"', '\'']);
         (versions.is_empty() || is_specifier).then(|| Self { name: normal_name(name), url: String::new() })
     }

@@ -1,6 +1,7 @@
 //! Turns `pyproject.toml` and `setup.cfg` into lists of settings that do not depend on the layout of the file.
 //!
-//! Some build backends write these files anew for a source distribution, so its copies cannot be compared with the commit as text.
+//! Some build backends rewrite these files when they build a source distribution, so the published files cannot be compared with the
+//! committed files as text.
 
 use quorate_proto::Digest;
 use quorate_proto::account::Effect;
@@ -23,14 +24,16 @@ const VERSION_KEYS: [&str; 6] = [
     "[egg_info] tag_date",
     "[egg_info] tag_svn_revision",
 ];
-/// Settings that build backends add, and that make nothing run.
+/// Settings that build backends add to the published file, and that cause no code to run.
 const ADDED_BY_BACKENDS: [&str; 2] = ["tool = {}", "tool.poetry-dynamic-versioning.enable = false"];
 /// The paths that maturin adjusts when it moves `pyproject.toml` to the top of a source distribution.
 const ADJUSTED_BY_MATURIN: [&str; 2] = ["tool.maturin.manifest-path = ", "tool.maturin.python-source = "];
 /// The arrays in which the order has no meaning.
 const UNORDERED: [&str; 4] = ["build-system.requires", "project.classifiers", "project.dependencies", "project.dynamic"];
 
-/// The settings of a published manifest. A file that cannot be compared gives one field, which no source declares.
+/// Returns one field for each setting of a published manifest.
+///
+/// If the file cannot be parsed or has too many settings, returns a single field with the file's digest, which always counts as undeclared.
 pub(super) fn fields(path: &str, text: &str) -> Vec<Field> {
     let settings = if path == "setup.cfg" { Some(of_setup_cfg(text)) } else { of_pyproject(text) };
     let Some(settings) = settings.filter(|settings| settings.len() <= SETTINGS_MAX) else {
@@ -63,10 +66,10 @@ fn is_added_by_backend(setting: &str) -> bool {
         || setting.split_once(" = ").is_some_and(|(key, value)| VERSION_KEYS.contains(&key) && is_version(value))
 }
 
-/// One setting for each line of each value.
+/// Flattens a `setup.cfg` into strings of the form `[section] key = line`, one for each line of each value.
 fn of_setup_cfg(text: &str) -> Vec<String> {
     let mut settings = Vec::new();
-    // Each setting repeats its section, so the work is bounded here too.
+    // Limit the number of options and the length of their names, because every setting gets its own copy of the section and the key.
     for option in setup_cfg::parse(text).into_iter().take(SETTINGS_MAX + 1) {
         let key = format!("[{}] {}", bounded(option.section), bounded(&option.key));
         let lines = option.lines.iter().filter(|line| !line.is_empty() || option.lines.len() == 1);
@@ -75,7 +78,7 @@ fn of_setup_cfg(text: &str) -> Vec<String> {
     settings
 }
 
-/// One setting for each scalar value. Returns `None` if the text is not TOML.
+/// Flattens a `pyproject.toml` into strings of the form `a.b = value`, one for each scalar value. Returns `None` if the text is not TOML.
 fn of_pyproject(text: &str) -> Option<Vec<String>> {
     let table: Table = toml::from_str(&text.replace("\r\n", "\n")).ok()?;
     let mut settings = Vec::new();

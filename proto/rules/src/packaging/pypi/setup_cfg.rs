@@ -41,7 +41,7 @@ impl<'a> ConfigOption<'a> {
         self.section == section && self.key.replace('-', "_") == key
     }
 
-    /// The items of a list. As in setuptools, `separator` counts only in a value of a single line.
+    /// Splits the value into list items. As in setuptools, a single line is split at `separator`, and a longer value has one item per line.
     pub(super) fn items(&self, separator: char) -> Vec<&'a str> {
         match self.lines[..] {
             [line] => line.split(separator).collect(),

@@ -8,18 +8,18 @@ const KEYWORDS: [&str; 7] = ["and", "else", "if", "in", "or", "return", "yield"]
 /// Methods whose argument becomes an item of a collection.
 const ADDING_METHODS: [&str; 3] = ["add", "append", "insert"];
 
-/// What a script passes for some keyword arguments of `setup()`.
+/// The values that a `setup.py` passes to `setup()` for selected keyword arguments, such as `install_requires`.
 #[derive(Default)]
 pub(super) struct Arguments {
     /// The strings that are passed literally, alone or in lists and as the values of dictionaries.
     pub(super) literals: Vec<String>,
     /// Whether code computes a part of the arguments.
     pub(super) is_computed: bool,
-    /// The strings of the script from which code may compute them. Empty unless `is_computed` is set.
+    /// The script's string literals from which it may compute the arguments. Empty unless `is_computed` is set.
     pub(super) candidates: Vec<Candidate>,
 }
 
-/// A string that may end up in a computed argument.
+/// A string literal in `setup.py` that may become part of a computed argument of `setup()`.
 pub(super) struct Candidate {
     pub(super) text: String,
     /// Whether the string is an item of a collection or is assigned to a variable, unlike a file mode or a dictionary key.
@@ -27,11 +27,11 @@ pub(super) struct Candidate {
 }
 
 impl Arguments {
-    /// Reads the arguments with these keywords. A script that cannot be tokenized has none.
+    /// Reads the values that `script` passes to `setup()` for these keywords. The result is empty if the script cannot be tokenized.
     pub(super) fn read(script: &str, keywords: &[&str]) -> Self {
         let mut arguments = Self::default();
         let Some(mut module) = tokenize(script).filter(|tokens| !tokens.is_empty()) else { return arguments };
-        // Now every statement follows a line break, the first one too.
+        // Prepend a line break, so that the first statement follows one like every other statement.
         module.insert(0, Symbol('\n'));
         let calls = setup_calls(&module);
         arguments.is_computed = calls.is_empty();
@@ -40,7 +40,7 @@ impl Arguments {
                 [Name(keyword), Symbol('='), value @ ..] if keywords.contains(&keyword.as_str()) => {
                     arguments.add_value(constant(&module, value).unwrap_or(value));
                 }
-                // pbr fills in the arguments from requirements files.
+                // Other keywords are irrelevant, except `pbr`: that plugin computes the arguments from requirements files.
                 [Name(keyword), Symbol('='), ..] if keyword != "pbr" => {}
                 _ => arguments.is_computed = true,
             }
@@ -127,7 +127,9 @@ fn opens_collection(before: &[Token], bracket: char) -> bool {
     }
 }
 
-/// The value of a variable that the script only assigns and passes on, so that no code can have changed it.
+/// If `value` is a variable, returns the expression that is assigned to it.
+///
+/// The variable must occur exactly twice, in its assignment and as the argument, so that no other code can have changed it.
 fn constant<'a>(module: &'a [Token], value: &[Token]) -> Option<&'a [Token]> {
     let [variable @ Name(_)] = value else { return None };
     let mut statements = module.split(|token| *token == Symbol('\n'));

@@ -34,7 +34,7 @@ fn assert_entry_points(files: &[(&str, &str)], expected: Declared, lines: &[&str
     }
 }
 
-/// The names of the settings in a published manifest that the committed one does not explain.
+/// Returns the names of the settings that the `published` manifest has and the `committed` manifest does not declare.
 fn new_settings(path: &str, committed: &str, published: &str) -> Vec<String> {
     let source = source(&[(path, committed)]);
     let fields = fields_of(path, published).into_iter();
