@@ -10,6 +10,9 @@
 //! 3. It corrects results that would mislead, such as a mismatch that only a missing compiler caused.
 //! 4. If there is no finding so far, it checks the risk signals, and marks the ruling if one of them is a trust downgrade.
 //!
+//! "New code" is [`Code::New`]: code that no source explains, and that the package's build is unlikely to have generated. The module
+//! [`origins`](crate::origins) decides that for each file, and the judge sees only the summary.
+//!
 //! This is the only module that chooses a [`Conclusion`]. It implements the tables in the section "The judge" of `docs/spec/account.md`,
 //! and its tests read the tables from that file.
 
@@ -33,20 +36,21 @@ pub enum Judgement {
     Needs(Need),
     /// There is no result yet, because a setting of this node, such as disabled cloning, may hide the release's commit.
     Waits,
-    /// The facts are sufficient for this final ruling.
+    /// The facts are sufficient, and this is the final decision.
     Rules(Ruling),
 }
 
 /// The next facts to collect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Need {
-    /// A rebuild from the release's own source. If that rebuild does not match, the fallback sources are tried too.
+    /// A rebuild from the release's own source. If that does not match the published package, the sources that [`Fallback`] allows are
+    /// built too.
     Rebuild(Fallback),
     /// The previous releases, which are needed because the rebuild differs from the published package.
     Predecessors,
     /// The weight (severity) of each difference between the published package and its rebuild.
     Weights,
-    /// A control build: a rebuild of the previous release, which shows the differences that the node's own build recipe causes.
+    /// A control build: a rebuild of the previous release. It shows which differences come from the node's own way of building.
     Control,
     /// Further builds of the release, which show whether its generated code varies from build to build.
     SecondBuild,
@@ -73,9 +77,10 @@ pub enum Fallback {
 pub struct Ruling {
     /// The conclusion before the release's risk signals are taken into account.
     pub conclusion: Conclusion,
-    /// The reason why the rebuild's outcome must not be signed, or `None` if it may be signed.
+    /// The reason why the node must not sign the rebuild's outcome as it is, or `None` if it may.
     pub withheld: Option<Withheld>,
-    /// Whether the release has a trust downgrade, which blocks it until a reviewer approves it.
+    /// Whether the release has a trust downgrade. No cooldown ends that hold: the release waits for a reviewer's approval, or for a commit
+    /// that explains it.
     pub is_downgraded: bool,
 }
 
@@ -86,7 +91,7 @@ impl Ruling {
 
     /// Returns the outcome to sign in place of the rebuild's misleading outcome, or `None` if the rebuild's outcome may be signed.
     ///
-    /// `reason` supplies a human-readable explanation of the ruling.
+    /// `reason` supplies the human-readable summary for the returned outcome.
     pub fn withheld_outcome(self, reason: impl FnOnce() -> String) -> Option<Outcome> {
         Some(match self.withheld? {
             Withheld::Downgraded => Outcome::SourceUnavailable { summary: "the rebuild matches, but the release is downgraded".to_owned() },
@@ -118,7 +123,7 @@ pub enum Withheld {
     OtherSum,
 }
 
-/// Returns the ruling for a release, or the facts to collect next. Never asks for facts that `case` already has.
+/// Returns the final decision about a release, or the facts to collect next. Never asks for facts that `case` already has.
 pub fn judge(case: &Case) -> Judgement {
     if must_wait(case) {
         return Judgement::Waits;
@@ -133,9 +138,9 @@ pub fn judge(case: &Case) -> Judgement {
     }
 }
 
-/// Applies the release's risk signals to a ruling.
+/// Marks the decision `ruling` if the release has a trust downgrade. Asks for the risk signals if they have not been collected yet.
 ///
-/// A ruling that already counts against the release is returned unchanged, because a risk signal must never turn a finding into a mere
+/// A decision that already counts against the release is returned unchanged, because a risk signal must never turn a finding into a mere
 /// hold.
 fn by_track_record(case: &Case, ruling: Ruling) -> Result<Ruling, Need> {
     let signed = case.rebuild.filter(|_| ruling.withheld.is_none());
@@ -153,8 +158,8 @@ fn by_track_record(case: &Case, ruling: Ruling) -> Result<Ruling, Need> {
 
 /// Returns whether the node must give no result, because one of its settings may hide the release's commit.
 ///
-/// Such a node can still report a match that verifies the release, or a build of a signed archive. Any other result could be caused by the
-/// hidden commit.
+/// Such a node can still report a matching rebuild that verifies the release, or a build of a source archive that a distribution has
+/// signed. Any other result might be wrong only because the node cannot see the commit.
 fn must_wait(case: &Case) -> bool {
     case.is_hidden
         && match case.rebuild {
@@ -204,7 +209,7 @@ fn package_before_rebuild(Case { source_status, unexplained, .. }: &Case) -> Opt
     is_accused.then(|| without_commit(*source_status))
 }
 
-/// Chooses the fallback sources whose build could still give useful evidence about this release.
+/// Chooses which sources other than the release's commit are worth building, because their build could still give useful evidence.
 fn fallback(case: &Case) -> Fallback {
     match case.source_status.presence {
         _ if case.form != FileForm::Package => Fallback::None,
@@ -248,7 +253,7 @@ fn package_after_rebuild(case: &Case, rebuild: RebuildFacts) -> Result<Conclusio
     }
 }
 
-/// Returns the conclusion that follows from the outcome of a package's rebuild, without weighing the individual differences.
+/// Returns the conclusion that follows from the outcome of a package's rebuild, without rating the severity of each differing file.
 fn by_outcome(case: &Case, rebuild: RebuildFacts) -> Conclusion {
     let is_match = rebuild.end == End::Match;
     let matched = if case.unexplained.entry == Code::None { Conclusion::NoObjection } else { Conclusion::IncompleteSource };
@@ -267,20 +272,20 @@ fn by_outcome(case: &Case, rebuild: RebuildFacts) -> Conclusion {
     }
 }
 
-/// Returns the conclusion that flags a package which has a commit but no matching rebuild, or `None` if there is no reason to flag it.
+/// Decides whether to flag a package that has a commit but no matching rebuild. Returns the conclusion if so, and `None` otherwise.
 fn accusation(Case { source_status, unexplained, .. }: &Case, commit_match: CommitMatch, rebuild: RebuildFacts) -> Option<Conclusion> {
     let has_predecessor = source_status.predecessor.is_some();
     match commit_match {
         CommitMatch::Versioned => {
-            // Without a previous release, only a finished or refused build is evidence, because a failed build might have generated any
-            // file.
+            // Without a previous release to compare with, new code is flagged only if a rebuild finished and differs, or if nodes do not
+            // rebuild such packages. A failed build is not enough, because it might have generated any file.
             let is_comparable = source_status.has_manifest && matches!(rebuild.end, End::Difference(_) | End::Refusal);
             let is_accused = unexplained.code >= Code::New && (has_predecessor || is_comparable);
             is_accused.then_some(Conclusion::UnexplainedCode)
         }
         CommitMatch::Nearest => {
-            // Generated code needs a commit that it was generated from, so it is flagged too, unless commits without a version are normal
-            // here.
+            // No commit has this release's version, so even code that looks generated is flagged: it has no known source. The exception is
+            // a release for which such a commit is not expected, such as a pre-release.
             let accusing = if source_status.may_be_unversioned { Code::New } else { Code::Generated };
             (has_predecessor && unexplained.code >= accusing).then(|| without_commit(*source_status))
         }
@@ -307,10 +312,10 @@ fn doubt(Case { source_status, unexplained, .. }: &Case, commit_match: CommitMat
     }
 }
 
-/// Returns whether the differences must be weighed before this conclusion is final.
+/// Returns whether the severity of each difference between the package and its rebuild is needed before `conclusion` is final.
 ///
-/// A rebuild can differ through the node's own fault. If a previous release exists that can reveal such a fault, only weighed differences
-/// count against the package.
+/// A rebuild can differ through the node's own fault. A previous release can reveal such a fault, so if there is one, a difference counts
+/// against the package only after it has been checked against that release.
 fn must_weigh(source_status: SourceStatus, conclusion: Conclusion) -> bool {
     let is_against = matches!(conclusion, Conclusion::UnexplainedCode | Conclusion::NoObjection);
     is_against && source_status.commit_match().is_some() && source_status.predecessor.is_some()
@@ -325,9 +330,9 @@ fn weighed(case: &Case) -> Result<Conclusion, Need> {
     }
 }
 
-/// Returns the conclusion that follows from the most severe difference.
+/// Returns the conclusion that follows from the most severe difference between the published package and what its source yields.
 ///
-/// `NoObjection` is not a pass here: it leaves the decision to the outcome `different`, which counts against the package.
+/// `NoObjection` is not a pass here: clients then go by the rebuild's outcome, which is `different` and counts against the package.
 fn by_weight(source_status: SourceStatus, heaviest: Heaviest) -> Conclusion {
     match heaviest {
         Heaviest::Packing => Conclusion::OtherPacking,
@@ -346,7 +351,9 @@ fn without_commit(source_status: SourceStatus) -> Conclusion {
     if source_status.address == RepositoryStatus::Other { Conclusion::OtherRepository } else { Conclusion::NoCommit }
 }
 
-/// Turns a conclusion into a ruling. Corrects the conclusion, or withholds the rebuild's outcome, if either would mislead clients.
+/// Turns a conclusion into the final [`Ruling`], so that nothing that the node signs misleads clients.
+///
+/// It may correct the conclusion, or record that the node must not sign the rebuild's outcome as it is.
 fn ruling(case: &Case, conclusion: Conclusion) -> Ruling {
     if case.has_other_sum && !conclusion.accuses() {
         return Ruling::new(conclusion, Some(Withheld::OtherSum));
@@ -367,7 +374,8 @@ fn ruling(case: &Case, conclusion: Conclusion) -> Ruling {
     }
 }
 
-/// Replaces a harmless conclusion with `NotInRepository` if a match with the commit would not verify the release.
+/// Replaces a conclusion that calls the differences harmless with `NotInRepository`, if even a rebuild that matched exactly would not
+/// verify the release.
 ///
 /// Otherwise an old commit that was uploaded under a new version would look like a harmless difference, which an existing signed approval
 /// for the package could clear.

@@ -4,8 +4,8 @@
 //! is in the package and not in the source. A release can fail in two ways:
 //!
 //! - It is *flagged* if it has new code that neither its commit nor a rebuild explains, or if its commit is suspiciously missing.
-//! - It is *held* if it has a risk signal, such as its first install script. A notable signal starts a cooldown. A trust downgrade stays
-//!   blocked until a reviewer approves it.
+//! - It is *held* if it has a risk signal, such as its first install script. A *notable* signal holds it until a cooldown ends. A *trust
+//!   downgrade* holds it at any age, until a reviewer approves it or a commit that explains it is pushed.
 //!
 //! This crate does no I/O and reads no clock, so every machine gets the same answer from the same facts. `quorate-inspect` collects those
 //! facts. The rules are specified in `docs/spec/account.md` and `docs/spec/track-record.md`.

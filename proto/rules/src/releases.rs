@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use quorate_proto::Timestamp;
 
-/// How much older a release must be to serve as the previous release.
+/// How much older than the checked release another release must be to serve as its previous release.
 ///
-/// This keeps the uploads in an attacker's burst from being compared only with each other.
+/// Without this gap, an attacker could upload several versions in quick succession, and they would be compared only with each other.
 pub const SETTLED: Duration = Duration::from_hours(14 * 24);
 /// How long releases must have named a repository before that repository is trusted without other evidence.
 pub const ESTABLISHED: Duration = Duration::from_hours(365 * 24);
@@ -18,9 +18,9 @@ pub const ESTABLISHED: Duration = Duration::from_hours(365 * 24);
 pub const YOUNG: Duration = Duration::from_hours(30 * 24);
 /// The longest time that uploading all files of one release is assumed to take.
 pub const ONE_UPLOAD: Duration = Duration::from_hours(24);
-/// The most releases that are tried as the previous release, not counting those from `ReleaseList::founders`.
+/// The maximum number of releases to try as the previous release. The old releases from `ReleaseList::founders` are tried in addition.
 const WALK_MAX: usize = 8;
-/// The most releases that are consulted to find the package's established repository.
+/// The maximum number of old releases whose repository URL is read to find out which repository the package belongs to.
 const FOUNDERS_MAX: usize = 3;
 
 /// The releases of a package other than the release that is being checked.
@@ -70,7 +70,7 @@ impl<F> ReleaseList<F> {
         earlier
     }
 
-    /// Returns the founders: the releases that determine the package's established repository.
+    /// Returns the old releases that are trusted to name the package's repository, for a release uploaded at `at`.
     ///
     /// These are the latest releases that are at least a year older than `at`, or else the package's first release. A first release may
     /// only reserve the name and have no repository URL. So the releases of its first 14 days are included too, once they are 14 days old.
@@ -84,7 +84,7 @@ impl<F> ReleaseList<F> {
         [*first].into_iter().chain(early).take(FOUNDERS_MAX).collect()
     }
 
-    /// Returns the founders, followed by the next few releases that are at least 14 days older than `at`.
+    /// Returns the old releases from [`Self::founders`], followed by the next few releases that are at least 14 days older than `at`.
     ///
     /// Comparing with these old releases keeps an attacker from making a risk signal look normal by repeating it.
     pub fn anchors(&self, at: Option<Timestamp>) -> Vec<&OtherRelease<F>> {
@@ -95,15 +95,16 @@ impl<F> ReleaseList<F> {
         anchors
     }
 
-    /// Returns whether the package has a pre-release that is at least a year older than `at`, or that is among its founders.
+    /// Returns whether the package has a pre-release that is at least a year older than `at`, or that [`Self::founders`] returns.
     pub fn has_established_prereleases(&self, at: Option<Timestamp>) -> bool {
         let is_old = |other: &&OtherRelease<F>| other.published_at.is_some() && other.precedes(at, ESTABLISHED);
         self.others.iter().filter(is_old).chain(self.founders(at)).any(|other| other.is_prerelease)
     }
 
-    /// Returns the candidates for the previous release, the best first.
+    /// Returns the releases that may serve as the previous release of a release uploaded at `at`, the best first.
     ///
-    /// The founders are always appended, so that an attacker cannot push all legitimate releases off the list by uploading many versions.
+    /// The old releases from [`Self::founders`] are always included, so that an attacker cannot push all legitimate releases off the list
+    /// by uploading many versions.
     pub fn predecessors(&self, at: Option<Timestamp>) -> Vec<&OtherRelease<F>> {
         let mut walk: Vec<_> = self.others.iter().rev().filter(|other| other.precedes(at, SETTLED)).collect();
         // The sort is stable, so the lower versions keep their order, with the nearest version first.
@@ -125,7 +126,7 @@ impl<F> ReleaseList<F> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum NameAge {
-    /// The package has existed since this time, which is that of its oldest upload that is still listed.
+    /// The time of the package's oldest upload that the registry still lists.
     Since(Timestamp),
     /// The registry does not report upload times.
     Undated,
@@ -148,8 +149,7 @@ mod tests {
         Timestamp::from_unix_seconds(number * 86_400)
     }
 
-    /// Returns the founders and the candidate previous releases for version 50, uploaded on day 1000. `releases` holds `(version, day)`
-    /// pairs.
+    /// Returns the results of `founders` and `predecessors` for version 50, uploaded on day 1000. `releases` holds `(version, day)` pairs.
     fn chosen(releases: &[(u32, i64)]) -> [String; 2] {
         let other = |(version, at): &(u32, i64)| OtherRelease {
             version: version.to_string(),

@@ -26,7 +26,8 @@ pub const NAME_BYTES_MAX: usize = 300;
 ///
 /// Each diff is against the file in the rebuild, or else in the commit, or else in the previous release.
 pub fn report(origins: &FileOrigins, conclusion: Conclusion, evidence: &Evidence<'_>, predecessor: Option<&Contents>) -> Report {
-    // A file is not excused as generated if there is no commit to generate it from, or if a rebuild produced something else.
+    // `is_judged` says when a file is reported with its real effect although it looks generated: if there is no commit to generate it from,
+    // or if a rebuild produced something else.
     let made: HashSet<_> = evidence.rebuilt.iter().flat_map(|rebuilt| &rebuilt.members).map(|member| &member.packed.name).collect();
     let is_judged = |change: &Change| match conclusion {
         Conclusion::NoCommit | Conclusion::OtherRepository => true,

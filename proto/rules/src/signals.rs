@@ -2,9 +2,10 @@
 //!
 //! A risk signal does not claim that a release is malicious. It holds the release, and its [`Weight`] decides for how long:
 //!
-//! - A *notable* signal starts a cooldown. Examples are a first-time committer, or a new install script that is also in the commit.
-//! - A *trust downgrade* stays blocked until a reviewer approves it. It is a change that a stolen registry token is enough to make, such as
-//!   a new install script that the commit lacks.
+//! - A *notable* signal holds the release until a cooldown ends. Examples are a first-time committer, or a new install script that is also
+//!   in the commit.
+//! - A *trust downgrade* holds the release at any age, until a reviewer approves it or a commit that explains it is pushed. It is a change
+//!   that a stolen registry token is enough to make, such as a new install script that the commit lacks.
 //!
 //! [`detect`] is the only source of risk signals, for every ecosystem. The judge asks for the signals only if it has no finding against the
 //! release. Signed results call a signal a "departure". The rules are specified in `docs/spec/track-record.md`.

@@ -1,8 +1,8 @@
-//! Concludes about a file from a scan on the user's own machine, without keys, feeds or votes.
+//! Turns the result of a scan on the user's own machine into a file's state. It needs no keys, and no results from a network's operators.
 //!
-//! The answer is that of a tally in which the user is the only operator, with two differences. An accusation gets no grace time, because
-//! a local answer raises no alert for anybody else. And no file is called reproduced or equivalent, because nothing was built. Implements
-//! `docs/spec/decision.md`, section "A local scan".
+//! The rules are those that count the votes of a network, with the user as the only operator. There are two differences. A flagged file is
+//! suspect at once, with no grace time for its commit to be pushed, because a local answer raises no alert for anybody else. And no file is
+//! called reproduced or equivalent, because nothing was built. Implements `docs/spec/decision.md`, section "A local scan".
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ use crate::policy::{Disposition, Policy};
 use crate::severity::Severity;
 use crate::state::State;
 
-/// How many differing files a reason names.
+/// The maximum number of differing files that the explanation of a state lists by name.
 const FILES_NAMED_MAX: usize = 3;
 
 /// What a scan without a build has found about one published file.
@@ -47,10 +47,10 @@ pub struct LocalFinding<'a> {
     pub first_seen: Timestamp,
 }
 
-/// Concludes about a file at the time `now`.
+/// Returns a file's state at the time `now`, whether it meets the policy, and the reason.
 ///
-/// `policy` is the user's, or [`Policy::without_operators`]. Only its vouches and its people who may vouch have an effect. `vouches` are
-/// signed vouches and their retractions; those of other signers are ignored.
+/// `policy` is the user's, or [`Policy::without_operators`]. Only its approvals (vouches) and its trusted signers have an effect. `vouches`
+/// are signed approvals and their retractions; those that no trusted signer has signed are ignored.
 pub fn conclude(finding: LocalFinding<'_>, policy: &Policy, vouches: &[Arc<VerifiedDeclaration>], now: Timestamp) -> Conclusion {
     // The other rules of the user's policy are about the operators of a network, so the default rules apply here.
     let policy = Policy::without_operators().with_vouches_of(policy);
@@ -59,6 +59,8 @@ pub fn conclude(finding: LocalFinding<'_>, policy: &Policy, vouches: &[Arc<Verif
     let result = finding.as_result(now);
 
     let approvals = approvals(assessor, result);
+    // The ballot is the vote that this result would cast in a network. A conclusion that flags the release, such as `unexplained-code`,
+    // gives `Ballot::Different` even though nothing was built. Risk signals only hold the file, which `decide_passage` does later.
     let (state, disposition) = match assessor.ballot(result) {
         Ballot::Different { .. } | Ballot::Unverified { .. } if !approvals.is_empty() => (State::Explained, Disposition::Met),
         Ballot::Different { .. } => (State::Suspect, Disposition::Violated),
@@ -97,7 +99,10 @@ impl<'a> LocalFinding<'a> {
     }
 }
 
-/// The ids of the vouches that approve a result: the package vouches that clear it, or else the vouches for what it has against the file.
+/// Returns the IDs of the signed approvals that cover a result.
+///
+/// These are the approvals for the package, if together they cover all of the result's findings. Otherwise they are the approvals for this
+/// one file that name its finding.
 fn approvals(assessor: Assessor<'_>, result: ResultView<'_>) -> Vec<String> {
     let ids: BTreeSet<String> = match assessor.clear(result) {
         Some(package_vouches) => package_vouches.iter().map(|terms| terms.id.to_owned()).collect(),
@@ -106,7 +111,7 @@ fn approvals(assessor: Assessor<'_>, result: ResultView<'_>) -> Vec<String> {
     ids.into_iter().collect()
 }
 
-/// Says why the file has its state. Publishers wrote parts of the text.
+/// Explains why the file has its state. The text includes names that the publisher chose, so the caller must make it safe to print.
 fn reason(assessor: Assessor<'_>, result: ResultView<'_>, state: State, approvals: &[String]) -> String {
     let headline = assessor.headline(result).unwrap_or_default();
     let grace_end = grace_from_upload(result.published_at, result.finished_at, assessor.rules.grace);
@@ -117,7 +122,7 @@ fn reason(assessor: Assessor<'_>, result: ResultView<'_>, state: State, approval
         (State::Suspect, _) if is_in_grace => format!("{headline}. It is only minutes old, so its commit may still be pushed"),
         (State::Suspect, Outcome::Different { differences, .. }) if !accuses => {
             let difference = format!("its rebuild differs in {}", differing_files(differences));
-            // Unless the release has departures, the headline has nothing to add to the difference.
+            // The headline is included only if the release has risk signals, because otherwise it adds nothing to the list of files.
             let departs = result.account.and_then(Account::departure).is_some();
             if departs { format!("{headline}; {difference}") } else { difference }
         }

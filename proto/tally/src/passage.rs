@@ -1,8 +1,14 @@
-//! Decides whether a file passes, waits or is blocked. The library, `quorate verify`, both audits, the gate and admission all call
-//! [`decide_passage`], and only render its answer.
+//! Decides whether a file passes, waits or is blocked. The library, `quorate verify`, `quorate scan`, both audits, the gate and admission
+//! all call [`decide_passage`], and only render its answer.
 //!
 //! [`decide`](crate::decision::decide) says what the verdicts and the policy mean for a file. This module adds the file's age and the
-//! caller's settings. It reads no clock. Implements `docs/spec/decision.md`.
+//! caller's settings, a [`Tolerance`]. It reads no clock. Implements `docs/spec/decision.md`.
+//!
+//! A risk signal (a *departure*) never blocks a file, but makes it [wait](Permission::Wait). A notable signal does so until the file has
+//! been public for the policy's `gate.wait_days`, 14 by default. A trust downgrade does so at any age.
+//!
+//! A scan uses [`Tolerance::of_check`] with [`Tolerance::allowing_unverified`], so a file without findings passes although nothing was
+//! rebuilt. With `--min-age`, the age of such a file decides instead.
 
 use std::time::Duration;
 

@@ -30,7 +30,7 @@ pub struct Case {
     pub unexplained: Unexplained,
     /// The result of the rebuild, or `None` if the node has not tried to rebuild the package yet.
     pub rebuild: Option<RebuildFacts>,
-    /// The weighed differences, or `None` if they have not been weighed yet.
+    /// How severely the package differs from its rebuild, or `None` if the severity has not been determined yet.
     ///
     /// For a `FileForm::Copy`, this is also `None` if the artifact's files are identical to the commit's.
     pub weighing: Option<Weighing>,
@@ -81,7 +81,10 @@ pub enum Code {
     None,
     /// The code is of a kind that the package's build usually generates.
     Generated,
-    /// The code is not of a kind that the package's build generates.
+    /// No source explains the code, and the package's build is unlikely to have generated it.
+    ///
+    /// The module [`origins`](crate::origins) decides this for each file and manifest field, from the commit, the rebuild and what earlier
+    /// releases generated.
     New,
     /// The code is new and runs automatically, at installation or at interpreter start-up.
     Hook,
@@ -98,7 +101,7 @@ pub struct RebuildFacts {
     pub has_anomalies: bool,
     /// What the build lacked in order to produce some of the published files, if anything.
     pub lacked: Option<Lacked>,
-    /// The most severe difference if a different version of the build tools explains all differences, and `None` otherwise.
+    /// If another version of the build tools explains all differences from the rebuild, the most severe of them. `None` otherwise.
     pub of_other_tools: Option<Heaviest>,
 }
 
@@ -121,18 +124,18 @@ pub enum End {
     ProgramDifference,
 }
 
-/// How much a published package differs from its rebuild. Each variant also allows the differences of the variants before it.
+/// How much a published package differs from its rebuild, from least to most. Each variant may include the differences of earlier ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Extent {
     /// Only inert data, such as documentation, differs.
     Data,
     /// The published package has files that the rebuild did not produce.
     Unmade,
-    /// Files differ that release tools rewrite, stamp with the version or leave out.
+    /// Some differences are typical of release tools, which rewrite manifests, write the version into files and leave files out.
     ReleaseTools,
-    /// Other files differ too.
+    /// Some differences fit none of the milder variants above.
     Wider,
-    /// A file that was copied from elsewhere in the commit replaces code of the rebuild, or shadows a module.
+    /// The package has a file from another path of the commit, which replaces code of the rebuild or is imported in place of a module.
     Swapped,
 }
 
@@ -145,12 +148,12 @@ pub enum Lacked {
     Compiler,
 }
 
-/// The result of weighing the differences between a package and its rebuild by the rules of its ecosystem.
+/// How severely a package differs from its rebuild, by the rules of its ecosystem, and whether further builds could change that.
 #[derive(Clone, Copy, Debug)]
 pub struct Weighing {
     /// The most severe difference.
     pub heaviest: Heaviest,
-    /// Whether a control build of the previous release could change the result and has not been tried yet.
+    /// Whether the previous release has yet to be rebuilt (a control build), and doing so could change the result.
     pub lacks_control: bool,
     /// Whether only generated code counts against the release, and the release has been built only once.
     pub lacks_second_build: bool,
@@ -163,15 +166,15 @@ pub enum Heaviest {
     Packing,
     /// Inert data, such as documentation, differs.
     Data,
-    /// The previous release has the same difference.
+    /// The previous release differs from its own source in the same way.
     Known,
     /// The package has code that the node had no means to generate.
     Unmade,
-    /// The package has files that this commit lacks, but that are not known to be new.
+    /// The package has files that the release's commit lacks, but there is no evidence that they are new code.
     Elsewhere,
     /// A program differs, and the node cannot reproduce that program for the previous release either.
     Irreproducible,
-    /// Code differs, and it is unclear whether the node's build recipe is the cause.
+    /// Code differs, and it is unclear whether the node's own way of building is the cause.
     Unclear,
     /// The published archive has a new structural anomaly.
     Structure,
@@ -180,7 +183,7 @@ pub enum Heaviest {
 }
 
 impl Case {
-    /// Creates a case from the source status alone: no unexplained code, no rebuild and no trust downgrade.
+    /// Creates the initial case for a release: it has no unexplained code, no rebuild and no trust downgrade.
     pub fn of(form: FileForm, source_status: SourceStatus) -> Self {
         Self {
             form,
@@ -262,8 +265,8 @@ impl End {
         if evidence.has_swapped_member() {
             return Self::Difference(Extent::Swapped);
         }
-        // Version stamps and packaging metadata are excused here only if there is no previous release. Otherwise they are weighed like any
-        // other difference.
+        // If there is no previous release, files that differ only in the version number or in packaging metadata count as harmless. With a
+        // previous release, a later step rates them like any other difference.
         let unweighed = evidence.published.members.iter().filter(|_| evidence.baselines.is_empty());
         let stamped = unweighed.filter(|member| evidence.tree.stamp(member, &evidence.published.version) == Some(Stamp::Certain));
         let stamped = stamped.map(|member| member.packed.name.as_str()).collect();
@@ -292,10 +295,10 @@ impl End {
     }
 }
 
-/// The names of the files whose differences are known to be harmless.
+/// The names of the files in which a package may harmlessly differ from its rebuild.
 #[derive(Default)]
 struct Harmless<'a> {
-    /// Files that differ only by a version stamp.
+    /// Files that differ only because the release's version was written into them.
     stamped: Vec<&'a str>,
     stray: Vec<&'a str>,
     /// Files that differ only in packaging metadata that has no effect.
@@ -327,7 +330,7 @@ fn is_wheel_record(difference: &Difference) -> bool {
 }
 
 impl Weighing {
-    /// Creates a final result, which neither a control build nor a second build can change.
+    /// Creates a final result, which no further build of this release or the previous release can change.
     pub fn settled(heaviest: Heaviest) -> Self {
         Self { heaviest, lacks_control: false, lacks_second_build: false }
     }

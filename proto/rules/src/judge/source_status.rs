@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 pub enum CommitMatch {
     /// The repository assigns the release's version to the commit, by a tag or in a manifest.
     Versioned,
-    /// The commit is only the closest match by content. It counts as the release's commit only as far as it explains the release's files.
+    /// No commit has the release's version, and this one has the most similar contents. It counts as the release's commit only as far as it
+    /// explains the release's files.
     Nearest,
 }
 
@@ -25,15 +26,15 @@ pub enum CommitPresence {
     NoRepository,
 }
 
-/// How the repository URL of a release relates to the repository that earlier releases have established.
+/// How a release's repository compares with the *established* repository: the one that the package's older releases name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RepositoryStatus {
-    /// The release names the established repository, or names no repository.
+    /// The release names the repository that the package's older releases name, or names no repository.
     Established,
     /// The release names a different repository than its previous release.
     Other,
-    /// No earlier release establishes the repository. Either it has the same owner as the established repository, or no previous release
-    /// contradicts it.
+    /// The release's commit is in a repository that the package's older releases do not name. Either it has the same owner as the one that
+    /// they name, or no previous release contradicts it.
     New,
 }
 
@@ -42,18 +43,18 @@ pub enum RepositoryStatus {
 pub struct SourceStatus {
     /// Whether the repository has a commit for the release.
     pub presence: CommitPresence,
-    /// Whether the release names the established repository.
+    /// Whether the release names the same repository as the package's older releases.
     pub address: RepositoryStatus,
     /// How the previous release was matched to its commit, or `None` if there is no previous release to compare with.
     pub predecessor: Option<CommitMatch>,
     /// Whether the commit has a manifest with this package's name and version.
     pub has_manifest: bool,
-    /// Whether it is normal for this release to come from a new commit that has no version.
+    /// Whether it is normal for this release to come from a new commit to which no tag or manifest assigns the release's version.
     ///
-    /// This holds for a pre-release, and if the previous release came from a commit without a version too.
+    /// That is normal for a pre-release, and for any release whose previous release came from such a commit too.
     pub may_be_unversioned: bool,
-    /// Whether a match with the commit verifies the release. A match is not always enough, because an attacker can upload an old commit
-    /// under a new version.
+    /// Whether the release counts as verified if it matches its commit. A match is not always enough, because an attacker can upload an old
+    /// commit under a new version.
     pub is_believable: bool,
 }
 

@@ -20,17 +20,18 @@ impl SourceStatus {
         judge::by_outcome(&self.case(origins), RebuildFacts::of(outcome, source))
     }
 
-    /// Returns whether the differences must be weighed before `conclusion` is final.
+    /// Returns whether the severity of each difference between the package and its rebuild is needed before `conclusion` is final.
     pub fn must_weigh(self, conclusion: Conclusion) -> bool {
         judge::must_weigh(self, conclusion)
     }
 
-    /// Returns the conclusion that follows from the weighed differences.
+    /// Returns the conclusion that follows from the most severe of the differences between the package and its rebuild.
     pub fn after_weighing(self, weights: &DifferenceWeights) -> Conclusion {
         judge::by_weight(self, Heaviest::of(weights))
     }
 
-    /// Replaces a harmless conclusion with `NotInRepository` if the release may be an old commit that was uploaded under a new version.
+    /// Replaces a conclusion that calls the differences harmless with `NotInRepository`, if the release may be an old commit that was
+    /// uploaded under a new version.
     pub fn as_far_as_believable(self, conclusion: Conclusion) -> Conclusion {
         judge::as_far_as_believable(self, conclusion)
     }
@@ -45,7 +46,7 @@ pub fn is_partial(outcome: &Outcome) -> bool {
     RebuildFacts::of(outcome, None).differs_within(Extent::ReleaseTools)
 }
 
-/// Returns the conclusion for a release that has a versioned commit, and whose most severe difference has this weight.
+/// Returns the conclusion for a release whose commit was identified by its version, given the severity (`weight`) of its worst difference.
 pub fn of_weight(weight: DifferenceWeight) -> Conclusion {
     judge::by_weight(SourceStatus::alone(CommitPresence::Commit(CommitMatch::Versioned)), weight.into())
 }

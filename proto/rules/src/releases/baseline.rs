@@ -1,6 +1,6 @@
 //! Records the files of an earlier release and which of them came from its commit. Does no I/O.
 //!
-//! The remaining files show what the package's build usually generates.
+//! The files that did not come from the commit show what the package's build usually generates.
 
 use std::collections::BTreeMap;
 
@@ -30,7 +30,8 @@ pub struct Baseline {
     surplus: BTreeMap<String, i64>,
     /// Whether the release had compiled code that its commit lacks.
     pub compiles: bool,
-    /// How the release was published. `None` if this baseline was cached by an older version of the node, which did not record that.
+    /// The release's platform, build tools and capabilities. `None` if this summary was cached by an older version of the node, which did
+    /// not record them.
     #[serde(default)]
     habits: Option<Habits>,
 }
@@ -57,12 +58,13 @@ pub(crate) struct Known {
 }
 
 impl Baseline {
-    /// Builds the baseline by comparing a published release with its own commit.
+    /// Summarizes a published release by comparing it with its own commit.
     pub fn of(published: &Contents, tree: &CommitFiles, packaging: &dyn PackagingRules) -> Self {
         let mut baseline =
             Self { has_top_folder: published.has_top_folder, habits: Some(Habits::of(published, packaging)), ..Self::default() };
         for member in &published.members {
-            // The name must match too, because a compiler's output can equal its input: `index.js` may be identical to `index.ts`.
+            // A file comes from the commit only if its name matches as well as its content, because a compiler's output can equal its
+            // input: `index.js` may be identical to `index.ts`.
             let is_generated = !tree.has_by_name(member) && tree.stamp(member, &published.version).is_none();
             let committed = tree.originals.get(&member.path).and_then(Option::as_deref);
             let known = Known {
@@ -90,7 +92,7 @@ impl Baseline {
         baseline
     }
 
-    /// Returns how the release was published, or `None` if the node that cached this baseline did not record that.
+    /// Returns the release's platform, build tools and capabilities, or `None` if the node that cached this summary did not record them.
     pub fn habits(&self) -> Option<&Habits> {
         self.habits.as_ref()
     }
@@ -102,7 +104,7 @@ impl Baseline {
 
     /// Returns the earlier release's file at the same path as `member`.
     ///
-    /// The start-up file of a namespace package also matches if its name has a different Python version.
+    /// For the start-up file (`.pth`) of a namespace package, the Python version in the file name is ignored.
     pub(crate) fn known(&self, member: &PackageFile) -> Option<&Known> {
         let of_other_python = || {
             let own = namespace_of(&member.key)?;
@@ -176,7 +178,8 @@ impl Baseline {
 
     /// Returns whether the earlier release's tools generated manifest fields like `field`.
     ///
-    /// That is the case if they generated this entry point, or every field with this effect. An install script never counts as generated.
+    /// An entry point qualifies if they generated the one with this name, or all entry points. A dependency qualifies if they generated all
+    /// dependencies. Other fields, such as install scripts, never do.
     pub fn generates_field(&self, field: &Field) -> bool {
         let alike = || self.fields.iter().filter(|(known, _)| known.effect == field.effect);
         let writes_all = alike().next().is_some() && alike().all(|(_, declared)| *declared == Declared::No);

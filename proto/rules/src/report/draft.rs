@@ -16,17 +16,17 @@ use crate::judge::Ruling;
 /// The evidence for an [`Account`], without a conclusion. The code that collects evidence fills this in, and only the judge concludes.
 #[derive(Debug, Default)]
 pub struct AccountDraft {
-    /// The URL of the package's established repository.
+    /// The URL of the repository that the package's older releases name.
     pub repository: Option<String>,
-    /// The URL of the repository that the release names, if that is not the established repository.
+    /// The URL of the repository that this release names, if it differs from `repository`.
     pub named_repository: Option<String>,
     /// The ID of the release's commit.
     pub commit: Option<String>,
-    /// Whether the commit is on no default or release branch, although the previous release's commit is.
+    /// Whether the commit is outside the default branch and all release branches, although the previous release's commit is on one.
     pub off_branch: bool,
     /// The previous release that the package was compared with.
     pub predecessor: Option<Predecessor>,
-    /// The number of files with each origin.
+    /// How many of the package's files come from each origin, such as the commit or a rebuild.
     pub members: Origins,
     /// The number of compiled files that neither the repository nor a rebuild contains.
     pub compiled: u32,
@@ -45,9 +45,10 @@ pub struct AccountDraft {
 }
 
 impl AccountDraft {
-    /// Makes the recorded risk signals consistent with `ruling`.
+    /// Makes the recorded risk signals consistent with the judge's final decision (`ruling`).
     ///
-    /// If the ruling is not a trust downgrade, for example because it flags the release, the trust downgrade signals are dropped.
+    /// Signals that are trust downgrades are kept only if the judge decided on a trust downgrade. They are dropped if, for example, it
+    /// flagged the release instead.
     #[must_use]
     pub fn ruled(mut self, ruling: Ruling) -> Self {
         if let Some(record) = &mut self.track_record {

@@ -13,15 +13,15 @@ use crate::origins::{Evidence, FileOrigins};
 
 /// Returns the [version-independent digests](quorate_proto::account::Account::unstamped) of the reported files.
 ///
-/// The reported files are the published files in `changes` and in the differences of `outcome`.
+/// The reported files are the published files that `changes` lists, and those that differ from the rebuild according to `outcome`.
 pub fn unstamped(evidence: &Evidence<'_>, origins: &FileOrigins, changes: &[Change], outcome: &Outcome) -> BTreeMap<Digest, Digest> {
     let differences = if let Outcome::Different { differences, .. } = outcome { &differences.members[..] } else { &[] };
     let listed: BTreeSet<_> = changes.iter().map(|one| one.published).chain(differences.iter().filter_map(|one| one.published)).collect();
     let mut found: BTreeMap<Digest, Option<Digest>> = BTreeMap::new();
     for member in evidence.published.members.iter().filter(|member| listed.contains(&member.packed.digest)) {
         let own = Some(of_manifest(evidence, origins, member).unwrap_or(member.unstamped));
-        // Two files with the same content can get different digests because their roles differ. Neither digest is kept then, so that
-        // approving one file does not approve the other.
+        // Two files with the same content can get different version-independent digests, for example if only one is a manifest. Neither
+        // digest is kept then, so that approving one file does not approve the other.
         found.entry(member.packed.digest).and_modify(|known| *known = known.filter(|_| *known == own)).or_insert(own);
     }
     found.into_iter().filter_map(|(content, own)| Some((content, own.filter(|own| *own != content)?))).collect()

@@ -74,7 +74,7 @@ const CLASS: Patterns = [
     (Evaluation, &["javax/script/ScriptEngine", "defineClass", "java/net/URLClassLoader"]),
 ];
 
-/// Directories whose code the users of a package do not run.
+/// The names of directories, such as `tests`, whose code is not run by the users of a package.
 const ASIDE: [&str; 11] =
     ["test", "tests", "__tests__", "testdata", "example", "examples", "_examples", "doc", "docs", "benches", "benchmarks"];
 /// Substrings that mark a file name as that of a test or a type declaration.

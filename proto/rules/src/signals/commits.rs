@@ -25,7 +25,7 @@ pub struct CommitFacts {
     pub tagger: Option<Identity>,
     /// The merge commit that brought the release commit into the default branch, if there is one.
     pub merge: Option<Authored>,
-    /// Whether the release has lost the signature that the previous releases had.
+    /// Whether the release is unsigned in git, although the previous releases were signed.
     pub signing: Signing,
     /// The version of an earlier release whose git history has been rewritten, if there is one.
     pub rewritten: Option<String>,
@@ -82,7 +82,7 @@ impl CommitFacts {
         self.newcomer_of(own).filter(|_| !is_tagged && !is_merged)
     }
 
-    /// Returns whether the tagger, or an author or committer of a relevant commit, is a first-time contributor.
+    /// Returns whether a first-time contributor tagged the release, or wrote or committed one of its [relevant](Self::relevant) commits.
     pub fn has_stranger(&self) -> bool {
         self.relevant().flat_map(people_of).chain(&self.tagger).any(|who| self.is_new(who))
     }
@@ -108,7 +108,7 @@ impl CommitFacts {
         people.into_iter().map(|(_, person)| person).take(PEOPLE_LISTED_MAX).collect()
     }
 
-    /// Returns the IDs of the relevant commits whose author or committer is a first-time contributor.
+    /// Returns the IDs of the [relevant](Self::relevant) commits whose author or committer is a first-time contributor.
     pub fn by_newcomers(&self) -> BTreeSet<String> {
         self.relevant().filter(|commit| people_of(commit).any(|who| self.is_new(who))).map(|commit| commit.id.clone()).collect()
     }

@@ -83,7 +83,7 @@ pub(super) fn detect(module: &GoModule) -> TrackRecord {
 }
 
 fn without_commit(module: &GoModule, uncommitted_code: &[String]) -> Vec<Departure> {
-    // If the version is a tag, the judge already flags the module for uncommitted code, so no signal is needed for that code.
+    // Only a pseudo-version needs signals for uncommitted code. For a tagged version, the judge already flags the module for that code.
     if !module.is_pseudo_version {
         return module.previous_version.is_none().then(|| notable(DepartureKind::FirstRelease)).into_iter().collect();
     }
@@ -117,7 +117,7 @@ fn of_history(module: &GoModule, history: &ModuleHistory) -> Vec<Departure> {
     }
 }
 
-/// Returns one copy of `signal` for each subject, up to the number of signals that a `TrackRecord` can list.
+/// Returns one copy of `signal` for each subject (such as a file path), up to the number of signals that a `TrackRecord` can list.
 fn about_each(signal: &Departure, subjects: &[String]) -> Vec<Departure> {
     subjects.iter().take(DEPARTURES_LISTED_MAX).map(|subject| signal.clone().about(subject)).collect()
 }

@@ -3,8 +3,11 @@
 //! The rules are in three submodules. `upload` compares the properties that need no commit, such as install scripts. `files` compares the
 //! code that no source explains. `source` compares how the releases are linked to their repository, such as by tags and provenance.
 //!
-//! A signal is a trust downgrade if a stolen registry token is enough to cause it. If the repository shows the same change, the release is
-//! only held for review.
+//! A signal is a trust downgrade if a stolen registry token is enough to cause it, and then holds the release at any age. If the repository
+//! shows the same change, the signal is only *notable*: the release is held for review, and the hold ends by itself after the cooldown.
+//!
+//! A package's very first release does not reach this module: [`signals::detect`](super::detect) gives it the notable signal
+//! `FirstRelease`. This module raises that signal only if the registry no longer serves any of the earlier releases.
 
 mod comparison;
 pub(crate) mod counterparts;
@@ -28,7 +31,7 @@ use crate::releases::{NameAge, YOUNG};
 use comparison::ReleaseComparison;
 use source::SourceFacts;
 
-/// The number of releases in which a file must be identical to count as constant.
+/// The number of releases in which a file must have been identical before a change to it can raise a signal (`ConstantMember`).
 pub const CONSTANT_MIN: usize = 3;
 
 /// The published package that is checked for risk signals.
@@ -38,9 +41,9 @@ pub struct Upload<'a> {
     pub evidence: &'a Evidence<'a>,
     /// The origin of each file.
     pub origins: &'a FileOrigins,
-    /// How the package was published.
+    /// The package's platform, build tools and capabilities, and whether it has machine code.
     pub habits: &'a Habits,
-    /// The independent evidence for the package's contents.
+    /// The evidence for the package's contents that does not come from the uploader.
     pub backing: Backing,
     /// What the repository's history says about the release commit.
     pub commits: &'a CommitHistory,
@@ -51,9 +54,9 @@ pub struct Upload<'a> {
 pub enum Backing {
     /// A rebuild produced the package from a source that the uploader cannot write to.
     Rebuild,
-    /// The established repository has a commit for the release.
+    /// The release has a commit in the repository that the package's older releases name.
     Commit,
-    /// There is no independent evidence.
+    /// There is only the uploader's word for the package's contents.
     None,
 }
 
@@ -64,9 +67,10 @@ pub enum CommitHistory {
     NotCompared,
     /// The history is too large, or the git host refused to serve it.
     NotRead,
-    /// The history was read, and the repository names the commits of both releases.
+    /// The history was read, and the commits of this release and the previous one are certain: each was identified by its version, such as
+    /// by a tag. For this release, a matching rebuild is also enough.
     Read(Arc<CommitFacts>),
-    /// The history was read, but the commit of one of the two releases is only the closest match by content. The committer and the
+    /// The history was read, but the commit of this release or the previous one was only guessed from its contents. The committer and the
     /// signature therefore say nothing about the release.
     OfClosestCommit(Arc<CommitFacts>),
 }
@@ -78,7 +82,7 @@ pub struct PackageHistory {
     pub earlier: EarlierReleases,
     /// When the package was uploaded, or else when it was first seen.
     pub uploaded_at: Timestamp,
-    /// The age of each [new dependency](Upload::new_dependencies), by name. A dependency that is missing here counts as young.
+    /// The age of each [new dependency](Upload::new_dependencies), by name. One that is missing here counts as recently registered.
     pub dependency_ages: BTreeMap<String, NameAge>,
     /// The release's repository, if earlier releases came from another one.
     pub new_repository: Option<NewRepository>,
@@ -117,11 +121,12 @@ pub enum EarlierReleases {
 /// One or more earlier releases, as the reference for a comparison.
 #[derive(Debug)]
 pub struct Reference {
-    /// The files and manifest fields of each release, starting with the nearest release. Never empty.
+    /// The files and manifest fields of each release. The first element, the *nearest* release, is the main one to compare with. Never
+    /// empty.
     pub baselines: Vec<Baseline>,
-    /// What the repository has changed since the nearest release. `None` if that release has no commit.
+    /// What has changed in the repository since the first release in `baselines`. `None` if that release has no commit.
     pub changes: Option<SourceChanges>,
-    /// The contents of the nearest release's package. `None` if its text is not needed to decide any signal.
+    /// The contents of the first release in `baselines`. `None` if no signal depends on the text of its files.
     pub contents: Option<Arc<Contents>>,
 }
 
@@ -130,7 +135,7 @@ pub struct Reference {
 pub struct NewRepository {
     /// The repository's URL.
     pub url: String,
-    /// Whether only a link connects the earlier repository to this one, with no announcement or new major version to confirm a move.
+    /// Whether the only sign of a move is that the earlier repository links to this one, with no announcement or new major version.
     pub is_only_linked: bool,
 }
 
@@ -239,7 +244,8 @@ impl Upload<'_> {
         self.origins.has_open_code() || self.origins.unproven.iter().any(|place| files[*place].is_code())
     }
 
-    /// Returns whether the package has code that is not in its commit, not in a rebuild and not in the nearest release of `reference`.
+    /// Returns whether the package has code that is not in its commit, not in a rebuild and not in the first release that `reference`
+    /// lists.
     pub fn has_changed_code(self, reference: &Reference) -> bool {
         self.against(reference).has_changed_code()
     }
@@ -256,12 +262,12 @@ impl Upload<'_> {
         self.against(reference).lasting_departures().iter().any(is_swap)
     }
 
-    /// Returns the dependencies that the nearest release of `reference` does not have.
+    /// Returns the package's dependencies that the first release listed in `reference` does not have.
     pub fn new_dependencies(self, reference: &Reference) -> Vec<Field> {
         self.against(reference).new_dependencies().into_iter().map(|(dependency, _)| dependency.clone()).collect()
     }
 
-    /// Returns whether a control build of the previous release could add a signal.
+    /// Returns whether rebuilding the previous release (a control build) could add a signal.
     pub fn depends_on_control_build(self, history: &PackageHistory) -> bool {
         let EarlierReleases::WithCommits { previous, .. } = &history.earlier else { return false };
         self.habits.platform.is_none()
@@ -298,7 +304,7 @@ impl CommitHistory {
 impl EarlierReleases {
     /// Returns whether the source changes since the previous release could not be read.
     ///
-    /// This must be reported, because unknown source changes would excuse a change to any generated file.
+    /// The caller must raise a signal then, because any change to a generated file is accepted if the source changes are unknown.
     fn has_unknown_changes(&self) -> bool {
         let Self::WithCommits { previous, .. } = self else { return false };
         previous.changes.as_ref().is_some_and(SourceChanges::is_unknown)
@@ -311,7 +317,7 @@ impl Reference {
         Self { baselines: vec![baseline], changes: None, contents: None }
     }
 
-    /// Drops the signals about constant files if there are too few releases to call a file constant.
+    /// Drops the signals that a previously unchanging file has changed, unless at least [`CONSTANT_MIN`] releases were compared.
     fn without_unproven_swaps(&self, mut signals: Vec<Departure>) -> Vec<Departure> {
         signals.retain(|signal| !is_swap(signal) || self.baselines.len() >= CONSTANT_MIN);
         signals
@@ -322,7 +328,8 @@ fn is_swap(signal: &Departure) -> bool {
     signal.kind == DepartureKind::ConstantMember
 }
 
-/// Returns the weight of a signal: a change that the repository also has is held for review, and any other change is a trust downgrade.
+/// Returns the severity of a signal. A change that the repository also has is notable, so it holds the release only during the cooldown.
+/// Any other change is a trust downgrade.
 const fn weight(is_committed: bool) -> Weight {
     if is_committed { Weight::Notable } else { Weight::Downgraded }
 }

@@ -46,7 +46,7 @@ pub struct SourceChanges {
     has_changed_build: bool,
     /// The paths of the changed files that do not control the build.
     sources: Vec<String>,
-    /// The names that were added to build files, in lower case. A name such as `a-b.c` is stored both whole and in parts.
+    /// The words that were added to the text of build files, in lower case. A word such as `a-b.c` is stored both whole and in parts.
     new_in_build: HashSet<String>,
     /// The paths and the new texts of all changed files.
     texts: Vec<String>,
@@ -83,7 +83,7 @@ impl SourceChanges {
 
     /// Returns the value to use if the repository's history cannot be read.
     ///
-    /// Any existing file may then have changed, but there is no evidence that the build generates a new file.
+    /// The value assumes that any existing file may have changed. It gives no evidence that the build has begun to generate a new file.
     pub fn unknown() -> Self {
         Self { has_changed_build: true, has_unread: true, is_unknown: true, ..Self::default() }
     }
@@ -114,7 +114,7 @@ impl SourceChanges {
         self.has_word(word) || self.texts.iter().flat_map(|text| words(text)).any(|own| own.eq_ignore_ascii_case(word))
     }
 
-    /// Returns whether `name` was added to a build file.
+    /// Returns whether the word `name` was added to the text of a build file.
     pub(crate) fn newly_names(&self, name: &str) -> bool {
         self.new_in_build.contains(&name.to_ascii_lowercase())
     }

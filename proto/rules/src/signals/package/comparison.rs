@@ -18,20 +18,21 @@ pub(super) struct ReleaseComparison<'a> {
     pub(super) backing: Backing,
     /// Whether the release commit is outside the branch of the previous releases.
     pub(super) is_off_branch: bool,
-    /// The nearest earlier release, which is the main reference for the comparison.
+    /// The main earlier release to compare with, called the *nearest* release.
     pub(super) nearest: &'a Baseline,
     /// Further earlier releases. They are used only to tell which files stay the same from release to release.
     pub(super) others: &'a [Baseline],
-    /// The contents of the nearest release's package. `None` if its text is not needed to decide any signal.
+    /// The contents of the release `nearest`. `None` if no signal depends on the text of its files.
     pub(super) nearest_file: Option<&'a Contents>,
-    /// What has changed in the repository since the nearest release. `None` if that release has no commit.
+    /// What has changed in the repository since the release `nearest`. `None` if that release has no commit.
     pub(super) changes: Option<&'a SourceChanges>,
 }
 
 impl<'a> ReleaseComparison<'a> {
     /// Returns the risk signals that come from the package's files.
     ///
-    /// A file counts as constant here if it is identical in all given releases. The caller must check that there are enough releases.
+    /// The signal that a previously unchanging file has changed (`ConstantMember`) is raised however few releases are compared. The caller
+    /// must drop it if they are too few.
     pub(super) fn departures(&self) -> Vec<Departure> {
         let mut found = self.of_upload();
         if let Some(changes) = self.changes.filter(|_| self.backing != Backing::Rebuild) {
@@ -46,7 +47,7 @@ impl<'a> ReleaseComparison<'a> {
 
     /// Returns the trust downgrades that are still meaningful in a comparison with a much older release.
     ///
-    /// Neither the passing of time nor a repeated upload excuses these signals.
+    /// An attacker cannot get rid of these signals by waiting, or by uploading the same change again.
     pub(super) fn lasting_departures(&self) -> Vec<Departure> {
         // Removed files are ignored, because files come and go over a year. The comparison with the previous release reports them.
         let is_lasting = |one: &Departure| one.weight == Weight::Downgraded && one.kind != DepartureKind::RemovedMember;
@@ -55,19 +56,19 @@ impl<'a> ReleaseComparison<'a> {
 
     /// Returns the code files that neither the commit nor a rebuild contains, each with its index in the package.
     ///
-    /// Stray files, which nothing in the package refers to, are left out.
+    /// Files that nothing in the package refers to are left out.
     pub(super) fn unproven(&self) -> impl Iterator<Item = (usize, &'a PackageFile)> {
         let members = &self.evidence.published.members;
         let places = self.origins.unproven.iter().filter(|place| self.backing != Backing::Rebuild && !self.origins.stray.contains(place));
         places.map(move |place| (*place, &members[*place])).filter(|(_, member)| member.is_code())
     }
 
-    /// Returns the code files that are not in the commit, not in a rebuild and not in the nearest release, each with its index.
+    /// Returns the code files that are not in the commit, not in a rebuild and not in the earlier release, each with its index.
     pub(super) fn changed(&self) -> impl Iterator<Item = (usize, &'a PackageFile)> {
         self.unproven().filter(|(_, member)| !self.nearest.has(member))
     }
 
-    /// Returns whether the release has code that is not in the commit, not in a rebuild and not in the nearest release.
+    /// Returns whether the release has code that is not in the commit, not in a rebuild and not in the earlier release.
     pub(super) fn has_changed_code(&self) -> bool {
         self.changed().next().is_some()
     }

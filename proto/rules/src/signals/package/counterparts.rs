@@ -25,7 +25,7 @@ pub(crate) enum Counterpart {
     None,
 }
 
-/// The files of an earlier release, indexed for finding counterparts.
+/// The files of an earlier release, indexed to find the one that corresponds to a file of the current release.
 pub(crate) struct Counterparts<'a> {
     baseline: &'a Baseline,
     by_name: HashMap<String, &'a Known>,

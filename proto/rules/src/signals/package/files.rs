@@ -76,7 +76,7 @@ impl<'a> ReleaseComparison<'a> {
 
     /// Returns whether all earlier releases had the same content at this file's path.
     ///
-    /// Machine code counts as constant only if all releases were compiled for the same platform.
+    /// For machine code, all of those releases must also have been compiled for the same platform as this one.
     fn was_constant(&self, member: &PackageFile) -> bool {
         let earlier = || self.others.iter().chain([self.nearest]);
         let is_constant =
@@ -89,7 +89,7 @@ impl<'a> ReleaseComparison<'a> {
         }
     }
 
-    /// Returns whether changed code contains a foreign word: a word that is not in the nearest release, the source or the rebuild.
+    /// Returns whether the changed code contains a word that occurs nowhere in the earlier release, the source or the rebuild.
     pub(crate) fn has_any_foreign_words(&self) -> bool {
         let known = LazyCell::new(|| self.known_words());
         self.changes.is_some_and(|changes| self.changed().any(|(_, member)| self.has_foreign_words(member, changes, &known)))
@@ -99,8 +99,9 @@ impl<'a> ReleaseComparison<'a> {
         self.nearest_file.is_some() && words_of(member).any(|word| !known.contains(word) && !changes.has_word(word))
     }
 
-    /// Returns the words that are not suspicious: those in the nearest release, the rebuild, the package's explained code and its file
-    /// paths.
+    /// Returns the words that changed code may contain without raising suspicion.
+    ///
+    /// They come from the earlier release, the rebuild, the package's file paths, and those of its code files that a source explains.
     fn known_words(&self) -> HashSet<&'a str> {
         let members = &self.evidence.published.members;
         let proven = members.iter().enumerate().filter(|(place, member)| member.is_code() && !self.origins.unproven.contains(place));
@@ -111,8 +112,8 @@ impl<'a> ReleaseComparison<'a> {
 
     /// Returns the signal for an unexplained manifest field.
     ///
-    /// There is no signal if release tools have added fields of this kind before, and either the name is the same or a source change
-    /// explains the field. Install scripts are reported by `new_hooks` instead.
+    /// There is no signal if the earlier release also had undeclared fields of this kind, and either it had a field with this name or a
+    /// source change explains the field. Install scripts are reported by `new_hooks` instead.
     fn of_field(&self, open: &UnexplainedChange, changes: &SourceChanges) -> Option<Departure> {
         let (effect, name) = (open.change.effect, open.change.field.as_deref()?);
         let is_indexed = open.change.member == REGISTRY_ENTRY;

@@ -10,17 +10,17 @@ use crate::judge::source_status::{CommitMatch, RepositoryStatus, SourceStatus};
 pub struct SourceFacts {
     /// How the release relates to its repository and its previous release.
     pub source_status: SourceStatus,
-    /// Whether the release continues a series of pre-releases that have no versioned commit.
+    /// Whether the release continues a series of pre-releases whose versions no tag or committed manifest names.
     pub prereleases: Prereleases,
     /// Whether the package's contents match a commit that is older than the previous release's commit.
     pub is_rollback: bool,
-    /// The evidence of origin that all previous releases had and this release lacks.
+    /// Whether the release lacks a git tag or a provenance attestation that all previous releases had.
     pub lost: Lost,
-    /// Whether a control build reproduced the previous release exactly.
+    /// Whether a rebuild of the previous release (a control build) reproduced that release exactly.
     pub is_control_exact: bool,
 }
 
-/// The evidence of origin that all previous releases had and this release lacks.
+/// Whether the release lacks a git tag or a provenance attestation that all previous releases had.
 #[derive(Clone, Copy, Debug)]
 pub struct Lost {
     /// Whether the release lacks a git tag, although the previous releases had one.
@@ -29,10 +29,10 @@ pub struct Lost {
     pub provenance: bool,
 }
 
-/// Whether a release continues a series of pre-releases that have no versioned commit, such as nightly builds.
+/// Whether a release continues a series of pre-releases, such as nightly builds, whose versions no tag or committed manifest names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Prereleases {
-    /// The release does not continue such a series.
+    /// The release does not continue a series of pre-releases without tags or committed versions.
     No,
     /// The release continues such a series, but the package has had pre-releases for less than a year.
     Recent,
@@ -41,7 +41,9 @@ pub enum Prereleases {
 }
 
 impl ReleaseComparison<'_> {
-    /// Returns the signals about the source of a release whose previous release has a commit. A release that a rebuild verifies has none.
+    /// Returns the signals about how the release is linked to its repository, such as a missing commit, tag or provenance.
+    ///
+    /// The previous release must have a commit. Returns no signals if a rebuild has verified this release.
     pub(super) fn of_source(&self, facts: SourceFacts) -> Vec<Departure> {
         if self.backing == Backing::Rebuild {
             return Vec::new();
@@ -75,13 +77,14 @@ impl ReleaseComparison<'_> {
     fn is_usual_prerelease(&self, prereleases: Prereleases) -> bool {
         match prereleases {
             Prereleases::No => false,
-            // An attacker could have started the recent series of pre-releases, so the code must be shown to come from the source.
+            // An attacker could have started a recent series, so it counts as usual only if every word in the changed code also occurs in
+            // the earlier release, the source or the rebuild.
             Prereleases::Recent => !self.has_any_foreign_words(),
             Prereleases::Established => true,
         }
     }
 
-    /// Returns whether the release has changed code that comes from other commits than its closest commit.
+    /// Returns whether the release has changed code that is missing from the commit that it resembles most, but is in other commits.
     ///
     /// This is a risk because an old version of a file can revert a security fix.
     fn mixes_commits(&self) -> bool {

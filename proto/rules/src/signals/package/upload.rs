@@ -28,9 +28,9 @@ impl<'a> ReleaseComparison<'a> {
         found
     }
 
-    /// Returns the dependencies that the nearest release lacks.
+    /// Returns the dependencies that were added since the earlier release (`self.nearest`).
     ///
-    /// Each comes with the weight that its signal gets if the dependency turns out to be a recently registered package.
+    /// Each comes with the severity that its signal gets if the dependency turns out to be a recently registered package.
     pub(crate) fn new_dependencies(&self) -> Vec<(&'a Field, Weight)> {
         let is_new = |(_, field): &(_, &Field)| field.effect == Effect::Dependency && !self.nearest.installs(field);
         let mut found: Vec<_> =
@@ -40,7 +40,7 @@ impl<'a> ReleaseComparison<'a> {
         found
     }
 
-    /// Returns a signal for each script or file that runs at installation or start-up, and that the nearest release did not have.
+    /// Returns a signal for each script or file that runs at installation or start-up, and that the earlier release did not have.
     fn new_hooks(&self) -> Vec<Departure> {
         let hook = |effect, subject: &str, is_committed: bool| {
             let kind = if effect == Effect::StartupFile { DepartureKind::StartupFile } else { DepartureKind::InstallScript };
@@ -79,7 +79,8 @@ impl<'a> ReleaseComparison<'a> {
 
     /// Returns signals for changes that keep a node from rebuilding the package.
     ///
-    /// These are a first platform-specific package, first machine code, and a build tool whose version is no longer stated.
+    /// There are three: the package is platform-specific for the first time, it has machine code for the first time, or it no longer states
+    /// the version of a build tool.
     fn of_form(&self, usual: &Habits) -> Vec<Departure> {
         let begins_to_compile = self.backing == Backing::Commit && self.changes.is_some_and(SourceChanges::begins_to_compile);
         let mut found = Vec::new();
@@ -108,8 +109,10 @@ impl<'a> ReleaseComparison<'a> {
         self.evidence.published.members.iter().flat_map(|member| member.fields().iter().map(move |field| (member, field)))
     }
 
-    /// Returns whether the source declares this manifest field, or the field is a dependency that the package's release tools usually
-    /// write.
+    /// Returns whether the release's source explains this manifest field.
+    ///
+    /// It does if a rebuild reproduced the package, if the commit declares the field, or if the release has a commit and the field is a
+    /// dependency that the package's release tools usually write.
     fn is_declared(&self, member: &PackageFile, field: &Field) -> bool {
         let open = self.origins.open.iter().find(|open| open.change.member == member.packed.name && open.is_about(field));
         let is_of_source = self.evidence.packer.declares(&self.evidence.tree.manifests, field) != Declared::No;
