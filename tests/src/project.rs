@@ -15,7 +15,7 @@ use ring::digest::{SHA512, digest};
 use serde_json::{Value, json};
 
 use crate::images::{gzip, tar, zip};
-use crate::releases::{ago, committed, git, wheel_of};
+use crate::releases::{ago, committed, git, packed, wheel_files};
 pub use server::{Reply, Server};
 
 /// The user's settings that would change the result of a scan.
@@ -168,13 +168,19 @@ impl World {
         self.upload_with(name, version, code, &[], days)
     }
 
-    /// Like [`Self::upload`], with further files as paths and texts. A wheel gets none of them.
+    /// Like [`Self::upload`], with further files as paths and texts. In a wheel, a text is appended to the file of that path.
     pub fn upload_with(&mut self, name: &'static str, version: &'static str, code: &str, more: &[(String, String)], days: i64) -> Pin {
         let source = [&self.source(name, version, code)[..], more].concat();
         let time = ago(days);
         let below = |top: &str| source.iter().map(|(path, text)| (format!("{top}/{path}"), text.clone())).collect::<Vec<_>>();
         let checksum = match self.lock {
-            Lock::Uv => self.upload_wheel(name, version, wheel_of(name, version, code), &time),
+            Lock::Uv => {
+                let mut files: BTreeMap<_, _> = wheel_files(name, version, code).into_iter().collect();
+                for (path, text) in more {
+                    files.entry(path.clone()).or_default().push_str(text);
+                }
+                self.upload_wheel(name, version, packed(files.into_iter().collect()), &time)
+            }
             Lock::Npm | Lock::Pnpm => self.upload_tarball(name, version, gzip(&tar(&below("package"))), &time),
             Lock::Cargo => {
                 let top = format!("{name}-{version}");

@@ -49,7 +49,7 @@ pub(crate) struct Args {
     #[arg(long)]
     rebuild: bool,
     /// Report format: human, json, sarif, junit, markdown or csv
-    #[arg(long, value_enum, default_value = "human", hide_possible_values = true, hide_default_value = true)]
+    #[arg(long, value_parser = FormatName::report_parser(), default_value = "human", hide_possible_values = true, hide_default_value = true)]
     format: FormatName,
     /// Policy whose advisories and approvals count, if you have one
     #[arg(long, value_name = "FILE")]

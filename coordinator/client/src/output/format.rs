@@ -1,5 +1,8 @@
 //! The values of `--format`, and the commands that take each of them.
 
+use clap::ValueEnum as _;
+use clap::builder::{PossibleValuesParser, TypedValueParser};
+
 /// The value of `--format`. Its variants have no doc comments: with them clap prints four lines for each option.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum FormatName {
@@ -31,13 +34,13 @@ pub(crate) enum ForeignFormat {
     Html,
     #[error("`--format sigstore` is for `bundle` only: use `human` or `json`")]
     Sigstore,
-    #[error("this format is for `audit` only: use `human` or `json`")]
+    #[error("this format is for `scan` and `audit` only: use `human` or `json`")]
     Report,
     #[error("this format is for `affected` only: use `human` or `json`")]
     List,
-    #[error("this format is for `audit` and `affected` only: use `human` or `json`")]
+    #[error("this format is for `scan`, `audit` and `affected` only: use `human` or `json`")]
     Table,
-    #[error("`audit` does not have this format: use human, json, sarif, junit, markdown or csv")]
+    #[error("this command does not have this format: use human, json, sarif, junit, markdown or csv")]
     NotOfAudit,
 }
 
@@ -75,7 +78,14 @@ impl FormatName {
         }
     }
 
-    /// The format, for `audit`.
+    /// A parser that accepts only the formats of [`Self::of_audit`], and lists them in its errors.
+    pub(crate) fn report_parser() -> impl TypedValueParser<Value = Self> {
+        let formats = Self::value_variants().iter().filter(|format| format.of_audit().is_ok());
+        let names = formats.filter_map(Self::to_possible_value).map(|name| name.hide(false));
+        PossibleValuesParser::new(names).try_map(|name| Self::from_str(&name, false))
+    }
+
+    /// The format, for `scan` and `audit`.
     pub(crate) fn of_audit(self) -> Result<quorate_report::Format, ForeignFormat> {
         use quorate_report::Format;
         Ok(match self {

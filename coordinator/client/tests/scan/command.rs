@@ -65,6 +65,13 @@ fn the_help_leads_to_scan_and_has_its_common_options_on_one_screen() {
 }
 
 #[test]
+fn a_wrong_format_is_answered_with_the_formats_of_a_scan() {
+    let (world, _) = World::upgraded(Lock::Npm);
+    let (code, _, notes) = quorate(&world, &["scan", "--format=xml"]);
+    assert!(code == Some(2) && notes.contains("human, json, sarif, junit, markdown, csv]"), "{notes}");
+}
+
+#[test]
 fn a_rebuild_without_the_node_says_how_to_get_it() {
     let (world, _) = World::upgraded(Lock::Npm);
     // The build directory has `quorate-node` beside `quorate`.

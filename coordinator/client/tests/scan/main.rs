@@ -5,6 +5,7 @@ mod changes;
 mod command;
 mod systems;
 mod unchecked;
+mod wheels;
 
 use quorate_tests::project::{Said, World, run};
 

@@ -34,7 +34,7 @@ pub enum AddressError {
     )]
     BehindGate(&'static str),
     /// No address is configured, and the package client does not know one.
-    #[error("no registry address: set one in the configuration, with `--registry`, or in `{client}`")]
+    #[error("no registry address, because `{client}` gave none: install that client, or pass `--registry TYPE=URL`")]
     Unknown {
         /// The package client that was asked.
         client: String,

@@ -20,8 +20,7 @@ pub trait Findings: Sync {
         Names::default()
     }
 
-    /// Returns how much of a published package's code was found in its commit. Returns `None` unless the package was compared without a
-    /// rebuild.
+    /// Returns how much of a package's code was found in its commit, or `None` if the package was rebuilt or never compared.
     fn look(&self, _package: &Purl, _digest: Digest) -> Option<Look> {
         None
     }

@@ -18,7 +18,7 @@ pub(crate) fn split(arguments: &[PathBuf]) -> anyhow::Result<(Vec<Releases>, Vec
     let mut packages = Vec::new();
     let mut paths = Vec::new();
     for argument in arguments {
-        match argument.to_str().filter(|_| !argument.exists()).map(|text| (text, text.parse::<Releases>())) {
+        match argument.to_str().filter(|_| !argument.exists()).map(|text| (text, without_installer_syntax(text).parse::<Releases>())) {
             Some((_, Ok(package))) => packages.push(package),
             Some((text, Err(error))) if !looks_like_path(text, &error) => {
                 return Err(error).with_context(|| format!("`{text}` is neither a file nor a package"));
@@ -27,6 +27,15 @@ pub(crate) fn split(arguments: &[PathBuf]) -> anyhow::Result<(Vec<Releases>, Vec
         }
     }
     Ok((packages, paths))
+}
+
+/// Removes what people add to a name when they install a package, but what selects no release: `@latest`, and extras such as `[socks]`.
+fn without_installer_syntax(text: &str) -> String {
+    let text = text.strip_suffix("@latest").unwrap_or(text);
+    match text.split_once('[').and_then(|(name, rest)| Some((name, rest.split_once(']')?.1))) {
+        Some((name, version)) if !name.ends_with(['@', ':']) => format!("{name}{version}"),
+        _ => text.to_owned(),
+    }
 }
 
 /// Returns whether an argument that failed to parse as a package is more likely the path of a missing file.
@@ -66,6 +75,14 @@ mod tests {
         let packages: Vec<_> = packages.iter().map(|named| named.package.path()).collect();
         assert_eq!(packages, ["chalk", "@types/node", "click"]);
         assert_eq!(paths, ["Cargo.toml", "web/missing.lock", "missing.txt", "-"].map(PathBuf::from));
+    }
+
+    #[test]
+    fn latest_and_extras_select_no_release() {
+        let parsed = |text: &str| split(&[text.into()]).unwrap().0;
+        assert_eq!(parsed("npm:@types/node@latest"), parsed("npm:@types/node"));
+        assert_eq!(parsed("go:forge.example/team/tool@latest"), parsed("go:forge.example/team/tool"));
+        assert_eq!(parsed("pypi:requests[socks,security]==2.32.3"), parsed("pypi:requests==2.32.3"));
     }
 
     #[test]

@@ -29,7 +29,7 @@ pub struct ScanOptions {
     /// Time limit for each package, in seconds
     #[arg(long, value_name = "S", default_value = "1800")]
     time_limit: u64,
-    /// Offline verdict database from `quorate pack`; its packages are skipped
+    /// Use the verdicts in this file from `quorate pack` where it has one
     #[arg(long, value_name = "FILE")]
     pub(crate) pack: Option<PathBuf>,
 }

@@ -101,7 +101,7 @@ pub struct RebuildFacts {
     pub has_anomalies: bool,
     /// What the build lacked in order to produce some of the published files, if anything.
     pub lacked: Option<Lacked>,
-    /// If another version of the build tools explains all differences from the rebuild, the most severe of them. `None` otherwise.
+    /// The most severe difference from the rebuild. It is set only if another version of the build tools explains every difference.
     pub of_other_tools: Option<Heaviest>,
 }
 

@@ -4,6 +4,9 @@
 
 use std::collections::HashMap;
 
+use quorate_proto::account::Effect;
+use quorate_proto::result::canonical_tool_name;
+
 use super::Evidence;
 use crate::contents::PackageFile;
 use crate::contents::file_kinds::{extension, module_name};
@@ -70,6 +73,22 @@ impl Evidence<'_> {
             let is_there = |other: &&PackageFile| other.path.strip_prefix(folder).is_some_and(|rest| rest.starts_with('/'));
             self.published.members.iter().filter(is_there).any(|other| other.is_code() && self.tree.has_in_place(other))
         };
-        is_new && ((self.tree.has_own_path(&hidden) && was_published()) || path.split_once("/node_modules/").is_some_and(is_beside_source))
+        let hides_a_module = self.tree.has_own_path(&hidden) && was_published();
+        is_new
+            && (hides_a_module || path.split_once("/node_modules/").is_some_and(is_beside_source) || self.overwrites_a_dependency(member))
+    }
+
+    /// Returns whether `member` adds a top-level module to a wheel under the name of one of the wheel's own dependencies.
+    ///
+    /// Installers unpack all wheels into one directory, so such a file replaces the dependency's code. The manifest does mention the name,
+    /// but as a dependency, and not as an output of the build.
+    fn overwrites_a_dependency(&self, member: &PackageFile) -> bool {
+        let top_name = |path: &str| canonical_tool_name(path.split(['/', '.']).next().unwrap_or_default());
+        let name = top_name(&member.path);
+        let mut fields = self.published.members.iter().flat_map(PackageFile::fields);
+        !self.published.has_top_folder
+            && matches!(extension(&member.path), "py" | "pyc" | "pyd" | "so")
+            && fields.any(|field| field.effect == Effect::Dependency && field.name == name)
+            && self.alike().all(|earlier| earlier.paths().all(|path| top_name(path) != name))
     }
 }

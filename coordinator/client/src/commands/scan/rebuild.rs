@@ -26,10 +26,10 @@ pub(super) struct RebuildOptions {
     /// Directory for the signing key and the rebuild results
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
-    /// Write the signed results here, for `quorate audit --results`
+    /// Write the signed results to this file
     #[arg(long, value_name = "FILE", requires = "rebuild")]
     results: Option<PathBuf>,
-    /// Use only the installed build tools, and download no others
+    /// Use only the installed build tools
     #[arg(long)]
     machine_toolchains: bool,
     /// Image in which wheels with this platform tag are built
@@ -41,13 +41,13 @@ pub(super) struct RebuildOptions {
     /// Do not search for sources in Debian
     #[arg(long)]
     no_debian: bool,
-    /// Mirror of Debian's archive [default: the one that apt uses]
+    /// Mirror of Debian's archive [default: apt's]
     #[arg(long, value_name = "URL")]
     debian_mirror: Option<String>,
-    /// Debian's security archive [default: the one that apt uses]
+    /// Debian's security archive [default: apt's]
     #[arg(long, value_name = "URL")]
     debian_security: Option<String>,
-    /// Debian's snapshot archive, for versions that suites have dropped
+    /// Debian's snapshot archive, for older versions
     #[arg(long, value_name = "URL")]
     snapshot_url: Option<String>,
     /// Directory with the `.buildinfo` files of Debian packages

@@ -263,9 +263,8 @@ impl ReleaseHistory {
 
     /// Returns the older releases whose repository URLs are trusted as the package's own.
     ///
-    /// If this machine has stored a release, releases uploaded after it are left out, unless they are files of the same upload or are at
-    /// least a year older than the release being checked. Otherwise an attacker could delete the early releases to make their own upload
-    /// the package's first.
+    /// An attacker could delete the early releases to make their own upload the first. So if this machine has stored a release, a later
+    /// one counts only if it was uploaded together with the stored one, or is at least a year older than the release being checked.
     fn founders(&self) -> Vec<&Listing> {
         let mut founders = self.releases.founders(self.at());
         let is_in_time = |founder: &OtherRelease<_>, known: &PreviousRelease| {

@@ -25,7 +25,7 @@ pub struct Upgrade {
 }
 
 impl Inspector {
-    /// Summarizes the commits between version `from` of a package and the release `package`, whose commit is given by `source`.
+    /// Summarizes the commits from the earlier version `from` to this release. `source` holds this release's commit.
     ///
     /// Returns `None` if the commit of either release is unknown.
     pub async fn upgrade(&self, package: &Purl, source: &Source, from: &str) -> Result<Option<Upgrade>, InspectError> {

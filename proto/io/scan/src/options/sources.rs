@@ -23,12 +23,12 @@ const REGISTRY_TYPES: [&str; 9] = ["cargo", "deb", "golang", "maven", "npm", "py
 #[group(skip)]
 #[non_exhaustive]
 pub struct SourceOptions {
-    /// Read repositories from a mirror, as PREFIX=TEMPLATE; can be repeated
+    /// Read repositories from a mirror: PREFIX=TEMPLATE; repeatable
     ///
     /// Example: `https://github.com/=/mirrors/{owner}+{name}/repo`
     #[arg(long, value_name = "RULE")]
     git_mirror: Vec<Mirror>,
-    /// When a mirror was last updated, as TIME or PREFIX=TIME; can be repeated
+    /// When a mirror was last updated: [PREFIX=]TIME; repeatable
     ///
     /// A newer release that its mirror lacks gets no result, instead of
     /// being flagged. Example: `https://github.com/owner/name=2026-07-24`
@@ -37,29 +37,29 @@ pub struct SourceOptions {
     /// File with one value of --git-mirror-ends on each line
     #[arg(long, value_name = "FILE")]
     git_mirror_ends_file: Option<PathBuf>,
-    /// Allow cloning from this self-hosted git host; can be repeated
+    /// Allow cloning from this self-hosted git host; repeatable
     #[arg(long, value_name = "HOST")]
     git_forge: Vec<Forge>,
-    /// File with the token for a git host; can be repeated
+    /// File with the token for a git host; repeatable
     ///
     /// Default: the host's usual variable, such as `GITHUB_TOKEN`.
     #[arg(long, value_name = "HOST=FILE")]
     pub git_token: Vec<TokenFile>,
-    /// Treat all that the token can read on this host as public; can be repeated
+    /// Treat every repository on this git host as public; repeatable
     ///
     /// On other hosts, a token is only used for public repositories.
     #[arg(long, value_name = "HOST")]
     git_all_public: Vec<ForgeHost>,
-    /// Public repository that shows whether its host is up; can be repeated
+    /// Public repository that shows if its host is up; repeatable
     #[arg(long, value_name = "URL")]
     git_public_repository: Vec<PublicRepository>,
-    /// Clone a repository from its host if it has no mirror (the default)
+    /// Clone repositories that have no mirror (the default)
     #[arg(long, overrides_with = "no_git_direct")]
     git_direct: bool,
-    /// Read repositories only from mirrors, like `QUORATE_GIT_DIRECT=never`
+    /// Read only mirrors, like `QUORATE_GIT_DIRECT=never`
     #[arg(long)]
     no_git_direct: bool,
-    /// Registry for a package type, such as `npm=http://127.0.0.1:4873/`
+    /// Registry for a package type, such as `npm=http://localhost/`
     ///
     /// Default: the registry that this machine's package client uses. `go` is
     /// another name for `golang`. For rebuilds, `conda` names a mirror of

@@ -36,7 +36,7 @@ pub struct Metadata {
     /// A range of older setuptools versions, such as `<41.4`. It is tried if a rebuild with a version from the `setuptools` field does not
     /// reproduce the published metadata.
     pub setuptools_hint: Option<&'static str>,
-    /// The parts of the archive's file names that depend on the publisher's tools.
+    /// The parts of the paths inside the archive that depend on the publisher's tools, such as the name of the top-level directory.
     pub names: Names,
     /// The modification time that all entries share, in Unix seconds, or `None` if their times differ.
     pub uniform_time: Option<i64>,
