@@ -1,7 +1,7 @@
 //! A package that could not be checked completely is never reported as having no findings.
 
 use quorate_tests::project::{Lock, Reply, World};
-use quorate_tests::releases::{committed, git};
+use quorate_tests::releases::git;
 
 use crate::scan_changes;
 
@@ -15,20 +15,20 @@ fn a_package_that_runs_out_of_time_does_not_pass_as_unknown() {
 
 #[test]
 fn a_release_whose_history_cannot_be_read_is_held() {
-    for lock in [Lock::Npm, Lock::Go] {
+    // Whoever can push a commit can make git's list of authors longer than the 64 MiB that a scan reads.
+    for (lock, name_bytes, expected) in [(Lock::Npm, 1, 0), (Lock::Npm, 65 << 20, 3), (Lock::Go, 1, 0), (Lock::Go, 65 << 20, 3)] {
         let (mut world, mut pins) = World::upgraded(lock);
         let repository = world.path("forge/bravo");
-        committed(&repository, &[("notes/between.txt", "a change between two releases")], 50);
-        let lost = git(&repository, &["rev-parse", "HEAD^{tree}"]);
-        git(&repository, &["rm", "--quiet", "-r", "notes"]);
+        let tree = git(&repository, &["rev-parse", "HEAD^{tree}"]);
+        let parent = git(&repository, &["rev-parse", "HEAD"]);
+        let identity = format!("<t@example.org> {} +0000", git(&repository, &["log", "-1", "--format=%ct"]));
+        let author = "t".repeat(name_bytes);
+        world.write("commit", &format!("tree {tree}\nparent {parent}\nauthor {author} {identity}\ncommitter t {identity}\n\nwork\n"));
+        let commit = git(&repository, &["hash-object", "-t", "commit", "-w", "--no-filters", "../../commit"]);
+        git(&repository, &["update-ref", "HEAD", &commit]);
         pins[1] = world.release("bravo", "1.3.0", 2);
         world.pin(&pins);
         let (code, table, notes) = scan_changes(&world, &[]);
-        assert_eq!(code, Some(0), "{lock:?}: {table}{notes}");
-
-        let object = repository.join(".git/objects").join(&lost[..2]).join(&lost[2..]);
-        std::fs::rename(object, world.path("lost")).unwrap();
-        let (code, table, notes) = scan_changes(&world, &["--cache-dir=../other-cache"]);
-        assert!(code == Some(3) && table.contains("history could not be read"), "{lock:?}: {table}{notes}");
+        assert_eq!((code, table.contains("history could not be read")), (Some(expected), expected == 3), "{lock:?}: {table}{notes}");
     }
 }

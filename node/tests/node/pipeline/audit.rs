@@ -131,7 +131,7 @@ async fn a_scan_with_rebuilds_hands_its_arguments_to_the_node() {
     let arguments =
         ["--format=csv", "scan", "--rebuild", "--no-debian", &registry, &mirror, "--report=human=table", "--", "-with a space.txt"];
     let (code, csv, notes) = said(&home.command(quorate, &arguments).output().await.unwrap());
-    assert!(code == Some(1) && csv.contains(",pkg:pypi/good@1.0,"), "{csv}{notes}");
+    assert!(code == Some(1) && csv.contains("\"pkg:pypi/good@1.0\",\"reproduced\""), "{csv}{notes}");
     let table = std::fs::read_to_string(home.path().join("table")).unwrap();
     assert!(table.contains("| +steal()\n") && table.contains("rebuilt from git (1)"), "{table}");
 }

@@ -12,6 +12,15 @@ fn quorate() -> PathBuf {
     program(Path::new(NODE).parent().unwrap(), "quorate")
 }
 
+/// The packages of a JSON report, without `publicSince`, which is the time of the run for a Go module.
+fn packages(report: &str) -> Value {
+    let mut packages = serde_json::from_str::<Value>(report).unwrap()["packages"].take();
+    for package in packages.as_array_mut().unwrap() {
+        package.as_object_mut().unwrap().remove("publicSince");
+    }
+    packages
+}
+
 /// The long options that a help text lists.
 fn options_in(help: &str) -> Vec<&str> {
     let listed = help.lines().filter(|line| line.starts_with("      --"));
@@ -28,7 +37,6 @@ fn an_audit_without_builds_gives_the_report_of_a_scan() {
         assert_eq!(code, Some(1), "{lock:?}: {audited}{notes}");
         let (code, scanned, notes) = run(world.command(quorate()).arg("scan").args(&options));
         assert_eq!(code, Some(1), "{lock:?}: {scanned}{notes}");
-        let packages = |report: &str| serde_json::from_str::<Value>(report).unwrap()["packages"].take();
         assert_eq!(packages(&audited.replace("quorate-node audit", "quorate scan")), packages(&scanned), "{lock:?}");
     }
 }
