@@ -15,17 +15,18 @@ fn a_package_that_runs_out_of_time_does_not_pass_as_unknown() {
 
 #[test]
 fn a_release_whose_history_cannot_be_read_is_held() {
-    // Whoever can push a commit can make git's list of authors longer than the 64 MiB that a scan reads.
+    // Whoever can push a commit can make git's list of earlier authors longer than the 64 MiB that a scan reads.
     for (lock, name_bytes, expected) in [(Lock::Npm, 1, 0), (Lock::Npm, 65 << 20, 3), (Lock::Go, 1, 0), (Lock::Go, 65 << 20, 3)] {
         let (mut world, mut pins) = World::upgraded(lock);
         let repository = world.path("forge/bravo");
         let tree = git(&repository, &["rev-parse", "HEAD^{tree}"]);
         let parent = git(&repository, &["rev-parse", "HEAD"]);
-        let identity = format!("<t@example.org> {} +0000", git(&repository, &["log", "-1", "--format=%ct"]));
-        let author = "t".repeat(name_bytes);
-        world.write("commit", &format!("tree {tree}\nparent {parent}\nauthor {author} {identity}\ncommitter t {identity}\n\nwork\n"));
+        let time = git(&repository, &["log", "-1", "--format=%ct"]);
+        let people = format!("author t <{}@example.org> {time} +0000\ncommitter t <t@example.org> {time} +0000", "t".repeat(name_bytes));
+        world.write("commit", &format!("tree {tree}\nparent {parent}\n{people}\n\nwork\n"));
         let commit = git(&repository, &["hash-object", "-t", "commit", "-w", "--no-filters", "../../commit"]);
         git(&repository, &["update-ref", "HEAD", &commit]);
+        world.release("bravo", "1.2.1", 60);
         pins[1] = world.release("bravo", "1.3.0", 2);
         world.pin(&pins);
         let (code, table, notes) = scan_changes(&world, &[]);
