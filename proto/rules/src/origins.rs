@@ -229,7 +229,7 @@ impl Evidence<'_> {
 
     fn origin(&self, member: &PackageFile, made: Option<&PackageFile>, written: &BTreeSet<&Field>) -> Origin {
         let is_made = made.is_some_and(|made| made.packed.digest == member.packed.digest);
-        if !is_made && self.displaces_a_file(member) {
+        if !is_made && (self.displaces_a_file(member) || self.is_placed_over_a_dependency(member)) {
             return self.beyond_source(member, made);
         }
         if !is_made && self.hides_own_module(member) {

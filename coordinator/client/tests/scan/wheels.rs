@@ -34,3 +34,11 @@ fn a_module_with_the_name_of_a_dependency_is_not_generated_code() {
         assert!(code == Some(1) && table.contains(INJECTED), "{path}: {table}{notes}");
     }
 }
+
+#[test]
+fn neither_an_empty_file_nor_a_copy_may_overwrite_a_dependency() {
+    for content in ["", "fixed()\n"] {
+        let (code, table, notes) = scan_release("dependencies = [\"charlie\"]", "charlie", &[("charlie/core.py", content)]);
+        assert!(code == Some(1) && table.contains("charlie/core.py"), "{content:?}: {table}{notes}");
+    }
+}

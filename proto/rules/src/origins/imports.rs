@@ -78,6 +78,13 @@ impl Evidence<'_> {
             && (hides_a_module || path.split_once("/node_modules/").is_some_and(is_beside_source) || self.overwrites_a_dependency(member))
     }
 
+    /// Returns whether `member` would overwrite a dependency's module, and the commit does not have it at that path.
+    ///
+    /// Its content does not excuse it, because an empty file or a copy of a committed file disables the dependency too.
+    pub(super) fn is_placed_over_a_dependency(&self, member: &PackageFile) -> bool {
+        self.rebuilt.is_none() && !self.tree.has_in_place(member) && self.overwrites_a_dependency(member)
+    }
+
     /// Returns whether `member` adds a top-level module to a wheel under the name of one of the wheel's own dependencies.
     ///
     /// Installers unpack all wheels into one directory, so such a file replaces the dependency's code. The manifest does mention the name,
