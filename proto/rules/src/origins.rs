@@ -229,10 +229,10 @@ impl Evidence<'_> {
 
     fn origin(&self, member: &PackageFile, made: Option<&PackageFile>, written: &BTreeSet<&Field>) -> Origin {
         let is_made = made.is_some_and(|made| made.packed.digest == member.packed.digest);
-        if !is_made && (self.displaces_a_file(member) || self.is_placed_over_a_dependency(member)) {
+        if !is_made && self.displaces_a_file(member) {
             return self.beyond_source(member, made);
         }
-        if !is_made && self.hides_own_module(member) {
+        if !is_made && (self.hides_own_module(member) || self.is_copied_over_a_dependency(member)) {
             // The file counts as possibly generated, because the package's build may have copied it to this path.
             let open =
                 UnexplainedChange { change: change(member, Effect::AddedCode, None), is_generated: true, is_added_at_release: false };

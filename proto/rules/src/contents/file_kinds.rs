@@ -228,6 +228,14 @@ pub fn names_a_platform(name: &str) -> bool {
     systems.iter().any(|word| name.contains(word)) && processors.iter().any(|word| name.contains(word))
 }
 
+/// Returns the path below `site-packages` at which a file of a Python package is installed.
+///
+/// Installers move the contents of a few directories, such as `demo-1.0.data/purelib`, to the top level.
+pub(crate) fn installed_path(path: &str) -> &str {
+    let moved = [".data/purelib/", ".data/platlib/", "/site-packages/"].iter().find_map(|folder| path.split_once(folder));
+    moved.map_or(path, |(_, inside)| inside)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -9,7 +9,7 @@ use quorate_proto::result::canonical_tool_name;
 
 use super::Evidence;
 use crate::contents::PackageFile;
-use crate::contents::file_kinds::{extension, module_name};
+use crate::contents::file_kinds::{extension, installed_path, module_name};
 use crate::releases::baseline::Baseline;
 
 impl Evidence<'_> {
@@ -78,24 +78,31 @@ impl Evidence<'_> {
             && (hides_a_module || path.split_once("/node_modules/").is_some_and(is_beside_source) || self.overwrites_a_dependency(member))
     }
 
-    /// Returns whether `member` would overwrite a dependency's module, and the commit does not have it at that path.
+    /// Returns whether `member` is empty or copied from elsewhere in the commit, and would overwrite a dependency's module.
     ///
-    /// Its content does not excuse it, because an empty file or a copy of a committed file disables the dependency too.
-    pub(super) fn is_placed_over_a_dependency(&self, member: &PackageFile) -> bool {
-        self.rebuilt.is_none() && !self.tree.has_in_place(member) && self.overwrites_a_dependency(member)
+    /// Such a file can disable the dependency, although it has no code that the commit lacks. Always false if there is a rebuild.
+    pub(super) fn is_copied_over_a_dependency(&self, member: &PackageFile) -> bool {
+        self.rebuilt.is_none() && (self.tree.has_only_elsewhere(member) || self.is_marker(member)) && self.overwrites_a_dependency(member)
     }
 
-    /// Returns whether `member` adds a top-level module to a wheel under the name of one of the wheel's own dependencies.
+    /// Returns whether `member` adds a module to a wheel under the name of one of the wheel's own dependencies.
     ///
     /// Installers unpack all wheels into one directory, so such a file replaces the dependency's code. The manifest does mention the name,
     /// but as a dependency, and not as an output of the build.
     fn overwrites_a_dependency(&self, member: &PackageFile) -> bool {
-        let top_name = |path: &str| canonical_tool_name(path.split(['/', '.']).next().unwrap_or_default());
-        let name = top_name(&member.path);
-        let mut fields = self.published.members.iter().flat_map(PackageFile::fields);
-        !self.published.has_top_folder
-            && matches!(extension(&member.path), "py" | "pyc" | "pyd" | "so")
-            && fields.any(|field| field.effect == Effect::Dependency && field.name == name)
-            && self.alike().all(|earlier| earlier.paths().all(|path| top_name(path) != name))
+        if self.published.has_top_folder || !matches!(extension(&member.path), "py" | "pyc" | "pyd" | "so") {
+            return false;
+        }
+        let fields = || self.published.members.iter().flat_map(PackageFile::fields);
+        let is_dependency = |name: &String| fields().any(|field| field.effect == Effect::Dependency && field.name == *name);
+        let is_new = |name: &String| self.alike().all(|earlier| earlier.paths().all(|path| !project_names(path).contains(name)));
+        project_names(&member.path).iter().any(|name| is_dependency(name) && is_new(name))
     }
+}
+
+/// Returns the names of the Python projects that a path in a wheel suggests: `google` and `google-auth` for `google/auth/jwt.py`.
+fn project_names(path: &str) -> Vec<String> {
+    let module = installed_path(path).split('.').next().unwrap_or_default();
+    let parts: Vec<_> = module.split('/').collect();
+    (1..=parts.len()).map(|count| canonical_tool_name(&parts[..count].join("-"))).collect()
 }

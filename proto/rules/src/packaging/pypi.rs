@@ -15,7 +15,7 @@ use quorate_proto::account::Effect;
 use quorate_proto::comparison::Executable;
 use quorate_proto::result::canonical_tool_name as normal_name;
 
-use crate::contents::file_kinds::{extension, file_name, is_resource};
+use crate::contents::file_kinds::{extension, file_name, installed_path, is_resource};
 use crate::contents::{Contents, Declared, Field, Loading, Manifests, PackageFile, PackagingRules, Role, words};
 
 /// The top-level directories of a source distribution that are normally not installed as Python packages.
@@ -88,9 +88,7 @@ impl PackagingRules for PythonPackaging {
         let text = || String::from_utf8_lossy(member.content.as_deref().unwrap_or_default());
         let mut folders = path.rsplit('/').skip(1);
         let is_metadata = folders.any(|folder| matches!(extension(folder), "dist-info" | "egg-info") || folder == "EGG-INFO");
-        // Installers move the contents of these directories to the top level of `site-packages`.
-        let installed = [".data/purelib/", ".data/platlib/", "/site-packages/"].iter().find_map(|folder| path.split_once(folder));
-        let installed = installed.map_or(path, |(_, inside)| inside);
+        let installed = installed_path(path);
         let module = installed.split(['/', '.']).next().unwrap_or_default();
         match file_name(path) {
             "METADATA" | "PKG-INFO" if is_metadata || path == "PKG-INFO" => Role::Manifest(requirements(&text(), address)),

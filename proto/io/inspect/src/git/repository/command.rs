@@ -187,6 +187,7 @@ pub(super) enum Reach {
     /// No other repository, so that a partial clone cannot fetch missing objects on its own.
     Here,
     /// Other repositories on this machine.
+    #[cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "only the checkout for a rebuild needs it"))]
     Beside,
     /// A git host or a mirror, by https, http or file.
     Forge,
