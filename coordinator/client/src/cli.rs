@@ -57,6 +57,9 @@ pub(crate) struct Cli {
     /// The coordinator
     #[arg(long, visible_alias = "coordinator", global = true, value_name = "URL", env = "QUORATE_SERVER", help_heading = GLOBAL)]
     pub(crate) server: Option<String>,
+    /// The arguments of the subcommand as clap has matched them. Unlike the fields, they tell which options the user has typed.
+    #[arg(skip)]
+    pub(crate) typed: clap::ArgMatches,
 }
 
 impl Cli {
@@ -65,7 +68,11 @@ impl Cli {
     /// After an error it is parsed again without the environment, because clap would list the options that the environment provides as
     /// if they were missing. A scan continues with that result: it reads `QUORATE_POLICY` itself, and accepts an empty value.
     pub(crate) fn read() -> Self {
-        let parse = |command| with_groups(command).try_get_matches().and_then(|matches| Self::from_arg_matches(&matches)?.checked());
+        let parse = |command| {
+            let matches = with_groups(command).try_get_matches()?;
+            let typed = matches.subcommand().map(|(_, typed)| typed.clone()).unwrap_or_default();
+            Self { typed, ..Self::from_arg_matches(&matches)? }.checked()
+        };
         parse(Self::command()).unwrap_or_else(|error| match parse(Self::without_environment()) {
             // `--help` and `--version` come here as well.
             _ if !error.use_stderr() => error.exit(),
@@ -80,12 +87,9 @@ impl Cli {
         ["policy", "server"].into_iter().fold(Self::command(), without)
     }
 
-    /// The definition of `quorate scan`, and what the user has typed for it. Call this only if that is the command.
-    pub(crate) fn typed_scan() -> (clap::Command, clap::ArgMatches) {
-        let program = Self::without_environment();
-        let scan = program.find_subcommand("scan").expect("scan is a command").clone();
-        let (_, typed) = program.get_matches().remove_subcommand().expect("the command line was already parsed");
-        (scan, typed)
+    /// The definition of `quorate scan`.
+    pub(crate) fn scan_command() -> clap::Command {
+        Self::command().find_subcommand("scan").expect("scan is a command").clone()
     }
 
     /// Refuses a conflict with a value, which clap cannot declare.

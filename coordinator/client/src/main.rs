@@ -76,10 +76,7 @@ async fn dispatch(setup: &Setup<'_>) -> anyhow::Result<Answer> {
     let (cli, paint) = (setup.cli, paint());
     let format = cli.format.plain();
     match &cli.command {
-        Command::Scan(args) => {
-            let (command, typed) = Cli::typed_scan();
-            Box::pin(scan::run(args, &command, &typed, paint)).await
-        }
+        Command::Scan(args) => Box::pin(scan::run(args, &Cli::scan_command(), &cli.typed, paint)).await,
         Command::Verify(args) => {
             let (format, (trust, found)) = (format?, setup.find(args).await?);
             Ok(verify::answer(&trust, found, format, paint))

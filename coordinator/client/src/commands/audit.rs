@@ -94,8 +94,6 @@ pub(crate) struct Args {
     pub(crate) results: Vec<PathBuf>,
 }
 
-impl Args {}
-
 /// A package manager that lists what is installed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum Installer {
