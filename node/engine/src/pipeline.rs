@@ -27,6 +27,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
 
+use futures::future::BoxFuture;
 use quorate_inspect::definition::{DefinitionError, Definitions, Settings};
 pub use quorate_inspect::git::Forges;
 use quorate_inspect::git::GitAccess;
@@ -411,33 +412,36 @@ impl Engine {
         self.examine(job, Some(NotAttemptedReason::UnsupportedKind), &[], &Silent).await
     }
 
-    async fn examine(
-        &self,
-        job: &Job,
+    /// Returns a boxed future so that this crate compiles the pipeline. An `async fn` is compiled again by every crate that awaits it.
+    fn examine<'a>(
+        &'a self,
+        job: &'a Job,
         refusal: Option<NotAttemptedReason>,
-        provenance: &[Vec<u8>],
-        progress: &dyn Progress,
-    ) -> Result<Finding, RebuildError> {
-        let job = &job.without_secret().with_chosen_file()?;
-        let examine = || async move {
-            match job.package.kind() {
-                Some(PackageType::Cargo) => Box::pin(self.rebuild_as(&self.cargo, job, refusal, progress)).await,
-                Some(PackageType::Deb) => Box::pin(self.rebuild_as(&self.deb, job, refusal, progress)).await,
-                Some(PackageType::Golang) => Box::pin(self.rebuild_as(&self.golang, job, refusal, progress)).await,
-                Some(PackageType::Maven) => Box::pin(self.rebuild_as(&self.maven, job, refusal, progress)).await,
-                Some(PackageType::Npm) => Box::pin(self.rebuild_as(&self.npm, job, refusal, progress)).await,
-                Some(PackageType::Pypi) => Box::pin(self.rebuild_as(&self.pypi, job, refusal, progress)).await,
-                None => Box::pin(self.standalone(job, refusal, provenance, progress)).await,
+        provenance: &'a [Vec<u8>],
+        progress: &'a dyn Progress,
+    ) -> BoxFuture<'a, Result<Finding, RebuildError>> {
+        Box::pin(async move {
+            let job = &job.without_secret().with_chosen_file()?;
+            let examine = || async move {
+                match job.package.kind() {
+                    Some(PackageType::Cargo) => Box::pin(self.rebuild_as(&self.cargo, job, refusal, progress)).await,
+                    Some(PackageType::Deb) => Box::pin(self.rebuild_as(&self.deb, job, refusal, progress)).await,
+                    Some(PackageType::Golang) => Box::pin(self.rebuild_as(&self.golang, job, refusal, progress)).await,
+                    Some(PackageType::Maven) => Box::pin(self.rebuild_as(&self.maven, job, refusal, progress)).await,
+                    Some(PackageType::Npm) => Box::pin(self.rebuild_as(&self.npm, job, refusal, progress)).await,
+                    Some(PackageType::Pypi) => Box::pin(self.rebuild_as(&self.pypi, job, refusal, progress)).await,
+                    None => Box::pin(self.standalone(job, refusal, provenance, progress)).await,
+                }
+            };
+            let (examined, fetched) =
+                traffic::counted(Box::pin(self.inspector.with_listings(&job.package, examine, |finding| finding.account.as_deref()))).await;
+            let (finding, since) = examined?;
+            let is_flagged = finding.account.as_ref().is_some_and(|account| account.conclusion.accuses());
+            if refusal.is_some() && !is_flagged && finding.source.as_ref().is_some_and(|source| source.reference.is_some()) {
+                self.inspector.share_listings(&job.package, since);
             }
-        };
-        let (examined, fetched) =
-            traffic::counted(Box::pin(self.inspector.with_listings(&job.package, examine, |finding| finding.account.as_deref()))).await;
-        let (finding, since) = examined?;
-        let is_flagged = finding.account.as_ref().is_some_and(|account| account.conclusion.accuses());
-        if refusal.is_some() && !is_flagged && finding.source.as_ref().is_some_and(|source| source.reference.is_some()) {
-            self.inspector.share_listings(&job.package, since);
-        }
-        Ok(Finding { fetched, ..finding })
+            Ok(Finding { fetched, ..finding })
+        })
     }
 
     /// The jobs that rebuild the files of a release with these digests. Without digests, the ecosystem chooses the file.
@@ -455,20 +459,22 @@ impl Engine {
     }
 
     /// Infers the source and settings of a build, in the fields of a definition. Builds nothing.
-    pub async fn infer(&self, job: &Job) -> Result<Settings, RebuildError> {
-        let job = &job.without_secret().with_chosen_file()?;
-        let infer = async {
-            match job.package.kind() {
-                Some(PackageType::Cargo) => Box::pin(self.infer_as(&self.cargo, job)).await,
-                Some(PackageType::Deb) => Box::pin(self.infer_as(&self.deb, job)).await,
-                Some(PackageType::Golang) => Box::pin(self.infer_as(&self.golang, job)).await,
-                Some(PackageType::Maven) => Box::pin(self.infer_as(&self.maven, job)).await,
-                Some(PackageType::Npm) => Box::pin(self.infer_as(&self.npm, job)).await,
-                Some(PackageType::Pypi) => Box::pin(self.infer_as(&self.pypi, job)).await,
-                None => Err(RebuildError::Ecosystem(Box::new(job.package.clone()))),
-            }
-        };
-        self.inspector.scope(&job.package).run(infer).await
+    pub fn infer<'a>(&'a self, job: &'a Job) -> BoxFuture<'a, Result<Settings, RebuildError>> {
+        Box::pin(async move {
+            let job = &job.without_secret().with_chosen_file()?;
+            let infer = async {
+                match job.package.kind() {
+                    Some(PackageType::Cargo) => Box::pin(self.infer_as(&self.cargo, job)).await,
+                    Some(PackageType::Deb) => Box::pin(self.infer_as(&self.deb, job)).await,
+                    Some(PackageType::Golang) => Box::pin(self.infer_as(&self.golang, job)).await,
+                    Some(PackageType::Maven) => Box::pin(self.infer_as(&self.maven, job)).await,
+                    Some(PackageType::Npm) => Box::pin(self.infer_as(&self.npm, job)).await,
+                    Some(PackageType::Pypi) => Box::pin(self.infer_as(&self.pypi, job)).await,
+                    None => Err(RebuildError::Ecosystem(Box::new(job.package.clone()))),
+                }
+            };
+            self.inspector.scope(&job.package).run(infer).await
+        })
     }
 
     async fn rebuild_as<E: Routed>(
