@@ -104,8 +104,7 @@ struct PythonAnswer {
 /// A Python program that finds the real interpreter. A wrapper such as pyenv's does not work in the sandbox.
 const ASK_PYTHON: &str = "import json, os, sys
 try:
-    from importlib.metadata import version
-    pip = version('pip')
+    from pip import __version__ as pip
 except Exception:
     pip = None
 executable = os.path.realpath(getattr(sys, '_base_executable', None) or sys.executable)
