@@ -1,6 +1,8 @@
 //! The project rules that a compiler does not check: edges between crates, sizes, names, reasons.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
+#[path = "tidy/builds.rs"]
+mod builds;
 #[path = "tidy/imports.rs"]
 mod imports;
 #[path = "tidy/tuples.rs"]
