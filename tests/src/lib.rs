@@ -8,8 +8,10 @@ pub mod ci;
 pub mod cluster;
 pub mod example;
 pub mod images;
+mod patience;
 #[cfg(unix)]
 pub mod pooler;
+mod ports;
 pub mod programs;
 pub mod project;
 pub mod rebuilders;
@@ -39,6 +41,9 @@ use quorate_proto::statement::{Statement, Subject};
 use quorate_proto::verified::FeedItem;
 use quorate_proto::witness_check::Claim;
 use quorate_proto::{ArtifactId, ArtifactSlot, Digest, NodeId, NormalDigest, OperatorId, SignerId, TaskId, Timestamp};
+
+pub use patience::PATIENCE;
+pub use ports::free_port;
 
 /// When every result of the harness is signed: 2026-01-15T00:00:00Z.
 pub const SIGNED_AT: i64 = 1_768_435_200;

@@ -2,7 +2,6 @@
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 use std::fs::{self, File};
-use std::net::TcpListener;
 use std::os::unix::fs::{PermissionsExt as _, chown};
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
@@ -11,6 +10,9 @@ use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, geteuid, kill_process};
 use tempfile::TempDir;
+
+use crate::PATIENCE;
+pub use crate::free_port;
 
 /// The password of both. No log may have it.
 pub const SECRET: &str = "s3cret-of-the-tests";
@@ -33,11 +35,6 @@ pub struct S3 {
     pub port: u16,
     scheme: &'static str,
     server: Child,
-}
-
-/// A port on which nobody listens.
-pub fn free_port() -> u16 {
-    TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port()
 }
 
 impl Postgres {
@@ -288,7 +285,7 @@ pub(crate) fn output(command: &mut Command) -> String {
 pub(crate) fn await_success(folder: &Path, works: impl Fn() -> bool) {
     let began = Instant::now();
     while !works() {
-        assert!(began.elapsed() < Duration::from_mins(2), "{}", fs::read_to_string(folder.join("log")).unwrap_or_default());
+        assert!(began.elapsed() < PATIENCE, "{}", fs::read_to_string(folder.join("log")).unwrap_or_default());
         std::thread::sleep(Duration::from_millis(100));
     }
 }

@@ -9,12 +9,10 @@ use std::time::{Duration, Instant};
 use quorate_coordinator::rpc::coordinator_client::CoordinatorClient;
 use quorate_proto::api;
 use quorate_proto::verified::FeedItem;
+pub use quorate_tests::PATIENCE;
 use quorate_tlog::{BundlePath, Checkpoint, EntryBundle, TreeHead, VerifierKey};
 use serde_json::Value;
 use tonic::transport::Channel;
-
-/// Longer than anything here takes. A test that waits so long has failed.
-pub const PATIENCE: Duration = Duration::from_mins(1);
 
 /// A data folder with a key, a policy and a configuration.
 pub struct Place {

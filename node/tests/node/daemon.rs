@@ -23,10 +23,9 @@ use quorate_node::pipeline::Job;
 use quorate_node::queue::{Lane, Queue};
 use quorate_proto::result::{Environment, EnvironmentClass, NotAttemptedReason, Outcome, Phase, RegistryView};
 use quorate_proto::{Digest, NodeId, OperatorId, SecretKey, Timestamp};
+use quorate_tests::PATIENCE;
 use serde_json::Value;
 use tempfile::TempDir;
-
-const PATIENCE: Duration = Duration::from_secs(40);
 
 fn program() -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_quorate-node"));
@@ -289,7 +288,7 @@ async fn after_kills_at_random_moments_every_job_has_one_result_and_no_sequence_
     assert_eq!(packages.len(), all, "each job has exactly one result");
     let began = Instant::now();
     while listener.next_of(node.id).await < all as u64 || !listener.feeds.wanted_blobs().await.is_empty() {
-        assert!(began.elapsed() < PATIENCE * 2, "the listener holds {} of {all}", listener.next_of(node.id).await);
+        assert!(began.elapsed() < PATIENCE, "the listener holds {} of {all}", listener.next_of(node.id).await);
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
     assert!(listener.feeds.equivocations().is_empty(), "no sequence number was used twice");

@@ -108,7 +108,7 @@ async fn a_late_joiner_gets_the_rest_from_a_peer_that_has_all() {
     let until = async |member: &Member, count: usize| {
         let began = Instant::now();
         while kept(dirs[2].path(), member).len() < count {
-            assert!(began.elapsed() < Duration::from_mins(1), "{:?}", kept(dirs[2].path(), member));
+            assert!(began.elapsed() < quorate_tests::PATIENCE, "{:?}", kept(dirs[2].path(), member));
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };

@@ -12,10 +12,9 @@ use quorate_proto::feed::FeedHead;
 use quorate_proto::verified::FeedItem;
 use quorate_proto::wire::{Beginning, BeginningWanted, Notice, Told};
 use quorate_proto::{Digest, NodeId, SecretKey};
+use quorate_tests::PATIENCE;
 use quorate_tlog::{Checkpoint, MemoryTiles, Signer, Tree, TreeHead, TreeView, leaf_hash};
 use tempfile::TempDir;
-
-const PATIENCE: Duration = Duration::from_secs(40);
 
 fn log() -> Signer {
     Signer::from_seed("log.example".parse().unwrap(), &[1; 32])

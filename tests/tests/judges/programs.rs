@@ -7,10 +7,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output};
 use std::time::{Duration, Instant};
 
+pub(crate) use quorate_tests::PATIENCE;
 use serde_json::Value;
-
-/// Longest wait for anything, so that a hang becomes a failure.
-pub(crate) const PATIENCE: Duration = Duration::from_mins(2);
 
 /// Returns the folder with the programs that cargo built.
 pub(crate) fn built() -> PathBuf {
@@ -85,7 +83,7 @@ pub(crate) fn until<T>(what: &str, ask: impl FnMut() -> Option<T>) -> T {
 
 /// The same for an answer that needs real builds, which take long and need the processor.
 pub(crate) fn until_built<T>(what: &str, ask: impl FnMut() -> Option<T>) -> T {
-    poll(what, (Duration::from_millis(500), 5 * PATIENCE), ask)
+    poll(what, (Duration::from_millis(500), 2 * PATIENCE), ask)
 }
 
 fn poll<T>(what: &str, (pause, patience): (Duration, Duration), mut ask: impl FnMut() -> Option<T>) -> T {

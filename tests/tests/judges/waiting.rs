@@ -58,7 +58,7 @@ fn a_busy_forge_delays_the_only_result() {
 #[test]
 fn a_node_that_may_not_clone_says_so_and_signs_nothing() {
     let mut world = World::new(1);
-    world.source = "git_forges = [\"elsewhere.example\"]\ndebian = \"off\"\n";
+    world.source = "git_forges = [\"elsewhere.example\"]\n";
     let project = Project::new(&world.upstream, Kind::Pypi, "distant").unwrap();
     project.replace("pyproject.toml", ("forge.example", "elsewhere.example")).unwrap();
     let (_, job) = until_it_waits(&mut world, &project);

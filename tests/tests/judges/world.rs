@@ -1,6 +1,7 @@
 //! A network whose nodes really build, with a local registry and git server.
 //!
 //! Nodes and policy have the default settings. Only addresses, the folder of downloads and the polling interval are set.
+//! The search for sources in Debian is off, because it would read the real archive, which has none of these packages.
 
 use std::time::Duration;
 
@@ -34,7 +35,7 @@ impl World {
             let registry = |kind: Kind| format!("[registry.{}]\nindex_url = {:?}\n", kind.name(), self.upstream.registry(kind, &node.name));
             let (registries, mirror, cache) = (Kind::ALL.map(registry).concat(), self.upstream.mirror_rule(&node.name), text(&cache));
             node.more = format!(
-                "{registries}[source]\n{source}git_mirrors = [{mirror:?}]\n[build]\ncache_dir = {cache:?}\n\
+                "{registries}[source]\ndebian = \"off\"\n{source}git_mirrors = [{mirror:?}]\n[build]\ncache_dir = {cache:?}\n\
                  [watch]\nevery_seconds = 5\npackages = {watched:?}\n"
             );
         }

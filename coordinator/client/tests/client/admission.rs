@@ -2,7 +2,7 @@
 
 use std::io::{BufRead as _, BufReader};
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use quorate_tests::cluster::{Cluster, Registry, Running};
 use quorate_tests::images::tar;
@@ -47,7 +47,7 @@ impl Scene {
         for kind in ["run", "create deployment"] {
             let probe = format!("{kind} probe --image={}/absent --dry-run=server", registry.address);
             while !cluster.kubectl(&probe, "").unwrap_or_else(|said| said).contains("the registry does not have") {
-                assert!(began.elapsed() < Duration::from_mins(1), "the API server does not ask the webhook");
+                assert!(began.elapsed() < quorate_tests::PATIENCE, "the API server does not ask the webhook");
             }
         }
         Self { site, registry, cluster, _webhook: webhook }

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::fs::{self, Permissions};
-use std::net::TcpListener;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
@@ -259,7 +258,7 @@ fn run_leads_npm_through_a_shell_to_the_gate() {
 
 #[test]
 fn run_says_at_once_if_there_is_no_gate() {
-    let port = TcpListener::bind("127.0.0.1:0").and_then(|listener| listener.local_addr()).expect("a free port").port();
+    let port = quorate_tests::free_port();
     let ran = World::new().run(&["gate", "run", "--address", &format!("http://127.0.0.1:{port}/"), "--", "echo", "no"]);
     assert_eq!((ran.code, &*ran.stdout), (2, ""));
     assert!(ran.stderr.contains("start it with `quorate gate`"), "{}", ran.stderr);

@@ -13,6 +13,7 @@ use quorate_proto::invitation::{Invitation, Join};
 use quorate_proto::result::RESULT_ENVELOPE_BYTES_MAX;
 use quorate_proto::verified::FeedItem;
 use quorate_tests::Member;
+use quorate_tests::PATIENCE;
 use tokio::runtime::Runtime;
 use tonic::client::Grpc;
 use tonic::codegen::http::uri::PathAndQuery;
@@ -20,9 +21,6 @@ use tonic::transport::Channel;
 use tonic_prost::ProstCodec;
 
 use crate::world::{ORIGIN, Ran, World};
-
-/// Longer than anything here takes. A test that waits so long has failed.
-const PATIENCE: Duration = Duration::from_mins(1);
 
 /// A coordinator, and the user's home. The coordinator ends when this value is dropped.
 pub(crate) struct Network {

@@ -5,19 +5,16 @@ use std::net::{Shutdown, TcpListener, TcpStream};
 use std::process::{Child, Stdio};
 use std::sync::{Arc, Mutex, mpsc};
 use std::thread;
-use std::time::Duration;
 
 use quorate_proto::account::{Conclusion, Effect};
 use quorate_proto::{ArtifactId, Digest};
+use quorate_tests::PATIENCE;
 use quorate_tests::accounts::{account, no_source, policy_v5};
 use quorate_tests::{Member, artifact, different, identical, policy};
 use serde_json::{Value, json};
 
 use crate::network::Network;
 use crate::world::World;
-
-/// Longer than anything here takes.
-const PATIENCE: Duration = Duration::from_mins(1);
 
 /// A way to the coordinator that can be cut.
 struct Wire {

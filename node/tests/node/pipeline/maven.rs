@@ -38,6 +38,8 @@ async fn published(crlf: bool) -> Site {
         site.commit(&[("pom.xml", &pom(version)), (SOURCE, CODE)], &[&format!("demo-{version}")]);
         site.git(&["clone", "--quiet", "--config", &format!("core.autocrlf={crlf}"), ".", &format!("../{version}")]);
         let mut maven = tokio::process::Command::new("mvn");
+        // The build is too short for the optimising compiler.
+        maven.env("MAVEN_OPTS", format!("{} -XX:TieredStopAtLevel=1", std::env::var("MAVEN_OPTS").unwrap_or_default()));
         let output = maven.args(["-B", "-q", "package", "source:jar-no-fork"]).current_dir(site.path(version)).output().await.unwrap();
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
         for (ending, built) in [(".pom", "pom.xml"), (".jar", "target/demo-V.jar"), ("-sources.jar", "target/demo-V-sources.jar")] {
@@ -53,6 +55,7 @@ fn replace(bytes: &mut [u8], old: &[u8], new: &[u8]) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "foreign: Maven and its plugins come from a real registry"]
 async fn the_files_of_a_release_from_windows_come_out_again() {
     let site = published(true).await;
     for name in ["demo-1.1.jar", "demo-1.1-sources.jar", "demo-1.1.pom"] {
@@ -61,6 +64,7 @@ async fn the_files_of_a_release_from_windows_come_out_again() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "foreign: Maven and its plugins come from a real registry"]
 async fn a_changed_jar_is_accused_unless_another_jdk_may_have_made_it() {
     let site = published(false).await;
     let jar = std::fs::read(site.path(&file("1.1", ".jar"))).unwrap();

@@ -6,13 +6,13 @@ mod images;
 mod minute;
 mod sharing;
 
-use std::net::TcpListener;
 use std::process::Stdio;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use quorate_proto::Digest;
+use quorate_tests::free_port;
 use serde_json::Value;
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::TcpStream;
@@ -29,10 +29,6 @@ const CODE: &str = "x = 1\n";
 const CERTIFICATES: &str = "new() { openssl req -x509 -newkey rsa:2048 -nodes -days 2 \"$@\"; }
     new -subj /CN=own -keyout own.key -out own.pem && new -subj /CN=server -CA own.pem -CAkey own.key -keyout server.key -out server.pem \
     -addext subjectAltName=DNS:localhost,DNS:coordinator.example -addext basicConstraints=critical,CA:FALSE";
-
-fn free_port() -> u16 {
-    TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port()
-}
 
 async fn certify(machine: &Machine) {
     let made = Command::new("bash").args(["-c", CERTIFICATES]).current_dir(machine.path("")).output().await.unwrap();
@@ -104,6 +100,13 @@ impl<'m> Network<'m> {
         let (join, mirror) = (self.machine.invitation().await, self.machine.mirror());
         let words =
             format!("setup --yes --first none --dir {name} --name {name} {join} {mirror} --authorities own.pem --monitoring 127.0.0.1:0");
+        let said = self.machine.run("quorate-node", &format!("{words} --no-start")).await;
+        assert_eq!(said.code, Some(0), "{said:?}");
+        // For a file that names no repository, each node would otherwise download and read the indexes of the real Debian archive.
+        let config = format!("{name}/node.toml");
+        let without_debian = read(self.machine, &config).replace("[source]\n", "[source]\ndebian = \"off\"\n");
+        std::fs::write(self.machine.path(&config), without_debian).unwrap();
+        // With files that are there already, the same command only starts the node.
         let node = start(self.machine, "quorate-node", name, &words);
         ready(self.machine, name).await;
         node

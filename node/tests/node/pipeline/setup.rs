@@ -1,21 +1,20 @@
 //! From nothing to a vote that a coordinator has counted: one command on each side, as people type them.
 
 use std::fs::Permissions;
-use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
 use quorate_proto::Digest;
+pub(crate) use quorate_tests::PATIENCE;
+use quorate_tests::free_port;
 use serde_json::Value;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::{Child, Command};
 
 use super::index::{Answer, Index};
 use super::release::{COPY, SDIST, WHEEL, packed, repository, sdist, wheel, wheel_files};
-
-pub(crate) const PATIENCE: Duration = Duration::from_mins(2);
 
 /// A machine of its own: a home folder, and an index that pip uses there.
 pub(crate) struct Machine {
@@ -115,15 +114,14 @@ impl Machine {
 
     /// As [`Self::coordinator`], with changes to its policy.
     pub(crate) async fn coordinator_under(&self, change: impl FnOnce(String) -> String) -> (Child, String) {
-        let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+        let port = free_port();
         let address = format!("http://127.0.0.1:{port}");
         let options = format!("setup --address {address} --listen 127.0.0.1:{port} --config c/coordinator.toml --no-start");
         let made = self.run("quorate-coordinator", &options).await;
         assert_eq!(made.code, Some(0), "{made:?}");
         // Several tests may run at the same time, and the usual ports of the mesh are there once. The ports must be fixed, because
         // the coordinator starts anew when an operator joins, and earlier nodes keep its address.
-        let [tcp, udp] =
-            [quorate_tests::services::free_port(), std::net::UdpSocket::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port()];
+        let [tcp, udp] = [free_port(), free_port()];
         let config = std::fs::read_to_string(self.path("c/coordinator.toml")).unwrap();
         let config = config
             .replace("0.0.0.0", "127.0.0.1")

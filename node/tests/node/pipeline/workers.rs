@@ -34,7 +34,7 @@ struct Site {
 async fn until(what: &str, mut is_so: impl AsyncFnMut() -> bool) {
     let began = Instant::now();
     while !is_so().await {
-        assert!(began.elapsed() < 2 * PATIENCE, "waited in vain until {what}");
+        assert!(began.elapsed() < PATIENCE, "waited in vain until {what}");
         tokio::time::sleep(Duration::from_millis(200)).await;
     }
 }
@@ -309,7 +309,7 @@ async fn fifty_workers_that_keep_dying_lose_no_job_and_sign_none_twice() {
         }
         tokio::time::sleep_until(ends).await;
     }
-    let ends = Instant::now() + 2 * PATIENCE;
+    let ends = Instant::now() + PATIENCE;
     while let left @ [_, ..] = &site.lines("queue --dir n/data").await[..] {
         assert!(Instant::now() < ends, "jobs are left: {left:?}\n{}", fs::read_to_string(site.machine.path("node.log")).unwrap());
         tokio::time::sleep(Duration::from_millis(200)).await;

@@ -75,7 +75,7 @@ impl Scene {
     async fn until(&self, what: &str, reached: impl Fn() -> bool) {
         let began = Instant::now();
         while !reached() {
-            assert!(began.elapsed() < Duration::from_mins(1), "waited in vain for {what}\n{}", self.text());
+            assert!(began.elapsed() < quorate_tests::PATIENCE, "waited in vain for {what}\n{}", self.text());
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     }

@@ -10,11 +10,10 @@ use quorate_node::feed;
 use quorate_node::pipeline::Job;
 use quorate_proto::entry::EntryStatement;
 use quorate_proto::result::RebuildResult;
+use quorate_tests::PATIENCE;
 use serde_json::Value;
 use tempfile::TempDir;
 
-/// Longest wait for any state.
-const PATIENCE: Duration = Duration::from_mins(2);
 /// Longest wait if a Debian system may have to be made first.
 const PATIENCE_FOR_BUILDS: Duration = Duration::from_mins(10);
 

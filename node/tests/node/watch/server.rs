@@ -1,10 +1,8 @@
 //! A real registry server on loopback, as a process that ends with the test.
 
-use std::net::{TcpListener, TcpStream};
+use std::net::TcpStream;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
-
-const START_MAX: Duration = Duration::from_mins(1);
 
 /// A server.
 pub(crate) struct Server {
@@ -15,14 +13,14 @@ pub(crate) struct Server {
 impl Server {
     /// Starts a server on a free port and waits until it listens. `command` gets the port.
     pub(crate) fn start(command: impl FnOnce(u16) -> Command) -> Self {
-        let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+        let port = quorate_tests::free_port();
         let mut command = command(port);
         let child = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
         let mut server = Self { child: child.unwrap_or_else(|error| panic!("{command:?}: {error}")), port };
         let began = Instant::now();
         while TcpStream::connect(("127.0.0.1", port)).is_err() {
             assert!(server.child.try_wait().unwrap().is_none(), "{command:?} has ended");
-            assert!(began.elapsed() < START_MAX, "{command:?} does not listen");
+            assert!(began.elapsed() < quorate_tests::PATIENCE, "{command:?} does not listen");
             std::thread::sleep(Duration::from_millis(50));
         }
         server
