@@ -1,11 +1,16 @@
-//! Plays every scenario with a few seeds. The program `quorate-sim` plays more. `QUORATE_SEED` replaces the seeds by a single one.
+//! Plays every scenario with a few seeds. `tests/run seeds` plays all the listed ones, and the program `quorate-sim` any number.
+//! `QUORATE_SEED` replaces the seeds by a single one.
 
 use quorate_sim::failed_runs::{self, Run};
 use quorate_sim::scenario::Scenario;
 
+/// Seeds of a scenario that are played unless `QUORATE_ALL_SEEDS` is set.
+const FEW_SEEDS: usize = 2;
+
 fn play_seeds(scenario: Scenario, seeds: std::ops::Range<u64>, nodes: usize) {
     let chosen = std::env::var("QUORATE_SEED").ok().and_then(|seed| seed.parse().ok());
-    for seed in chosen.map_or(seeds, |seed: u64| seed..seed + 1) {
+    let count = if std::env::var_os("QUORATE_ALL_SEEDS").is_some() { usize::MAX } else { FEW_SEEDS };
+    for seed in chosen.map_or(seeds, |seed: u64| seed..seed + 1).take(count) {
         assert_promises_kept(&Run { scenario, seed, nodes });
     }
 }

@@ -6,24 +6,27 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 
 use crate::attack::attacks;
-use crate::build_formats::{ArMember, ar, deb_members, tar_gz, xz, zstd_packed};
+use crate::build_formats::{ArMember, ar, deb_members, tar_gz, xz, xz_at, zstd_packed};
 use crate::build_tar::{Entry, clean_tar, gzip, open_tar, tar};
 use crate::build_zip::{Frame, Member, clean, framed, zip};
 
-const MILLION: u32 = 1_000_000;
-
-/// Empty members in a hundred folders with half a gigabyte of headers, compressed piece by piece.
-fn members(count: u32, name: impl Fn(u32) -> String) -> Vec<u8> {
+/// An archive of `count` empty members with different names, and then `repeats` with one name. It is compressed piece by piece.
+fn members(count: u32, repeats: usize) -> Vec<u8> {
     let mut encoder = GzEncoder::new(Vec::new(), Compression::new(1));
     for at in 0..count {
-        encoder.write_all(&open_tar(&[Entry::file(&name(at), b"")])).unwrap();
+        encoder.write_all(&open_tar(&[Entry::file(&format!("p-1/f{}/m{at}", at % 100), b"")])).unwrap();
+    }
+    let repeated = open_tar(&[Entry::file("p-1/again", b"")]).repeat(1000);
+    for _ in 0..repeats / 1000 {
+        encoder.write_all(&repeated).unwrap();
     }
     encoder.write_all(&[0; 1024]).unwrap();
     encoder.finish().unwrap()
 }
 
+/// The reader stops at its limit of 250,000 members, so the names behind it do not matter.
 fn a_million_members() -> Vec<u8> {
-    members(MILLION, |at| format!("p-1/f{}/m{at}", at % 100))
+    members(251_000, 749_000)
 }
 
 /// An archive with sixty-four times as many members as the 16-bit field of its end record states.
@@ -42,7 +45,7 @@ fn many(count: u32, member: impl Fn(u32) -> Member) -> Vec<u8> {
 attacks! {
     a_million_members_are_named: "p.tar.gz", a_million_members(), clean_packed() => AbsurdSize;
     a_million_zip_members_are_named: "p.zip", a_million_zip_members(), clean() => AbsurdSize;
-    as_many_members_as_there_may_be: "p.tar.gz", members(249_000, |at| format!("p-1/f{}/m{at}", at % 100)), clean_packed() => seen OnlyPublished;
+    as_many_members_as_there_may_be: "p.tar.gz", members(249_000, 0), clean_packed() => seen OnlyPublished;
     sixty_thousand_deep_names: "p.zip", many(2000, |at| Member::stored(&format!("{at}{}", "/a".repeat(60)), b"")), clean() => seen OnlyPublished;
     ten_thousand_colliding_names: "p.zip", many(10_000, |at| Member::stored(&format!("{:0>14}", format!("{at:b}")).replace('0', "a").replace('1', "A"), b"")), clean() => CollidingName;
     ten_thousand_names_below_a_file: "p.zip", many(10_000, |at| Member::stored(&format!("f{}", "/f".repeat(usize::try_from(at % 50).unwrap())), b"")), clean() => DuplicateName;
@@ -52,7 +55,7 @@ attacks! {
         let copy = |at: u32| kernel.clone().with(|member| (member.central.name, member.offset, member.data) = (at.to_string().into_bytes(), Some(0), Vec::new()));
         zip(&std::iter::once(kernel.clone()).chain((1..10_000).map(copy)).collect::<Vec<_>>())
     }, clean() => HeaderMismatch;
-    xz_bomb: "p.tar.xz", xz(&tar(&[Entry::file("p-1/z", &vec![0; 128 << 20])])), xz(&clean_tar()) => AbsurdSize;
+    xz_bomb: "p.tar.xz", xz_at(&tar(&[Entry::file("p-1/z", &vec![0; 128 << 20])]), 0), xz(&clean_tar()) => AbsurdSize;
     zstd_bomb: "p.tar.zst", zstd_packed(&tar(&[Entry::file("p-1/z", &vec![0; 128 << 20])])), zstd_packed(&clean_tar()) => AbsurdSize;
     deb_bomb: "p.deb", {
         let mut members = deb_members();
