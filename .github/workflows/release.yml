@@ -53,6 +53,21 @@ jobs:
       - name: Test the command
         run: cargo test --locked -p quorate-client --test scan
 
+  advisories:
+    runs-on: ubuntu-24.04
+    permissions:
+      contents: read
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+
+      - name: Install the toolchain of rust-toolchain.toml
+        run: rustup toolchain install
+
+      - name: Check the dependencies for advisories
+        run: tests/run advisories
+
   # Builds the programs for every system except Linux on x86-64, which the job `packages` builds for.
   programs:
     strategy:
@@ -148,7 +163,7 @@ jobs:
 
   # A job of its own, so that no build script of a dependency runs beside the token that can write.
   publish:
-    needs: [tests, packages]
+    needs: [tests, advisories, packages]
     runs-on: ubuntu-24.04
     permissions:
       contents: write

@@ -1,13 +1,12 @@
 //! The scripts behind `tests/run`: a failure, an empty run and an unlisted skip must not pass.
 
 use std::fs::{self, File};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
-
-use serde_json::json;
 
 use crate::bench::{Said, ask};
 
+const MANIFEST: &str = "[package]\nname = 'suite'\nedition = '2024'\n[lib]\npath = 'suite.rs'\n";
 const SUITE: &str = r#"
 #[test] fn passes() {}
 #[test] fn skips() { eprintln!("{}: no browser", "skipped".to_uppercase()) }
@@ -15,21 +14,31 @@ const SUITE: &str = r#"
 #[test] fn quits() { std::process::exit(0) }
 "#;
 
-fn script(name: &str, arguments: &[&str], input: &str, folder: &Path) -> Said {
-    fs::write(folder.join("input"), input).unwrap();
-    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("runner").join(name);
-    ask(Command::new("python3").arg(script).args(arguments).current_dir(folder).stdin(File::open(folder.join("input")).unwrap()))
+/// Runs the tests of the crate in `folder` that have one of these names, as `tests/run` runs ours.
+fn run_tests(folder: &Path, names: &[&str]) -> Said {
+    let script = r#". "$0/deploy/setup" && . "$0/tests/runner/tools" && . "$0/tests/runner/nextest" &&
+        CARGO_TARGET_DIR=target nextest --config-file "$0/.config/nextest.toml" -- "$@""#;
+    ask(Command::new("bash").args(["-c", script]).arg(root()).args(names).current_dir(folder))
+}
+
+fn root() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
+}
+
+fn count_skips(folder: &Path, output: &str) -> Said {
+    fs::write(folder.join("output"), output).unwrap();
+    let mut python = Command::new("python3");
+    python.arg(root().join("tests/runner/skips.py")).arg("list").current_dir(folder);
+    ask(python.stdin(File::open(folder.join("output")).unwrap()))
 }
 
 #[test]
 fn a_run_passes_only_if_tests_ran_to_their_end_and_every_skip_has_a_reason() {
     let folder = tempfile::tempdir().unwrap();
-    let (source, binary) = (folder.path().join("suite.rs"), folder.path().join("suite"));
-    fs::write(&source, SUITE).unwrap();
-    assert!(Command::new("rustc").arg("--test").arg(&source).arg("-o").arg(&binary).status().unwrap().success());
-    let built = json!({"executable": binary, "profile": {"test": true}, "target": {"name": "suite"}, "manifest_path": source});
-    let run = |tests: &[&str]| script("binaries.py", tests, &built.to_string(), folder.path());
-    for (test, words) in [("fails", "wrong answer"), ("quits", "FAILED  suite"), ("unknown", "no test ran")] {
+    fs::write(folder.path().join("suite.rs"), SUITE).unwrap();
+    fs::write(folder.path().join("Cargo.toml"), MANIFEST).unwrap();
+    let run = |names: &[&str]| run_tests(folder.path(), names);
+    for (test, words) in [("fails", "wrong answer"), ("quits", "FAILED quits"), ("unknown", "no tests to run")] {
         let said = run(&[test]);
         assert!(!said.accepts && said.words.contains(words), "{said:?}");
     }
@@ -43,7 +52,7 @@ fn a_run_passes_only_if_tests_ran_to_their_end_and_every_skip_has_a_reason() {
         ("# comment\r\n\r\nskips: no browser | too large\r\n", true, "1 skipped\n  skips: no browser\n    too large"),
     ] {
         fs::write(folder.path().join("list"), list).unwrap();
-        let said = script("skips.py", &["list"], &ran.words, folder.path());
+        let said = count_skips(folder.path(), &ran.words);
         assert!(said.accepts == accepts && said.words.contains(words), "{list}: {said:?}");
     }
 }
