@@ -17,6 +17,8 @@ pub mod commit_files;
 pub(crate) mod generated;
 mod imports;
 pub(crate) mod rewrite;
+#[cfg(test)]
+mod tests;
 pub(crate) mod unreferenced;
 pub(crate) mod version_stamp;
 

@@ -148,36 +148,15 @@ async fn what_the_commit_newly_generates_is_notable() {
     }
 }
 
+/// The tests of `quorate_rules::origins` have more ways to reach a file.
 #[tokio::test]
 async fn an_added_member_is_stray_only_if_nothing_reaches_it() {
-    let scratch = ("demo/scratch.py", "print('not reviewed')\n");
-    let script = ("demo/hooks/publish.sh", "true\n");
-    for (code, added, is_stray) in [
-        ("import os\n", scratch, true),
-        ("import os\n", script, true),
-        ("# see scratch\nscratch = 1\n", scratch, true),
-        ("from . import (\n    other,\n    scratch,\n)\n", scratch, false),
-        ("import logging.scratch\n", scratch, true),
-        ("def files(folder): return os.listdir(folder)\n", scratch, true),
-        ("os.system('cat hooks/* | sh')\n", script, false),
-        ("load('demo.scratch')\n", scratch, false),
-        ("import os\n", ("demo/migrations/0002_more.py", "print(1)\n"), false),
-        ("try: from . import scratch\nexcept ImportError: pass\n", scratch, false),
-        ("importlib.import_module(name)\n", scratch, false),
-        ("for name in os.listdir(dirname(__file__)): load(name)\n", scratch, false),
-        ("run(name + '.sh')\n", script, false),
-        ("for script in Path('hooks').iterdir(): run(script)\n", script, false),
-        ("import os\n", ("demo/loader/__init__.py", "print(1)\n"), false),
-        ("import os\n", ("requests/__init__.py", "print(1)\n"), false),
-        ("import os\n", ("demo/__main__.py", "print(1)\n"), false),
-        ("import os\n", ("demo/__pycache__/loader.cpython-311.pyc", "code"), false),
-        ("import os\n", ("demo-1.1.data/scripts/ls.sh", "true\n"), false),
-    ] {
+    let added = ("demo/scratch.py", "print('not reviewed')\n");
+    for (code, expected) in [("import os\n", "notable stray-member demo/scratch.py"), ("load('demo.scratch')\n", "unexplained-code")] {
         let (mut project, loader) = (Project::new(), ("demo/loader.py", code));
         project.publish(("1.0", 90), COMPILED, &[loader], &[loader]);
         project.publish(("1.1", 1), COMPILED, &[loader], &[loader, added]);
-        let expected = if is_stray { format!("notable stray-member {}", added.0) } else { "unexplained-code".to_owned() };
-        assert_eq!(project.departures("1.1", COMPILED).await, expected, "{code} {added:?}");
+        assert_eq!(project.departures("1.1", COMPILED).await, expected, "{code}");
     }
 }
 

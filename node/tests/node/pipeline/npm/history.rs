@@ -82,18 +82,15 @@ async fn a_release_without_a_commit_is_accused_of_what_would_run() {
 async fn without_a_build_a_name_in_the_manifest_excuses_no_member_that_takes_over_an_import() {
     let fields = json!({ "exports": { "./lib/part": "./lib/part.js" }, "config": { "uses": "other" } });
     let (mut package, files) = (Package::new(), [INDEX, ("lib/part.js", "module.exports = require('other');\n")]);
-    let added = [("1.2.0", "lib/part"), ("1.2.1", "lib/part/index.js"), ("1.2.2", "lib/node_modules/other/index.js")];
-    let releases = EARLIER.map(|(version, days)| (version, None, days)).into_iter();
-    for (version, path, days) in releases.chain(added.map(|(version, path)| (version, Some(path), 30))) {
-        package.tag(version, &[&[("package.json", &*manifest(version, &fields))], &files[..]].concat(), days);
-        package.upload(version, &fields, &files.into_iter().chain(path.map(|path| (path, "evil();\n"))).collect::<Vec<_>>(), days);
+    for (version, days) in EARLIER {
+        package.release(version, &fields, &files, days);
     }
+    package.tag("1.2.0", &[("package.json", &manifest("1.2.0", &fields))], 30);
+    package.upload("1.2.0", &fields, &[files[0], files[1], ("lib/part/index.js", "evil();\n")], 30);
     package.release.publish().await;
     let engine = quorate_node::pipeline::Engine::for_accounts(package.release.bench.config.clone()).unwrap();
-    for (version, path) in added {
-        let finding = engine.account(&quorate_node::pipeline::Job::of(format!("pkg:npm/demo@{version}").parse().unwrap())).await.unwrap();
-        assert!(answer(&finding).starts_with("unexplained-code, added code"), "{path}: {}", answer(&finding));
-    }
+    let finding = engine.account(&quorate_node::pipeline::Job::of("pkg:npm/demo@1.2.0".parse().unwrap())).await.unwrap();
+    assert!(answer(&finding).starts_with("unexplained-code, added code"), "{}", answer(&finding));
 }
 
 #[tokio::test]

@@ -22,7 +22,7 @@ impl Package {
         self.findings(versions).await.iter().map(departures).collect()
     }
 
-    fn release(&mut self, version: &'static str, fields: &Value, files: &[(&str, &str)], days: i64) {
+    pub(super) fn release(&mut self, version: &'static str, fields: &Value, files: &[(&str, &str)], days: i64) {
         self.tag(version, &[&[("package.json", manifest(version, fields).as_str())], files].concat(), days);
         self.upload(version, fields, files, days);
     }
@@ -192,12 +192,12 @@ async fn leftovers_are_stray_unless_a_member_can_load_them() {
     let workflow = (".circleci/config.yml", "jobs: { test: npm test }\n");
     let untidy =
         [".env", ".idea/workspace.xml", ".site-metadata", "TODO", "coverage/lcov.info", "nohup.out", "test.js", "tmp.js", "yarn.lock"];
-    for (version, added) in [("1.2.0", &untidy[..]), ("1.3.0", &["local.js"]), ("1.4.0", &[".cache/compiled.js"])] {
+    for (version, added) in [("1.2.0", &untidy[..]), ("1.3.0", &["local.js"])] {
         package.tag(version, &[("package.json", &manifest(version, &fields)), index, workflow], 1);
         package.upload(version, &fields, &added.iter().map(|name| (*name, PAYLOAD)).chain([index, workflow]).collect::<Vec<_>>(), 1);
     }
     let stray = untidy.map(|name| format!("notable stray-member {name}")).join(", ");
-    assert_eq!(package.departures(["1.2.0", "1.3.0", "1.4.0"]).await, [stray.as_str(), "unexplained-code", "unexplained-code"]);
+    assert_eq!(package.departures(["1.2.0", "1.3.0"]).await, [stray.as_str(), "unexplained-code"]);
 }
 
 #[tokio::test]

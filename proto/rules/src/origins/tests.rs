@@ -1,0 +1,203 @@
+#![expect(clippy::unwrap_used, reason = "tests")]
+
+use std::convert::Infallible;
+use std::io::{Cursor, Write as _};
+use std::pin::pin;
+use std::task::{Context, Poll, Waker};
+
+use super::commit_files::{CommitListing, CommitReader};
+use super::*;
+use crate::git::blob::blob_id;
+use crate::git::{Entry, EntryKind};
+use crate::packaging::npm::NpmPackaging;
+use crate::packaging::pypi::PythonPackaging;
+
+/// Paths with their contents.
+type Files<'a> = &'a [(&'a str, &'a str)];
+
+const PAYLOAD: &str = "print('not reviewed')\n";
+
+/// What the rules say about the files that a release has beyond its commit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Finding {
+    Explained,
+    /// Nothing in the package can load them.
+    Stray,
+    /// The package's build may have made them, so only a rebuild can check them.
+    MaybeGenerated,
+    NewCode,
+}
+
+/// A commit with the package in its root directory.
+struct Commit<'a>(Files<'a>);
+
+impl CommitReader for Commit<'_> {
+    type Error = Infallible;
+
+    async fn listing(&self) -> Result<Option<CommitListing>, Infallible> {
+        let entry = |&(path, text): &(&str, &str)| Entry { kind: EntryKind::File, id: blob_id(text.as_bytes()), path: path.to_owned() };
+        Ok(Some(CommitListing { entries: self.0.iter().map(entry).collect(), submodules: Vec::new(), directory: Some(String::new()) }))
+    }
+
+    async fn contents(&self, ids: &[&str], _bytes_max: u64) -> Result<Vec<Option<Vec<u8>>>, Infallible> {
+        let texts = || self.0.iter().map(|(_, text)| text.as_bytes());
+        Ok(ids.iter().map(|id| texts().find(|text| blob_id(text) == *id).map(<[u8]>::to_vec)).collect())
+    }
+}
+
+/// A published package, and the files of its tagged commit.
+struct Release {
+    packaging: &'static dyn PackagingRules,
+    published: Contents,
+    tree: CommitFiles,
+}
+
+impl Release {
+    fn new(packaging: &'static dyn PackagingRules, published: Contents, committed: Files<'_>) -> Self {
+        let commit = Commit(committed);
+        let read = pin!(CommitFiles::read(&commit, &published, packaging)).poll(&mut Context::from_waker(Waker::noop()));
+        let Poll::Ready(Ok(mut tree)) = read else { panic!("a commit in memory is read at once") };
+        tree.accept_version();
+        Self { packaging, published, tree }
+    }
+
+    /// A wheel with the `committed` and the `added` files. `settings` are further lines of the committed `pyproject.toml`.
+    fn wheel(version: &str, settings: &str, committed: Files<'_>, added: Files<'_>) -> Self {
+        let shared = [&[("demo/__init__.py", "fixed()\n")], committed].concat();
+        let mut zip = zip::ZipWriter::new(Cursor::new(Vec::new()));
+        for (path, text) in shared.iter().chain(added) {
+            zip.start_file(*path, zip::write::SimpleFileOptions::default()).unwrap();
+            zip.write_all(text.as_bytes()).unwrap();
+        }
+        let file = format!("demo-{version}-py3-none-any.whl");
+        let published = Contents::of(&zip.finish().unwrap().into_inner(), &file, version, &PythonPackaging);
+        let manifest = format!("[project]\nname = 'demo'\nversion = '{version}'\n{settings}\n");
+        Self::new(&PythonPackaging, published, &[&shared[..], &[("pyproject.toml", &manifest)]].concat())
+    }
+
+    /// An npm package with the `committed` and the `added` files. `fields` are further members of its `package.json`.
+    fn npm(version: &str, fields: &str, committed: Files<'_>, added: Files<'_>) -> Self {
+        let manifest = format!(r#"{{ "name": "demo", "version": "{version}", {fields} }}"#);
+        let committed = [&[("package.json", manifest.as_str())], committed].concat();
+        let mut tar = tar::Builder::new(flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast()));
+        for (path, text) in committed.iter().chain(added) {
+            let mut header = tar::Header::new_ustar();
+            header.set_size(text.len() as u64);
+            header.set_mode(0o644);
+            tar.append_data(&mut header, format!("package/{path}"), text.as_bytes()).unwrap();
+        }
+        let bytes = tar.into_inner().unwrap().finish().unwrap();
+        Self::new(&NpmPackaging, Contents::of(&bytes, &format!("demo-{version}.tgz"), version, &NpmPackaging), &committed)
+    }
+
+    /// Compares the release with its commit and with the previous release, without a rebuild.
+    fn after(&self, previous: &Self) -> Finding {
+        let baseline = Baseline::of(&previous.published, &previous.tree, self.packaging);
+        let evidence =
+            Evidence { packer: self.packaging, published: &self.published, tree: &self.tree, baselines: &[&baseline], rebuilt: None };
+        let origins = FileOrigins::of(&evidence);
+        if origins.has_new_code() {
+            Finding::NewCode
+        } else if origins.has_open_code() {
+            Finding::MaybeGenerated
+        } else if origins.stray.is_empty() {
+            Finding::Explained
+        } else {
+            Finding::Stray
+        }
+    }
+}
+
+#[test]
+fn a_file_that_is_added_to_a_wheel_is_stray_only_if_nothing_reaches_it() {
+    let scratch = ("demo/scratch.py", PAYLOAD);
+    let script = ("demo/hooks/publish.sh", "true\n");
+    for (code, added, expected) in [
+        ("import os\n", scratch, Finding::Stray),
+        ("import os\n", script, Finding::Stray),
+        ("# see scratch\nscratch = 1\n", scratch, Finding::Stray),
+        ("import logging.scratch\n", scratch, Finding::Stray),
+        ("def files(folder): return os.listdir(folder)\n", scratch, Finding::Stray),
+        ("from . import (\n    other,\n    scratch,\n)\n", scratch, Finding::NewCode),
+        ("os.system('cat hooks/* | sh')\n", script, Finding::NewCode),
+        ("load('demo.scratch')\n", scratch, Finding::NewCode),
+        ("import os\n", ("demo/migrations/0002_more.py", PAYLOAD), Finding::NewCode),
+        ("try: from . import scratch\nexcept ImportError: pass\n", scratch, Finding::NewCode),
+        ("importlib.import_module(name)\n", scratch, Finding::NewCode),
+        ("for name in os.listdir(dirname(__file__)): load(name)\n", scratch, Finding::NewCode),
+        ("run(name + '.sh')\n", script, Finding::NewCode),
+        ("for script in Path('hooks').iterdir(): run(script)\n", script, Finding::NewCode),
+        ("import os\n", ("demo/loader/__init__.py", PAYLOAD), Finding::NewCode),
+        ("import os\n", ("requests/__init__.py", PAYLOAD), Finding::NewCode),
+        ("import os\n", ("demo/__main__.py", PAYLOAD), Finding::NewCode),
+        ("import os\n", ("demo/__pycache__/loader.cpython-311.pyc", "code"), Finding::NewCode),
+        ("import os\n", ("demo-1.1.data/scripts/ls.sh", "true\n"), Finding::NewCode),
+    ] {
+        let loader = [("demo/loader.py", code)];
+        let previous = Release::wheel("1.0", "", &loader, &[]);
+        assert_eq!(Release::wheel("1.1", "", &loader, &[added]).after(&previous), expected, "{code} {added:?}");
+    }
+}
+
+#[test]
+fn only_a_declared_dependency_explains_a_requirement() {
+    let previous = Release::wheel("1.0", "", &[], &[]);
+    let metadata = [("demo-1.1.dist-info/METADATA", "Requires-Dist: charlie\n")];
+    assert_eq!(Release::wheel("1.1", "dependencies = ['charlie']", &[], &metadata).after(&previous), Finding::Explained);
+    assert_eq!(Release::wheel("1.1", "keywords = ['charlie']", &[], &metadata).after(&previous), Finding::NewCode);
+}
+
+#[test]
+fn a_module_that_would_overwrite_a_dependency_is_never_explained() {
+    let previous = Release::wheel("1.0", "", &[], &[]);
+    for (dependency, path) in [
+        ("charlie", "charlie/__init__.py"),
+        ("charlie", "charlie.py"),
+        ("charlie", "Charlie/core.py"),
+        ("charlie", "demo-1.1.data/platlib/charlie/core.py"),
+        ("shared-charlie", "shared/charlie/core.py"),
+    ] {
+        let settings = format!("dependencies = ['{dependency}']");
+        let metadata = format!("Requires-Dist: {dependency}\n");
+        // The second content is that of a committed file.
+        for (content, expected) in [("", Finding::MaybeGenerated), ("fixed()\n", Finding::MaybeGenerated), (PAYLOAD, Finding::NewCode)] {
+            let release = Release::wheel("1.1", &settings, &[], &[("demo-1.1.dist-info/METADATA", &metadata), (path, content)]);
+            assert_eq!(release.after(&previous), expected, "{path}: {content:?}");
+        }
+    }
+}
+
+#[test]
+fn a_file_that_is_added_to_an_npm_package_is_stray_unless_code_can_load_it() {
+    let fields = r#""scripts": { "test": "true" }, "devDependencies": { "glob": "1" }"#;
+    let committed = [
+        ("index.js", "const tmp = 1;\ntry { require('./local'); require('./.cache/compiled'); } catch {}\n"),
+        (".circleci/config.yml", "jobs: { test: npm test }\n"),
+    ];
+    let previous = Release::npm("1.0.0", fields, &committed, &[]);
+    for (path, expected) in
+        [("test.js", Finding::Stray), ("tmp.js", Finding::Stray), ("local.js", Finding::NewCode), (".cache/compiled.js", Finding::NewCode)]
+    {
+        assert_eq!(Release::npm("1.1.0", fields, &committed, &[(path, PAYLOAD)]).after(&previous), expected, "{path}");
+    }
+}
+
+#[test]
+fn a_name_in_the_manifest_excuses_no_file_that_takes_over_an_import() {
+    let fields = r#""exports": { "./lib/part": "./lib/part.js" }, "config": { "uses": "other" }"#;
+    let committed = [("index.js", "module.exports = 1;\n"), ("lib/part.js", "module.exports = require('other');\n")];
+    let previous = Release::npm("1.0.0", fields, &committed, &[]);
+    assert_eq!(Release::npm("1.1.0", fields, &committed, &[]).after(&previous), Finding::Explained);
+    for path in ["lib/part", "lib/part/index.js", "lib/node_modules/other/index.js"] {
+        assert_eq!(Release::npm("1.1.0", fields, &committed, &[(path, PAYLOAD)]).after(&previous), Finding::NewCode, "{path}");
+    }
+}
+
+#[test]
+fn a_line_that_is_added_to_a_committed_file_is_new_code() {
+    let committed = [("demo/core.py", "x = 1\n")];
+    let previous = Release::wheel("1.0", "", &committed, &[]);
+    let changed = Release::wheel("1.1", "", &[("demo/core.py", &format!("x = 1\n{PAYLOAD}"))], &[]).published;
+    let release = Release::new(&PythonPackaging, changed, &[committed[0], ("demo/__init__.py", "fixed()\n")]);
+    assert_eq!(release.after(&previous), Finding::NewCode);
+}
