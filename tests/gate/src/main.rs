@@ -21,6 +21,7 @@ use std::process::ExitCode;
 use std::time::Instant;
 
 use clap::Parser;
+use futures::StreamExt as _;
 
 use crate::cases::CASES;
 use crate::clients::{CLIENTS, Client};
@@ -52,10 +53,10 @@ async fn main() -> ExitCode {
         return ExitCode::SUCCESS;
     }
     let wanted = |name: &str| args.names.is_empty() || args.names.iter().any(|wanted| wanted == name);
-    let mut failed = 0;
-    for client in CLIENTS.iter().filter(|client| wanted(client.name)) {
-        failed += run(client, &args.tools).await;
-    }
+    // Each client has its own gate and registry, and uses one core at most.
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    let runs = futures::stream::iter(CLIENTS.iter().filter(|client| wanted(client.name))).map(|client| run(client, &args.tools));
+    let mut failed: usize = runs.buffer_unordered(cores).collect::<Vec<_>>().await.iter().sum();
     if wanted("flood") {
         failed += told("flood", flood::run().await);
     }
