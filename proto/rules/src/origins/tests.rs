@@ -90,11 +90,16 @@ impl Release {
         Self::new(&NpmPackaging, Contents::of(&bytes, &format!("demo-{version}.tgz"), version, &NpmPackaging), &committed)
     }
 
-    /// Compares the release with its commit and with the previous release, without a rebuild.
     fn after(&self, previous: &Self) -> Finding {
-        let baseline = Baseline::of(&previous.published, &previous.tree, self.packaging);
+        self.after_all(&[previous])
+    }
+
+    /// Compares the release with its commit and with earlier releases, the nearest first. There is no rebuild.
+    fn after_all(&self, earlier: &[&Self]) -> Finding {
+        let baselines: Vec<_> = earlier.iter().map(|release| Baseline::of(&release.published, &release.tree, self.packaging)).collect();
+        let baselines: Vec<_> = baselines.iter().collect();
         let evidence =
-            Evidence { packer: self.packaging, published: &self.published, tree: &self.tree, baselines: &[&baseline], rebuilt: None };
+            Evidence { packer: self.packaging, published: &self.published, tree: &self.tree, baselines: &baselines, rebuilt: None };
         let origins = FileOrigins::of(&evidence);
         if origins.has_new_code() {
             Finding::NewCode
@@ -200,4 +205,25 @@ fn a_line_that_is_added_to_a_committed_file_is_new_code() {
     let changed = Release::wheel("1.1", "", &[("demo/core.py", &format!("x = 1\n{PAYLOAD}"))], &[]).published;
     let release = Release::new(&PythonPackaging, changed, &[committed[0], ("demo/__init__.py", "fixed()\n")]);
     assert_eq!(release.after(&previous), Finding::NewCode);
+}
+
+#[test]
+fn code_is_not_accepted_because_it_was_uploaded_twice() {
+    let added = [("demo/__main__.py", PAYLOAD)];
+    let honest = Release::wheel("1.0", "", &[], &[]);
+    let [first, second, third] = ["1.1", "1.2", "1.3"].map(|version| Release::wheel(version, "", &[], &added));
+    assert_eq!(second.after_all(&[&first, &honest]), Finding::NewCode);
+    assert_eq!(third.after_all(&[&second, &first]), Finding::Explained, "all known releases have the file");
+}
+
+#[test]
+fn a_file_is_not_explained_by_its_namesake_in_another_directory() {
+    let (real, mock) = (("demo/check.py", "verify()\n"), ("tests/mocks/check.py", "pass\n"));
+    let release = |version, published| {
+        let wheel = Release::wheel(version, "", &[(real.0, published)], &[]).published;
+        Release::new(&PythonPackaging, wheel, &[real, mock, ("demo/__init__.py", "fixed()\n")])
+    };
+    let previous = release("1.0", real.1);
+    assert_eq!(release("1.1", real.1).after(&previous), Finding::Explained);
+    assert_eq!(release("1.1", mock.1).after(&previous), Finding::NewCode);
 }
