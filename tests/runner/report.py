@@ -18,14 +18,18 @@ def skips(test: ElementTree.Element) -> Iterator[str]:
             yield f"SKIPPED {test.get('name')}: {line.partition('SKIPPED')[2].lstrip(': ')}"
 
 
+def has_failed(test: ElementTree.Element) -> bool:
+    return test.find("failure") is not None or test.find("error") is not None
+
+
 def has_ended_early(test: ElementTree.Element) -> bool:
     """cargo-nextest looks only at the exit code, so it also passes a test whose process exits with 0 halfway."""
-    has_failed = test.find("failure") is not None or test.find("error") is not None
-    return not has_failed and "test result: ok. 1 passed" not in output_of(test)
+    return "test result: ok. 1 passed" not in output_of(test)
 
 
 def main() -> int:
-    tests = list(ElementTree.parse(sys.argv[1]).iter("testcase"))
+    # cargo-nextest has already printed the whole output of the failed tests.
+    tests = [test for test in ElementTree.parse(sys.argv[1]).iter("testcase") if not has_failed(test)]
     for skip in dict.fromkeys(skip for test in tests for skip in skips(test)):
         print(skip)
     unfinished = [test.get("name") for test in tests if has_ended_early(test)]
