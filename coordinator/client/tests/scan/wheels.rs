@@ -22,9 +22,11 @@ fn scan_release(manifest: &str, files: &[(&str, &str)]) -> Said {
 }
 
 #[test]
-fn a_requirement_that_the_commit_does_not_declare_is_suspect() {
-    let (code, table, notes) = scan_release("keywords = [\"charlie\"]", &[]);
-    assert_eq!(code, Some(1), "{table}{notes}");
+fn only_a_declared_dependency_explains_a_requirement() {
+    for (manifest, expected) in [(DECLARED, 0), ("keywords = [\"charlie\"]", 1)] {
+        let (code, table, notes) = scan_release(manifest, &[]);
+        assert_eq!(code, Some(expected), "{manifest}: {table}{notes}");
+    }
 }
 
 #[test]

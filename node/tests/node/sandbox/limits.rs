@@ -129,7 +129,7 @@ async fn dropping_the_run_kills_it() {
     assert!(run.is_err());
     let start = Instant::now();
     while survivors(&marker(4000)) > 0 {
-        assert!(start.elapsed() < quorate_tests::PATIENCE, "still there");
+        assert!(start.elapsed() < Duration::from_secs(10), "still there");
         tokio::task::yield_now().await;
     }
 }
