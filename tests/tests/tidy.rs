@@ -263,13 +263,16 @@ fn tracked(ending: &str) -> Vec<PathBuf> {
     text.lines().filter(|line| line.ends_with(ending)).map(|line| root().join(line)).filter(|path| path.exists()).collect()
 }
 
+fn cargo(arguments: &[&str]) -> String {
+    let output = Command::new(env!("CARGO")).args(arguments).arg("--locked").current_dir(root()).output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8(output.stdout).unwrap()
+}
+
 /// Normal and build dependencies of every package in the graph, by name. Cargo reads those of other systems too, which no build
 /// here has fetched.
 fn graph() -> BTreeMap<String, BTreeSet<String>> {
-    let cargo = std::env::var("CARGO").unwrap_or_else(|_| "cargo".to_owned());
-    let output = Command::new(cargo).args(["metadata", "--format-version", "1", "--locked"]).current_dir(root()).output().unwrap();
-    assert!(output.status.success(), "cargo metadata: {}", String::from_utf8_lossy(&output.stderr));
-    let metadata: Value = serde_json::from_slice(&output.stdout).unwrap();
+    let metadata: Value = serde_json::from_str(&cargo(&["metadata", "--format-version=1"])).unwrap();
     let text = |value: &Value| value.as_str().unwrap().to_owned();
     let names: BTreeMap<_, _> = metadata["packages"].as_array().unwrap().iter().map(|p| (text(&p["id"]), text(&p["name"]))).collect();
     let mut graph: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
