@@ -47,9 +47,18 @@ pub(crate) fn host(address: &str) -> &str {
 
 /// Whether an address is that of a registry, or lies below it. The scheme does not matter, and the registry may be a host alone.
 pub(crate) fn is_below(address: &str, registry: &str) -> bool {
-    let bare = |text: &str| without_user(text.split_once("://").map_or(text, |(_, rest)| rest)).trim_end_matches('/').to_lowercase();
     let address = bare(address);
     address.strip_prefix(&bare(registry)).is_some_and(|rest| (rest.is_empty() || rest.starts_with('/')) && !rest.contains(".."))
+}
+
+/// Whether two URLs name the same registry.
+pub(crate) fn is_same(one: &str, other: &str) -> bool {
+    bare(one) == bare(other)
+}
+
+/// A URL in the form in which registries are compared: in lower case, and without scheme, user or final slash.
+pub(crate) fn bare(url: &str) -> String {
+    without_user(url.split_once("://").map_or(url, |(_, rest)| rest)).trim_end_matches('/').to_lowercase()
 }
 
 /// The name and version in the address of an npm tarball: `…/NAME/-/NAME-VERSION.tgz`.

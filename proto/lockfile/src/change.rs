@@ -32,6 +32,7 @@ impl Entry {
 
     fn has_origin_of(&self, earlier: &Self) -> bool {
         // Every field is named, so that a new one needs a decision here. `hosts` follows from the fingerprints of the whole file.
+        // So does `private_sources`, apart from the project's configuration, which need not be committed.
         let Self {
             digests,
             other_digests,
@@ -44,7 +45,8 @@ impl Entry {
             gomod_only,
             indexes,
             source_package,
-            installation: Installation { files, is_from_source, is_toolchain, fingerprints, conditions: _, requires_python: _ },
+            installation:
+                Installation { files, is_from_source, is_toolchain, fingerprints, conditions: _, requires_python: _, private_sources: _ },
             purl: _,
             name: _,
             version: _,

@@ -24,6 +24,6 @@ pub(crate) fn keep_unusual(entries: &mut [Entry]) {
 }
 
 /// Whether a package is fetched from a registry by itself.
-fn is_fetched(entry: &Entry) -> bool {
+pub(crate) fn is_fetched(entry: &Entry) -> bool {
     matches!(entry.source, Some(Source::Registry | Source::OtherRegistry)) && !entry.bundled
 }

@@ -27,6 +27,8 @@ pub struct Installation {
     /// Digests of the texts that decide what is fetched and that the entry does not keep whole, such as addresses. Only a comparison
     /// of two entries reads them. The texts themselves may have passwords.
     pub(crate) fingerprints: BTreeSet<Digest>,
+    /// The URLs or hosts that the package comes from, if it [may be private](crate::Entry::may_be_private).
+    pub(crate) private_sources: BTreeSet<String>,
 }
 
 /// A file of a release.

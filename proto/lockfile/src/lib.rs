@@ -22,9 +22,11 @@ mod installation;
 mod maven;
 mod met;
 mod npm;
+mod private;
 pub mod project;
 mod python;
 pub mod release;
+pub mod scopes;
 mod spdx;
 mod syntax;
 pub mod target;
@@ -125,6 +127,7 @@ pub fn read(file_name: &str, bytes: &[u8]) -> Result<Reading, Unreadable> {
     }
     let Parts { mut entries, faults, includes, indexes } = parts;
     let toolchain = entries.extract_if(.., |entry| entry.is_toolchain()).collect();
+    private::mark(&mut entries);
     hosts::keep_unusual(&mut entries);
     Ok(Reading { format, entries, faults, includes, indexes, toolchain })
 }

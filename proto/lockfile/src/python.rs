@@ -99,7 +99,7 @@ fn newest<'t>(uploaded: impl IntoIterator<Item = Option<&'t toml::Value>>) -> Op
 }
 
 /// Whether an index has the public one's form: `simple` at the root of a host.
-fn has_public_form(index: &str) -> bool {
+pub(crate) fn has_public_form(index: &str) -> bool {
     Url::parse(index).is_ok_and(|url| url.port().is_none() && matches!(url.path().trim_matches('/'), "" | "simple" | "pypi"))
 }
 

@@ -7,13 +7,14 @@ use quorate_proto::PackageType;
 
 use crate::{npm, pypi};
 
-/// The addresses of these registries. A client is asked only if a package without a SHA-256 names a registry of its kind.
+/// The addresses of these registries. A client is asked only if the answer can change how a package of its kind is treated.
 pub async fn for_items(items: &[Item]) -> Vec<String> {
     let names_one = |kind: PackageType| {
-        items
-            .iter()
-            .filter_map(|Item { entry, .. }| Some((entry, entry.purl.as_ref().filter(|purl| purl.kind() == Some(kind))?)))
-            .any(|(entry, purl)| entry.other_index().or(entry.other_host()).or(purl.qualifier("repository_url")).is_some())
+        items.iter().filter_map(|Item { entry, .. }| Some((entry, entry.purl.as_ref().filter(|purl| purl.kind() == Some(kind))?))).any(
+            |(entry, purl)| {
+                entry.may_be_private() || entry.other_index().or(entry.other_host()).or(purl.qualifier("repository_url")).is_some()
+            },
+        )
     };
     let (mut mirrors, python) = (Vec::new(), Path::new("python3"));
     if names_one(PackageType::Pypi) {
