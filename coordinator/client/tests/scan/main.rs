@@ -3,6 +3,7 @@
 
 mod changes;
 mod command;
+mod private;
 mod systems;
 mod unchecked;
 mod wheels;

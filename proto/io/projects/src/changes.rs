@@ -69,7 +69,8 @@ pub fn changes(paths: &[PathBuf], excluded: &[String], revision: &str) -> Result
     let (mut has_files, mut searched) = (false, BTreeSet::new());
     for root in Root::all(paths, excluded)? {
         let folder = Rc::new(at.folder_of(&root)?);
-        let (now, then) = (root.files(), folder.files(&root));
+        let now = root.files();
+        let then = folder.files(&root, &now);
         has_files |= !now.is_empty();
         // The root may have had another name.
         if then.is_empty() && searched.insert(folder.top().path().to_owned()) {
@@ -113,7 +114,7 @@ impl Comparison {
 
     /// Adds the files of a whole checkout that the working tree no longer has.
     fn add_removed(&mut self, top: Earlier, excluded: &[String]) -> Result<(), SearchError> {
-        let removed = top.files(&Root::new(top.path(), excluded)?).into_iter().filter(|file| !file.path.exists());
+        let removed = top.files(&Root::new(top.path(), excluded)?, &[]).into_iter().filter(|file| !file.path.exists());
         let top = Rc::new(top);
         self.earlier_files.extend(removed.map(|file| EarlierFile { folder: Rc::clone(&top), file, is_same_now: false }));
         Ok(())

@@ -8,64 +8,15 @@ use std::process::{Child, ChildStdout, Command, Stdio};
 
 use quorate_lockfile::FILE_BYTES_MAX;
 
+use crate::git::{self, GitError, not_started, run};
 use crate::names::kind;
-
-/// A hook inherits these from git. They name one repository, and the paths of an audit may be in others.
-const VARIABLES_OF_HOOKS: [&str; 5] = ["GIT_DIR", "GIT_WORK_TREE", "GIT_COMMON_DIR", "GIT_INDEX_FILE", "GIT_PREFIX"];
-
-/// Why a revision cannot be read.
-#[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
-pub enum GitError {
-    /// The program is missing.
-    #[error("--since needs the program `git`, which was not found: install it, or leave out --since")]
-    NoGit,
-    /// The text cannot name a revision.
-    #[error("`{0}` is not a git revision: pass --since a branch, tag or commit, such as origin/main")]
-    Malformed(String),
-    /// A path is outside of all checkouts.
-    #[error("`{}` is not in a git checkout, so --since has nothing to compare it with: name a path in one, or leave out --since", .0.display())]
-    NoCheckout(PathBuf),
-    /// Git does not trust the owner of the checkout.
-    #[error(
-        "git refuses the checkout `{0}`, which belongs to another user: if you trust it, run `git config --global --add safe.directory '{0}'`"
-    )]
-    OtherOwner(String),
-    /// The checkout has its whole history, but not this revision.
-    #[error("the checkout `{}` has no revision `{revision}`: check its spelling, or run `git fetch`", top.display())]
-    Unknown {
-        /// The top folder of the checkout.
-        top: PathBuf,
-        /// The revision.
-        revision: String,
-    },
-    /// The checkout lacks the revision, and a part of its history.
-    #[error(
-        "the checkout `{}` is shallow and lacks the revision `{revision}`: fetch it, or clone the whole history \
-         (`fetch-depth: 0` on GitHub, `GIT_DEPTH: 0` on GitLab)", top.display()
-    )]
-    Shallow {
-        /// The top folder of the checkout.
-        top: PathBuf,
-        /// The revision.
-        revision: String,
-    },
-    /// Git failed for another reason.
-    #[error("git failed in `{}`: {reason}", folder.display())]
-    Failed {
-        /// The folder in which it ran.
-        folder: PathBuf,
-        /// Its message.
-        reason: String,
-    },
-}
 
 /// A checkout at one revision.
 pub(crate) struct Checkout {
     /// Its top folder, without links.
     pub(crate) top: PathBuf,
     tree: String,
-    /// The dependency files and the files `.gitignore`, from the top folder.
+    /// The dependency files and the symbolic links, from the top folder.
     files: Vec<PathBuf>,
     submodules: BTreeMap<PathBuf, Submodule>,
     reader: RefCell<Reader>,
@@ -86,7 +37,7 @@ pub(crate) struct Blob {
 }
 
 /// A running `git cat-file --batch`.
-struct Reader {
+pub(crate) struct Reader {
     child: Child,
     answers: BufReader<ChildStdout>,
 }
@@ -117,15 +68,15 @@ impl Checkout {
             let path = Path::new(name);
             if let Some(commit) = about.strip_prefix("160000 commit ") {
                 submodules.insert(path.to_owned(), Submodule { commit: commit.to_owned(), checkout: OnceCell::new() });
-            } else if path.ends_with(".gitignore") || kind(&top.join(path)).is_some() {
+            } else if about.starts_with("120000 ") || kind(&top.join(path)).is_some() {
                 files.push(path.to_owned());
             }
         }
-        let reader = RefCell::new(Reader::start(&top)?);
+        let reader = RefCell::new(Reader::start(&top, git::command)?);
         Ok(Self { top, tree, files, submodules, reader })
     }
 
-    /// The dependency files and the files `.gitignore` below a folder, also those of submodules. Paths are absolute.
+    /// The dependency files and the symbolic links below a folder, also those of submodules. Paths are absolute.
     pub(crate) fn files_below(&self, folder: &Path) -> Vec<PathBuf> {
         let mut files: Vec<_> = self.files.iter().map(|file| self.top.join(file)).filter(|file| file.starts_with(folder)).collect();
         for (place, submodule) in &self.submodules {
@@ -147,11 +98,7 @@ impl Checkout {
             return submodule.open(self.top.join(place))?.read(path);
         }
         let names: Vec<_> = inner.components().map(|name| name.as_os_str().as_encoded_bytes()).collect();
-        let name = names.join(&b'/');
-        if name.contains(&b'\n') || name.contains(&b'\r') {
-            return Err(io::Error::other("its name has a line break"));
-        }
-        self.reader.borrow_mut().read(&[self.tree.as_bytes(), b":", &name, b"\n"].concat())
+        self.reader.borrow_mut().read(&self.tree, &names.join(&b'/'))
     }
 
     /// Git's name for the content of a file in the working tree.
@@ -171,7 +118,7 @@ impl Submodule {
 }
 
 impl Reader {
-    fn start(top: &Path) -> Result<Self, GitError> {
+    pub(crate) fn start(top: &Path, git: fn(&Path, &[&str]) -> Command) -> Result<Self, GitError> {
         let mut command = git(top, &["cat-file", "--batch", "--follow-symlinks"]);
         let started = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn();
         let mut child = started.map_err(|error| not_started(top, &error))?;
@@ -179,9 +126,14 @@ impl Reader {
         Ok(Self { child, answers })
     }
 
-    fn read(&mut self, question: &[u8]) -> io::Result<Blob> {
+    /// Reads a file of a commit or tree. `name` is its path from the top of the checkout.
+    pub(crate) fn read(&mut self, tree: &str, name: &[u8]) -> io::Result<Blob> {
+        if name.contains(&b'\n') || name.contains(&b'\r') {
+            return Err(io::Error::other("its name has a line break"));
+        }
+        let question = [tree.as_bytes(), b":", name, b"\n"].concat();
         let stopped = || io::Error::other("`git cat-file` has stopped: check the repository with `git fsck`");
-        self.child.stdin.as_mut().ok_or_else(stopped)?.write_all(question).map_err(|_| stopped())?;
+        self.child.stdin.as_mut().ok_or_else(stopped)?.write_all(&question).map_err(|_| stopped())?;
         let mut head = Vec::new();
         self.answers.read_until(b'\n', &mut head)?;
         let head = String::from_utf8_lossy(&head);
@@ -227,38 +179,4 @@ fn tree_of(top: &Path, revision: &str) -> Result<String, GitError> {
     let top = dunce::simplified(top).to_owned();
     let revision = revision.to_owned();
     Err(if is_shallow { GitError::Shallow { top, revision } } else { GitError::Unknown { top, revision } })
-}
-
-/// On Windows, `canonicalize` returns paths such as `\\?\C:\project`. Git expects `C:\project`, so paths are simplified for it.
-fn git(folder: &Path, arguments: &[&str]) -> Command {
-    let mut command = Command::new("git");
-    // Its messages are told apart by their English words.
-    command.arg("-C").arg(dunce::simplified(folder)).args(arguments).env("LC_ALL", "C").env("GIT_TERMINAL_PROMPT", "0");
-    for variable in VARIABLES_OF_HOOKS {
-        command.env_remove(variable);
-    }
-    command
-}
-
-fn run(folder: &Path, arguments: &[&str]) -> Result<Vec<u8>, GitError> {
-    let output = git(folder, arguments).output().map_err(|error| not_started(folder, &error))?;
-    if output.status.success() {
-        return Ok(output.stdout);
-    }
-    let said = String::from_utf8_lossy(&output.stderr);
-    Err(if let Some((_, top)) = said.split_once("--add safe.directory ") {
-        GitError::OtherOwner(top.trim().trim_matches('\'').to_owned())
-    } else if said.contains("not a git repository (or any") {
-        GitError::NoCheckout(folder.to_owned())
-    } else {
-        GitError::Failed { folder: folder.to_owned(), reason: said.lines().next().unwrap_or("it gave no reason").to_owned() }
-    })
-}
-
-fn not_started(folder: &Path, error: &io::Error) -> GitError {
-    if error.kind() == io::ErrorKind::NotFound {
-        GitError::NoGit
-    } else {
-        GitError::Failed { folder: folder.to_owned(), reason: error.to_string() }
-    }
 }

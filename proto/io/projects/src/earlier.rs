@@ -7,14 +7,13 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
-use ignore::gitignore::{Gitignore, GitignoreBuilder};
 use quorate_lockfile::decode;
 use quorate_lockfile::project::ProjectError;
 use quorate_proto::Digest;
 
-use crate::checkout::{Blob, Checkout, GitError, top_of};
-use crate::names::kind;
-use crate::search::{EntryKind, Root, is_left_out, sorted_out};
+use crate::checkout::{Blob, Checkout, top_of};
+use crate::git::{GitError, nearest_checkout};
+use crate::search::{Root, sorted_out};
 use crate::{Error, File};
 
 /// One revision, in each checkout that has a path of the audit.
@@ -46,7 +45,7 @@ impl<'n> Revision<'n> {
     pub(crate) fn folder_of(&mut self, root: &Root) -> Result<Earlier, Error> {
         let spelt = if root.excluded.is_some() { root.path.clone() } else { root.path.with_file_name("") };
         let real = Path::new(".").join(&spelt).canonicalize().map_err(|source| ProjectError::Io { path: root.path.clone(), source })?;
-        let nearest = real.ancestors().find(|folder| folder.join(".git").exists()).unwrap_or(&real);
+        let nearest = nearest_checkout(&real).unwrap_or(&real);
         let checkout = match self.checkouts.get(nearest) {
             Some(checkout) => Rc::clone(checkout),
             None => Rc::new(Checkout::open(top_of(&real)?, self.name)?),
@@ -66,28 +65,18 @@ impl Earlier {
         &self.spelt
     }
 
-    /// The files that a root in this folder had.
-    pub(crate) fn files(&self, root: &Root) -> Vec<File> {
-        let Some(excluded) = &root.excluded else {
+    /// The files that a root in this folder had. `now` are its files in the working tree.
+    pub(crate) fn files(&self, root: &Root, now: &[File]) -> Vec<File> {
+        if root.excluded.is_none() {
             let is_missing = self.blob(&root.path).is_err_and(|error| error.kind() == io::ErrorKind::NotFound);
             return if is_missing { Vec::new() } else { root.files() };
-        };
+        }
         let all = self.checkout.files_below(&self.real);
         let all: BTreeSet<_> = all.iter().filter_map(|path| Some(self.spelt.join(path.strip_prefix(&self.real).ok()?))).collect();
-        let rules = all.iter().filter(|path| path.ends_with(".gitignore"));
-        let rules: BTreeMap<_, _> = rules.filter_map(|path| Some((path.parent()?, self.gitignore(path)?))).collect();
-        let is_passed_over = |path: &Path, kind: EntryKind| {
-            let mut matches =
-                path.ancestors().skip(1).filter_map(|folder| Some(rules.get(folder)?.matched(path, kind == EntryKind::Folder)));
-            is_left_out(excluded, path, kind) || matches.find(|found| !found.is_none()).is_some_and(|found| found.is_ignore())
-        };
-        let is_found = |path: &&PathBuf| {
-            let mut folders = path.ancestors().skip(1).take_while(|folder| *folder != self.spelt);
-            kind(path).is_some()
-                && !is_passed_over(path, EntryKind::File)
-                && !folders.any(|folder| is_passed_over(folder, EntryKind::Folder))
-        };
-        let found = all.iter().filter(is_found).cloned().chain(root.usual().filter(|path| all.contains(path)));
+        // Git lists no file below a link to a directory. A file that is now found there counts if the link led to it then, too.
+        let is_below_link = |path: &&PathBuf| path.ancestors().skip(1).any(|folder| all.contains(folder)) && self.blob(path).is_ok();
+        let linked = now.iter().map(|file| &file.path).filter(is_below_link);
+        let found = all.iter().chain(linked).filter(|path| root.wants(path)).cloned();
         sorted_out(&found.collect(), &|path| self.open(path))
     }
 
@@ -118,15 +107,6 @@ impl Earlier {
 
     fn absolute(&self, path: &Path) -> PathBuf {
         self.real.join(path.strip_prefix(&self.spelt).unwrap_or(path))
-    }
-
-    fn gitignore(&self, path: &Path) -> Option<Gitignore> {
-        let mut rules = GitignoreBuilder::new(path.parent()?);
-        for line in decode(&self.open(path).ok()?)?.lines() {
-            // The search in the working tree also goes on after a pattern that is not valid.
-            let _ = rules.add_line(None, line);
-        }
-        rules.build().ok()
     }
 }
 

@@ -1,7 +1,7 @@
 //! Finds and opens the dependency files that people name, and those of their folders.
 //!
-//! In scope: the search, the limit on a file's size, that every file which is found ends as items, and the
-//! `changes` since a git revision.
+//! In scope: the search, the limit on a file's size, that every file which is found ends as items, the
+//! `changes` since a git revision, and what the project's git history says about a file.
 //! Out of scope: the formats, which are those of [`quorate_lockfile`].
 //!
 //! This crate is internal: see "Libraries" in `CONTRIBUTING.md`.
@@ -10,9 +10,13 @@
 mod changes;
 mod checkout;
 mod earlier;
+mod git;
+mod history;
 mod manifest;
 mod names;
+mod scopes;
 mod search;
+mod tracked;
 mod workspace;
 
 use std::io::{self, Read as _};
@@ -22,7 +26,8 @@ use quorate_lockfile::project::{self, Item, Open, Project, ProjectError};
 use quorate_lockfile::{FILE_BYTES_MAX, Format, Reading, Unreadable};
 
 pub use changes::{Changes, EarlierVersions, changes};
-pub use checkout::GitError;
+pub use git::GitError;
+pub use history::{first_pinned, read_at};
 pub use search::{SearchError, find};
 
 /// A dependency file.
@@ -127,6 +132,7 @@ impl File {
         }
         let toolchain = std::mem::take(&mut reading.toolchain);
         let mut items = project::installation(self.path.clone(), reading, open)?;
+        scopes::mark(&self.path, &mut items);
         items.extend(toolchain.into_iter().map(|entry| Item::of(&self.path, entry)));
         Ok(items)
     }

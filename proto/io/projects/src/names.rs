@@ -67,7 +67,7 @@ pub(crate) fn kind(path: &Path) -> Option<Kind> {
     })
 }
 
-/// Whether a folder holds installed packages or a history. Nothing is installed from the lock files in it.
+/// Whether a directory holds installed packages or a history, so that its manifests and untracked files are not the project's own.
 pub(crate) fn is_no_project(folder: &Path) -> bool {
     [".git", "node_modules", "site-packages", "dist-packages"].iter().any(|name| folder.ends_with(name))
 }

@@ -1,14 +1,16 @@
 //! Searches folders for dependency files. Implements `docs/spec/cli.md`, section "Files and folders".
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::path::{Path, PathBuf};
 
-use ignore::WalkBuilder;
 use ignore::gitignore::{Gitignore, GitignoreBuilder};
+use ignore::{DirEntry, WalkBuilder};
 use quorate_lockfile::project::{NAMES, Open};
 
 use crate::manifest::{comparable, mentions, required};
 use crate::names::{Family, Kind, is_no_project, kind};
+use crate::tracked::Tracked;
 use crate::{File, Origin, open_regular, workspace};
 
 const HERE: &str = ".";
@@ -16,6 +18,8 @@ const HERE: &str = ".";
 const POM: &str = "a pom.xml cannot be read: audit the output of `mvn dependency:list` in its place, and pass --exclude";
 const FOREIGN: &str = "files of this format cannot be read: audit a bill of materials in its place, and pass --exclude";
 const NO_LOCK: &str = "it has dependencies that no lock file pins: make or update one, or pass --exclude";
+const MAYBE_TRACKED: &str =
+    "it must be scanned if git tracks it, but `git ls-files` fails in its checkout: fix that error, or pass --exclude";
 
 /// Why a folder could not be searched.
 #[derive(Debug, thiserror::Error)]
@@ -75,45 +79,103 @@ impl Root {
             let members = workspace::files(&self.path, &open_regular).into_iter().map(|path| File { path, origin: Origin::Found });
             return [File { path: self.path.clone(), origin: Origin::Named }].into_iter().chain(members).collect();
         };
-        let mut found = walk(&self.path, excluded.clone());
+        let Walk { mut found, checkouts } = walk(&self.path, excluded.clone(), Skip::Ignored);
         found.extend(self.usual().filter(|path| path.exists()));
-        sorted_out(&found, &open_regular)
+        let mut maybe_tracked = BTreeSet::new();
+        let mut unlisted: BTreeSet<_> = checkouts.into_iter().chain([self.path.clone()]).collect();
+        // A submodule sorts after the checkout that contains it, so each directory is listed once.
+        while let Some(directory) = unlisted.pop_first() {
+            match self.add_tracked(&directory, &mut found) {
+                Some(submodules) => unlisted.extend(submodules),
+                None => maybe_tracked.extend(walk(&directory, excluded.clone(), Skip::OnlyExcluded).found),
+            }
+        }
+        let maybe_tracked = maybe_tracked.into_iter().filter(|path| self.wants(path) && !found.contains(path));
+        let mut files = sorted_out(&found, &open_regular);
+        files.extend(maybe_tracked.map(|path| File { path, origin: Origin::Unreadable(MAYBE_TRACKED) }));
+        files
     }
 
-    /// The files that count in spite of `.gitignore`. Libraries keep their own lock file out of git, and it is still the one that is meant.
-    pub(crate) fn usual(&self) -> impl Iterator<Item = PathBuf> {
-        let is_wanted = |path: &PathBuf| self.excluded.as_ref().is_some_and(|excluded| !is_left_out(excluded, path, EntryKind::File));
+    /// Adds the dependency files that git tracks below a directory of this root, and returns the submodules below it. Returns `None` if
+    /// git fails.
+    ///
+    /// `.gitignore` has no effect on a tracked file, which is merged and installed like any other.
+    fn add_tracked(&self, directory: &Path, found: &mut BTreeSet<PathBuf>) -> Option<Vec<PathBuf>> {
+        let real = directory.canonicalize().ok()?;
+        let tracked = Tracked::around(&real).ok()?;
+        let spelt = |path: &Path| Some(directory.join(path.strip_prefix(&real).ok()?));
+        let wanted = |path: &Path| spelt(path).filter(|path| self.wants(path) && is_file_or_unknown(path));
+        found.extend(tracked.files.iter().filter_map(|path| wanted(path)));
+        // A link can give a file the path of a dependency file, while its real path is excluded, is outside the root, or has no known name.
+        for link in tracked.links.iter().filter(|link| link.starts_with(&real)) {
+            let hidden = tracked.behind(link).into_iter().filter(|(file, _)| wanted(file).is_none());
+            found.extend(hidden.filter_map(|(_, through_link)| wanted(&through_link)));
+        }
+        let submodules = tracked.submodules.iter().filter(|path| !path.is_symlink()).filter_map(|path| spelt(path));
+        Some(submodules.filter(|path| path != directory).collect())
+    }
+
+    /// Whether a tracked file below this root is a dependency file that the user has not excluded.
+    pub(crate) fn wants(&self, path: &Path) -> bool {
+        let Some((excluded, kind)) = self.excluded.as_ref().zip(kind(path)) else { return false };
+        // Projects that commit their installed packages also commit each package's manifest, which nothing is installed from.
+        let is_skipped =
+            |folder: &Path| excluded.matched(folder, true).is_ignore() || (is_no_project(folder) && !matches!(kind, Kind::Lock(_)));
+        !excluded.matched(path, false).is_ignore() && !path.ancestors().skip(1).take_while(|folder| *folder != self.path).any(is_skipped)
+    }
+
+    /// The untracked files that count in spite of `.gitignore`. Libraries keep their own lock file out of git, and it is still the one that
+    /// is meant.
+    fn usual(&self) -> impl Iterator<Item = PathBuf> {
         let names = NAMES.iter().chain(&[workspace::NAME, workspace::SUMS]);
-        names.filter(|_| self.is_default).map(|name| self.path.join(name)).filter(is_wanted)
+        names.filter(|_| self.is_default).map(|name| self.path.join(name)).filter(|path| self.wants(path))
     }
 }
 
-/// The kind of an entry of a folder.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum EntryKind {
-    File,
-    Folder,
+/// Whether a tracked file is still in the working tree. A file that cannot be inspected counts, so that the report can say why.
+fn is_file_or_unknown(path: &Path) -> bool {
+    let is_gone = |error: io::Error| matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory);
+    !path.symlink_metadata().is_err_and(is_gone) && !path.is_dir()
 }
 
-/// Whether the search passes over a path, whatever `.gitignore` says.
-pub(crate) fn is_left_out(excluded: &Gitignore, path: &Path, kind: EntryKind) -> bool {
-    let is_folder = kind == EntryKind::Folder;
-    excluded.matched(path, is_folder).is_ignore() || (is_folder && is_no_project(path))
+/// What a walk leaves out.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Skip {
+    /// What `--exclude` matches, what `.gitignore` matches, and installed packages.
+    Ignored,
+    /// Only what `--exclude` matches.
+    OnlyExcluded,
 }
 
-/// The dependency files below a folder, and the folders that could not be listed.
-fn walk(folder: &Path, excluded: Gitignore) -> BTreeSet<PathBuf> {
+/// The result of a walk below a folder.
+#[derive(Default)]
+struct Walk {
+    /// The dependency files, and the folders that could not be listed.
+    found: BTreeSet<PathBuf>,
+    /// The folders that have a `.git`.
+    checkouts: Vec<PathBuf>,
+}
+
+fn walk(folder: &Path, excluded: Gitignore, skip: Skip) -> Walk {
     let mut builder = WalkBuilder::new(folder);
     // Only the project's own rules count, so that every machine reads the same files.
-    builder.standard_filters(false).git_ignore(true).require_git(false).filter_entry(move |entry| {
-        let is_folder = entry.file_type().is_some_and(|kind| kind.is_dir());
-        !is_left_out(&excluded, entry.path(), if is_folder { EntryKind::Folder } else { EntryKind::File })
+    builder.standard_filters(false).git_ignore(skip == Skip::Ignored).require_git(false).filter_entry(move |entry| {
+        let is_foreign = if skip == Skip::Ignored { is_no_project(entry.path()) } else { entry.file_name() == ".git" };
+        !is_foreign && !excluded.matched(entry.path(), is_folder(entry)).is_ignore()
     });
-    let found = builder.build().filter_map(|entry| match entry {
-        Ok(entry) => (kind(entry.path()).is_some() && !entry.path().is_dir()).then(|| entry.into_path()),
-        Err(error) => Some(path_of(&error).unwrap_or(folder).to_owned()),
-    });
-    found.collect()
+    let mut walk = Walk::default();
+    for entry in builder.build() {
+        match entry {
+            Ok(entry) if is_folder(&entry) => walk.checkouts.extend(entry.path().join(".git").exists().then(|| entry.into_path())),
+            Ok(entry) => walk.found.extend((kind(entry.path()).is_some() && !entry.path().is_dir()).then(|| entry.into_path())),
+            Err(error) => walk.found.extend([path_of(&error).unwrap_or(folder).to_owned()]),
+        }
+    }
+    walk
+}
+
+fn is_folder(entry: &DirEntry) -> bool {
+    entry.file_type().is_some_and(|kind| kind.is_dir())
 }
 
 fn path_of(error: &ignore::Error) -> Option<&Path> {

@@ -1,6 +1,9 @@
 //! The changes of dependency files since a revision, in real git repositories.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
+mod history;
+mod tracked;
+
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -29,12 +32,15 @@ impl Repository {
         self.0.path().join(name)
     }
 
-    fn git(&self, arguments: &[&str]) {
+    fn command(&self) -> Command {
         let mut git = Command::new("git");
         git.env_clear().env("PATH", std::env::var_os("PATH").unwrap()).env("GIT_CONFIG_NOSYSTEM", "1").current_dir(self.0.path());
         git.args(["-c", "user.name=Test", "-c", "user.email=test@forge.example", "-c", "protocol.file.allow=always"]);
-        let output = git.args(arguments).output().unwrap();
-        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        git
+    }
+
+    fn git(&self, arguments: &[&str]) {
+        run(self.command().args(arguments));
     }
 
     fn commit(&self) {
@@ -56,6 +62,11 @@ impl Repository {
     fn changed(&self, name: &str) -> Vec<String> {
         shown(&self.changes(name))
     }
+}
+
+fn run(git: &mut Command) {
+    let output = git.output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 }
 
 /// `NAME OLD>NEW` for each package, and `unread FILE` for what was not read.
@@ -268,15 +279,10 @@ fn a_moved_package_or_renamed_file_is_no_change() {
 
 #[test]
 fn a_file_that_an_earlier_audit_passed_over_makes_no_package_known() {
-    let repository = Repository::with(&[
-        ("fixtures/requirements.txt", "a==1\n"),
-        ("node_modules/x/requirements.txt", "b==1\n"),
-        ("hidden/requirements.txt", "c==1\n"),
-        (".gitignore", "hidden/\n"),
-    ]);
-    repository.write(&[("requirements.txt", "a==1\nb==1\n"), (".gitignore", "")]);
+    let repository = Repository::with(&[("fixtures/requirements.txt", "a==1\n"), ("pins.txt", "b==1\n")]);
+    repository.write(&[("requirements.txt", "a==1\nb==1\n")]);
     let found = changes(&[repository.path("")], &["fixtures".to_owned()], "HEAD").unwrap();
-    assert_eq!(shown(&found), ["c >1", "a >1", "b >1"]);
+    assert_eq!(shown(&found), ["a >1", "b >1"]);
 }
 
 #[test]
