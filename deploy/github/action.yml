@@ -18,6 +18,9 @@ inputs:
   arguments:
     description: Lock files and options for `quorate scan`, or for `quorate audit` with a policy, such as `--no-build` or `--min-age 14d`. No spaces within one
     default: ""
+  comment:
+    description: "`true` posts the report as one comment on the pull request, and updates it in later runs. Needs the permission `pull-requests: write`. Rebuilds then need `persist-credentials: false` in the checkout step"
+    default: "false"
   token:
     description: Token with which git reads the repositories of packages, and the base of the change
     default: ${{ github.token }}
@@ -41,6 +44,7 @@ runs:
         POLICY: ${{ inputs.policy }}
         SERVER: ${{ inputs.server }}
         ARGUMENTS: ${{ inputs.arguments }}
+        COMMENT: ${{ inputs.comment }}
       run: '"$GITHUB_ACTION_PATH/audit" plan'
 
     # An action cannot use another one of its own revision, so the steps of setup/action.yml stand here too.
@@ -111,6 +115,21 @@ runs:
         key: quorate-cache-${{ runner.arch }}-
         restore-keys: quorate-cache-${{ runner.arch }}-
 
+    # A token that can post a comment must not reach the step that builds packages. So this step, which runs no package code, downloads
+    # the repositories for it.
+    - name: Download the repositories
+      id: download
+      if: steps.plan.outputs.builds && steps.plan.outputs.comments
+      shell: bash
+      env:
+        ARGUMENTS: ${{ inputs.arguments }}
+        COMMENTS: ${{ steps.plan.outputs.comments }}
+        BASE: ${{ steps.base.outputs.commit }}
+        LACKS_BASE: ${{ steps.base.outputs.missing }}
+        SANDBOX: ${{ steps.sandbox.outputs.sandbox }}
+        GITHUB_TOKEN: ${{ inputs.token }}
+      run: '"$GITHUB_ACTION_PATH/audit" download'
+
     - name: Audit
       id: audit
       shell: bash
@@ -121,10 +140,24 @@ runs:
         BASELINE: ${{ inputs.baseline }}
         FORMAT: ${{ inputs.format }}
         ARGUMENTS: ${{ inputs.arguments }}
+        COMMENTS: ${{ steps.plan.outputs.comments }}
         BASE: ${{ steps.base.outputs.commit }}
+        LACKS_BASE: ${{ steps.base.outputs.missing }}
         SANDBOX: ${{ steps.sandbox.outputs.sandbox }}
-        GITHUB_TOKEN: ${{ inputs.token }}
+        GITHUB_TOKEN: ${{ !steps.download.outputs.builds && inputs.token || '' }}
       run: '"$GITHUB_ACTION_PATH/audit" run'
+
+    - name: Comment on the pull request
+      if: ${{ !cancelled() && steps.plan.outputs.comments && github.event.pull_request.number }}
+      continue-on-error: true
+      shell: bash
+      env:
+        PULL_NUMBER: ${{ github.event.pull_request.number }}
+        PULL_HEAD: ${{ github.event.pull_request.head.sha }}
+        POLICY: ${{ inputs.policy }}
+        ARGUMENTS: ${{ inputs.arguments }}
+        GITHUB_TOKEN: ${{ github.token }}
+      run: '"$GITHUB_ACTION_PATH/comment"'
 
     - name: Measure the cache
       id: measured

@@ -52,6 +52,7 @@ quorate-audit:
       if [ -n "$QUORATE_POLICY$QUORATE_SERVER" ]; then subcommand=audit; fi
       # GitLab also sets the variable of an input that was not given, and `quorate` rejects an empty file name.
       [ -n "$QUORATE_POLICY" ] || unset QUORATE_POLICY
+      # `given` also finds an option with a value, such as `--rebuild=all`.
       given() { printf ' %s ' "$QUORATE_AUDIT_ARGUMENTS" | tr '\n=' '  ' | grep -qF " $1 "; }
       scratch=$(mktemp -d)
       # The cache must be in the project's folder, where the audit would find the lock files in it.
@@ -99,6 +100,11 @@ quorate-audit:
           set -- "$@" --since "$commit"
         else
           echo "This job has no earlier commit to compare with, so all packages are audited."
+          # Without its base, a merge request would be checked under its own quorate.toml.
+          if [ -n "${CI_MERGE_REQUEST_IID:-}${CI_MERGE_REQUEST_DIFF_BASE_SHA:-}${CI_EXTERNAL_PULL_REQUEST_IID:-}" ]; then
+            echo "The scan uses its default settings, because it cannot read the quorate.toml of the merge request's base."
+            given --no-config || set -- "$@" --no-config
+          fi
         fi
       fi
     - |

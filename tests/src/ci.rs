@@ -3,6 +3,7 @@
 //! A step that uses one of this project's actions runs that action. Other actions need GitHub, so the runner records their inputs, and
 //! hands them to the test's [stand-in](Runner::stand_in).
 
+mod comments;
 mod expression;
 mod github;
 mod gitlab;
@@ -13,6 +14,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use serde_json::Value;
+
+pub use comments::{Comment, PullRequest};
 
 /// Names with their values: inputs, outputs or variables.
 pub type Values = BTreeMap<String, String>;
