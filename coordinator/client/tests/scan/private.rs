@@ -6,11 +6,11 @@ use serde_json::Value;
 
 use super::{scan, scan_changes};
 
-/// The exit code of a scan, and the state of the package with this word in its name.
-fn outcome(world: &World, word: &str, options: &[&str]) -> (Option<i32>, String) {
+/// The exit code of a scan, and the state of a package.
+fn outcome(world: &World, package: &str, options: &[&str]) -> (Option<i32>, String) {
     let (code, stdout, stderr) = scan(world, &[&["--format=json"], options].concat());
     let report: Value = serde_json::from_str(&stdout).expect(&stderr);
-    let row = report["packages"].as_array().unwrap().iter().find(|row| row["package"].as_str().unwrap().contains(word)).unwrap();
+    let row = report["packages"].as_array().unwrap().iter().find(|row| row["package"].as_str().unwrap().contains(package)).unwrap();
     (code, row["state"].as_str().unwrap().to_owned())
 }
 
