@@ -2,6 +2,8 @@
 //!
 //! It is part of an [account](crate::account::Account). A departure accuses nobody. Implements `docs/spec/track-record.md`.
 
+use std::cmp::Reverse;
+
 use serde::{Deserialize, Serialize};
 
 use crate::account::Conclusion;
@@ -129,6 +131,12 @@ pub enum DepartureKind {
     FirstRelease,
     /// The repository's history could not be read, so the checks that need it were not made.
     HistoryNotRead,
+    /// The repository's history is too large to read, and nothing shows that it was ever smaller.
+    LargeHistory,
+    /// A file that an install script runs has changed, and no commit contains it.
+    ChangedInstallFile,
+    /// A new dependency has an install script.
+    DependencyScript,
     /// A kind that a later version has added.
     #[serde(other)]
     Unknown,
@@ -155,9 +163,11 @@ pub struct Person {
 }
 
 impl TrackRecord {
-    /// A record with these departures. It sorts them, and keeps the heaviest of too many.
+    /// Creates a record with these risk signals: trust downgrades first, then strong signals, then weak ones.
+    ///
+    /// If there are too many, the last ones are dropped, so that weak signals cannot crowd out a strong one.
     pub fn of(since: Option<String>, mut departures: Vec<Departure>) -> Self {
-        departures.sort_by(|a, b| b.weight.cmp(&a.weight).then_with(|| (a.kind, &a.subject).cmp(&(b.kind, &b.subject))));
+        departures.sort_by_cached_key(|one| (Reverse(one.weight), one.kind.is_weak(), one.kind, one.subject.clone()));
         departures.dedup_by(|a, b| (a.kind, &a.subject) == (b.kind, &b.subject));
         // One of each kind goes first, so that many of one kind hide no other.
         while departures.len() > DEPARTURES_LISTED_MAX {
@@ -302,8 +312,16 @@ impl DepartureKind {
             Self::HistoryNotRead => {
                 "its repository's history could not be read, so its branch, committers and source changes were not checked"
             }
+            Self::LargeHistory => "its repository's history is too large to read, so its branch and committers were not checked",
+            Self::ChangedInstallFile => "a file that runs at installation has changed, and no commit contains it",
+            Self::DependencyScript => "it has a new dependency with an install script",
             Self::Unknown => "it departs from earlier releases in a way that only a newer Quorate knows",
         }
+    }
+
+    /// Returns whether honest releases often have this risk signal, so that a short cooldown is enough. An unknown kind is not weak.
+    pub const fn is_weak(self) -> bool {
+        matches!(self, Self::NewCommitter | Self::Unsigned | Self::OffBranch | Self::NewlyGenerated | Self::LargeHistory)
     }
 
     /// Whether its subject runs without anybody importing the package.
@@ -313,7 +331,7 @@ impl DepartureKind {
 
     /// Whether its subject is something that a commit has added to the package.
     const fn is_addition(self) -> bool {
-        matches!(self, Self::InstallScript | Self::StartupFile | Self::YoungDependency | Self::Capability)
+        matches!(self, Self::InstallScript | Self::StartupFile | Self::YoungDependency | Self::Capability | Self::DependencyScript)
     }
 }
 
@@ -353,6 +371,13 @@ mod tests {
         let record = TrackRecord::of(None, members.chain([Departure::new(Weight::Downgraded, DepartureKind::NoTag)]).collect());
         assert_eq!(record.departures.len(), DEPARTURES_LISTED_MAX);
         assert!(record.awaits_commit());
+    }
+
+    #[test]
+    fn strong_signals_are_listed_before_weak_ones() {
+        let kinds = [DepartureKind::OffBranch, DepartureKind::NewCommitter, DepartureKind::FirstRelease];
+        let record = TrackRecord::of(None, kinds.map(|kind| Departure::new(Weight::Notable, kind)).to_vec());
+        assert_eq!(record.departures[0].kind, DepartureKind::FirstRelease);
     }
 
     #[test]

@@ -8,6 +8,7 @@ use quorate_proto::{Digest, Purl, Timestamp};
 use quorate_registries::cache::Cache;
 use quorate_tally::Policy;
 use quorate_tally::advisories::{Advisories, Notice};
+use quorate_tally::cooldown::{CooldownIndex, KnownFiles};
 use serde::{Deserialize, Serialize};
 
 use crate::clock::now;
@@ -32,19 +33,22 @@ pub(crate) struct Answers {
     advisories: Mutex<Arc<Advisories>>,
     /// Has all of them, also after a restart.
     cache: Cache,
-    /// Answers under another policy say nothing, unless only the rules of the gate differ.
+    /// Answers under another policy say nothing, unless only the rules of the gate or the cooldowns differ.
     policy: Arc<Policy>,
     basis: Digest,
 }
 
 /// An answer, and when it was given.
-type Recent = (Instant, Arc<[Known]>);
+type Recent = (Instant, KnownFiles);
 
 #[derive(Serialize, Deserialize)]
 struct Kept {
     version: Option<u32>,
     at: Timestamp,
     known: Vec<Known>,
+    /// Needs no version of its own: earlier gates ignore it, and without it each file gets its longest cooldown.
+    #[serde(default)]
+    cooldowns: CooldownIndex,
 }
 
 impl Answers {
@@ -83,29 +87,31 @@ impl Answers {
     }
 
     /// An answer that need not be asked for again.
-    pub(crate) fn newest(&self, release: &Purl) -> Option<Vec<Known>> {
+    pub(crate) fn newest(&self, release: &Purl) -> Option<KnownFiles> {
         let recent = self.recent.lock().unwrap_or_else(PoisonError::into_inner);
-        recent.get(release).filter(|(at, _)| at.elapsed() < FRESH).map(|(_, known)| known.to_vec())
+        recent.get(release).filter(|(at, _)| at.elapsed() < FRESH).map(|(_, known)| known.clone())
     }
 
     /// The last answer, for a time in which nobody can be asked.
-    pub(crate) fn last(&self, release: &Purl) -> Option<Vec<Known>> {
+    pub(crate) fn last(&self, release: &Purl) -> Option<KnownFiles> {
         let kept: Kept =
             serde_json::from_slice(&self.policy.find_stored(|digest| self.cache.own_derived_bytes(&name(digest, release)))?).ok()?;
         (now() <= kept.at.plus(STALE)).then(|| {
             tracing::warn!(%release, since = %kept.at, "nobody can be asked: the last answer decides");
-            if kept.version.is_some() { kept.known } else { kept.known.into_iter().map(Known::upgraded).collect() }
+            let known = if kept.version.is_some() { kept.known } else { kept.known.into_iter().map(Known::upgraded).collect() };
+            KnownFiles::new(known, kept.cooldowns)
         })
     }
 
-    pub(crate) fn keep(&self, release: &Purl, known: &[Known]) {
+    pub(crate) fn keep(&self, release: &Purl, known: &KnownFiles) {
         let mut recent = self.recent.lock().unwrap_or_else(PoisonError::into_inner);
         if recent.len() >= RECENT_MAX {
             recent.retain(|_, (at, _)| at.elapsed() < FRESH);
         }
-        recent.insert(release.clone(), (Instant::now(), known.into()));
+        recent.insert(release.clone(), (Instant::now(), known.clone()));
         drop(recent);
-        let kept = serde_json::to_vec(&Kept { version: Some(VERSION), at: now(), known: known.to_vec() }).expect("an answer is plain data");
+        let kept = Kept { version: Some(VERSION), at: now(), known: known.conclusions.clone(), cooldowns: known.cooldowns.clone() };
+        let kept = serde_json::to_vec(&kept).expect("an answer is plain data");
         if let Err(error) = self.cache.put_own_derived(&name(self.basis, release), &[&kept]) {
             tracing::warn!(%error, "an answer could not be kept: check the disk");
         }
@@ -123,7 +129,9 @@ fn advisories_name(policy: Digest) -> String {
 #[cfg(test)]
 mod tests {
     #![expect(clippy::unwrap_used, reason = "tests")]
+    use quorate_proto::track_record::DepartureKind;
     use quorate_tally::conclusion::Caveat;
+    use quorate_tally::cooldown::CooldownFacts;
 
     use super::*;
 
@@ -141,6 +149,34 @@ mod tests {
             "reason": "0 agree, 2 differ, 0 could not build; 2 of 3 operators have answered, threshold 3",
         }]});
         answers.cache.put_own_derived(&name(Digest::of(text.as_bytes()), &release), &[kept.to_string().as_bytes()]).unwrap();
-        assert_eq!(answers.last(&release).unwrap()[0].details.caveat, Some(Caveat::Accused));
+        assert_eq!(answers.last(&release).unwrap().conclusions[0].details.caveat, Some(Caveat::Accused));
+    }
+
+    #[test]
+    fn kinds_of_signal_outlast_a_restart_and_are_unknown_in_an_answer_that_lacks_them() {
+        let folder = tempfile::tempdir().unwrap();
+        let text = quorate_tests::policy(1, &[quorate_tests::Member::new(1)]).replace("version = 1", "version = 6");
+        let open = |text: &str| Answers::new(Cache::open(folder.path().join("cache")).unwrap(), Arc::new(Policy::parse(text).unwrap()));
+        let with_cooldowns = text.replace("version = 6", "version = 7") + "\n[cooldown]\n";
+        let release: Purl = "pkg:pypi/a@1".parse().unwrap();
+        let signals = |known: &KnownFiles| known.cooldowns.of_files(&known.conclusions).unwrap().signals;
+
+        let kept = serde_json::json!({"version": 2, "at": now(), "known": [{
+            "artifact": {"package": release, "file": "a-1.whl", "digest": Digest::of(b"a")},
+            "state": "reproduced",
+            "disposition": "met",
+            "reason": "1 agree",
+            "departure": "notable",
+        }]});
+        let earlier = open(&text);
+        earlier.cache.put_own_derived(&name(earlier.basis, &release), &[kept.to_string().as_bytes()]).unwrap();
+        let mut known = open(&with_cooldowns).last(&release).unwrap();
+        assert_eq!(signals(&known), [DepartureKind::Unknown].into());
+
+        let mut facts = CooldownFacts::default();
+        facts.signals.insert(DepartureKind::Unsigned);
+        known.cooldowns.insert(known.conclusions[0].artifact.clone(), facts);
+        open(&with_cooldowns).keep(&release, &known);
+        assert_eq!(signals(&open(&with_cooldowns).last(&release).unwrap()), [DepartureKind::Unsigned].into());
     }
 }

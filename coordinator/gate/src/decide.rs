@@ -8,6 +8,7 @@ use quorate_proto::{Digest, FileName, Purl, Timestamp};
 use quorate_tally::State;
 use quorate_tally::advisories::Notice;
 use quorate_tally::conclusion::Details;
+use quorate_tally::cooldown::KnownFiles;
 use quorate_tally::decision::{self, Ground, Question};
 use quorate_tally::passage::{Clause, FileAge, FileCase, Gap, Passage, Permission, Tolerance, decide_passage};
 use quorate_tally::policy::{Disposition, GateMode, GateRules, Unknown};
@@ -137,15 +138,28 @@ pub fn decide(rules: &GateRules, offer: &Offer, known: Result<&[Known], &Away>, 
     decide_with(rules, offer, &[], known, now)
 }
 
-/// Decides about a file by the advisories against it, and by what is known of its release.
+/// Decides about a file by the advisories against it, and by what is known of its release. Applies no `[cooldown]` or `[signals]`.
 pub fn decide_with(rules: &GateRules, offer: &Offer, advisories: &[Notice], known: Result<&[Known], &Away>, now: Timestamp) -> Decision {
+    let known = known.map(|known| KnownFiles::from(known.to_vec()));
+    decide_under(rules, Tolerance::of_gate(rules, now), offer, advisories, known.as_ref().map_err(|away| *away))
+}
+
+/// Decides as [`decide_with`] does, with the cooldowns of `tolerance`.
+pub(crate) fn decide_under(
+    rules: &GateRules,
+    tolerance: Tolerance<'_>,
+    offer: &Offer,
+    advisories: &[Notice],
+    known: Result<&KnownFiles, &Away>,
+) -> Decision {
     let by_policy = match known {
-        Ok(known) => decision::decide(offer.question(), advisories, known),
+        Ok(known) => decision::decide(offer.question(), advisories, &known.conclusions),
         Err(away) => without_verdicts(offer.question(), advisories, away),
     };
     let gap = known.is_err().then_some(Gap::NotLookedUp);
-    let case = FileCase::of(&by_policy, offer.published.into()).with_gap(gap).in_package(&offer.package);
-    Decision::of(&by_policy, &decide_passage(case, Tolerance::of_gate(rules, now)), rules)
+    let cooldown = known.ok().and_then(|known| known.cooldowns.of_question(offer.question(), &known.conclusions));
+    let case = FileCase::of(&by_policy, offer.published.into()).with_gap(gap).in_package(&offer.package).with_cooldown(cooldown.as_ref());
+    Decision::of(&by_policy, &decide_passage(case, tolerance), rules)
 }
 
 /// Decides about a file that only describes a release, such as a POM. `None`: nothing speaks against it, so it passes at any age.
@@ -153,15 +167,16 @@ pub fn decide_with(rules: &GateRules, offer: &Offer, advisories: &[Notice], know
 /// Maven reads the POMs of many releases that it does not install, and few have a verdict. So only the file's own one counts.
 pub(crate) fn refuse_description(
     rules: &GateRules,
+    tolerance: Tolerance<'_>,
     offer: &Offer,
     advisories: &[Notice],
-    known: &[Known],
-    now: Timestamp,
+    known: &KnownFiles,
 ) -> Option<Decision> {
-    let own: Vec<_> = known.iter().filter(|file| file.artifact.slot.file == offer.file).cloned().collect();
+    let own: Vec<_> = known.conclusions.iter().filter(|file| file.artifact.slot.file == offer.file).cloned().collect();
     let by_policy = decision::decide(offer.question(), advisories, &own);
-    let case = FileCase::of(&by_policy, offer.published.into()).in_package(&offer.package);
-    let passage = decide_passage(case, Tolerance::of_gate(rules, now));
+    let cooldown = known.cooldowns.of_question(offer.question(), &own);
+    let case = FileCase::of(&by_policy, offer.published.into()).in_package(&offer.package).with_cooldown(cooldown.as_ref());
+    let passage = decide_passage(case, tolerance);
     matches!(passage.clause, Clause::Violation | Clause::Departure | Clause::Held).then(|| Decision::of(&by_policy, &passage, rules))
 }
 

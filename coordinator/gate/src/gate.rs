@@ -16,6 +16,8 @@ use quorate_proto::{Digest, Purl, Timestamp};
 use quorate_registries::Http;
 use quorate_registries::cache::{Cache, Currency, Reuse};
 use quorate_tally::advisories::Notice;
+use quorate_tally::cooldown::KnownFiles;
+use quorate_tally::passage::Tolerance;
 use quorate_tally::policy::{GateMode, GateRules};
 use quorate_tally::{Disposition, Policy, State};
 use tokio::task::spawn_blocking;
@@ -24,12 +26,12 @@ use url::Url;
 
 use crate::answers::Answers;
 use crate::clock::now;
-use crate::decide::{Action, Decision, Offer, decide_with, refuse_description};
+use crate::decide::{Action, Decision, Offer, decide_under, decide_with, refuse_description};
 use crate::deliver::{Check, Stop, deliver};
 use crate::files::{Files, Origin};
 use crate::index::answer;
 use crate::journal::{Journal, Line};
-use crate::judge::{Away, Judge, Known, Listed};
+use crate::judge::{Away, Judge, Listed};
 use crate::refusal::{failed, refused, unavailable};
 
 /// Longest wait for an answer about a release. Clients give up after 15 seconds of silence.
@@ -239,7 +241,8 @@ impl Gate {
         };
         let offer = Offer { digest: Some(Digest::of(&bytes)), ..offer };
         // A description without a verdict passes, so it also passes while nobody answers.
-        if let Some(decision) = refuse_description(&self.rules, &offer, &self.against(&offer), &known.unwrap_or_default(), now()) {
+        if let Some(decision) = refuse_description(&self.rules, self.tolerance(), &offer, &self.against(&offer), &known.unwrap_or_default())
+        {
             let decision = decision.under(self.rules.mode);
             self.journal.write(Line::new(&offer, &decision, asked.client(), now()));
             if !decision.passes() {
@@ -264,6 +267,10 @@ impl Gate {
         })
     }
 
+    fn tolerance(&self) -> Tolerance<'_> {
+        Tolerance::of_gate(&self.rules, now()).with_cooldowns_of(&self.policy)
+    }
+
     fn against(&self, offer: &Offer) -> Vec<Notice> {
         self.answers.advisories().against(&self.policy, offer.question())
     }
@@ -279,7 +286,7 @@ impl Gate {
     /// Decides about a file, which the registry has at `address`.
     pub(crate) async fn decide(&self, offer: &Offer, address: Option<&Url>) -> Decision {
         let known = self.known_with_others(offer, address).await;
-        let decision = decide_with(&self.rules, offer, &self.against(offer), known.as_deref(), now());
+        let decision = decide_under(&self.rules, self.tolerance(), offer, &self.against(offer), known.as_ref());
         if decision.action == Action::Rebuild && self.rules.mode == GateMode::Enforce {
             (self.rebuild)(&offer.package);
             return Decision { reason: format!("{}; your node rebuilds it now: try again in 5 minutes", decision.reason), ..decision };
@@ -287,15 +294,15 @@ impl Gate {
         decision.under(self.rules.mode)
     }
 
-    async fn known(&self, release: &Purl) -> Result<Vec<Known>, Away> {
-        self.remembered(release, self.judge.release(release)).await.map(|(known, _)| known)
+    async fn known(&self, release: &Purl) -> Result<KnownFiles, Away> {
+        self.remembered(release, self.judge.release_with_cooldowns(release)).await.map(|(known, _)| known)
     }
 
     /// What is known of a release, and else of the same file as a package of another registry, which may be the one behind the gate.
-    async fn known_with_others(&self, offer: &Offer, address: Option<&Url>) -> Result<Vec<Known>, Away> {
+    async fn known_with_others(&self, offer: &Offer, address: Option<&Url>) -> Result<KnownFiles, Away> {
         let release = &offer.package;
-        let (mut known, is_away) = self.remembered(release, self.judge.release(release)).await?;
-        if known.iter().any(|file| offer.digest.is_none_or(|digest| digest == file.artifact.digest)) {
+        let (mut known, is_away) = self.remembered(release, self.judge.release_with_cooldowns(release)).await?;
+        if known.conclusions.iter().any(|file| offer.digest.is_none_or(|digest| digest == file.artifact.digest)) {
             return Ok(known);
         }
         // npm names no SHA-256, but has its files below the registry's address.
@@ -307,17 +314,20 @@ impl Gate {
         };
         let answers = questions.iter().map(|question| match offer.digest {
             _ if is_away => Either::Left(ready(Ok((self.answers.last(question).unwrap_or_default(), is_away)))),
-            Some(digest) => Either::Right(self.remembered(question, self.judge.bytes(digest))),
-            None => Either::Right(self.remembered(question, self.judge.release(question))),
+            Some(digest) => Either::Right(self.remembered(question, self.judge.bytes_with_cooldowns(digest))),
+            None => Either::Right(self.remembered(question, self.judge.release_with_cooldowns(question))),
         });
-        let others = try_join_all(answers.collect::<Vec<_>>()).await?.into_iter().flat_map(|(known, _)| known);
-        known
-            .extend(others.filter(|file| file.artifact.slot.package.is_same_release(release) || file.disposition == Disposition::Violated));
+        for (mut other, _) in try_join_all(answers.collect::<Vec<_>>()).await? {
+            other
+                .conclusions
+                .retain(|file| file.artifact.slot.package.is_same_release(release) || file.disposition == Disposition::Violated);
+            known.merge(other);
+        }
         Ok(known)
     }
 
     /// A recent answer, a new one, or else the last one. Also returns whether nobody could be asked.
-    async fn remembered(&self, name: &Purl, question: BoxFuture<'_, Result<Vec<Known>, Away>>) -> Result<(Vec<Known>, bool), Away> {
+    async fn remembered(&self, name: &Purl, question: BoxFuture<'_, Result<KnownFiles, Away>>) -> Result<(KnownFiles, bool), Away> {
         if let Some(known) = self.answers.newest(name) {
             return Ok((known, false));
         }
@@ -346,9 +356,8 @@ impl Gate {
         // Whether its age would hold the file back if nobody had rebuilt it.
         let is_young = |offer: &Offer| offer.published.is_some() && !decide_with(&self.rules, offer, &[], Ok(&[]), now).passes();
         // A notable or verified file can wait although an unknown one would pass with a warning.
-        let may_wait = |published: Timestamp| {
-            now < self.rules.passes_from(published) || self.rules.verified_wait().is_some_and(|wait| now < published.plus(wait))
-        };
+        let longest_wait = self.tolerance().longest_wait();
+        let may_wait = |published: Timestamp| now < published.plus(longest_wait);
         // An old file passes if a quorum has nothing against it, as far as a list can tell. Only the others are judged.
         let is_doubtful = |offer: &Offer, state: Option<State>| match state {
             None | Some(State::Reproduced | State::Equivalent | State::Explained | State::Unverified | State::Unbuildable) => {
@@ -359,15 +368,16 @@ impl Gate {
         let doubtful = |offer: &&Offer| states.get(&offer.package).is_some_and(|all| all.iter().any(|state| is_doubtful(offer, *state)));
         let releases: BTreeSet<Purl> = offers.iter().filter(doubtful).map(|offer| offer.package.clone()).collect();
         let judged = stream::iter(releases).map(|release| async move { (release.clone(), self.known(&release).await) });
-        let judged: BTreeMap<Purl, Result<Vec<Known>, Away>> = judged.buffer_unordered(AT_ONCE).collect().await;
+        let judged: BTreeMap<Purl, Result<KnownFiles, Away>> = judged.buffer_unordered(AT_ONCE).collect().await;
+        let nothing_known = KnownFiles::default();
         let refusal = |offer: &Offer| {
             let against = self.against(offer);
             let known = match judged.get(&offer.package) {
-                Some(known) => known.as_deref(),
+                Some(known) => known.as_ref(),
                 None if against.is_empty() && !is_young(offer) => return None,
-                None => Ok(&[][..]),
+                None => Ok(&nothing_known),
             };
-            let decision = decide_with(&self.rules, offer, &against, known, now);
+            let decision = decide_under(&self.rules, self.tolerance(), offer, &against, known);
             // Somebody must ask for a file before it is rebuilt.
             (!decision.passes() && decision.action != Action::Rebuild).then_some(decision.reason)
         };

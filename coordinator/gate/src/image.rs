@@ -13,6 +13,7 @@ use quorate_images::published::PublishedFile;
 use quorate_proto::{Digest, Purl};
 use quorate_tally::advisories::{Advisories, Notice, Scope};
 use quorate_tally::conclusion::Details;
+use quorate_tally::cooldown::{CooldownIndex, KnownFiles};
 use quorate_tally::decision::{Decision, Ground, Question, decide};
 use quorate_tally::passage::{Clause, FileAge, FileCase, Gap, Passage, Tolerance, decide_passage};
 use quorate_tally::{Disposition, Policy, State};
@@ -55,6 +56,8 @@ pub struct ImageEvidence {
     pub releases: BTreeMap<Purl, Result<Vec<Known>, Away>>,
     /// The packages that the source lists for these digests, whether or not any result counts under the policy.
     pub listed_as: BTreeMap<Digest, Purl>,
+    /// The facts that decide the cooldowns of all these files.
+    cooldowns: CooldownIndex,
 }
 
 /// The decisions about an image.
@@ -116,6 +119,31 @@ pub struct FileDecision<'c> {
     pub not_looked_up: Option<String>,
 }
 
+impl ImageEvidence {
+    /// Adds the answer about the image's next package.
+    pub fn add_package(&mut self, known: Result<KnownFiles, Away>) {
+        let conclusions = known.map(|known| self.keep_cooldowns(known));
+        self.packages.push(conclusions);
+    }
+
+    /// Adds the answer about one of [`digests_to_look_up`].
+    pub fn add_digest(&mut self, digest: Digest, known: Result<KnownFiles, Away>) {
+        let conclusions = known.map(|known| self.keep_cooldowns(known));
+        self.digests.insert(digest, conclusions);
+    }
+
+    /// Adds the answer about one of [`releases_to_look_up`].
+    pub fn add_release(&mut self, release: Purl, known: Result<KnownFiles, Away>) {
+        let conclusions = known.map(|known| self.keep_cooldowns(known));
+        self.releases.insert(release, conclusions);
+    }
+
+    fn keep_cooldowns(&mut self, known: KnownFiles) -> Vec<Known> {
+        self.cooldowns.merge(known.cooldowns);
+        known.conclusions
+    }
+}
+
 impl PartDecision {
     /// Whether there is evidence against the part, and not just a lack of evidence for it.
     const fn speaks_against(&self) -> bool {
@@ -159,7 +187,7 @@ pub fn decide_image<'c>(contents: &'c Contents, evidence: &ImageEvidence, rules:
     let unasked = Away(format!("only the first {PROGRAMS_MAX} programs of an image are looked up"));
     let by_digest = |digest: Digest, fallback: Option<&Purl>| {
         let known = answer(evidence.digests.get(&digest), &unasked);
-        rules.of_digest(digest, evidence.listed_as.get(&digest).or(fallback), known)
+        rules.of_digest(digest, evidence.listed_as.get(&digest).or(fallback), known, &evidence.cooldowns)
     };
     let image = match by_digest(contents.digest, evidence.image.as_ref()) {
         DigestAnswer::Decided(part) | DigestAnswer::NotLookedUp(part) => Some(part),
@@ -180,7 +208,7 @@ pub fn decide_image<'c>(contents: &'c Contents, evidence: &ImageEvidence, rules:
     };
     for (number, package) in contents.packages.iter().enumerate() {
         let known = answer(evidence.packages.get(number), &unasked);
-        let part = rules.of_package(package, known);
+        let part = rules.of_package(package, known, &evidence.cooldowns);
         match contents.declared.packages.get(&number).filter(|_| known.is_ok() && !part.speaks_against()) {
             Some(whose) => decisions.declared.push((package, *whose)),
             None => decisions.packages.push((package, part)),
@@ -246,7 +274,8 @@ impl<'a> ImageRules<'a> {
             |looked_up: Option<&'_ Result<Vec<Known>, Away>>| looked_up.filter(|_| !held.is_owned).cloned().unwrap_or(Ok(Vec::new()));
         let part = match &held.holding {
             Holding::Archive(digest) => {
-                match self.of_digest(*digest, evidence.listed_as.get(digest), asked(evidence.digests.get(digest)).as_deref()) {
+                let known = asked(evidence.digests.get(digest));
+                match self.of_digest(*digest, evidence.listed_as.get(digest), known.as_deref(), &evidence.cooldowns) {
                     DigestAnswer::Decided(part) => part,
                     DigestAnswer::NotLookedUp(part) => return Some(part),
                     DigestAnswer::Nothing => return None,
@@ -260,8 +289,10 @@ impl<'a> ImageRules<'a> {
                         (self.without_verdicts(Question { package: Some(release), file: None, digest: None }, away), Gap::NotLookedUp)
                     }
                 };
+                let cooldown = evidence.cooldowns.of_files(known.iter().flatten());
                 let case = FileCase::of(&by_policy, FileAge::NotConsidered).with_gap(Some(gap)).in_package(release);
-                let part = PartDecision { package: Some(release.clone()), passage: decide_passage(case, self.tolerance), by_policy };
+                let passage = decide_passage(case.with_cooldown(cooldown.as_ref()), self.tolerance);
+                let part = PartDecision { package: Some(release.clone()), passage, by_policy };
                 if known.is_err() {
                     return Some(part);
                 }
@@ -322,7 +353,7 @@ impl<'a> ImageRules<'a> {
         version.is_none() || Purl::of("maven", name, version).is_ok_and(is_advised)
     }
 
-    fn of_package(self, package: &Package, known: Result<&[Known], &Away>) -> PartDecision {
+    fn of_package(self, package: &Package, known: Result<&[Known], &Away>, cooldowns: &CooldownIndex) -> PartDecision {
         let release = &package.package;
         let published = package.published.as_ref().ok();
         let question =
@@ -336,7 +367,10 @@ impl<'a> ImageRules<'a> {
         let gap = if gap == Some(Gap::NotCompared) && package.origin == Origin::Own { Some(Gap::Unexplained) } else { gap };
         let mut advised = package.namesakes().map(|other| self.decide(Question { package: Some(&other.package), ..question }, &[]));
         let by_policy = advised.find(|other| other.disposition == Disposition::Violated).unwrap_or(by_policy);
-        let passage = decide_passage(FileCase::of(&by_policy, age).with_gap(gap).in_package(release), self.tolerance);
+        // The verdict may be the one on these bytes under another name.
+        let cooldown = cooldowns.of_question(Question { file: None, ..question }, known.unwrap_or_default());
+        let case = FileCase::of(&by_policy, age).with_gap(gap).in_package(release).with_cooldown(cooldown.as_ref());
+        let passage = decide_passage(case, self.tolerance);
         PartDecision { package: Some(release.clone()), by_policy, passage }
     }
 
@@ -381,7 +415,13 @@ impl<'a> ImageRules<'a> {
     }
 
     /// Decides about the image or a program. `listed_as` is its package if no conclusion names one.
-    fn of_digest(self, digest: Digest, listed_as: Option<&Purl>, known: Result<&[Known], &Away>) -> DigestAnswer {
+    fn of_digest(
+        self,
+        digest: Digest,
+        listed_as: Option<&Purl>,
+        known: Result<&[Known], &Away>,
+        cooldowns: &CooldownIndex,
+    ) -> DigestAnswer {
         let slot = known.unwrap_or_default().iter().find(|one| one.artifact.digest == digest).map(|one| &one.artifact.slot);
         let package = slot.map(|slot| &slot.package).or(listed_as);
         let question = Question { package, file: None, digest: Some(digest) };
@@ -394,7 +434,9 @@ impl<'a> ImageRules<'a> {
             }
         };
         let gap = known.is_err().then_some(Gap::NotLookedUp);
-        let passage = decide_passage(FileCase::of(&by_policy, FileAge::NotConsidered).with_gap(gap), self.tolerance);
+        let cooldown = cooldowns.of_question(question, known.unwrap_or_default());
+        let case = FileCase::of(&by_policy, FileAge::NotConsidered).with_gap(gap).with_cooldown(cooldown.as_ref());
+        let passage = decide_passage(case, self.tolerance);
         let is_undecided = passage.clause == Clause::Undecided;
         let is_shown = self.purpose == Purpose::Audit && by_policy.ground != Ground::NoVerdict;
         let part = PartDecision { package: package.cloned(), by_policy, passage };

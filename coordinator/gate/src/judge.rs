@@ -2,11 +2,13 @@
 
 use std::sync::Arc;
 
+use futures::TryFutureExt as _;
 use futures::future::BoxFuture;
 use quorate_proto::{Digest, Purl, Timestamp};
 use quorate_tally::State;
 use quorate_tally::advisories::Advisories;
 pub use quorate_tally::conclusion::Conclusion as Known;
+use quorate_tally::cooldown::KnownFiles;
 
 /// Nobody could be asked.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -39,6 +41,16 @@ pub trait Judge: Send + Sync + 'static {
     /// The known files with these bytes, under whatever name and from whatever registry.
     fn bytes(&self, _digest: Digest) -> BoxFuture<'_, Result<Vec<Known>, Away>> {
         Box::pin(async { Ok(Vec::new()) })
+    }
+
+    /// Answers as [`Self::release`] does, and adds the facts that decide cooldowns. Without them, each file gets its longest cooldown.
+    fn release_with_cooldowns<'a>(&'a self, release: &'a Purl) -> BoxFuture<'a, Result<KnownFiles, Away>> {
+        Box::pin(self.release(release).ok_into())
+    }
+
+    /// Answers as [`Self::bytes`] does, and adds the facts that decide cooldowns.
+    fn bytes_with_cooldowns(&self, digest: Digest) -> BoxFuture<'_, Result<KnownFiles, Away>> {
+        Box::pin(self.bytes(digest).ok_into())
     }
 
     /// What people should know about the answers, such as that they come from an old pack.

@@ -5,9 +5,11 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::SystemTime;
 
 use anyhow::Context as _;
+use futures::TryFutureExt as _;
 use futures::future::BoxFuture;
 use quorate_proto::{Digest, Purl, Timestamp};
 use quorate_tally::advisories::Advisories;
+use quorate_tally::cooldown::KnownFiles;
 use quorate_verify::{Error, Server, Trust, Verifier};
 
 use crate::judge::{Away, Judge, Known, Listed};
@@ -62,8 +64,12 @@ impl Judge for Verdicts {
     }
 
     fn release<'a>(&'a self, release: &'a Purl) -> BoxFuture<'a, Result<Vec<Known>, Away>> {
+        Box::pin(self.release_with_cooldowns(release).map_ok(|known| known.conclusions))
+    }
+
+    fn release_with_cooldowns<'a>(&'a self, release: &'a Purl) -> BoxFuture<'a, Result<KnownFiles, Away>> {
         let release = release.clone();
-        Box::pin(self.ask(|verifier| async move { verifier.conclusions(&release).await }))
+        Box::pin(self.ask(|verifier| async move { verifier.known_release(&release).await }))
     }
 
     fn releases<'a>(&'a self, package: &'a Purl) -> BoxFuture<'a, Result<Vec<Listed>, Away>> {
@@ -75,13 +81,11 @@ impl Judge for Verdicts {
     }
 
     fn bytes(&self, digest: Digest) -> BoxFuture<'_, Result<Vec<Known>, Away>> {
-        Box::pin(self.ask(move |verifier| async move {
-            let mut known = Vec::new();
-            for artifact in verifier.files_with(digest).await? {
-                known.extend(verifier.conclusion(artifact).await?);
-            }
-            Ok(known)
-        }))
+        Box::pin(self.bytes_with_cooldowns(digest).map_ok(|known| known.conclusions))
+    }
+
+    fn bytes_with_cooldowns(&self, digest: Digest) -> BoxFuture<'_, Result<KnownFiles, Away>> {
+        Box::pin(self.ask(move |verifier| async move { verifier.known_files(verifier.files_with(digest).await?).await }))
     }
 
     fn warnings(&self) -> Vec<String> {

@@ -12,6 +12,7 @@ use quorate_proto::verified::FeedItem;
 use quorate_proto::{ArtifactId, ArtifactSlot, Digest, FileName, Purl, Timestamp};
 use quorate_tally::advisories::{Advisories, Notice};
 use quorate_tally::conclusion::Conclusion;
+use quorate_tally::cooldown::CooldownFacts;
 use quorate_tally::decision::{Decision, Ground, Question, decide};
 use quorate_tally::passage::{Clause, FileCase, Tolerance, decide_passage};
 use quorate_tally::{Consequence, Disposition, Policy, State, Verdict, tally_as_of};
@@ -203,12 +204,16 @@ impl Assessment {
 
     /// Takes the answer that follows from a decision, unless an earlier answer was worse.
     fn obey(&mut self, decision: &Decision, policy: &Policy, as_of: Timestamp) {
-        let case = FileCase::of(decision, self.conclusion.published.into());
-        let passage = decide_passage(case, Tolerance::of_check(&policy.gate(), as_of));
+        let cooldown = self.evidence.cooldowns.of_files([&self.conclusion]);
+        let case = FileCase::of(decision, self.conclusion.published.into()).with_cooldown(cooldown.as_ref());
+        let rules = policy.gate();
+        let tolerance = Tolerance::of_check(&rules, as_of).with_cooldowns_of(policy);
+        let passage = decide_passage(case, tolerance);
         self.disposition = self.disposition.max(passage.disposition());
         let since = decision.details.public_since.filter(|_| !self.verdict.is_downgraded());
+        let until = since.map(|since| since.plus(tolerance.signal_cooldown(cooldown.as_ref())));
         let remark = passage.remark.filter(|_| passage.clause == Clause::Departure);
-        self.hold = remark.map(|remark| DepartureHold { remark, until: since.map(|since| policy.gate().passes_from(since)) });
+        self.hold = remark.map(|remark| DepartureHold { remark, until });
     }
 
     /// Whether anybody in the policy has said something about it. A server can list any slot for a digest, so others
@@ -231,7 +236,7 @@ pub fn assess(trust: &Trust, subject: Subject, gathered: &Gathered, times: Times
     let bounds = claimed.iter().flatten().flat_map(|verdict| dated_by(verdict, &log, &trust.policy)).collect();
     let check =
         |policy| Evidence::check(&gathered.items, &gathered.pairs, &gathered.declarations, admission(policy)).placed(&indexes, &bounds);
-    let evidence = check(&trust.policy);
+    let mut evidence = check(&trust.policy);
     let verdict = tally_as_of(&trust.policy, &artifact, evidence.statements(), evidence.circumstances(now));
     // Other operators may count under the coordinator's policy, so the evidence is verified again for it.
     let theirs = gathered.their_policy.as_ref().map(|policy| (policy, check(policy)));
@@ -245,14 +250,16 @@ pub fn assess(trust: &Trust, subject: Subject, gathered: &Gathered, times: Times
     };
     let proven = claimed.and_then(Result::ok).filter(|_| matches!(log, LogCheck::Proven { .. }));
     let logged = proven.map(|verdict| named_verdict(&verdict, own, now));
-    let conclude = |verdict: &Verdict| Conclusion::of(&trust.policy, verdict, evidence.statements());
+    let best = best_disposition(&log, &opinion);
     // The worst of three answers: all evidence, the part that is proven to be in the log, and the log itself.
-    let mut conclusion = conclude(&verdict);
-    if let Some(of_logged) = logged.as_ref().map(conclude) {
+    let (mut conclusion, mut cooldown) = conclude(&trust.policy, &verdict, &evidence, best);
+    if let Some(logged) = &logged {
+        let (of_logged, cooldown_of_logged) = conclude(&trust.policy, logged, &evidence, Disposition::Met);
         conclusion.details.adopt_departure(&of_logged.details);
         conclusion = conclusion.at_best(of_logged.disposition);
+        cooldown = cooldown.and(cooldown_of_logged);
     }
-    let conclusion = conclusion.at_best(best_disposition(&log, &opinion));
+    evidence.cooldowns.insert(artifact, cooldown);
     let logged = logged.map(|verdict| verdict.state);
     let consequence = trust.policy.consequence(&verdict);
     let signed = Advisories::among(&trust.policy, evidence.declarations().iter().map(AsRef::as_ref));
@@ -273,6 +280,15 @@ pub fn assess(trust: &Trust, subject: Subject, gathered: &Gathered, times: Times
     };
     assessment.apply_advisories(against, &trust.policy, now);
     assessment
+}
+
+/// Draws the conclusion and the cooldown facts from a verdict. `best` is the best outcome that the log allows.
+pub(crate) fn conclude(policy: &Policy, verdict: &Verdict, evidence: &Evidence, best: Disposition) -> (Conclusion, CooldownFacts) {
+    let conclusion = Conclusion::of(policy, verdict, evidence.statements());
+    let mut cooldown = CooldownFacts::of_verdict(policy, verdict, &conclusion, evidence.statements());
+    // Results that the log does not confirm must not shorten a wait.
+    cooldown.is_examined &= best == Disposition::Met;
+    (conclusion.at_best(best), cooldown)
 }
 
 /// Assesses the artifact of a bundle.

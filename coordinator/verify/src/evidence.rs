@@ -14,6 +14,7 @@ use quorate_proto::outside::OutsideResult;
 use quorate_proto::result::RESULT_ENVELOPE_BYTES_MAX;
 use quorate_proto::verified::{FeedItem, RejectError, VerifiedStatement};
 use quorate_proto::{ArtifactId, Digest, NodeId, OperatorId, Timestamp};
+use quorate_tally::cooldown::CooldownIndex;
 use quorate_tally::{Circumstances, Confirmation};
 use quorate_tlog::{Hash, leaf_hash};
 
@@ -53,6 +54,8 @@ pub struct Evidence {
     /// replaced.
     damaged: BTreeSet<Digest>,
     refused: BTreeMap<&'static str, usize>,
+    /// What the results say about the cooldown of the assessed file. It is kept here because an assessment cannot gain a field.
+    pub(crate) cooldowns: CooldownIndex,
 }
 
 impl Admission<'_> {

@@ -5,10 +5,11 @@ use std::path::Path;
 
 use quorate_proto::verified::FeedItem;
 use quorate_proto::{ArtifactId, OperatorId, Timestamp};
+use quorate_tally::cooldown::CooldownFacts;
 use quorate_tally::pack::Conclusion;
 use quorate_tally::{Disposition, tally_as_of};
 
-use crate::assess::{Gathered, Subject, Times, assess};
+use crate::assess::{Gathered, Subject, Times, assess, conclude};
 use crate::error::Error;
 use crate::evidence::{Admission, Evidence, named_operator};
 use crate::feed_file::FeedFile;
@@ -47,12 +48,12 @@ impl Results {
     }
 
     /// Judges one of the files.
-    pub(crate) fn judge(&self, trust: &Trust, artifact: &ArtifactId, now: Timestamp) -> Conclusion {
+    pub(crate) fn judge(&self, trust: &Trust, artifact: &ArtifactId, now: Timestamp) -> (Conclusion, CooldownFacts) {
         let (Trust { policy, log, .. }, evidence) = (trust, &self.evidence);
         let verdict = tally_as_of(policy, artifact, evidence.statements(), evidence.circumstances(now));
         // No log has proven the verdict.
         let best = if log.is_some() { Disposition::NotEnoughEvidence } else { Disposition::Met };
-        Conclusion::of(policy, &verdict, evidence.statements()).at_best(best)
+        conclude(policy, &verdict, evidence, best)
     }
 }
 

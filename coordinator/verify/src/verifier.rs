@@ -11,12 +11,13 @@ use quorate_proto::result::RebuildResult;
 use quorate_proto::verified::VerifiedStatement;
 use quorate_proto::{ArtifactId, Digest, PackageType, Purl};
 use quorate_tally::advisories::Advisories;
+use quorate_tally::cooldown::{CooldownIndex, KnownFiles};
 use quorate_tally::decision::{Decision, Ground, Question, decide};
 use quorate_tally::pack::{Conclusion, PACK_BYTES_MAX};
 use quorate_tally::passage::{FileCase, Tolerance, decide_passage};
 use quorate_tally::{Pack, Policy, State};
 
-use crate::assess::{Times, assess_bundle};
+use crate::assess::{Assessment, Times, assess_bundle};
 use crate::error::Error;
 use crate::file::{read_bundle, read_file};
 use crate::published::spellings;
@@ -78,7 +79,7 @@ impl Verifier {
         let ArtifactId { slot, digest } = artifact;
         let question = Question { package: Some(&slot.package), file: Some(&slot.file), digest: Some(*digest) };
         let advisories = self.advisories().await?;
-        let known = self.conclusions(&slot.package).await?;
+        let KnownFiles { conclusions: known, cooldowns, .. } = self.known_release(&slot.package).await?;
         let own = || known.iter().filter(|file| file.artifact.digest == *digest);
         // The caller may have left out the version, or a part of it. An advisory names the release as it was published.
         let published = own().map(|file| &file.artifact.slot.package);
@@ -91,7 +92,10 @@ impl Verifier {
             decision.reason = format!("the bundle is about another file: {}", bundle.artifact.slot.file);
         }
         let age = own().filter_map(|file| file.published).max().into();
-        let passage = decide_passage(FileCase::of(&decision, age), Tolerance::of_check(&self.policy().gate(), now().as_of));
+        let cooldown = cooldowns.of_question(question, &known);
+        let rules = self.policy().gate();
+        let tolerance = Tolerance::of_check(&rules, now().as_of).with_cooldowns_of(self.policy());
+        let passage = decide_passage(FileCase::of(&decision, age).with_cooldown(cooldown.as_ref()), tolerance);
         Ok(Decision { disposition: passage.disposition(), reason: passage.explain(&decision.reason), ..decision })
     }
 
@@ -141,27 +145,54 @@ impl Verifier {
 
     /// The conclusions about all known files of a release.
     pub async fn conclusions(&self, release: &Purl) -> Result<Vec<Conclusion>, Error> {
-        // Names of Debian files leave out the epoch of a version.
-        let package = if release.kind() == Some(PackageType::Deb) { &release.without_version() } else { release };
-        let (releases, mut known) = (Releases::from(release), Vec::new());
-        for artifact in self.files_of(package).await?.into_iter().filter(|artifact| releases.include(&artifact.slot.package)) {
-            known.extend(self.conclusion(artifact).await?);
-        }
-        Ok(known)
+        Ok(self.known_release(release).await?.conclusions)
     }
 
     /// The conclusion about a file. `None`: nobody in the policy has said anything about it.
     pub async fn conclusion(&self, artifact: ArtifactId) -> Result<Option<Conclusion>, Error> {
-        let assessment = match &self.source {
-            Source::Server(session) => session.at(now()).assess(artifact).await?,
-            Source::Pack(pack) => return Ok(pack.verdict_on(&artifact)?),
-            Source::Bundle(bundle) if bundle.artifact == artifact => assess_bundle(&self.trust, bundle, now()),
-            Source::Bundle(_) => return Ok(None),
-            Source::Results(results) => {
-                return Ok(results.files.contains(&artifact).then(|| results.judge(&self.trust, &artifact, now().as_of)));
-            }
+        Ok(self.known_file(artifact).await?.conclusions.pop())
+    }
+
+    /// Returns the conclusions about all known files of a release, with the facts that decide their cooldowns.
+    pub async fn known_release(&self, release: &Purl) -> Result<KnownFiles, Error> {
+        // Names of Debian files leave out the epoch of a version.
+        let package = if release.kind() == Some(PackageType::Deb) { &release.without_version() } else { release };
+        let releases = Releases::from(release);
+        let mut files = self.files_of(package).await?;
+        files.retain(|artifact| releases.include(&artifact.slot.package));
+        self.known_files(files).await
+    }
+
+    /// Returns the conclusions about these files, with the facts that decide their cooldowns. A file is left out if nobody in the policy
+    /// has said anything about it.
+    pub async fn known_files(&self, files: Vec<ArtifactId>) -> Result<KnownFiles, Error> {
+        let mut known = KnownFiles::default();
+        for artifact in files {
+            known.merge(self.known_file(artifact).await?);
+        }
+        Ok(known)
+    }
+
+    async fn known_file(&self, artifact: ArtifactId) -> Result<KnownFiles, Error> {
+        let of_assessment = |assessment: Assessment| {
+            let has_weight = assessment.has_weight();
+            has_weight.then(|| KnownFiles::new(vec![assessment.conclusion], assessment.evidence.cooldowns))
         };
-        Ok(assessment.has_weight().then_some(assessment.conclusion))
+        let of_facts = |conclusion: Conclusion, facts| {
+            let cooldowns = CooldownIndex::from(vec![(conclusion.artifact.clone(), facts)]);
+            KnownFiles::new(vec![conclusion], cooldowns)
+        };
+        let known = match &self.source {
+            Source::Server(session) => of_assessment(session.at(now()).assess(artifact).await?),
+            Source::Bundle(bundle) if bundle.artifact == artifact => of_assessment(assess_bundle(&self.trust, bundle, now())),
+            Source::Pack(pack) => pack.verdict_on(&artifact)?.zip(pack.cooldown_of(&artifact)?).map(|(file, facts)| of_facts(file, facts)),
+            Source::Results(results) if results.files.contains(&artifact) => {
+                let (conclusion, facts) = results.judge(&self.trust, &artifact, now().as_of);
+                Some(of_facts(conclusion, facts))
+            }
+            Source::Bundle(_) | Source::Results(_) => None,
+        };
+        Ok(known.unwrap_or_default())
     }
 
     /// The repositories and commits that operators name for a file, as `ADDRESS@COMMIT`. Only a server and a bundle have them.

@@ -152,11 +152,11 @@ impl Proposal {
         declarations: &[Arc<VerifiedDeclaration>],
         now: Timestamp,
     ) -> Option<Self> {
-        let is_held = verdict.departure.is_some_and(|departure| departure.holds(&policy.gate(), now));
+        let statements: Vec<_> = statements.into_iter().collect();
+        let is_held = verdict.departure.is_some() && verdict.cooldown_end(policy, statements.iter().copied()).is_none_or(|end| now < end);
         if verdict.state == State::Compromised || (verdict.state.is_verified() && !is_held) {
             return None;
         }
-        let statements: Vec<_> = statements.into_iter().collect();
         let in_force = InForce::of(Engine::NEWEST, policy, &verdict.artifact, declarations);
         let rules = policy.rules_for(&verdict.artifact.slot.package);
         let is_vouched = |item: &Item| in_force.package_vouches(Some(now)).any(|terms| terms.covers(item));

@@ -99,12 +99,17 @@ pub fn decide(question: Question<'_>, advisories: &[Notice], known: &[Conclusion
 impl Question<'_> {
     /// The conclusion about this very file. Without a digest a good one goes first, since only its bytes will pass.
     fn own(self, known: &[Conclusion]) -> Option<&Conclusion> {
-        let candidates = known.iter().filter(|file| self.file.is_none() || self.has_name_of(file));
         let gravity = |file: &&Conclusion| (file.disposition.rank(), file.details.caveat, file.details.departure);
         match self.digest {
-            Some(digest) => candidates.filter(|file| file.artifact.digest == digest).max_by_key(gravity),
-            None => candidates.min_by_key(|file| (file.disposition != Disposition::Met, Reverse(gravity(file)))),
+            Some(_) => self.candidates(known).max_by_key(gravity),
+            None => self.candidates(known).min_by_key(|file| (file.disposition != Disposition::Met, Reverse(gravity(file)))),
         }
+    }
+
+    /// Returns the conclusions about the files that the question can mean.
+    pub(crate) fn candidates(self, known: &[Conclusion]) -> impl Iterator<Item = &Conclusion> {
+        let named = known.iter().filter(move |file| self.file.is_none() || self.has_name_of(file));
+        named.filter(move |file| self.digest.is_none_or(|digest| file.artifact.digest == digest))
     }
 
     /// Where a release has one file, the network and the registry may name it differently.

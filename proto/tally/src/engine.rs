@@ -20,7 +20,12 @@ use crate::policy::Policy;
 use crate::verdict::Verdict;
 
 /// The kinds of departure that `quorate-tally/13` does not know, each with the first version that knows it.
-const LATER_KINDS: &[(DepartureKind, Engine)] = &[(DepartureKind::HistoryNotRead, Engine::V14)];
+const LATER_KINDS: &[(DepartureKind, Engine)] = &[
+    (DepartureKind::HistoryNotRead, Engine::V14),
+    (DepartureKind::LargeHistory, Engine::V14),
+    (DepartureKind::ChangedInstallFile, Engine::V14),
+    (DepartureKind::DependencyScript, Engine::V14),
+];
 
 /// A version of the rules.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -42,7 +47,8 @@ pub enum Engine {
     /// `quorate-tally/13`: the [track records](crate::departure) of accounts count, and policies may have version 6, with
     /// [joins](crate::policy::Join).
     V13,
-    /// `quorate-tally/14`: knows further [kinds of departure](DepartureKind), which earlier versions read as unknown.
+    /// `quorate-tally/14`: knows further [kinds of departure](DepartureKind), which earlier versions read as unknown, and policies may
+    /// have version 7, with [cooldowns](crate::cooldown).
     V14,
 }
 
@@ -76,7 +82,8 @@ impl Engine {
     /// The earliest version whose programs can read a policy.
     pub fn earliest_for(policy: &Policy) -> Self {
         match policy.version() {
-            6.. => Self::V13,
+            7.. => Self::V14,
+            6 => Self::V13,
             5 => Self::V12,
             _ if policy.rebuilders().is_empty() => Self::V6,
             _ => Self::V10,

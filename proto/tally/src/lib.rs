@@ -16,7 +16,7 @@
 //! - Conduct of operators: broken promises ([`mod@marks`]), drills ([`drills`]), and operators that only follow others
 //!   ([`record`]).
 //! - The consumer's [`decision`] about a file, from [`advisories`] and the [`conclusion`] of each verdict, and whether the file
-//!   then passes, waits or is blocked ([`passage`]).
+//!   then passes, waits or is blocked ([`passage`]). The [`cooldown`] says for how long it waits.
 //! - The conclusion of a scan on the user's own machine, which needs no keys or votes ([`local`]).
 //! - Verdicts on many files for use without a server ([`mod@pack`]).
 //! - Who builds which release in a large network ([`crew`]).
@@ -31,6 +31,7 @@ pub mod ballot;
 mod circumstances;
 mod clearing;
 pub mod conclusion;
+pub mod cooldown;
 mod count;
 pub mod crew;
 pub mod decision;

@@ -3,6 +3,7 @@
 //! A pack is text: a marker, an envelope with the digest of all that follows, and a line for each advisory, vouch and file. Files are
 //! sorted by package, so that a reader finds one by bisection and parses only what it needs. Implements `docs/spec/pack.md`.
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 
 use quorate_proto::declaration::VerifiedDeclaration;
@@ -10,13 +11,14 @@ use quorate_proto::dsse::{DsseError, Envelope};
 use quorate_proto::format::{Format, FormatError};
 use quorate_proto::result::SourceKind;
 use quorate_proto::statement::{Predicate, Statement, StatementError, Subject};
-use quorate_proto::track_record::Weight;
+use quorate_proto::track_record::{DepartureKind, Weight};
 use quorate_proto::{ArtifactId, ArtifactSlot, Digest, Purl, SecretKey, SignerId, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::advisories::{Advisories, Notice, Scope};
 pub use crate::conclusion::Conclusion;
 use crate::conclusion::{Caveat, Details};
+use crate::cooldown::{CooldownFacts, CooldownIndex};
 use crate::policy::{Disposition, Policy};
 use crate::severity::Severity;
 use crate::state::State;
@@ -27,21 +29,23 @@ pub const PACK_BYTES_MAX: usize = 256 << 20;
 /// Largest envelope of a pack, in bytes.
 const ENVELOPE_BYTES_MAX: usize = 12 << 10;
 
-const FORMAT: Format = Format { name: "quorate-pack", version: 3 };
+const FORMAT: Format = Format { name: "quorate-pack", version: 4 };
 
 /// Name of the only subject: all lines after the envelope. Each version has its own, because the marker is not signed.
-const SUBJECT: &str = "advisories-verdicts-and-departures";
+const SUBJECT: &str = "advisories-verdicts-and-cooldowns";
 
 /// The subject of a pack that lacks verdicts of its log.
-const SUBJECT_PARTIAL: &str = "advisories-some-verdicts-and-departures";
+const SUBJECT_PARTIAL: &str = "advisories-some-verdicts-and-cooldowns";
 
 /// All subjects, each with its version and whether the pack is partial.
-const SUBJECTS: [(&str, u32, bool); 5] = [
+const SUBJECTS: [(&str, u32, bool); 7] = [
     ("verdicts", 1, false),
     ("advisories-and-verdicts", 2, false),
     ("advisories-and-some-verdicts", 2, true),
-    (SUBJECT, 3, false),
-    (SUBJECT_PARTIAL, 3, true),
+    ("advisories-verdicts-and-departures", 3, false),
+    ("advisories-some-verdicts-and-departures", 3, true),
+    (SUBJECT, 4, false),
+    (SUBJECT_PARTIAL, 4, true),
 ];
 
 /// The beginning of an advisory's line.
@@ -69,6 +73,8 @@ const CAVEATS: [(Option<Caveat>, &str); 5] = [
 
 const DEPARTURES: [(Option<Weight>, &str); 3] =
     [(None, NONE), (Some(Weight::Notable), Weight::Notable.name()), (Some(Weight::Downgraded), Weight::Downgraded.name())];
+
+const EXAMINED: [(bool, &str); 2] = [(false, NONE), (true, "examined")];
 
 const SEVERITIES: [(Option<Severity>, &str); 5] = [
     (None, NONE),
@@ -199,15 +205,17 @@ impl Pack {
         Self::sign_contents(imprint, Contents { advisories, vouches, verdicts, is_partial: false }, key)
     }
 
+    /// Makes a pack without cooldown facts, so that readers give each file the longest cooldown that its verdict allows.
+    pub fn sign_contents(imprint: Imprint, contents: Contents<'_>, key: &SecretKey) -> Vec<u8> {
+        Self::sign_with_cooldowns(imprint, contents, &CooldownIndex::default(), key)
+    }
+
     /// Makes a pack, and returns the bytes of its file.
-    pub fn sign_contents(
-        imprint: Imprint,
-        Contents { advisories, vouches, verdicts, is_partial }: Contents<'_>,
-        key: &SecretKey,
-    ) -> Vec<u8> {
+    pub fn sign_with_cooldowns(imprint: Imprint, contents: Contents<'_>, cooldowns: &CooldownIndex, key: &SecretKey) -> Vec<u8> {
+        let Contents { advisories, vouches, verdicts, is_partial } = contents;
         // Outside of its strings, JSON takes a space for any white space.
         let vouches = vouches.iter().map(|vouch| format!("{VOUCH}{}\n", column(&String::from_utf8_lossy(vouch.bytes()))));
-        let mut lines: Vec<String> = verdicts.iter().map(Conclusion::to_line).collect();
+        let mut lines: Vec<String> = verdicts.iter().map(|verdict| verdict.to_line(&cooldowns.of_file(verdict))).collect();
         lines.sort_unstable_by(|a, b| sorted_part(a).cmp(sorted_part(b)).then_with(|| a.cmp(b)));
         lines.dedup();
         let lines = advisories.signed().map(Notice::to_line).chain(vouches).chain(lines).collect::<String>();
@@ -216,7 +224,8 @@ impl Pack {
         [FORMAT.marker().as_bytes(), b"\n", envelope.bytes(), b"\n", lines.as_bytes()].concat()
     }
 
-    /// Opens a pack. It must have been made under this policy, but for the rules of the gate: states and dispositions follow from it.
+    /// Opens a pack. It must have been made under this policy, but for the gate's rules and the cooldowns: states and dispositions
+    /// follow from it.
     pub fn open(bytes: Vec<u8>, policy: &Policy) -> Result<Self, PackError> {
         if bytes.len() > PACK_BYTES_MAX {
             return Err(PackError::TooLarge { got: bytes.len() });
@@ -295,10 +304,25 @@ impl Pack {
 
     /// The verdict on one file.
     pub fn verdict_on(&self, artifact: &ArtifactId) -> Result<Option<Conclusion>, PackError> {
+        self.line_of(artifact).map(|line| Conclusion::parse(line, self.version)).transpose()
+    }
+
+    /// Returns the facts that decide the cooldown of one file, or `None` if the pack has no verdict on it.
+    ///
+    /// A pack before version 4 has no kinds of risk signal, so they are unknown. If the pack has no time for the file, its cooldown counts
+    /// from when the pack was made.
+    pub fn cooldown_of(&self, artifact: &ArtifactId) -> Result<Option<CooldownFacts>, PackError> {
+        let Some(line) = self.line_of(artifact) else { return Ok(None) };
+        let Line { mut verdict, is_examined, signals } = Line::parse(line, self.version).ok_or_else(|| unreadable(line))?;
+        verdict.published.get_or_insert(self.imprint.signed_at);
+        Ok(Some(CooldownFacts::of_file(&verdict, is_examined, signals)))
+    }
+
+    fn line_of(&self, artifact: &ArtifactId) -> Option<&str> {
         let ArtifactId { slot: ArtifactSlot { package, file }, digest } = artifact;
-        let (name, digest) = (format!("{package}\t{file}\t"), digest.to_hex());
-        let mut named = self.lines_from(&name).take_while(|line| sorted_part(line).starts_with(&name));
-        named.find(|line| line.starts_with(&digest)).map(|line| Conclusion::parse(line, self.version)).transpose()
+        let name = format!("{package}\t{file}\t");
+        let digest = digest.to_hex();
+        self.lines_from(&name).take_while(|line| sorted_part(line).starts_with(&name)).find(|line| line.starts_with(&digest))
     }
 
     /// The verdicts on the files with these bytes.
@@ -323,7 +347,7 @@ impl Pack {
     }
 
     /// The lines from the first one on that does not belong before `name`.
-    fn lines_from(&self, name: &str) -> impl Iterator<Item = &str> {
+    fn lines_from<'p>(&'p self, name: &str) -> impl Iterator<Item = &'p str> + use<'p> {
         let (lines, bytes) = (self.lines(), self.lines().as_bytes());
         let (mut low, mut high) = (0, bytes.len());
         while low < high {
@@ -346,54 +370,71 @@ fn first_digits(line: &str) -> u64 {
     line.as_bytes().first_chunk().map_or(0, |digits| u64::from_be_bytes(*digits))
 }
 
+/// The columns of a verdict's line.
+struct Line {
+    verdict: Conclusion,
+    is_examined: bool,
+    signals: BTreeSet<DepartureKind>,
+}
+
 impl Conclusion {
-    fn to_line(&self) -> String {
+    fn to_line(&self, cooldown: &CooldownFacts) -> String {
         let Self { artifact: ArtifactId { slot: ArtifactSlot { package, file }, digest }, state, published, reason, .. } = self;
         let digest = digest.to_hex();
         let [published, since] =
             [*published, self.details.public_since].map(|time| time.map_or_else(|| NONE.to_owned(), |time| time.to_string()));
         let (disposition, reason) = (word(&DISPOSITIONS, &self.disposition), column(reason));
         let (caveat, severity) = (word(&CAVEATS, &self.details.caveat), word(&SEVERITIES, &self.details.severity));
-        let sources: Vec<_> = self.details.sources.iter().map(|kind| word(&SOURCES, kind)).collect();
-        let sources = if sources.is_empty() { NONE.to_owned() } else { sources.join(",") };
+        let sources = list(self.details.sources.iter().map(|kind| word(&SOURCES, kind).to_owned()));
+        let details = format!("{caveat}\t{severity}\t{sources}\t{}\t{since}", word(&DEPARTURES, &self.details.departure));
+        let examined = word(&EXAMINED, &cooldown.is_examined);
+        let signals = list(cooldown.signals.iter().filter_map(|kind| Some(serde_json::to_value(kind).ok()?.as_str()?.to_owned())));
         let sum = self.details.sum.map(|sum| format!("\t{sum}")).unwrap_or_default();
-        let details = format!("{caveat}\t{severity}\t{sources}\t{}\t{since}{sum}", word(&DEPARTURES, &self.details.departure));
-        format!("{digest}\t{package}\t{file}\t{published}\t{disposition}\t{state}\t{reason}\t{details}\n")
+        format!("{digest}\t{package}\t{file}\t{published}\t{disposition}\t{state}\t{reason}\t{details}\t{examined}\t{signals}{sum}\n")
     }
 
     fn parse(line: &str, version: u32) -> Result<Self, PackError> {
-        let parts = || {
-            let count = match version {
-                1 => 7,
-                2 => 11,
-                _ => 13,
-            };
-            let mut columns = line.splitn(count, '\t');
-            let time = |column: &str| Some(column).filter(|time| *time != NONE).map(str::parse::<Timestamp>).transpose();
-            let digest = Digest::from_hex(columns.next()?).ok()?;
-            let slot = ArtifactSlot { package: columns.next()?.parse().ok()?, file: columns.next()?.parse().ok()? };
-            let published = time(columns.next()?).ok()?;
-            let (disposition, state) = (columns.next()?, columns.next()?);
-            let verdict = Self {
-                artifact: ArtifactId { slot, digest },
-                published,
-                disposition: value(&DISPOSITIONS, disposition)?,
-                state: State::ORDER.into_iter().find(|known| known.name() == state)?,
-                reason: columns.next()?.to_owned(),
-                details: Details::default(),
-            };
-            if version == 1 {
-                return Some(verdict.upgraded());
-            }
-            let (caveat, severity) = (value(&CAVEATS, columns.next()?)?, value(&SEVERITIES, columns.next()?)?);
-            let sources = columns.next()?.split(',').filter(|kind| *kind != NONE).map(|kind| value(&SOURCES, kind));
-            let sources = sources.collect::<Option<_>>()?;
-            let (departure, public_since) =
-                if version == 2 { (None, None) } else { (value(&DEPARTURES, columns.next()?)?, time(columns.next()?).ok()?) };
-            let sum = columns.next().map(str::parse).transpose().ok()?;
-            Some(Self { details: Details { caveat, severity, sources, sum, departure, public_since }, ..verdict })
+        Line::parse(line, version).map(|line| line.verdict).ok_or_else(|| unreadable(line))
+    }
+}
+
+impl Line {
+    fn parse(line: &str, version: u32) -> Option<Self> {
+        let count = match version {
+            1 => 7,
+            2 => 11,
+            3 => 13,
+            _ => 15,
         };
-        parts().ok_or_else(|| unreadable(line))
+        let mut columns = line.splitn(count, '\t');
+        let time = |column: &str| Some(column).filter(|time| *time != NONE).map(str::parse::<Timestamp>).transpose();
+        let digest = Digest::from_hex(columns.next()?).ok()?;
+        let slot = ArtifactSlot { package: columns.next()?.parse().ok()?, file: columns.next()?.parse().ok()? };
+        let published = time(columns.next()?).ok()?;
+        let disposition = value(&DISPOSITIONS, columns.next()?)?;
+        let state = columns.next()?;
+        let state = State::ORDER.into_iter().find(|known| known.name() == state)?;
+        let reason = columns.next()?.to_owned();
+        let verdict =
+            Conclusion { artifact: ArtifactId { slot, digest }, published, disposition, state, reason, details: Details::default() };
+        let mut line = Self { verdict, is_examined: false, signals: BTreeSet::new() };
+        if version == 1 {
+            return Some(Self { verdict: line.verdict.upgraded(), ..line });
+        }
+        let details = &mut line.verdict.details;
+        details.caveat = value(&CAVEATS, columns.next()?)?;
+        details.severity = value(&SEVERITIES, columns.next()?)?;
+        details.sources = items(columns.next()?).map(|kind| value(&SOURCES, kind)).collect::<Option<_>>()?;
+        if version >= 3 {
+            details.departure = value(&DEPARTURES, columns.next()?)?;
+            details.public_since = time(columns.next()?).ok()?;
+        }
+        if version >= 4 {
+            line.is_examined = value(&EXAMINED, columns.next()?)?;
+            line.signals = items(columns.next()?).map(|name| serde_json::from_value(name.into()).ok()).collect::<Option<_>>()?;
+        }
+        details.sum = columns.next().map(str::parse).transpose().ok()?;
+        Some(line)
     }
 }
 
@@ -422,6 +463,17 @@ fn word<T: PartialEq>(table: &[(T, &'static str)], value: &T) -> &'static str {
 
 fn value<T: Copy>(table: &[(T, &str)], word: &str) -> Option<T> {
     table.iter().find(|(_, listed)| *listed == word).map(|(value, _)| *value)
+}
+
+/// Writes a column that holds a list.
+fn list(items: impl Iterator<Item = String>) -> String {
+    let items: Vec<_> = items.collect();
+    if items.is_empty() { NONE.to_owned() } else { items.join(",") }
+}
+
+/// Reads a column that holds a list.
+fn items(column: &str) -> impl Iterator<Item = &str> {
+    column.split(',').filter(|item| *item != NONE)
 }
 
 /// Text without the characters that end a column or a line.

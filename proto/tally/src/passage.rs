@@ -4,22 +4,26 @@
 //! [`decide`](crate::decision::decide) says what the verdicts and the policy mean for a file. This module adds the file's age and the
 //! caller's settings, a [`Tolerance`]. It reads no clock. Implements `docs/spec/decision.md`.
 //!
-//! A risk signal (a *departure*) never blocks a file, but makes it [wait](Permission::Wait). A notable signal does so until the file has
-//! been public for the policy's `gate.wait_days`, 14 by default. A trust downgrade does so at any age.
+//! A risk signal (a *departure*) never blocks a file, but makes it [wait](Permission::Wait). A trust downgrade does so at any age. Any
+//! other signal does so for the policy's `gate.wait_days`, unless the caller has [`Cooldowns`].
 //!
-//! A scan uses [`Tolerance::of_check`] with [`Tolerance::allowing_unverified`], so a file without findings passes although nothing was
-//! rebuilt. With `--min-age`, the age of such a file decides instead.
+//! A scan uses [`Tolerance::of_check`] with [`Tolerance::allowing_unverified`] and [`Tolerance::with_cooldowns`]. A file without findings
+//! then passes although nothing was rebuilt: at once if all its changes are checked, and otherwise after its cooldown.
+
+mod waits;
 
 use std::time::Duration;
 
-use quorate_proto::track_record::Weight;
+use quorate_proto::track_record::{DepartureKind, Weight};
 use quorate_proto::{Purl, Timestamp};
 
 use crate::conclusion::{Caveat, Conclusion, Details};
+use crate::cooldown::{CooldownFacts, Cooldowns, NO_COOLDOWNS};
 use crate::decision::Decision;
 use crate::departure::Departed;
-use crate::policy::{Disposition, Exception, GateRules, Unknown};
+use crate::policy::{Disposition, Exception, GateRules, Policy, Unknown};
 use crate::state::State;
+use waits::Wait;
 
 /// The facts about one file.
 #[derive(Clone, Copy, Debug)]
@@ -30,6 +34,7 @@ pub struct FileCase<'a> {
     age: FileAge,
     gap: Option<Gap>,
     package: Option<&'a Purl>,
+    cooldown: Option<&'a CooldownFacts>,
 }
 
 /// The age of a file.
@@ -75,6 +80,14 @@ pub struct Tolerance<'a> {
     accepts_unexplained: bool,
     /// `--allow-unverified`.
     accepts_unverified: bool,
+    /// The mildest caveat that [`Self::accepts_unknown`] does not excuse.
+    holding_caveat: Caveat,
+    /// The cooldowns for risk signals. Without them, every signal waits for `wait_days`.
+    signal_cooldowns: Option<&'a Cooldowns>,
+    /// The cooldowns for checked and unchecked changes.
+    change_cooldowns: Option<&'a Cooldowns>,
+    /// The `--min-age` of `quorate scan`, which every cooldown lasts at least.
+    cooldown_min: Duration,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -95,6 +108,8 @@ pub struct Passage {
     pub clause: Clause,
     /// The exception, the departure or the age that decided, for people.
     pub remark: Option<String>,
+    /// The time at which the last cooldown of a held file ends. `None` if no cooldown holds the file, or if it would not pass then.
+    pub passes_from: Option<Timestamp>,
 }
 
 /// What happens to a file, the mildest first.
@@ -127,10 +142,12 @@ pub enum Clause {
     Undecided,
     /// The file is not verified, and a caveat or gap forbids accepting it as unknown.
     Held,
-    /// The file is downgraded, or it is notable and has not been public for `wait_days`.
+    /// The file is a trust downgrade, or the cooldown of one of its risk signals has not ended. Another cooldown may end later.
     Departure,
-    /// The file meets the policy, but has not been public for `verified_wait_hours`.
+    /// The file meets the policy, but is younger than `verified_wait_hours`, the cooldown for checked changes or a scan's `--min-age`.
     Fresh,
+    /// The cooldown of one of the file's unchecked changes has not ended.
+    Unchecked,
 }
 
 /// The effect of a file's age. The texts are remarks.
@@ -150,34 +167,14 @@ pub fn decide_passage(case: FileCase<'_>, tolerance: Tolerance<'_>) -> Passage {
     if usual.permission == Permission::Block {
         return usual;
     }
-    if let Some(remark) = by_departure(case, tolerance) {
-        return Passage::new(Permission::Wait, Clause::Departure, Some(remark));
-    }
-    match by_verified_wait(case, tolerance) {
-        Some(remark) if usual.permission == Permission::Pass => Passage::new(Permission::Wait, Clause::Fresh, Some(remark)),
-        _ => usual,
-    }
-}
-
-/// Says why a departure holds the file. No setting but `wait_days` has an effect on that.
-fn by_departure(case: FileCase<'_>, tolerance: Tolerance<'_>) -> Option<String> {
-    match (case.details.departure?, case.waits_since(tolerance.role)) {
-        (Weight::Downgraded, _) => Some("it is downgraded, so it waits for a vouch or a commit at any age".to_owned()),
-        (Weight::Notable, None) => Some("it is notable, and nobody knows how old it is".to_owned()),
-        (Weight::Notable, Some(since)) => {
-            let end = tolerance.rules.passes_from(since);
-            (tolerance.rules.wait_days > 0 && tolerance.now < end).then(|| format!("it is notable, so it waits until {}", minute(end)))
-        }
-    }
-}
-
-/// Says why `verified_wait_hours` holds the file.
-fn by_verified_wait(case: FileCase<'_>, tolerance: Tolerance<'_>) -> Option<String> {
-    let applies = tolerance.role == CallerRole::Gate && case.disposition == Disposition::Met && case.age != FileAge::NotConsidered;
-    let wait = tolerance.rules.verified_wait().filter(|_| applies)?;
-    let Some(since) = case.waits_since(tolerance.role) else { return Some("new files wait, and nobody knows how old it is".to_owned()) };
-    let end = since.plus(wait);
-    (tolerance.now < end).then(|| format!("it is new, so it waits until {} (verified_wait_hours)", minute(end)))
+    // A file that waits for more evidence anyway is reported for that reason, unless it also has a risk signal.
+    let passes_otherwise = usual.permission == Permission::Pass;
+    let waits: Vec<_> = waits::running(case, tolerance).filter(|wait| passes_otherwise || wait.clause == Clause::Departure).collect();
+    let has_signal = waits.iter().any(|wait| wait.clause == Clause::Departure);
+    let Some(Wait { clause, remark, end }) = waits.into_iter().max_by_key(Wait::length) else { return usual };
+    // Callers are stricter with a risk signal than with other waits, so a longer wait must not hide it.
+    let clause = if has_signal { Clause::Departure } else { clause };
+    Passage { passes_from: end.filter(|_| passes_otherwise), ..Passage::new(Permission::Wait, clause, Some(remark)) }
 }
 
 /// Decides as if the file had no departure, and verified files passed at once.
@@ -203,7 +200,7 @@ fn by_evidence(case: FileCase<'_>, tolerance: Tolerance<'_>) -> Passage {
             CallerRole::Check => Passage::new(Permission::Block, Clause::TooYoung, Some(remark)),
             CallerRole::Gate => Passage::new(as_unknown, Clause::TooYoung, Some(remark)),
         },
-        AgeEffect::None if case.may_pass_as_unknown() => Passage::new(as_unknown, Clause::Undecided, None),
+        AgeEffect::None if case.may_pass_as_unknown(tolerance) => Passage::new(as_unknown, Clause::Undecided, None),
         AgeEffect::None => Passage::new(Permission::Wait, Clause::Held, None),
     }
 }
@@ -225,20 +222,24 @@ fn by_min_age(case: FileCase<'_>, tolerance: Tolerance<'_>) -> AgeEffect {
     }
 }
 
-/// Applies `wait_days`.
+/// Applies `wait_days`, or the cooldown for unchecked changes if a quorum has examined the file.
 fn by_wait_days(case: FileCase<'_>, tolerance: Tolerance<'_>) -> AgeEffect {
     if case.gap.is_some() || !case.details.may_pass_by_age() {
         return AgeEffect::None;
     }
+    let cooldown = tolerance.unverified_cooldown().filter(|_| case.cooldown.is_some_and(|facts| facts.is_examined));
+    let wait = cooldown.unwrap_or_else(|| tolerance.rules.wait());
     match case.age {
         FileAge::NotConsidered => AgeEffect::None,
-        _ if tolerance.rules.wait_days == 0 => AgeEffect::OldEnough(None),
+        _ if wait.is_zero() => AgeEffect::OldEnough(None),
         FileAge::Unknown => AgeEffect::TooYoung("the registry does not say how old it is".to_owned()),
         FileAge::Since(published) => {
             let since = format!("it is public since {}", day(published));
-            let passes_from = tolerance.rules.passes_from(published);
+            let passes_from = published.plus(wait);
             if passes_from <= tolerance.now {
                 AgeEffect::OldEnough(Some(since))
+            } else if cooldown.is_some() {
+                AgeEffect::TooYoung(waits::unchecked_remark(passes_from))
             } else {
                 AgeEffect::TooYoung(format!("{since} and passes from {}", day(passes_from)))
             }
@@ -251,17 +252,14 @@ fn day(time: Timestamp) -> String {
     time.to_string().chars().take_while(|c| *c != 'T').collect()
 }
 
-/// A time to the minute, such as `2027-01-31 12:00 UTC`. It is rounded up, so that a wait has ended by then.
-fn minute(time: Timestamp) -> String {
-    let text = time.plus(Duration::from_secs(59)).to_string().replace('T', " ");
-    format!("{} UTC", text.rsplit_once(':').map_or(text.as_str(), |(minute, _)| minute))
-}
-
 impl Departed {
-    /// Whether it holds its file at this time.
+    /// Whether it holds its file at this time, under a policy without cooldowns.
+    ///
+    /// For any policy, use [`Verdict::cooldown_end`](crate::Verdict::cooldown_end).
     pub fn holds(&self, rules: &GateRules, now: Timestamp) -> bool {
         let details = Details { departure: Some(self.weight), public_since: Some(self.public_since), ..Details::default() };
-        by_departure(FileCase::new(Disposition::Met, &details, FileAge::NotConsidered), Tolerance::of_check(rules, now)).is_some()
+        let case = FileCase::new(Disposition::Met, &details, FileAge::NotConsidered);
+        decide_passage(case, Tolerance::of_check(rules, now)).clause == Clause::Departure
     }
 }
 
@@ -280,7 +278,7 @@ impl Details {
 impl<'a> FileCase<'a> {
     /// A file about which the policy says this.
     pub const fn new(disposition: Disposition, details: &'a Details, age: FileAge) -> Self {
-        Self { disposition, details, age, gap: None, package: None }
+        Self { disposition, details, age, gap: None, package: None, cooldown: None }
     }
 
     /// The file of a decision.
@@ -300,18 +298,30 @@ impl<'a> FileCase<'a> {
         Self { package: Some(package), ..self }
     }
 
+    /// Adds the facts that decide the file's cooldown. Without them, only a risk signal starts one, and the signal counts as strong.
+    #[must_use]
+    pub const fn with_cooldown(self, cooldown: Option<&'a CooldownFacts>) -> Self {
+        Self { cooldown, ..self }
+    }
+
     /// The time from which the wait of a notable or verified file counts.
     fn waits_since(self, role: CallerRole) -> Option<Timestamp> {
+        self.earliest(self.cooldown.and_then(|facts| facts.public_since).or(self.details.public_since), role)
+    }
+
+    /// Returns the start of a wait, given the time that the evidence states for it.
+    fn earliest(self, stated: Option<Timestamp>, role: CallerRole) -> Option<Timestamp> {
         match (role, self.age) {
             // If the registry gives no time, the gate counts from its first request. Operators may have seen the file long before.
-            (CallerRole::Gate, FileAge::Since(seen)) => Some(self.details.public_since.map_or(seen, |signed| signed.min(seen))),
+            (CallerRole::Gate, FileAge::Since(seen)) => Some(stated.map_or(seen, |stated| stated.min(seen))),
             // Other callers may have their time from a lock file, which anybody can edit.
-            _ => self.details.public_since,
+            _ => stated,
         }
     }
 
-    fn may_pass_as_unknown(self) -> bool {
-        self.details.may_pass_as_unknown() && !matches!(self.gap, Some(Gap::OtherHost | Gap::NotRead))
+    fn may_pass_as_unknown(self, tolerance: Tolerance<'_>) -> bool {
+        let is_held = self.details.caveat >= Some(tolerance.holding_caveat);
+        self.details.may_pass_as_unknown() && !is_held && !matches!(self.gap, Some(Gap::OtherHost | Gap::NotRead))
     }
 }
 
@@ -332,6 +342,10 @@ impl<'a> Tolerance<'a> {
             accepts_unknown: false,
             accepts_unexplained: false,
             accepts_unverified: false,
+            holding_caveat: Caveat::Accused,
+            signal_cooldowns: None,
+            change_cooldowns: None,
+            cooldown_min: Duration::ZERO,
         }
     }
 
@@ -346,6 +360,10 @@ impl<'a> Tolerance<'a> {
             accepts_unknown,
             accepts_unexplained: true,
             accepts_unverified: false,
+            holding_caveat: Caveat::Accused,
+            signal_cooldowns: None,
+            change_cooldowns: None,
+            cooldown_min: Duration::ZERO,
         }
     }
 
@@ -365,6 +383,60 @@ impl<'a> Tolerance<'a> {
     #[must_use]
     pub const fn allowing_unverified(self) -> Self {
         Self { accepts_unverified: true, ..self }
+    }
+
+    /// Holds a file that is `too-different` even with [`Self::allowing_unknown`]. `quorate scan` sets this, because it has examined such a
+    /// file and found differences that could hide a payload.
+    #[must_use]
+    pub const fn holding_too_different(self) -> Self {
+        Self { holding_caveat: Caveat::TooDifferent, ..self }
+    }
+
+    /// Lets the cooldown of each file follow the evidence about it: see [`FileCase::with_cooldown`].
+    #[must_use]
+    pub const fn with_cooldowns(self, cooldowns: &'a Cooldowns) -> Self {
+        Self { signal_cooldowns: Some(cooldowns), change_cooldowns: Some(cooldowns), ..self }
+    }
+
+    /// Applies the tables `[cooldown]` and `[signals]` of a network's policy, if it has them.
+    ///
+    /// The cooldowns for risk signals apply to every caller. Those for checked and unchecked changes apply only to the gate and to
+    /// admission, as `verified_wait_hours` and `wait_days` do.
+    #[must_use]
+    pub fn with_cooldowns_of(self, policy: &'a Policy) -> Self {
+        let cooldowns = policy.cooldown_tables();
+        Self { signal_cooldowns: cooldowns, change_cooldowns: cooldowns.filter(|_| self.role == CallerRole::Gate), ..self }
+    }
+
+    /// Treats every cooldown as ended, for a caller that has already applied them with the files' facts. A trust downgrade still waits.
+    #[must_use]
+    pub const fn after_cooldowns(self) -> Self {
+        self.with_cooldowns(&NO_COOLDOWNS).with_cooldown_min(Duration::ZERO)
+    }
+
+    /// Returns how long the risk signals of a file hold it, unless it is a trust downgrade. Without facts, their kinds are unknown.
+    pub fn signal_cooldown(self, facts: Option<&CooldownFacts>) -> Duration {
+        let wait_days = self.rules.wait();
+        let Some(cooldowns) = self.signal_cooldowns else { return wait_days };
+        let longest = facts.into_iter().flat_map(|facts| &facts.signals).map(|kind| cooldowns.for_signal(*kind, wait_days)).max();
+        longest.unwrap_or_else(|| cooldowns.for_signal(DepartureKind::Unknown, wait_days))
+    }
+
+    /// Returns the age at which every wait that has an end is over, whatever the file is.
+    pub fn longest_wait(self) -> Duration {
+        let others = [self.rules.verified_wait(), self.unverified_cooldown(), Some(self.signal_cooldown(None)), Some(self.cooldown_min)];
+        others.into_iter().flatten().fold(self.rules.wait(), Duration::max)
+    }
+
+    /// Returns how long a file with unchecked changes waits, or `None` if the caller has no cooldown for that.
+    fn unverified_cooldown(self) -> Option<Duration> {
+        self.change_cooldowns.map(|cooldowns| cooldowns.for_unchecked().max(cooldowns.for_checked()))
+    }
+
+    /// Adds the `--min-age` of `quorate scan`: every file that has [`CooldownFacts`] waits for at least this long, even a verified one.
+    #[must_use]
+    pub const fn with_cooldown_min(self, cooldown_min: Duration) -> Self {
+        Self { cooldown_min, ..self }
     }
 
     /// The disposition of a file under these settings. Apply it to each conclusion before [`decide`](crate::decision::decide).
@@ -408,7 +480,7 @@ impl<'a> Tolerance<'a> {
 
 impl Passage {
     const fn new(permission: Permission, clause: Clause, remark: Option<String>) -> Self {
-        Self { permission, clause, remark }
+        Self { permission, clause, remark, passes_from: None }
     }
 
     /// Whether the file passes only because the caller accepts unknown files. Callers show a warning.

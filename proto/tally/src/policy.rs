@@ -26,6 +26,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::attribute::Attribute;
 use crate::clearing::Terms;
+use crate::cooldown::Cooldowns;
 use crate::groups::Group;
 use crate::verdict::Verdict;
 pub use error::PolicyError;
@@ -42,7 +43,7 @@ pub use voters::Voter;
 /// Largest policy, in bytes.
 pub const POLICY_BYTES_MAX: usize = 256 * 1024;
 
-const FORMAT: Format = Format { name: "quorate-policy", version: 6 };
+const FORMAT: Format = Format { name: "quorate-policy", version: 7 };
 
 /// The text of [`Policy::without_operators`].
 const WITHOUT_OPERATORS: &str = "version = 5\nthreshold = 1\noperator = []\n";
@@ -58,6 +59,7 @@ pub struct Policy {
     /// The groups, outer ones first. The first is the policy itself.
     groups: Vec<Group>,
     joins: Vec<Join>,
+    cooldowns: Option<Cooldowns>,
     /// The rules for packages in the order of the file, then the general rules.
     rules: Vec<Rules>,
     retracted: BTreeSet<Digest>,
@@ -115,6 +117,7 @@ impl Policy {
             enrolled: voters.iter().map(|voter| voter.operator).collect(),
             joins: joins::joins(&file, &voters, &groups[0]),
             groups,
+            cooldowns: file.cooldowns(),
             rules: Rules::of(&file, version),
             version,
             retracted: file.retraction.iter().map(|retraction| retraction.result).collect(),
@@ -256,6 +259,15 @@ impl Policy {
     /// What `quorate gate` does with files that this policy does not decide.
     pub fn gate(&self) -> GateRules {
         self.file.gate.clone().unwrap_or_default()
+    }
+
+    /// Returns the tables `[cooldown]` and `[signals]`, or `None` if the policy has neither. Even an empty table switches cooldowns on.
+    pub fn cooldowns(&self) -> Option<Cooldowns> {
+        self.cooldowns.clone()
+    }
+
+    pub(crate) const fn cooldown_tables(&self) -> Option<&Cooldowns> {
+        self.cooldowns.as_ref()
     }
 
     /// Whether the policy's version has `gate.verified_wait_hours`. Packs and remembered verdicts outlast a change of its value.

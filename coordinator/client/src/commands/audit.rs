@@ -14,12 +14,11 @@ use quorate_audit::{AuditOptions, Installed, Selection};
 use quorate_lockfile::project::{self, Item, Project};
 use quorate_lockfile::target::Names;
 use quorate_lockfile::{Entry, Reading};
-use quorate_proto::Timestamp;
 use quorate_registries::platform;
 use quorate_report::text::{Paint, json_line};
 use quorate_report::{Report, Row, RowState};
 use quorate_tally::advisories::Scope;
-use quorate_tally::passage::FileAge;
+use quorate_tally::passage::{FileAge, Tolerance};
 use quorate_verify::Verifier;
 
 use crate::output::answer::Answer;
@@ -27,6 +26,7 @@ use crate::output::exit::Exit;
 use crate::output::format::FormatName;
 use crate::output::progress::try_map;
 pub(crate) use check::Candidates;
+use check::CheckedPackage;
 
 /// The long help of the paths.
 const PATH_HELP: &str = "\
@@ -134,7 +134,7 @@ pub(crate) async fn run(verifier: &Verifier, args: &Args, format: FormatName, pa
     );
     let Selection { mut items, mut notes, comparison, .. } = args.options.read(installed_items(args)?)?;
     let rules = verifier.policy().gate();
-    let tolerance = args.options.tolerance(&rules);
+    let tolerance = args.options.tolerance(&rules).with_cooldowns_of(verifier.policy());
     if items.is_empty() {
         let report = comparison.mark(Report::under(Vec::new(), tolerance, verifier.policy().digest()));
         return Ok(Answer { stdout: report.render(format, paint), exit: conclude(args, &report)?, notes });
@@ -150,7 +150,7 @@ pub(crate) async fn run(verifier: &Verifier, args: &Args, format: FormatName, pa
     let judge = check::Checker { verifier, advisories: &advisories, target: &target };
     let checked = try_map(items.iter().zip(&names), async |(item, names)| judge.check(item, names).await).await?;
     let checked = if args.options.min_age.is_some() { times::completed(&items, checked, &mut notes).await? } else { checked };
-    let mut rows: Vec<_> = items.iter().zip(checked).map(|(item, (row, published))| row.under(tolerance, age(item, published))).collect();
+    let mut rows: Vec<_> = items.iter().zip(checked).map(|(item, checked)| decided(item, checked, tolerance)).collect();
     for (row, item) in rows.iter_mut().zip(&items) {
         row.before = comparison.before(item);
     }
@@ -170,9 +170,13 @@ pub(crate) async fn run(verifier: &Verifier, args: &Args, format: FormatName, pa
     Ok(Answer { stdout: report.render(format, paint), exit: conclude(args, &report)?, notes })
 }
 
-/// The age of a package. One that comes from no registry has none.
-fn age(item: &Item, published: Option<Timestamp>) -> FileAge {
-    if Row::outside(&item.file, &item.entry).is_some() { FileAge::NotConsidered } else { published.into() }
+/// Decides about a package by its age and its cooldown. One that comes from no registry has no age.
+fn decided(item: &Item, CheckedPackage { row, published, cooldown }: CheckedPackage, tolerance: Tolerance<'_>) -> Row {
+    let age = if Row::outside(&item.file, &item.entry).is_some() { FileAge::NotConsidered } else { published.into() };
+    match row.passage(tolerance, age, cooldown.as_ref()) {
+        Some(passage) => row.showing(&passage),
+        None => row,
+    }
 }
 
 /// Lets the registries of this machine's clients count as the public ones.

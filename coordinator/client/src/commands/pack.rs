@@ -8,7 +8,8 @@ use anyhow::{Context as _, ensure};
 use quorate_audit::write_file;
 use quorate_proto::{ArtifactId, SignerId};
 use quorate_report::text::{count, plain};
-use quorate_tally::pack::{Conclusion, Contents, Imprint, PACK_BYTES_MAX};
+use quorate_tally::cooldown::KnownFiles;
+use quorate_tally::pack::{Contents, Imprint, PACK_BYTES_MAX};
 use quorate_tally::{Disposition, Pack};
 use quorate_tlog::Checkpoint;
 use quorate_verify::Verifier;
@@ -75,14 +76,17 @@ pub(crate) async fn run(session: Session, args: &Args, format: Format) -> anyhow
     } else {
         (named(&verifier, &args.files, &mut notes).await?, true)
     };
-    let verdicts = try_map(artifacts, async |artifact| Ok(verifier.conclusion(artifact).await?)).await?;
-    let verdicts: Vec<Conclusion> = verdicts.into_iter().flatten().collect();
+    let mut known = KnownFiles::default();
+    for file in try_map(artifacts, async |artifact| Ok(verifier.known_files(vec![artifact]).await?)).await? {
+        known.merge(file);
+    }
+    let KnownFiles { conclusions: verdicts, cooldowns, .. } = known;
     let advisories = verifier.advisories().await?;
     let policy = &session.trust.policy;
     let vouches =
         if policy.takes_vouches() { declarations::vouches(&session.server, |said| policy.hears(said)).await? } else { Vec::new() };
     let contents = Contents { advisories: &advisories, vouches: &vouches, verdicts: &verdicts, is_partial };
-    let bytes = Pack::sign_contents(Imprint { policy: policy.basis(), ..imprint.clone() }, contents, &key);
+    let bytes = Pack::sign_with_cooldowns(Imprint { policy: policy.basis(), ..imprint.clone() }, contents, &cooldowns, &key);
     let size = bytes.len();
     ensure!(size <= PACK_BYTES_MAX, "the pack would have {size} bytes, and no reader takes so many: name the lock files that you need");
     write_file(&args.output, &bytes)?;

@@ -24,7 +24,7 @@ const KEY: [&str; 2] = [
 
 /// The command refused a file of the version after the newest known one, and left its folder as it was.
 fn assert_refused(ran: &Ran, file: &str, format: &str) {
-    let known = if format == "quorate-policy" { 6 } else { 1 };
+    let known = if format == "quorate-policy" { 7 } else { 1 };
     assert_eq!((ran.code, ran.stdout.as_str()), (2, ""), "{}", ran.stderr);
     for part in [file, &format!("{format}/{}", known + 1), &format!("{format}/{known}"), "run the newer release"] {
         assert!(ran.stderr.contains(part), "{part}: {}", ran.stderr);
@@ -57,7 +57,7 @@ fn a_newer_state_or_feed_file_is_refused_and_kept() {
 #[test]
 fn a_newer_policy_or_bundle_is_refused_whatever_else_is_in_it() {
     let world = world();
-    let policy = world.file("newer.toml", b"version = 7\nquorum = \"all\"\n").display().to_string();
+    let policy = world.file("newer.toml", b"version = 8\nquorum = \"all\"\n").display().to_string();
     assert_refused(&world.run(&["policy", "doctor", "--policy", &policy]), &policy, "quorate-policy");
     let bundle = world.file("newer.bundle", br#"{"format":"quorate-bundle/v2","parts":[]}"#).display().to_string();
     assert_refused(&world.run(&["verify", "--bundle", &bundle, "--policy", &world.path("logged.toml")]), &bundle, "quorate-bundle");

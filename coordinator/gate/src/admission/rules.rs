@@ -79,20 +79,28 @@ impl Admission {
     }
 
     fn tolerance(&self) -> Tolerance<'_> {
-        let tolerance = Tolerance::of_gate(&self.rules, now());
+        let tolerance = Tolerance::of_gate(&self.rules, now()).with_cooldowns_of(&self.policy);
         if self.is_strict { tolerance.refusing_unexplained() } else { tolerance }
     }
 
     async fn look_up(&self, image: &Reference, contents: &Contents) -> ImageEvidence {
-        let releases: Vec<_> = contents.packages.iter().map(|package| self.judge.release(&package.package)).collect();
-        let packages = stream::iter(releases).buffered(AT_ONCE).collect().await;
-        let digests = stream::iter(digests_to_look_up(contents)).map(|digest| async move { (digest, self.judge.bytes(digest).await) });
-        let digests = digests.buffered(AT_ONCE).collect().await;
-        let releases = releases_to_look_up(contents).into_iter().cloned().collect::<Vec<_>>();
-        let releases = stream::iter(releases).map(|release| async move { (release.clone(), self.judge.release(&release).await) });
-        let releases = releases.buffered(AT_ONCE).collect().await;
-        let image = Location::Registry(image.clone()).package(Some(&contents.digest.to_string())).ok();
-        ImageEvidence { image, packages, digests, releases, ..ImageEvidence::default() }
+        let mut evidence = ImageEvidence::default();
+        let releases: Vec<_> = contents.packages.iter().map(|package| self.judge.release_with_cooldowns(&package.package)).collect();
+        for known in stream::iter(releases).buffered(AT_ONCE).collect::<Vec<_>>().await {
+            evidence.add_package(known);
+        }
+        let digests = stream::iter(digests_to_look_up(contents));
+        let digests = digests.map(|digest| async move { (digest, self.judge.bytes_with_cooldowns(digest).await) });
+        for (digest, known) in digests.buffered(AT_ONCE).collect::<Vec<_>>().await {
+            evidence.add_digest(digest, known);
+        }
+        let releases = stream::iter(releases_to_look_up(contents).into_iter().cloned().collect::<Vec<_>>());
+        let releases = releases.map(|release| async move { (release.clone(), self.judge.release_with_cooldowns(&release).await) });
+        for (release, known) in releases.buffered(AT_ONCE).collect::<Vec<_>>().await {
+            evidence.add_release(release, known);
+        }
+        evidence.image = Location::Registry(image.clone()).package(Some(&contents.digest.to_string())).ok();
+        evidence
     }
 
     fn of_package(&self, package: &Package, part: &PartDecision) -> Decision {

@@ -3,7 +3,7 @@
 use std::time::{Duration, SystemTime};
 
 use maud::{Markup, html};
-use quorate_tally::policy::GateRules;
+use quorate_proto::Timestamp;
 use quorate_tally::{Flag, Proposal, State, Verdict};
 
 use super::words;
@@ -15,8 +15,8 @@ struct Step {
 }
 
 /// Renders the section "What to do". Empty if nothing has to be done.
-pub(super) fn render(verdict: &Verdict, proposal: Option<&Proposal>, rules: &GateRules) -> Markup {
-    let steps = steps(verdict, proposal, rules);
+pub(super) fn render(verdict: &Verdict, proposal: Option<&Proposal>, cooldown_end: Option<Timestamp>) -> Markup {
+    let steps = steps(verdict, proposal, cooldown_end);
     html! {
         @if !steps.is_empty() {
             section aria-labelledby="advice" class="advice" {
@@ -30,23 +30,24 @@ pub(super) fn render(verdict: &Verdict, proposal: Option<&Proposal>, rules: &Gat
     }
 }
 
-/// Whether a departure holds the file now, and nothing graver does.
-pub(super) fn is_held(verdict: &Verdict, rules: &GateRules) -> bool {
-    words::departure(verdict).is_some_and(|departure| departure.holds(rules, SystemTime::now().into()))
+/// Whether a departure holds the file now, and nothing graver does. `cooldown_end` is that of [`Verdict::cooldown_end`].
+pub(super) fn is_held(verdict: &Verdict, cooldown_end: Option<Timestamp>) -> bool {
+    words::departure(verdict).is_some() && cooldown_end.is_none_or(|end| Timestamp::from(SystemTime::now()) < end)
 }
 
 /// Says for how long a departure holds the file under the coordinator's policy.
-pub(super) fn wait(verdict: &Verdict, rules: &GateRules) -> Option<String> {
+pub(super) fn wait(verdict: &Verdict, cooldown_end: Option<Timestamp>) -> Option<String> {
+    words::departure(verdict)?;
     // Pages show no seconds, and the wait must be over at the minute that is shown.
-    let end = words::time(rules.passes_from(words::departure(verdict)?.public_since).plus(Duration::from_secs(59)));
-    Some(match (verdict.is_downgraded(), is_held(verdict, rules)) {
-        (true, _) => "It passes at no age. A vouch or a later commit can clear it.".to_owned(),
-        (false, true) => format!("Under this coordinator's policy it waits until {end} UTC, unless somebody vouches for it."),
-        (false, false) => format!("Under this coordinator's policy its wait ended at {end} UTC."),
+    let end = cooldown_end.map(|end| words::time(end.plus(Duration::from_secs(59))));
+    Some(match (end, is_held(verdict, cooldown_end)) {
+        (None, _) => "It passes at no age. A vouch or a later commit can clear it.".to_owned(),
+        (Some(end), true) => format!("Under this coordinator's policy it waits until {end} UTC, unless somebody vouches for it."),
+        (Some(end), false) => format!("Under this coordinator's policy its wait ended at {end} UTC."),
     })
 }
 
-fn steps(verdict: &Verdict, proposal: Option<&Proposal>, rules: &GateRules) -> Vec<Step> {
+fn steps(verdict: &Verdict, proposal: Option<&Proposal>, cooldown_end: Option<Timestamp>) -> Vec<Step> {
     if verdict.flags.contains(&Flag::Drill) {
         return Vec::new();
     }
@@ -71,11 +72,11 @@ fn steps(verdict: &Verdict, proposal: Option<&Proposal>, rules: &GateRules) -> V
                 format!("quorate declare advisory --digest {digest} --id ID --reason TEXT --key FILE"),
             ),
         ],
-        _ if is_held(verdict, rules) && verdict.is_downgraded() => vec![
+        _ if is_held(verdict, cooldown_end) && verdict.is_downgraded() => vec![
             say("Do not install this file. A stolen registry token is enough to publish it."),
             say("Ask the publisher why it is less verifiable than earlier releases."),
         ],
-        _ if is_held(verdict, rules) => vec![
+        _ if is_held(verdict, cooldown_end) => vec![
             say("Do not install this file before somebody has read what is new. A stolen forge account is enough to publish it."),
             run("See the departures, and who has committed since the release before:", format!("quorate explain {digest}")),
         ],

@@ -8,11 +8,10 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use maud::{Markup, html};
-use quorate_proto::ArtifactId;
 use quorate_proto::declaration::Declaration;
 use quorate_proto::result::{RebuildResult, Source};
 use quorate_proto::verified::VerifiedStatement;
-use quorate_tally::policy::GateRules;
+use quorate_proto::{ArtifactId, Timestamp};
 use quorate_tally::{Flag, Proposal, State, Verdict, Vote};
 
 use super::artifact_data::ArtifactData;
@@ -57,12 +56,12 @@ impl ArtifactData {
             }
             @match &self.view {
                 Some(view) => {
-                    @let rules = site.policy.gate();
+                    @let cooldown_end = view.verdict.cooldown_end(&site.policy, self.found.results.iter().map(|(_, _, result)| result.as_ref()));
                     @let advisories = behind(&view.verdict, &site.policy, &site.store().declarations());
-                    (banner(view, &advisories, &self.sources(&view.verdict), &rules))
+                    (banner(view, &advisories, &self.sources(&view.verdict), cooldown_end))
                     (self.declared(&view.verdict, site))
                     (self.news(&view.verdict))
-                    (advice::render(&view.verdict, self.proposal(&view.verdict, site).as_ref(), &rules))
+                    (advice::render(&view.verdict, self.proposal(&view.verdict, site).as_ref(), cooldown_end))
                     (self.vote_table(&view.verdict))
                     (outside::render(&view.verdict))
                     (evidence::anomalies(self))
@@ -159,14 +158,14 @@ impl ArtifactData {
     }
 }
 
-fn banner(view: &VerdictView, advisories: &[Bulletin], sources: &str, rules: &GateRules) -> Markup {
+fn banner(view: &VerdictView, advisories: &[Bulletin], sources: &str, cooldown_end: Option<Timestamp>) -> Markup {
     let verdict = &view.verdict;
-    let style = if advice::is_held(verdict, rules) { "held" } else { verdict.state.name() };
+    let style = if advice::is_held(verdict, cooldown_end) { "held" } else { verdict.state.name() };
     html! {
         section class={ "banner s-" (style) } aria-labelledby="verdict" {
             div class="big" id="verdict" { (state_badge(verdict.state)) (departure_badge(verdict)) @for flag in &verdict.flags { (flag_badge(*flag)) } }
             p class="meaning break" { (verdict.headline().as_deref().unwrap_or(verdict.state.meaning())) "." }
-            @if let Some(wait) = advice::wait(verdict, rules) { p { (wait) } }
+            @if let Some(wait) = advice::wait(verdict, cooldown_end) { p { (wait) } }
             @for bulletin in advisories { p class="break" { (advised::said(bulletin)) } }
             p class="reason" { (words::plain(&verdict.counted(), 400)) ". Source: " (sources) "." }
             @if let Some(severity) = words::severity(verdict) { p class="alarm" { (severity) } }

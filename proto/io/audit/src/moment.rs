@@ -3,11 +3,9 @@
 use std::str::FromStr;
 
 use quorate_proto::Timestamp;
+use quorate_tally::cooldown::Span;
 
 const DAY: i64 = 24 * 60 * 60;
-
-/// Letters of spans, and their seconds.
-const SPANS: [(char, i64); 5] = [('s', 1), ('m', 60), ('h', 60 * 60), ('d', DAY), ('w', 7 * DAY)];
 
 /// A time, some of which depend on the current one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,10 +58,7 @@ impl FromStr for Moment {
     fn from_str(text: &str) -> Result<Self, MomentError> {
         let text = text.trim();
         let time = |text: String| text.parse::<Timestamp>().ok();
-        let span = || {
-            let (_, seconds) = SPANS.iter().find(|(letter, _)| text.ends_with(*letter))?;
-            text[..text.len() - 1].parse::<u32>().ok().map(|count| Self::Span(i64::from(count) * seconds))
-        };
+        let span = || text.parse::<Span>().ok().map(|span| Self::Span(span.duration().as_secs().cast_signed()));
         let of_day = || {
             let clock = if text.len() == 5 { format!("{text}:00") } else { text.to_owned() };
             // The first day of the Unix epoch, so the time is the number of seconds since midnight.

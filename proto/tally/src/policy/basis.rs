@@ -1,4 +1,5 @@
-//! The part of a policy that verdicts follow from: all of it but the rules of the gate. Packs and remembered verdicts are bound to it.
+//! The part of a policy that verdicts follow from: all of it but the rules of the gate and the cooldowns. Packs and remembered verdicts
+//! are bound to it.
 
 use quorate_proto::Digest;
 use serde_json::Value;
@@ -9,7 +10,8 @@ use super::Policy;
 const CUTS_MAX: usize = 48;
 
 impl Policy {
-    /// The digest of the policy without `[gate]`, comments and layout. Implements `docs/spec/pack.md`, section "The policy".
+    /// The digest of the policy without `[gate]`, `[cooldown]`, `[signals]`, comments and layout. Implements `docs/spec/pack.md`, section
+    /// "The policy".
     pub fn basis(&self) -> Digest {
         basis_of(&self.text).expect("a policy is TOML")
     }
@@ -32,7 +34,11 @@ impl Policy {
 
 fn basis_of(text: &str) -> Option<Digest> {
     let mut table: toml::Table = toml::from_str(text).ok()?;
-    table.remove("gate");
+    table.retain(|key, _| !matches!(key, "gate" | "cooldown" | "signals"));
+    // Version 7 adds only the cooldowns, so a policy keeps its packs when it is raised from version 6.
+    if let Some(toml::Value::Integer(version @ 7)) = table.get_mut("version") {
+        *version = 6;
+    }
     let mut json = as_json(toml::Value::Table(table));
     json.sort_all_objects();
     Some(Digest::of(json.to_string().as_bytes()))

@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use super::gate::GateRules;
 use super::threshold::Threshold;
 use crate::attribute::Attribute;
+use crate::cooldown::{CooldownTable, Cooldowns, SignalTable};
 use crate::grade::Grade;
 use crate::severity::Severity;
 use crate::state::State;
@@ -65,6 +66,8 @@ pub(super) struct PolicyFile {
     pub(super) revocation: Vec<Revocation>,
     pub(super) log: Option<LogPolicy>,
     pub(super) gate: Option<GateRules>,
+    cooldown: Option<CooldownTable>,
+    signals: Option<SignalTable>,
     pub(super) provenance: Option<Signers>,
 }
 
@@ -265,6 +268,12 @@ pub(super) struct Revocation {
 }
 
 impl PolicyFile {
+    /// Returns the tables `[cooldown]` and `[signals]`, or `None` if the file has neither.
+    pub(super) fn cooldowns(&self) -> Option<Cooldowns> {
+        let has_table = self.cooldown.is_some() || self.signals.is_some();
+        has_table.then(|| Cooldowns::new(self.cooldown.unwrap_or_default(), self.signals.clone().unwrap_or_default()))
+    }
+
     /// The keys in it that earlier versions do not have, with the version that brought them.
     pub(super) fn newest_keys(&self) -> Option<(&'static str, u32)> {
         let mut all = self.package.iter().filter_map(|rule| rule.allow.as_ref()).chain([&self.allow]);
@@ -273,6 +282,8 @@ impl PolicyFile {
         let accepted = self.package.iter().filter_map(|rule| rule.accept.as_ref()).chain([&self.accept]).flat_map(|accept| &accept.states);
         let meant = self.package.iter().filter_map(|rule| rule.states.as_ref()).chain([&self.states]).flat_map(BTreeMap::keys);
         let keys = [
+            (self.cooldown.is_some(), "cooldown", 7),
+            (self.signals.is_some(), "signals", 7),
             (self.gate.as_ref().is_some_and(|gate| gate.verified_wait_hours.is_some()), "gate.verified_wait_hours", 6),
             (self.operator.iter().any(|operator| operator.since.is_some()), "operator.since", 6),
             (!self.join.is_empty(), "join", 6),

@@ -101,7 +101,12 @@ verified_wait_hours = 24
 
     /// The time from which on a file without enough evidence passes.
     pub fn passes_from(&self, published: Timestamp) -> Timestamp {
-        published.plus(DAY * self.wait_days)
+        published.plus(self.wait())
+    }
+
+    /// Returns `wait_days` as a duration.
+    pub fn wait(&self) -> Duration {
+        DAY * self.wait_days
     }
 
     /// The time for which a verified file waits. `None` if it passes at once.

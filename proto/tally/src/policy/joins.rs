@@ -106,9 +106,9 @@ fn with_since(policy: &Policy, since: &BTreeMap<OperatorId, u64>) -> DocumentMut
     document
 }
 
-/// The text with the version that has joins. A comment behind the number stays.
+/// The text with the version that has joins, unless it has a later one. A comment behind the number stays.
 fn raised(mut document: DocumentMut) -> String {
-    if let Some(version) = document["version"].as_value_mut() {
+    if let Some(version) = document["version"].as_value_mut().filter(|version| version.as_integer() < Some(VERSION.into())) {
         let decor = version.decor().clone();
         *version = i64::from(VERSION).into();
         *version.decor_mut() = decor;

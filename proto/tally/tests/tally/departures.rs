@@ -5,9 +5,10 @@ use std::sync::Arc;
 use quorate_proto::account::{Account, Conclusion, Effect};
 use quorate_proto::declaration::{Declaration, PackageVouch, VerifiedDeclaration};
 use quorate_proto::result::RebuildResult;
-use quorate_proto::track_record::{Departure, DepartureKind, Weight};
+use quorate_proto::track_record::{DEPARTURES_LISTED_MAX, Departure, DepartureKind, Weight};
 use quorate_proto::verified::VerifiedStatement;
 use quorate_proto::{ArtifactId, Digest, SecretKey, Timestamp};
+use quorate_tally::cooldown::{CooldownFacts, CooldownIndex};
 use quorate_tally::decision::{Question, decide};
 use quorate_tally::passage::{FileAge, FileCase, Permission, Tolerance, decide_passage};
 use quorate_tally::{Circumstances, Engine, Flag, Policy, Proposal, State, Verdict, conclusion, tally_as_of};
@@ -112,12 +113,28 @@ impl Release {
         conclusion::Conclusion::of(&self.policy, verdict, &self.results)
     }
 
+    fn with_cooldowns(self, tables: &str) -> Self {
+        Self { policy: Policy::parse(&self.policy.text().replace("version = 5", "version = 7")).unwrap(), ..self }.under(tables)
+    }
+
+    fn cooldowns(&self, verdict: &Verdict) -> CooldownIndex {
+        vec![(self.file.clone(), CooldownFacts::of_verdict(&self.policy, verdict, &self.conclusion(verdict), &self.results))].into()
+    }
+
+    /// The first day after the upload on which the gate passes the file.
+    fn first_day(&self) -> Option<i64> {
+        let verdict = self.verdict(&[], 0);
+        (0..=30).find(|days| self.at_gate(&verdict, *days) == Permission::Pass)
+    }
+
     /// The gate's answer some days after the upload.
     fn at_gate(&self, verdict: &Verdict, days: i64) -> Permission {
         let question = Question { digest: Some(self.file.digest), ..Question::default() };
-        let decision = decide(question, &[], &[self.conclusion(verdict)]);
-        let case = FileCase::of(&decision, FileAge::Since(time(0)));
-        decide_passage(case, Tolerance::of_gate(&self.policy.gate(), time(days * DAY))).permission
+        let known = [self.conclusion(verdict)];
+        let decision = decide(question, &[], &known);
+        let cooldown = self.cooldowns(verdict).of_question(question, &known);
+        let case = FileCase::of(&decision, FileAge::Since(time(0))).with_cooldown(cooldown.as_ref());
+        decide_passage(case, Tolerance::of_gate(&self.policy.gate(), time(days * DAY)).with_cooldowns_of(&self.policy)).permission
     }
 
     /// The vouch that `quorate vouch` would sign.
@@ -328,5 +345,69 @@ fn version_13_counts_an_unread_history_and_an_unknown_kind_as_the_same_departure
         let release = Release::changed(&format!("1.2.{patch}"), "RXS", |_| {});
         let earlier = Engine::V13.tally(&release.policy, &release.file, &release.results, at(0));
         assert_eq!(earlier.departure.unwrap().gist, Digest::of(br#"[["unknown",""]]"#), "1.2.{patch}");
+    }
+}
+
+#[test]
+fn the_strongest_signal_of_any_operator_decides_the_cooldown() {
+    for (row, days) in [
+        ("===", Some(0)),
+        ("H==", Some(0)),
+        ("SSS", Some(2)),
+        ("SSH", Some(14)),
+        ("SSX", Some(14)),
+        ("uu", Some(2)),
+        ("su", Some(2)),
+        ("ssr", Some(14)),
+        ("u", Some(14)),
+        ("ssT", None),
+    ] {
+        assert_eq!(Release::of(row).with_cooldowns("[cooldown]").first_day(), days, "{row}");
+    }
+    assert_eq!(["SSS", "uu"].map(|row| Release::of(row).first_day()), [Some(14); 2], "without the tables");
+    let one_downgrade = Release::of("SST").with_cooldowns("[signals]\nunsigned = \"warn\"\nno-tag = \"warn\"");
+    assert_eq!(one_downgrade.first_day(), Some(14));
+}
+
+#[test]
+fn a_full_list_of_signals_may_hide_a_strong_one() {
+    for (count, days) in [(DEPARTURES_LISTED_MAX - 1, 2), (DEPARTURES_LISTED_MAX, 14)] {
+        let release = Release::changed("1.2.1", "SS", |result| {
+            let weak = |number| Departure::new(Weight::Notable, DepartureKind::NewlyGenerated).about(&format!("{number}.py"));
+            found(result).track_record.as_mut().unwrap().departures = (0..count).map(weak).collect();
+        });
+        assert_eq!(release.with_cooldowns("[cooldown]").first_day(), Some(days), "{count}");
+    }
+}
+
+#[test]
+fn an_unverified_file_keeps_wait_days_unless_a_quorum_has_checked_it_for_signals() {
+    let release = Release::changed("1.2.1", "uu", |result| {
+        if result.operator == Member::new(1).operator() {
+            found(result).track_record = None;
+        }
+    });
+    let release = release.with_cooldowns("[cooldown]");
+    assert_eq!((release.verdict(&[], 0).state, release.first_day()), (State::Unverified, Some(14)));
+}
+
+#[test]
+fn a_file_without_stored_kinds_is_not_shortened_by_another_file_of_its_release() {
+    let weak = Release::of("SS");
+    let verdict = weak.verdict(&[], 0);
+    let mut known = vec![weak.conclusion(&verdict); 2];
+    known[1].artifact.digest = Digest::of(b"another wheel");
+    let signals = |digest| weak.cooldowns(&verdict).of_question(Question { digest, ..Question::default() }, &known).unwrap().signals;
+    assert_eq!(signals(Some(weak.file.digest)), [DepartureKind::Unsigned].into());
+    assert_eq!(signals(None), [DepartureKind::Unsigned, DepartureKind::Unknown].into());
+}
+
+#[test]
+fn a_vouch_is_proposed_for_as_long_as_the_cooldown_holds_the_file() {
+    for (row, days) in [("SS", 2), ("HH", 30)] {
+        let release = Release::of(row).with_cooldowns("[cooldown]\nstrong_signal = \"30d\"");
+        let verdict = release.verdict(&[], 0);
+        let is_proposed = |days: i64| Proposal::of(&release.policy, &verdict, &release.results, &[], time(days * DAY)).is_some();
+        assert_eq!([days - 1, days].map(is_proposed), [true, false], "{row}");
     }
 }

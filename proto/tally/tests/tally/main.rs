@@ -2,6 +2,7 @@
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 mod accounts;
+mod cooldowns;
 mod crews;
 mod declarations;
 mod departures;

@@ -3,11 +3,12 @@
 use quorate_proto::dsse::Envelope;
 use quorate_proto::result::SourceKind;
 use quorate_proto::statement::{Statement, Subject};
-use quorate_proto::track_record::Weight;
+use quorate_proto::track_record::{DepartureKind, Weight};
 use quorate_proto::{ArtifactId, Digest, SecretKey, Timestamp};
 use quorate_tally::advisories::{Advisories, Notice, Scope};
 use quorate_tally::conclusion::{Caveat, Details};
-use quorate_tally::pack::{Conclusion, Imprint, PackError};
+use quorate_tally::cooldown::{CooldownFacts, CooldownIndex};
+use quorate_tally::pack::{Conclusion, Contents, Imprint, PackError};
 use quorate_tally::policy::Disposition;
 use quorate_tally::{Pack, Policy, Severity, State};
 use quorate_tests::{Member, SIGNED_AT, artifact, policy};
@@ -20,6 +21,9 @@ const STORED_V2: &[u8] = include_bytes!("../../../../tests/vectors/pack-v2.quora
 
 /// A pack with departures.
 const STORED_V3: &[u8] = include_bytes!("../../../../tests/vectors/pack-v3.quorate");
+
+/// A pack with cooldown facts.
+const STORED_V4: &[u8] = include_bytes!("../../../../tests/vectors/pack-v4.quorate");
 
 fn key() -> SecretKey {
     SecretKey::from_seed(&[60; 32])
@@ -124,7 +128,7 @@ fn a_line_that_no_reader_knows_is_an_error_and_not_an_unknown_file() {
     let policy = taking();
     let line = format!("{}\tpkg:pypi/click@9\tclick-9.whl\t-\tmet\tbetter-than-ever\treason\n", Digest::of(b"9").to_hex());
     let bytes = of_version_1(&line);
-    let newer = [b"quorate-pack/4\n", &bytes[15..]].concat();
+    let newer = [b"quorate-pack/5\n", &bytes[15..]].concat();
     let pack = Pack::open(bytes, &policy).unwrap();
     assert!(matches!(pack.files_of(&"pkg:pypi/click@9".parse().unwrap()), Err(PackError::Line(_))));
     assert!(matches!(pack.files_with(Digest::of(b"9")), Err(PackError::Line(_))));
@@ -169,9 +173,45 @@ fn a_pack_keeps_advisories_and_details_and_cannot_be_relabelled_to_lose_them() {
     let sum = Some(quorate_proto::ModuleSum(Digest::of(b"module")));
     content[0].details = Details { departure: Some(Weight::Notable), public_since, sum, ..Details::default() };
     content[1].details = Details { departure: Some(Weight::Downgraded), public_since, ..Details::default() };
-    let made = Pack::sign_with(imprint(&taking()), &advisories, &content, &key());
-    assert_eq!(String::from_utf8_lossy(&made), String::from_utf8_lossy(STORED_V3));
     assert_has(STORED_V3, &content);
+    assert_has(&Pack::sign_with(imprint(&taking()), &advisories, &content, &key()), &content);
+    assert!(matches!(Pack::open([b"quorate-pack/3\n", &STORED_V4[15..]].concat(), &taking()), Err(PackError::Changed)));
     assert!(matches!(Pack::open([b"quorate-pack/2\n", &STORED_V3[15..]].concat(), &taking()), Err(PackError::Changed)));
     assert!(matches!(Pack::open([b"quorate-pack/1\n", &STORED_V2[15..]].concat(), &taking()), Err(PackError::Changed)));
+}
+
+#[test]
+fn a_pack_keeps_the_facts_that_decide_a_cooldown() {
+    let signed_at = Some(Timestamp::from_unix_seconds(SIGNED_AT));
+    let public_since = Some(Timestamp::from_unix_seconds(SIGNED_AT - 3600));
+    let sum = Some(quorate_proto::ModuleSum(Digest::of(b"module")));
+    let mut verdicts = content();
+    verdicts[0].details = Details { departure: Some(Weight::Notable), public_since, sum, ..Details::default() };
+    verdicts[1] = Conclusion { state: State::Unverified, disposition: Disposition::NotEnoughEvidence, ..verdicts[1].clone() };
+    let mut notable = CooldownFacts::default();
+    notable.public_since = public_since;
+    notable.signals = [DepartureKind::NewCommitter, DepartureKind::Unsigned].into();
+    // This verdict has no time, so its cooldown counts from when the pack was made.
+    let mut unverified = CooldownFacts::default();
+    unverified.public_since = signed_at;
+    unverified.unchecked_since = signed_at;
+    unverified.is_examined = true;
+    let facts = vec![(verdicts[0].artifact.clone(), notable), (verdicts[1].artifact.clone(), unverified)];
+
+    let contents = Contents { advisories: &Advisories::default(), vouches: &[], verdicts: &verdicts, is_partial: false };
+    let made = Pack::sign_with_cooldowns(imprint(&taking()), contents, &CooldownIndex::from(facts.clone()), &key());
+    assert_eq!(String::from_utf8_lossy(&made), String::from_utf8_lossy(STORED_V4));
+    let pack = Pack::open(made, &taking()).unwrap();
+    for (artifact, facts) in facts {
+        assert_eq!(pack.cooldown_of(&artifact).unwrap(), Some(facts));
+    }
+    assert_eq!(pack.cooldown_of(&click("8.1", b"other bytes")).unwrap(), None);
+}
+
+#[test]
+fn the_signals_in_a_pack_of_version_3_are_of_an_unknown_kind() {
+    let pack = Pack::open(STORED_V3.to_vec(), &taking()).unwrap();
+    let facts = |number: usize| pack.cooldown_of(&content()[number].artifact).unwrap().unwrap();
+    assert_eq!((facts(0).signals, facts(0).is_examined), ([DepartureKind::Unknown].into(), false));
+    assert!(facts(2).signals.is_empty());
 }

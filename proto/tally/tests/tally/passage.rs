@@ -11,7 +11,7 @@ use quorate_tally::{Disposition, State};
 
 use crate::fixture::click;
 
-const MANUAL: &str = include_str!("../../../../docs/spec/decision.md");
+pub(crate) const MANUAL: &str = include_str!("../../../../docs/spec/decision.md");
 
 const NOW: &str = "2027-01-20T12:00:00Z";
 
@@ -27,7 +27,7 @@ fn time(text: &str) -> Timestamp {
     text.parse().unwrap()
 }
 
-fn cells(line: &str) -> Vec<&str> {
+pub(crate) fn cells(line: &str) -> Vec<&str> {
     line.trim_matches('|').split('|').map(str::trim).collect()
 }
 

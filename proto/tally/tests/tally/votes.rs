@@ -205,7 +205,7 @@ fn policies_that_cannot_be_met_are_refused() {
     let members = [Member::new(1), Member::new(2)];
     let text = policy(2, &members);
     for (broken, kind) in [
-        (text.replace("version = 1", "version = 7\nlater = \"key\""), "version"),
+        (text.replace("version = 1", "version = 8\nlater = \"key\""), "version"),
         (format!("{text}[allow]\nassists = []\n"), "since"),
         (format!("{text}[gate]\nmode = \"observe\"\n"), "since"),
         (format!("{text}[[person]]\nname = \"p\"\nkey = \"{}\"\nmay = [\"order\"]\n", members[0].operator()), "since"),

@@ -9,7 +9,7 @@ use quorate_lockfile::{Entry, Target};
 use quorate_proto::{ArtifactId, Timestamp};
 use quorate_report::{Facts, Outcome, Row};
 use quorate_tally::advisories::Advisories;
-use quorate_tally::pack::Conclusion;
+use quorate_tally::cooldown::{CooldownFacts, KnownFiles};
 use quorate_verify::Verifier;
 
 /// Digests of one package that are looked up at the same time.
@@ -48,49 +48,51 @@ pub(super) struct Checker<'a> {
     pub(super) target: &'a Target,
 }
 
+/// The row of a package, with the facts that decide how long it waits.
+pub(super) struct CheckedPackage {
+    pub(super) row: Row,
+    /// When it was published, if the lock file or an operator knows.
+    pub(super) published: Option<Timestamp>,
+    /// The cooldown facts of the files that may be installed.
+    pub(super) cooldown: Option<CooldownFacts>,
+}
+
 impl Checker<'_> {
-    /// Checks a package, and says when it was published if the lock file or an operator knows. `names` are those that its index lists.
-    pub(super) async fn check(&self, Item { file, entry }: &Item, names: &Names) -> anyhow::Result<(Row, Option<Timestamp>)> {
+    /// Checks a package. `names` are the file names that its index lists.
+    pub(super) async fn check(&self, Item { file, entry }: &Item, names: &Names) -> anyhow::Result<CheckedPackage> {
         if let Some(release) = entry.purl.as_ref().filter(|purl| entry.may_lack_case() && purl.version().is_some()) {
-            let mut rows = Vec::new();
+            let mut all = Vec::new();
             for spelling in self.verifier.spellings(release).await? {
-                rows.push(self.of_entry(file, &Entry { purl: Some(spelling), ..entry.clone() }, names).await?);
+                all.push(self.of_entry(file, &Entry { purl: Some(spelling), ..entry.clone() }, names).await?);
             }
-            if let Some(worst) = rows.into_iter().max_by_key(|(row, _)| row.outcome) {
+            if let Some(worst) = all.into_iter().max_by_key(|checked| checked.row.outcome) {
                 return Ok(worst);
             }
         }
-        let (row, published) = self.of_entry(file, entry, names).await?;
-        let Some(addressed) = entry.addressed().filter(|_| entry.sha256().is_empty()) else { return Ok((row, published)) };
-        Ok((row.or_addressed(self.of_entry(file, &addressed, names).await?.0), published))
+        let checked = self.of_entry(file, entry, names).await?;
+        let Some(addressed) = entry.addressed().filter(|_| entry.sha256().is_empty()) else { return Ok(checked) };
+        Ok(CheckedPackage { row: checked.row.or_addressed(self.of_entry(file, &addressed, names).await?.row), ..checked })
     }
 
-    async fn of_entry(&self, file: &str, entry: &Entry, names: &Names) -> anyhow::Result<(Row, Option<Timestamp>)> {
+    async fn of_entry(&self, file: &str, entry: &Entry, names: &Names) -> anyhow::Result<CheckedPackage> {
         let Self { verifier, advisories, target } = *self;
         let unknown = Facts { policy: verifier.policy(), advisories, known: &[] };
         if Row::outside(file, entry).is_some() {
-            return Ok((Row::of_choice(file, entry, unknown, &unknown.choice(entry, target, names)), None));
+            let row = Row::of_choice(file, entry, unknown, &unknown.choice(entry, target, names));
+            return Ok(CheckedPackage { row, published: None, cooldown: None });
         }
         let Candidates { meant, others } = Candidates::of(verifier, entry).await?;
-        let mut known = conclusions(verifier, meant).await?;
+        let KnownFiles { conclusions: mut known, cooldowns, .. } = verifier.known_files(meant).await?;
         let facts = Facts { known: &known, ..unknown };
         let choice = facts.choice(entry, target, names);
         let published = facts.published(entry, &choice);
+        let cooldown = cooldowns.of_files(known.iter().filter(|file| !choice.apart.contains_key(&file.artifact.digest)));
         let mut row = Row::of_choice(file, entry, facts, &choice);
         // The other files of the release matter only where the evidence about these does not decide.
         if row.outcome == Outcome::NotEnoughEvidence && !others.is_empty() {
-            known.extend(conclusions(verifier, others).await?);
+            known.extend(verifier.known_files(others).await?.conclusions);
             row = Row::of_choice(file, entry, Facts { known: &known, ..unknown }, &choice);
         }
-        Ok((row, published))
+        Ok(CheckedPackage { row, published, cooldown })
     }
-}
-
-/// The conclusions about those of the files that anybody in the policy has examined.
-pub(super) async fn conclusions(verifier: &Verifier, files: Vec<ArtifactId>) -> anyhow::Result<Vec<Conclusion>> {
-    let mut known = Vec::new();
-    for artifact in files {
-        known.extend(verifier.conclusion(artifact).await?);
-    }
-    Ok(known)
 }

@@ -23,10 +23,10 @@ use quorate_registries::cache::Cache;
 use quorate_report::text::Paint;
 use quorate_report::{FileCounts, ImagePackage, ImageSummary, Outcome, Report, Row, RowState};
 use quorate_tally::Disposition;
-use quorate_tally::conclusion::Conclusion;
+use quorate_tally::cooldown::KnownFiles;
 use quorate_verify::Verifier;
 
-use super::check::{Candidates, conclusions};
+use super::check::Candidates;
 use super::{Args, conclude};
 use crate::input::settings::user_folder;
 use crate::output::answer::Answer;
@@ -56,10 +56,11 @@ pub(crate) async fn run(verifier: &Verifier, args: &Args, format: FormatName, pa
     let declarations = declarations(args, &wanted, &cache).await?;
     let sources = Sources { is_all_public: args.all_public, ..upstreams::of_images(&args.registries).await? };
     // If this look-up fails, the later one for the same package reports it.
-    let has_verdicts = async |release: Purl| known_of(verifier, &entry(Some(&release), None)).await.is_ok_and(|known| !known.is_empty());
+    let has_verdicts =
+        async |release: Purl| known_of(verifier, &entry(Some(&release), None)).await.is_ok_and(|known| !known.conclusions.is_empty());
     let auditor = Auditor::new(sources, cache.clone(), wanted, python)?.declaring(declarations);
     let gate_rules = verifier.policy().gate();
-    let tolerance = args.options.tolerance(&gate_rules);
+    let tolerance = args.options.tolerance(&gate_rules).with_cooldowns_of(verifier.policy());
     let rules = ImageRules::of_audit(verifier.policy(), &advisories, tolerance);
     let mut rows = Vec::new();
     let mut images = Vec::new();
@@ -152,11 +153,15 @@ fn summary(name: String, subject: &Subject, digest: Digest, platform: String, pa
 async fn look_up(verifier: &Verifier, subject: &Subject, contents: &Contents) -> anyhow::Result<ImageEvidence> {
     let mut evidence = ImageEvidence::default();
     evidence.image = subject.location().ok().and_then(|location| location.package(Some(&contents.digest.to_string())).ok());
-    evidence.packages = try_map(&contents.packages, async |package| Ok(Ok(known_of(verifier, &entry_of(package)).await?))).await?;
+    for known in try_map(&contents.packages, async |package| known_of(verifier, &entry_of(package)).await).await? {
+        evidence.add_package(Ok(known));
+    }
     let of_releases = try_map(releases_to_look_up(contents), async |release| {
-        Ok((release.clone(), Ok(known_of(verifier, &entry(Some(release), None)).await?)))
+        Ok((release.clone(), known_of(verifier, &entry(Some(release), None)).await?))
     });
-    evidence.releases = of_releases.await?.into_iter().collect();
+    for (release, known) in of_releases.await? {
+        evidence.add_release(release, Ok(known));
+    }
     let of_digests = try_map(digests_to_look_up(contents), async |digest| {
         let listed_as = verifier.file_with(digest).await?.map(|file| file.slot.package);
         let package = listed_as.as_ref().or(evidence.image.as_ref().filter(|_| digest == contents.digest));
@@ -165,17 +170,17 @@ async fn look_up(verifier: &Verifier, subject: &Subject, contents: &Contents) ->
     });
     for (digest, listed_as, known) in of_digests.await? {
         evidence.listed_as.extend(listed_as.map(|package| (digest, package)));
-        evidence.digests.insert(digest, Ok(known));
+        evidence.add_digest(digest, Ok(known));
     }
     Ok(evidence)
 }
 
 /// The conclusions about the files that an entry means. Those about the rest of its release matter only if these are not all met.
-async fn known_of(verifier: &Verifier, entry: &Entry) -> anyhow::Result<Vec<Conclusion>> {
+async fn known_of(verifier: &Verifier, entry: &Entry) -> anyhow::Result<KnownFiles> {
     let Candidates { meant, others } = Candidates::of(verifier, entry).await?;
-    let mut known = conclusions(verifier, meant).await?;
-    if known.iter().map(|file| file.disposition).max() != Some(Disposition::Met) {
-        known.extend(conclusions(verifier, others).await?);
+    let mut known = verifier.known_files(meant).await?;
+    if known.conclusions.iter().map(|file| file.disposition).max() != Some(Disposition::Met) {
+        known.merge(verifier.known_files(others).await?);
     }
     Ok(known)
 }

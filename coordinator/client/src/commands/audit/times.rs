@@ -12,11 +12,9 @@ use quorate_report::text::count;
 use quorate_report::{Outcome, Row};
 use tokio::sync::OnceCell;
 
+use super::check::CheckedPackage;
 use super::index::Index;
 use crate::output::progress::try_map;
-
-/// A row, and when its package was published.
-type Dated = (Row, Option<Timestamp>);
 
 /// Each is looked for when a package needs it, and only once.
 struct Registries {
@@ -27,9 +25,9 @@ struct Registries {
 }
 
 /// Adds the times that decide about a row and are missing. If a registry fails, the time stays missing, and a note says why.
-pub(super) async fn completed(items: &[Item], rows: Vec<Dated>, notes: &mut Vec<String>) -> anyhow::Result<Vec<Dated>> {
+pub(super) async fn completed(items: &[Item], rows: Vec<CheckedPackage>, notes: &mut Vec<String>) -> anyhow::Result<Vec<CheckedPackage>> {
     let registries = Registries { http: Http::new()?, pypi: OnceCell::new(), npm: OnceCell::new(), cargo: OnceCell::new() };
-    let asked = try_map(items.iter().zip(&rows), async |(Item { file, entry }, (row, published))| {
+    let asked = try_map(items.iter().zip(&rows), async |(Item { file, entry }, CheckedPackage { row, published, .. })| {
         let is_public = entry.other_index().or(entry.other_host()).is_none() && Row::outside(file, entry).is_none();
         let is_wanted = |purl: &&Purl| is_public && published.is_none() && purl.qualifier("repository_url").is_none();
         Ok(match entry.purl.as_ref().filter(is_wanted).filter(|_| row.outcome == Outcome::NotEnoughEvidence) {
@@ -40,7 +38,7 @@ pub(super) async fn completed(items: &[Item], rows: Vec<Dated>, notes: &mut Vec<
     let asked = asked.await?;
     let failures: Vec<_> = asked.iter().filter_map(|time| time.as_ref().err()).collect();
     notes.extend(failures.first().map(|first| format!("no registry said how old {} are: {first:#}", count(failures.len(), "package"))));
-    Ok(rows.into_iter().zip(asked).map(|((row, _), time)| (row, time.unwrap_or_default())).collect())
+    Ok(rows.into_iter().zip(asked).map(|(checked, time)| CheckedPackage { published: time.unwrap_or_default(), ..checked }).collect())
 }
 
 impl Registries {

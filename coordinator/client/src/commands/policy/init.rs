@@ -1,7 +1,7 @@
 //! `quorate policy init`: writes a first policy with comments, from a coordinator's policy or from a list of operators.
 //!
-//! A coordinator's policy is taken over with all of its rules, and raised to the newest version. Its owner could have put anybody into
-//! it: the comments ask the user to compare the keys.
+//! A coordinator's policy is taken over with all of its rules, and raised to version 6 if it is older. Its owner could have put
+//! anybody into it: the comments ask the user to compare the keys.
 
 use std::fmt::Write as _;
 use std::path::PathBuf;
@@ -24,7 +24,7 @@ use crate::output::format::Format;
 use crate::output::render::line;
 use crate::output::view::json_answer;
 
-/// The version of new policies.
+/// The version of new policies. They have no cooldowns, which would need version 7, so earlier programs can read them.
 const VERSION: u32 = 6;
 
 /// Explains the first keys. `SOURCE` is replaced.
