@@ -1,9 +1,18 @@
 //! The git data that the rules read: tree entries, commits, object IDs and repository URLs. Running git is left to `quorate-inspect`.
 
+pub mod attributes;
 pub mod backport;
 pub mod blob;
+pub mod export_subst;
 pub mod lfs;
 pub mod url;
+
+use std::collections::BTreeSet;
+
+/// The email addresses that git hosts use as the committer when they commit on behalf of a user.
+const HOST_ADDRESSES: [&str; 4] = ["noreply@github.com", "noreply@gitlab.com", "noreply@codeberg.org", "commits-noreply@bitbucket.org"];
+/// The names, in lower case, that an unconfigured git or a copied example puts into commits. Unrelated people share them.
+const PLACEHOLDER_NAMES: [&str; 8] = ["", "admin", "administrator", "root", "ubuntu", "unknown", "user", "your name"];
 
 /// A file, link or submodule of a commit.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -46,6 +55,60 @@ impl Identity {
         let mail = mail.trim().to_lowercase();
         let unnumbered = mail.split_once('+').map(|(_, rest)| rest).filter(|rest| rest.ends_with("@users.noreply.github.com"));
         Self { name: name.trim().to_owned(), mail: unnumbered.unwrap_or(&mail).to_owned() }
+    }
+
+    /// Returns whether this is a git host, which commits and signs on behalf of its users.
+    pub fn is_git_host(&self) -> bool {
+        HOST_ADDRESSES.contains(&self.mail.as_str())
+    }
+
+    /// Returns whether this is an app on a git host, such as one that formats code or updates dependencies.
+    pub fn is_bot(&self) -> bool {
+        self.name.ends_with("[bot]")
+    }
+}
+
+/// A set of people. It recognizes a person by name or by email address, because people often change one of the two.
+#[derive(Clone, Debug, Default)]
+pub struct People {
+    addresses: BTreeSet<String>,
+    /// The names in lower case, without placeholders.
+    names: BTreeSet<String>,
+}
+
+impl People {
+    /// Adds a person.
+    pub fn insert(&mut self, person: &Identity) {
+        self.addresses.insert(person.mail.clone());
+        let name = person.name.to_lowercase();
+        if !PLACEHOLDER_NAMES.contains(&name.as_str()) {
+            self.names.insert(name);
+        }
+    }
+
+    /// Returns whether the set has somebody with the name or the email address of `person`.
+    pub fn contains(&self, person: &Identity) -> bool {
+        self.addresses.contains(&person.mail) || self.names.contains(&person.name.to_lowercase())
+    }
+
+    /// Returns the email addresses.
+    pub fn addresses(&self) -> &BTreeSet<String> {
+        &self.addresses
+    }
+
+    /// Estimates the heap memory that the set uses, in bytes.
+    pub fn size_bytes(&self) -> usize {
+        self.addresses.iter().chain(&self.names).map(|text| text.len() + size_of::<String>()).sum()
+    }
+}
+
+impl<'a> FromIterator<&'a Identity> for People {
+    fn from_iter<I: IntoIterator<Item = &'a Identity>>(identities: I) -> Self {
+        let mut people = Self::default();
+        for identity in identities {
+            people.insert(identity);
+        }
+        people
     }
 }
 

@@ -1,4 +1,4 @@
-//! Stores small facts about remote hosts in the cache. Losing such a note is harmless: it only causes another request or another wait.
+//! Stores small facts about remote hosts in the cache. A machine that loses a note behaves like one with a new cache.
 
 use std::time::{Duration, SystemTime};
 

@@ -1,14 +1,27 @@
 //! Derives risk signals and the list of contributors from the commits since the previous release. Does no I/O.
+//!
+//! Whoever can push a commit can put any name, address, date and signature into it. These signals therefore catch only an attacker who does
+//! not imitate a maintainer, and no rule here reads a commit's date.
+
+#[cfg(test)]
+mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use quorate_proto::track_record::{Departure, DepartureKind, PEOPLE_LISTED_MAX, Person, Weight};
 
-use crate::git::{Authored, Identity};
+use crate::git::{Authored, Identity, People};
 
-/// The email addresses that git hosts use as the committer when they commit on behalf of a user.
-const FORGES: [&str; 4] = ["noreply@github.com", "noreply@gitlab.com", "noreply@codeberg.org", "commits-noreply@bitbucket.org"];
+/// How old a release must be before the people in its history are known. Such a release is called an *aged* release.
+///
+/// Without this wait, an attacker could become known by publishing a harmless release first.
+pub const AGED: Duration = Duration::from_hours(30 * 24);
+/// The number of consecutive releases that people must have signed before the next release is expected to be signed too.
+pub const SIGNED_RELEASES: usize = 3;
+/// The number of signed releases that is enough in a project that has no more releases than that.
+const SIGNED_RELEASES_MIN: usize = 2;
 
 /// The facts that a repository's history gives about a release.
 #[derive(Debug, Default)]
@@ -19,13 +32,13 @@ pub struct CommitFacts {
     pub since: Vec<Authored>,
     /// The IDs of the commits in `since` that change the package's directory. `None` if the package is at the repository's root.
     pub in_folder: Option<BTreeSet<String>>,
-    /// The people who had contributed up to the previous release.
+    /// The people who are not new to the project.
     pub known: Known,
     /// The person who created the release's annotated tag, if it has one.
     pub tagger: Option<Identity>,
     /// The merge commit that brought the release commit into the default branch, if there is one.
     pub merge: Option<Authored>,
-    /// Whether the release is unsigned in git, although the previous releases were signed.
+    /// Whether no person has signed the release in git, although people signed the previous releases.
     pub signing: Signing,
     /// The version of an earlier release whose git history has been rewritten, if there is one.
     pub rewritten: Option<String>,
@@ -33,23 +46,60 @@ pub struct CommitFacts {
     pub off_branch: Option<Elsewhere>,
 }
 
-/// The email addresses of the people who had contributed up to the previous release.
+/// The people who are not new to a project.
 #[derive(Debug, Default)]
 pub struct Known {
-    /// The addresses of authors and committers.
-    pub committers: Arc<BTreeSet<String>>,
-    /// The addresses of the people who tagged the previous releases.
-    pub taggers: BTreeSet<String>,
+    /// The authors and committers in the history of the [aged](AGED) releases.
+    pub committers: Arc<People>,
+    /// The people who tagged the aged releases.
+    pub taggers: People,
+    /// The people on whose commits one of the others has built. See [`Self::add_built_on`].
+    pub built_on: People,
+}
+
+impl Known {
+    /// Adds the people on whose commits a person from an aged release has built.
+    ///
+    /// `commits` lists the commits from the aged releases up to the release that is being checked. A bot does not count as a builder,
+    /// because it commits on top of whatever was pushed.
+    pub fn add_built_on(&mut self, commits: &[Authored]) {
+        let is_builder = |person: &Identity| self.is_in_aged_release(person) && !person.is_bot();
+        let mut pending: Vec<_> = commits.iter().filter(|commit| is_builder(maker_of(commit))).flat_map(|commit| &commit.parents).collect();
+        let mut unvisited: BTreeMap<_, _> = commits.iter().map(|commit| (&commit.id, commit)).collect();
+        while let Some(id) = pending.pop() {
+            let Some(commit) = unvisited.remove(id) else { continue };
+            pending.extend(&commit.parents);
+            for person in people_of(commit) {
+                self.built_on.insert(person);
+            }
+        }
+    }
+
+    fn contains(&self, person: &Identity) -> bool {
+        self.is_in_aged_release(person) || self.built_on.contains(person)
+    }
+
+    fn is_in_aged_release(&self, person: &Identity) -> bool {
+        self.committers.contains(person) || self.taggers.contains(person)
+    }
 }
 
 /// Whether a release is still signed in git, as its previous releases were.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Signing {
-    /// The release is signed, or not all previous releases were signed.
+    /// A person has signed the release, or too few previous releases were signed to expect a signature.
     #[default]
     AsUsual,
-    /// All previous releases are signed, and this release is not.
+    /// People signed the previous releases, and no person has signed this release.
     Dropped,
+}
+
+impl Signing {
+    /// Decides for a release that no person has signed. `earlier` says for each earlier release, newest first, whether a person signed it.
+    pub fn of_unsigned(earlier: &[bool]) -> Self {
+        let is_expected = earlier.len() >= SIGNED_RELEASES_MIN && earlier.iter().take(SIGNED_RELEASES).all(|is_signed| *is_signed);
+        if is_expected { Self::Dropped } else { Self::AsUsual }
+    }
 }
 
 /// The location of a release commit that is not on the branch of the previous releases.
@@ -72,12 +122,12 @@ impl CommitFacts {
         found.into_iter().flatten().collect()
     }
 
-    /// Returns the first-time contributor who made the release commit.
+    /// Returns the unknown person who made the release commit.
     ///
-    /// Returns `None` if a known contributor made, tagged or merged that commit.
+    /// Returns `None` if a [known](Known) person made, tagged or merged that commit.
     pub fn new_committer(&self) -> Option<&Identity> {
         let own = self.since.iter().find(|commit| commit.id == self.commit)?;
-        let is_tagged = self.tagger.as_ref().is_some_and(|tagger| !self.is_new(tagger));
+        let is_tagged = self.tagger.as_ref().is_some_and(|tagger| self.known.contains(tagger));
         let is_merged = self.merge.as_ref().is_some_and(|merge| self.newcomer_of(merge).is_none());
         self.newcomer_of(own).filter(|_| !is_tagged && !is_merged)
     }
@@ -118,18 +168,20 @@ impl CommitFacts {
         self.since.iter().filter(|commit| commit.id == self.commit || self.in_folder.as_ref().is_none_or(|ids| ids.contains(&commit.id)))
     }
 
-    /// Returns the person who put `commit` into the repository, if that person is a first-time contributor.
+    /// Returns the person who put `commit` into the repository, if that person is not known.
     ///
     /// If a git host committed a merge or a squashed pull request, the result is `None`, because hosts do that only for users with write
-    /// access. Any other commit by a git host is an edit in the browser, and is attributed to its author.
+    /// access.
     fn newcomer_of<'a>(&self, commit: &'a Authored) -> Option<&'a Identity> {
-        let is_proposal = commit.parents.len() > 1 || names_a_proposal(&commit.subject);
-        let maker = if is_forge(&commit.committer) { (!is_proposal).then_some(&commit.author) } else { Some(&commit.committer) };
-        maker.filter(|who| self.is_new(who))
+        let is_pull_request = commit.committer.is_git_host() && (commit.parents.len() > 1 || names_a_proposal(&commit.subject));
+        Some(maker_of(commit)).filter(|maker| !is_pull_request && !self.known.contains(maker))
     }
 
-    fn is_new(&self, who: &Identity) -> bool {
-        !self.known.committers.contains(&who.mail) && !self.known.taggers.contains(&who.mail)
+    /// Returns whether `person` is a first-time contributor.
+    ///
+    /// That stays true if a known person has built on their commit, because a reviewer still wants to see who is new in this release.
+    fn is_new(&self, person: &Identity) -> bool {
+        !self.known.is_in_aged_release(person)
     }
 }
 
@@ -149,12 +201,13 @@ pub fn merge_among(later: Vec<Authored>, tip: &str, commit: &str) -> Option<Auth
 
 /// Returns the commit's author, and also its committer unless that is the same person or a git host.
 fn people_of(commit: &Authored) -> impl Iterator<Item = &Identity> {
-    let committer = Some(&commit.committer).filter(|who| who.mail != commit.author.mail && !is_forge(who));
+    let committer = Some(&commit.committer).filter(|who| who.mail != commit.author.mail && !who.is_git_host());
     std::iter::once(&commit.author).chain(committer)
 }
 
-fn is_forge(who: &Identity) -> bool {
-    FORGES.contains(&who.mail.as_str())
+/// Returns the person who created `commit`: its committer, or its author if a git host committed on the author's behalf.
+fn maker_of(commit: &Authored) -> &Identity {
+    if commit.committer.is_git_host() { &commit.author } else { &commit.committer }
 }
 
 /// Returns whether a commit subject has the number that git hosts add when they squash a pull request, as in `Fix it (#12)`.

@@ -1,10 +1,13 @@
 //! Determines how the commit of a release relates to the commits of previous releases.
 //!
-//! Implements the repository checks of `docs/spec/track-record.md`. This module and [`branch`] query git. The pure rules in
-//! [`quorate_rules::signals`] turn the answers into risk signals, and [`quorate_rules::git::backport`] compares changes. In the common
-//! case, where a release is on the default branch and descends from the previous release, most queries are skipped.
+//! Implements the repository checks of `docs/spec/track-record.md`. This module, [`branch`] and [`people`] query git. The pure
+//! rules in [`quorate_rules::signals`] turn the answers into risk signals, and [`quorate_rules::git::backport`] compares changes. In the
+//! common case, where a release is on the default branch and descends from the previous release, most queries are skipped.
 
 mod branch;
+mod people;
+#[cfg(test)]
+mod tests;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -13,7 +16,7 @@ use quorate_proto::result::{SignedObject, is_commit};
 use quorate_proto::track_record::TrackRecord;
 use quorate_proto::track_record::{Departure, Person};
 use quorate_rules::signals::commits::merge_among;
-use quorate_rules::signals::commits::{CommitFacts, Signing};
+use quorate_rules::signals::commits::{CommitFacts, SIGNED_RELEASES, Signing};
 use quorate_rules::signals::{Observations, detect};
 
 use super::signature::is_signed;
@@ -24,13 +27,8 @@ use crate::source::ResolveError;
 
 /// Maximum number of commits since the previous release whose authors and committers are read.
 pub(crate) const SINCE_MAX: usize = 2_000;
-/// How many older commits to read to decide whether someone has contributed before. The second limit is used only if someone was not found
-/// within the first.
-const KNOWN_STEPS: [usize; 2] = [200, 200_000];
 /// Maximum number of changes to a file to search for the commit that added a given text.
 const EDITS_MAX: usize = 64;
-/// Number of consecutive releases that must do something, such as sign their tags, before the next release is expected to do it too.
-const HABIT: usize = 3;
 
 /// A release and its commit.
 #[derive(Clone, Copy, Debug)]
@@ -69,7 +67,7 @@ impl Descent {
     }
 }
 
-/// What is known about a release's commit and tag: whether the commit exists, whether either is signed, and who made the tag.
+/// What is known about a release's commit and tag: whether the commit exists, whether a person signed either, and who made the tag.
 #[derive(Clone, Debug, Default)]
 struct Marks {
     is_present: bool,
@@ -82,11 +80,24 @@ impl Upstream {
     ///
     /// `earlier` lists the most recent release first. `folder` is the package's directory, or empty for the repository root.
     pub async fn descent(&self, own: Released<'_>, earlier: &[Released<'_>], folder: &str) -> Result<Descent, ResolveError> {
+        self.descent_with_aged(own, earlier, None, folder).await
+    }
+
+    /// Works like [`Self::descent`], but takes the known people from the history of the version `aged`.
+    ///
+    /// `aged` is the nearest release that is [30 days older](quorate_rules::signals::commits::AGED), if the package has one.
+    pub(crate) async fn descent_with_aged(
+        &self,
+        own: Released<'_>,
+        earlier: &[Released<'_>],
+        aged: Option<&str>,
+        folder: &str,
+    ) -> Result<Descent, ResolveError> {
         let earlier: Vec<_> = earlier.iter().copied().filter(|one| is_commit(one.commit)).collect();
         if earlier.is_empty() || !is_commit(own.commit) {
             return Ok(Descent::default());
         }
-        let facts = Box::pin(self.facts(own, &earlier, folder)).await.map_err(|error| self.failure(error))?;
+        let facts = Box::pin(self.facts(own, &earlier, aged, folder)).await.map_err(|error| self.failure(error))?;
         let TrackRecord { departures, people, .. } = detect(Observations::Commits(&facts));
         Ok(Descent {
             departures,
@@ -129,7 +140,7 @@ impl Upstream {
         Ok(edits.into_iter().find(|edit| count(&edit.file.after) > count(&edit.file.before)).map(|edit| edit.commit))
     }
 
-    async fn facts(&self, own: Released<'_>, earlier: &[Released<'_>], folder: &str) -> Result<CommitFacts, GitError> {
+    async fn facts(&self, own: Released<'_>, earlier: &[Released<'_>], aged: Option<&str>, folder: &str) -> Result<CommitFacts, GitError> {
         let bases: Vec<_> = earlier.iter().map(|one| one.commit).collect();
         let span = Span { tip: own.commit, bases: &bases, count_max: SINCE_MAX };
         let all = [&[own], earlier].concat();
@@ -145,18 +156,14 @@ impl Upstream {
         let present: Vec<_> = earlier.iter().zip(&marks).filter(|(_, marks)| marks.is_present).map(|(one, _)| *one).collect();
         let mut facts = CommitFacts { commit: own.commit.to_owned(), since, in_folder, tagger: own_marks.tagger, ..CommitFacts::default() };
 
-        facts.known.taggers = marks.iter().filter_map(|marks| Some(marks.tagger.as_ref()?.mail.clone())).collect();
-        for count_max in KNOWN_STEPS {
-            facts.known.committers = self.mails(&present, count_max).await?;
-            if !facts.has_stranger() {
-                break;
-            }
-        }
+        let taggers = marks.iter().filter_map(|marks| marks.tagger.as_ref()).collect();
+        self.find_known_people(&mut facts, &present, taggers, aged).await?;
         if is_merged && facts.new_committer().is_some() {
             facts.merge = self.merge_of(own.commit).await?;
         }
-        if !own_marks.is_signed && marks.iter().all(|marks| marks.is_signed) && self.was_signed_before(earlier).await? {
-            facts.signing = Signing::Dropped;
+        if !own_marks.is_signed && marks.iter().all(|marks| marks.is_signed) {
+            marks.extend(self.marks_before(earlier).await?);
+            facts.signing = Signing::of_unsigned(&marks.iter().map(|marks| marks.is_signed).collect::<Vec<_>>());
         }
         let is_child = own.commit == bases[0] || facts.since.iter().any(|commit| commit.parents.iter().any(|parent| parent == bases[0]));
         if !marks[0].is_present || (!is_child && self.has_rewritten(own, earlier).await?) {
@@ -166,10 +173,6 @@ impl Upstream {
             facts.off_branch = self.off_branch(own, &present).await?;
         }
         Ok(facts)
-    }
-
-    async fn mails(&self, releases: &[Released<'_>], count_max: usize) -> Result<Arc<BTreeSet<String>>, GitError> {
-        self.repository().mails(&releases.iter().map(|one| one.commit).collect::<Vec<_>>(), count_max).await
     }
 
     /// Reads the commit and tag objects of all `releases` in one batch.
@@ -186,22 +189,21 @@ impl Upstream {
             let commit = pair[0].as_deref();
             Marks {
                 is_present: commit.is_some(),
-                is_signed: commit.is_some_and(|commit| is_signed(commit, SignedObject::Commit))
-                    || tag.is_some_and(|tag| is_signed(tag, SignedObject::Tag)),
-                tagger: tag.and_then(tagger),
+                is_signed: commit.is_some_and(|commit| is_signed_by_person(commit, SignedObject::Commit))
+                    || tag.is_some_and(|tag| is_signed_by_person(tag, SignedObject::Tag)),
+                tagger: tag.and_then(|tag| creator(tag, SignedObject::Tag)),
             }
         });
         Ok(marks.collect())
     }
 
-    /// Returns whether the project was already signing releases before the previous one.
-    ///
-    /// One signed release is too few to expect a signature on the next. If `earlier` has a single release, this therefore checks the tags
-    /// of the versions just below it. If `earlier` has more, it returns `true`, because the caller has already checked them.
-    async fn was_signed_before(&self, earlier: &[Released<'_>]) -> Result<bool, GitError> {
-        let [only] = earlier else { return Ok(true) };
+    /// Reads the commits and tags of the releases just below `earlier`, if `earlier` alone has too few releases to expect a signature.
+    async fn marks_before(&self, earlier: &[Released<'_>]) -> Result<Vec<Marks>, GitError> {
+        let Some(oldest) = earlier.last().filter(|_| earlier.len() < SIGNED_RELEASES) else { return Ok(Vec::new()) };
         let tags = self.repository().tags().await?;
-        Ok(self.marks(&only.preceding(&tags)).await?.iter().all(|marks| marks.is_signed))
+        let mut preceding = oldest.preceding(&tags);
+        preceding.retain(|one| earlier.iter().all(|other| other.tag_name() != one.tag_name()));
+        self.marks(&preceding).await
     }
 
     /// Returns the merge commit that brought `commit` into the default branch, or `None` if `commit` was made directly on that branch.
@@ -217,20 +219,23 @@ impl<'a> Released<'a> {
         self.tag.map(|tag| tag.strip_prefix("refs/tags/").unwrap_or(tag))
     }
 
-    /// Returns up to `HABIT - 1` releases that precede this one, newest first.
+    /// Returns the part of the tag's name before the version's first digit, e.g. `demo-v` for `demo-v1.3`.
+    fn tag_prefix(&self) -> Option<&'a str> {
+        self.tag_name()?.strip_suffix(self.version.trim_start_matches('v'))
+    }
+
+    /// Returns up to two releases that precede this one, newest first.
     ///
     /// They are taken from the tags with the same prefix and the next lower versions, e.g. `v1.2` and `v1.1` for `v1.3`.
     fn preceding<'t>(&self, tags: &'t [Tag]) -> Vec<Released<'t>> {
-        let Some(prefix) = self.tag_name().and_then(|tag| tag.strip_suffix(self.version.trim_start_matches('v'))) else {
-            return Vec::new();
-        };
+        let Some(prefix) = self.tag_prefix() else { return Vec::new() };
         let releases = tags.iter().filter_map(|tag| {
             let version = tag.name.strip_prefix(prefix).filter(|rest| rest.split('.').all(|part| part.parse::<u64>().is_ok()))?;
             Some(Released { commit: &tag.commit, version, tag: Some(&tag.name) })
         });
         let mut lower: Vec<_> = releases.filter(|one| one.numbers() < self.numbers()).collect();
         lower.sort_by_key(|one| std::cmp::Reverse(one.numbers()));
-        lower.truncate(HABIT - 1);
+        lower.truncate(SIGNED_RELEASES - 1);
         lower
     }
 
@@ -241,10 +246,21 @@ impl<'a> Released<'a> {
     }
 }
 
-/// Parses the `tagger NAME <MAIL> TIME` header of a tag object.
-fn tagger(tag: &[u8]) -> Option<Identity> {
-    let text = String::from_utf8_lossy(tag);
-    let line = text.lines().take_while(|line| !line.is_empty()).find_map(|line| line.strip_prefix("tagger "))?;
+/// Returns whether a raw tag or commit object has a signature, and was not created by a git host.
+///
+/// A git host signs whatever a user does in the browser or with a token, so its signature does not show that anybody holds a key.
+fn is_signed_by_person(bytes: &[u8], object: SignedObject) -> bool {
+    is_signed(bytes, object) && !creator(bytes, object).is_some_and(|creator| creator.is_git_host())
+}
+
+/// Parses the `tagger NAME <MAIL> TIME` header of a raw tag object, or the `committer` header of a raw commit object.
+fn creator(bytes: &[u8], object: SignedObject) -> Option<Identity> {
+    let header = match object {
+        SignedObject::Tag => "tagger ",
+        SignedObject::Commit => "committer ",
+    };
+    let text = String::from_utf8_lossy(bytes);
+    let line = text.lines().take_while(|line| !line.is_empty()).find_map(|line| line.strip_prefix(header))?;
     let (name, rest) = line.split_once('<')?;
     Some(Identity::new(name, rest.split_once('>')?.0))
 }

@@ -7,7 +7,7 @@ use quorate_registries::cache::Cache;
 
 use super::history::SEARCH_MAX;
 use super::target::Target;
-use super::upstream::Upstream;
+use super::upstream::{UnreadHistory, Upstream};
 use super::{GitAccess, SourceKeys, signature};
 use crate::git::repository::history::OWN;
 use crate::git::repository::{Commit, GitError, Repository, Tag};
@@ -99,7 +99,7 @@ impl Revisions {
     }
 
     /// Fetches the history and returns an [`Upstream`] for it. The result must not outlive `self`, which holds the clone's lock.
-    pub(crate) async fn upstream(&self) -> Result<Upstream, GitError> {
+    pub(crate) async fn upstream(&self) -> Result<Upstream, UnreadHistory> {
         Upstream::within(&self.target).await
     }
 

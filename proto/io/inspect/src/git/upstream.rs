@@ -10,6 +10,7 @@ use super::target::{self, Target};
 use super::{ChangedFile, GitAccess, VersionRule, miss};
 use crate::git::repository::history::OWN;
 use crate::git::repository::{Entry, EntryKind, GitError, Repository};
+use crate::notes::{Note, now};
 use crate::source::ResolveError;
 
 /// Maximum size of a file that is read for comparison or text search.
@@ -25,6 +26,16 @@ pub struct Upstream {
     tip: Option<String>,
     /// Whether the creator of this value already holds the clone's lock, in which case methods must not take the lock again.
     is_locked: bool,
+}
+
+/// A failure to open a repository with its history.
+#[derive(Debug)]
+pub(crate) struct UnreadHistory {
+    pub(crate) error: ResolveError,
+    /// Whether fetching the history exceeded a size or time limit, and nothing on this machine shows that it could be fetched before.
+    ///
+    /// The difference matters because an attacker with push access can inflate a history in order to hide what is in it.
+    pub(crate) is_oversized: bool,
 }
 
 /// The files in a tagged commit.
@@ -59,17 +70,37 @@ impl GitAccess {
     ///
     /// Fails with [`Miss::TooLong`](super::Miss::TooLong) if the history is too large to fetch.
     pub async fn upstream(&self, address: &str, published_at: Option<Timestamp>, cache: &Cache) -> Result<Upstream, ResolveError> {
-        let target = self.locate(address, published_at, cache).await?;
-        let upstream = Upstream::within(&target).await.map_err(|error| miss::of_search(address, error))?;
-        Ok(Upstream { is_locked: false, ..upstream })
+        self.open_history(address, published_at, cache).await.map_err(|unread| unread.error)
+    }
+
+    /// Works like [`Self::upstream`], but a failure also says whether the history has always been too large.
+    pub(crate) async fn open_history(
+        &self,
+        address: &str,
+        published_at: Option<Timestamp>,
+        cache: &Cache,
+    ) -> Result<Upstream, UnreadHistory> {
+        let target = self.locate(address, published_at, cache).await.map_err(|error| UnreadHistory { error, is_oversized: false })?;
+        Ok(Upstream { is_locked: false, ..Upstream::within(&target).await? })
     }
 }
 
 impl Upstream {
     /// Fetches the history of an open repository. `target` holds the clone's lock, so it must outlive the result.
-    pub(super) async fn within(target: &Target) -> Result<Self, GitError> {
-        target.fetch_history().await?;
-        let tip = target.default_tip().await?;
+    pub(super) async fn within(target: &Target) -> Result<Self, UnreadHistory> {
+        // The note outlives the cached clone, which is replaced from time to time.
+        let note = Note::of(&target.blobs.cache, "history-read", &target.address);
+        let is_noted = note.read::<Timestamp>().is_some();
+        let unread = |error| {
+            let is_over_limit = matches!(error, GitError::TooLarge { .. } | GitError::TooLong { .. });
+            let was_readable = is_noted || target.has_history() || target.blobs.url.is_none();
+            UnreadHistory { error: miss::of_search(&target.address, error), is_oversized: is_over_limit && !was_readable }
+        };
+        target.fetch_history().await.map_err(unread)?;
+        let tip = target.default_tip().await.map_err(unread)?;
+        if !is_noted && target.has_history() {
+            note.write(&now());
+        }
         Ok(Self { address: target.address.clone(), moved: target.moved.clone(), blobs: target.blobs.clone(), tip, is_locked: true })
     }
 

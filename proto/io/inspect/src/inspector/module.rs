@@ -67,7 +67,7 @@ impl Inspector {
             Recorded::Sum(other, _) => (None, Some(other), format!("; the checksum database has {other}")),
             Recorded::Nothing(why) => (None, None, format!("; {why}")),
         };
-        let mut comparison = Box::pin(proxy.compare_with_repository(release)).await?;
+        let mut comparison = Box::pin(proxy.compare_with_repository(release, self.pinned.as_deref())).await?;
         let mut case = Case {
             is_hidden: comparison.obstacle.is_some(),
             has_other_sum: other_sum.is_some(),

@@ -10,7 +10,10 @@ mod history;
 pub mod module;
 mod page;
 mod place;
+mod requirements;
 mod search;
+#[cfg(test)]
+mod tests;
 mod versions;
 
 use std::fmt;
@@ -188,6 +191,11 @@ struct Origin {
 }
 
 impl Listing {
+    /// Returns the location of `module` on `proxy`, or `None` if it has no valid URL.
+    fn of(module: Module, proxy: &Url) -> Option<Self> {
+        Some(Self { zip: module.on(proxy, "zip")?, module, proxy: proxy.clone() })
+    }
+
     async fn info(&self, services: &Services) -> Result<Info, RegistryError> {
         let Some(url) = self.module.on(&self.proxy, "info") else { return Ok(Info::default()) };
         Ok(serde_json::from_slice(&services.http.lasting(&url, PAGE_BYTES_MAX).await?).unwrap_or_default())

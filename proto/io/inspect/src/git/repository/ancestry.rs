@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use quorate_proto::Digest;
+use quorate_rules::git::People;
 pub use quorate_rules::git::{Authored, ChangedFile, Identity};
 
 use super::command::{Call, words};
@@ -17,8 +18,8 @@ const AUTHORED: &str =
 /// Options that make git list changed files with their blob IDs.
 const RAW: [&str; 5] = ["--raw", "-z", "--no-abbrev", "--no-renames", "--ignore-submodules=none"];
 
-/// A cache of the results of [`Repository::mails`].
-static MAILS: Recent<Arc<BTreeSet<String>>> = Recent::new(4 << 20);
+/// A cache of the results of [`Repository::people`].
+static PEOPLE: Recent<Arc<People>> = Recent::new(4 << 20);
 
 /// A change that one commit made to one file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -71,19 +72,26 @@ impl Repository {
 
     /// Returns the email addresses of the authors and committers of the newest `count_max` commits reachable from `tips`.
     pub async fn mails(&self, tips: &[&str], count_max: usize) -> Result<Arc<BTreeSet<String>>, GitError> {
+        Ok(Arc::new(self.people(tips, count_max).await?.addresses().clone()))
+    }
+
+    /// Returns the authors and committers of the newest `count_max` commits reachable from `tips`.
+    pub(crate) async fn people(&self, tips: &[&str], count_max: usize) -> Result<Arc<People>, GitError> {
         let question = Digest::of(format!("{:?}", (&self.git_dir, tips, count_max)).as_bytes());
-        if let Some(mails) = MAILS.get(question) {
-            return Ok(mails);
+        if let Some(people) = PEOPLE.get(question) {
+            return Ok(people);
         }
-        let mut mails = BTreeSet::new();
+        let mut people = People::default();
         if !tips.is_empty() {
-            let options = ["log", "--format=%ae%n%ce", &format!("--max-count={count_max}"), "--end-of-options"];
+            let options = ["log", "--format=%an%x00%ae%n%cn%x00%ce", &format!("--max-count={count_max}"), "--end-of-options"];
             let text = self.git(&[&options, tips, &["--"]].concat()).await?;
-            mails.extend(text.lines().collect::<BTreeSet<_>>().into_iter().map(|mail| Identity::new("", mail).mail));
+            for (name, mail) in text.lines().collect::<BTreeSet<_>>().into_iter().filter_map(|line| line.split_once('\0')) {
+                people.insert(&Identity::new(name, mail));
+            }
         }
-        let mails = Arc::new(mails);
-        MAILS.keep(question, Arc::clone(&mails), mails.iter().map(|mail| mail.len() + size_of::<String>()).sum());
-        Ok(mails)
+        let people = Arc::new(people);
+        PEOPLE.keep(question, Arc::clone(&people), people.size_bytes());
+        Ok(people)
     }
 
     /// Returns the merge base of two commits, or `None` if they are unrelated or one of them does not exist.

@@ -17,7 +17,7 @@ use super::history::Past;
 use super::module::Revision;
 use super::place::{Place, ToldBy};
 use super::search::{Compared, Search};
-use super::{Facts, ModuleProxy};
+use super::{Facts, Info, ModuleProxy};
 use crate::definition::Field;
 use crate::git::miss::of_search;
 use crate::git::repository::GitError;
@@ -42,28 +42,49 @@ pub(crate) struct ModuleComparison {
 }
 
 impl ModuleProxy {
-    /// Compares a module with its source repository. If several repository URLs are possible, uses the first one that exists.
-    pub(crate) async fn compare_with_repository(&self, release: &Release<Facts>) -> Result<ModuleComparison, ResolveError> {
+    /// Compares a module with its source repository. `pinned` is the lower version that the user's project had pinned, if any.
+    pub(crate) async fn compare_with_repository(
+        &self,
+        release: &Release<Facts>,
+        pinned: Option<&str>,
+    ) -> Result<ModuleComparison, ResolveError> {
         let Facts { listing, archive } = &release.facts;
         let archive = archive.as_ref().map_err(|reason| ResolveError::None(reason.clone()))?;
         let info = listing.info(&self.services).await?;
+        let now = Timestamp::from(std::time::SystemTime::now());
+        let at = info.time.map_or(now, |time| time.min(now));
+        let (predecessors, manifests) = tokio::try_join!(self.predecessors(listing, at, pinned), self.manifests(listing, archive))?;
+        let past = Past { modules: self, listing, at, predecessors, manifests };
+        let mut comparison = Box::pin(self.compare_in_first_place(release, archive, &info, &past)).await?;
+        if let Some((record, manifest)) = comparison.draft.track_record.as_mut().zip(past.manifests.packed.as_deref()) {
+            Box::pin(self.clear_old_requirements(record, manifest, &listing.proxy, at)).await;
+        }
+        Ok(comparison)
+    }
+
+    /// Compares a module with the first of its possible repositories that exists.
+    async fn compare_in_first_place(
+        &self,
+        release: &Release<Facts>,
+        archive: &Archive,
+        info: &Info,
+        past: &Past<'_>,
+    ) -> Result<ModuleComparison, ResolveError> {
+        let listing = past.listing;
         let defined = |field| release.settings.get(&field).cloned();
         let places = match defined(Field::Repository) {
             Some(repository) => {
                 vec![Place { repository, folder: defined(Field::Directory).unwrap_or_default(), told_by: ToldBy::Definition }]
             }
-            None => self.places(listing.module.split_major().0, &info).await?,
+            None => self.places(listing.module.split_major().0, info).await?,
         };
-        let now = Timestamp::from(std::time::SystemTime::now());
-        let at = info.time.map_or(now, |time| time.min(now));
-        let past = Past { modules: self, listing, at, predecessors: self.predecessors(listing, at).await? };
         let mut misses = if places.is_empty() { vec![Miss::NoAddress] } else { Vec::new() };
         for place in &places {
             let compared = async {
                 let revisions = self.services.git.revisions(&place.repository, &self.services.cache).await?;
                 let search = Search { module: &listing.module, archive, revisions: &revisions, folder: &place.folder };
                 let time = info.time.map(Timestamp::unix_seconds);
-                self.compare_in(&search, place, &past, defined(Field::Commit), time).await.map_err(|error| match error {
+                self.compare_in(&search, place, past, defined(Field::Commit), time).await.map_err(|error| match error {
                     ResolveError::Git(error) => of_search(&place.repository, error),
                     other => other,
                 })
@@ -133,7 +154,8 @@ impl ModuleProxy {
         let record = async { if has_new_code { Ok(TrackRecord::default()) } else { past.with_commit(search, own, named.as_ref()).await } };
         let (record, candidate) = tokio::join!(record, candidate);
         let record = draft.track_record.insert(record?);
-        let lacks_history = record.departures.iter().any(|departure| departure.kind == DepartureKind::HistoryNotRead);
+        let lacks_history =
+            record.departures.iter().any(|signal| matches!(signal.kind, DepartureKind::HistoryNotRead | DepartureKind::LargeHistory));
         draft.off_branch = record.departures.iter().any(|departure| departure.kind == DepartureKind::OffBranch);
         let mut candidate = candidate?;
         candidate.directory = Some(own.base.trim_end_matches('/').into());

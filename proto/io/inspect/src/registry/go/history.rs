@@ -8,11 +8,12 @@ use quorate_rules::contents::file_kinds::{extension, is_inert};
 use quorate_rules::releases::SETTLED;
 use quorate_rules::signals::capability::Capability;
 use quorate_rules::signals::capability::used_by;
-use quorate_rules::signals::go::{GoModule, ModuleCommit, ModuleHistory, ModuleTag};
+use quorate_rules::signals::go::{Additions, GoModule, ModuleCommit, ModuleHistory, ModuleManifests, ModuleTag};
 use quorate_rules::signals::{Observations, detect};
 
 use super::archive::{Archive, File};
 use super::files::MANIFEST;
+use super::module::{Module, Revision};
 use super::search::{Compared, Search};
 use super::versions::{Predecessors, served};
 use super::{Listing, ModuleProxy};
@@ -31,13 +32,15 @@ pub(super) struct Past<'a> {
     /// The version's commit time according to the proxy, or the current time if the commit time is unknown or in the future.
     pub(super) at: Timestamp,
     pub(super) predecessors: Option<Predecessors>,
+    pub(super) manifests: ModuleManifests,
 }
 
-/// The changes that the repository's history shows since the previous version.
-struct History<'a> {
-    changes: Changes<'a>,
-    new_capabilities: Vec<NewCapability>,
-    young_dependencies: Vec<String>,
+/// The result of reading the repository's history since the previous version.
+enum History<'a> {
+    /// The commits since the previous version were read.
+    Read { changes: Box<Changes<'a>>, new_capabilities: Vec<NewCapability>, young_dependencies: Vec<String> },
+    /// There are no commits to read, for the given reason.
+    Unavailable(ModuleHistory),
 }
 
 /// A capability, such as network access, that the module's code uses and its previous version did not.
@@ -87,14 +90,12 @@ impl Past<'_> {
             ) => return Ok(self.detect(ModuleCommit::Found { tag, history: ModuleHistory::NotRead })),
             Err(error) => return Err(error),
         };
-        let Some(History { changes, new_capabilities, young_dependencies }) = history else {
-            return Ok(self.detect(ModuleCommit::Found { tag, history: ModuleHistory::NoPreviousCommit }));
+        let (changes, new_capabilities, young_dependencies) = match history {
+            History::Read { changes, new_capabilities, young_dependencies } => (changes, new_capabilities, young_dependencies),
+            History::Unavailable(history) => return Ok(self.detect(ModuleCommit::Found { tag, history })),
         };
-        let history = ModuleHistory::Read {
-            commits: changes.descent.facts(),
-            new_capabilities: new_capabilities.iter().map(|found| (found.capability, found.path.clone())).collect(),
-            young_dependencies,
-        };
+        let capabilities = new_capabilities.iter().map(|found| (found.capability, found.path.clone())).collect();
+        let history = ModuleHistory::Read { commits: changes.descent.facts(), additions: Additions { capabilities, young_dependencies } };
         let mut record = self.detect(ModuleCommit::Found { tag, history });
         for signal in &mut record.departures {
             changes.name_commit(signal, &new_capabilities).await?;
@@ -103,15 +104,24 @@ impl Past<'_> {
     }
 
     fn detect(&self, commit: ModuleCommit) -> TrackRecord {
-        let module = GoModule { previous_version: self.since(), is_pseudo_version: self.listing.module.is_pseudo(), commit };
+        let module = GoModule {
+            previous_version: self.since(),
+            is_pseudo_version: self.listing.module.is_pseudo(),
+            commit,
+            manifests: self.manifests.clone(),
+        };
         detect(Observations::GoModule(&module))
     }
 
-    /// Reads the repository's changes since the previous version. Returns `None` if the repository has no commit for an earlier version.
-    async fn read_history<'s>(&self, search: &'s Search<'s>, own: &'s Compared<'s>) -> Result<Option<History<'s>>, ResolveError> {
+    /// Reads the repository's changes since the previous version.
+    async fn read_history<'s>(&self, search: &'s Search<'s>, own: &'s Compared<'s>) -> Result<History<'s>, ResolveError> {
         let earlier = self.earlier(search, own).await?;
-        let Some(nearest) = earlier.first() else { return Ok(None) };
-        let upstream = search.revisions.upstream().await?;
+        let Some(nearest) = earlier.first() else { return Ok(History::Unavailable(ModuleHistory::NoPreviousCommit)) };
+        let upstream = match search.revisions.upstream().await {
+            Ok(upstream) => upstream,
+            Err(unread) if unread.is_oversized => return Ok(History::Unavailable(self.compare_zips(search.archive).await?)),
+            Err(unread) => return Err(unread.error),
+        };
         let released = Released { commit: &own.commit.id, version: &search.module.version, tag: own.tag.map(|tag| &*tag.name) };
         // Omit the tags of the earlier versions if this is a pseudo-version. It has no tag, so there is no tag signature to compare with
         // the signatures of those tags.
@@ -120,12 +130,37 @@ impl Past<'_> {
             version: &one.version,
             tag: one.tag.as_deref().filter(|_| !search.module.is_pseudo()),
         });
-        let descent = upstream.descent(released, &before.collect::<Vec<_>>(), own.base.trim_end_matches('/')).await?;
+        let aged = self.predecessors.as_ref().and_then(|predecessors| predecessors.aged.as_deref());
+        let descent = upstream.descent_with_aged(released, &before.collect::<Vec<_>>(), aged, own.base.trim_end_matches('/')).await?;
         let files = upstream.changed_files(&nearest.commit, &own.commit.id).await?.unwrap_or_default();
         let changes = Changes { search, own, upstream, descent, files };
         let new_capabilities = changes.capabilities().await?;
         let young_dependencies = self.young_dependencies(&changes).await?;
-        Ok(Some(History { changes, new_capabilities, young_dependencies }))
+        Ok(History::Read { changes: Box::new(changes), new_capabilities, young_dependencies })
+    }
+
+    /// Finds the module's additions without git, by comparing its zip with the previous version's zip.
+    ///
+    /// An oversized history is only a weak signal, so it must not hide these strong ones.
+    async fn compare_zips(&self, archive: &Archive) -> Result<ModuleHistory, ResolveError> {
+        let Some(Predecessors { nearest, .. }) = &self.predecessors else { return Ok(ModuleHistory::NotRead) };
+        let Some(previous) = self.archive_of(nearest).await? else { return Ok(ModuleHistory::NotRead) };
+        let usual = capabilities_in(&previous, &nearest.module);
+        let mut capabilities = capabilities_in(archive, &self.listing.module);
+        capabilities.retain(|capability, _| !usual.contains_key(capability));
+        let previous_manifest = previous.manifest(&nearest.module).unwrap_or_default();
+        let manifests = [previous_manifest.as_str(), self.manifests.packed.as_deref().unwrap_or_default()];
+        let young_dependencies = self.modules.young_requirements(self.listing, manifests, self.at).await?;
+        Ok(ModuleHistory::Oversized(Additions { capabilities: capabilities.into_iter().collect(), young_dependencies }))
+    }
+
+    /// Downloads the zip of another version. Returns `None` if the proxy does not serve it, or if it cannot be read.
+    async fn archive_of(&self, other: &Listing) -> Result<Option<Archive>, ResolveError> {
+        let services = &self.modules.services;
+        let download = services.http.download(&other.zip, None, ARTIFACT_BYTES_MAX, &services.cache).await;
+        let Some(download) = served(download)? else { return Ok(None) };
+        let read = tokio::task::spawn_blocking(move || Archive::read(&download.path)).await.map_err(std::io::Error::other)?;
+        Ok(read.ok())
     }
 
     /// Returns the direct dependencies that were added to `go.mod` since the previous version and were less than 30 days old at the time of
@@ -182,12 +217,12 @@ impl Past<'_> {
         if tagged.is_some() && tagged.as_ref() == info.origin.as_ref().map(|origin| &origin.commit) {
             return Ok(tagged);
         }
-        let services = &self.modules.services;
-        let Some(download) = served(services.http.download(&nearest.zip, None, ARTIFACT_BYTES_MAX, &services.cache).await)? else {
-            return Ok(tagged);
+        let Some(archive) = self.archive_of(nearest).await? else {
+            return match nearest.module.revision() {
+                Revision::Tag(_) => Ok(tagged),
+                Revision::Commit(digits) => Ok(search.revisions.own_commit(digits).await?.map(|commit| commit.id)),
+            };
         };
-        let read = tokio::task::spawn_blocking(move || Archive::read(&download.path)).await.map_err(std::io::Error::other)?;
-        let Ok(archive) = read else { return Ok(tagged) };
         let search = Search { module: &nearest.module, archive: &archive, ..*search };
         let has_code = |one: &&Compared<'_>| one.lacking.iter().all(|file| is_inert(&file.name, &archive.content(file)));
         let named = search.named().await?;
@@ -268,6 +303,17 @@ fn differing_code(search: &Search<'_>, tagged: &Compared<'_>) -> Vec<String> {
     let further = tagged.files.iter().filter(|(name, _, equal)| equal.is_none() && !is_inert(name, &[])).map(|(name, ..)| name);
     let (names, prefix) = (lacking.chain(further).collect::<BTreeSet<_>>(), search.module.prefix());
     names.iter().map(|name| name.trim_start_matches(&prefix).to_owned()).collect()
+}
+
+/// Returns the capabilities that the Go files in the zip of `module` use, each with the path of a file that uses it.
+fn capabilities_in(archive: &Archive, module: &Module) -> BTreeMap<Capability, String> {
+    let prefix = module.prefix();
+    let mut found = BTreeMap::new();
+    for file in archive.files.iter().filter(|file| is_go(&file.name)) {
+        let path = file.name.trim_start_matches(&prefix);
+        found.extend(used_by(path, &archive.content(file)).into_keys().map(|capability| (capability, path.to_owned())));
+    }
+    found
 }
 
 fn is_go(path: &str) -> bool {
