@@ -2,7 +2,7 @@
 //!
 //! The search tries these steps, and stops once a commit's files match the published files:
 //! 1. the commit that the publisher names, if a branch or tag contains that commit or a commit with the same tree;
-//! 2. tags for the version, in all common spellings;
+//! 2. tags for the version, in all common spellings and with any component prefix, unless they belong to a sibling package;
 //! 3. the history of the package manifest;
 //! 4. commits that contain the published files.
 //!
@@ -29,16 +29,21 @@ mod blobs;
 mod content;
 mod descent;
 mod fetched;
+#[cfg(test)]
+pub(crate) mod fixture;
 mod forges;
 mod history;
 mod host;
 mod inspect;
 mod lacks;
 mod listing;
+mod ownership;
 mod pause;
 mod revisions;
 pub mod scope;
+mod siblings;
 mod submodules;
+mod tagged;
 mod target;
 mod upstream;
 
@@ -310,26 +315,6 @@ impl Search<'_> {
         let repository = self.target.repository();
         let Some(commit) = repository.find_commit(commit).await? else { return Ok(false) };
         Ok(!repository.contains(&OWN, &commit).await?)
-    }
-
-    /// Step 2: checks the tags that match the version.
-    async fn tagged(&mut self) -> Result<(), GitError> {
-        let wanted = self.inspector.wanted;
-        let tags = self.target.tags(&wanted.names, &wanted.version, wanted.versions).await?;
-        self.target.fetch_tags(&tags).await?;
-        self.inspector.restart_clock();
-        for tag in tags {
-            let inspection = self.inspect(&tag.commit).await?;
-            match inspection.as_ref().map(|inspection| (&inspection.package, inspection)) {
-                Some((Ok(_), inspection)) => self.add(Arc::clone(inspection), FoundBy::Tag, Some(tag)),
-                Some((Err(why @ package::Contradiction::OtherPackages(_)), _)) => {
-                    self.misses.push(Miss::NoManifest { tag: tag.name, why: why.to_string() });
-                }
-                Some((Err(why), _)) => self.misses.push(Miss::MovedTag { tag: tag.name, why: why.to_string() }),
-                None => self.misses.push(Miss::MovedTag { tag: tag.name, why: "leads to no commit".to_owned() }),
-            }
-        }
-        Ok(())
     }
 
     /// Inspects the commits that a search step found, and keeps those that can be the source.

@@ -58,6 +58,10 @@ impl ManifestRule for Rewritten<'_> {
             Rewrite::Generated => Named { name: self.0.names.first().cloned(), ..named },
         })
     }
+
+    fn as_committed(&self) -> Option<&dyn ManifestRule> {
+        (self.1 != Rewrite::Kept).then_some(self.0.manifest)
+    }
 }
 
 impl Located {

@@ -47,6 +47,9 @@ pub(super) async fn commits(inspector: &mut CommitInspector<'_>) -> Result<Vec<S
     let touched = touching(inspector, bounds(inspector)).await?;
     let (mut last, mut first) = (Vec::new(), Vec::new());
     for commit in &touched {
+        if changes_version_of_sibling(inspector, commit).await? {
+            continue;
+        }
         let before = match &commit.parent {
             Some(parent) if inspector.holds(parent).await? => Some(parent.clone()),
             _ => None,
@@ -71,6 +74,19 @@ pub(super) async fn commits(inspector: &mut CommitInspector<'_>) -> Result<Vec<S
     let mut seen = std::collections::BTreeSet::new();
     last.retain(|id| seen.insert(id.clone()));
     Ok(last)
+}
+
+/// Returns whether `commit` sets or replaces the wanted version in the manifest of another package.
+///
+/// If the wanted package's manifest declares no version, it is consistent with every commit. Without this check, an uploader could select
+/// an old commit by publishing the version that a sibling had at that time.
+async fn changes_version_of_sibling(inspector: &mut CommitInspector<'_>, commit: &Logged) -> Result<bool, GitError> {
+    for id in [Some(&commit.id), commit.parent.as_ref()].into_iter().flatten() {
+        if inspector.inspect(id).await?.package.as_ref().is_ok_and(|package| package.is_version_of_sibling) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// Returns the earliest commit made after the release that has the wanted version.

@@ -8,7 +8,7 @@ use super::Wanted;
 use super::blobs::Blobs;
 use super::order::{self, Fit};
 use super::package::{self, Contradiction, Package};
-use crate::git::repository::{Commit, EntryKind, GitError};
+use crate::git::repository::{Commit, GitError};
 
 /// Time limit for all searches in one repository.
 const SEARCH_MAX: Duration = Duration::from_mins(4);
@@ -43,13 +43,7 @@ impl<'a> CommitInspector<'a> {
         self.check_time()?;
         let commit = self.blobs.repository.commit(revision).await?;
         let entries = self.blobs.repository.entries(&commit.id).await?;
-        if self.blobs.is_partial() {
-            let is_manifest = |path: &str| path.rsplit('/').next().is_some_and(|file| self.wanted.manifest.files().contains(&file));
-            let manifests = entries.iter().filter(|entry| entry.kind != EntryKind::Submodule && is_manifest(&entry.path));
-            let ids: Vec<_> = manifests.map(|entry| entry.id.as_str()).collect();
-            self.blobs.fetch(&ids).await?;
-        }
-        let package = package::find(&self.blobs.repository, &entries, self.wanted).await?;
+        let package = package::find(&self.blobs, &entries, self.wanted).await?;
         let directory = package.as_ref().map_or("", |package| &package.directory);
         let inspection = Arc::new(InspectedCommit { fit: order::fit(&self.wanted.members, &entries, directory), package, commit });
         for name in [revision.to_owned(), inspection.commit.id.clone()] {

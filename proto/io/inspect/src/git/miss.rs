@@ -80,12 +80,12 @@ pub enum Miss {
         /// Why the tag's target cannot be the source.
         why: String,
     },
-    /// The tag for this version has no manifest for this package. This happens when a release tool generates the manifest.
+    /// The tag for this version has no manifest for this package, as when a release tool generates it, or belongs to another package.
     #[error("no-manifest: tag {tag} {why}")]
     NoManifest {
         /// The tag name.
         tag: String,
-        /// A description of the packages that the tagged commit contains instead.
+        /// A description of the packages that the tag is for instead.
         why: String,
     },
     /// No search found a commit of this version.

@@ -7,13 +7,17 @@
 use std::collections::BTreeMap;
 
 use super::Wanted;
-use crate::git::repository::{Entry, EntryKind, GitError, Repository};
+use super::blobs::Blobs;
+use crate::git::repository::{Entry, EntryKind, GitError};
 
 /// Maximum number of manifests to read in one commit.
 const MANIFESTS_MAX: usize = 1000;
 /// Maximum directory depth at which to look for manifests.
 const DEPTH_MAX: usize = 6;
 const MANIFEST_BYTES_MAX: u64 = 1 << 20;
+
+/// A directory of a commit, with the contents of its manifests by file name.
+pub(super) type Folder<'a> = (&'a str, BTreeMap<&'a str, Vec<u8>>);
 
 /// Reads the package name and version from an ecosystem's manifests.
 pub trait ManifestRule: Sync {
@@ -24,6 +28,11 @@ pub trait ManifestRule: Sync {
     ///
     /// `workspace` is the content of a manifest with the same file name in a parent directory, from which values may be inherited.
     fn read(&self, file: &str, bytes: &[u8], workspace: Option<&[u8]>) -> Option<Named>;
+
+    /// If this rule simulates a release tool that changes names or versions, returns the rule that reads manifests as they are committed.
+    fn as_committed(&self) -> Option<&dyn ManifestRule> {
+        None
+    }
 }
 
 /// The name and version that a manifest declares. A field is `None` if a tool sets it, or if its inherited value cannot be resolved.
@@ -51,6 +60,8 @@ pub(super) enum Sureness {
 pub(super) struct Package {
     pub(super) directory: String,
     pub(super) sureness: Sureness,
+    /// Whether another package's manifest declares the wanted version, while this package's manifest declares none.
+    pub(super) is_version_of_sibling: bool,
 }
 
 /// Why a commit cannot be the source.
@@ -63,51 +74,68 @@ pub(super) enum Contradiction {
 }
 
 /// Looks for the wanted package among a commit's files.
-pub(super) async fn find(
-    repository: &Repository,
-    entries: &[Entry],
-    wanted: &Wanted<'_>,
-) -> Result<Result<Package, Contradiction>, GitError> {
-    let files = wanted.manifest.files();
-    let mut manifests: Vec<(&str, &str, &str)> = entries
-        .iter()
-        .filter(|entry| matches!(entry.kind, EntryKind::File | EntryKind::Executable))
-        .map(|entry| (entry.path.rsplit_once('/').unwrap_or(("", &entry.path)), entry.id.as_str()))
-        .filter(|((folder, file), _)| {
-            // Skip `node_modules`: some projects commit their dependencies, whose manifests describe other packages.
-            files.contains(file) && depth(folder) <= DEPTH_MAX && !folder.split('/').any(|part| part == "node_modules")
-        })
-        .map(|((folder, file), id)| (folder, file, id))
-        .collect();
+pub(super) async fn find(blobs: &Blobs, entries: &[Entry], wanted: &Wanted<'_>) -> Result<Result<Package, Contradiction>, GitError> {
     let hint = wanted.directory.map_or("", |directory| directory.trim_matches('/'));
-    manifests.sort_by_key(|(folder, ..)| (*folder != hint, depth(folder), *folder));
+    let manifests = manifests(entries, hint, |file| wanted.manifest.files().contains(&file));
+    Ok(judge(&read_folders(blobs, &manifests).await?, wanted))
+}
+
+/// Selects the manifests among a commit's files. Those in the directory `first` come first, and then the shallowest.
+pub(super) fn manifests<'e>(entries: &'e [Entry], first: &str, is_manifest: impl Fn(&str) -> bool) -> Vec<&'e Entry> {
+    let is_wanted = |entry: &&Entry| {
+        let (folder, file) = split(&entry.path);
+        // Skip `node_modules`: some projects commit their dependencies, whose manifests describe other packages.
+        is_manifest(file) && depth(folder) <= DEPTH_MAX && !folder.split('/').any(|part| part == "node_modules")
+    };
+    let files = entries.iter().filter(|entry| matches!(entry.kind, EntryKind::File | EntryKind::Executable));
+    let mut manifests: Vec<&Entry> = files.filter(is_wanted).collect();
+    manifests.sort_by_key(|entry| {
+        let (folder, _) = split(&entry.path);
+        (folder != first, depth(folder), folder)
+    });
     manifests.truncate(MANIFESTS_MAX);
-    let ids: Vec<_> = manifests.iter().map(|(.., id)| *id).collect();
-    let contents = repository.objects(&ids, MANIFEST_BYTES_MAX).await?;
-    let mut folders: Vec<(&str, BTreeMap<&str, Vec<u8>>)> = Vec::new();
-    for ((folder, file, _), content) in manifests.iter().zip(contents) {
-        if folders.last().is_none_or(|(last, _)| last != folder) {
+    manifests
+}
+
+/// Reads the files that [`manifests`] selected, and groups them by directory.
+pub(super) async fn read_folders<'e>(blobs: &Blobs, manifests: &[&'e Entry]) -> Result<Vec<Folder<'e>>, GitError> {
+    let ids: Vec<_> = manifests.iter().map(|entry| entry.id.as_str()).collect();
+    blobs.fetch(&ids).await?;
+    let contents = blobs.repository.objects(&ids, MANIFEST_BYTES_MAX).await?;
+    let mut folders: Vec<Folder<'e>> = Vec::new();
+    for (entry, content) in manifests.iter().zip(contents) {
+        let (folder, file) = split(&entry.path);
+        if folders.last().is_none_or(|(last, _)| *last != folder) {
             folders.push((folder, BTreeMap::new()));
         }
         if let (Some((_, contents)), Some(content)) = (folders.last_mut(), content) {
             contents.insert(file, content);
         }
     }
-    Ok(judge(&folders, wanted))
+    Ok(folders)
+}
+
+/// Splits a path into its directory and its file name.
+pub(super) fn split(path: &str) -> (&str, &str) {
+    path.rsplit_once('/').unwrap_or(("", path))
 }
 
 fn depth(folder: &str) -> usize {
     folder.split('/').filter(|part| !part.is_empty()).count()
 }
 
-fn judge(folders: &[(&str, BTreeMap<&str, Vec<u8>>)], wanted: &Wanted<'_>) -> Result<Package, Contradiction> {
+fn judge(folders: &[Folder<'_>], wanted: &Wanted<'_>) -> Result<Package, Contradiction> {
     let mut best: Option<Package> = None;
     let (mut other_version, mut others) = (None, Vec::new());
+    let mut declares_version = false;
+    let mut is_version_of_sibling = false;
     for (place, (folder, contents)) in folders.iter().enumerate() {
         let Some(named) = read(folder, contents, folders, wanted) else { continue };
         let version = named.version.filter(|version| !wanted.versions.is_placeholder(version, &wanted.version));
+        let has_version = version.is_some();
         let sureness = match (named.name, version) {
-            (Some(name), _) if !wanted.is_named(&name) => {
+            (Some(name), version) if !wanted.is_named(&name) => {
+                is_version_of_sibling |= version.is_some_and(|version| wanted.versions.is_same(&version, &wanted.version));
                 others.push(name);
                 continue;
             }
@@ -123,26 +151,22 @@ fn judge(folders: &[(&str, BTreeMap<&str, Vec<u8>>)], wanted: &Wanted<'_>) -> Re
             (None, _) => continue,
         };
         if best.as_ref().is_none_or(|best| sureness < best.sureness) {
-            best = Some(Package { directory: (*folder).to_owned(), sureness });
+            best = Some(Package { directory: (*folder).to_owned(), sureness, is_version_of_sibling: false });
+            declares_version = has_version;
         }
     }
     others.truncate(5);
     // If one manifest names the package with another version, reject the commit even though a manifest without a name matched.
     match (best, other_version) {
         (Some(package), Some(version)) if package.sureness == Sureness::Open => Err(Contradiction::OtherVersion(version)),
-        (Some(package), _) => Ok(package),
+        (Some(package), _) => Ok(Package { is_version_of_sibling: is_version_of_sibling && !declares_version, ..package }),
         (None, Some(version)) => Err(Contradiction::OtherVersion(version)),
         (None, None) => Err(Contradiction::OtherPackages(others)),
     }
 }
 
 /// Merges the name and version from all manifests in one directory. Each value comes from the most reliable manifest that has it.
-fn read(
-    folder: &str,
-    contents: &BTreeMap<&str, Vec<u8>>,
-    folders: &[(&str, BTreeMap<&str, Vec<u8>>)],
-    wanted: &Wanted<'_>,
-) -> Option<Named> {
+pub(super) fn read(folder: &str, contents: &BTreeMap<&str, Vec<u8>>, folders: &[Folder<'_>], wanted: &Wanted<'_>) -> Option<Named> {
     let mut all: Option<Named> = None;
     for file in wanted.manifest.files() {
         let Some(bytes) = contents.get(file) else { continue };
@@ -157,7 +181,7 @@ fn read(
     all
 }
 
-fn inherited(folder: &str, file: &str, bytes: &[u8], folders: &[(&str, BTreeMap<&str, Vec<u8>>)], wanted: &Wanted<'_>) -> Option<String> {
+fn inherited(folder: &str, file: &str, bytes: &[u8], folders: &[Folder<'_>], wanted: &Wanted<'_>) -> Option<String> {
     let mut above = Some(folder);
     while let Some(parent) =
         above.filter(|folder| !folder.is_empty()).map(|folder| folder.rsplit_once('/').map_or("", |(parent, _)| parent))

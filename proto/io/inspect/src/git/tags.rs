@@ -2,9 +2,9 @@
 
 use super::version::VersionRule;
 
-const SEPARATORS: [char; 6] = ['-', '_', '/', '@', '.', ' '];
+pub(super) const SEPARATORS: [char; 6] = ['-', '_', '/', '@', '.', ' '];
 /// Generic words that can precede the version in a tag without being a package name, as in `release-1.2.3`.
-const WORDS: [&str; 6] = ["release", "releases", "rel", "version", "ver", "tag"];
+pub(super) const WORDS: [&str; 7] = ["release", "releases", "rel", "version", "ver", "v", "tag"];
 /// Words that follow the version in tags whose commit contains the build output of a release, as in `4.5.0-npm-packages`.
 const FORMS: [&str; 7] = ["build", "built", "dist", "module", "modules", "npm", "packages"];
 
@@ -16,6 +16,8 @@ const FORMS: [&str; 7] = ["build", "built", "dist", "module", "modules", "npm", 
 ///
 /// Monorepos often omit the project name from a tag, as in `core-v1.2.3` for `demo-core`. Such tags are returned only if no other tag
 /// matches.
+///
+/// This compares only names. In a monorepo, the search also reads the tagged commit to rule out the tags of sibling packages.
 pub fn matching<'a>(tags: impl Iterator<Item = &'a str>, names: &[String], version: &str, rule: VersionRule) -> Vec<&'a str> {
     let (tags, names): (Vec<_>, Vec<_>) = (tags.collect(), names.iter().map(|name| plain(name)).collect());
     let ranked = |names: &[String]| tags.iter().filter_map(|tag| Some((rank(tag, names, version, rule)?, *tag))).collect::<Vec<_>>();
@@ -56,8 +58,40 @@ fn rank_of(words: &str, rest: &str, names: &[String], version: &str, rule: Versi
 
 /// Converts `text` to lower case and joins its words with single hyphens, e.g. `@Scope/Demo` becomes `scope-demo`.
 fn plain(text: &str) -> String {
-    let text = text.to_lowercase();
-    text.split(SEPARATORS).filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-")
+    words(text).join("-")
+}
+
+/// Splits a name, a path or a tag's prefix into lower-case words.
+pub(super) fn words(text: &str) -> Vec<String> {
+    text.split(SEPARATORS).filter(|word| !word.is_empty()).map(str::to_lowercase).collect()
+}
+
+/// A tag's name, split into a prefix and a version. For example, `sdk/js@1.2.3` has the prefix `sdk/js@`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct TagName<'a> {
+    pub(super) prefix: &'a str,
+    pub(super) version: &'a str,
+}
+
+impl<'a> TagName<'a> {
+    /// Splits a tag at its first dotted number, or else at its first number. Returns `None` if the tag has no version.
+    pub(super) fn parse(tag: &'a str) -> Option<Self> {
+        let is_digit = |c: char| c.is_ascii_digit();
+        let is_dotted = |rest: &str| rest.trim_start_matches(is_digit).strip_prefix('.').is_some_and(|next| next.starts_with(is_digit));
+        let (prefix, version) = splits(tag).find(|(_, rest)| is_dotted(rest)).or_else(|| splits(tag).next())?;
+        Some(Self { prefix, version })
+    }
+
+    /// Returns whether the tag has this version. A lone number, as in `build-2`, is not another spelling of `2.0.0`.
+    pub(super) fn has_version(self, version: &str, rule: VersionRule) -> bool {
+        self.version == version || (self.version.contains('.') && rule.is_same(self.version, version))
+    }
+
+    /// Returns the leading numbers of the version, by which tags are ordered. For example, `1.2.3-rc.1` gives `[1, 2, 3]`.
+    pub(super) fn numbers(self) -> Vec<u64> {
+        let leading = self.version.split(|c: char| !c.is_ascii_digit() && c != '.' && c != '_').next().unwrap_or_default();
+        leading.split(['.', '_']).map_while(|part| part.parse().ok()).collect()
+    }
 }
 
 /// Returns every way to split a tag such as `name-v1.2` into a prefix and a version.
@@ -142,6 +176,17 @@ mod tests {
     fn tags_of_built_forms_are_last() {
         let tags = ["1.2.3-npm-packages", "1.2.3-npm", "1.2.3-rc", "1.2.4-npm", "1.2.3"];
         assert_eq!(matched("demo", "1.2.3", &tags), ["1.2.3", "1.2.3-npm", "1.2.3-npm-packages"]);
+    }
+
+    #[test]
+    fn a_tag_with_any_prefix_has_one_version() {
+        let has = |tag, version| TagName::parse(tag).is_some_and(|name| name.has_version(version, VersionRule::Semver));
+        for tag in ["js/v1.2.0", "sdk/js@1.2.0", "packages/core-2/v1.2", "oauth-2-1.2.0"] {
+            assert!(has(tag, "1.2.0"), "{tag}");
+        }
+        for tag in ["v0.2.0", "v1.2.0.0", "js/v1.0.0-rc.2.0", "build-2", "main"] {
+            assert!(!has(tag, "2.0.0"), "{tag}");
+        }
     }
 
     #[test]

@@ -25,11 +25,11 @@ use crate::source::ResolveError;
 /// Maximum length in bytes of a tag name. Longer tags are ignored.
 const TAG_BYTES_MAX: usize = 255;
 /// Maximum number of tags to inspect for one version.
-const TAGS_MAX: usize = 6;
+pub(super) const TAGS_MAX: usize = 6;
 /// The file that shows that a cached clone has its history. It holds a digest of the remote and local refs as of the last fetch.
 const HISTORY_MARK: &str = "quorate-branches";
 /// The file that shows that a clone's history was too large to fetch. The fetch is not retried for [`TOO_LARGE_PAUSE`].
-const TOO_LARGE_MARK: &str = "quorate-too-large";
+pub(super) const TOO_LARGE_MARK: &str = "quorate-too-large";
 const TOO_LARGE_PAUSE: Duration = Duration::from_hours(24);
 /// The file that shows that a shallow clone's history is too large or too slow to fetch together with its blobs.
 const LARGE_MARK: &str = "quorate-large";
@@ -88,10 +88,14 @@ impl Target {
 
     /// Returns the tags that may refer to `version`, best match first.
     pub(super) async fn tags(&self, names: &[String], version: &str, rule: VersionRule) -> Result<Vec<Tag>, GitError> {
-        let all = self.all_tags().await?;
-        let short = all.iter().map(|tag| tag.name.as_str()).filter(|name| name.len() <= TAG_BYTES_MAX);
-        let best = tags::matching(short, names, version, rule);
-        Ok(best.into_iter().filter_map(|name| all.iter().find(|tag| tag.name == name).cloned()).take(TAGS_MAX).collect())
+        Ok(named_tags(&self.usable_tags().await?, names, version, rule))
+    }
+
+    /// Returns all tags except those whose name is too long.
+    pub(super) async fn usable_tags(&self) -> Result<Vec<Tag>, GitError> {
+        let mut all = self.all_tags().await?;
+        all.retain(|tag| tag.name.len() <= TAG_BYTES_MAX);
+        Ok(all)
     }
 
     /// Returns whether a branch or tag on the git host points directly to `commit`.
@@ -147,6 +151,11 @@ impl Target {
         }
     }
 
+    /// Returns whether the cached clone has ever received its history, even if that history is out of date now.
+    pub(super) fn has_history(&self) -> bool {
+        self.repository().path().join(HISTORY_MARK).exists()
+    }
+
     /// Fetches the history of all branches and tags, unless the cached clone is already up to date with the git host.
     pub(super) async fn fetch_history(&self) -> Result<(), GitError> {
         if self.blobs.url.is_none() {
@@ -199,7 +208,7 @@ impl Target {
     ///
     /// Once the clone has history, every commit is fetched with its ancestors, because a shallow fetch would hide them.
     fn depth(&self) -> Depth {
-        if self.blobs.is_partial() || self.repository().path().join(HISTORY_MARK).exists() { Depth::History } else { Depth::Tips }
+        if self.blobs.is_partial() || self.has_history() { Depth::History } else { Depth::Tips }
     }
 
     /// Returns the refspecs that fetch those of `tags` that the cached clone is missing.
@@ -211,6 +220,12 @@ impl Target {
         let is_held = |tag: &&Tag| held.iter().any(|held| held.name == tag.name && held.object == tag.object);
         Ok(tags.iter().filter(|tag| !is_held(tag)).map(|tag| format!("+{}:refs/tags/{}", tag.object, tag.name)).collect())
     }
+}
+
+/// Selects the tags that have `version` and either one of `names` or no name, best match first.
+pub(super) fn named_tags(all: &[Tag], names: &[String], version: &str, rule: VersionRule) -> Vec<Tag> {
+    let best = tags::matching(all.iter().map(|tag| tag.name.as_str()), names, version, rule);
+    best.into_iter().filter_map(|name| all.iter().find(|tag| tag.name == name).cloned()).take(TAGS_MAX).collect()
 }
 
 /// Updates an existing cached clone with a single fetch, and returns its branches and tags in the format of `git ls-remote`.
