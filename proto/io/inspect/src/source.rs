@@ -5,11 +5,13 @@
 //!
 //! Cheap checks (right package, right version) come before any build. The rebuild attestation records *how* the source was found.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use quorate_proto::result::{FoundBy, Source, SourceKind};
 use quorate_proto::{Digest, FileName};
 use quorate_registries::RegistryError;
+use quorate_rules::git::attributes::Checkouts;
 use quorate_rules::origins::commit_files::{CommitListing, CommitReader};
 
 use crate::git::Submodule;
@@ -230,6 +232,24 @@ impl CommitReader for Candidate {
             Material::Commit { repository, .. } => repository.objects(ids, bytes_max).await,
             Material::Archive { .. } | Material::Files(_) => Ok(vec![None; ids.len()]),
         }
+    }
+
+    async fn checkouts(&self, paths: &[&str]) -> Result<Checkouts, GitError> {
+        let Material::Commit { repository, commit, .. } = &self.material else { return Ok(Checkouts::default()) };
+        or_nothing(repository.checkouts(commit, paths).await)
+    }
+
+    async fn export_ignored(&self, paths: &[&str]) -> Result<BTreeSet<String>, GitError> {
+        let Material::Commit { repository, commit, .. } = &self.material else { return Ok(BTreeSet::new()) };
+        or_nothing(repository.export_ignored(commit, paths).await)
+    }
+}
+
+/// Turns git's refusal to check out a commit, for example because of a forbidden path, into an empty answer, which excuses no file.
+fn or_nothing<T: Default>(answer: Result<T, GitError>) -> Result<T, GitError> {
+    match answer {
+        Err(error) if !error.is_temporary() => Ok(T::default()),
+        answer => answer,
     }
 }
 

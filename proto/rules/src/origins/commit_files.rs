@@ -10,6 +10,8 @@ use quorate_proto::Digest;
 use super::version_stamp::Stamp;
 use crate::contents::file_kinds::{extension, file_name, is_compilable, is_inert, stem};
 use crate::contents::{Contents, Manifests, PackageFile, PackagingRules, Role, words};
+use crate::git::attributes::{self, AttributeUse, Checkouts};
+use crate::git::blob::blob_id;
 use crate::git::{Entry, EntryKind};
 
 /// The size of the largest source file that is read, in bytes.
@@ -32,6 +34,16 @@ pub trait CommitReader: Sync {
 
     /// Reads files by their object IDs. The content of a file is `None` if it is missing or larger than `bytes_max`.
     fn contents(&self, ids: &[&str], bytes_max: u64) -> impl Future<Output = Result<Vec<Option<Vec<u8>>>, Self::Error>> + Send;
+
+    /// Returns the files at `paths` as a checkout writes them under the commit's `.gitattributes`. By default, no file is known.
+    fn checkouts(&self, _paths: &[&str]) -> impl Future<Output = Result<Checkouts, Self::Error>> + Send {
+        async { Ok(Checkouts::default()) }
+    }
+
+    /// Returns those of `paths` that `git archive` leaves out because of the attribute `export-ignore`. By default, there are none.
+    fn export_ignored(&self, _paths: &[&str]) -> impl Future<Output = Result<BTreeSet<String>, Self::Error>> + Send {
+        async { Ok(BTreeSet::new()) }
+    }
 }
 
 /// The names and object IDs of the files in a commit.
@@ -58,6 +70,10 @@ pub struct CommitFiles {
     pub(crate) is_versioned: bool,
     /// The paths of the published files that the commit has at the corresponding path with the same content.
     in_place: HashSet<String>,
+    /// The published files that git has rewritten on checkout or export, by published path.
+    rewritten: HashMap<String, RewrittenFile>,
+    /// The paths of the commit's unpublished files that `git archive` leaves out.
+    export_ignored: BTreeSet<String>,
     /// The paths of the published files that were swapped for a file of the same name from another directory of the commit.
     ///
     /// The value is the SHA-256 of the file that the commit has at the published path.
@@ -83,6 +99,51 @@ pub struct CommitFiles {
     pub compiles: bool,
 }
 
+/// A published file that is exactly what git makes of a committed file under `.gitattributes`.
+#[derive(Debug)]
+struct RewrittenFile {
+    /// The SHA-256 of the published content.
+    published: Digest,
+    /// The object IDs of the same file as it is committed and as it is checked out.
+    forms: Vec<String>,
+}
+
+/// Finds the files of a commit from which a published file may have been copied.
+struct Places<'e> {
+    by_path: HashMap<&'e str, &'e Entry>,
+    /// The package's directory with a trailing slash, or empty for the repository's root.
+    base: &'e str,
+    /// The directory that the package was probably packed from.
+    packed: Option<&'e str>,
+}
+
+impl<'e> Places<'e> {
+    fn new(entries: &'e [Entry], base: &'e str, published: &Contents) -> Self {
+        let by_path = entries.iter().filter(|entry| entry.kind != EntryKind::Link).map(|entry| (&*entry.path, entry)).collect();
+        Self { by_path, base, packed: packed_folder(entries, published) }
+    }
+
+    /// Returns the files at the path of `member`, in the package's directory or in a layout directory such as `src/`.
+    fn at_its_path(&self, member: &PackageFile) -> impl Iterator<Item = &'e Entry> + use<'e> {
+        LAYOUTS.map(|layout| self.get(&format!("{}{layout}{}", self.base, member.path))).into_iter().flatten()
+    }
+
+    /// Like [`Self::at_its_path`], but also looks in `src/`, which many packages copy to a directory such as `lib/`.
+    fn in_layout(&self, member: &PackageFile) -> impl Iterator<Item = &'e Entry> + use<'e> {
+        let in_src = member.path.split_once('/').and_then(|(_, rest)| self.get(&format!("{}src/{rest}", self.base)));
+        self.at_its_path(member).chain(in_src)
+    }
+
+    /// Like [`Self::in_layout`], but also looks in the directory that the package was packed from.
+    fn all(&self, member: &PackageFile) -> impl Iterator<Item = &'e Entry> + use<'e> {
+        self.in_layout(member).chain(self.packed.and_then(|packed| self.get(&format!("{packed}{}", member.path))))
+    }
+
+    fn get(&self, path: &str) -> Option<&'e Entry> {
+        self.by_path.get(path).copied()
+    }
+}
+
 impl CommitFiles {
     /// Reads the parts of a commit that are needed to explain the files of `published`.
     pub async fn read<C: CommitReader>(commit: &C, published: &Contents, packaging: &dyn PackagingRules) -> Result<Self, C::Error> {
@@ -97,8 +158,15 @@ impl CommitFiles {
         tree.compiles |= !tree.missing.is_empty();
         if let Some(directory) = directory {
             let base = if directory.is_empty() { directory } else { format!("{directory}/") };
-            tree.read_manifests(commit, &entries, &base, packaging).await?;
-            tree.read_originals(commit, &entries, &base, published).await?;
+            let attributes = tree.read_manifests(commit, &entries, &base, packaging).await?;
+            let places = Places::new(&entries, &base, published);
+            tree.read_originals(commit, &places, published).await?;
+            if attributes.may_rewrite {
+                tree.read_rewritten(commit, &places, published).await?;
+            }
+            if attributes.may_ignore {
+                tree.export_ignored = read_export_ignored(commit, &entries, &base, published).await?;
+            }
             tree.base = base;
         }
         Ok(tree)
@@ -124,12 +192,22 @@ impl CommitFiles {
 
     /// Returns whether the commit contains the content of `member` under any name.
     pub fn has_content(&self, member: &PackageFile) -> bool {
-        member.blobs.iter().any(|blob| self.blobs.contains_key(blob))
+        member.blobs.iter().any(|blob| self.blobs.contains_key(blob)) || self.is_rewritten(member)
     }
 
     /// Returns whether the commit contains the content of `member` under the same file name, in any directory.
     pub fn has_by_name(&self, member: &PackageFile) -> bool {
-        member.blobs.iter().filter_map(|blob| self.blobs.get(blob)).flatten().any(|name| name == file_name(&member.path))
+        let mut names = member.blobs.iter().filter_map(|blob| self.blobs.get(blob)).flatten();
+        names.any(|name| name == file_name(&member.path)) || self.is_rewritten(member)
+    }
+
+    /// Returns whether `member` is a form of a committed file that git has rewritten for the published package.
+    ///
+    /// That holds for the published file itself, and for a rebuilt file at the same path that has the committed or checked-out content.
+    pub(crate) fn is_rewritten(&self, member: &PackageFile) -> bool {
+        let is_form =
+            |file: &RewrittenFile| file.published == member.packed.digest || member.blobs.iter().any(|id| file.forms.contains(id));
+        self.rewritten.get(&member.path).is_some_and(is_form)
     }
 
     /// Records that this commit was identified by the release's version, for example through its tag.
@@ -164,6 +242,11 @@ impl CommitFiles {
     /// Returns whether the commit has a file at `path`, relative to the package's directory or to a layout directory such as `src/`.
     pub(crate) fn has_own_path(&self, path: &str) -> bool {
         self.namesakes(path).filter_map(|own| own.strip_prefix(&self.base)?.strip_suffix(path)).any(|folder| LAYOUTS.contains(&folder))
+    }
+
+    /// Returns whether `git archive` leaves out the unpublished file that [`Self::has_own_path`] finds at `path`.
+    pub(crate) fn is_export_ignored(&self, path: &str) -> bool {
+        LAYOUTS.iter().any(|layout| self.export_ignored.contains(&format!("{}{layout}{path}", self.base)))
     }
 
     /// Returns whether `path` is a C or C++ file that Cython would generate from a file in the commit.
@@ -209,26 +292,32 @@ impl CommitFiles {
         }
     }
 
+    /// Reads the manifests and, in the same request, the `.gitattributes` files. Returns which attributes those may set.
     async fn read_manifests<C: CommitReader>(
         &mut self,
         commit: &C,
         entries: &[Entry],
         base: &str,
         packaging: &dyn PackagingRules,
-    ) -> Result<(), C::Error> {
+    ) -> Result<AttributeUse, C::Error> {
         let is_wanted = |entry: &&Entry| {
             let name = file_name(&entry.path);
             let is_above = base.starts_with(&entry.path[..entry.path.len() - name.len()]);
             let path = entry.path.strip_prefix(base).or(is_above.then_some(name));
-            path.is_some_and(|path| path == IGNORE_FILE || packaging.is_source_manifest(path))
+            path.is_some_and(|path| path == IGNORE_FILE || name == attributes::FILE || packaging.is_source_manifest(path))
         };
         let wanted: Vec<_> = entries.iter().filter(is_wanted).collect();
         let contents = commit.contents(&wanted.iter().map(|entry| &*entry.id).collect::<Vec<_>>(), TEXT_BYTES_MAX).await?;
         let own = entries.iter().filter_map(|entry| entry.path.strip_prefix(base));
         // These two directories are not build outputs: nearly every repository ignores them, and builds do not put them into a package.
         let present: HashSet<_> = own.flat_map(|path| path.split('/')).chain(["node_modules", "__pycache__"]).collect();
+        let mut used = AttributeUse::default();
         for (entry, content) in wanted.into_iter().zip(contents) {
             let text = String::from_utf8_lossy(&content.unwrap_or_default()).into_owned();
+            if file_name(&entry.path) == attributes::FILE {
+                used.add(&text);
+                continue;
+            }
             self.outputs.extend(words(&text).filter(|word| !present.contains(word)).map(str::to_owned));
             match entry.path.strip_prefix(base) {
                 _ if file_name(&entry.path) == IGNORE_FILE => {}
@@ -237,28 +326,19 @@ impl CommitFiles {
             }
         }
         self.compiles |= self.manifests.texts().map(str::to_lowercase).any(|text| COMPILERS.iter().any(|tool| text.contains(tool)));
-        Ok(())
+        Ok(used)
     }
 
     async fn read_originals<'m, C: CommitReader>(
         &mut self,
         commit: &C,
-        entries: &[Entry],
-        base: &str,
+        places: &Places<'_>,
         published: &'m Contents,
     ) -> Result<(), C::Error> {
-        let by_path: HashMap<_, _> =
-            entries.iter().filter(|entry| entry.kind != EntryKind::Link).map(|entry| (&*entry.path, &*entry.id)).collect();
-        let at_its_path = |member: &PackageFile| LAYOUTS.map(|layout| by_path.get(&*format!("{base}{layout}{}", member.path)).copied());
-        let packed = packed_folder(entries, published);
-        let in_packed_folder = |member: &PackageFile| by_path.get(&*format!("{}{}", packed?, member.path)).copied();
-        // Many packages copy `src/` to a directory such as `lib/`.
-        let in_src = |member: &PackageFile| by_path.get(&*format!("{base}src/{}", member.path.split_once('/')?.1)).copied();
-        let is_it = |member: &PackageFile, id: Option<&str>| member.blobs.iter().any(|own| Some(own.as_str()) == id);
-        let is_in_layout = |member: &PackageFile| at_its_path(member).into_iter().chain([in_src(member)]).any(|id| is_it(member, id));
-        let is_in_place = |member: &&PackageFile| is_in_layout(member) || is_it(member, in_packed_folder(member));
+        let is_in_layout = |member: &PackageFile| places.in_layout(member).any(|entry| member.blobs.contains(&entry.id));
+        let is_in_place = |member: &&PackageFile| places.all(member).any(|entry| member.blobs.contains(&entry.id));
         self.in_place = published.members.iter().filter(is_in_place).map(|member| member.path.clone()).collect();
-        let with_original = |member: &'m PackageFile| Some((member, at_its_path(member).into_iter().flatten().next()?));
+        let with_original = |member: &'m PackageFile| Some((member, places.at_its_path(member).next()?.id.as_str()));
         let is_other = |member: &&PackageFile| !self.has_by_name(member) || (member.is_code() && !is_in_layout(member));
         let (members, ids): (Vec<_>, Vec<_>) = published.members.iter().filter(is_other).filter_map(with_original).unzip();
         for (member, original) in members.into_iter().zip(commit.contents(&ids, TEXT_BYTES_MAX).await?) {
@@ -270,6 +350,45 @@ impl CommitFiles {
         }
         Ok(())
     }
+
+    /// Finds the published files that differ from the commit only because git has rewritten them on checkout or export.
+    async fn read_rewritten<C: CommitReader>(&mut self, commit: &C, places: &Places<'_>, published: &Contents) -> Result<(), C::Error> {
+        let mut differing = Vec::new();
+        for member in published.members.iter().filter(|member| !self.has_by_name(member) && member.packed.content.is_some()) {
+            let original = self.originals.get(&member.path).and_then(Option::as_deref);
+            if original.is_none_or(|original| attributes::may_be_rewritten(original, member.content())) {
+                differing.extend(places.all(member).next().map(|entry| (member, entry)));
+            }
+        }
+        if differing.is_empty() {
+            return Ok(());
+        }
+        let paths: Vec<_> = differing.iter().map(|(_, entry)| entry.path.as_str()).collect();
+        let checkouts = commit.checkouts(&paths).await?;
+        for (member, entry) in differing {
+            if let Some(file) = checkouts.files.get(&entry.path).filter(|file| file.yields(member, &checkouts.commit)) {
+                let forms = file.contents.iter().map(|content| blob_id(content)).chain([entry.id.clone()]).collect();
+                self.rewritten.insert(member.path.clone(), RewrittenFile { published: member.packed.digest, forms });
+                self.in_place.insert(member.path.clone());
+                self.originals.remove(&member.path);
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns the paths of the files in the package's directory `base` that are not published and that `git archive` leaves out.
+async fn read_export_ignored<C: CommitReader>(
+    commit: &C,
+    entries: &[Entry],
+    base: &str,
+    published: &Contents,
+) -> Result<BTreeSet<String>, C::Error> {
+    let present: HashSet<_> = published.members.iter().map(|member| member.path.as_str()).collect();
+    let is_published = |path: &str| LAYOUTS.iter().filter_map(|layout| path.strip_prefix(layout)).any(|path| present.contains(path));
+    let is_missing = |path: &&str| path.strip_prefix(base).is_some_and(|path| !is_inert(path, b"") && !is_published(path));
+    let missing: Vec<_> = entries.iter().map(|entry| entry.path.as_str()).filter(is_missing).collect();
+    if missing.is_empty() { Ok(BTreeSet::new()) } else { commit.export_ignored(&missing).await }
 }
 
 /// Returns the directory of the commit (with a trailing slash) that the package was probably packed from.

@@ -4,6 +4,7 @@ use std::ffi::OsStr;
 use std::path::Path;
 
 use super::command::{Call, words};
+use super::filters::WINDOWS;
 use super::{GitError, Repository, fits};
 use crate::checkout::tree;
 
@@ -20,7 +21,7 @@ impl Repository {
 
     /// Writes the files of `commit` like [`Self::export`], but with CRLF line endings, as git on Windows would check them out.
     pub async fn export_with_crlf(&self, commit: &str, into: &Path, bytes_left: u64) -> Result<u64, GitError> {
-        self.export_with(&["-c", "core.autocrlf=true", "-c", "core.eol=crlf"], commit, into, bytes_left).await
+        self.export_with(&WINDOWS, commit, into, bytes_left).await
     }
 
     async fn export_with(&self, settings: &[&str], commit: &str, into: &Path, bytes_left: u64) -> Result<u64, GitError> {
