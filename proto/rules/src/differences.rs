@@ -10,6 +10,7 @@ mod machine_code;
 mod noise;
 pub(crate) mod pairing;
 mod second;
+mod stamps;
 #[cfg(test)]
 mod tests;
 pub(crate) mod text;
@@ -30,6 +31,7 @@ use crate::releases::baseline::Baseline;
 pub use machine_code::differs_only_in_machine_code;
 pub use noise::ControlBuild;
 use pairing::{Counterparts, top};
+use stamps::Texts;
 use text::{Surplus, differs_only_in_commit_id, words};
 
 /// The maximum number of lines or statements with unknown words by which the previous release may differ from its own rebuild.
@@ -124,6 +126,24 @@ impl DifferenceWeights {
         self.structure < DifferenceWeight::Suspected
             && self.heaviest() >= DifferenceWeight::Suspected
             && self.new_in(release.published).all(is_generated)
+    }
+
+    /// Lowers a file's severity if it differs from the first rebuild only in the time of the build and in the ID of its `commit`.
+    ///
+    /// `others` are further rebuilds, which show where the build writes its time.
+    pub fn excuse_stamps(&mut self, release: Rebuild<'_>, others: &[Contents], commit: &str) {
+        let made = Counterparts::of(release.rebuilt, release.published);
+        let others: Vec<_> = others.iter().map(|other| Counterparts::of(other, release.published)).collect();
+        for ((place, _), weight) in self.members.iter_mut().filter(|((_, field), _)| field.is_none()) {
+            let member = &release.published.members[*place];
+            let with = |other: &Counterparts<'_>| {
+                let texts = Texts { published: text(member)?, rebuilt: text(made.find(member)?)?, again: text(other.find(member)?)? };
+                stamps::weight(texts, commit, &member.path)
+            };
+            if *weight >= DifferenceWeight::Unclear && made.find(member).is_some_and(|other| other.packed.digest != member.packed.digest) {
+                *weight = others.iter().filter_map(with).min().unwrap_or(*weight);
+            }
+        }
     }
 
     /// Lowers a file's severity to `Unclear` if nondeterminism in the build explains how it differs from the first rebuild.
@@ -275,7 +295,8 @@ impl<'a> Differences<'a> {
     fn of_replaced(&self, member: &'a PackageFile, other: &PackageFile) -> DifferenceWeight {
         let tree = self.evidence.tree;
         let stamp = tree.stamp(member, &self.release.published.version);
-        if member.is_stored_like(other) || stamp == Some(Stamp::Certain) {
+        let is_same_file = member.is_stored_like(other) || (tree.is_rewritten(member) && tree.is_rewritten(other));
+        if is_same_file || stamp == Some(Stamp::Certain) {
             return DifferenceWeight::Packing;
         }
         let in_all_predecessors = |holds: fn(&Baseline, &PackageFile) -> bool| {

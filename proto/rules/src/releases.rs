@@ -4,9 +4,12 @@ pub mod baseline;
 pub mod habits;
 
 use std::cmp::{Ordering, Reverse};
+use std::collections::HashSet;
 use std::time::Duration;
 
 use quorate_proto::Timestamp;
+
+use crate::contents::{Contents, PackageFile, Role};
 
 /// How much older than the checked release another release must be to serve as its previous release.
 ///
@@ -18,6 +21,10 @@ pub const ESTABLISHED: Duration = Duration::from_hours(365 * 24);
 pub const YOUNG: Duration = Duration::from_hours(30 * 24);
 /// The longest time that uploading all files of one release is assumed to take.
 pub const ONE_UPLOAD: Duration = Duration::from_hours(24);
+/// How soon the next version must follow a release for that release to count as a failed upload.
+const CORRECTED: Duration = Duration::from_hours(1);
+/// The maximum number of recent releases that are searched for the newest tagged one.
+const RECENT_MAX: usize = 6;
 /// The maximum number of releases to try as the previous release. The old releases from `ReleaseList::founders` are tried in addition.
 const WALK_MAX: usize = 8;
 /// The maximum number of old releases whose repository URL is read to find out which repository the package belongs to.
@@ -86,9 +93,17 @@ impl<F> ReleaseList<F> {
 
     /// Returns the old releases from [`Self::founders`], followed by the next few releases that are at least 14 days older than `at`.
     ///
-    /// Comparing with these old releases keeps an attacker from making a risk signal look normal by repeating it.
+    /// Comparing with these old releases keeps an attacker from making a risk signal look normal by repeating it. A release of an older
+    /// line is compared with lower versions of the same age, because the next major version may have other files.
     pub fn anchors(&self, at: Option<Timestamp>) -> Vec<&OtherRelease<F>> {
         let mut anchors = self.founders(at);
+        if anchors.iter().any(|one| one.order.is_gt()) {
+            let is_old = |other: &&OtherRelease<F>| at.is_some() && other.published_at.is_some() && other.precedes(at, ESTABLISHED);
+            let lower: Vec<_> = self.others.iter().rev().filter(|other| other.order.is_lt()).filter(is_old).take(FOUNDERS_MAX).collect();
+            if !lower.is_empty() {
+                return lower;
+            }
+        }
         let last = anchors.iter().filter_map(|one| one.published_at).max();
         let later = self.earlier(at).into_iter().filter(|other| other.published_at > last && other.precedes(at, SETTLED));
         anchors.extend(later.take(FOUNDERS_MAX));
@@ -101,16 +116,29 @@ impl<F> ReleaseList<F> {
         self.others.iter().filter(is_old).chain(self.founders(at)).any(|other| other.is_prerelease)
     }
 
+    /// Returns the highest lower version that was uploaded at least `age` before `at`. A pre-release counts only for a pre-release.
+    pub fn nearest_of_age(&self, age: Duration, at: Option<Timestamp>) -> Option<&str> {
+        let mut lower = self.others.iter().rev().filter(|other| other.order.is_lt() && (self.is_prerelease || !other.is_prerelease));
+        lower.find(|other| other.precedes(at, age)).map(|other| other.version.as_str())
+    }
+
     /// Returns the releases that may serve as the previous release of a release uploaded at `at`, the best first.
     ///
     /// The old releases from [`Self::founders`] are always included, so that an attacker cannot push all legitimate releases off the list
     /// by uploading many versions.
     pub fn predecessors(&self, at: Option<Timestamp>) -> Vec<&OtherRelease<F>> {
         let mut walk: Vec<_> = self.others.iter().rev().filter(|other| other.precedes(at, SETTLED)).collect();
+        // A release that was corrected at once comes after the others, because it may lack what the package's build usually writes.
+        let is_corrected = |pair: &&[&OtherRelease<F>]| {
+            let times = pair[0].published_at.zip(pair[1].published_at).filter(|_| pair[0].order.is_lt() && !pair[0].is_prerelease);
+            times.is_some_and(|(next, own)| own < next && next <= own.plus(CORRECTED))
+        };
+        let corrected: HashSet<_> = walk.windows(2).filter(is_corrected).map(|pair| pair[1]).map(|other| &other.version).collect();
         // The sort is stable, so the lower versions keep their order, with the nearest version first.
         walk.sort_by_key(|other| {
             let is_other_channel = other.is_prerelease && !self.is_prerelease;
-            (other.order.is_ge(), is_other_channel, Reverse(other.published_at.filter(|_| other.order.is_ge())))
+            let upload = Reverse(other.published_at.filter(|_| other.order.is_ge()));
+            (other.order.is_ge(), is_other_channel, corrected.contains(&other.version), upload)
         });
         walk.truncate(WALK_MAX);
         for founder in self.founders(at) {
@@ -120,6 +148,45 @@ impl<F> ReleaseList<F> {
         }
         walk
     }
+
+    /// Returns the lower versions that were uploaded before `at` but are too recent to be previous releases, the highest first.
+    ///
+    /// The list ends at the first version that is old enough, so that it has no version below the previous release.
+    pub fn recent(&self, at: Option<Timestamp>) -> Vec<&OtherRelease<F>> {
+        let is_lower = |other: &&OtherRelease<F>| other.order.is_lt() && !other.is_prerelease && other.precedes(at, Duration::ZERO);
+        self.others.iter().rev().filter(is_lower).take_while(|other| !other.precedes(at, SETTLED)).take(RECENT_MAX).collect()
+    }
+
+    /// Records that a project had pinned an earlier version. `is_up_to_pin` says whether a version is that one or a lower one.
+    ///
+    /// If the registry lists no such version, the releases that the project relied on were deleted. The remaining ones are then dropped
+    /// unless one is a year older than `at`, because an attacker could have uploaded them to pose as the package's first releases.
+    pub fn note_pin(&mut self, at: Option<Timestamp>, is_up_to_pin: impl Fn(&str) -> bool) {
+        if self.others.iter().any(|other| is_up_to_pin(&other.version)) {
+            return;
+        }
+        self.has_deleted = true;
+        if !self.others.iter().any(|other| other.precedes(at, ESTABLISHED)) {
+            self.others.clear();
+        }
+    }
+}
+
+/// Returns whether two releases have the same code files and manifest fields, apart from their versions.
+pub fn has_same_code(one: &Contents, other: &Contents) -> bool {
+    let is_same = |own: &PackageFile, its: &PackageFile| match (&own.role, &its.role) {
+        (Role::Manifest(fields), Role::Manifest(others)) => {
+            let mut pairs = fields.iter().zip(others);
+            fields.len() == others.len() && pairs.all(|(a, b)| a == b || a.unstamped(&one.version) == b.unstamped(&other.version))
+        }
+        _ => own.packed.digest == its.packed.digest || own.unstamped == its.unstamped,
+    };
+    let [own, its] = [one, other].map(|package| {
+        let mut files: Vec<_> = package.members.iter().filter(|member| member.is_code() || !member.fields().is_empty()).collect();
+        files.sort_by(|a, b| a.key.cmp(&b.key));
+        files
+    });
+    own.len() == its.len() && own.into_iter().zip(its).all(|(own, its)| own.key == its.key && is_same(own, its))
 }
 
 /// How long a package has existed in a registry.
@@ -149,8 +216,8 @@ mod tests {
         Timestamp::from_unix_seconds(number * 86_400)
     }
 
-    /// Returns the results of `founders` and `predecessors` for version 50, uploaded on day 1000. `releases` holds `(version, day)` pairs.
-    fn chosen(releases: &[(u32, i64)]) -> [String; 2] {
+    /// Returns the releases other than version 50. `releases` holds `(version, day)` pairs.
+    fn list(releases: &[(u32, i64)]) -> ReleaseList<()> {
         let other = |(version, at): &(u32, i64)| OtherRelease {
             version: version.to_string(),
             order: version.cmp(&50),
@@ -158,9 +225,50 @@ mod tests {
             published_at: Some(day(*at)),
             file: (),
         };
-        let history = ReleaseList { others: releases.iter().map(other).collect(), is_prerelease: false, has_deleted: false };
+        ReleaseList { others: releases.iter().map(other).collect(), is_prerelease: false, has_deleted: false }
+    }
+
+    fn versions(releases: &[&OtherRelease<()>]) -> String {
+        releases.iter().map(|one| &*one.version).collect::<Vec<_>>().join(" ")
+    }
+
+    /// Returns the results of `founders` and `predecessors` for version 50, uploaded on day 1000.
+    fn chosen(releases: &[(u32, i64)]) -> [String; 2] {
+        let history = list(releases);
         let at = Some(day(1000));
-        [history.founders(at), history.predecessors(at)].map(|all| all.iter().map(|one| &*one.version).collect::<Vec<_>>().join(" "))
+        [versions(&history.founders(at)), versions(&history.predecessors(at))]
+    }
+
+    #[test]
+    fn a_release_that_was_corrected_at_once_is_the_last_choice() {
+        let mut history = list(&[(1, 700), (2, 800), (3, 800), (4, 900), (5, 986), (6, 986)]);
+        for place in [2, 5] {
+            history.others[place].published_at = history.others[place].published_at.map(|at| at.plus(Duration::from_secs(90)));
+        }
+        assert_eq!(versions(&history.predecessors(Some(day(1000)))), "5 4 3 1 2", "6 is too recent to replace 5");
+    }
+
+    #[test]
+    fn a_release_of_an_older_line_is_anchored_in_that_line() {
+        let history = list(&[(1, 100), (2, 200), (3, 900), (60, 400), (61, 500)]);
+        assert_eq!(versions(&history.anchors(Some(day(1000)))), "2 1");
+    }
+
+    #[test]
+    fn the_recent_releases_end_at_the_previous_release() {
+        let history = list(&[(1, 999), (2, 900), (3, 994), (4, 998), (5, 1001), (60, 999)]);
+        assert_eq!(versions(&history.recent(Some(day(1000)))), "4 3");
+    }
+
+    #[test]
+    fn a_pin_that_the_registry_lacks_shows_that_releases_were_deleted() {
+        for (releases, has_deleted, left) in
+            [(&[][..], true, 0), (&[(49, 980)], true, 0), (&[(48, 600), (49, 980)], true, 2), (&[(9, 900), (49, 980)], false, 2)]
+        {
+            let mut history = list(releases);
+            history.note_pin(Some(day(1000)), |version| version.parse::<u32>().is_ok_and(|version| version <= 10));
+            assert_eq!((history.has_deleted, history.others.len()), (has_deleted, left), "{releases:?}");
+        }
     }
 
     #[test]

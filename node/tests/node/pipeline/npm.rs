@@ -54,6 +54,8 @@ struct Listed {
     program: Option<&'static str>,
     /// The dependencies in the registry's entry.
     dependencies: Value,
+    /// The scripts in the registry's entry.
+    scripts: Value,
     /// The commit in the registry's entry.
     commit: Option<String>,
     /// The provenance in the registry's entry.
@@ -72,6 +74,7 @@ impl Listed {
             status: 200,
             program: None,
             dependencies: Value::Null,
+            scripts: Value::Null,
             commit: None,
             attestations: Value::Null,
         }
@@ -99,7 +102,7 @@ async fn answer(State(state): State<Arc<(String, Vec<Listed>)>>, uri: Uri) -> Re
         versions.insert(
             one.version.to_owned(),
             json!({
-                "bin": one.program, "dependencies": one.dependencies, "gitHead": one.commit,
+                "bin": one.program, "dependencies": one.dependencies, "scripts": one.scripts, "gitHead": one.commit,
                 "dist": { "tarball": tarball, "integrity": one.integrity, "attestations": one.attestations },
             }),
         );

@@ -15,6 +15,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, OnceLock};
 
 use quorate_proto::attested::Attested;
+use quorate_proto::result::FoundBy;
 use quorate_proto::{Digest, FileName};
 use quorate_rules::contents::{Contents, PackagingRules};
 use quorate_rules::judge::case::{Case, FileForm, Signals, Unexplained};
@@ -70,6 +71,8 @@ pub struct SourceComparison {
     /// Whether the release may republish old code: the uploader could choose its commit, and that commit is older than the previous
     /// release's commit.
     is_rollback: bool,
+    /// Whether `located` has the commit of a recent tagged release, whose code this release publishes again without a commit of its own.
+    is_rerelease: bool,
     /// The "provenance was dropped" record to report unless this release has provenance that verifies. Set only if the previous release had
     /// provenance.
     dropped_provenance: Option<Attested>,
@@ -89,6 +92,7 @@ struct Search {
     published: Arc<Contents>,
     located: Located,
     repository: RepositoryStatus,
+    is_rerelease: bool,
 }
 
 impl Inspector {
@@ -97,36 +101,64 @@ impl Inspector {
         let mut history = ReleaseHistory::of(self, &artifact).await?;
         let published = Arc::new(contents_of(&artifact).await?);
         let (located, repository) = Box::pin(history.locate()).await?;
-        let search = Search { inspector: self.clone(), artifact, history: Arc::new(history), published, located, repository };
-        Box::pin(SourceComparison::read(search, LookBack::IfUnexplained)).await
+        let history = Arc::new(history);
+        let search = Search { inspector: self.clone(), artifact, history, published, located, repository, is_rerelease: false };
+        let comparison = Box::pin(SourceComparison::read(search, LookBack::IfUnexplained)).await?;
+        if comparison.may_be_rerelease()
+            && let Some(located) = Box::pin(comparison.history.commit_of_original(&comparison.published)).await?
+        {
+            let search = Search { located, is_rerelease: true, ..comparison.search() };
+            return Box::pin(SourceComparison::read(search, LookBack::Always)).await;
+        }
+        Ok(comparison)
     }
 }
 
 impl SourceComparison {
     /// Repeats the comparison and includes the previous releases, even if the commit accounts for every file of the package.
     pub async fn with_previous_releases(&self) -> Result<Self, InspectError> {
-        let search = Search {
+        let comparison = Box::pin(Self::read(self.search(), LookBack::Always)).await?;
+        Ok(Self { descent: Arc::clone(&self.descent), ..comparison })
+    }
+
+    fn search(&self) -> Search {
+        Search {
             inspector: self.inspector.clone(),
             artifact: self.artifact.clone(),
             history: Arc::clone(&self.history),
             published: Arc::clone(&self.published),
             located: self.located.clone(),
             repository: self.status.address,
-        };
-        let comparison = Box::pin(Self::read(search, LookBack::Always)).await?;
-        Ok(Self { descent: Arc::clone(&self.descent), ..comparison })
+            is_rerelease: self.is_rerelease,
+        }
+    }
+
+    /// Returns whether the release has unexplained code and lacks the commit that its previous release had.
+    fn may_be_rerelease(&self) -> bool {
+        self.versioned_commit().is_none()
+            && self.status.predecessor == Some(CommitMatch::Versioned)
+            && self.status.address == RepositoryStatus::Established
+            && !self.history.releases.is_prerelease
+            && self.obstacle.is_none()
+            && self.origins.has_open_code()
+    }
+
+    /// Returns whether the release has no commit of its own, and is compared with that of a recent tagged release with the same code.
+    pub fn is_rerelease(&self) -> bool {
+        self.is_rerelease
     }
 
     async fn read(search: Search, look_back: LookBack) -> Result<Self, InspectError> {
-        let Search { inspector, artifact, history, published, located, repository } = search;
+        let Search { inspector, artifact, history, published, located, repository, is_rerelease } = search;
         let packaging = artifact.packaging;
         let commit_files = commit::read_tree(&history, &located, &published, packaging, look_back).await?;
         let is_rollback = commit::is_rollback(&history, &located).await?;
         let is_versioned = located.commit_match() == Some(CommitMatch::Versioned);
+        let is_own_commit = !is_rollback && !is_rerelease;
 
         let mut as_previous = None;
         if let Some(own) =
-            located.candidates.first().filter(|_| is_versioned && !is_rollback && repository == RepositoryStatus::Established)
+            located.candidates.first().filter(|_| is_versioned && is_own_commit && repository == RepositoryStatus::Established)
         {
             let baseline = Baseline::of(&published, &commit_files, packaging);
             CachedBaseline::of(&inspector.services.cache, &artifact.release, own).write(&baseline)?;
@@ -143,9 +175,12 @@ impl SourceComparison {
             baselines: &baselines,
             rebuilt: None,
         });
+        // A commit whose manifest has the version can be followed by others with the same version, which an outdated mirror lacks.
+        let is_named = located.candidates.first().is_some_and(|own| own.source.found_by != FoundBy::ManifestHistory);
+        let is_settled = is_versioned && (is_named || !origins.has_open_code());
         Ok(Self {
-            status: status(&located, repository, previous.first(), history.releases.is_prerelease, is_rollback),
-            obstacle: obstacle(&inspector, &artifact, &located).filter(|_| !is_versioned),
+            status: status(&located, repository, previous.first(), history.releases.is_prerelease, is_own_commit),
+            obstacle: obstacle(&inspector, &artifact, &located).filter(|_| !is_settled),
             has_looked_back: look_back == LookBack::Always || !previous.is_empty() || !origins.open.is_empty(),
             inspector,
             artifact,
@@ -158,6 +193,7 @@ impl SourceComparison {
             origins,
             as_previous,
             is_rollback,
+            is_rerelease,
             dropped_provenance,
             previous_contents: OnceLock::new(),
             descent: Arc::default(),
@@ -242,7 +278,7 @@ fn status(
     repository: RepositoryStatus,
     previous: Option<&PreviousRelease>,
     is_prerelease: bool,
-    is_rollback: bool,
+    is_own_commit: bool,
 ) -> SourceStatus {
     let predecessor = previous.map(|release| release.tie);
     let has_manifest = located.manifest == Rewrite::Kept;
@@ -255,7 +291,7 @@ fn status(
         predecessor,
         has_manifest,
         may_be_unversioned: is_usually_unversioned && commit != previous.map(|release| &release.commit),
-        is_believable: !is_rollback && (is_versioned || is_usually_unversioned || predecessor.is_none() || has_manifest),
+        is_believable: is_own_commit && (is_versioned || is_usually_unversioned || predecessor.is_none() || has_manifest),
     }
 }
 
@@ -270,7 +306,8 @@ fn obstacle(inspector: &Inspector, artifact: &Artifact, located: &Located) -> Op
 pub async fn contents_of(artifact: &Artifact) -> Result<Contents, InspectError> {
     let release = &artifact.release;
     let contents = read_contents(&release.path, &release.file, release.package.version().unwrap_or_default(), artifact.packaging).await?;
-    Ok(contents.with_entry(artifact.registry.only_indexed()))
+    let entry = artifact.registry.entry_fields(&contents).await.map_err(InspectError::list(&release.package))?;
+    Ok(contents.with_entry(&entry))
 }
 
 /// Lists the files of the package at `path`.

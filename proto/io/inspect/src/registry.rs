@@ -19,7 +19,7 @@ use quorate_registries::address::AddressError;
 use quorate_registries::attestation::Attestation;
 use quorate_registries::cache::Currency;
 use quorate_registries::{Download, RegistryError};
-use quorate_rules::contents::{Field, PackagingRules};
+use quorate_rules::contents::{Contents, Field, PackagingRules};
 use quorate_rules::releases::{NameAge, ReleaseList};
 
 use crate::git::Wanted;
@@ -101,12 +101,33 @@ pub trait PackageRegistry: Registry {
         &[]
     }
 
+    /// Like [`Self::only_indexed`], for a registry whose metadata must be read again. `published` holds the files of the package.
+    fn entry_fields(
+        &self,
+        release: &Release<Self::Facts>,
+        _published: &Contents,
+    ) -> impl Future<Output = Result<Vec<Field>, ListError>> + Send {
+        std::future::ready(Ok(Self::only_indexed(&release.facts).to_vec()))
+    }
+
     /// Lists the package's other releases, without downloading them.
     fn history(&self, release: &Release<Self::Facts>)
     -> impl Future<Output = Result<ReleaseList<Listed<Self::Listing>>, ListError>> + Send;
 
     /// Looks up when the package that `dependency` refers to first appeared in the registry.
     fn age_of(&self, release: &Release<Self::Facts>, dependency: &Field) -> impl Future<Output = Result<NameAge, ListError>> + Send;
+
+    /// Looks up what runs automatically once `dependency` is installed. `published` holds the files of the package that requires it.
+    ///
+    /// Nothing is reported for crates, because build scripts are too common there to be a risk signal.
+    fn install_scripts_of(
+        &self,
+        _release: &Release<Self::Facts>,
+        _published: &Contents,
+        _dependency: &Field,
+    ) -> impl Future<Output = Result<Vec<String>, ListError>> + Send {
+        std::future::ready(Ok(Vec::new()))
+    }
 
     /// Collects what is needed to search for the release's commit: its repository URLs, names, version and files.
     fn wanted<'a>(&self, release: &'a Release<Self::Facts>) -> impl Future<Output = Result<Wanted<'a>, ResolveError>> + Send;

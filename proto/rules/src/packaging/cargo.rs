@@ -1,5 +1,8 @@
 //! The packaging rules for crates: which files cargo writes, and which files and manifest fields can cause code to run. Does no I/O.
 
+mod features;
+pub mod index;
+
 use quorate_normalize::ArchiveMember;
 use quorate_proto::account::Effect;
 use toml::{Table, Value};
@@ -26,17 +29,23 @@ impl PackagingRules for CargoPackaging {
         manifest.to_string().into_bytes()
     }
 
-    fn loading(&self, _: &Contents, member: &PackageFile) -> Loading {
+    fn loading(&self, file: &Contents, member: &PackageFile) -> Loading {
         let is_target =
             member.path.starts_with("src/bin/") || ["main.rs", "lib.rs", BUILD_SCRIPT, MANIFEST].contains(&file_name(&member.path));
+        let top = member.path.split_once('/').map(|(top, _)| top).filter(|top| has_no_target(file, top));
         match extension(&member.path) {
+            "rs" if !is_target && matches!(top, Some("examples" | "tests" | "benches")) => Loading::Never,
+            kind if top.is_some() && (kind == "rs" || file_name(&member.path) == MANIFEST) => Loading::ByDirectory,
             _ if is_target => Loading::Unknown,
-            "rs" if ["examples/", "tests/", "benches/"].iter().any(|folder| member.path.starts_with(folder)) => Loading::Never,
             "rs" => Loading::ByName,
             "py" | "json" | "yml" | "yaml" => Loading::Never,
             _ if is_resource(&member.path) => Loading::Never,
             _ => Loading::Unknown,
         }
+    }
+
+    fn is_foreign_source(&self, path: &str) -> bool {
+        matches!(extension(path), "py" | "js" | "cjs" | "mjs" | "ts")
     }
 
     fn role(&self, path: &str, member: &ArchiveMember) -> Role {
@@ -66,6 +75,24 @@ impl PackagingRules for CargoPackaging {
         let workspaces: Vec<_> = source.texts().filter_map(|text| parsed(text).remove("workspace")).collect();
         if fields(&parsed(source.text(MANIFEST)), &workspaces).contains(field) { Declared::Yes } else { Declared::No }
     }
+
+    fn entry_repeats_manifest(&self) -> bool {
+        true
+    }
+
+    fn optional_dependencies(&self, member: &PackageFile) -> Vec<String> {
+        let manifest = toml::from_slice(member.content()).ok().filter(|_| member.path == MANIFEST);
+        manifest.iter().flat_map(features::optional_dependencies).collect()
+    }
+}
+
+/// Returns whether the crate's manifest parses, and has no library, program or build script in the top-level directory `top`.
+fn has_no_target(file: &Contents, top: &str) -> bool {
+    let is_in_it = |field: &Field| field.value.split(['/', '\\']).any(|part| part.eq_ignore_ascii_case(top));
+    let mut manifests = file.members.iter().filter(|member| member.path.eq_ignore_ascii_case(MANIFEST)).peekable();
+    !top.eq_ignore_ascii_case("src")
+        && manifests.peek().is_some()
+        && manifests.all(|manifest| matches!(&manifest.role, Role::Manifest(fields) if !fields.iter().any(is_in_it)))
 }
 
 /// Returns the fields of a `Cargo.toml` that determine which code is compiled.

@@ -4,14 +4,15 @@ use std::collections::BTreeSet;
 
 use quorate_normalize::ArchiveMember;
 use quorate_proto::account::Effect;
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 use crate::contents::file_kinds::{extension, file_name, is_resource, names_a_platform};
 use crate::contents::{Contents, Declared, Field, Loading, Manifests, PackageFile, PackagingRules, Role};
 use crate::git::url::public_repository;
 
 const MANIFEST: &str = "package.json";
-const INSTALL_SCRIPTS: [&str; 3] = ["preinstall", "install", "postinstall"];
+/// The scripts that npm runs when it installs a package.
+pub const INSTALL_SCRIPTS: [&str; 3] = ["preinstall", "install", "postinstall"];
 const DEPENDENCIES: [&str; 3] = ["dependencies", "optionalDependencies", "peerDependencies"];
 const ENTRY_POINTS: [&str; 5] = ["main", "module", "browser", "exports", "imports"];
 /// The prefixes of version ranges that packaging tools replace when they publish.
@@ -40,6 +41,10 @@ impl PackagingRules for NpmPackaging {
         }
     }
 
+    fn is_foreign_source(&self, path: &str) -> bool {
+        extension(path) == "py"
+    }
+
     fn role(&self, path: &str, member: &ArchiveMember) -> Role {
         match path {
             MANIFEST => {
@@ -60,7 +65,7 @@ impl PackagingRules for NpmPackaging {
 
     fn declares(&self, source: &Manifests, field: &Field) -> Declared {
         let own = manifest(source.text(MANIFEST).as_bytes());
-        let declared = [fields(&own), fields(&own["publishConfig"])].concat();
+        let declared = committed_fields(&own);
         if declared.contains(field) {
             return Declared::Yes;
         }
@@ -75,6 +80,36 @@ impl PackagingRules for NpmPackaging {
             None => Declared::No,
         }
     }
+
+    fn declares_verbatim(&self, source: &Manifests, field: &Field) -> bool {
+        committed_fields(&manifest(source.text(MANIFEST).as_bytes())).contains(field)
+    }
+
+    fn entry_repeats_manifest(&self) -> bool {
+        true
+    }
+
+    fn optional_dependencies(&self, member: &PackageFile) -> Vec<String> {
+        let own = if member.path == MANIFEST { manifest(member.content()) } else { Value::Null };
+        let peers = own["peerDependencies"].as_object().into_iter().flat_map(Map::keys);
+        peers.filter(|name| is_optional_peer(&own, name)).cloned().collect()
+    }
+}
+
+fn committed_fields(manifest: &Value) -> Vec<Field> {
+    [fields(manifest), fields(&manifest["publishConfig"])].concat()
+}
+
+/// Returns whether a manifest names a dependency only as an optional peer. npm installs all others, including `optionalDependencies`.
+fn is_optional_peer(manifest: &Value, name: &str) -> bool {
+    manifest["peerDependenciesMeta"][name]["optional"] == true
+        && ["dependencies", "optionalDependencies"].iter().all(|table| manifest[table][name].is_null())
+}
+
+/// Returns the dependencies that npm installs by default for a manifest, or for a version in the registry's metadata.
+pub fn default_dependencies(manifest: &Value) -> Vec<Field> {
+    let is_installed = |field: &Field| field.effect == Effect::Dependency && !is_optional_peer(manifest, &field.name);
+    fields(manifest).into_iter().filter(is_installed).collect()
 }
 
 /// Returns whether `dependency` is named like a platform-specific binary package of `package`, as `demo-linux-x64` is for `demo`.
@@ -101,7 +136,8 @@ pub fn only_indexed(entry: &Value, packed: &Value) -> Vec<Field> {
     let is_known = |field: &Field| {
         let mut known = own.iter().filter(|known| known.effect == field.effect && known.name == field.name);
         let is_bundled = field.value == "*" && bundled.iter().flatten().any(|names| names.iter().any(|name| *name == field.name));
-        is_bundled || field.value == "node-gyp rebuild" || known.any(|known| is_respelt(known, field))
+        let is_made_mandatory = is_optional_peer(packed, &field.name) && !is_optional_peer(entry, &field.name);
+        is_bundled || field.value == "node-gyp rebuild" || (known.any(|known| is_respelt(known, field)) && !is_made_mandatory)
     };
     let mut found: Vec<_> = fields(&indexed).into_iter().filter(|field| !is_known(field)).collect();
     let linked = fields(&json!({ "name": packed["name"], "bin": entry["bin"] }));
@@ -238,6 +274,16 @@ mod tests {
             let mut found: Vec<_> = only_indexed(&json!({ "bin": bin }), &packed).into_iter().map(|field| field.name).collect();
             found.sort();
             assert_eq!(found, expected, "{packed}");
+        }
+    }
+
+    #[test]
+    fn the_entry_may_not_install_an_optional_peer() {
+        let packed = json!({ "peerDependencies": { "peer": "1" }, "peerDependenciesMeta": { "peer": { "optional": true } } });
+        let mut required = packed.clone();
+        required["dependencies"] = json!({ "peer": "1" });
+        for (entry, is_mismatch) in [(packed.clone(), false), (json!({ "peerDependencies": { "peer": "1" } }), true), (required, true)] {
+            assert_eq!(!only_indexed(&entry, &packed).is_empty(), is_mismatch, "{entry}");
         }
     }
 

@@ -3,8 +3,8 @@
 //! They say which files Python's build backends write, and which files and fields can cause code to run.
 
 mod declared;
+mod extras;
 mod notes;
-mod python_tokens;
 mod requirement;
 mod settings;
 mod setup_cfg;
@@ -75,6 +75,8 @@ impl PackagingRules for PythonPackaging {
         let is_own = !is_moved && path.match_indices('/').any(|(at, _)| is_package(&path[..at]));
         let is_not_installed = file.has_top_folder && NOT_INSTALLED.contains(&first);
         match extension(name) {
+            // Python imports `a/__init__.py` and never `a.py` if there are both.
+            "py" if !is_moved && path.strip_suffix(".py").is_some_and(is_package) => Loading::Never,
             _ if path.split('/').any(|part| BY_CONVENTION.contains(&part) || part.starts_with("hook-")) => Loading::Unknown,
             "py" if is_own || is_not_installed => Loading::ByName,
             "pyi" if is_own => Loading::Never,
@@ -123,6 +125,21 @@ impl PackagingRules for PythonPackaging {
             _ => settings::declares(source, field),
         }
     }
+
+    fn optional_dependencies(&self, manifest: &PackageFile) -> Vec<String> {
+        extras::optional_dependencies(&String::from_utf8_lossy(manifest.content())).into_iter().collect()
+    }
+}
+
+/// Returns the version specifiers with which a package first requires the project `name`, such as `>=1,<2`.
+pub fn version_specifiers(published: &Contents, name: &str) -> Option<String> {
+    let specifiers = |requirement: &str| {
+        let versions = requirement.split(';').next().unwrap_or_default().trim_start_matches(|c| !"<>=!~".contains(c));
+        versions.trim_end_matches([' ', ')']).to_owned()
+    };
+    let manifests = published.members.iter().filter(|member| member.fields().iter().any(|field| field.effect == Effect::Dependency));
+    let mut all = manifests.flat_map(|member| requirements(&String::from_utf8_lossy(member.content()), specifiers));
+    all.find(|field| field.name == name).map(|field| field.value)
 }
 
 /// Returns a field for each `Requires-Dist` header in a `METADATA` or `PKG-INFO` file.

@@ -10,10 +10,10 @@ use serde::{Deserialize, Serialize};
 
 use super::habits::Habits;
 use crate::contents::file_kinds::{extension, file_name, is_compiled, is_machine_code, namespace_of};
-use crate::contents::{Contents, Declared, Field, PackageFile, PackagingRules, Role};
+use crate::contents::{Contents, Declared, Field, PackageFile, PackagingRules, REGISTRY_ENTRY, Role};
 use crate::differences::text::words;
 use crate::origins::commit_files::CommitFiles;
-use crate::origins::rewrite::only_lacks_comments;
+use crate::syntax::only_lacks_comments;
 
 /// The size of the largest text file for which a digest of its words is kept, in bytes.
 const SMALL_BYTES_MAX: usize = 4 << 10;
@@ -26,6 +26,9 @@ pub struct Baseline {
     pub has_top_folder: bool,
     members: BTreeMap<String, Known>,
     fields: Vec<(Field, Declared)>,
+    /// Those of `fields` that only the registry's metadata had.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    entry: Vec<Field>,
     /// For each group of code files (see [`families`]): the number of generated files minus the number of files from the source.
     surplus: BTreeMap<String, i64>,
     /// Whether the release had compiled code that its commit lacks.
@@ -80,6 +83,7 @@ impl Baseline {
             for field in member.fields() {
                 let declared = if is_generated { packaging.declares(&tree.manifests, field) } else { Declared::Yes };
                 baseline.fields.push((field.unstamped(&published.version), declared));
+                baseline.entry.extend((member.path == REGISTRY_ENTRY).then(|| field.unstamped(&published.version)));
             }
             if is_compiled(&member.path, member.content()) {
                 baseline.compiles |= is_generated;
@@ -160,15 +164,26 @@ impl Baseline {
         self.fields.iter().any(|(known, _)| *known == unstamped || known == field)
     }
 
+    /// Returns whether the registry's metadata for the earlier release had the same field, while its own manifest did not.
+    pub(crate) fn has_in_entry(&self, field: &Field, version: &str) -> bool {
+        self.entry.contains(field) || self.entry.contains(&field.unstamped(version))
+    }
+
+    /// Returns the names of the earlier release's dependencies.
+    pub(crate) fn dependencies(&self) -> impl Iterator<Item = &str> {
+        self.fields.iter().filter(|(known, _)| known.effect == Effect::Dependency).map(|(known, _)| known.name.as_str())
+    }
+
     /// Returns whether the earlier release had a manifest field with this effect and name, whatever its value.
     pub(crate) fn has_field_named(&self, effect: Effect, name: &str) -> bool {
         self.fields.iter().any(|(known, _)| known.effect == effect && known.name == name)
     }
 
-    /// Returns whether the earlier release depended on the same package as `dependency`, in any version.
+    /// Returns whether a default installation of the earlier release included the same package as `dependency`, in any version.
     pub(crate) fn installs(&self, dependency: &Field) -> bool {
         let mut alike = self.fields.iter().filter(|(known, _)| known.effect == dependency.effect && known.name == dependency.name);
         alike.any(|(known, _)| known.place() == dependency.place())
+            && self.habits().is_none_or(|habits| habits.installs_by_default(dependency))
     }
 
     /// Returns whether the earlier release had a manifest field with this effect that its source did not declare.

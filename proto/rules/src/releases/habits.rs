@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use quorate_proto::account::Effect;
 use serde::{Deserialize, Serialize};
 
 use crate::contents::file_kinds::is_machine_code;
-use crate::contents::{Contents, PackageFile, PackagingRules};
-use crate::signals::capability::{Capability, used_by};
+use crate::contents::{Contents, Field, PackagingRules};
+use crate::signals::capability::{Capability, Uses};
 
 /// The properties of a published package that usually stay the same from release to release.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -18,19 +19,41 @@ pub struct Habits {
     pub(crate) tools: BTreeSet<String>,
     /// The capabilities that the package's code uses.
     pub(crate) capabilities: BTreeSet<Capability>,
+    /// The further capabilities of the tests, benchmarks and scripts that the package can load.
+    ///
+    /// They are kept apart, so that such a file does not excuse the first use of a capability in other code.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) auxiliary_capabilities: BTreeSet<Capability>,
     pub(crate) has_machine_code: bool,
+    /// The names of the dependencies that a default installation leaves out.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    optional_dependencies: BTreeSet<String>,
 }
 
 impl Habits {
     /// Collects the properties of a published package.
     pub fn of(published: &Contents, packaging: &dyn PackagingRules) -> Self {
         let code = || published.members.iter().filter(|member| member.is_code());
+        let uses = Uses::of(published, packaging);
         Self {
             platform: packaging.platform(&published.file),
             tools: published.members.iter().filter_map(|member| packaging.named_tool(member)).map(str::to_owned).collect(),
-            capabilities: code().flat_map(|member: &PackageFile| used_by(&member.path, member.content()).into_keys()).collect(),
+            capabilities: uses.main.into_keys().collect(),
+            auxiliary_capabilities: uses.auxiliary.into_keys().collect(),
             has_machine_code: code().any(|member| is_machine_code(&member.path, member.content())),
+            optional_dependencies: optional_dependencies(published, packaging),
         }
+    }
+
+    /// Returns whether a default installation of the package includes one of its dependencies.
+    pub(crate) fn installs_by_default(&self, dependency: &Field) -> bool {
+        !self.optional_dependencies.contains(&dependency.name)
+    }
+
+    /// Returns the capabilities that this package uses for the first time since a release with the `usual` habits.
+    pub(crate) fn capabilities_since(&self, usual: &Self) -> BTreeSet<Capability> {
+        let auxiliary = &self.auxiliary_capabilities - &usual.auxiliary_capabilities;
+        &(&self.capabilities | &auxiliary) - &usual.capabilities
     }
 
     /// Returns whether both packages compile the library at `path` for the same target.
@@ -41,4 +64,17 @@ impl Habits {
         let [own, its] = [self, other].map(|habits| habits.platform.as_deref().and_then(without_abi));
         self.platform == other.platform || (path.contains(".abi3.") && own == its)
     }
+}
+
+/// Returns the names of the dependencies that are optional in every manifest that names them.
+fn optional_dependencies(published: &Contents, packaging: &dyn PackagingRules) -> BTreeSet<String> {
+    let mut optional = BTreeSet::new();
+    let mut installed = BTreeSet::new();
+    for manifest in published.members.iter().filter(|member| !member.fields().is_empty()) {
+        let own = BTreeSet::from_iter(packaging.optional_dependencies(manifest));
+        let dependencies = manifest.fields().iter().filter(|field| field.effect == Effect::Dependency);
+        installed.extend(dependencies.map(|field| field.name.clone()).filter(|name| !own.contains(name)));
+        optional.extend(own);
+    }
+    &optional - &installed
 }

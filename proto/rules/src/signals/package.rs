@@ -1,7 +1,8 @@
 //! Finds the risk signals of a PyPI, npm, cargo or Maven package.
 //!
-//! The rules are in three submodules. `upload` compares the properties that need no commit, such as install scripts. `files` compares the
-//! code that no source explains. `source` compares how the releases are linked to their repository, such as by tags and provenance.
+//! The rules are in four submodules. `upload` compares the properties that need no commit, such as install scripts. `dependencies` checks
+//! the new dependencies. `files` compares the code that no source explains. `source` compares how the releases are linked to their
+//! repository, such as by tags and provenance.
 //!
 //! A signal is a trust downgrade if a stolen registry token is enough to cause it, and then holds the release at any age. If the repository
 //! shows the same change, the signal is only *notable*: the release is held for review, and the hold ends by itself after the cooldown.
@@ -11,9 +12,13 @@
 
 mod comparison;
 pub(crate) mod counterparts;
+mod dependencies;
 mod files;
+mod install_files;
 pub mod source;
 mod upload;
+#[cfg(test)]
+mod upload_tests;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -27,8 +32,8 @@ use crate::contents::{Contents, Field};
 use crate::origins::{Evidence, FileOrigins};
 use crate::releases::baseline::Baseline;
 use crate::releases::habits::Habits;
-use crate::releases::{NameAge, YOUNG};
 use comparison::ReleaseComparison;
+pub use dependencies::DependencyFacts;
 use source::SourceFacts;
 
 /// The number of releases in which a file must have been identical before a change to it can raise a signal (`ConstantMember`).
@@ -65,8 +70,10 @@ pub enum Backing {
 pub enum CommitHistory {
     /// There is nothing to compare, because the release or its previous release has no commit.
     NotCompared,
-    /// The history is too large, or the git host refused to serve it.
+    /// The git host refused to serve the history, or it could be read before and has now exceeded a limit.
     NotRead,
+    /// The history is too large to fetch, and nothing shows that it could be fetched before.
+    Oversized,
     /// The history was read, and the commits of this release and the previous one are certain: each was identified by its version, such as
     /// by a tag. For this release, a matching rebuild is also enough.
     Read(Arc<CommitFacts>),
@@ -82,8 +89,8 @@ pub struct PackageHistory {
     pub earlier: EarlierReleases,
     /// When the package was uploaded, or else when it was first seen.
     pub uploaded_at: Timestamp,
-    /// The age of each [new dependency](Upload::new_dependencies), by name. One that is missing here counts as recently registered.
-    pub dependency_ages: BTreeMap<String, NameAge>,
+    /// The facts about each [new dependency](Upload::new_dependencies), by name. One that is missing here counts as recently registered.
+    pub dependencies: BTreeMap<String, DependencyFacts>,
     /// The release's repository, if earlier releases came from another one.
     pub new_repository: Option<NewRepository>,
 }
@@ -147,7 +154,7 @@ pub(super) fn detect(upload: Upload<'_>, history: &PackageHistory) -> TrackRecor
         }
         EarlierReleases::WithoutCommits { version, previous, founders, has_lost_commit } => {
             let mut found = upload.against(previous).departures();
-            found.extend(upload.young_dependencies(history, previous));
+            found.extend(upload.against(previous).of_dependencies(history));
             found.extend(has_lost_commit.then(|| Departure::new(Weight::Notable, DepartureKind::RewrittenHistory).about(version)));
             found.extend(upload.since_all(founders));
             (Some(version), found)
@@ -173,7 +180,7 @@ pub(super) fn detect(upload: Upload<'_>, history: &PackageHistory) -> TrackRecor
 
 /// Returns whether `signal` already tells the reader why the commits of two releases cannot be compared.
 fn explains_unknown_changes(signal: &Departure) -> bool {
-    matches!(signal.kind, DepartureKind::RewrittenHistory | DepartureKind::NewRepository)
+    matches!(signal.kind, DepartureKind::RewrittenHistory | DepartureKind::NewRepository | DepartureKind::LargeHistory)
 }
 
 impl<'a> Upload<'a> {
@@ -198,7 +205,7 @@ impl<'a> Upload<'a> {
     /// Returns the signals that come from comparing files and dependencies with the previous releases.
     fn since_previous(self, history: &PackageHistory, previous: &Reference) -> Vec<Departure> {
         let mut found = previous.without_unproven_swaps(self.against(previous).departures());
-        found.extend(self.young_dependencies(history, previous));
+        found.extend(self.against(previous).of_dependencies(history));
         found
     }
 
@@ -206,16 +213,6 @@ impl<'a> Upload<'a> {
     fn since_all(self, releases: &[Reference]) -> Vec<Departure> {
         let of_each = releases.iter().map(|release| self.against(release).lasting_departures());
         of_each.reduce(|shared, other| shared.into_iter().filter(|signal| other.contains(signal)).collect()).unwrap_or_default()
-    }
-
-    fn young_dependencies(self, history: &PackageHistory, previous: &Reference) -> Vec<Departure> {
-        let is_young = |dependency: &Field| match history.dependency_ages.get(&dependency.name) {
-            Some(NameAge::Since(first_upload)) => history.uploaded_at < first_upload.plus(YOUNG),
-            Some(NameAge::Undated) => false,
-            Some(NameAge::Unlisted) | None => true,
-        };
-        let young = self.against(previous).new_dependencies().into_iter().filter(|(dependency, _)| is_young(dependency));
-        young.map(|(dependency, weight)| Departure::new(weight, DepartureKind::YoungDependency).about(&dependency.name)).collect()
     }
 
     fn against<'r>(self, reference: &'r Reference) -> ReleaseComparison<'r>
@@ -262,7 +259,7 @@ impl Upload<'_> {
         self.against(reference).lasting_departures().iter().any(is_swap)
     }
 
-    /// Returns the package's dependencies that the first release listed in `reference` does not have.
+    /// Returns the dependencies that a default installation includes, and that one of the first release in `reference` does not.
     pub fn new_dependencies(self, reference: &Reference) -> Vec<Field> {
         self.against(reference).new_dependencies().into_iter().map(|(dependency, _)| dependency.clone()).collect()
     }
@@ -284,7 +281,7 @@ impl CommitHistory {
 
     fn facts(&self) -> Option<&CommitFacts> {
         match self {
-            Self::NotCompared | Self::NotRead => None,
+            Self::NotCompared | Self::NotRead | Self::Oversized => None,
             Self::Read(facts) | Self::OfClosestCommit(facts) => Some(facts),
         }
     }
@@ -293,6 +290,7 @@ impl CommitHistory {
         match self {
             Self::NotCompared => Vec::new(),
             Self::NotRead => vec![Departure::new(Weight::Notable, DepartureKind::HistoryNotRead)],
+            Self::Oversized => vec![Departure::new(Weight::Notable, DepartureKind::LargeHistory)],
             Self::Read(facts) => facts.departures(),
             Self::OfClosestCommit(facts) => {
                 facts.departures().into_iter().filter(|signal| signal.kind == DepartureKind::OffBranch).collect()

@@ -260,7 +260,10 @@ impl<E: PackageEcosystem> PackageRoute<'_, E> {
         }
         let files = Files { origins: &self.origins, rebuilt: self.rebuilt.as_ref(), is_verified };
         let mut observed = Box::pin(self.comparison.observe(files)).await?;
-        if observed.depends_on_control_build() && Box::pin(self.is_control_exact()).await? {
+        let is_of_commit = |built: &Finding| built.source.as_ref().is_some_and(|source| source.kind == SourceKind::Git);
+        if self.built.as_ref().is_some_and(|built| built.outcome.reproduces() && is_of_commit(built)) {
+            observed.add_matching_rebuild();
+        } else if observed.depends_on_control_build() && Box::pin(self.is_control_exact()).await? {
             observed.add_exact_control_build();
         }
         let signals = Box::pin(observed.signals()).await?;

@@ -8,10 +8,12 @@
 
 mod earlier;
 mod moves;
+mod rerelease;
 
 use std::time::SystemTime;
 
 use quorate_proto::Timestamp;
+use quorate_proto::version::list_order;
 use quorate_rules::judge::source_status::{CommitMatch, RepositoryStatus};
 use quorate_rules::origins::commit_files::CommitFiles;
 use quorate_rules::releases::baseline::Baseline;
@@ -86,7 +88,11 @@ impl ReleaseHistory {
     /// Creates the history of `artifact` from the registry's list of releases and the earlier release that this machine has stored, if any.
     pub(super) async fn of(inspector: &Inspector, artifact: &Artifact) -> Result<Self, InspectError> {
         let release = &artifact.release;
-        let releases = artifact.registry.history().await.map_err(InspectError::list(&release.package))?;
+        let mut releases = artifact.registry.history().await.map_err(InspectError::list(&release.package))?;
+        if let Some(pinned) = &inspector.pinned {
+            let order = release.package.version_order();
+            releases.note_pin(release.registry.published_at, |version| list_order(order, version, pinned).is_le());
+        }
         // A read error must not be ignored, because without the remembered release the package could look as if it had no history.
         let remembered = inspector.memory(&release.package).read().map_err(InspectError::disk("reading the remembered release"))?;
         let remembered = remembered.filter(|known| {

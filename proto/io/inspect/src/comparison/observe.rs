@@ -1,4 +1,4 @@
-//! Collects the facts from which [`detect`] finds a package's risk signals: earlier releases, commits and the ages of new dependencies.
+//! Collects the facts from which [`detect`] finds a package's risk signals: earlier releases, commits and new dependencies.
 //!
 //! This module only decides what is worth fetching. It raises no signal itself.
 
@@ -13,9 +13,10 @@ use quorate_rules::origins::FileOrigins;
 use quorate_rules::releases::NameAge;
 use quorate_rules::releases::baseline::Baseline;
 use quorate_rules::releases::habits::Habits;
+use quorate_rules::signals::commits::AGED;
 use quorate_rules::signals::package::source::{Lost, SourceFacts};
 use quorate_rules::signals::package::{
-    Backing, CONSTANT_MIN, CommitHistory, EarlierReleases, NewRepository, PackageHistory, Reference, Upload,
+    Backing, CONSTANT_MIN, CommitHistory, DependencyFacts, EarlierReleases, NewRepository, PackageHistory, Reference, Upload,
 };
 use quorate_rules::signals::source_changes::SourceChanges;
 use quorate_rules::signals::{Observations, detect};
@@ -27,7 +28,7 @@ use crate::git::{Descent, Released, Upstream};
 use crate::memory::PreviousRelease;
 use crate::registry::ListError;
 
-/// The maximum number of new dependencies whose age is looked up. Any further dependencies are treated as recently created.
+/// The maximum number of new dependencies that are looked up. Any further dependencies are treated as recently created.
 const DEPENDENCIES_MAX: usize = 64;
 
 /// What is known about a package's files, with or without a rebuild.
@@ -69,6 +70,8 @@ pub(super) struct KnownDescent {
 struct Package<'a> {
     comparison: &'a SourceComparison,
     files: Files<'a>,
+    /// The origins that replace those in `files` if a rebuild of a commit on the package's branch has produced every file.
+    rebuilt_origins: Option<FileOrigins>,
     habits: Habits,
     backing: Backing,
     commits: CommitHistory,
@@ -94,7 +97,7 @@ impl SourceComparison {
         };
         let registry = &self.artifact.release.registry;
         let history = PackageHistory {
-            dependency_ages: package.dependency_ages(&earlier).await?,
+            dependencies: Box::pin(package.dependencies(&earlier)).await?,
             earlier,
             uploaded_at: registry.published_at.unwrap_or(registry.observed_at),
             new_repository: self.new_repository(previous.first()),
@@ -125,6 +128,16 @@ impl Observed<'_> {
     /// Returns whether a control build (a rebuild of the previous release) could lead to an additional risk signal.
     pub fn depends_on_control_build(&self) -> bool {
         self.history.as_ref().is_some_and(|history| self.package.with_upload(|upload| upload.depends_on_control_build(history)))
+    }
+
+    /// Records that a rebuild of the commit matches the package, which does not always verify the release.
+    ///
+    /// The package's files then count as code of that commit, provided that the commit is known to be on the branch of earlier releases.
+    pub fn add_matching_rebuild(&mut self) {
+        let package = &mut self.package;
+        if package.backing == Backing::Commit && package.descent.is_some() && !package.commits.is_off_branch() {
+            package.rebuilt_origins.insert(package.files.origins.clone()).settle_file();
+        }
     }
 
     /// Records that the control build reproduced the previous release exactly.
@@ -162,12 +175,22 @@ impl<'a> Package<'a> {
         };
         let habits = comparison.as_previous.as_ref().and_then(|own| own.baseline.habits().cloned());
         let habits = habits.unwrap_or_else(|| Habits::of(&comparison.published, comparison.artifact.packaging));
-        Self { comparison, files, habits, backing, commits: CommitHistory::NotCompared, repository: None, descent: None }
+        Self {
+            comparison,
+            files,
+            rebuilt_origins: None,
+            habits,
+            backing,
+            commits: CommitHistory::NotCompared,
+            repository: None,
+            descent: None,
+        }
     }
 
     fn with_upload<T>(&self, apply: impl FnOnce(Upload<'_>) -> T) -> T {
+        let origins = self.rebuilt_origins.as_ref().unwrap_or(self.files.origins);
         self.comparison.with_evidence(self.files.rebuilt, |evidence| {
-            apply(Upload { evidence, origins: self.files.origins, habits: &self.habits, backing: self.backing, commits: &self.commits })
+            apply(Upload { evidence, origins, habits: &self.habits, backing: self.backing, commits: &self.commits })
         })
     }
 
@@ -175,7 +198,10 @@ impl<'a> Package<'a> {
     async fn read_commits(&mut self, previous: &[PreviousRelease]) -> Result<(), InspectError> {
         let comparison = self.comparison;
         let Some((own, nearest)) = comparison.located.candidates.first().zip(previous.first()) else { return Ok(()) };
-        self.repository = comparison.repository(&own.source.uri).await?;
+        let services = &comparison.inspector.services;
+        let opened = services.git.open_history(&own.source.uri, comparison.artifact.release.registry.published_at, &services.cache).await;
+        let is_oversized = opened.as_ref().is_err_and(|unread| unread.is_oversized);
+        self.repository = answered(opened.map_err(|unread| unread.error))?;
         if let Some((repository, commit)) = self.repository.as_ref().zip(own.source.commit.as_deref()) {
             let released = Released { commit, version: &comparison.published.version, tag: own.source.reference.as_deref() };
             let directory = own.directory.as_ref().map(|directory| directory.to_string_lossy()).unwrap_or_default();
@@ -183,6 +209,7 @@ impl<'a> Package<'a> {
         }
         let is_named = (comparison.versioned_commit().is_some() || self.files.is_verified) && nearest.tie == CommitMatch::Versioned;
         self.commits = match &self.descent {
+            None if is_oversized => CommitHistory::Oversized,
             None => CommitHistory::NotRead,
             Some(descent) if is_named => CommitHistory::Read(descent.facts()),
             Some(descent) => CommitHistory::OfClosestCommit(descent.facts()),
@@ -204,7 +231,8 @@ impl<'a> Package<'a> {
         if let Some(known) = known().as_ref().filter(|known| known.commits == commits) {
             return Ok(known.descent.clone());
         }
-        let descent = answered(repository.descent(own, &earlier, directory).await)?;
+        let aged = self.comparison.history.releases.nearest_of_age(AGED, self.comparison.artifact.release.registry.published_at);
+        let descent = answered(repository.descent_with_aged(own, &earlier, aged, directory).await)?;
         *known() = Some(KnownDescent { commits, descent: descent.clone() });
         Ok(descent)
     }
@@ -219,6 +247,7 @@ impl<'a> Package<'a> {
             source_status: comparison.status,
             prereleases: comparison.history.prereleases(),
             is_rollback: comparison.is_rollback,
+            is_rerelease: comparison.is_rerelease,
             lost: Lost {
                 tag: !is_tagged && releases.iter().all(|release| release.tag.is_some()),
                 provenance: has_changed_code && self.has_lost_provenance().await?,
@@ -292,22 +321,29 @@ impl<'a> Package<'a> {
         self.backing != Backing::Rebuild && self.with_upload(|upload| upload.has_unchecked_code())
     }
 
-    async fn dependency_ages(&self, earlier: &EarlierReleases) -> Result<BTreeMap<String, NameAge>, InspectError> {
-        let mut ages = BTreeMap::new();
+    /// Looks up the age and the install scripts of each new dependency.
+    async fn dependencies(&self, earlier: &EarlierReleases) -> Result<BTreeMap<String, DependencyFacts>, InspectError> {
+        let mut found = BTreeMap::new();
         let (EarlierReleases::WithCommits { previous, .. } | EarlierReleases::WithoutCommits { previous, .. }) = earlier else {
-            return Ok(ages);
+            return Ok(found);
         };
-        let artifact = &self.comparison.artifact;
+        let SourceComparison { artifact, published, .. } = self.comparison;
         for dependency in self.with_upload(|upload| upload.new_dependencies(previous)).into_iter().take(DEPENDENCIES_MAX) {
-            let age = match artifact.registry.age_of(&dependency).await {
-                Err(ListError::Registry(error)) if error.is_temporary() => {
-                    return Err(InspectError::list(&artifact.release.package)(error.into()));
-                }
-                age => age.unwrap_or(NameAge::Unlisted),
-            };
-            ages.insert(dependency.name, age);
+            let age = self.listed(artifact.registry.age_of(&dependency).await)?.unwrap_or(NameAge::Unlisted);
+            let install_scripts = self.listed(artifact.registry.install_scripts_of(published, &dependency).await)?.unwrap_or_default();
+            found.insert(dependency.name, DependencyFacts { age, install_scripts });
         }
-        Ok(ages)
+        Ok(found)
+    }
+
+    /// Converts a permanent failure to look up a dependency into `None`. A temporary failure stays an error.
+    fn listed<T>(&self, answer: Result<T, ListError>) -> Result<Option<T>, InspectError> {
+        match answer {
+            Err(ListError::Registry(error)) if error.is_temporary() => {
+                Err(InspectError::list(&self.comparison.artifact.release.package)(error.into()))
+            }
+            answer => Ok(answer.ok()),
+        }
     }
 
     /// Returns whether the previous release had provenance, while this release has no provenance that verifies.
@@ -323,7 +359,8 @@ impl<'a> Package<'a> {
 
     /// If `signal` is about an install script, a start-up file or a new dependency, adds the commit that introduced it to the signal.
     async fn name_commit(&self, signal: &mut Departure) -> Result<(), InspectError> {
-        let is_addition = signal.kind.runs_unasked() || signal.kind == DepartureKind::YoungDependency;
+        let is_addition =
+            signal.kind.runs_unasked() || matches!(signal.kind, DepartureKind::YoungDependency | DepartureKind::DependencyScript);
         let Some((repository, descent)) = self.repository.as_ref().zip(self.descent.as_ref()).filter(|_| is_addition) else {
             return Ok(());
         };
@@ -331,7 +368,7 @@ impl<'a> Package<'a> {
         let places: Vec<(&str, Option<&str>)> = if self.comparison.published.members.iter().any(|file| file.path == subject) {
             vec![(&subject, None)]
         } else {
-            let name = subject.rsplit(':').next();
+            let name = subject.split(" (").next().and_then(|name| name.rsplit(':').next());
             self.comparison.commit_files.manifests.own.keys().map(|path| (path.as_str(), name)).collect()
         };
         for (path, text) in places {

@@ -9,7 +9,7 @@ use futures::future::BoxFuture;
 use quorate_proto::{FileName, Purl};
 use quorate_registries::attestation::Attestation;
 use quorate_registries::{Download, RegistryError};
-use quorate_rules::contents::{Field, PackagingRules};
+use quorate_rules::contents::{Contents, Field, PackagingRules};
 use quorate_rules::releases::{NameAge, OtherRelease, ReleaseList};
 
 use super::fetch::release_in;
@@ -33,9 +33,10 @@ pub struct Artifact {
 pub(crate) trait InRegistry: Send + Sync {
     fn repositories(&self) -> &[String];
     fn attestation(&self) -> Option<&Attestation>;
-    fn only_indexed(&self) -> &[Field];
+    fn entry_fields<'a>(&'a self, published: &'a Contents) -> BoxFuture<'a, Result<Vec<Field>, ListError>>;
     fn history(&self) -> BoxFuture<'_, Result<ReleaseList<Box<dyn ListedFile>>, ListError>>;
     fn age_of<'a>(&'a self, dependency: &'a Field) -> BoxFuture<'a, Result<NameAge, ListError>>;
+    fn install_scripts_of<'a>(&'a self, published: &'a Contents, dependency: &'a Field) -> BoxFuture<'a, Result<Vec<String>, ListError>>;
     fn wanted(&self) -> BoxFuture<'_, Result<Wanted<'_>, ResolveError>>;
     fn wanted_without_members(&self) -> BoxFuture<'_, Wanted<'_>>;
     fn commits(&self) -> BoxFuture<'_, Result<Vec<Candidate>, ResolveError>>;
@@ -77,8 +78,8 @@ impl<R: PackageRegistry> InRegistry for Downloaded<R> {
         R::attestation(&self.release.facts)
     }
 
-    fn only_indexed(&self) -> &[Field] {
-        R::only_indexed(&self.release.facts)
+    fn entry_fields<'a>(&'a self, published: &'a Contents) -> BoxFuture<'a, Result<Vec<Field>, ListError>> {
+        self.registry.entry_fields(&self.release, published).boxed()
     }
 
     fn history(&self) -> BoxFuture<'_, Result<ReleaseList<Box<dyn ListedFile>>, ListError>> {
@@ -94,6 +95,10 @@ impl<R: PackageRegistry> InRegistry for Downloaded<R> {
 
     fn age_of<'a>(&'a self, dependency: &'a Field) -> BoxFuture<'a, Result<NameAge, ListError>> {
         self.registry.age_of(&self.release, dependency).boxed()
+    }
+
+    fn install_scripts_of<'a>(&'a self, published: &'a Contents, dependency: &'a Field) -> BoxFuture<'a, Result<Vec<String>, ListError>> {
+        self.registry.install_scripts_of(&self.release, published, dependency).boxed()
     }
 
     fn wanted(&self) -> BoxFuture<'_, Result<Wanted<'_>, ResolveError>> {

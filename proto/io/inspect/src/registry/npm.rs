@@ -2,6 +2,7 @@
 
 mod history;
 pub mod release;
+mod scripts;
 pub mod search;
 mod unpublished;
 

@@ -4,6 +4,7 @@ mod history;
 pub mod index;
 pub mod manifest;
 pub mod release;
+mod scripts;
 pub mod search;
 mod unpublished;
 

@@ -14,6 +14,8 @@ pub struct SourceFacts {
     pub prereleases: Prereleases,
     /// Whether the package's contents match a commit that is older than the previous release's commit.
     pub is_rollback: bool,
+    /// Whether the release has no commit of its own, and is compared with that of a recent tagged release whose code it repeats.
+    pub is_rerelease: bool,
     /// Whether the release lacks a git tag or a provenance attestation that all previous releases had.
     pub lost: Lost,
     /// Whether a rebuild of the previous release (a control build) reproduced that release exactly.
@@ -58,6 +60,9 @@ impl ReleaseComparison<'_> {
         {
             let is_one_commit = !has_changed_code && !self.mixes_commits() && facts.source_status.address == RepositoryStatus::Established;
             found.push(Departure::new(weight(is_one_commit), DepartureKind::NoCommit));
+        }
+        if facts.is_rerelease {
+            found.push(Departure::new(Weight::Notable, DepartureKind::NoCommit));
         }
         if is_versioned && facts.lost.tag && has_changed_code {
             found.push(Departure::new(Weight::Downgraded, DepartureKind::NoTag));

@@ -1,4 +1,4 @@
-//! Compares the properties of an upload that need no repository, such as install scripts and dependencies.
+//! Compares the properties of an upload that need no repository, such as install scripts and the registry's metadata.
 //!
 //! SPEC track-record: The upload.
 
@@ -6,21 +6,19 @@ use quorate_proto::account::Effect;
 use quorate_proto::track_record::{Departure, DepartureKind, Weight};
 
 use super::counterparts::Counterpart;
-use super::{Backing, ReleaseComparison, weight};
+use super::{Backing, ReleaseComparison, install_files, weight};
 use crate::contents::file_kinds::is_machine_code;
 use crate::contents::{Declared, Field, PackageFile, REGISTRY_ENTRY, Role};
 use crate::origins::generated::{Generated, Known};
 use crate::releases::habits::Habits;
-use crate::signals::capability::{Capability, used_by};
+use crate::signals::capability::Uses;
 use crate::signals::source_changes::SourceChanges;
 
 impl<'a> ReleaseComparison<'a> {
     pub(super) fn of_upload(&self) -> Vec<Departure> {
         let mut found = self.new_hooks();
-        if self.changes.is_none() && !self.nearest.paths().any(|path| path == REGISTRY_ENTRY) {
-            let indexed = self.origins.only_indexed().filter_map(|open| open.change.field.as_deref());
-            found.extend(indexed.map(|name| Departure::new(Weight::Downgraded, DepartureKind::RegistryEntry).about(name)));
-        }
+        found.extend(self.changed_install_files());
+        found.extend(self.of_registry_entry());
         if let Some(usual) = self.nearest.habits() {
             found.extend(self.new_capabilities(usual));
             found.extend(self.of_form(usual).into_iter().filter(|_| self.backing != Backing::Rebuild));
@@ -28,16 +26,37 @@ impl<'a> ReleaseComparison<'a> {
         found
     }
 
-    /// Returns the dependencies that were added since the earlier release (`self.nearest`).
+    /// Returns a signal for each unexplained field that only the registry's metadata has, unless the earlier release had it there too.
+    fn of_registry_entry(&self) -> Vec<Departure> {
+        let is_usual = |field: &Field| {
+            if self.evidence.packer.entry_repeats_manifest() {
+                self.nearest.has_in_entry(field, &self.evidence.published.version)
+            } else {
+                // The metadata is an ordinary manifest. If there is a commit, `of_members` checks its fields.
+                self.changes.is_some() || self.nearest.paths().any(|path| path == REGISTRY_ENTRY)
+            }
+        };
+        let indexed = self.fields().filter(|(member, _)| member.path == REGISTRY_ENTRY).map(|(_, field)| field);
+        let unusual = indexed.filter(|field| self.origins.only_indexed().any(|open| open.is_about(field)) && !is_usual(field));
+        unusual.map(|field| Departure::new(Weight::Downgraded, DepartureKind::RegistryEntry).about(&field.name)).collect()
+    }
+
+    /// Returns a signal for each changed file that runs at installation or start-up, and that neither the commit nor a rebuild contains.
     ///
-    /// Each comes with the severity that its signal gets if the dependency turns out to be a recently registered package.
-    pub(crate) fn new_dependencies(&self) -> Vec<(&'a Field, Weight)> {
-        let is_new = |(_, field): &(_, &Field)| field.effect == Effect::Dependency && !self.nearest.installs(field);
-        let mut found: Vec<_> =
-            self.fields().filter(is_new).map(|(member, field)| (field, weight(self.is_declared(member, field)))).collect();
-        found.sort();
-        found.dedup_by(|(one, _), (other, _)| one.name == other.name);
-        found
+    /// Only the scripts that the earlier release had are followed, because a new script is a signal by itself.
+    fn changed_install_files(&self) -> Vec<Departure> {
+        let published = self.evidence.published;
+        let is_known_script = |field: &&Field| field.effect.runs_unasked() && self.nearest.has_field(field, &published.version);
+        let commands: Vec<_> = self.fields().map(|(_, field)| field).filter(is_known_script).map(|field| field.value.as_str()).collect();
+        let is_known_hook =
+            |member: &PackageFile| matches!(member.role, Role::Hook(effect) if effect.runs_unasked()) && self.nearest.has_path(member);
+        let hooks: Vec<_> = (0..published.members.len()).filter(|place| is_known_hook(&published.members[*place])).collect();
+        if (commands.is_empty() && hooks.is_empty()) || !self.has_changed_code() {
+            return Vec::new();
+        }
+        let run = install_files::run_by(published, commands.into_iter(), hooks);
+        let changed = self.changed().filter(|(place, _)| run.contains(place));
+        changed.map(|(_, member)| Departure::new(Weight::Notable, DepartureKind::ChangedInstallFile).about(&member.path)).collect()
     }
 
     /// Returns a signal for each script or file that runs at installation or start-up, and that the earlier release did not have.
@@ -68,13 +87,15 @@ impl<'a> ReleaseComparison<'a> {
     }
 
     fn new_capabilities(&self, usual: &Habits) -> Vec<Departure> {
-        let members = &self.evidence.published.members;
-        let departure = |capability: &Capability| {
-            let uses = |member: &&PackageFile| member.is_code() && used_by(&member.path, member.content()).contains_key(capability);
-            let subject = capability.used_in(&members.iter().find(uses)?.path);
-            Some(Departure::new(Weight::Notable, DepartureKind::Capability).about(&subject))
-        };
-        self.habits.capabilities.difference(&usual.capabilities).filter_map(departure).collect()
+        let new = self.habits.capabilities_since(usual);
+        if new.is_empty() {
+            return Vec::new();
+        }
+        let Uses { mut main, mut auxiliary } = Uses::of(self.evidence.published, self.evidence.packer);
+        main.append(&mut auxiliary);
+        let subjects =
+            main.into_iter().filter(|(capability, _)| new.contains(capability)).map(|(capability, path)| capability.used_in(path));
+        subjects.map(|subject| Departure::new(Weight::Notable, DepartureKind::Capability).about(&subject)).collect()
     }
 
     /// Returns signals for changes that keep a node from rebuilding the package.
@@ -105,7 +126,7 @@ impl<'a> ReleaseComparison<'a> {
         known.is_some_and(|known| self.evidence.could_be_generated(member, known) == Generated::Newly)
     }
 
-    fn fields(&self) -> impl Iterator<Item = (&'a PackageFile, &'a Field)> {
+    pub(super) fn fields(&self) -> impl Iterator<Item = (&'a PackageFile, &'a Field)> {
         self.evidence.published.members.iter().flat_map(|member| member.fields().iter().map(move |field| (member, field)))
     }
 
@@ -113,7 +134,7 @@ impl<'a> ReleaseComparison<'a> {
     ///
     /// It does if a rebuild reproduced the package, if the commit declares the field, or if the release has a commit and the field is a
     /// dependency that the package's release tools usually write.
-    fn is_declared(&self, member: &PackageFile, field: &Field) -> bool {
+    pub(super) fn is_declared(&self, member: &PackageFile, field: &Field) -> bool {
         let open = self.origins.open.iter().find(|open| open.change.member == member.packed.name && open.is_about(field));
         let is_of_source = self.evidence.packer.declares(&self.evidence.tree.manifests, field) != Declared::No;
         self.is_backed(is_of_source || open.is_some_and(|open| open.is_generated && field.effect == Effect::Dependency))

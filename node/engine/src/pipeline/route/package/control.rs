@@ -91,7 +91,11 @@ impl<E: PackageEcosystem> PackageRoute<'_, E> {
     /// Weighs the differences again, with further rebuilds of the release.
     pub(super) fn weigh_with_others(&mut self, others: &[Contents]) {
         let mut weighed = self.weighed.take().expect("the judge needs weights before a second build");
-        self.with_rebuild(|release, _| weighed.weights.discount(release, others));
+        let commit = self.built.as_ref().and_then(|built| built.source.as_ref()?.commit.as_deref()).unwrap_or_default();
+        self.with_rebuild(|release, _| {
+            weighed.weights.excuse_stamps(release, others, commit);
+            weighed.weights.discount(release, others);
+        });
         self.weighed = Some(Weighed { wants_second_build: false, ..weighed });
     }
 
@@ -109,8 +113,10 @@ impl<E: PackageEcosystem> PackageRoute<'_, E> {
         }
         let is_built =
             |previous_release: &PreviousRelease| previous_release.baseline.habits().is_some_and(|habits| habits.platform.is_none());
+        // A re-release that cannot be built under its own version must not escape a rebuild that its original would have had.
+        let has_recipe = self.comparison.has_recipe() || self.comparison.is_rerelease();
         match self.alike_predecessors().first() {
-            Some((_, nearest)) if self.target.deferral.is_none() && self.comparison.has_recipe() && is_built(nearest) => {
+            Some((_, nearest)) if self.target.deferral.is_none() && has_recipe && is_built(nearest) => {
                 Ok(self.build_control(nearest).await?.is_some_and(|control| control.is_exact))
             }
             _ => Ok(false),

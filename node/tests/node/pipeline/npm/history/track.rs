@@ -9,7 +9,7 @@ use crate::pipeline::history::track::departures;
 const PAYLOAD: &str = "process.stderr.write('intruder');\n";
 
 impl Package {
-    async fn findings<const N: usize>(mut self, versions: [&str; N]) -> Vec<Finding> {
+    pub(super) async fn findings<const N: usize>(mut self, versions: [&str; N]) -> Vec<Finding> {
         self.release.publish().await;
         let mut findings = Vec::new();
         for version in versions {
@@ -18,7 +18,7 @@ impl Package {
         findings
     }
 
-    async fn departures<const N: usize>(self, versions: [&str; N]) -> Vec<String> {
+    pub(super) async fn departures<const N: usize>(self, versions: [&str; N]) -> Vec<String> {
         self.findings(versions).await.iter().map(departures).collect()
     }
 

@@ -4,10 +4,12 @@
 
 use std::sync::Arc;
 
-use quorate_rules::contents::{Field, PackagingRules};
+use quorate_rules::contents::{Contents, Field, PackagingRules};
 use quorate_rules::packaging::cargo::CargoPackaging;
+use quorate_rules::packaging::cargo::index::only_indexed;
 use quorate_rules::releases::NameAge;
 use quorate_rules::releases::{OtherRelease, ReleaseList};
+use semver::VersionReq;
 
 use super::release::{self, Facts};
 use super::{CrateRegistry, Listing, search};
@@ -25,6 +27,12 @@ impl PackageRegistry for CrateRegistry {
 
     fn repositories(facts: &Facts) -> &[String] {
         &facts.published.repositories
+    }
+
+    async fn entry_fields(&self, release: &Release<Facts>, published: &Contents) -> Result<Vec<Field>, ListError> {
+        let lines = self.lines(&self.client_for(&release.package).await?, &release.package, JUST_LISTED).await?;
+        let own = lines.iter().find(|line| line.version == release.facts.version);
+        Ok(own.map(|line| only_indexed(&line.text, published, is_same_range)).unwrap_or_default())
     }
 
     async fn history(&self, release: &Release<Facts>) -> Result<ReleaseList<Listed<Listing>>, ListError> {
@@ -65,4 +73,9 @@ impl PackageRegistry for CrateRegistry {
     async fn wanted_without_members<'a>(&self, release: &'a Release<Facts>) -> Wanted<'a> {
         search::without_members(release)
     }
+}
+
+/// Returns whether two version requirements differ only in spelling, as `1.2` and `^1.2` do.
+fn is_same_range(one: &str, other: &str) -> bool {
+    one == other || VersionReq::parse(one).is_ok_and(|own| VersionReq::parse(other).is_ok_and(|its| own == its))
 }

@@ -3,7 +3,7 @@
 use quorate_proto::Purl;
 use quorate_registries::attestation::Attestation;
 use quorate_registries::npm::packument::version;
-use quorate_rules::contents::{Field, PackagingRules};
+use quorate_rules::contents::{Contents, Field, PackagingRules};
 use quorate_rules::packaging::npm::NpmPackaging;
 use quorate_rules::releases::NameAge;
 use quorate_rules::releases::{OtherRelease, ReleaseList};
@@ -61,11 +61,12 @@ impl PackageRegistry for NpmRegistry {
     }
 
     async fn age_of(&self, release: &Release<Facts>, dependency: &Field) -> Result<NameAge, ListError> {
-        let name = if dependency.place().is_empty() { Some(&*dependency.name) } else { dependency.place().strip_prefix("npm:") };
-        let Some(package) = name.and_then(|name| Purl::of("npm", name, None).ok()) else { return Ok(NameAge::Unlisted) };
-        let package = release.package.qualifier("repository_url").into_iter().fold(package, Purl::in_repository);
-        let packument = self.client_for(&package).await?.packument(&release::name_of(&package)?, JUST_LISTED).await?;
+        let Some(packument) = self.packument_of(release, dependency).await? else { return Ok(NameAge::Unlisted) };
         Ok(NameAge::of(packument.versions.keys().map(|version| packument.times.get(version).copied())))
+    }
+
+    async fn install_scripts_of(&self, release: &Release<Facts>, _: &Contents, dependency: &Field) -> Result<Vec<String>, ListError> {
+        self.scripts_below(release, dependency).await
     }
 
     fn attestation(facts: &Facts) -> Option<&Attestation> {

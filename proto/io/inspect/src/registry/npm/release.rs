@@ -189,12 +189,13 @@ fn address(value: &Value) -> Option<String> {
 }
 
 /// Returns the fields of a packument entry that affect what npm installs and runs.
-fn installed_fields(entry: &Entry) -> Value {
+pub(super) fn installed_fields(entry: &Entry) -> Value {
     json!({
         "scripts": entry.scripts,
         "dependencies": entry.dependencies,
         "optionalDependencies": entry.optional_dependencies,
         "peerDependencies": entry.peer_dependencies,
+        "peerDependenciesMeta": entry.peer_dependencies_meta,
         "bin": entry.bin,
     })
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use quorate_registries::attestation::Attestation;
 use quorate_registries::pypi::file_name::{Distribution, Kind};
 use quorate_registries::pypi::simple::PublishedFile;
-use quorate_rules::contents::{Field, PackagingRules};
+use quorate_rules::contents::{Contents, Field, PackagingRules};
 use quorate_rules::packaging::pypi::PythonPackaging;
 use quorate_rules::releases::NameAge;
 use quorate_rules::releases::{ONE_UPLOAD, OtherRelease, ReleaseList};
@@ -64,6 +64,15 @@ impl PackageRegistry for PypiIndex {
         let Some(name) = dependency.name.parse().ok().filter(|_| dependency.place().is_empty()) else { return Ok(NameAge::Unlisted) };
         let project = self.index_for(&release.package).await?.project(&name, JUST_LISTED).await?;
         Ok(NameAge::of(project.files.iter().map(|file| file.uploaded_at)))
+    }
+
+    async fn install_scripts_of(
+        &self,
+        release: &Release<Facts>,
+        published: &Contents,
+        dependency: &Field,
+    ) -> Result<Vec<String>, ListError> {
+        self.scripts_of(release, published, dependency).await
     }
 
     fn attestation(facts: &Facts) -> Option<&Attestation> {

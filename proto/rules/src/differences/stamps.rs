@@ -1,0 +1,145 @@
+//! Recognises the time and the commit ID that a build writes into its output. SPEC track-record: A second build.
+
+use super::DifferenceWeight;
+use crate::syntax::Language;
+
+/// The fewest digits of an abbreviated commit ID.
+const COMMIT_DIGITS_MIN: usize = 7;
+/// The words in the usual notations of a time.
+const TIME_WORDS: [&str; 21] = [
+    "Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun", "Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec",
+    "GMT", "UTC",
+];
+
+/// The texts of one generated file.
+#[derive(Clone, Copy)]
+pub(super) struct Texts<'a> {
+    pub(super) published: &'a str,
+    pub(super) rebuilt: &'a str,
+    /// The text from another rebuild.
+    pub(super) again: &'a str,
+}
+
+impl Texts<'_> {
+    /// Returns whether the published and the rebuilt text of the file at `path` both parse, and have the same code.
+    fn differ_only_in_comments(self, path: &str) -> bool {
+        let code = |text: &str| Some(Language::of(path, text.as_bytes())?.references(text.as_bytes())?.code);
+        code(self.published).is_some_and(|own| code(self.rebuilt) == Some(own))
+    }
+}
+
+/// Rates a file that differs from its rebuild only in times and in the ID of its `commit`. Returns `None` for any other file.
+///
+/// A time or an ID could also replace a constant of the program. So it is harmless only if nothing but comments differ, or if it is in a
+/// statement whose time also differs between the two rebuilds.
+pub(super) fn weight(texts: Texts<'_>, commit: &str, path: &str) -> Option<DifferenceWeight> {
+    let [published, rebuilt, again] = [texts.published, texts.rebuilt, texts.again].map(tokens);
+    if published.len() != rebuilt.len() || again.len() != rebuilt.len() {
+        return None;
+    }
+    let varies = |at: usize| rebuilt[at] != again[at] && is_time(rebuilt[at]) && is_time(again[at]);
+    let is_in_statement = |at: &usize| !["\n", ";", "{", "}"].contains(&rebuilt[*at]);
+    let mut has_constant_time = false;
+    let mut has_lone_commit = false;
+    for at in (0..published.len()).filter(|at| published[*at] != rebuilt[*at]) {
+        if is_time(published[at]) && is_time(rebuilt[at]) {
+            has_constant_time |= !varies(at);
+        } else if is_id_of(commit, published[at]) && rebuilt[at].chars().all(char::is_alphanumeric) {
+            let mut statement = (0..at).rev().take_while(is_in_statement).chain((at..rebuilt.len()).take_while(is_in_statement));
+            has_lone_commit = has_lone_commit || !statement.any(varies);
+        } else {
+            return None;
+        }
+    }
+    if !(has_constant_time || has_lone_commit) || texts.differ_only_in_comments(path) {
+        return Some(DifferenceWeight::Packing);
+    }
+    (!has_constant_time).then_some(DifferenceWeight::Unclear)
+}
+
+/// Splits a text into times, words and single characters.
+fn tokens(text: &str) -> Vec<&str> {
+    let mut tokens = Vec::new();
+    let mut rest = text;
+    while let Some(first) = rest.chars().next() {
+        let length = time_length(rest).unwrap_or_else(|| word(rest).len().max(first.len_utf8()));
+        tokens.push(&rest[..length]);
+        rest = &rest[length..];
+    }
+    tokens
+}
+
+/// Returns the length of the time at the start of `text`: a date of this century, with or without a time of day, or a Unix time.
+fn time_length(text: &str) -> Option<usize> {
+    /// The most words in a time, as in `Mon, 05 Oct 2026 09:44:40.123 GMT+02:00`.
+    const WORDS_MAX: usize = 11;
+    let is_number = |word: &str| word.bytes().all(|byte| byte.is_ascii_digit());
+    let first = word(text);
+    if is_number(first) && first.starts_with(['1', '2']) && [10, 13].contains(&first.len()) {
+        return Some(first.len());
+    }
+    let is_part = |word: &str| {
+        let is_numeric = word.starts_with(|c: char| c.is_ascii_digit()) && word.len() <= 7 && is_number(&word.replace(['T', 'Z'], ""));
+        is_numeric || TIME_WORDS.contains(&word)
+    };
+    let mut parts = Vec::new();
+    let mut start = 0;
+    let mut end = 0;
+    while parts.len() < WORDS_MAX && is_part(word(&text[start..])) {
+        let part = word(&text[start..]);
+        parts.push(part);
+        end = start + part.len();
+        // A comma separates the arguments of a call too, so it counts only after the name of a day.
+        let separator = [", ", "-", ":", ".", "/", "+", " "].into_iter().skip(usize::from(!TIME_WORDS.contains(&part)));
+        let Some(separator) = separator.into_iter().find(|separator| text[end..].starts_with(separator)) else { break };
+        start = end + separator.len();
+    }
+    (parts.len() >= 3 && parts.iter().any(|part| part.len() == 4 && part.starts_with("20"))).then_some(end)
+}
+
+fn word(text: &str) -> &str {
+    &text[..text.find(|c: char| !c.is_alphanumeric()).unwrap_or(text.len())]
+}
+
+fn is_time(token: &str) -> bool {
+    time_length(token) == Some(token.len())
+}
+
+/// Returns whether `token` abbreviates `commit`, with or without the `g` that `git describe` puts before it.
+fn is_id_of(commit: &str, token: &str) -> bool {
+    let id = token.strip_prefix('g').unwrap_or(token);
+    id.len() >= COMMIT_DIGITS_MIN && commit.starts_with(id)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const COMMIT: &str = "0a1b2c3d4e5f60718293a4b5c6d7e8f901234567";
+
+    #[test]
+    fn only_the_time_of_the_build_and_its_commit_may_differ() {
+        use DifferenceWeight::{Packing, Unclear};
+        let iso = ["2026-03-01T10:00:00.123Z", "2026-03-02T11:30:07.456Z", "2026-03-02T11:31:09.789Z"];
+        let http = ["Sun, 01 Mar 2026 10:00:00 GMT", "Mon, 02 Mar 2026 11:30:07 GMT", "Mon, 02 Mar 2026 11:31:09 GMT"];
+        let unix = ["1772359200123", "1772451007456", "1772451069789"];
+        let day = ["2026-03-01", "2026-03-02", "2026-03-02"];
+        for (published, rebuilt, times, expected) in [
+            ("built('TIME', '0a1b2c3');run(1)", "built('TIME', 'dev');run(1)", iso, Some(Packing)),
+            ("built('TIME');run(1)", "built('TIME');run(1)", http, Some(Packing)),
+            ("built(TIME,1)", "built(TIME,1)", unix, Some(Packing)),
+            ("/* TIME g0a1b2c3 */run(1)", "/* TIME unknown */run(1)", day, Some(Packing)),
+            ("built(TIME);mode('0a1b2c3')", "built(TIME);mode('strict')", unix, Some(Unclear)),
+            ("expires('TIME')", "expires('TIME')", day, None),
+            ("built(TIME,2)", "built(TIME,1)", unix, None),
+            ("built('TIME', 'fffffff')", "built('TIME', 'dev')", iso, None),
+            ("built('TIME');steal()", "built('TIME')", iso, None),
+            ("built(steal)", "built(TIME)", unix, None),
+        ] {
+            let [published, rebuilt, again] =
+                [published.replace("TIME", times[0]), rebuilt.replace("TIME", times[1]), rebuilt.replace("TIME", times[2])];
+            let texts = Texts { published: &published, rebuilt: &rebuilt, again: &again };
+            assert_eq!(weight(texts, COMMIT, "index.js"), expected, "{published}");
+        }
+    }
+}
