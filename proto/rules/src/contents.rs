@@ -1,6 +1,9 @@
 //! Lists the files and manifest fields of a published or rebuilt package, in a form that is the same for every ecosystem.
 
 pub mod file_kinds;
+mod inert;
+#[cfg(test)]
+pub(crate) mod tests;
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -68,6 +71,11 @@ pub trait PackagingRules: Sync {
         Loading::Unknown
     }
 
+    /// Returns whether a file is source code in a language that the ecosystem's loaders do not run, such as Python in a crate.
+    fn is_foreign_source(&self, _path: &str) -> bool {
+        false
+    }
+
     /// Returns the part of a file's content to search for references to other files.
     ///
     /// Lists of files that the packaging tool wrote are left out, because they do not cause those files to be loaded.
@@ -97,6 +105,22 @@ pub trait PackagingRules: Sync {
 
     /// Returns whether the source's manifests declare a field of a published manifest.
     fn declares(&self, source: &Manifests, field: &Field) -> Declared;
+
+    /// Returns whether the source's manifests have this very field, and not only a placeholder that packaging tools replace.
+    fn declares_verbatim(&self, source: &Manifests, field: &Field) -> bool {
+        self.declares(source, field) == Declared::Yes
+    }
+
+    /// Returns whether the registry's metadata should repeat the package's own manifest, so that each field of [`REGISTRY_ENTRY`] is a
+    /// mismatch. That is not so for Maven, whose metadata is the only manifest of a jar.
+    fn entry_repeats_manifest(&self) -> bool {
+        false
+    }
+
+    /// Returns the names of the dependencies in a manifest that a default installation leaves out.
+    fn optional_dependencies(&self, _manifest: &PackageFile) -> Vec<String> {
+        Vec::new()
+    }
 }
 
 /// How an ecosystem's installers and loaders can load a file.
@@ -107,6 +131,8 @@ pub enum Loading {
     Never,
     /// The file is a module in the package's own directories, and is loaded only if something imports it.
     ByName,
+    /// The file is a module in a top-level directory that has no build target, and is loaded only if something names that directory.
+    ByDirectory,
     /// The file may be loaded automatically, because the rules cannot show otherwise.
     Unknown,
 }

@@ -16,6 +16,7 @@
 pub mod commit_files;
 pub(crate) mod generated;
 mod imports;
+pub(crate) mod references;
 pub(crate) mod rewrite;
 #[cfg(test)]
 mod tests;
@@ -280,6 +281,14 @@ impl Evidence<'_> {
     fn field(&self, member: &PackageFile, field: &Field, written: &BTreeSet<&Field>) -> Option<UnexplainedChange> {
         let always = |holds: &dyn Fn(&Baseline) -> bool| !self.baselines.is_empty() && self.baselines.iter().copied().all(holds);
         let declared = self.packer.declares(&self.tree.manifests, field);
+        if member.path == REGISTRY_ENTRY && self.packer.entry_repeats_manifest() {
+            // Tools that rewrite a manifest write the result into both the package and the registry's metadata, so they explain no
+            // mismatch. One that earlier releases had too is not flagged, but it stays open for the comparison with older releases.
+            let is_generated = declared != Declared::No || always(&|known| known.has_in_entry(field, &self.published.version));
+            let change = change(member, field.effect, Some(field.name.clone()));
+            let is_committed = self.packer.declares_verbatim(&self.tree.manifests, field);
+            return (!is_committed).then_some(UnexplainedChange { change, is_generated, is_added_at_release: false });
+        }
         if declared == Declared::Yes || always(&|known| known.has_field(field, &self.published.version)) {
             return None;
         }

@@ -66,14 +66,17 @@ const LEFTOVERS: [&str; 21] = [
     "heapsnapshot",
     "code-workspace",
 ];
+/// The extensions of settings files.
+const SETTINGS: [&str; 7] = ["json", "yml", "yaml", "toml", "ini", "cfg", "xml"];
 /// The extensions of files that only the package's own code can load.
 const RESOURCES: [&str; 18] =
     ["html", "css", "csv", "svg", "pdf", "docx", "xlsx", "mp4", "sql", "db", "sqlite", "ipynb", "snap", "lock", "zip", "tar", "gz", "tgz"];
 /// The name prefixes of files and directories that only the development tools of a package's maintainers read.
-const OF_DEVELOPERS: [&str; 24] = [
+const OF_DEVELOPERS: [&str; 25] = [
     ".circleci",
     ".claude",
     ".cursor",
+    ".devcontainer",
     ".dockerignore",
     ".editorconfig",
     ".env",
@@ -191,11 +194,17 @@ pub(crate) fn is_leftover(path: &str) -> bool {
     LEFTOVERS.contains(&extension(path)) || path.ends_with('~') || is_report || (is_note && !path.contains('/'))
 }
 
+/// Returns whether a file holds settings or lists in a format that cannot run anything by itself, such as JSON or TOML.
+pub(crate) fn is_settings(path: &str) -> bool {
+    let is_hidden_list = file_name(path).starts_with('.') && file_name(path).ends_with("ignore");
+    SETTINGS.contains(&extension(path)) || matches!(file_name(path), "MANIFEST.in" | ".gitattributes" | ".editorconfig") || is_hidden_list
+}
+
 /// Returns whether the installers and loaders of Python, Node.js and Rust ignore this file.
 ///
 /// A settings file such as `a.json` qualifies only in a subdirectory, because tools read their settings from the package's root.
 pub(crate) fn is_resource(path: &str) -> bool {
-    let is_setting = ["json", "yml", "yaml", "toml", "ini", "cfg", "xml"].contains(&extension(path));
+    let is_setting = SETTINGS.contains(&extension(path));
     let is_hidden = path.split('/').any(|part| part.starts_with('.'));
     let is_inner_setting = is_setting && path.contains('/') && !is_hidden;
     is_leftover(path) || is_of_developers(path) || RESOURCES.contains(&extension(path)) || is_inner_setting

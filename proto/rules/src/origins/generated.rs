@@ -13,6 +13,7 @@ use crate::differences::pairing::top;
 use crate::releases::baseline::Baseline;
 use crate::signals::package::counterparts::Counterpart;
 use crate::signals::source_changes::SourceChanges;
+use crate::syntax;
 
 /// Whether a build could have generated a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -176,7 +177,7 @@ impl Evidence<'_> {
         let is_open = self.rebuilt.is_none() && self.tree.is_versioned && member.role == Role::Plain;
         let Some(Some(committed)) = self.tree.originals.get(&member.path).filter(|_| is_open) else { return false };
         self.tree.manifests.own.values().any(|manifest| rewrite::is_output(manifest, &member.path))
-            || rewrite::only_lacks_comments(&member.path, committed, member.content())
+            || syntax::only_lacks_comments(&member.path, committed, member.content())
     }
 
     /// Returns whether `member` is one of several `.pth` files for the same Python namespace package. A real build writes only one.

@@ -7,8 +7,10 @@ use std::task::{Context, Poll, Waker};
 
 use super::commit_files::{CommitListing, CommitReader};
 use super::*;
+use crate::contents::tests::package;
 use crate::git::blob::blob_id;
 use crate::git::{Entry, EntryKind};
+use crate::packaging::cargo::CargoPackaging;
 use crate::packaging::npm::NpmPackaging;
 use crate::packaging::pypi::PythonPackaging;
 
@@ -88,6 +90,13 @@ impl Release {
         }
         let bytes = tar.into_inner().unwrap().finish().unwrap();
         Self::new(&NpmPackaging, Contents::of(&bytes, &format!("demo-{version}.tgz"), version, &NpmPackaging), &committed)
+    }
+
+    /// A crate with the `committed` and the `added` files. `settings` are further lines of its `Cargo.toml`.
+    fn cargo(settings: &str, committed: Files<'_>, added: Files<'_>) -> Self {
+        let manifest = format!("[package]\nname = 'demo'\n{settings}\n");
+        let committed = [&[("Cargo.toml", manifest.as_str())], committed].concat();
+        Self::new(&CargoPackaging, package(&CargoPackaging, "demo.crate", &[&committed, added].concat()), &committed)
     }
 
     fn after(&self, previous: &Self) -> Finding {
@@ -226,4 +235,93 @@ fn a_file_is_not_explained_by_its_namesake_in_another_directory() {
     let previous = release("1.0", real.1);
     assert_eq!(release("1.1", real.1).after(&previous), Finding::Explained);
     assert_eq!(release("1.1", mock.1).after(&previous), Finding::NewCode);
+}
+
+#[test]
+fn only_a_parser_can_show_that_a_mention_loads_no_python_module() {
+    for (code, expected) in [
+        ("\"\"\"See demo.scratch and scratch.py.\n\n>>> import scratch\n\"\"\"\n", Finding::Stray),
+        ("def run():\n    'Like demo.scratch, but without import_module(name) or listdir(__file__).'\n", Finding::Stray),
+        ("x = 1  # from . import scratch\nself.scratch = 'start from scratch'\n", Finding::Stray),
+        ("importlib.import_module('.other', __package__)\n", Finding::Stray),
+        ("x = '#'; from . import scratch\n", Finding::NewCode),
+        ("from demo.scratch import *\n", Finding::NewCode),
+        ("__all__ = ['scratch']\n", Finding::NewCode),
+        ("importlib.import_module('demo.scr' 'atch')\n", Finding::NewCode),
+        ("load = importlib.import_module\n", Finding::NewCode),
+        ("from importlib import import_module as load\n", Finding::NewCode),
+        ("__import__('demo', fromlist=names)\n", Finding::NewCode),
+        ("os.system('python -m scratch')\n", Finding::NewCode),
+        ("exec(f'from . import {name}')\n", Finding::NewCode),
+        ("'from . import scratch'\nexec(__doc__)\n", Finding::NewCode),
+        ("# scratch\nprint 'Python 2'\n", Finding::NewCode),
+        ("# coding: utf-7\n# +AAo-from . import scratch\n", Finding::NewCode),
+    ] {
+        let loader = [("demo/loader.py", code)];
+        let previous = Release::wheel("1.0", "", &loader, &[]);
+        assert_eq!(Release::wheel("1.1", "", &loader, &[("demo/scratch.py", PAYLOAD)]).after(&previous), expected, "{code}");
+    }
+}
+
+#[test]
+fn only_a_parser_can_show_that_a_mention_loads_no_script() {
+    for (path, code, expected) in [
+        ("index.js", "// require('./scratch')\n/* require(name) */ const scratch = require('os');\n", Finding::Stray),
+        ("index.js", "if (typeof require === 'function' && require.main === module) run();\n", Finding::Stray),
+        ("index.mjs", "const require = createRequire(url);\nrequire('os');\n", Finding::Stray),
+        ("index.ts", "/** See './scratch'. */\nexport const a: number = 1;\n", Finding::Stray),
+        ("index.js", "const a = '//'; require('./scr\\x61tch');\n", Finding::NewCode),
+        ("index.js", "export * from './scratch.js';\n", Finding::NewCode),
+        ("index.js", "require (name);\n", Finding::NewCode),
+        ("index.js", "names.map(require);\n", Finding::NewCode),
+        ("index.mjs", "const load = createRequire(url);\n", Finding::NewCode),
+        ("index.ts", "await import(`./${name}`);\n", Finding::NewCode),
+        ("index.js", "// scratch\nfunction (\n", Finding::NewCode),
+        ("index.js", "<!-- scratch\n", Finding::NewCode),
+        ("index.coffee", "# scratch\n", Finding::NewCode),
+    ] {
+        let release = |version, added| Release::npm(version, r#""private": false"#, &[(path, code)], added);
+        assert_eq!(release("1.1.0", &[("scratch.js", PAYLOAD)]).after(&release("1.0.0", &[])), expected, "{code}");
+    }
+}
+
+#[test]
+fn a_module_that_a_committed_package_hides_is_stray() {
+    let package = ("demo/models/__init__.py", "x = 1\n");
+    let module = ("demo/models.py", PAYLOAD);
+    for (code, committed, added, expected) in [
+        ("from . import models\nimportlib.import_module(name)\n", vec![package], vec![module], Finding::Stray),
+        ("runpy.run_path(here / 'models.py')\n", vec![package], vec![module], Finding::NewCode),
+        ("from . import models\n", vec![], vec![package, module], Finding::NewCode),
+        ("from . import models\n", vec![module], vec![package], Finding::NewCode),
+        // A directory without `__init__.py` hides nothing.
+        ("from . import models\n", vec![("demo/models/a.py", "x = 1\n")], vec![module], Finding::NewCode),
+    ] {
+        let committed = [&committed[..], &[("demo/loader.py", code)]].concat();
+        let previous = Release::wheel("1.0", "", &committed, &[]);
+        assert_eq!(Release::wheel("1.1", "", &committed, &added).after(&previous), expected, "{code} {added:?}");
+    }
+}
+
+#[test]
+fn a_directory_that_no_cargo_target_reaches_is_stray() {
+    let added = [("old/src/lib.rs", "mod parser;\n"), ("old/src/parser.rs", "fn other() {}\n"), ("old/main.rs", "fn main() {}\n")];
+    for (settings, path, code, expected) in [
+        ("[lib]\npath = 'src/lib.rs'", "src/a.rs", "mod parser;\n", Finding::Stray),
+        // The manifest names a directory that the commit lacks, so the build may have written it.
+        ("[lib]\npath = 'old/src/lib.rs'", "src/a.rs", "", Finding::MaybeGenerated),
+        ("[[bin]]\nname = 'a'\npath = 'src/../old/main.rs'", "src/a.rs", "", Finding::MaybeGenerated),
+        ("", "src/a.rs", "#[path = \"../old/src/parser.rs\"]\nmod a;\n", Finding::NewCode),
+        ("", "src/a.rs", "include!(\"../old/main.rs\");\n", Finding::NewCode),
+        ("", "build.rs", "mod old { mod src { mod parser; } }\n", Finding::NewCode),
+        ("not TOML", "src/a.rs", "", Finding::NewCode),
+    ] {
+        let committed = [("src/lib.rs", "mod a;\n"), (path, code)];
+        let previous = Release::cargo(settings, &committed, &[]);
+        let release = Release::cargo(settings, &committed, &added);
+        assert_eq!(release.after(&previous), expected, "{settings} {code}");
+        let main = release.published.members.iter().find(|member| member.path == "old/main.rs").unwrap();
+        let may_be_target = settings.contains("old/") || settings == "not TOML";
+        assert_eq!(CargoPackaging.loading(&release.published, main) == crate::contents::Loading::Unknown, may_be_target, "{settings}");
+    }
 }

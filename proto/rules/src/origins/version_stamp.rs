@@ -1,13 +1,13 @@
 //! Recognises version stamps: source files into which release tools have written the release's version. Does no I/O.
 //!
 //! The uploader chooses the version string, so an attacker could use it to overwrite code. A stamp may therefore replace only text that
-//! evidently represents a version. SPEC account: Members.
+//! evidently represents a version.
+//!
+//! These text patterns work in any language, but they only keep a file from being flagged. The file counts as checked only if
+//! [`differs_only_in_version`](crate::syntax::differs_only_in_version) confirms the stamp. SPEC account: Members.
 
 /// The characters that delimit string literals.
 const QUOTES: [char; 3] = ['"', '\'', '`'];
-/// Substrings of the dummy values, such as `dev`, that a source file holds until release tools write the real version.
-const DUMMIES: [&str; 13] =
-    ["dev", "git", "head", "local", "main", "master", "placeholder", "replace", "snapshot", "unknown", "unreleased", "version", "x.y"];
 
 /// How certain it is that a change is only a version stamp, ordered from less to more certain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -134,9 +134,9 @@ impl Replaced<'_> {
     /// If the replaced text is assigned to a name such as `__version__`, returns how certain it is that the change only sets the version.
     fn as_value(&self) -> Option<Stamp> {
         let name = self.assigned_name()?.trim_matches('_').to_ascii_lowercase();
-        let text = self.text.to_ascii_lowercase();
-        let is_numbered = self.number().starts_with(|c: char| c.is_ascii_digit()) && text.contains('.');
-        let is_dummy = !is_numbered && (text.is_empty() || DUMMIES.iter().any(|word| text.contains(word)));
+        let is_numbered = self.number().starts_with(|c: char| c.is_ascii_digit()) && self.text.contains('.');
+        // A dummy such as `dev` or `0+unknown` states no version, unlike `TLSv1.3`.
+        let is_dummy = !is_numbered && !self.text.contains(|c| matches!(c, '1'..='9'));
         // A function argument or a key in a table may hold the version of something else, such as a download.
         let is_in_list = self.before.contains(['(', '{', ',']) || self.after.trim_start_matches(QUOTES).starts_with(',');
         let is_statement = self.before.contains('=') && !is_in_list;

@@ -3,6 +3,10 @@
 //! The patterns are plain substrings, so an attacker can evade them. A match shows that a package's behaviour has changed between releases,
 //! but does not prove an attack.
 
+mod loaded;
+#[cfg(test)]
+mod loaded_tests;
+
 use std::collections::BTreeMap;
 
 use Capability::{Evaluation, Network, Processes};
@@ -10,6 +14,7 @@ use memchr::memmem;
 use serde::{Deserialize, Serialize};
 
 use crate::contents::file_kinds::{extension, file_name};
+pub(crate) use loaded::Uses;
 
 /// A security-relevant operation that code can perform.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -100,18 +105,39 @@ impl Capability {
 
 /// Returns the capabilities that a file uses, each with the pattern that matched.
 ///
-/// Tests, examples, documentation and type declarations are skipped, because users do not run them.
+/// Tests, examples, documentation and type declarations are skipped by their paths. For a package, `Uses` also checks whether such a
+/// file is loaded.
 pub fn used_by(path: &str, content: &[u8]) -> BTreeMap<Capability, &'static str> {
-    let patterns = match extension(path) {
-        _ if is_aside(path) => return BTreeMap::new(),
-        "py" | "pth" => PYTHON,
-        "js" | "mjs" | "cjs" | "jsx" | "ts" | "mts" | "cts" | "tsx" => JAVASCRIPT,
-        "rs" => RUST,
-        "go" => GO,
-        "java" => JAVA,
-        "class" => CLASS,
-        _ => return BTreeMap::new(),
-    };
+    if aside_marker(path).is_some() { BTreeMap::new() } else { patterns_in(path, content) }
+}
+
+/// Returns whether a file seems to start processes or to evaluate text, so that it could run any file that it names.
+pub(crate) fn runs_other_code(path: &str, content: &[u8]) -> bool {
+    // A script without an extension can be in either language.
+    let paths = if extension(path).is_empty() { vec!["a.js", "a.py"] } else { vec![path] };
+    paths.into_iter().flat_map(|path| patterns_in(path, content).into_keys()).any(|capability| capability != Network)
+}
+
+/// Returns whether there are patterns for a file's language.
+pub(crate) fn has_patterns(path: &str) -> bool {
+    patterns_for(path).is_some()
+}
+
+fn patterns_for(path: &str) -> Option<Patterns> {
+    match extension(path) {
+        "py" | "pth" => Some(PYTHON),
+        "js" | "mjs" | "cjs" | "jsx" | "ts" | "mts" | "cts" | "tsx" => Some(JAVASCRIPT),
+        "rs" => Some(RUST),
+        "go" => Some(GO),
+        "java" => Some(JAVA),
+        "class" => Some(CLASS),
+        _ => None,
+    }
+}
+
+/// Like [`used_by`], but for a file in any directory and with any name.
+fn patterns_in(path: &str, content: &[u8]) -> BTreeMap<Capability, &'static str> {
+    let Some(patterns) = patterns_for(path) else { return BTreeMap::new() };
     let shows = |pattern: &'static str| match pattern.strip_prefix('\'').and_then(|quoted| quoted.strip_suffix('\'')) {
         Some(module) => imports(content, module).then_some(module),
         None if extension(path) == "class" => memmem::find(content, pattern.as_bytes()).map(|_| pattern),
@@ -120,14 +146,17 @@ pub fn used_by(path: &str, content: &[u8]) -> BTreeMap<Capability, &'static str>
     patterns.into_iter().filter_map(|(capability, texts)| Some((capability, texts.iter().copied().find_map(shows)?))).collect()
 }
 
-fn is_aside(path: &str) -> bool {
+/// If a file is a test, an example, documentation or a type declaration, returns the part of its path that says so.
+///
+/// That is a directory such as `tests`, or else the file's name without its last extension.
+fn aside_marker(path: &str) -> Option<&str> {
     // The directories of a Java class spell its package name, so `com/example` does not hold examples.
     let has_folders = !matches!(extension(path), "class" | "java");
     let name = file_name(path);
-    (has_folders && path.split('/').rev().skip(1).any(|folder| ASIDE.contains(&folder)))
-        || path.contains("src/test/")
-        || name.starts_with("test_")
-        || ASIDE_NAMES.iter().any(|part| name.contains(part))
+    let folder = path.split('/').rev().skip(1).filter(|folder| has_folders && ASIDE.contains(folder)).last();
+    let is_named_so = name.starts_with("test_") || ASIDE_NAMES.iter().any(|part| name.contains(part));
+    let stem = name.rsplit_once('.').map_or(name, |(stem, _)| stem);
+    folder.or(path.contains("src/test/").then_some("test")).or(is_named_so.then_some(stem))
 }
 
 /// Returns whether `pattern` occurs in the code.

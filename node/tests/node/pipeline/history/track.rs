@@ -137,9 +137,9 @@ async fn a_library_without_the_usual_tag_is_downgraded_until_the_tag_comes() {
 }
 
 #[tokio::test]
-async fn what_the_commit_newly_generates_is_notable() {
+async fn what_the_commit_newly_generates_is_notable_if_it_can_run() {
     for (file, member, expected) in [
-        (("demo/fast.pyx", "def one(): pass"), ("demo/fast.cpp", "int translated;"), "notable newly-generated demo/fast.cpp"),
+        (("demo/fast.pyx", "def one(): pass"), ("demo/fast.cpp", "int translated;"), "as usual"),
         (("setup.py", "write('start.pth')"), ("start.pth", "import demo"), "notable startup-file start.pth"),
     ] {
         let mut project = Project::compiled(None);

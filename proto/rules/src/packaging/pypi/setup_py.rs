@@ -1,10 +1,12 @@
 //! Reads the arguments of the `setup()` call in `setup.py`, without running the script.
 
-use super::python_tokens::Token::{self, Group, Name, Symbol, Text};
-use super::python_tokens::tokenize;
+use std::collections::HashMap;
 
-/// Keywords after which a bracket opens a collection, and not a call or a subscript.
-const KEYWORDS: [&str; 7] = ["and", "else", "if", "in", "or", "return", "yield"];
+use ruff_python_ast::visitor::{self, Visitor};
+use ruff_python_ast::{Expr, ExprCall, FStringPart, Keyword, Stmt};
+
+use crate::syntax::python::{items, last_name, read_module};
+
 /// Methods whose argument becomes an item of a collection.
 const ADDING_METHODS: [&str; 3] = ["add", "append", "insert"];
 
@@ -27,124 +29,162 @@ pub(super) struct Candidate {
 }
 
 impl Arguments {
-    /// Reads the values that `script` passes to `setup()` for these keywords. The result is empty if the script cannot be tokenized.
+    /// Reads the values that `script` passes to `setup()` for these keywords. The result is empty if the script does not parse.
     pub(super) fn read(script: &str, keywords: &[&str]) -> Self {
-        let mut arguments = Self::default();
-        let Some(mut module) = tokenize(script).filter(|tokens| !tokens.is_empty()) else { return arguments };
-        // Prepend a line break, so that the first statement follows one like every other statement.
-        module.insert(0, Symbol('\n'));
-        let calls = setup_calls(&module);
-        arguments.is_computed = calls.is_empty();
-        for argument in calls.into_iter().flat_map(items) {
-            match argument {
-                [Name(keyword), Symbol('='), value @ ..] if keywords.contains(&keyword.as_str()) => {
-                    arguments.add_value(constant(&module, value).unwrap_or(value));
+        if script.trim().is_empty() {
+            return Self::default();
+        }
+        read_module(script, |module| Self::of(module, keywords)).unwrap_or_default()
+    }
+
+    fn of(module: &[Stmt], keywords: &[&str]) -> Self {
+        let mut script = Script::default();
+        script.visit_body(module);
+        let mut arguments = Self { is_computed: script.setup_calls.is_empty(), ..Self::default() };
+        for call in &script.setup_calls {
+            arguments.is_computed |= !call.arguments.args.is_empty();
+            for argument in &call.arguments.keywords {
+                match name_of(argument) {
+                    Some(name) if keywords.contains(&name) => arguments.add_value(script.resolve(&argument.value)),
+                    // Other keywords are irrelevant, except `pbr`: that plugin computes the arguments from requirements files.
+                    Some("pbr") | None => arguments.is_computed = true,
+                    Some(_) => {}
                 }
-                // Other keywords are irrelevant, except `pbr`: that plugin computes the arguments from requirements files.
-                [Name(keyword), Symbol('='), ..] if keyword != "pbr" => {}
-                _ => arguments.is_computed = true,
             }
         }
         if arguments.is_computed {
-            arguments.add_candidates(&module, keywords, false);
+            let mut candidates = Candidates { keywords, found: Vec::new(), is_item: false };
+            candidates.visit_body(module);
+            arguments.candidates = candidates.found;
         }
         arguments
     }
 
-    fn add_value(&mut self, value: &[Token]) {
+    /// Adds the strings in an argument. The keys of a dictionary name extras or groups, so only its values count.
+    fn add_value(&mut self, value: &Expr) {
         match value {
-            [Text { value, is_formatted: false }] => self.literals.push(value.clone()),
-            [Name(name)] if name == "None" => {}
-            [Group(_, inner)] => items(inner).for_each(|item| self.add_item(item)),
-            [Name(name), Group('(', inner)] if name == "dict" => items(inner).for_each(|item| self.add_item(item)),
-            _ => self.is_computed = true,
-        }
-    }
-
-    /// Adds an item of a collection. The keys of a dictionary name extras or groups, so only its values count.
-    fn add_item(&mut self, item: &[Token]) {
-        match item {
-            [Text { .. }, Symbol(':'), value @ ..] | [Name(_), Symbol('='), value @ ..] | value => self.add_value(value),
-        }
-    }
-
-    fn add_candidates(&mut self, tokens: &[Token], keywords: &[&str], is_collection: bool) {
-        for (at, token) in tokens.iter().enumerate() {
-            let before = &tokens[..at];
-            match token {
-                Group('(', inner) if ends_with_setup(before) => {
-                    let is_other = |item: &[Token]| matches!(item, [Name(key), Symbol('='), ..] if !keywords.contains(&key.as_str()));
-                    items(inner).filter(|item| !is_other(item)).for_each(|item| self.add_candidates(item, keywords, true));
-                }
-                Group(bracket, inner) => self.add_candidates(inner, keywords, opens_collection(before, *bracket)),
-                Text { value, .. } => self.add_candidate(value, before, &tokens[at + 1..], is_collection),
-                Name(_) | Symbol(_) => {}
+            Expr::StringLiteral(string) => self.literals.push(string.value.to_str().to_owned()),
+            Expr::NoneLiteral(_) => {}
+            Expr::Dict(dictionary) => dictionary.iter_values().for_each(|value| self.add_value(value)),
+            Expr::Call(call) if last_name(&call.func) == Some("dict") && call.arguments.args.is_empty() => {
+                call.arguments.keywords.iter().for_each(|entry| self.add_value(&entry.value));
             }
+            _ => match items(value) {
+                Some(items) => items.iter().for_each(|item| self.add_value(item)),
+                None => self.is_computed = true,
+            },
         }
-    }
-
-    fn add_candidate(&mut self, text: &str, before: &[Token], after: &[Token], is_collection: bool) {
-        if matches!(after, [Symbol('.'), Name(method), ..] if method == "split") {
-            self.candidates.extend(text.split_whitespace().map(|word| Candidate { text: word.to_owned(), is_item: true }));
-        }
-        let is_key = matches!(after, [Symbol(':'), ..]);
-        let is_compared = matches!(before, [.., Symbol('=' | '!'), Symbol('=')]) || matches!(after, [Symbol('=' | '!'), Symbol('='), ..]);
-        let is_assigned = matches!(before, [.., Symbol('\n'), Name(_), Symbol('=')]);
-        self.candidates.push(Candidate { text: text.to_owned(), is_item: (is_collection || is_assigned) && !is_key && !is_compared });
     }
 }
 
-fn items(tokens: &[Token]) -> impl Iterator<Item = &[Token]> {
-    tokens.split(|token| *token == Symbol(',')).filter(|item| !item.is_empty())
+/// Returns the name of a keyword argument, or `None` for `**options`.
+fn name_of(argument: &Keyword) -> Option<&str> {
+    argument.arg.as_ref().map(ruff_python_ast::Identifier::as_str)
 }
 
-/// The argument lists of all calls of `setup`.
-fn setup_calls(tokens: &[Token]) -> Vec<&[Token]> {
-    let mut calls = Vec::new();
-    for (at, token) in tokens.iter().enumerate() {
-        match token {
-            Group('(', inner) if ends_with_setup(&tokens[..at]) => calls.push(inner.as_slice()),
-            Group(_, inner) => calls.extend(setup_calls(inner)),
+/// The calls of `setup` and the variables in a script.
+#[derive(Default)]
+struct Script<'a> {
+    setup_calls: Vec<&'a ExprCall>,
+    assigned: HashMap<&'a str, &'a Expr>,
+    uses: HashMap<&'a str, usize>,
+}
+
+impl<'a> Script<'a> {
+    /// If `value` is a variable, returns the expression that is assigned to it. Otherwise returns `value`.
+    ///
+    /// The variable must occur exactly twice, in its assignment and as the argument, so that no other code can have changed it.
+    fn resolve(&self, value: &'a Expr) -> &'a Expr {
+        let name = value.as_name_expr().map(|variable| variable.id.as_str()).filter(|name| self.uses.get(name) == Some(&2));
+        name.and_then(|name| self.assigned.get(name).copied()).unwrap_or(value)
+    }
+}
+
+impl<'a> Visitor<'a> for Script<'a> {
+    fn visit_stmt(&mut self, statement: &'a Stmt) {
+        if let Stmt::Assign(assignment) = statement
+            && let [Expr::Name(variable)] = &assignment.targets[..]
+        {
+            self.assigned.insert(variable.id.as_str(), &assignment.value);
+        }
+        visitor::walk_stmt(self, statement);
+    }
+
+    fn visit_expr(&mut self, expression: &'a Expr) {
+        match expression {
+            Expr::Call(call) if last_name(&call.func) == Some("setup") => self.setup_calls.push(call),
+            Expr::Name(variable) => *self.uses.entry(variable.id.as_str()).or_default() += 1,
             _ => {}
         }
-    }
-    calls
-}
-
-fn ends_with_setup(tokens: &[Token]) -> bool {
-    match tokens {
-        [.., Name(keyword), Name(_)] if keyword == "def" => false,
-        [.., Name(name)] => name == "setup",
-        _ => false,
+        visitor::walk_expr(self, expression);
     }
 }
 
-fn opens_collection(before: &[Token], bracket: char) -> bool {
-    match before.last() {
-        Some(Name(name)) => KEYWORDS.contains(&name.as_str()) || (bracket == '(' && ADDING_METHODS.contains(&name.as_str())),
-        Some(Group(..) | Text { .. }) => false,
-        Some(Symbol(_)) | None => true,
+/// Collects a script's strings, except those in the arguments of `setup()` that are not among `keywords`.
+struct Candidates<'k> {
+    keywords: &'k [&'k str],
+    found: Vec<Candidate>,
+    /// Whether the expression that is being visited becomes an item of a collection or the value of a variable.
+    is_item: bool,
+}
+
+impl<'a> Visitor<'a> for Candidates<'_> {
+    fn visit_stmt(&mut self, statement: &'a Stmt) {
+        self.is_item = matches!(statement, Stmt::Assign(_) | Stmt::AnnAssign(_));
+        visitor::walk_stmt(self, statement);
+        self.is_item = false;
+    }
+
+    fn visit_expr(&mut self, expression: &'a Expr) {
+        let is_item = self.is_item;
+        match expression {
+            Expr::StringLiteral(string) => self.found.push(Candidate { text: string.value.to_str().to_owned(), is_item }),
+            Expr::FString(template) => self.found.push(Candidate { text: template.value.iter().map(with_braces).collect(), is_item }),
+            Expr::Call(call) => self.visit_call(call),
+            Expr::Dict(dictionary) => {
+                dictionary.iter_keys().flatten().for_each(|key| self.visit_as(false, key));
+                dictionary.iter_values().for_each(|value| self.visit_as(true, value));
+            }
+            _ => {
+                let is_collection = items(expression).is_some() || expression.is_list_comp_expr();
+                self.is_item = is_collection || (is_item && !matches!(expression, Expr::Compare(_) | Expr::Subscript(_)));
+                visitor::walk_expr(self, expression);
+            }
+        }
+        self.is_item = is_item;
     }
 }
 
-/// If `value` is a variable, returns the expression that is assigned to it.
-///
-/// The variable must occur exactly twice, in its assignment and as the argument, so that no other code can have changed it.
-fn constant<'a>(module: &'a [Token], value: &[Token]) -> Option<&'a [Token]> {
-    let [variable @ Name(_)] = value else { return None };
-    let mut statements = module.split(|token| *token == Symbol('\n'));
-    let assigned = statements.find_map(|statement| match statement {
-        [target, Symbol('='), assigned @ ..] if target == variable => Some(assigned),
-        _ => None,
-    })?;
-    (count_uses(module, variable, false) == 2).then_some(assigned)
+impl Candidates<'_> {
+    fn visit_as(&mut self, is_item: bool, expression: &Expr) {
+        self.is_item = is_item;
+        self.visit_expr(expression);
+    }
+
+    fn visit_call(&mut self, call: &ExprCall) {
+        let function = last_name(&call.func).unwrap_or_default();
+        if let Expr::Attribute(method) = &*call.func
+            && let Expr::StringLiteral(string) = &*method.value
+            && function.starts_with("split")
+        {
+            self.found.extend(string.value.to_str().split_whitespace().map(|word| Candidate { text: word.to_owned(), is_item: true }));
+        }
+        self.visit_expr(&call.func);
+        let takes_items = function == "setup" || ADDING_METHODS.contains(&function);
+        let keywords = self.keywords;
+        let is_relevant = |argument: &&Keyword| function != "setup" || name_of(argument).is_none_or(|name| keywords.contains(&name));
+        for value in call.arguments.args.iter().chain(call.arguments.keywords.iter().filter(is_relevant).map(|argument| &argument.value)) {
+            self.visit_as(takes_items, value);
+        }
+    }
 }
 
-/// Counts the occurrences of a variable. A keyword argument of the same name is not one of them.
-fn count_uses(tokens: &[Token], variable: &Token, is_in_brackets: bool) -> usize {
-    let count = |(at, token): (usize, &Token)| match token {
-        Group(_, inner) => count_uses(inner, variable, true),
-        _ => usize::from(token == variable && !(is_in_brackets && tokens.get(at + 1) == Some(&Symbol('=')))),
-    };
-    tokens.iter().enumerate().map(count).sum()
+/// Returns a part of an f-string with `{}` in place of each expression.
+fn with_braces(part: &FStringPart) -> String {
+    match part {
+        FStringPart::Literal(string) => string.value.to_string(),
+        FStringPart::FString(template) => {
+            template.elements.iter().map(|element| element.as_literal().map_or("{}", |literal| &literal.value)).collect()
+        }
+    }
 }

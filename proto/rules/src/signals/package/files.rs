@@ -28,6 +28,7 @@ impl<'a> ReleaseComparison<'a> {
         let members = &self.evidence.published.members;
         let counterparts = Counterparts::of(self.nearest, self.evidence.published);
         let known_words = LazyCell::new(|| self.known_words());
+        let inert = LazyCell::new(|| self.evidence.published.inert_files());
         let (mut found, mut unexplained) = (Vec::new(), BTreeSet::new());
         for (place, member) in self.changed() {
             if self.origins.stale.contains(&place) {
@@ -39,6 +40,7 @@ impl<'a> ReleaseComparison<'a> {
                     let kind = self.unprompted_change(member, changes, &|| self.has_foreign_words(member, changes, &known_words));
                     found.extend(kind.map(|kind| Departure::new(Weight::Downgraded, kind).about(&member.path)));
                 }
+                Generated::Newly if inert.contains(&place) => {}
                 Generated::Newly => found.push(Departure::new(Weight::Notable, DepartureKind::NewlyGenerated).about(&member.path)),
                 Generated::Unclear | Generated::Unlikely | Generated::No => {
                     unexplained.insert(place);
@@ -137,7 +139,7 @@ impl<'a> ReleaseComparison<'a> {
         let (tree, others) = (self.evidence.tree, self.others);
         let of_source = self.nearest.members().filter(move |(_, known)| is_alike && !known.is_generated).map(|(path, _)| path);
         let lost = of_source.filter(move |path| MODULES.contains(&extension(path)) && !own.contains(path) && tree.has_own_path(path));
-        lost.filter(move |path| others.iter().all(|other| other.paths().any(|its| its == *path)))
+        lost.filter(move |path| !tree.is_export_ignored(path) && others.iter().all(|other| other.paths().any(|its| its == *path)))
     }
 }
 
