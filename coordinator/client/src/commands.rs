@@ -8,6 +8,7 @@ pub(crate) mod audit;
 pub(crate) mod bundle;
 pub(crate) mod compare;
 pub(crate) mod declare;
+pub(crate) mod diff;
 pub(crate) mod explain;
 #[cfg(unix)]
 pub(crate) mod gate;

@@ -1,6 +1,6 @@
 //! `quorate`: the command for people who use packages, and for those who respond to incidents.
 //!
-//! `scan` is a shell around [`quorate_scan`]. The other commands are a shell around [`quorate_verify`], which
+//! `scan` and `diff` are a shell around [`quorate_scan`]. The other commands are a shell around [`quorate_verify`], which
 //! recomputes every verdict from signed statements under the user's own policy.
 //!
 //! [`cli`] lists the [`commands`]. Each of them takes [`input`] and produces [`output`], and some read the [`log`].
@@ -32,8 +32,8 @@ use crate::commands::what_if::{self, Alternatives};
 #[cfg(unix)]
 use crate::commands::{admission, gate};
 use crate::commands::{
-    advise, affected, audit, bundle, compare, declare, explain, history, import, incident, mirror, monitor, order, pack, scan, verify,
-    vouch, watch,
+    advise, affected, audit, bundle, compare, declare, diff, explain, history, import, incident, mirror, monitor, order, pack, scan,
+    verify, vouch, watch,
 };
 use crate::hint::hint;
 use crate::input::settings::{self, current_policy, usual_policy};
@@ -77,6 +77,7 @@ async fn dispatch(setup: &Setup<'_>) -> anyhow::Result<Answer> {
     let format = cli.format.plain();
     match &cli.command {
         Command::Scan(args) => Box::pin(scan::run(args, &Cli::scan_command(), &cli.typed, paint)).await,
+        Command::Diff(args) => Box::pin(diff::run(args, cli.format, paint)).await,
         Command::Verify(args) => {
             let (format, (trust, found)) = (format?, setup.find(args).await?);
             Ok(verify::answer(&trust, found, format, paint))

@@ -9,7 +9,7 @@ use quorate_engine::finding::Finding;
 use quorate_proto::Purl;
 use quorate_proto::account::Account;
 use quorate_proto::result::{NotAttemptedReason, Outcome};
-use quorate_proto::track_record::{Departure, Weight};
+use quorate_proto::track_record::{Departure, DepartureKind, Weight};
 use serde::{Deserialize, Serialize};
 
 /// The rows by their package URL.
@@ -96,6 +96,15 @@ impl Answer {
 
     pub(crate) fn departures(&self) -> &[Departure] {
         self.account.track_record.as_ref().map_or(&[], |record| &record.departures)
+    }
+
+    pub(crate) fn is_first_release(&self) -> bool {
+        self.departures().iter().any(|signal| signal.kind == DepartureKind::FirstRelease)
+    }
+
+    /// Returns whether a strong risk signal holds the release, which takes 14 days by default.
+    pub(crate) fn has_long_hold(&self) -> bool {
+        self.standing == Standing::Notable && self.departures().iter().any(|signal| !signal.kind.is_weak())
     }
 
     /// Says why the release is not as usual. Publishers wrote parts of the text, so it has no control characters.

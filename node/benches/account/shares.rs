@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::row::{Answer, Row, Rows, Standing, label};
 
-const ACCUSED_OR_DOWNGRADED_PER_1000_MAX: usize = 3;
-const NOTABLE_PER_1000_MAX: usize = 50;
+const ACCUSED_OR_DOWNGRADED_PER_1000_MAX: usize = 2;
+const LONG_HOLDS_PER_1000_MAX: usize = 20;
 /// How much longer than in an earlier run the account may take.
 const TIME_RATIO_MAX: f64 = 4.0 / 3.0;
 /// How many of the slowest packages are named.
@@ -26,7 +26,9 @@ pub(crate) fn report(rows: &[Row]) -> anyhow::Result<bool> {
     println!("\n{} releases judged, {built} with a build; {waiting} more need one, and count as they are", answers.len());
     println!("{accused} accused, {downgraded} downgraded, {notable} notable");
     let meets_first = print_share("accused or downgraded", [accused + downgraded, answers.len()], ACCUSED_OR_DOWNGRADED_PER_1000_MAX);
-    Ok(print_share("notable", [notable, answers.len()], NOTABLE_PER_1000_MAX) && meets_first)
+    let later: Vec<_> = answers.iter().filter(|answer| !answer.is_first_release()).collect();
+    let long_holds = later.iter().filter(|answer| answer.has_long_hold()).count();
+    Ok(print_share("held for 14 days, without first releases", [long_holds, later.len()], LONG_HOLDS_PER_1000_MAX) && meets_first)
 }
 
 /// Compares the times of the releases that both runs have accounted for. Returns whether the goal is met.
@@ -98,8 +100,9 @@ fn print_kinds(answers: &[&Answer]) {
 }
 
 fn print_causes(rows: &[Row]) {
-    println!("\nAccused or downgraded:");
-    for (row, answer) in rows.iter().filter_map(|row| Some((row, row.answer().filter(|one| one.standing >= Standing::Downgraded)?))) {
+    println!("\nAccused, downgraded, or held for 14 days:");
+    let is_listed = |answer: &&Answer| answer.standing >= Standing::Downgraded || (answer.has_long_hold() && !answer.is_first_release());
+    for (row, answer) in rows.iter().filter_map(|row| Some((row, row.answer().filter(is_listed)?))) {
         let note = if row.needs_build() { " (not built)" } else { "" };
         println!("  {:<10} {}{note}: {}", answer.standing.name(), row.package, answer.cause());
     }

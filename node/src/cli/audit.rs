@@ -27,8 +27,8 @@ use quorate_report::{Format, Report};
 use quorate_scan::advice::Advice;
 use quorate_scan::failure::Failures;
 use quorate_scan::findings::Findings;
-use quorate_scan::project::{Checked, Project, Start};
-use quorate_scan::{Extension, Invocation, ScanOptions};
+use quorate_scan::project::{Packages, Project, Start};
+use quorate_scan::{Extension, Invocation, Mode, Scan, ScanOptions};
 
 use super::doctor;
 use super::engine::EngineArgs;
@@ -49,6 +49,9 @@ pub(crate) struct Args {
     /// Pass packages whose source comparison found nothing, although no rebuild has verified them
     #[arg(long)]
     allow_unverified: bool,
+    /// Runs as `quorate scan --rebuild`, which starts this program for its sandbox
+    #[arg(long, hide = true, value_name = "WHICH", conflicts_with = "no_build")]
+    for_scan: Option<Rebuilds>,
     /// Try again at once what could not be rebuilt in earlier runs, or came out different
     #[arg(long)]
     again: bool,
@@ -70,10 +73,26 @@ pub(crate) struct Args {
     format: Format,
 }
 
+/// The packages that `quorate scan --rebuild` builds.
+#[derive(Clone, Copy, clap::ValueEnum)]
+enum Rebuilds {
+    /// Those whose result a rebuild could change
+    Needed,
+    /// All of them
+    All,
+}
+
 pub(crate) async fn run(args: Args) -> anyhow::Result<ExitCode> {
     if args.no_build {
         let report = Box::pin(quorate_scan::scan(args.invocation(), &args)).await?;
         return report.map_or(Ok(ExitCode::SUCCESS), |report| args.conclude(&report));
+    }
+    if let Some(which) = args.for_scan {
+        return match Box::pin(Scan::compare(args.invocation(), &args)).await? {
+            Start::Accepted => Ok(ExitCode::SUCCESS),
+            Start::Reported(report) => args.conclude(&report),
+            Start::Selected(scan) => Box::pin(rebuild_after_scan(&args, &scan, which)).await,
+        };
     }
     match Project::select(args.invocation(), || args.inspector()).await? {
         Start::Accepted => Ok(ExitCode::SUCCESS),
@@ -85,27 +104,39 @@ pub(crate) async fn run(args: Args) -> anyhow::Result<ExitCode> {
 async fn rebuild(args: &Args, project: Project) -> anyhow::Result<ExitCode> {
     let dir = args.dir()?;
     let config = args.config(&dir);
-    let audit = Arc::new(open(args, &dir, &config, project)?);
-    let failures = work(args, &config, &audit).await?;
-    let checked = Checked {
-        findings: &*audit,
-        failures: &failures,
-        cache: &audit.cache,
-        allows_unverified: args.allow_unverified,
-        policy: audit.results.policy().digest(),
-    };
-    let code = args.conclude(&audit.project.report(args.invocation(), checked, || args.inspector()).await?)?;
-    let path = args.results.clone().unwrap_or_else(|| dir.join("audit.results"));
-    if audit.results.write(&path, &audit.project.packages().into_keys().collect())? > 0 {
+    let audit = Arc::new(open(args, &dir, &config, Arc::new(project))?);
+    let failures = work(args, &config, &audit, audit.project.packages_to_check(&*audit)).await?;
+    let code = args.conclude(&audit.project.report(args.invocation(), audit.checked(&failures), || args.inspector()).await?)?;
+    let path = args.results_path(&dir);
+    if audit.write_results(&path)? > 0 {
         hand_over(&path, &args.options.audit.files, &audit);
     }
     Ok(code)
 }
 
+/// Rebuilds some packages of a scan. If there are none, no sandbox and no signing key are needed.
+async fn rebuild_after_scan(args: &Args, scan: &Scan, which: Rebuilds) -> anyhow::Result<ExitCode> {
+    let packages = match which {
+        Rebuilds::Needed => scan.worth_rebuilding(),
+        Rebuilds::All => scan.packages(),
+    };
+    if packages.is_empty() && args.results.is_none() {
+        eprintln!("note: nothing was rebuilt, because no rebuild could change a result. `--rebuild=all` rebuilds every package");
+        return args.conclude(&scan.report(args.invocation()).await?);
+    }
+    let dir = args.dir()?;
+    let config = args.config(&dir);
+    let audit = Arc::new(open(args, &dir, &config, Arc::clone(&scan.project))?);
+    let failures = work(args, &config, &audit, packages).await?;
+    let report = scan.report_with(args.invocation(), audit.checked(&failures)).await?;
+    audit.write_results(&args.results_path(&dir))?;
+    args.conclude(&report)
+}
+
 impl Args {
     fn invocation(&self) -> Invocation<'_> {
         Invocation {
-            command: "quorate-node audit",
+            mode: self.mode(),
             options: &self.options,
             sources: &self.engine.sources,
             policy: self.policy.as_ref(),
@@ -113,8 +144,20 @@ impl Args {
         }
     }
 
+    const fn mode(&self) -> Mode {
+        match self.for_scan {
+            Some(_) => Mode::Scan,
+            None if self.no_build || self.allow_unverified => Mode::Audit,
+            None => Mode::StrictAudit,
+        }
+    }
+
     fn dir(&self) -> anyhow::Result<PathBuf> {
         self.dir.clone().or_else(|| Some(super::data_home()?.join("audit"))).context("there is no home folder: pass --dir DIR")
+    }
+
+    fn results_path(&self, dir: &Path) -> PathBuf {
+        self.results.clone().unwrap_or_else(|| dir.join("audit.results"))
     }
 
     fn config(&self, dir: &Path) -> EngineConfig {
@@ -141,7 +184,7 @@ impl Args {
 
 impl Extension for Args {
     fn earlier_results(&self, advice: &Advice) -> anyhow::Result<Option<Box<dyn Findings>>> {
-        let Some(dir) = self.dir().ok().filter(|_| !self.again) else { return Ok(None) };
+        let Some(dir) = self.dir().ok().filter(|_| !self.again && self.for_scan.is_none()) else { return Ok(None) };
         let results = Results::read(&dir, advice).with_context(|| opening(&dir))?;
         Ok(results.map(|results| Box::new(LastingResults(results)) as Box<dyn Findings>))
     }
@@ -162,7 +205,7 @@ fn open_cache(config: &EngineConfig) -> anyhow::Result<Cache> {
 }
 
 /// Opens the results in `dir`, and all else that an audit knows before it begins.
-fn open(args: &Args, dir: &Path, config: &EngineConfig, project: Project) -> anyhow::Result<Audit> {
+fn open(args: &Args, dir: &Path, config: &EngineConfig, project: Arc<Project>) -> anyhow::Result<Audit> {
     let cache = open_cache(config)?;
     let results = Results::open(dir, &project.advice).with_context(|| opening(dir))?;
     if args.again {
@@ -171,7 +214,7 @@ fn open(args: &Args, dir: &Path, config: &EngineConfig, project: Project) -> any
     let time_limit = args.options.time_limit();
     Ok(Audit {
         // With `--min-age`, the age decides about such packages.
-        allows_unverified: args.allow_unverified && args.options.audit.min_age.is_none(),
+        allows_unverified: args.for_scan.is_some() || (args.allow_unverified && args.options.audit.min_age.is_none()),
         given: project.given(None)?,
         project,
         results,
@@ -183,8 +226,7 @@ fn open(args: &Args, dir: &Path, config: &EngineConfig, project: Project) -> any
 }
 
 /// Works on the packages that have no result yet, unless they wait for their next try.
-async fn work(args: &Args, config: &EngineConfig, audit: &Arc<Audit>) -> anyhow::Result<Failures> {
-    let packages = audit.project.packages_to_check(&**audit);
+async fn work(args: &Args, config: &EngineConfig, audit: &Arc<Audit>, packages: Packages) -> anyhow::Result<Failures> {
     let all = packages.len();
     let is_given = |package: &&Purl| !audit.given.digests(package).is_empty();
     let given: BTreeSet<_> = packages.keys().filter(is_given).cloned().collect();
@@ -211,7 +253,7 @@ async fn work(args: &Args, config: &EngineConfig, audit: &Arc<Audit>) -> anyhow:
         }
         let engine = Arc::new(engine(args, config.clone(), audit)?);
         let _in_use = engine.cache().lock_for_use().context("locking the cache")?;
-        let ended = passes::run(due, &engine, &args.options).await;
+        let ended = passes::run(due, &engine, args.invocation()).await;
         audit.memo.save()?;
         failures.extend(ended?);
     }

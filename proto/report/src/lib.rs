@@ -5,6 +5,7 @@
 //!
 //! This crate is internal to Quorate, so its items are hidden from the API docs.
 
+mod assessment;
 mod baseline;
 mod image;
 #[doc(hidden)]
@@ -18,6 +19,8 @@ mod substitute;
 #[doc(hidden)]
 pub mod text;
 
+#[doc(hidden)]
+pub use assessment::{Assessment, CodeEvidence, FileReview, Prose, Signal, SignalStrength};
 #[doc(hidden)]
 pub use baseline::accept;
 #[doc(hidden)]

@@ -2,9 +2,10 @@
 
 mod markdown;
 mod sarif;
+mod scan;
 mod tables;
-mod unbuilt;
 
+use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
@@ -15,6 +16,7 @@ use quorate_tally::passage::{FileAge, Permission, Tolerance};
 use quorate_tally::policy::GateRules;
 use serde::Serialize;
 
+use crate::assessment::Assessment;
 use crate::image::ImageSummary;
 use crate::row::{Outcome, Row};
 use crate::state::RowState;
@@ -90,9 +92,23 @@ pub struct Report {
     no_build: bool,
     /// Number of packages by state.
     totals: BTreeMap<String, usize>,
+    #[serde(skip)]
     packages: Vec<Row>,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    /// For each package, what a scan says about it. `None` for an audit of a network's verdicts.
+    #[serde(skip)]
+    assessments: Option<Vec<Assessment>>,
+    #[serde(skip)]
     images: Vec<ImageSummary>,
+}
+
+/// The JSON of a report. `P` is the type of one package.
+#[derive(Serialize)]
+struct Json<'a, P> {
+    #[serde(flatten)]
+    report: &'a Report,
+    packages: &'a [P],
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    images: &'a [ImageSummary],
 }
 
 /// What was held against a list. Only the findings have rows.
@@ -119,10 +135,15 @@ pub struct Since {
 impl Report {
     /// Makes a report under the policy with this digest. The rows have been put [under](Row::under) the same `tolerance`.
     pub fn under(packages: Vec<Row>, tolerance: Tolerance<'_>, policy: Digest) -> Self {
+        // A row lacks the kinds of its risk signals, so a weak signal whose cooldown has ended would be held again as a strong one.
+        Self::accepting(packages, tolerance.after_cooldowns(), policy)
+    }
+
+    fn accepting(packages: Vec<Row>, tolerance: Tolerance<'_>, policy: Digest) -> Self {
         // The rows show the effect of age already. Only the packages that lack evidence may still be accepted as unknown.
         let is_accepted = |row: &Row| {
-            let passage = row.passage(tolerance, FileAge::NotConsidered);
-            passage.is_some_and(|passage| passage.permission == Permission::Pass)
+            let passage = row.passage(tolerance, FileAge::NotConsidered, None);
+            !row.is_held && passage.is_some_and(|passage| passage.permission == Permission::Pass)
         };
         Self { policy: Some(policy), ..Self::of(packages, is_accepted) }
     }
@@ -132,7 +153,7 @@ impl Report {
         let rules = GateRules::default();
         // No age is considered here, so any time will do.
         let strict = Tolerance::of_check(&rules, Timestamp::from_unix_seconds(0));
-        Self::under(packages, if allow_unknown { strict.allowing_unknown() } else { strict }, policy)
+        Self::accepting(packages, if allow_unknown { strict.allowing_unknown() } else { strict }, policy)
     }
 
     /// Makes the report of an audit that had no package to judge.
@@ -147,7 +168,7 @@ impl Report {
 
     /// `is_accepted` says whether a row without enough evidence passes.
     fn of(mut packages: Vec<Row>, is_accepted: impl Fn(&Row) -> bool) -> Self {
-        packages.sort_by(|a, b| b.outcome.cmp(&a.outcome).then_with(|| a.order().cmp(&b.order())));
+        packages.sort_by(by_urgency);
         let mut totals = BTreeMap::new();
         for package in &packages {
             *totals.entry(package.state.clone()).or_default() += 1;
@@ -174,6 +195,7 @@ impl Report {
             no_build: false,
             totals,
             packages,
+            assessments: None,
             images: Vec::new(),
         }
     }
@@ -214,9 +236,13 @@ impl Report {
 
     /// The text of the report. `paint` matters for people only.
     pub fn render(&self, format: Format, paint: Paint) -> String {
+        let is_scan = self.assessments.is_some();
         match format {
+            Format::Human if is_scan => self.scan_for_terminal(paint),
             Format::Human => self.human(paint),
-            Format::Json => json_line(self),
+            Format::Json if is_scan => json_line(&Json { report: self, packages: &self.scanned(), images: &[] }),
+            Format::Json => json_line(&Json { report: self, packages: &self.packages, images: &self.images }),
+            Format::Markdown if is_scan => self.scan_as_markdown(),
             Format::Sarif => json_line(&self.sarif()),
             Format::Junit => self.junit(),
             Format::Markdown => self.markdown(),
@@ -225,10 +251,7 @@ impl Report {
     }
 
     fn troubles(&self) -> impl Iterator<Item = &Row> {
-        let has_remark = |row: &Row| row.details.caveat.is_some() || row.instead.is_some();
-        self.packages
-            .iter()
-            .filter(move |row| (row.outcome > Outcome::Ignored && !row.is_as_usual()) || (row.outcome == Outcome::Met && has_remark(row)))
+        self.packages.iter().filter(|row| row.is_trouble())
     }
 
     /// The troubles, and then the findings that were accepted.
@@ -249,19 +272,13 @@ impl Report {
 
     /// `212 of 240 packages verified; 26 not verified, 1 waiting, 1 suspect`. Counts only the packages that were judged.
     fn counts(&self) -> String {
-        let as_usual = self.packages.iter().filter(|row| row.is_as_usual()).count();
-        let judged: Vec<_> = self.packages.iter().filter(|row| !row.is_as_usual()).filter_map(Row::status).collect();
+        let judged: Vec<_> = self.packages.iter().filter_map(Row::status).collect();
         let number_of = |status: Status| judged.iter().filter(|one| **one == status).count();
         let others = Status::ALL.into_iter().filter(|status| *status != Status::Verified && number_of(*status) > 0);
         let others: Vec<_> = others.map(|status| format!("{} {status}", number_of(status))).chain(self.other_findings()).collect();
         let rest = if others.is_empty() { String::new() } else { format!("; {}", others.join(", ")) };
         let Some(Checked { files, packages, listed }) = self.checked else {
-            let (verified, all) = (number_of(Status::Verified), count(judged.len() + as_usual, "package"));
-            return if self.no_build {
-                format!("{} of {all} as usual, without a build{rest}", verified + as_usual)
-            } else {
-                format!("{verified} of {all} verified{rest}")
-            };
+            return format!("{} of {} verified{rest}", number_of(Status::Verified), count(judged.len(), "package"));
         };
         let rest = if self.totals.contains_key(RowState::Listed.name()) {
             rest
@@ -299,9 +316,6 @@ impl Report {
 
     /// The line `passed   rebuilt from git (210), signed source archive (2)`, about the verified packages. Empty without any.
     fn sources(&self) -> String {
-        if self.no_build {
-            return self.looks().into_iter().map(|(word, words)| format!("{word:<9}{words}\n")).collect::<Vec<_>>().concat();
-        }
         let mut kinds: BTreeMap<String, usize> = BTreeMap::new();
         for row in self.packages.iter().filter(|row| row.status() == Some(Status::Verified) && !row.details.sources.is_empty()) {
             let vouched = if row.is(RowState::Verdict(State::Explained)) { " with a vouched difference" } else { "" };
@@ -320,12 +334,16 @@ impl Report {
 
     /// Counts what the target leaves out, if anything.
     fn apart(&self) -> Option<String> {
+        self.left_out_counts().map(|(what, target)| format!("{what}, not installed on {target}; --all-files judges them too"))
+    }
+
+    /// Returns the numbers of packages and files that the target leaves out, in words, and the target's name.
+    fn left_out_counts(&self) -> Option<(String, &str)> {
         let (whole, partly): (Vec<&Row>, Vec<&Row>) = self.left_out().partition(|row| row.is(RowState::NotInstalled));
         let files: usize = partly.iter().map(|row| row.other_files.len()).sum();
         let numbers = [(whole.len(), "package"), (files, "other pinned file")].into_iter().filter(|(number, _)| *number > 0);
         let numbers: Vec<_> = numbers.map(|(number, noun)| count(number, noun)).collect();
-        let target = self.target.as_ref().filter(|_| !numbers.is_empty())?;
-        Some(format!("{}, not installed on {target}; --all-files judges them too", numbers.join(" and ")))
+        Some((numbers.join(" and "), self.target.as_deref().filter(|_| !numbers.is_empty())?))
     }
 
     fn human(&self, paint: Paint) -> String {
@@ -338,12 +356,13 @@ impl Report {
             .max()
             .unwrap_or_default()
             .min(48);
-        let mut shown: BTreeMap<&str, usize> = BTreeMap::new();
-        for row in self.troubles() {
+        let mut shown: BTreeMap<(&str, bool), usize> = BTreeMap::new();
+        let first_word = |fails| if fails { paint.tone(Tone::Bad, "HELD   ") } else { paint.tone(Tone::Unsure, "warning") };
+        for (row, &fails) in self.packages.iter().zip(&self.failing).filter(|(row, _)| row.is_trouble()) {
             let is_held = row.is_held || row.is(RowState::NotLookedAt);
-            let is_warning = row.outcome < Outcome::Violated && row.details.may_pass_as_unknown() && !is_held;
-            if is_warning {
-                let shown = shown.entry(&row.state).or_default();
+            let only_lacks_evidence = row.outcome < Outcome::Violated && row.details.may_pass_as_unknown() && !is_held;
+            if only_lacks_evidence {
+                let shown = shown.entry((&row.state, fails)).or_default();
                 *shown += 1;
                 if *shown > SHOWN_MAX {
                     continue;
@@ -353,37 +372,34 @@ impl Report {
                 let _ = writeln!(text, "{} {}: {}", paint.tone(Tone::Bad, "NOT READ"), plain(&row.place()), plain(&row.reason));
                 continue;
             }
-            let (word, tone) = match row.outcome {
-                Outcome::Violated => ("BLOCKED", Tone::Bad),
-                _ if is_warning => ("warning", Tone::Unsure),
-                _ => ("HELD   ", Tone::Bad),
-            };
-            let (word, package) = (paint.tone(tone, word), plain(&row.package));
+            let word = if row.outcome == Outcome::Violated { paint.tone(Tone::Bad, "BLOCKED") } else { first_word(fails) };
+            let package = plain(&row.package);
             let (state, place) = (row.standing(), paint.tone(Tone::Faint, &format!("({})", plain(&row.place()))));
             let _ = writeln!(text, "{word}  {package:<width$}  {state}: {}{} {place}", sentence(&row.reason), row.source_suffix());
             if let Some(instead) = &row.instead {
                 let _ = writeln!(text, "         {}", sentence(&instead.advice()));
             }
-            text.extend(row.review.iter().filter(|_| !is_warning).map(|review| review.human(paint)));
         }
-        for (state, number) in shown.iter().filter(|(_, number)| **number > SHOWN_MAX) {
-            let _ = writeln!(text, "{}  and {} more: {state}", paint.tone(Tone::Unsure, "warning"), number - SHOWN_MAX);
+        for ((state, fails), number) in shown.iter().filter(|(_, number)| **number > SHOWN_MAX) {
+            let _ = writeln!(text, "{}  and {} more: {state}", first_word(*fails), number - SHOWN_MAX);
         }
         let tone = if self.outcome <= Outcome::Warning { Tone::Good } else { Tone::Head };
         let apart = self.apart().map(|apart| format!("apart    {apart}\n")).unwrap_or_default();
         if self.outcome == Outcome::Ignored && self.packages.iter().any(|row| row.outcome == Outcome::NotEnoughEvidence) {
             text += "allowed  by --allow-unknown: the packages without enough evidence\n";
         }
-        let is_tolerated = |row: &&Row| row.outcome == Outcome::Met && row.status() != Some(Status::Verified) && row.look.is_none();
+        let is_tolerated = |row: &&Row| row.outcome == Outcome::Met && row.status() != Some(Status::Verified);
         if let tolerated @ 1.. = self.packages.iter().filter(is_tolerated).count() {
             let _ = writeln!(text, "allowed  by the policy or an option: {} without a verification", count(tolerated, "package"));
         }
         for row in self.packages.iter().filter(|row| row.is_accepted) {
             let _ = writeln!(text, "accepted {}: {}", plain(&row.package), row.standing());
         }
-        for (row, unchecked) in self.packages.iter().filter_map(|row| Some((row, row.review.as_ref()?.unchecked.as_ref()?))) {
-            let _ = writeln!(text, "apart    {}: {unchecked}", plain(&row.package));
-        }
         text + &self.files() + &self.sources() + &apart + &paint.tone(tone, &self.summary()) + "\n"
     }
+}
+
+/// Orders rows by their outcome, the worst first.
+fn by_urgency(one: &Row, other: &Row) -> Ordering {
+    other.outcome.cmp(&one.outcome).then_with(|| one.order().cmp(&other.order()))
 }

@@ -1,17 +1,8 @@
 //! What a reviewer wants beside the answer about a package.
 
-use std::fmt::Write as _;
-
 use quorate_proto::account::{Account, Effect, MemberDiff};
 use quorate_proto::track_record::{DepartureKind, Person};
 use serde::Serialize;
-
-use crate::text::{Paint, Tone, plain, source_line, visible};
-
-/// Most members and most lines of each that a report shows, and most characters in a line.
-const MEMBERS_SHOWN_MAX: usize = 4;
-const LINES_SHOWN_MAX: usize = 24;
-const LINE_CHARS_MAX: usize = 400;
 
 /// What an account shows of a package that nobody has built, the most first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -66,9 +57,6 @@ pub struct Commits {
 }
 
 impl Look {
-    /// All of them, the most first.
-    pub(crate) const ALL: [Self; 4] = [Self::Source, Self::Stray, Self::Generated, Self::NoCommit];
-
     /// What an account shows before any build.
     pub fn of(account: &Account) -> Self {
         let has_open_code = account.changes.iter().any(|change| change.effect != Effect::Data);
@@ -89,40 +77,5 @@ impl Look {
             Self::Generated => "generated code, which only a build can check",
             Self::NoCommit => "no commit to compare it with",
         }
-    }
-}
-
-impl Review {
-    /// The first unexplained lines, as a unified diff that is safe to print.
-    pub(crate) fn lines(&self) -> Vec<String> {
-        let mut lines = Vec::new();
-        for MemberDiff { member, diff } in self.unexplained.iter().take(MEMBERS_SHOWN_MAX) {
-            lines.push(format!("=== {}", plain(member)));
-            // Added lines matter most, so a long diff loses the others first.
-            let hunks: Vec<_> = diff.lines().skip_while(|line| !line.starts_with("@@")).collect();
-            let is_long = hunks.len() > LINES_SHOWN_MAX;
-            let only_added = is_long && hunks.iter().any(|line| line.starts_with('+'));
-            let telling = hunks.iter().filter(|line| !only_added || line.starts_with('+'));
-            lines.extend(telling.take(LINES_SHOWN_MAX).map(|line| source_line(line, LINE_CHARS_MAX)));
-            if is_long {
-                lines.push("… `--format json` has more".to_owned());
-            }
-        }
-        if self.unexplained.len() > MEMBERS_SHOWN_MAX {
-            lines.push(format!("… and {} more members", self.unexplained.len() - MEMBERS_SHOWN_MAX));
-        }
-        lines
-    }
-
-    /// The lines below a finding in a terminal.
-    pub(crate) fn human(&self, paint: Paint) -> String {
-        let mut text = String::new();
-        for line in self.lines() {
-            let _ = writeln!(text, "         | {}", paint.tone(if line.starts_with('+') { Tone::Bad } else { Tone::Faint }, &line));
-        }
-        if let Some(command) = &self.accept {
-            let _ = writeln!(text, "         {}", paint.tone(Tone::Faint, &format!("after a review: {}", visible(command))));
-        }
-        text
     }
 }

@@ -11,6 +11,7 @@ use quorate_proto::track_record::Weight;
 use quorate_proto::{Digest, Purl, Timestamp};
 use quorate_tally::advisories::Advisories;
 use quorate_tally::conclusion::{Caveat, Conclusion, Details};
+use quorate_tally::cooldown::CooldownFacts;
 use quorate_tally::decision::{Decision, Ground, Question, decide};
 use quorate_tally::passage::{Clause, FileAge, FileCase, Passage, Permission, Tolerance, decide_passage};
 use quorate_tally::policy::GateRules;
@@ -40,7 +41,7 @@ pub struct Row {
     /// The kinds of source, the severity, and what holds the package back.
     #[serde(flatten)]
     pub details: Details,
-    /// Whether a departure holds the package now.
+    /// Whether a risk signal or a cooldown holds the package now.
     #[serde(skip)]
     pub is_held: bool,
     /// A verified file that can be installed in place of one that is not verified.
@@ -357,7 +358,7 @@ impl Row {
     /// Decides about the package by its age and the audit's options.
     #[must_use]
     pub fn under(self, tolerance: Tolerance<'_>, age: FileAge) -> Self {
-        match self.passage(tolerance, age) {
+        match self.passage(tolerance, age, None) {
             Some(passage) => self.showing(&passage),
             None => self,
         }
@@ -371,7 +372,7 @@ impl Row {
     }
 
     /// Whether the package passes, waits or is blocked. `None` if the row is ignored or only a warning, so that nothing is left to decide.
-    pub(crate) fn passage(&self, tolerance: Tolerance<'_>, age: FileAge) -> Option<Passage> {
+    pub fn passage(&self, tolerance: Tolerance<'_>, age: FileAge, cooldown: Option<&CooldownFacts>) -> Option<Passage> {
         let disposition = match self.outcome {
             Outcome::Met => Disposition::Met,
             Outcome::NotEnoughEvidence => Disposition::NotEnoughEvidence,
@@ -379,7 +380,7 @@ impl Row {
             Outcome::Ignored | Outcome::Warning => return None,
         };
         let gap = self.kind().and_then(RowState::gap);
-        Some(decide_passage(FileCase::new(disposition, &self.details, age).with_gap(gap), tolerance))
+        Some(decide_passage(FileCase::new(disposition, &self.details, age).with_gap(gap).with_cooldown(cooldown), tolerance))
     }
 
     /// Shows an answer in the row. A package that passes as unknown still lacks evidence; only the exit code accepts it.
@@ -390,7 +391,8 @@ impl Row {
             Permission::Pass if passage.clause == Clause::OldEnough => Outcome::Warning,
             _ => passage.disposition().into(),
         };
-        Self { outcome, reason: passage.explain(&self.reason), is_held: passage.clause == Clause::Departure, ..self }
+        let is_held = matches!(passage.clause, Clause::Departure | Clause::Unchecked | Clause::Fresh);
+        Self { outcome, reason: passage.explain(&self.reason), is_held, ..self }
     }
 
     /// The same package in another state.
@@ -470,6 +472,16 @@ impl Row {
             return self;
         }
         Self { reason: format!("{} names the file of this release; {}", self.package, addressed.reason), ..addressed }
+    }
+
+    /// Holds a package that a scan did not look up because it [may be private](Entry::may_be_private). `checked` are the digests of its
+    /// files that have a result all the same, for example from a pack. Such a result counts only if the entry pins the file's SHA-256.
+    #[must_use]
+    pub fn or_private(self, entry: &Entry, checked: &BTreeSet<Digest>) -> Self {
+        let is_settled = matches!(self.outcome, Outcome::Violated | Outcome::Ignored) || !entry.sha256().is_disjoint(checked);
+        let Some(host) = entry.private_host().filter(|_| !is_settled && !self.is(RowState::OtherHost)) else { return self };
+        let reason = format!("comes from {host}, which is not known as a mirror, so it may be private and was not looked up");
+        self.restated(RowState::OtherHost, Outcome::NotEnoughEvidence, reason)
     }
 
     /// The line of a package if `published` is known to be the file of its release. `None` if that is what the entry pins, or if

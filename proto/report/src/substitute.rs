@@ -36,7 +36,7 @@ impl Substitute {
     }
 
     /// One sentence for people. Publishers wrote the names in it.
-    pub(crate) fn advice(&self) -> String {
+    pub fn advice(&self) -> String {
         format!("{} is pinned too, and verified: {} installs it", self.name, self.option)
     }
 }

@@ -5,7 +5,7 @@
 
 use std::fmt::Write as _;
 
-use quorate_proto::is_hidden;
+use quorate_proto::{Timestamp, is_hidden};
 use serde::Serialize;
 
 /// Foreign text is cut at this number of characters.
@@ -143,6 +143,12 @@ pub fn short(text: &str) -> String {
     let (prefix, hex) = text.split_once(':').map_or(("", text), |(prefix, hex)| (prefix, hex));
     let head: String = hex.chars().take(12).collect();
     if prefix.is_empty() { plain(&head) } else { plain(&format!("{prefix}:{head}")) }
+}
+
+/// A time for people, such as `31 Dec at 09:05 UTC`. It is rounded up to the minute, so that a hold has ended by then.
+pub fn day_and_minute(time: Timestamp) -> String {
+    let rounded = jiff::Timestamp::from_second(time.unix_seconds().saturating_add(59)).unwrap_or(jiff::Timestamp::MAX);
+    rounded.strftime("%-d %b at %H:%M UTC").to_string()
 }
 
 #[cfg(test)]

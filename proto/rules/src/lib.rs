@@ -20,7 +20,8 @@
 //! 6. [`judge`] draws the conclusion, or asks for the facts that it still needs.
 //! 7. [`report`] writes the conclusion and its evidence in the format that nodes sign.
 //!
-//! [`git`] defines the git data that these steps read.
+//! [`git`] defines the git data that these steps read, and [`syntax`] parses JavaScript and Python for them. For a scan, [`upgrade`] then
+//! says which files are checked, and which changes a reviewer should read.
 //!
 //! Some identifiers use the terms of the signed formats: a `member` is a file inside a package, an `Account` is the result of a source
 //! comparison, a `predecessor` is a previous release, and a `Departure` is a risk signal.
@@ -37,3 +38,5 @@ pub mod packaging;
 pub mod releases;
 pub mod report;
 pub mod signals;
+pub mod syntax;
+pub mod upgrade;

@@ -5,7 +5,7 @@ mod rebuild;
 use std::path::PathBuf;
 
 use quorate_report::text::Paint;
-use quorate_scan::{Invocation, ScanOptions, SourceOptions};
+use quorate_scan::{Invocation, Mode, ScanOptions, SourceOptions};
 
 use crate::output::answer::Answer;
 use crate::output::exit::Exit;
@@ -24,10 +24,10 @@ Examples:
 
 const EXIT_CODES: &str = "\
 Exit codes:
-  0  no findings
-  1  a package is suspect, has an advisory, lacks its pinned hash, or is younger than --min-age
+  0  every package passed
+  1  a package failed: it is suspect, has an advisory, or lacks its pinned hash
   2  wrong arguments, or the scan failed
-  3  a package is held for review, or could not be checked";
+  3  a package is on hold, or could not be checked";
 
 /// The options that come first in the help, in this order. All others are listed under [`HEADINGS`].
 const COMMON: [&str; 6] = ["since", "rebuild", "exclude", "accept", "format", "report"];
@@ -35,7 +35,7 @@ const COMMON: [&str; 6] = ["since", "rebuild", "exclude", "accept", "format", "r
 /// The headings of the other options. Any option that is not listed here belongs to the last heading.
 const HEADINGS: [(&str, &[&str]); 4] = [
     ("Selecting packages", &["platform", "python", "all_files", "mirror", "against"]),
-    ("Accepting findings", &["baseline", "allow_unknown", "min_age", "policy", "pack"]),
+    ("Accepting findings", &["accept_holds", "baseline", "allow_unknown", "min_age", "no_config", "policy", "pack"]),
     ("Speed and cache", &["jobs", "time_limit", "cache_dir", "refresh"]),
     ("Registries and repositories", &[]),
 ];
@@ -45,9 +45,10 @@ const HEADINGS: [(&str, &[&str]); 4] = [
 pub(crate) struct Args {
     #[command(flatten)]
     options: ScanOptions,
-    /// Also rebuild the packages in a sandbox (Linux, needs quorate-node)
-    #[arg(long)]
-    rebuild: bool,
+    /// Also rebuild what a comparison cannot check, or `all` (Linux)
+    #[arg(long, value_name = "all", num_args = 0..=1, require_equals = true, default_missing_value = "needed")]
+    #[arg(value_parser = ["needed", "all"], hide_possible_values = true)]
+    rebuild: Option<String>,
     /// Report format: human, json, sarif, junit, markdown or csv
     #[arg(long, value_parser = FormatName::report_parser(), default_value = "human", hide_possible_values = true, hide_default_value = true)]
     format: FormatName,
@@ -79,7 +80,7 @@ pub(crate) fn with_help(command: clap::Command) -> clap::Command {
         .mut_arg("python", |arg| arg.help("Check what this Python installs, such as 3.12").hide_default_value(true))
         .mut_arg("all_files", |arg| arg.help("Check every pinned file, not only what this machine installs"))
         .mut_arg("allow_unknown", |arg| arg.help("Pass packages that have no result, unless their check failed"))
-        .mut_arg("min_age", |arg| arg.help("Fail unverified packages that are younger than this, such as 14d"));
+        .mut_arg("min_age", |arg| arg.help("Raise every cooldown to at least this time, such as 7d"));
     // Clap lists headings in the order in which it meets them, and moves an option to the end when the option is changed.
     let listed = |id: &str| COMMON.contains(&id) || HEADINGS.iter().any(|(_, ids)| ids.contains(&id));
     let ids = |heading: Option<&str>| -> Vec<String> {
@@ -100,16 +101,15 @@ pub(crate) fn with_help(command: clap::Command) -> clap::Command {
 
 /// Runs the scan, and writes the files of `--report`. `command` is the definition of `quorate scan`, and `typed` what the user gave it.
 pub(crate) async fn run(args: &Args, command: &clap::Command, typed: &clap::ArgMatches, paint: Paint) -> anyhow::Result<Answer> {
-    if args.rebuild {
-        return rebuild::hand_over(command, typed).map(|replaced| match replaced {});
+    if let Some(which) = &args.rebuild {
+        return rebuild::hand_over(which, command, typed).map(|replaced| match replaced {});
     }
     for option in rebuild::typed_options(command, typed) {
         eprintln!("note: --{option} has no effect without --rebuild");
     }
     logging::start("warn,rustls_platform_verifier=off");
     let format = args.format.of_audit()?;
-    let invocation =
-        Invocation { command: "quorate scan", options: &args.options, sources: &args.sources, policy: args.policy.as_ref(), format };
+    let invocation = Invocation { mode: Mode::Scan, options: &args.options, sources: &args.sources, policy: args.policy.as_ref(), format };
     let Some(report) = quorate_scan::scan(invocation, &()).await? else {
         return Ok(Answer { stdout: String::new(), notes: Vec::new(), exit: Exit::Met });
     };

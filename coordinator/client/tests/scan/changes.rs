@@ -10,14 +10,18 @@ fn ordinary_upgrades_pass_without_a_build_and_a_hijacked_one_shows_its_line() {
     for lock in Lock::ALL {
         let (mut world, mut pins) = World::upgraded(lock);
         let (code, table, notes) = scan_changes(&world, &[]);
-        let expected = "passed   2 packages, each with no code besides that of its commit\n\
-                        2 of 2 packages as usual, without a build; left out: 1 unchanged since HEAD\n";
+        let expected = "2 upgrades: 2 passed.
+Of those that passed, 2 match their source.
+\
+                        Skipped: 1 package that did not change since HEAD.
+Scan passed.
+";
         assert_eq!((code, table.as_str()), (Some(0), expected), "{lock:?}: {notes}");
         assert!(!world.path(".local").exists(), "{lock:?}: nothing is signed");
 
         world.hijack(&mut pins);
         let (code, table, notes) = scan_changes(&world, &["--refresh", "--report=json=../report.json"]);
-        assert!(code == Some(1) && table.contains(&format!("| +{INJECTED}\n")), "{lock:?}: {table}{notes}");
+        assert!(code == Some(1) && table.contains(&format!("  + {INJECTED}\n")), "{lock:?}: {table}{notes}");
         let json = std::fs::read_to_string(world.path("report.json")).unwrap();
         assert!([&table, &notes, &json].iter().all(|text| !text.contains("rebuilt")), "{lock:?}: {table}{notes}{json}");
     }
@@ -30,17 +34,19 @@ fn the_report_has_what_a_reviewer_needs_and_its_command_accepts_only_the_reviewe
     let (code, report, notes) = scan_changes(&world, &["--format=markdown"]);
     assert_eq!(code, Some(1), "{report}{notes}");
     let (findings, rest) = report.split_once("<details>").unwrap();
-    for part in ["`pkg:npm/bravo` `1.0.0` → `1.2.1`: suspect", "[3 commits](https://github.com/example/bravo/compare/", INJECTED] {
+    for part in
+        ["## Quorate scan failed", "### FAIL: `bravo` `1.0.0` → `1.2.1`", "[3 commits](https://github.com/example/bravo/compare/", INJECTED]
+    {
         assert!(findings.contains(part), "{part}: {report}");
     }
-    assert!(rest.contains("| `pkg:npm/alpha` | `1.0.0` → `1.2.0` | as usual") && rest.contains("[2 commits]("), "{report}");
+    assert!(rest.contains("| `alpha` | `1.0.0` → `1.2.0` | PASS: matches its source") && rest.contains("[2 commits]("), "{report}");
 
     let command = findings.lines().find_map(|line| line.strip_prefix("quorate ")).unwrap();
     let (words, finding) = command.split_once(" '").unwrap();
     let accept: Vec<_> = words.split(' ').chain(finding.strip_suffix('\'')).collect();
     assert_eq!(quorate(&world, &accept).0, Some(0));
     let (code, table, notes) = scan_changes(&world, &[]);
-    assert!(code == Some(0) && table.contains("accepted pkg:npm/bravo@1.2.1: suspect"), "{table}{notes}");
+    assert!(code == Some(0) && table.contains("accepted finding: bravo@1.2.1"), "{table}{notes}");
 
     let list = world.path("project/.quorate-accepted");
     let line = std::fs::read_to_string(&list).unwrap();
@@ -62,18 +68,21 @@ fn another_checksum_under_the_same_version_is_compared_with_the_published_file()
     pins[2].checksum = pins[0].checksum.clone();
     world.pin(&pins);
     let (code, table, notes) = scan_changes(&world, &[]);
-    assert!(code == Some(1) && table.contains("charlie@1.0.0  suspect (other-bytes)") && !table.contains("--accept"), "{table}{notes}");
+    assert!(
+        code == Some(1) && table.contains("FAIL  charlie 1.0.0") && table.contains("Not the published file") && !table.contains("--accept"),
+        "{table}{notes}"
+    );
 }
 
 #[test]
-fn stripped_comments_are_left_to_a_build_and_a_stripped_check_accuses() {
+fn stripped_comments_are_checked_and_a_stripped_check_accuses() {
     let (mut world, mut pins) = World::upgraded(Lock::Npm);
     for (version, published, expected) in [("1.2.1", "check();\nfixed();\n", 0), ("1.2.2", "fixed();\n", 1)] {
         world.tag("bravo", version, "// A comment.\ncheck();\nfixed();\n", 30);
         pins[1] = world.upload("bravo", version, published, 30);
         world.pin(&pins);
         let (code, table, notes) = scan_changes(&world, &["--refresh"]);
-        assert!(code == Some(expected) && table.contains("apart    1 package with generated code") == (expected == 0), "{table}{notes}");
+        assert!(code == Some(expected) && table.contains("2 match their source") == (expected == 0), "{table}{notes}");
     }
 }
 
@@ -130,7 +139,7 @@ fn neither_an_archive_in_the_project_nor_a_package_for_other_machines_passes_uns
     lock["packages"]["node_modules/bravo"]["optional"] = true.into();
     std::fs::write(path, lock.to_string()).unwrap();
     let (code, table, notes) = scan_changes(&world, &[]);
-    assert!(code == Some(1) && table.contains(INJECTED) && table.contains("comes from the archive"), "{table}{notes}");
+    assert!(code == Some(1) && table.contains(INJECTED) && table.contains("Comes from the archive"), "{table}{notes}");
 }
 
 #[test]
@@ -138,11 +147,11 @@ fn no_option_passes_a_package_that_could_not_be_looked_at() {
     let (world, _) = World::upgraded(Lock::Cargo);
     std::fs::write(world.path("plain.txt"), "alpha==1.0\n").unwrap();
     let (code, table, notes) = quorate(&world, &["scan", "--allow-unknown", "../plain.txt"]);
-    assert!(code == Some(3) && table.contains("(not-looked-at)") && table.contains("no registry address"), "{table}{notes}");
+    assert!(code == Some(3) && table.starts_with("ERROR alpha 1.0") && table.contains("no registry address"), "{table}{notes}");
 
     world.server.set("cargo/br/av/bravo", Reply::Status(429));
     let (code, table, notes) = scan_changes(&world, &["--allow-unknown", "--report=json=../known.json"]);
-    assert!(code == Some(3) && table.contains("bravo@1.2.0  not verified (not-looked-at)"), "{table}{notes}");
+    assert!(code == Some(3) && table.contains("ERROR bravo 1.0.0 → 1.2.0"), "{table}{notes}");
     assert_eq!(scan_changes(&world, &["--baseline=../known.json", "--min-age=1d"]).0, Some(3));
 }
 
@@ -150,7 +159,7 @@ fn no_option_passes_a_package_that_could_not_be_looked_at() {
 fn an_age_and_a_list_work_as_in_the_other_audit() {
     let (world, _) = World::upgraded(Lock::Uv);
     std::fs::write(world.path("bad.txt"), "pkg:pypi/alpha@1.2.0\n").unwrap();
-    for (option, expected) in [("--min-age=50d", 0), ("--min-age=150d", 1), ("--against=../bad.txt", 1)] {
+    for (option, expected) in [("--min-age=50d", 0), ("--min-age=150d", 3), ("--against=../bad.txt", 1)] {
         let (code, table, notes) = scan_changes(&world, &[option]);
         assert_eq!(code, Some(expected), "{option}: {table}{notes}");
     }

@@ -16,7 +16,7 @@ fn a_package_is_scanned_by_name_and_without_a_version_in_its_newest() {
         let (mut world, mut pins) = World::upgraded(lock);
         world.hijack(&mut pins);
         let (code, table, notes) = scan(&world, &[&format!("{name}@{prefix}1.2.0")]);
-        assert!(code == Some(0) && table.contains("1 of 1 "), "{name}: {table}{notes}");
+        assert!(code == Some(0) && table.contains("1 package: 1 passed."), "{name}: {table}{notes}");
         let (code, table, notes) = scan(&world, &[name]);
         assert!(code == Some(1) && table.contains("1.2.1") && table.contains(INJECTED), "{name}: {table}{notes}");
         let (code, table, notes) = scan(&world, &[&format!("{name}@{prefix}9.0.0")]);

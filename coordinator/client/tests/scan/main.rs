@@ -1,14 +1,20 @@
 //! `quorate scan` as people type it. The release workflow runs these tests on Linux, macOS and Windows.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
+mod bundle;
 mod changes;
 mod command;
+mod cooldowns;
+mod diff;
+mod injection;
 mod private;
+mod reviews;
 mod systems;
 mod unchecked;
 mod wheels;
 
 use quorate_tests::project::{Said, World, run};
+use serde_json::Value;
 
 const QUORATE: &str = env!("CARGO_BIN_EXE_quorate");
 
@@ -25,4 +31,19 @@ fn scan(world: &World, arguments: &[&str]) -> Said {
 /// Scans what has changed since the project's commit.
 fn scan_changes(world: &World, options: &[&str]) -> Said {
     scan(world, &[&["--since=HEAD"], options].concat())
+}
+
+/// Scans what has changed, and returns the exit code and the JSON of the most urgent package.
+fn first_package(world: &World, options: &[&str]) -> (i32, Value) {
+    let (code, report, notes) = scan_changes(world, &[&["--format=json", "--refresh"], options].concat());
+    let mut report: Value = serde_json::from_str(&report).unwrap_or_else(|_| panic!("{report}{notes}"));
+    (code.unwrap(), report["packages"][0].take())
+}
+
+/// Runs a `quorate diff` command as a report prints it.
+fn printed_diff(world: &World, report: &str) -> String {
+    let command = report.lines().find_map(|line| line.trim().strip_prefix("Full diff: quorate ")).unwrap_or_else(|| panic!("{report}"));
+    let (code, diff, notes) = run(world.command(QUORATE).args(command.split(' ')).args(world.locations()));
+    assert_eq!(code, Some(0), "{command}: {notes}");
+    diff
 }

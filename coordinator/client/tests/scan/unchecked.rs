@@ -1,16 +1,30 @@
 //! A package that could not be checked completely is never reported as having no findings.
 
 use quorate_tests::project::{Lock, Reply, World};
-use quorate_tests::releases::git;
+use quorate_tests::releases::{ago, git};
 
-use crate::scan_changes;
+use crate::{first_package, scan_changes};
 
 #[test]
 fn a_package_that_runs_out_of_time_does_not_pass_as_unknown() {
     let (world, _) = World::upgraded(Lock::Npm);
     world.server.set("npm/bravo", Reply::Silence);
     let (code, table, notes) = scan_changes(&world, &["--allow-unknown", "--time-limit=2"]);
-    assert!(code == Some(3) && table.contains("bravo@1.2.0  not verified (not-looked-at): stopped after 2 seconds"), "{table}{notes}");
+    assert!(code == Some(3) && table.starts_with("ERROR bravo") && table.contains("Stopped after 2 seconds"), "{table}{notes}");
+}
+
+#[test]
+fn an_outdated_mirror_with_an_early_commit_of_the_version_does_not_flag_the_release() {
+    let (mut world, mut pins) = World::upgraded(Lock::Npm);
+    world.tag("bravo", "1.3.0", "begun();\n", 60);
+    git(&world.path("forge/bravo"), &["tag", "--delete", "v1.3.0"]);
+    pins[1] = world.upload("bravo", "1.3.0", "finished();\n", 20);
+    world.pin(&pins);
+
+    let (code, package) = first_package(&world, &[&format!("--git-mirror-ends={}", ago(40))]);
+    assert_eq!((code, package["status"].as_str()), (3, Some("error")), "{package}");
+    let (code, package) = first_package(&world, &[]);
+    assert_eq!((code, package["status"].as_str()), (1, Some("fail")), "{package}");
 }
 
 #[test]

@@ -39,6 +39,6 @@ fn a_module_with_the_name_of_a_dependency_is_not_generated_code() {
 fn an_empty_file_or_a_copy_over_a_dependency_is_held_but_not_suspect() {
     for content in ["", "fixed()\n"] {
         let (code, table, notes) = scan_release(DECLARED, &[("charlie/__init__.py", content)]);
-        assert!(code == Some(3) && table.contains("HELD"), "{content:?}: {table}{notes}");
+        assert!(code == Some(3) && table.starts_with("HOLD"), "{content:?}: {table}{notes}");
     }
 }

@@ -1,14 +1,18 @@
 //! All that the tasks of an audit share, and what it knows about a release.
 
 use std::collections::BTreeSet;
+use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_lockfile::Entry;
 use quorate_lockfile::target::{Choice, Names};
 use quorate_proto::{Digest, Purl};
 use quorate_registries::cache::Cache;
+use quorate_scan::failure::Failures;
 use quorate_scan::findings::{Evidence, Findings};
 use quorate_scan::given::Given;
+use quorate_scan::project::Checked;
 use quorate_scan::project::Project;
 use quorate_tally::conclusion::Conclusion;
 
@@ -17,7 +21,7 @@ use super::results::Results;
 
 /// What all tasks of an audit share.
 pub(super) struct Audit {
-    pub(super) project: Project,
+    pub(super) project: Arc<Project>,
     /// Whether a file passes that is not verified, as long as its source comparison found nothing.
     pub(super) allows_unverified: bool,
     pub(super) results: Results,
@@ -34,6 +38,16 @@ pub(super) struct Audit {
 pub(super) struct LastingResults(pub(super) Results);
 
 impl Audit {
+    /// Returns what the report needs from this audit.
+    pub(super) fn checked<'a>(&'a self, failures: &'a Failures) -> Checked<'a> {
+        Checked { findings: self, failures, cache: &self.cache, policy: self.results.policy().digest() }
+    }
+
+    /// Writes the signed results for the project's packages to a file, and returns their number.
+    pub(super) fn write_results(&self, path: &Path) -> anyhow::Result<usize> {
+        self.results.write(path, &self.project.packages().into_keys().collect())
+    }
+
     /// Divides the files of a package into those that the target installs and the others.
     pub(super) fn choice(&self, entry: &Entry) -> Choice {
         self.project.choice(entry, self)

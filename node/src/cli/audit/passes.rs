@@ -5,16 +5,17 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use quorate_engine::pipeline::Engine;
-use quorate_scan::ScanOptions;
 use quorate_scan::concurrent::Runner;
 use quorate_scan::failure::Failures;
 use quorate_scan::progress::Progress;
+use quorate_scan::{Invocation, Mode};
 
 use super::first::{self, Sighting};
 use super::task::Task;
 
 /// Works on the tasks, and returns those that got no result.
-pub(super) async fn run(tasks: Vec<Task>, engine: &Arc<Engine>, options: &ScanOptions) -> anyhow::Result<Failures> {
+pub(super) async fn run(tasks: Vec<Task>, engine: &Arc<Engine>, invocation: Invocation<'_>) -> anyhow::Result<Failures> {
+    let options = invocation.options;
     let (began, all) = (Instant::now(), tasks.len());
     let jobs = options.jobs();
     let mut runner = Runner::default();
@@ -31,7 +32,9 @@ pub(super) async fn run(tasks: Vec<Task>, engine: &Arc<Engine>, options: &ScanOp
         })
         .await?;
     drop(progress);
-    eprint!("{}", first::answer(accounted.iter().map(|task| (&task.sighting, &task.package)).collect(), began.elapsed()));
+    if invocation.mode != Mode::Scan {
+        eprint!("{}", first::answer(accounted.iter().map(|task| (&task.sighting, &task.package)).collect(), began.elapsed()));
+    }
 
     accounted.sort_by(|one, other| one.package.cmp(&other.package));
     let (ended, mut left): (Vec<_>, Vec<_>) = accounted.into_iter().partition(Task::has_ended);

@@ -1,14 +1,19 @@
 //! The result of inspecting one published file.
 
+use std::fmt;
+use std::path::PathBuf;
+
 use quorate_proto::account::Account;
 use quorate_proto::comparison::Anomaly;
 use quorate_proto::result::{Outcome, RegistryView, Source};
 use quorate_proto::{ArtifactId, ArtifactSlot};
+use quorate_rules::upgrade::checks::FileChecks;
 
+use crate::registry::Artifact;
 use crate::release::Release;
 
 /// The findings of an inspection of one published file. They are local and unsigned.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct Inspection {
     /// The release, the name of its file, and the file's SHA-256.
     pub artifact: ArtifactId,
@@ -27,12 +32,42 @@ pub struct Inspection {
     pub report: Option<Vec<u8>>,
     /// The differences between a Go module and the zip file made from its commit, as JSON.
     pub differences: Option<Vec<u8>>,
+    /// Which of the package's files the commit confirms.
+    pub checks: FileChecks,
+    /// The downloaded package, for comparing it with other releases. `None` if it was not downloaded.
+    pub(crate) published: Option<Published>,
+}
+
+/// A downloaded package.
+#[derive(Clone)]
+pub(crate) enum Published {
+    Package(Artifact),
+    /// A Go module, by the path of its zip file.
+    Module(PathBuf),
+}
+
+impl fmt::Debug for Inspection {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { artifact, outcome, account, .. } = self;
+        f.debug_struct("Inspection").field("artifact", artifact).field("outcome", outcome).field("account", account).finish_non_exhaustive()
+    }
 }
 
 impl Inspection {
     /// Creates an inspection with the given outcome and no evidence yet.
     pub(crate) fn new(artifact: ArtifactId, registry: RegistryView, outcome: Outcome) -> Self {
-        Self { artifact, registry, source: None, outcome, anomalies: Vec::new(), account: None, report: None, differences: None }
+        Self {
+            artifact,
+            registry,
+            source: None,
+            outcome,
+            anomalies: Vec::new(),
+            account: None,
+            report: None,
+            differences: None,
+            checks: FileChecks::default(),
+            published: None,
+        }
     }
 
     /// Creates an inspection of a downloaded release, with the given outcome and no evidence yet.

@@ -1,5 +1,6 @@
 //! The [`Inspector`], which downloads a release, compares it with its source and reaches a conclusion, all without building it.
 
+pub mod changes;
 mod listings;
 pub mod module;
 mod oversized;
@@ -38,6 +39,8 @@ pub struct Inspector {
     pub(crate) signers: Arc<TrustedSigners>,
     /// Whether to remember each trusted release on this machine, so that later releases of the package can be compared with it.
     pub(crate) remembers: bool,
+    /// The lower version that the user's project had pinned. It proves that the package had an earlier release.
+    pub(crate) pinned: Option<String>,
     forges: Arc<Forges>,
     memory_folder: MemoryFolder,
     pypi: PypiIndex,
@@ -66,6 +69,7 @@ impl Inspector {
             definitions: Arc::default(),
             signers: Arc::default(),
             remembers: true,
+            pinned: None,
             forges: Arc::default(),
             memory_folder,
             pypi: PypiIndex::new(Arc::clone(&services)),
@@ -106,6 +110,14 @@ impl Inspector {
     #[must_use]
     pub fn without_remembering(self) -> Self {
         Self { remembers: false, ..self }
+    }
+
+    /// Names the lower version that the user's project had pinned, for the inspection of one package.
+    ///
+    /// The release is then not taken for the package's first, even if an attacker has deleted all earlier ones from the registry.
+    #[must_use]
+    pub fn upgrading_from(self, pinned: Option<String>) -> Self {
+        Self { pinned, ..self }
     }
 
     /// Sets the repository moves that reviewers have approved, as pairs of a package and its new repository URL.
@@ -165,7 +177,7 @@ impl Inspector {
             Some(PackageType::Cargo) => Box::pin(self.inspect_in(&self.cargo, package, file)).await,
             Some(PackageType::Maven) => Box::pin(self.inspect_in(&self.maven, package, file)).await,
             Some(PackageType::Golang) => match Box::pin(self.look_up(&self.go, package, file)).await? {
-                Found::Release(release, _) => Ok(self.inspect_module(&self.go, &release).await?.inspection),
+                Found::Release(release, _) => Box::pin(self.inspect_module_files(*release)).await,
                 Found::Unavailable(inspection) => Ok(*inspection),
             },
             Some(PackageType::Deb) | None => Err(InspectError::Unsupported(Box::new(package.clone()))),

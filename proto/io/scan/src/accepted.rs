@@ -6,16 +6,17 @@
 //! SPEC cli: `quorate scan`.
 
 use std::collections::BTreeSet;
-use std::io::{ErrorKind, Write as _};
+use std::io::Write as _;
 use std::str::FromStr;
 
-use anyhow::Context as _;
 use quorate_lockfile::Entry;
 use quorate_proto::Digest;
-use quorate_report::text::visible;
+use quorate_report::text::{count, visible};
 use quorate_report::{Outcome, Row, RowState};
 use quorate_tally::State;
 use quorate_tally::conclusion::Caveat;
+
+use crate::settings::read_file;
 
 /// The name of the file with the accepted findings. It is read from the current directory.
 pub(crate) const FILE: &str = ".quorate-accepted";
@@ -33,6 +34,7 @@ pub(crate) struct Acceptance {
 }
 
 /// The contents of `.quorate-accepted`.
+#[derive(Default)]
 pub(crate) struct Accepted(BTreeSet<Acceptance>);
 
 impl Acceptance {
@@ -93,13 +95,26 @@ impl FromStr for Acceptance {
 }
 
 impl Accepted {
-    /// Reads `.quorate-accepted`. A missing file is treated as an empty list.
-    pub(crate) fn read() -> anyhow::Result<Self> {
-        let text = text()?;
+    /// Reads `.quorate-accepted` from the working tree, or from a git revision. A missing file is treated as an empty list.
+    pub(crate) fn read(revision: Option<&str>) -> anyhow::Result<Self> {
+        let text = read_file(FILE, revision)?;
         let lines = text.lines().map(|line| line.split(" #").next().unwrap_or_default().trim()).enumerate();
         let lines = lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#'));
         let read = lines.map(|(place, line)| line.parse().map_err(|reason| anyhow::anyhow!("{FILE}:{}: {reason}", place + 1)));
         Ok(Self(read.collect::<anyhow::Result<_>>()?))
+    }
+
+    /// Adds `holds` to `.quorate-accepted`, tells the user so, and returns the new list.
+    pub(crate) fn with_holds(holds: impl Iterator<Item = Acceptance>) -> anyhow::Result<Self> {
+        let mut accepted = Self::read(None)?;
+        let new: BTreeSet<_> = holds.filter(|hold| !accepted.has(hold)).collect();
+        if new.is_empty() {
+            eprintln!("note: nothing was accepted, because no hold would expire by itself");
+        } else {
+            eprintln!("Accepted {} in {FILE}. Commit that file: scans and audits in this directory obey it.", count(new.len(), "hold"));
+            accepted.add(&Vec::from_iter(new))?;
+        }
+        Ok(accepted)
     }
 
     /// Returns whether the finding `wanted` has been accepted. A `suspect` line also accepts a `held` finding for the same package and
@@ -109,8 +124,8 @@ impl Accepted {
     }
 
     /// Appends `lines` to `.quorate-accepted`, skipping those that the file already has.
-    pub(crate) fn add(mut self, lines: &[Acceptance]) -> anyhow::Result<()> {
-        let mut text = text()?.into_bytes();
+    pub(crate) fn add(&mut self, lines: &[Acceptance]) -> anyhow::Result<()> {
+        let mut text = read_file(FILE, None)?.into_bytes();
         if text.last().is_some_and(|last| *last != b'\n') {
             text.push(b'\n');
         }
@@ -119,12 +134,4 @@ impl Accepted {
         }
         quorate_audit::write_file(FILE.as_ref(), &text)
     }
-}
-
-fn text() -> anyhow::Result<String> {
-    match quorate_projects::open(FILE.as_ref()) {
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(String::new()),
-        read => read.map_err(anyhow::Error::from).and_then(|bytes| quorate_audit::text_of(&bytes).context("it is not a text")),
-    }
-    .with_context(|| format!("reading `{FILE}`"))
 }

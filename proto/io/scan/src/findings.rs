@@ -1,11 +1,19 @@
 //! The interface through which a report reads the results for a project's packages, whether from source comparisons or from rebuilds.
 
+use std::sync::Arc;
+
+use quorate_inspect::Inspection;
+use quorate_inspect::inspector::changes::FileStatus;
 use quorate_lockfile::target::Names;
 use quorate_proto::account::Account;
+use quorate_proto::account::Report;
 use quorate_proto::result::{Outcome, Source};
+use quorate_proto::track_record::Departure;
 use quorate_proto::{Digest, Purl};
 use quorate_report::Look;
 use quorate_tally::conclusion::Conclusion;
+
+use crate::code::CheckedCode;
 
 /// The results of checking a project's packages.
 pub trait Findings: Sync {
@@ -24,6 +32,11 @@ pub trait Findings: Sync {
     fn look(&self, _package: &Purl, _digest: Digest) -> Option<Look> {
         None
     }
+
+    /// Returns which of a published file's contents are checked and what has changed, if that is known already.
+    fn code(&self, _package: &Purl, _digest: Digest) -> Option<Arc<CheckedCode>> {
+        None
+    }
 }
 
 /// The evidence about one published file.
@@ -39,4 +52,51 @@ pub struct Evidence {
     pub report: Option<Vec<u8>>,
     /// The differences between the published file and the rebuilt file, as JSON.
     pub differences: Option<Vec<u8>>,
+}
+
+/// Everything that is known about one published file.
+#[derive(Clone, Debug)]
+pub(crate) struct CheckedFile {
+    pub(crate) conclusion: Conclusion,
+    /// `None` if the conclusion comes from an offline verdict database.
+    pub(crate) evidence: Option<Evidence>,
+    pub(crate) code: Option<Arc<CheckedCode>>,
+}
+
+impl Evidence {
+    /// Takes the evidence from a source comparison.
+    pub(crate) fn of(inspection: &Inspection) -> Self {
+        let Inspection { outcome, source, account, report, differences, .. } = inspection.clone();
+        Self { outcome, source, account, report, differences }
+    }
+
+    /// Returns the changes that no source explains, with diffs of the first ones.
+    pub(crate) fn untraced(&self) -> Report {
+        self.report.as_deref().and_then(|bytes| serde_json::from_slice(bytes).ok()).unwrap_or_default()
+    }
+
+    /// Returns the risk signals that were found, including those that a signed approval has cleared.
+    pub(crate) fn signals(&self) -> &[Departure] {
+        self.account.as_ref().and_then(|account| account.track_record.as_ref()).map_or(&[], |record| &record.departures)
+    }
+}
+
+impl CheckedFile {
+    pub(crate) fn of(conclusion: Conclusion, findings: &dyn Findings, package: &Purl) -> Self {
+        let digest = conclusion.artifact.digest;
+        Self { conclusion, evidence: findings.evidence(package, digest), code: findings.code(package, digest) }
+    }
+
+    pub(crate) fn account(&self) -> Option<&Account> {
+        self.evidence.as_ref()?.account.as_ref()
+    }
+
+    /// Returns the risk signals that count.
+    pub(crate) fn signals(&self) -> &[Departure] {
+        self.evidence.as_ref().filter(|_| self.conclusion.details.departure.is_some()).map_or(&[], Evidence::signals)
+    }
+
+    pub(crate) fn has_unchecked_code(&self) -> bool {
+        !self.conclusion.state.is_verified() && self.code.as_ref().is_none_or(|code| code.worst.status() >= FileStatus::Unchecked)
+    }
 }

@@ -5,17 +5,23 @@
 //! 1. [`project`] reads the dependency files, and selects the packages to check.
 //! 2. [`check`] has `quorate-inspect` compare each package with its repository and its earlier releases.
 //! 3. `quorate_tally::local` turns each comparison into a conclusion, and applies the user's approvals.
-//! 4. `rows` applies advisories, cooldowns and `.quorate-accepted`, and makes the lines of the report.
+//! 4. `upgrades` finds which files are unchecked, since when, and what has changed since the version that the project had pinned.
+//! 5. `rows` applies advisories and the cooldowns of `quorate.toml`, and `assessment` explains each decision to the reviewer.
 //!
-//! An audit with rebuilds replaces steps 2 and 3 with its own [`Findings`](findings::Findings), and shares the others.
+//! An audit with rebuilds replaces steps 2 and 3 with its own [`Findings`](findings::Findings), and shares the others. [`diff`] is
+//! the code behind `quorate diff`.
 //!
 //! This crate is internal: see "Libraries" in `CONTRIBUTING.md`.
 #![cfg_attr(doc, doc(hidden))]
 
 mod accepted;
 pub mod advice;
+mod assessment;
 pub mod check;
+pub mod code;
 pub mod concurrent;
+mod cooldown;
+pub mod diff;
 pub mod failure;
 pub mod files;
 pub mod findings;
@@ -27,6 +33,10 @@ pub mod progress;
 pub mod project;
 mod review;
 mod rows;
+mod settings;
+mod upgrades;
+mod workspace;
 
-pub use check::{Extension, scan};
-pub use options::{Invocation, ScanOptions, SourceOptions};
+pub use check::{Scan, scan};
+pub use options::{Invocation, Mode, ScanOptions, SourceOptions};
+pub use workspace::Extension;

@@ -47,8 +47,8 @@ fn looks_like_path(text: &str, error: &ReleasesError) -> bool {
     matches!(error, ReleasesError::Registry(_)) && (text == "-" || has_file_extension || has_directory)
 }
 
-/// Creates the item to scan for a package named on the command line. If no version is given, the registry is asked for the newest.
-pub(crate) async fn item(named: Releases, inspector: &Inspector) -> anyhow::Result<Item> {
+/// Returns the release that an argument names. If it has no version, the registry is asked for the newest.
+pub(crate) async fn release(named: Releases, inspector: &Inspector) -> anyhow::Result<Purl> {
     let Releases { package, versions } = named;
     let version = match versions {
         Versions::One(version) => version,
@@ -58,8 +58,14 @@ pub(crate) async fn item(named: Releases, inspector: &Inspector) -> anyhow::Resu
         }
     };
     let release = Purl::of(package.package_type(), &package.path(), Some(&version))?;
-    let release = package.qualifier("repository_url").into_iter().fold(release, Purl::in_repository);
-    let entry = Entry { name: Some(package.path()), version: Some(version), purl: Some(release), ..Entry::default() };
+    Ok(package.qualifier("repository_url").into_iter().fold(release, Purl::in_repository))
+}
+
+/// Creates the item to scan for a package named on the command line.
+pub(crate) async fn item(named: Releases, inspector: &Inspector) -> anyhow::Result<Item> {
+    let release = release(named, inspector).await?;
+    let version = release.version().map(str::to_owned);
+    let entry = Entry { name: Some(release.path()), version, purl: Some(release), ..Entry::default() };
     Ok(Item { file: COMMAND_LINE.to_owned(), entry: entry.respelt() })
 }
 

@@ -23,6 +23,12 @@ pub struct ScanOptions {
     /// Add a reviewed finding to `.quorate-accepted`; can be repeated
     #[arg(long, value_name = "FINDING", exclusive = true)]
     pub(crate) accept: Vec<Acceptance>,
+    /// Accept all holds that would expire anyway, in `.quorate-accepted`
+    #[arg(long, conflicts_with = "against")]
+    pub(crate) accept_holds: bool,
+    /// Ignore `quorate.toml` and the dates of the project's commits
+    #[arg(long)]
+    pub(crate) no_config: bool,
     /// Number of packages to work on at once [default: number of cores]
     #[arg(long, value_name = "N")]
     jobs: Option<NonZeroUsize>,
@@ -37,8 +43,8 @@ pub struct ScanOptions {
 /// What a scan needs to know about the command that started it.
 #[derive(Clone, Copy, Debug)]
 pub struct Invocation<'a> {
-    /// The command as users type it, such as `quorate scan`. Reports use it in their advice.
-    pub command: &'static str,
+    /// The command that the user ran.
+    pub mode: Mode,
     /// What to scan.
     pub options: &'a ScanOptions,
     /// Where to find registries and repositories.
@@ -47,6 +53,28 @@ pub struct Invocation<'a> {
     pub policy: Option<&'a PathBuf>,
     /// The format of the report on standard output.
     pub format: Format,
+}
+
+/// The command that started a scan. The commands differ in what passes, and in the meaning of `--min-age`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Mode {
+    /// `quorate scan`, with or without `--rebuild`. Its `--min-age` raises every cooldown.
+    Scan,
+    /// `quorate-node audit` with `--no-build` or `--allow-unverified`. Its `--min-age` blocks young packages that are not verified.
+    Audit,
+    /// `quorate-node audit` without those options, which passes only verified packages.
+    StrictAudit,
+}
+
+impl Mode {
+    /// Returns the command as users type it, for the advice in a report.
+    pub(crate) const fn command(self) -> &'static str {
+        match self {
+            Self::Scan => "quorate scan",
+            Self::Audit | Self::StrictAudit => "quorate-node audit",
+        }
+    }
 }
 
 impl ScanOptions {

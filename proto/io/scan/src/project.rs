@@ -1,6 +1,7 @@
 //! Selects the packages of a project that need to be checked, and builds the report from their results.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use anyhow::Context as _;
 use quorate_audit::{Comparison, Installed, Selection};
@@ -8,33 +9,40 @@ use quorate_inspect::Inspector;
 use quorate_lockfile::project::Item;
 use quorate_lockfile::target::{Choice, Names};
 use quorate_lockfile::{Entry, Target};
+use quorate_proto::ArtifactId;
 use quorate_proto::{Digest, Purl};
 use quorate_registries::cache::Cache;
 use quorate_report::text::{count, visible};
 use quorate_report::{Facts, Outcome, Report, Row};
+use quorate_tally::Policy;
 use quorate_tally::conclusion::Conclusion;
 
 use crate::accepted::{self, Accepted};
 use crate::advice::Advice;
+use crate::assessment::Assessor;
+use crate::code::CheckedCode;
+use crate::cooldown::Standards;
 use crate::failure::Failures;
+use crate::findings::CheckedFile;
 use crate::findings::Findings;
 use crate::given::Given;
 use crate::options::Invocation;
-use crate::rows::Rows;
+use crate::rows::{Decided, Rows};
+use crate::upgrades::{self, Rebuilt, Upgrade};
 use crate::{named, pins, review};
 
 /// A map from each release to all entries in the dependency files that name it.
 pub type Packages = BTreeMap<Purl, Vec<Entry>>;
 
 /// What is left to do once the command line has been read.
-pub enum Start {
+pub enum Start<T> {
     /// `--accept` added findings to `.quorate-accepted`, so there is nothing to check.
     Accepted,
     /// The report is already complete, because no package was selected, or because the user passed `--against`, which only looks the
     /// packages up in a list.
     Reported(Box<Report>),
-    /// These packages must be checked.
-    Selected(Box<Project>),
+    /// There are packages to check.
+    Selected(Box<T>),
 }
 
 /// The packages to check, together with the project's accepted findings and the user's settings.
@@ -45,11 +53,16 @@ pub struct Project {
     pub target: Target,
     /// The user's policy, advisories and approvals.
     pub advice: Advice,
+    pub(crate) standards: Standards,
     pub(crate) accepted: Accepted,
+    /// The findings that the `--since` revision had accepted. `None` without that option.
+    pub(crate) accepted_before: Option<Accepted>,
     /// The npm releases whose checksum in the lock file has changed since the `--since` revision, while their version has not.
     pub(crate) repinned: BTreeSet<Purl>,
     /// For each element of `items`, the versions that its package had at the `--since` revision.
     before: Vec<Vec<String>>,
+    /// For each changed release, the version that it replaces.
+    pinned: BTreeMap<Purl, String>,
     comparison: Comparison,
 }
 
@@ -62,17 +75,15 @@ pub struct Checked<'a> {
     pub failures: &'a Failures,
     /// The cache that has the downloaded files.
     pub cache: &'a Cache,
-    /// Whether a package that no rebuild has verified may pass, provided that its source comparison has no findings.
-    pub allows_unverified: bool,
     /// The digest of the policy that was applied to the results.
     pub policy: Digest,
 }
 
 impl Project {
     /// Reads the dependency files and the user's settings. `inspector` is only called to find the newest version of a named package.
-    pub async fn select(invocation: Invocation<'_>, inspector: impl FnOnce() -> anyhow::Result<Inspector>) -> anyhow::Result<Start> {
+    pub async fn select(invocation: Invocation<'_>, inspector: impl FnOnce() -> anyhow::Result<Inspector>) -> anyhow::Result<Start<Self>> {
         if !invocation.options.accept.is_empty() {
-            Accepted::read()?.add(&invocation.options.accept)?;
+            Accepted::read(None)?.add(&invocation.options.accept)?;
             eprintln!("Accepted in {}. Commit that file: scans and audits in this directory obey it.", accepted::FILE);
             return Ok(Start::Accepted);
         }
@@ -97,7 +108,9 @@ impl Project {
         let Selection { items, notes, comparison, .. } = options.read(named)?;
         tell(&notes);
         if items.is_empty() {
-            return Ok(Start::Reported(Box::new(comparison.mark(Report::of_nothing()))));
+            // A change that edits only the settings must not be able to break them.
+            Standards::read(invocation, &Policy::without_operators())?;
+            return Ok(Start::Reported(Box::new(comparison.mark(Report::of_empty_scan()))));
         }
         Ok(Start::Selected(Box::new(Self::of(invocation, items, comparison).await?)))
     }
@@ -105,8 +118,11 @@ impl Project {
     async fn of(invocation: Invocation<'_>, mut items: Vec<Item>, comparison: Comparison) -> anyhow::Result<Self> {
         let Invocation { options, sources, policy, .. } = invocation;
         let before: Vec<_> = items.iter().map(|item| comparison.before(item)).collect();
-        let accepted = Accepted::read()?;
+        let accepted = Accepted::read(None)?;
+        // If the earlier list cannot be read, all acceptances are reported as new.
+        let accepted_before = options.audit.since.as_deref().map(|revision| Accepted::read(Some(revision)).unwrap_or_default());
         let advice = Advice::load(policy, options.pack.as_ref())?;
+        let standards = Standards::read(invocation, &advice.policy)?;
         let mirrors = [sources.registry_urls(), quorate_registries::mirrors::for_items(&items).await].concat();
         for item in &mut items {
             item.entry.take_as_public(&mirrors);
@@ -118,7 +134,22 @@ impl Project {
             pins::has_only_others(&item.entry) && item.entry.version.iter().any(|version| before.contains(version))
         };
         let repinned = items.iter().zip(&before).filter(is_repinned).filter_map(|(item, _)| item.entry.purl.clone()).collect();
-        Ok(Self { items, target, advice, accepted, repinned, before, comparison })
+        let replaced = |(item, before): (&Item, &Vec<String>)| {
+            let package = item.entry.purl.clone()?;
+            review::replaced_version(&package, before).map(|version| (package, version))
+        };
+        let pinned = items.iter().zip(&before).filter_map(replaced).collect();
+        Ok(Self { items, target, advice, standards, accepted, accepted_before, repinned, before, pinned, comparison })
+    }
+
+    /// Returns the version that the project had pinned in place of `package`.
+    pub(crate) fn pinned_before(&self, package: &Purl) -> Option<&str> {
+        self.pinned.get(package).map(String::as_str)
+    }
+
+    /// Returns the version that the project had pinned in place of `package`, if that version is lower.
+    pub(crate) fn upgraded_from(&self, package: &Purl) -> Option<String> {
+        self.pinned_before(package).filter(|version| review::is_lower(version, package)).map(str::to_owned)
     }
 
     /// Extends the selection to the packages that are installed only on platforms other than the target.
@@ -135,10 +166,11 @@ impl Project {
     }
 
     /// Returns the releases that are worth checking. Releases that the target platform does not install, or that an advisory already
-    /// blocks, are left out.
+    /// blocks, are left out. So are those from another registry, because the public registry must not learn the name of a private package.
     pub fn packages_to_check(&self, findings: &dyn Findings) -> Packages {
         let is_open = |Item { file, entry }: &&Item| {
-            Row::of(file, entry, self.facts(&[])).outcome != Outcome::Violated && !self.choice(entry, findings).is_left_out
+            let is_blocked = Row::of(file, entry, self.facts(&[])).outcome == Outcome::Violated;
+            !is_blocked && !entry.may_be_private() && !self.choice(entry, findings).is_left_out
         };
         by_package(self.items.iter().filter(is_open))
     }
@@ -164,42 +196,72 @@ impl Project {
         self.repinned.contains(package) && known.iter().any(|file| cache.get(file.artifact.digest).is_none())
     }
 
-    /// Builds the report. `inspector` is only called if the report lists the commits between the old and new versions of upgraded packages.
+    /// Builds the report. `inspector` is only called if the report needs the changes in a rebuilt package, or the commits of an upgrade.
     pub async fn report(
         &self,
         invocation: Invocation<'_>,
         checked: Checked<'_>,
-        inspector: impl FnOnce() -> anyhow::Result<Inspector>,
+        inspector: impl Fn() -> anyhow::Result<Inspector>,
     ) -> anyhow::Result<Report> {
-        let Checked { findings, failures, cache, allows_unverified, policy } = checked;
-        let options = &invocation.options.audit;
-        let rules = self.advice.policy.gate();
-        let tolerance = if allows_unverified { options.tolerance(&rules).allowing_unverified() } else { options.tolerance(&rules) };
-        let lines = Rows {
-            project: self,
-            findings,
-            cache,
-            command: invocation.command,
-            facts: self.facts(&[]),
-            tolerance,
-            failures,
-            holds_archives: allows_unverified || options.since.is_some(),
-        };
-        let mut rows: Vec<_> =
-            self.items.iter().zip(&self.before).map(|(item, before)| Row { before: before.clone(), ..lines.of(item) }).collect();
-        options.apply_baseline(&mut rows)?;
-        if invocation.shows_commits() && rows.iter().any(|row| !row.before.is_empty()) {
-            let _in_use = cache.lock_for_use().context("locking the cache")?;
-            review::add_commits(&mut rows, findings, &inspector()?).await;
+        let Checked { findings, cache, policy, .. } = checked;
+        let _in_use = cache.lock_for_use().context("locking the cache")?;
+        let mut rows = self.rows(checked);
+        rows.code_of_rebuilt = self.check_rebuilt(checked, &inspector).await?;
+        let decided: Vec<_> = self.items.iter().map(|item| rows.decide(item)).collect();
+        let expiring = decided.iter().filter(|one| one.hold_ends().is_some()).filter_map(|one| one.acceptance.clone());
+        let newly_accepted = invocation.options.accept_holds.then(|| Accepted::with_holds(expiring)).transpose()?;
+
+        let accepted = newly_accepted.as_ref().unwrap_or(&self.accepted);
+        let with_before = |(decided, before): (&Decided, &Vec<String>)| Row { before: before.clone(), ..rows.finish(decided, accepted) };
+        let mut finished: Vec<_> = decided.iter().zip(&self.before).map(with_before).collect();
+        invocation.options.audit.apply_baseline(&mut finished)?;
+        if invocation.shows_commits() && finished.iter().any(|row| !row.before.is_empty()) {
+            review::add_commits(&mut finished, findings, &inspector()?).await;
         }
         let signed = self.packages().keys().filter(|package| review::has_unverified_signature(package, findings)).count();
         if signed > 0 {
-            eprintln!(
-                "note: the git signatures of {} were not verified, so they do not show who made the release",
-                count(signed, "package")
+            let signed = count(signed, "package");
+            eprintln!("note: the git signatures of {signed} were not verified, so they do not show who made the release");
+        }
+
+        let assessor = Assessor {
+            standards: &self.standards,
+            accepted,
+            accepted_before: self.accepted_before.as_ref(),
+            baseline: invocation.options.audit.baseline.as_deref(),
+        };
+        let assessments: Vec<_> = decided.iter().zip(&finished).map(|(decided, row)| assessor.assess(decided, row)).collect();
+        let report = Report::of_scan(finished.into_iter().zip(assessments).collect(), self.standards.tolerance(), policy);
+        Ok(self.comparison.mark(report.for_target(&self.target)))
+    }
+
+    pub(crate) fn rows<'a>(&'a self, checked: Checked<'a>) -> Rows<'a> {
+        let Checked { findings, failures, cache, .. } = checked;
+        Rows { project: self, findings, cache, facts: self.facts(&[]), failures, code_of_rebuilt: BTreeMap::new() }
+    }
+
+    /// Finds the changes in the files whose result comes from a rebuild, as far as the report needs them.
+    async fn check_rebuilt(
+        &self,
+        checked: Checked<'_>,
+        inspector: impl Fn() -> anyhow::Result<Inspector>,
+    ) -> anyhow::Result<BTreeMap<ArtifactId, Arc<CheckedCode>>> {
+        let Checked { findings, cache, .. } = checked;
+        let packages = self.packages_to_check(findings);
+        let mut files = Vec::new();
+        for package in packages.keys() {
+            let pinned = self.pinned_before(package);
+            let rebuilt = |conclusion| Rebuilt { package, pinned, file: CheckedFile::of(conclusion, findings, package) };
+            files.extend(
+                findings.conclusions(package).into_iter().map(rebuilt).filter(|file| file.needs_inspection(&self.standards, cache)),
             );
         }
-        Ok(self.comparison.mark(Report::under(rows, tolerance, policy).for_target(&self.target)))
+        if files.is_empty() {
+            return Ok(BTreeMap::new());
+        }
+        let inspector = inspector()?;
+        inspector.accept_moves(self.advice.accepted_moves());
+        Ok(upgrades::check_rebuilt(files, Upgrade { inspector: &inspector, cache, standards: &self.standards, pinned: None }).await)
     }
 
     fn facts<'a>(&'a self, known: &'a [Conclusion]) -> Facts<'a> {

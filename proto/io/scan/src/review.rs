@@ -1,6 +1,8 @@
 //! Collects the details that help a person review a package: its risk signals, its commits, and the diffs of the files that could not be
 //! traced to its source.
 
+use std::cmp::Ordering;
+
 use futures::StreamExt as _;
 use quorate_inspect::Inspector;
 use quorate_inspect::inspector::upgrade::Upgrade;
@@ -34,11 +36,9 @@ impl Evidence {
     /// Returns the diffs of the files in the package that caused a finding or a risk signal.
     ///
     /// If there are none and the rebuild differs, returns the diffs between the rebuilt and the published package instead.
-    fn lines(&self) -> Vec<MemberDiff> {
-        let report = self.report.as_deref().and_then(|bytes| serde_json::from_slice(bytes).ok());
-        let Report { changes, mut diffs } = report.unwrap_or_default();
-        let record = self.account.as_ref().and_then(|account| account.track_record.as_ref());
-        let named: Vec<_> = record.iter().flat_map(|record| &record.departures).filter_map(|one| one.subject.as_deref()).collect();
+    pub(crate) fn lines(&self) -> Vec<MemberDiff> {
+        let Report { changes, mut diffs } = self.untraced();
+        let named: Vec<_> = self.signals().iter().filter_map(|one| one.subject.as_deref()).collect();
         diffs.retain(|MemberDiff { member, .. }| {
             named.iter().any(|path| member.ends_with(path)) || changes.iter().any(|one| one.member == *member && one.effect.accuses())
         });
@@ -59,7 +59,8 @@ impl Evidence {
 /// An error only prints a note, because no verdict depends on these commits.
 pub(crate) async fn add_commits(rows: &mut [Row], findings: &dyn Findings, inspector: &Inspector) {
     let asked = futures::stream::iter(rows).for_each_concurrent(AT_ONCE, async |row| {
-        let Some((package, since)) = row.package.parse::<Purl>().ok().zip(upgraded_from(row)) else { return };
+        let Ok(package) = row.package.parse::<Purl>() else { return };
+        let Some(since) = replaced_version(&package, &row.before).filter(|version| is_lower(version, &package)) else { return };
         let Some(source) = source_of(&package, findings).filter(|source| source.kind == SourceKind::Git) else { return };
         match inspector.upgrade(&package, &source, &since).await {
             Ok(Some(Upgrade { commits: count, has_more, people, comparison, .. })) => {
@@ -84,10 +85,17 @@ fn source_of(package: &Purl, findings: &dyn Findings) -> Option<Source> {
     findings.conclusions(package).iter().find_map(|file| findings.evidence(package, file.artifact.digest)?.source)
 }
 
-/// Returns the version that the row's package was upgraded from: the highest version used before that is lower than the current version.
-pub(crate) fn upgraded_from(row: &Row) -> Option<String> {
-    let package = row.package.parse::<Purl>().ok()?;
-    let (order, own) = package.version_order().zip(package.version())?;
-    let lower = row.before.iter().filter(|before| order.compare(before, own).is_some_and(std::cmp::Ordering::is_lt));
-    lower.max_by(|one, other| order.compare(one, other).unwrap_or(std::cmp::Ordering::Equal)).cloned()
+/// Returns the version that `package` replaces, among those that the project had pinned `before`: the highest version that is lower than
+/// its own, or else the lowest other one.
+pub(crate) fn replaced_version(package: &Purl, before: &[String]) -> Option<String> {
+    let compare =
+        |one: &&String, other: &&String| package.version_order().and_then(|order| order.compare(one, other)).unwrap_or(Ordering::Equal);
+    let others = || before.iter().filter(|version| Some(version.as_str()) != package.version());
+    others().filter(|version| is_lower(version, package)).max_by(compare).or_else(|| others().min_by(compare)).cloned()
+}
+
+/// Returns whether `version` is lower than the version of `package`.
+pub(crate) fn is_lower(version: &str, package: &Purl) -> bool {
+    let order = package.version_order().zip(package.version()).and_then(|(order, own)| order.compare(version, own));
+    order.is_some_and(Ordering::is_lt)
 }

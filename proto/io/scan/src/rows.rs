@@ -1,21 +1,31 @@
 //! Builds the report row for each package from everything that the scan knows about the package.
 
+use std::collections::BTreeMap;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
+use quorate_lockfile::Entry;
 use quorate_lockfile::project::Item;
+use quorate_lockfile::target::Choice;
 use quorate_proto::Digest;
 use quorate_proto::Purl;
+use quorate_proto::{ArtifactId, ModuleSum, Timestamp};
 use quorate_registries::cache::Cache;
 use quorate_report::{Facts, Outcome, Row, RowState};
 use quorate_tally::conclusion::Conclusion;
+use quorate_tally::cooldown::CooldownFacts;
 use quorate_tally::decision::Question;
-use quorate_tally::passage::{FileAge, Tolerance};
+use quorate_tally::passage::FileAge;
+use quorate_tally::passage::Passage;
 use quorate_tally::{Disposition, State};
 
-use super::accepted::Acceptance;
 use super::{pins, review};
+use crate::accepted::{Acceptance, Accepted};
+use crate::code::CheckedCode;
 use crate::failure::Failures;
+use crate::findings::CheckedFile;
 use crate::findings::Findings;
+use crate::options::Mode;
 use crate::project::Project;
 
 /// The inputs that are shared by all rows of a report.
@@ -23,62 +33,160 @@ pub(crate) struct Rows<'a> {
     pub(crate) project: &'a Project,
     pub(crate) findings: &'a dyn Findings,
     pub(crate) cache: &'a Cache,
-    /// The command that the user has run.
-    pub(crate) command: &'a str,
     /// The user's policy and its advisories.
     pub(crate) facts: Facts<'a>,
-    pub(crate) tolerance: Tolerance<'a>,
     pub(crate) failures: &'a Failures,
-    /// Whether a dependency on a local archive fails the scan. Unlike a local directory, an archive cannot be reviewed in a diff.
-    pub(crate) holds_archives: bool,
+    /// What has changed in the files whose result comes from a rebuild.
+    pub(crate) code_of_rebuilt: BTreeMap<ArtifactId, Arc<CheckedCode>>,
+}
+
+/// The decision about a package, before any acceptance.
+pub(crate) struct Decided {
+    pub(crate) row: Row,
+    /// The published files that the row covers.
+    pub(crate) files: Vec<CheckedFile>,
+    /// Whether the release has other files too, so that a command must name the one that it means.
+    pub(crate) has_other_files: bool,
+    /// The rule that decided. `None` if the row is ignored.
+    pub(crate) passage: Option<Passage>,
+    /// The row's reason without the words that the decision added.
+    pub(crate) finding: String,
+    pub(crate) cooldown: Option<CooldownFacts>,
+    /// The line that would accept the finding.
+    pub(crate) acceptance: Option<Acceptance>,
+    is_patched: bool,
+}
+
+impl Decided {
+    /// Returns when the package's hold ends by itself.
+    pub(crate) fn hold_ends(&self) -> Option<Timestamp> {
+        self.passage.as_ref()?.passes_from
+    }
 }
 
 impl Rows<'_> {
-    /// Builds the row for a package, including its review details, and applies `.quorate-accepted` to the row.
-    pub(crate) fn of(&self, item: &Item) -> Row {
-        let (mut row, files) = self.decided(item);
-        let checked = || item.entry.purl.iter().flat_map(|package| files.iter().map(move |digest| (package, *digest)));
-        let results: Vec<_> = checked().filter_map(|(package, digest)| self.findings.evidence(package, digest)).collect();
+    /// Decides whether a package passes, is held or fails.
+    pub(crate) fn decide(&self, item: &Item) -> Decided {
+        let Item { entry, .. } = item;
+        let known = entry.purl.as_ref().map(|package| self.conclusions(package)).unwrap_or_default();
+        let choice = self.project.choice(entry, self.findings);
+        let row = self.row_of_evidence(item, &known, &choice);
+
+        let is_outside = Row::outside(&item.file, entry).is_some();
+        let files = if is_outside { Vec::new() } else { self.covered_files(entry, &known, &choice) };
+        let digests = files.iter().map(|file| file.conclusion.artifact.digest).collect();
+        let row = if is_outside { row } else { self.with_failure(self.with_pins(row, item, &digests), item) };
+        let row = row.or_private(entry, &digests);
+
+        let age = self.age(entry, &files, Facts { known: &known, ..self.facts }.published(entry, &choice));
+        let standards = &self.project.standards;
+        let decide = |cooldown: Option<&CooldownFacts>| row.passage(standards.tolerance(), age, cooldown);
+        let mut cooldown = files.iter().map(|file| self.cooldown_facts(file)).reduce(CooldownFacts::and);
+        if standards.trusts_checkout && decide(cooldown.as_ref()).is_some_and(|passage| passage.passes_from.is_some()) {
+            cooldown = cooldown.map(|facts| self.since_first_pin(facts, item));
+        }
+        let passage = decide(cooldown.as_ref());
+
+        let finding = row.reason.clone();
+        let row = passage.iter().fold(row, Row::showing);
+        Decided {
+            acceptance: Acceptance::of(&row, entry, &digests),
+            row,
+            files,
+            has_other_files: entry.has_several_files(),
+            passage,
+            finding,
+            cooldown,
+            is_patched: entry.patched,
+        }
+    }
+
+    /// Adds the details for reviewers to a decided row, and applies the `accepted` findings to it.
+    pub(crate) fn finish(&self, decided: &Decided, accepted: &Accepted) -> Row {
+        let mut row = decided.row.clone();
+        let results: Vec<_> = decided.files.iter().filter_map(|file| file.evidence.clone()).collect();
         let mut review = review::of(&results, row.outcome);
-        if item.entry.patched {
+        if decided.is_patched {
             review.unchecked = Some("the project patches it, and the patch was not examined".to_owned());
         }
-        if matches!(row.kind(), Some(RowState::Verdict(state)) if state.is_undecided()) {
-            row.look = checked().filter_map(|(package, digest)| self.findings.look(package, digest)).max();
+        if let Ok(package) = row.package.parse::<Purl>()
+            && matches!(row.kind(), Some(RowState::Verdict(state)) if state.is_undecided())
+        {
+            row.look = decided.files.iter().filter_map(|file| self.findings.look(&package, file.conclusion.artifact.digest)).max();
         }
-        match Acceptance::of(&row, &item.entry, &files) {
-            Some(line) if self.project.accepted.has(&line) => (row.outcome, row.is_accepted) = (Outcome::Ignored, true),
-            line => review.accept = line.map(|line| line.command(self.command)),
+        match &decided.acceptance {
+            Some(line) if accepted.has(line) => (row.outcome, row.is_accepted) = (Outcome::Ignored, true),
+            line => review.accept = line.as_ref().map(|line| line.command(self.project.standards.mode.command())),
         }
         Row { review: Some(Box::new(review)), ..row }
     }
 
-    /// Builds the row for a package, without the diffs and risk signals that reviewers see. Also returns the digests of the published files
-    /// that the row covers.
-    fn decided(&self, item @ Item { file, entry }: &Item) -> (Row, BTreeSet<Digest>) {
-        let facts = self.facts;
-        let known = entry.purl.as_ref().map(|package| self.conclusions(package)).unwrap_or_default();
-        let choice = self.project.choice(entry, self.findings);
-        let with_results = Facts { known: &known, ..facts };
-        let mut row = Row::of_choice(file, entry, with_results, &choice);
+    /// Builds the row that follows from the conclusions and the advisories alone.
+    fn row_of_evidence(&self, item: &Item, known: &[Conclusion], choice: &Choice) -> Row {
+        let Item { file, entry } = item;
+        let mut row = Row::of_choice(file, entry, Facts { known, ..self.facts }, choice);
         if let Some(addressed) = entry.addressed().filter(|_| entry.sha256().is_empty()) {
-            row = row.or_addressed(Row::of(file, &addressed, facts));
+            row = row.or_addressed(Row::of(file, &addressed, self.facts));
         }
-        if let Some(path) = entry.location.as_deref().filter(|path| self.holds_archives && row.is(RowState::Path) && is_archive(path)) {
-            row = row.restated(RowState::Url, Outcome::NotEnoughEvidence, format!("comes from the archive {path}, which was not examined"));
+        // Unlike a local directory, a local archive cannot be reviewed in a diff.
+        let holds_archives = self.project.standards.mode != Mode::StrictAudit || self.project.standards.since().is_some();
+        match entry.location.as_deref().filter(|path| holds_archives && row.is(RowState::Path) && is_archive(path)) {
+            Some(path) => {
+                row.restated(RowState::Url, Outcome::NotEnoughEvidence, format!("comes from the archive {path}, which was not examined"))
+            }
+            None => row,
         }
-        if Row::outside(file, entry).is_some() {
-            return (row.under(self.tolerance, FileAge::NotConsidered), BTreeSet::new());
-        }
-        // Keep the files for the target platform. Also keep any other file that violates the policy, because it blocks the whole release.
-        let is_judged = |digest: &Digest, disposition| !choice.apart.contains_key(digest) || disposition == Disposition::Violated;
+    }
+
+    /// Returns the files for the target platform, and any other file that violates the policy, because that blocks the whole release.
+    fn covered_files(&self, entry: &Entry, known: &[Conclusion], choice: &Choice) -> Vec<CheckedFile> {
+        let Some(package) = &entry.purl else { return Vec::new() };
         let pinned = entry.sha256();
-        let files = known.iter().filter(|file| is_judged(&file.artifact.digest, file.disposition)).map(|file| file.artifact.digest);
-        let files = files.filter(|digest| pinned.is_empty() || pinned.contains(digest)).collect();
-        let row = self.with_failure(self.with_pins(row, item, &files), item);
-        // If no file was checked, ignore the package's age: an upload time in a lock file must not let an unchecked package pass.
-        let age = if files.is_empty() { FileAge::NotConsidered } else { with_results.published(entry, &choice).into() };
-        (row.under(self.tolerance, age), files)
+        let is_covered = |file: &&Conclusion| {
+            let digest = &file.artifact.digest;
+            let counts = !choice.apart.contains_key(digest) || file.disposition == Disposition::Violated;
+            counts && (pinned.is_empty() || pinned.contains(digest))
+        };
+        let checked = |conclusion: &Conclusion| {
+            let file = CheckedFile::of(conclusion.clone(), self.findings, package);
+            CheckedFile { code: file.code.or_else(|| self.code_of_rebuilt.get(&conclusion.artifact).cloned()), ..file }
+        };
+        known.iter().filter(is_covered).map(checked).collect()
+    }
+
+    /// Returns the age to which the `--min-age` of an audit applies. `published` is the time that follows from pinned hashes.
+    fn age(&self, entry: &Entry, files: &[CheckedFile], published: Option<Timestamp>) -> FileAge {
+        // An upload time in a lock file must not let a package pass of which no file was checked.
+        if files.is_empty() {
+            return FileAge::NotConsidered;
+        }
+        // Without hashes, the registry's list has shown which files would be installed.
+        let is_listed =
+            entry.sha256().is_empty() && entry.purl.as_ref().is_some_and(|package| !self.findings.file_names(package).is_empty());
+        let times: Option<Vec<_>> = files.iter().map(|file| file.conclusion.published).collect();
+        published.max(times.filter(|_| is_listed).and_then(|times| times.into_iter().max())).into()
+    }
+
+    /// Returns the facts that decide a file's cooldown. If the file's verdict comes from a pack, so do the kinds of its risk signals.
+    fn cooldown_facts(&self, file: &CheckedFile) -> CooldownFacts {
+        let mut facts = self.project.standards.facts(file, self.cache);
+        let pack = self.project.advice.pack.as_ref().filter(|_| file.evidence.is_none());
+        // Without the pack's facts, a signal is of an unknown kind and has the longest cooldown.
+        if let Some(packed) = pack.and_then(|pack| pack.cooldown_of(&file.conclusion.artifact).ok().flatten()) {
+            facts.signals = packed.signals;
+        }
+        facts
+    }
+
+    /// Starts a Go module's cooldown no later than the project's first commit that pinned its hash. Go's proxies state no upload time.
+    fn since_first_pin(&self, mut facts: CooldownFacts, item: &Item) -> CooldownFacts {
+        let first_pin =
+            |sum: ModuleSum| quorate_projects::first_pinned(item.file.as_ref(), &sum.to_string(), self.project.standards.since());
+        if let Some(pinned_at) = item.entry.sums().next().and_then(first_pin).map(Timestamp::from) {
+            facts.public_since = facts.public_since.map(|time| time.min(pinned_at));
+            facts.unchecked_since = facts.unchecked_since.map(|time| time.min(pinned_at));
+        }
+        facts
     }
 
     /// Returns the conclusions for a release's files, after applying the user's options and the advisories.
@@ -89,7 +197,7 @@ impl Rows<'_> {
             // Apply `--allow-unverified`, except to a file that was checked on this machine without a source comparison, because such a
             // check says nothing about the file.
             if self.findings.evidence(package, digest).is_none_or(|evidence| evidence.account.is_some()) {
-                file.disposition = self.tolerance.disposition_of(file);
+                file.disposition = self.project.standards.tolerance().disposition_of(file);
             }
             // Check every file against the advisories, because one compromised file also blocks the other files of its release.
             let question = Question { package: Some(&file.artifact.slot.package), digest: Some(digest), file: None };

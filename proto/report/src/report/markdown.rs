@@ -7,14 +7,14 @@ use quorate_proto::track_record::Person;
 use quorate_tally::Severity;
 
 use super::Report;
-use crate::review::{Commits, Look};
+use crate::review::Commits;
 use crate::row::{Outcome, Row};
 use crate::state::RowState;
-use crate::text::{code_span, count, plain, sentence, visible};
+use crate::text::{code_span, count, plain, sentence};
 
 /// Most findings with a section of their own, and most rows in the table of the rest. Forges limit the size of a summary.
-const SECTIONS_MAX: usize = 30;
-const FOLDED_MAX: usize = 500;
+pub(super) const SECTIONS_MAX: usize = 30;
+pub(super) const FOLDED_MAX: usize = 500;
 
 /// People who are named for one upgrade.
 const PEOPLE_NAMED_MAX: usize = 4;
@@ -26,7 +26,7 @@ impl Report {
         let summary = self.summary();
         let quoted = |revision: &String| summary.replacen(&format!("since {revision}"), &format!("since {}", code_span(revision)), 1);
         let mut text = revision.as_ref().map_or_else(|| summary.clone(), quoted) + "\n";
-        if self.since.is_some() || self.packages.iter().any(|row| row.review.is_some()) {
+        if self.since.is_some() {
             text += &self.for_reviewers();
         } else {
             text += &table(self.findings());
@@ -58,12 +58,9 @@ impl Report {
         if rest.is_empty() {
             return text;
         }
-        let apart = [Look::Stray, Look::Generated, Look::NoCommit]
-            .map(|look| (rest.iter().filter(|(row, _)| row.look == Some(look)).count(), look));
-        let apart = apart.iter().filter(|(number, _)| *number > 0).map(|(number, look)| format!("; {number} with {}", look.meaning()));
         let all = count(rest.len(), if findings.is_empty() { "package" } else { "other package" });
-        let _ = writeln!(text, "\n<details><summary>{all}{}</summary>\n", apart.collect::<Vec<_>>().concat());
-        text += "| package | version | answer | departures | commits |\n|---|---|---|---|---|\n";
+        let _ = writeln!(text, "\n<details><summary>{all}</summary>\n");
+        text += "| package | version | answer |\n|---|---|---|\n";
         text.extend(rest.iter().take(FOLDED_MAX).map(|(row, _)| folded(row)));
         if rest.len() > FOLDED_MAX {
             let _ = writeln!(text, "\nAnd {} more, which `--format csv` lists.", rest.len() - FOLDED_MAX);
@@ -92,32 +89,14 @@ fn section(row: &Row) -> String {
     let heading = format!("{name} {versions}");
     let mut text = format!("\n### {}: {}{accepted}\n\n", heading.trim_end(), row.standing());
     let _ = writeln!(text, "- {}\n- In {}", cell(&row.reason_with_advice()), cell(&row.place()));
-    let Some(review) = &row.review else { return text };
-    for departure in review.departures.iter().chain(&review.unchecked).filter(|departure| !row.reason.contains(*departure)) {
-        let _ = writeln!(text, "- {}", cell(departure));
-    }
-    text.extend(review.commits.iter().map(|between| format!("- {}\n", commits(between))));
-    if !review.unexplained.is_empty() {
-        text += &block("diff", &review.lines().join("\n"));
-    }
-    if let Some(command) = &review.accept {
-        text += "\nTo accept it after a review, run this and commit the file that it writes:\n";
-        text += &block("sh", &visible(command));
-    }
     text
 }
 
 fn folded(row: &Row) -> String {
     let (name, versions) = name_and_versions(row);
-    let answer = match row.look {
-        Some(look) if row.is_as_usual() => format!("{}: {}", row.standing(), look.meaning()),
-        _ if row.outcome == Outcome::Met && row.kind().is_some_and(RowState::is_verified) => row.standing(),
-        _ => format!("{}: {}", row.standing(), cell(&row.reason_with_advice())),
-    };
-    let remarks = row.review.iter().flat_map(|review| review.departures.iter().chain(&review.unchecked));
-    let departures: Vec<_> = remarks.map(|remark| cell(remark)).collect();
-    let between = row.review.as_ref().and_then(|review| review.commits.as_ref()).map(commits).unwrap_or_default();
-    format!("| {name} | {versions} | {answer} | {} | {between} |\n", departures.join(", "))
+    let is_verified = row.outcome == Outcome::Met && row.kind().is_some_and(RowState::is_verified);
+    let answer = if is_verified { row.standing() } else { format!("{}: {}", row.standing(), cell(&row.reason_with_advice())) };
+    format!("| {name} | {versions} | {answer} |\n")
 }
 
 /// The package without its version, and `1.0 → 1.1`.
@@ -132,7 +111,7 @@ fn name_and_versions(row: &Row) -> (String, String) {
 }
 
 /// `[3 commits](…) since 1.0 by Ada (2), Bo (1, new)`.
-fn commits(Commits { since, count: number, has_more, people, comparison }: &Commits) -> String {
+pub(super) fn commits(Commits { since, count: number, has_more, people, comparison }: &Commits) -> String {
     // One person can have several mail addresses.
     let mut committers: Vec<Person> = Vec::new();
     for person in people.iter().filter(|person| person.commits > 0) {
@@ -152,12 +131,12 @@ fn commits(Commits { since, count: number, has_more, people, comparison }: &Comm
     format!("{words} since {}{by}", cell(since))
 }
 
-fn cell(text: &str) -> String {
+pub(super) fn cell(text: &str) -> String {
     code_span(&sentence(text))
 }
 
 /// A code block whose fence is longer than any run of backticks in it.
-fn block(language: &str, text: &str) -> String {
+pub(super) fn block(language: &str, text: &str) -> String {
     let longest = text.split(|c| c != '`').map(str::len).max().unwrap_or_default();
     let fence = "`".repeat((longest + 1).max(3));
     format!("\n{fence}{language}\n{text}\n{fence}\n")

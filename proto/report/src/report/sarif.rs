@@ -23,8 +23,8 @@ impl Report {
             let earlier = mentions.entry((&row.file, &row.package)).and_modify(|earlier| *earlier += 1).or_default();
             result(row, *earlier)
         });
-        let weights: BTreeSet<_> = self.findings().filter_map(holding_weight).collect();
-        let rules: Vec<_> = self.totals.keys().map(|state| rule(state)).chain(weights.into_iter().map(departure_rule)).collect();
+        let holds: BTreeSet<_> = self.findings().filter(|row| row.is_held).map(|row| row.details.departure).collect();
+        let rules: Vec<_> = self.totals.keys().map(|state| rule(state)).chain(holds.into_iter().map(hold_rule)).collect();
         let left_out = |row: &Row| json!({ "package": row.package, "state": row.state, "otherFiles": row.other_files });
         json!({
             "version": "2.1.0",
@@ -52,7 +52,7 @@ fn result(row: &Row, earlier: usize) -> Value {
         _ => "warning",
     };
     json!({
-        "ruleId": holding_weight(row).map_or(row.state.as_str(), |weight| weight.name()),
+        "ruleId": if row.is_held { hold_name(row.details.departure) } else { row.state.as_str() },
         "level": level,
         "message": { "text": text + &row.source_suffix() },
         "properties": row.details,
@@ -62,17 +62,19 @@ fn result(row: &Row, earlier: usize) -> Value {
     })
 }
 
-/// The weight of the departure that holds a package. It names the rule, since that of the state may say that all is well.
-fn holding_weight(row: &Row) -> Option<Weight> {
-    row.details.departure.filter(|_| row.is_held)
+/// Names the rule of a held package after its risk signal, because the rule of its state may say that all is well.
+fn hold_name(signal: Option<Weight>) -> &'static str {
+    signal.map_or("cooldown", Weight::name)
 }
 
-fn departure_rule(weight: Weight) -> Value {
-    let (meaning, severity) = match weight {
-        Weight::Notable => ("The release departs from earlier ones, and so does its repository", "6.0"),
-        Weight::Downgraded => ("The upload is less verifiable than earlier releases", "7.5"),
+fn hold_rule(signal: Option<Weight>) -> Value {
+    let explain = "Run `quorate explain` on the package. It shows what is new, and how to clear it.";
+    let (meaning, help, severity) = match signal {
+        Some(Weight::Notable) => ("The release departs from earlier ones, and so does its repository", explain, "6.0"),
+        Some(Weight::Downgraded) => ("The upload is less verifiable than earlier releases", explain, "7.5"),
+        None => ("The release is in its cooldown", "Wait until the cooldown ends, or review the changes with `quorate diff`.", "4.0"),
     };
-    described(weight.name(), meaning, "Run `quorate explain` on the package. It shows what is new, and how to clear it.", severity)
+    described(hold_name(signal), meaning, help, severity)
 }
 
 /// What a state means, what to do about it, and its `security-severity` from 0 to 10.

@@ -24,17 +24,20 @@ impl Row {
         })
     }
 
-    /// Whether the package was only looked at, and nothing holds it.
-    pub(crate) fn is_as_usual(&self) -> bool {
-        self.look.is_some() && matches!(self.outcome, Outcome::Met | Outcome::Warning)
+    /// Returns whether a report must list the row: it does not pass, or passes with a remark.
+    pub(crate) fn is_trouble(&self) -> bool {
+        match self.outcome {
+            Outcome::Met => self.details.caveat.is_some() || self.instead.is_some(),
+            Outcome::Ignored => false,
+            // A package that a source comparison passes by its age needs no remark.
+            Outcome::Warning => self.look.is_none(),
+            Outcome::NotEnoughEvidence | Outcome::Violated => true,
+        }
     }
 
     /// The status with its most telling detail: `suspect (critical)`, `waiting (notable)`, `not verified (unknown)`.
     pub(crate) fn standing(&self) -> String {
         let Some(status) = self.status() else { return self.state.clone() };
-        if self.is_as_usual() {
-            return "as usual".to_owned();
-        }
         let detail = match (self.kind(), self.details.departure) {
             (Some(RowState::Verdict(State::Suspect)), _) => self.details.severity.map(quorate_tally::Severity::name),
             (_, Some(weight)) if self.is_held => Some(weight.name()),

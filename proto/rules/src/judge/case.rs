@@ -268,13 +268,17 @@ impl End {
         // If there is no previous release, files that differ only in the version number or in packaging metadata count as harmless. With a
         // previous release, a later step rates them like any other difference.
         let unweighed = evidence.published.members.iter().filter(|_| evidence.baselines.is_empty());
-        let stamped = unweighed.filter(|member| evidence.tree.stamp(member, &evidence.published.version) == Some(Stamp::Certain));
+        let stamped = unweighed.filter(|member| {
+            evidence.tree.is_rewritten(member) || evidence.tree.stamp(member, &evidence.published.version) == Some(Stamp::Certain)
+        });
         let stamped = stamped.map(|member| member.packed.name.as_str()).collect();
         let stray = origins.stray.iter().map(|place| evidence.published.members[*place].packed.name.as_str()).collect();
         let rebuilt = evidence.rebuilt.filter(|_| evidence.baselines.is_empty());
         let notes = rebuilt.into_iter().flat_map(|rebuilt| evidence.packer.other_notes(evidence.published, rebuilt));
         let notes = notes.map(|member| member.packed.name.as_str()).collect();
-        Self::of(outcome, &Harmless { stamped, stray, notes })
+        let ignored = rebuilt.into_iter().flat_map(|rebuilt| &rebuilt.members).filter(|made| evidence.tree.is_export_ignored(&made.path));
+        let export_ignored = ignored.map(|made| made.packed.name.as_str()).collect();
+        Self::of(outcome, &Harmless { stamped, stray, notes, export_ignored })
     }
 
     fn of(outcome: &Outcome, harmless: &Harmless<'_>) -> Self {
@@ -298,15 +302,18 @@ impl End {
 /// The names of the files in which a package may harmlessly differ from its rebuild.
 #[derive(Default)]
 struct Harmless<'a> {
-    /// Files that differ only because the release's version was written into them.
+    /// Files that differ only because the release's version was written into them, or because git rewrote them on export.
     stamped: Vec<&'a str>,
     stray: Vec<&'a str>,
     /// Files that differ only in packaging metadata that has no effect.
     notes: Vec<&'a str>,
+    /// Rebuilt files that `git archive` leaves out.
+    export_ignored: Vec<&'a str>,
 }
 
 impl Extent {
-    fn of(Difference { class, member, executable, .. }: &Difference, Harmless { stamped, stray, notes }: &Harmless<'_>) -> Self {
+    fn of(Difference { class, member, executable, .. }: &Difference, harmless: &Harmless<'_>) -> Self {
+        let Harmless { stamped, stray, notes, export_ignored } = harmless;
         let is_data = (*executable == Executable::Data && is_inert(member, b"")) || stray.contains(&member.as_str());
         let is_in_metadata = member.split_once('/').is_some_and(|(top, _)| top.ends_with(".dist-info"));
         match class {
@@ -318,6 +325,7 @@ impl Extent {
             // Release tools leave out hidden files. They also set the version, which is part of the name of a wheel's `.dist-info`
             // directory.
             DifferenceClass::OnlyRebuilt if member.contains("/.") || member.contains(".dist-info/") => Self::ReleaseTools,
+            DifferenceClass::OnlyRebuilt if export_ignored.contains(&member.as_str()) => Self::ReleaseTools,
             DifferenceClass::Content if member == "package/package.json" || stamped.contains(&member.as_str()) => Self::ReleaseTools,
             _ => Self::Wider,
         }

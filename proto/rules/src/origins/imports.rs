@@ -24,6 +24,11 @@ impl Evidence<'_> {
         })
     }
 
+    /// Returns whether `member` is a copy or an empty file that can take the place of a module of the package or of a dependency.
+    pub(crate) fn could_replace_a_module(&self, member: &PackageFile) -> bool {
+        self.hides_own_module(member) || self.can_hide_a_dependency(member) || self.is_copied_over_a_dependency(member)
+    }
+
     /// Returns whether `member` is a [new copy](Self::new_copy) with the same import name as a file of the previous release.
     pub(crate) fn hides_own_module(&self, member: &PackageFile) -> bool {
         let Some((name, nearest)) = self.new_copy(member) else { return false };

@@ -59,13 +59,15 @@ pub(super) struct RebuildOptions {
 }
 
 /// Replaces this process with `quorate-node audit`. `scan` is the definition of the command, and `typed` is what the user gave it.
-pub(super) fn hand_over(scan: &clap::Command, typed: &clap::ArgMatches) -> anyhow::Result<Infallible> {
+///
+/// `which` is the value of `--rebuild`.
+pub(super) fn hand_over(which: &str, scan: &clap::Command, typed: &clap::ArgMatches) -> anyhow::Result<Infallible> {
     anyhow::ensure!(
         cfg!(target_os = "linux"),
         "--rebuild needs Linux, because packages are built in a Linux sandbox. Scan without --rebuild here, or run it in CI"
     );
     let mut command = Command::new(program());
-    command.args(["audit", "--allow-unverified"]).args(arguments(scan, typed));
+    command.args(["audit", "--for-scan", which]).args(arguments(scan, typed));
     match replace_process(command) {
         error if error.kind() == std::io::ErrorKind::NotFound => anyhow::bail!(
             "--rebuild needs `{PROGRAM}`, which is not installed. Install it with `cargo install --locked --path node` in a clone of \

@@ -56,8 +56,40 @@ fn a_scan_accepts_every_option_of_an_audit() {
 #[test]
 fn a_rebuild_without_a_sandbox_fails_in_both_commands() {
     let (world, _) = World::upgraded(Lock::Cargo);
-    for (program, command) in [(NODE.into(), &["audit"][..]), (quorate(), &["scan", "--rebuild"])] {
+    for (program, command) in [(NODE.into(), &["audit"][..]), (quorate(), &["scan", "--rebuild=all"])] {
         let (code, table, notes) = run(world.command(program).args(command).args(world.locations()).arg("--allow-unknown"));
         assert!(code == Some(2) && table.is_empty() && notes.contains("bwrap is not in PATH"), "{table}{notes}");
+    }
+}
+
+/// The machine of a `World` has no sandbox, so the exit code 2 shows that a package was selected for a rebuild.
+#[test]
+fn a_scan_rebuilds_only_what_a_build_could_settle() {
+    let table = [
+        ("a new and checked release", "old", 0, &["--since=HEAD"][..], 0),
+        ("a hold for unchecked changes", "new", 0, &[], 2),
+        ("old unchecked changes in a project", "new", 30, &[], 0),
+        ("old unchecked changes in an upgrade", "new", 30, &["--since=HEAD"], 2),
+    ];
+    for (what, bundle, days, options, expected) in table {
+        let mut world = World::new(Lock::Npm);
+        for (version, bundle, days) in [("1.0.0", "old", 300), ("1.1.0", bundle, days)] {
+            let code = format!("reviewed({days});\n");
+            world.tag("alpha", version, &code, days);
+            let pin = world.upload_with("alpha", version, &code, &[("dist/index.js".to_owned(), format!("{bundle}();\n"))], days);
+            world.pin(&[pin]);
+        }
+        let (code, screen, notes) = run(world.command(quorate()).args(["scan", "--rebuild"]).args(world.locations()).args(options));
+        assert_eq!((code, notes.contains("bwrap is not in PATH")), (Some(expected), expected == 2), "{what}: {screen}{notes}");
+    }
+}
+
+#[test]
+fn the_minimum_age_of_an_audit_blocks_young_packages_and_needs_no_hashes() {
+    let (world, _) = World::upgraded(Lock::Uv);
+    world.write("plain.txt", "alpha==1.2.0\n");
+    for (option, expected) in [("--min-age=50d", 0), ("--min-age=150d", 1)] {
+        let (code, screen, notes) = run(world.command(NODE).args(["audit", "--no-build", "../plain.txt", option]).args(world.locations()));
+        assert_eq!(code, Some(expected), "{option}: {screen}{notes}");
     }
 }

@@ -1,15 +1,20 @@
 //! Inspects a Go module. Go creates a module's zip file by copying files from a commit, so the module can be fully checked without a build.
 
+use std::path::PathBuf;
+
 use futures::future::BoxFuture;
 use quorate_proto::result::{Outcome, SOURCE_EVIDENCE_CHARS_MAX};
 use quorate_proto::{Digest, ModuleSum};
+use quorate_rules::contents::Contents;
 use quorate_rules::judge::case::{Case, RebuildFacts, Signals};
 use quorate_rules::judge::{Judgement, Withheld, judge};
+use quorate_rules::packaging::go;
 use quorate_rules::report::draft::AccountDraft;
+use quorate_rules::upgrade::checks::FileChecks;
 
 use super::Inspector;
 use crate::error::InspectError;
-use crate::inspection::Inspection;
+use crate::inspection::{Inspection, Published};
 use crate::rebuilt::{self, Comparison};
 use crate::registry::go::{Facts, ModuleProxy, Recorded};
 use crate::release::Release;
@@ -53,6 +58,18 @@ impl Inspector {
                 }
             }
         })
+    }
+
+    /// Inspects a Go module, and finds the origin of each of its files.
+    pub(super) async fn inspect_module_files(&self, release: Release<Facts>) -> Result<Inspection, InspectError> {
+        let ModuleInspection { inspection, zip } = self.inspect_module(&self.go, &release).await?;
+        let differing_zip = zip.filter(|_| !inspection.outcome.reproduces()).and_then(|zip| self.services.cache.get(zip.digest));
+        let commit = match differing_zip {
+            Some(path) => Some(module_contents(path, release.package.version().unwrap_or_default()).await?),
+            None => None,
+        };
+        let checks = FileChecks::of_module(&inspection.outcome, commit.as_ref());
+        Ok(Inspection { checks, published: Some(Published::Module(release.path)), ..inspection })
     }
 
     async fn inspect_readable_module(
@@ -112,6 +129,13 @@ impl Inspector {
         let comparison = rebuilt::compare_cached(&self.services.cache, &release.with_facts(()), digest).await?;
         Ok(RebuiltZip { commit, digest, size_bytes: bytes.len() as u64, comparison })
     }
+}
+
+/// Lists the files in a module's zip file.
+pub(super) async fn module_contents(zip: PathBuf, version: &str) -> Result<Contents, InspectError> {
+    let version = version.to_owned();
+    let read = tokio::task::spawn_blocking(move || Ok(go::contents(&std::fs::read(zip)?, &version))).await;
+    read.map_err(std::io::Error::other).flatten().map_err(InspectError::disk("listing the files of a module"))
 }
 
 /// Appends `remark`, which explains why the checksum database does not confirm the module, to the commit's evidence text.

@@ -3,12 +3,14 @@
 use quorate_proto::result::{NotAttemptedReason, Outcome};
 use quorate_rules::judge::case::{Case, End, RebuildFacts, Signals};
 use quorate_rules::judge::{Judgement, Need, judge};
+use quorate_rules::upgrade::checks::FileChecks;
 
 use super::Inspector;
 use crate::comparison::account::Ruled;
 use crate::comparison::observe::Files;
 use crate::error::InspectError;
 use crate::inspection::Inspection;
+use crate::inspection::Published;
 use crate::registry::Artifact;
 
 impl Inspector {
@@ -56,6 +58,7 @@ impl Inspector {
             awaits_rebuild: inspection.outcome == not_built,
         };
         let (account, report) = comparison.account(ruled).await?.ruled(ruling).account(ruling.signed());
-        Ok(Inspection { account: Some(account), report, ..inspection })
+        let checks = comparison.with_evidence(None, |evidence| FileChecks::of(evidence, &comparison.origins, account.commit.as_deref()));
+        Ok(Inspection { account: Some(account), report, checks, published: Some(Published::Package(artifact)), ..inspection })
     }
 }

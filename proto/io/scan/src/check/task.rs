@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use quorate_inspect::{Inspection, Inspector};
 use quorate_lockfile::Entry;
 use quorate_lockfile::target::Names;
 use quorate_proto::account::Account;
 use quorate_proto::track_record::TrackRecord;
-use quorate_proto::{Digest, Purl, Timestamp};
+use quorate_proto::{Digest, Purl};
 use quorate_registries::cache::Cache;
 use quorate_report::Look;
 use quorate_tally::State;
@@ -17,12 +17,14 @@ use quorate_tally::conclusion::Conclusion;
 use quorate_tally::local::{self, LocalFinding};
 
 use super::compared::ComparedRelease;
+use crate::cooldown::{first_seen, now};
 use crate::failure::{Failure, PackageProblem, out_of_time};
 use crate::files::{self, ChosenFile};
-use crate::findings::Evidence;
+use crate::findings::{CheckedFile, Evidence};
 use crate::given::Given;
 use crate::progress::Line;
 use crate::project::Project;
+use crate::upgrades::Upgrade;
 
 /// The task of checking one release.
 pub(super) struct Task {
@@ -57,13 +59,19 @@ impl Task {
     }
 
     async fn compare_files(&self, release: &mut ComparedRelease) -> anyhow::Result<()> {
+        let pinned = self.project.pinned_before(&self.package);
+        let inspector = self.inspector.clone().upgrading_from(self.project.upgraded_from(&self.package));
+        let upgrade = Upgrade { inspector: &inspector, cache: &self.cache, standards: &self.project.standards, pinned };
         for file in self.choose_files(&mut release.names).await? {
-            let inspection = self.inspector.inspect(&self.package, file).await?;
+            let inspection = inspector.inspect(&self.package, file).await?;
             files::require_available(&inspection.outcome)?;
             let not_compared = || PackageProblem("it could not be compared with its source, so only a rebuild can check it".to_owned());
             let conclusion = self.conclude(&inspection, inspection.account.as_ref().ok_or_else(not_compared)?);
-            let Inspection { outcome, source, account, report, differences, .. } = inspection;
-            release.files.push((conclusion, Evidence { outcome, source, account, report, differences }));
+            let file = CheckedFile { conclusion, evidence: Some(Evidence::of(&inspection)), code: None };
+            // The conclusion is kept even if the time limit ends the next step.
+            release.files.push(file.clone());
+            let code = upgrade.check(&inspection, &file).await;
+            release.files.last_mut().expect("a file has just been added").code = Some(Arc::new(code));
         }
         Ok(())
     }
@@ -91,27 +99,14 @@ impl Task {
 
     fn conclude(&self, inspection: &Inspection, account: &Account) -> Conclusion {
         let Inspection { artifact, registry, outcome, source, anomalies, .. } = inspection;
-        let now = Timestamp::from(SystemTime::now()).whole_seconds();
-        let needs_own_clock = registry.published_at.is_none() && account.departure().is_some();
-        let first_seen = if needs_own_clock { self.first_seen(artifact.digest, now) } else { now };
+        let now = now();
+        let first_seen = if registry.published_at.is_none() { first_seen(&self.cache, artifact.digest) } else { now };
         let finding = LocalFinding { artifact, registry, outcome, source: source.as_ref(), anomalies, account, first_seen };
         let conclusion = local::conclude(finding, &self.project.advice.policy, &self.project.advice.vouches, now);
         if conclusion.state != State::Unverified || account.conclusion.accuses() {
             return conclusion;
         }
         Conclusion { reason: summary(self.package.version().unwrap_or_default(), account), ..conclusion }
-    }
-
-    /// Returns when this machine first saw a file, and records `now` if the file is new.
-    ///
-    /// If the registry states no upload time, the file's cooldown starts at this time.
-    fn first_seen(&self, digest: Digest, now: Timestamp) -> Timestamp {
-        let name = format!("seen-{}", digest.to_hex());
-        self.cache.own_derived(&name).and_then(|text| text.parse().ok()).unwrap_or_else(|| {
-            // A write error is ignored, because its only effect is that the cooldown starts again with the next scan.
-            let _ = self.cache.put_own_derived(&name, &[now.to_string().as_bytes()]);
-            now
-        })
     }
 }
 

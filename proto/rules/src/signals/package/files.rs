@@ -41,6 +41,9 @@ impl<'a> ReleaseComparison<'a> {
                     found.extend(kind.map(|kind| Departure::new(Weight::Downgraded, kind).about(&member.path)));
                 }
                 Generated::Newly if inert.contains(&place) => {}
+                Generated::Newly if self.evidence.could_replace_a_module(member) => {
+                    found.push(Departure::new(Weight::Notable, DepartureKind::UnexplainedMember).about(&member.path));
+                }
                 Generated::Newly => found.push(Departure::new(Weight::Notable, DepartureKind::NewlyGenerated).about(&member.path)),
                 Generated::Unclear | Generated::Unlikely | Generated::No => {
                     unexplained.insert(place);

@@ -1,0 +1,113 @@
+//! Chooses the files and lines that a report shows for a finding, and the command that shows the rest.
+
+use quorate_inspect::inspector::changes::{Before, ChangedFile, FileStatus, ReleaseChanges, TextDiff};
+use quorate_proto::account::MemberDiff;
+use quorate_proto::result::Outcome as Built;
+use quorate_report::{Assessment, FileReview};
+use quorate_tally::passage::Clause;
+
+use crate::diff::{self, status_word};
+use crate::findings::{CheckedFile, Evidence};
+use crate::rows::Decided;
+use crate::upgrades::FILES_SHOWN_MAX;
+
+/// The most lines that are shown of an unexplained file, and of any other file.
+const UNEXPLAINED_LINES_MAX: usize = 24;
+const LINES_MAX: usize = 10;
+
+/// Adds the code of `file` that needs a review.
+pub(super) fn add(assessment: &mut Assessment, file: &CheckedFile, decided: &Decided) {
+    let Some(evidence) = &file.evidence else { return };
+    let mut base = None;
+    if let Some(changes) = file.code.as_ref().and_then(|code| code.changes.as_ref()) {
+        let needing_review = needing_review(changes, decided);
+        // A diff against the rebuild shows exactly the lines that the source does not produce.
+        let is_rebuilt = matches!(evidence.outcome, Built::Different { .. }) && file.account().is_some_and(|account| account.sum.is_none());
+        let against_rebuild = if is_rebuilt { evidence.lines() } else { Vec::new() };
+        assessment.files = needing_review.iter().map(|changed| review_of(changed, &against_rebuild)).collect();
+        assessment.files_left_out = changes.files.len() - needing_review.len();
+        base = older_release(&needing_review).or(changes.base.as_deref());
+    }
+    if assessment.files.is_empty() {
+        assessment.files = stored_reviews(evidence);
+    }
+    if file.account().is_some() {
+        assessment.diff_command = diff::command(&file.conclusion.artifact.slot, base, decided.has_other_files);
+    }
+}
+
+/// Returns all unexplained files or, if there are none, the first few that are a reason for the hold.
+fn needing_review<'c>(changes: &'c ReleaseChanges, decided: &Decided) -> Vec<&'c ChangedFile> {
+    let unexplained: Vec<_> = changes.files.iter().filter(|file| file.status() == Some(FileStatus::Unexplained)).collect();
+    if !unexplained.is_empty() {
+        return unexplained;
+    }
+    let has_subjects = changes.files.iter().any(|file| file.has_signal);
+    let is_reason = |file: &&ChangedFile| match decided.passage.as_ref().map(|passage| passage.clause) {
+        _ if file.has_signal || file.status() == Some(FileStatus::Unchecked) => true,
+        // A signal about the commit, such as a new committer, puts all changed code in doubt.
+        Some(Clause::Departure) if !has_subjects => file.status() == Some(FileStatus::Checked),
+        Some(Clause::Fresh) => file.status() == Some(FileStatus::Checked),
+        _ => false,
+    };
+    changes.files.iter().filter(|file| file.diff.is_some()).filter(is_reason).collect()
+}
+
+/// Returns the version of the release before the base, if a file is compared with that because the base already has the file.
+fn older_release<'c>(files: &[&'c ChangedFile]) -> Option<&'c str> {
+    files.iter().filter(|file| !file.is_new_since_base).find_map(|file| match &file.before {
+        Before::Release(version) => Some(version.as_str()),
+        Before::Commit | Before::Nothing => None,
+    })
+}
+
+fn review_of(file: &ChangedFile, against_rebuild: &[MemberDiff]) -> FileReview {
+    let mut review = named(&file.path, status_word(file.status()));
+    let Some(diff) = &file.diff else { return review };
+    let status = review.status;
+    if let Some(rebuilt) = against_rebuild.iter().find(|diff| diff.member == file.name) {
+        return with_lines(review, format!("{status}, compared with the rebuild"), &rebuilt.diff);
+    }
+    let note = format!("{status}, {}", diff::comparison_note(file));
+    if let TextDiff::Lines { hunks, .. } = diff {
+        return with_lines(review, note, hunks);
+    }
+    review.note = note;
+    review
+}
+
+/// Returns the files and diffs that were stored with the result, for a package whose changes were not fetched.
+fn stored_reviews(evidence: &Evidence) -> Vec<FileReview> {
+    let is_flagged = evidence.account.as_ref().is_none_or(|account| account.conclusion.accuses() || account.conclusion.admits_a_match());
+    let status = status_word(Some(if is_flagged { FileStatus::Unexplained } else { FileStatus::Unchecked }));
+    let diffs = evidence.lines();
+    let shown = diffs.iter().take(FILES_SHOWN_MAX).map(|diff| with_lines(named(&diff.member, status), status.to_owned(), &diff.diff));
+    let mut reviews: Vec<_> = shown.collect();
+    let changes = evidence.untraced().changes;
+    for change in changes.iter().filter(|change| is_flagged && change.effect.accuses()) {
+        if reviews.iter().all(|review| review.path != change.member) {
+            reviews.push(named(&change.member, status));
+        }
+    }
+    reviews
+}
+
+fn named(path: &str, status: &'static str) -> FileReview {
+    let mut review = FileReview::default();
+    path.clone_into(&mut review.path);
+    review.status = status;
+    review
+}
+
+/// Adds the first changed lines of a unified diff. If not all fit, added lines are preferred, because only they can run.
+fn with_lines(mut review: FileReview, note: String, diff: &str) -> FileReview {
+    let lines_max = if review.status == status_word(Some(FileStatus::Unexplained)) { UNEXPLAINED_LINES_MAX } else { LINES_MAX };
+    let hunks = diff.lines().skip_while(|line| !line.starts_with("@@"));
+    let changed: Vec<_> = hunks.filter(|line| line.starts_with(['+', '-']) && !line[1..].trim().is_empty()).collect();
+    let is_added_only = changed.len() > lines_max && changed.iter().any(|line| line.starts_with('+'));
+    review.lines =
+        changed.iter().filter(|line| !is_added_only || line.starts_with('+')).take(lines_max).map(|line| (*line).to_owned()).collect();
+    review.lines_left_out = changed.len() - review.lines.len();
+    review.note = note;
+    review
+}

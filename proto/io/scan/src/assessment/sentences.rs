@@ -1,0 +1,191 @@
+//! Says why a package does not pass, and what the user can do about it.
+
+use std::time::Duration;
+
+use quorate_inspect::comparison::account::ONLY_INDEXED;
+use quorate_inspect::inspector::changes::{FileOrigin, FileStatus};
+use quorate_proto::account::{Account, Conclusion};
+use quorate_proto::result::{NotAttemptedReason, Outcome as Built};
+use quorate_proto::track_record::{Departure, Weight};
+use quorate_report::text::{count, day_and_minute};
+use quorate_report::{Outcome, Prose, RowState};
+use quorate_tally::State;
+use quorate_tally::conclusion::Caveat;
+use quorate_tally::passage::Clause;
+
+use crate::cooldown::age;
+use crate::findings::{CheckedFile, Evidence};
+use crate::rows::Decided;
+
+/// For how long after an upload a maintainer may still be about to push its commit.
+const PUSH_DELAY: Duration = Duration::from_mins(15);
+/// How many digits of a commit's ID are shown.
+const COMMIT_DIGITS: usize = 7;
+/// How many subjects of one kind of risk signal are named.
+const SUBJECTS_NAMED_MAX: usize = 4;
+
+/// Explains a package's finding. `file` is its published file with the weakest evidence.
+pub(super) fn explanation(decided: &Decided, file: Option<&CheckedFile>) -> Vec<Prose> {
+    let clause = decided.passage.as_ref().map(|passage| passage.clause);
+    let as_stated = || vec![Prose::default().quoting(capitalised(&decided.row.reason))];
+    let Some(file) = file.filter(|_| !decided.row.is(RowState::Verdict(State::Compromised))) else { return as_stated() };
+    if let Some(accusation) = accusation(file) {
+        return vec![accusation];
+    }
+    let signals = of_signals(decided);
+    let mut paragraphs = match clause {
+        Some(Clause::Departure) if !signals.is_empty() => signals,
+        Some(Clause::Unchecked) => vec![unchecked_changes(file).then(release_age(decided, file))],
+        Some(Clause::Fresh) => vec![Prose::new("The release is younger than the minimum age.").then(release_age(decided, file))],
+        _ => return as_stated(),
+    };
+    let was_built = file.evidence.as_ref().is_some_and(|evidence| is_unsuccessful_build(&evidence.outcome));
+    paragraphs.extend(was_built.then(|| Prose::new("The rebuild did not verify it: ").quoting(&decided.finding)));
+    paragraphs
+}
+
+/// Returns one sentence for each kind of risk signal.
+pub(super) fn of_signals(decided: &Decided) -> Vec<Prose> {
+    let mut signals: Vec<&Departure> = Vec::new();
+    for signal in decided.files.iter().flat_map(CheckedFile::signals) {
+        if !signals.contains(&signal) {
+            signals.push(signal);
+        }
+    }
+    signals.chunk_by(|one, other| one.kind == other.kind).map(of_kind).collect()
+}
+
+fn of_kind(signals: &[&Departure]) -> Prose {
+    let first = signals[0];
+    let subjects: Vec<_> = signals.iter().filter_map(|signal| signal.subject.as_deref()).collect();
+    let mut text = Prose::new(capitalised(first.kind.meaning()));
+    for (place, subject) in subjects.iter().take(SUBJECTS_NAMED_MAX).enumerate() {
+        text = text.then(if place == 0 { ": " } else { ", " }).quoting(*subject);
+    }
+    if subjects.len() > SUBJECTS_NAMED_MAX {
+        text = text.then(" and more");
+    }
+    if let Some(commit) = &first.commit {
+        text = text.then(" (commit ").quoting(short(commit)).then(if first.by_newcomer { ", by a new committer)" } else { ")" });
+    }
+    text.then(".")
+}
+
+/// Says why the source comparison flags a release, if it does.
+fn accusation(file: &CheckedFile) -> Option<Prose> {
+    let evidence = file.evidence.as_ref().filter(|_| file.conclusion.state != State::Explained)?;
+    let account = evidence.account.as_ref()?;
+    let text = match account.conclusion {
+        Conclusion::UnexplainedCode => unexplained_code(evidence, account),
+        Conclusion::NoCommit => Prose::new("The package contains new code, and its repository has no commit for this release."),
+        Conclusion::OtherRepository => Prose::new("The package names the repository ")
+            .quoting(account.named_repository.clone().unwrap_or_default())
+            .then(". Earlier releases came from ")
+            .quoting(account.repository.clone().unwrap_or_default())
+            .then(", which has no commit for this one."),
+        _ => return None,
+    };
+    let may_be_pushed = account.awaits_commit() && file.conclusion.published.is_some_and(|time| age(time) < PUSH_DELAY);
+    Some(if may_be_pushed { text.then(" It is only minutes old, so its commit may still be pushed.") } else { text })
+}
+
+fn unexplained_code(evidence: &Evidence, account: &Account) -> Prose {
+    if matches!(&evidence.outcome, Built::SourceUnavailable { summary } if summary == ONLY_INDEXED) {
+        return Prose::new("The registry's metadata installs or runs something that the package's own manifest does not declare.");
+    }
+    let text = Prose::new("The package contains code that is not in its ");
+    let tag = evidence.source.as_ref().and_then(|source| source.reference.as_deref());
+    let text = match (tag, &account.commit) {
+        (Some(tag), _) => text.then("git tag ").quoting(tag.trim_start_matches("refs/tags/")),
+        (None, Some(commit)) => text.then("commit ").quoting(short(commit)),
+        (None, None) => text.then("source"),
+    };
+    // A Go module is compared with a copy of its commit, and nothing is built.
+    let is_rebuilt = evidence.outcome.rebuilt().is_some() && account.sum.is_none();
+    text.then(if is_rebuilt { ", nor in a rebuild from it." } else { "." })
+}
+
+fn unchecked_changes(file: &CheckedFile) -> Prose {
+    let changes = file.code.as_ref().and_then(|code| code.changes.as_ref());
+    let origins = changes.iter().flat_map(|changes| &changes.files).filter_map(|changed| changed.origin);
+    let origins: Vec<_> = origins.filter(|origin| origin.status() == FileStatus::Unchecked).collect();
+    let files = |kind: &str| count(origins.len(), &format!("{kind}file"));
+    let them = if origins.len() == 1 { "it" } else { "them" };
+    let are_all = |kinds: &[FileOrigin]| origins.iter().all(|origin| kinds.contains(origin));
+    let was_built = file.evidence.as_ref().is_some_and(|evidence| is_unsuccessful_build(&evidence.outcome));
+    Prose::new(match origins.len() {
+        0 => "The package has code that nobody has checked against its source.".to_owned(),
+        _ if origins.contains(&FileOrigin::NoCommit) => format!("{} changed, and there is no commit to compare {them} with.", files("")),
+        _ if was_built => format!("{} changed that neither the commit nor the rebuild contains.", files("")),
+        _ if are_all(&[FileOrigin::Compiled]) => format!("{} changed, and nobody has rebuilt {them}.", files("compiled ")),
+        _ if are_all(&[FileOrigin::Generated, FileOrigin::Compiled]) => {
+            format!("{} changed, and nobody has rebuilt {them}.", files("generated "))
+        }
+        _ => format!("{} changed that the release's commit does not confirm.", files("")),
+    })
+}
+
+fn release_age(decided: &Decided, file: &CheckedFile) -> String {
+    let Some(since) = decided.cooldown.as_ref().and_then(|facts| facts.public_since) else { return String::new() };
+    let minutes = usize::try_from(age(since).as_secs() / 60).unwrap_or(usize::MAX);
+    let span = match minutes {
+        0..120 => count(minutes, "minute"),
+        120..2880 => count(minutes / 60, "hour"),
+        _ => count(minutes / (24 * 60), "day"),
+    };
+    if file.conclusion.published.is_some() {
+        format!(" The release is {span} old.")
+    } else {
+        format!(" Its registry states no upload time, and it was first seen {span} ago.")
+    }
+}
+
+/// Says what to do about a finding, and when its hold ends.
+pub(super) fn advice(decided: &Decided, file: Option<&CheckedFile>) -> Vec<Prose> {
+    let row = &decided.row;
+    let clause = decided.passage.as_ref().map(|passage| passage.clause);
+    let awaits_commit = file.and_then(CheckedFile::account).is_some_and(Account::awaits_commit);
+    let words = match row.kind() {
+        _ if clause == Some(Clause::TooYoung) => "Wait until it is as old as --min-age requires.".to_owned(),
+        _ if row.outcome == Outcome::Violated => "Do not install it.".to_owned(),
+        _ if decided.passage.as_ref().is_some_and(quorate_tally::passage::Passage::passes_as_unknown) => {
+            "It passes only because of --allow-unknown.".to_owned()
+        }
+        _ if let Some(end) = decided.hold_ends() => format!("The hold ends on {}.", day_and_minute(end)),
+        Some(RowState::NotLookedAt) => "Nothing is known about it, so no option passes it. Scan again.".to_owned(),
+        Some(RowState::Unpinned) => "Pin its version in a lock file, or skip the file with --exclude.".to_owned(),
+        Some(RowState::NotRead) => "Correct it, or skip the file with --exclude.".to_owned(),
+        Some(RowState::Unknown | RowState::Partly) => return Vec::new(),
+        _ if awaits_commit => "The hold lasts until its commit or tag appears, or until somebody accepts it.".to_owned(),
+        Some(RowState::Verdict(_))
+            if row.details.caveat < Some(Caveat::TooDifferent) && row.details.departure != Some(Weight::Downgraded) =>
+        {
+            "The hold lasts until a rebuild verifies it, or until somebody accepts it.".to_owned()
+        }
+        _ => "The hold lasts until somebody accepts it.".to_owned(),
+    };
+    let mut text = Prose::new(words);
+    if row.outcome != Outcome::Violated && clause == Some(Clause::Unchecked) && file.is_some_and(could_be_rebuilt) {
+        text = text.then(" To check the files now: ").quoting("quorate scan --rebuild");
+    }
+    [text].into_iter().chain(row.instead.iter().map(|instead| Prose::default().quoting(instead.advice()))).collect()
+}
+
+fn could_be_rebuilt(file: &CheckedFile) -> bool {
+    let is_unbuilt = |evidence: &Evidence| evidence.outcome == Built::NotAttempted { reason: NotAttemptedReason::UnsupportedKind };
+    file.evidence.as_ref().is_some_and(is_unbuilt) && file.account().is_some_and(|account| account.commit.is_some())
+}
+
+const fn is_unsuccessful_build(outcome: &Built) -> bool {
+    matches!(outcome, Built::Different { .. } | Built::BuildFailed { .. } | Built::SandboxViolation { .. })
+}
+
+fn short(commit: &str) -> String {
+    commit.chars().take(COMMIT_DIGITS).collect()
+}
+
+/// Capitalises the first word of a reason, unless that is a name, a version or a path.
+fn capitalised(text: &str) -> String {
+    let is_word = text.split(' ').next().is_some_and(|first| !first.is_empty() && first.bytes().all(|byte| byte.is_ascii_lowercase()));
+    if is_word { text[..1].to_ascii_uppercase() + &text[1..] } else { text.to_owned() }
+}

@@ -1,0 +1,20 @@
+//! The result of checking the code in one published file: how far it is checked, and what has changed.
+
+use quorate_inspect::inspector::changes::{ChangedFile, FileOrigin, FileStatus, ReleaseChanges};
+
+/// What a scan knows about the code in one published file.
+#[derive(Clone, Debug)]
+pub struct CheckedCode {
+    /// The most urgent origin of any file in the package.
+    pub(crate) worst: FileOrigin,
+    /// The changes since the base. `None` if no decision depends on them, or if the base could not be downloaded.
+    pub(crate) changes: Option<ReleaseChanges>,
+}
+
+impl CheckedCode {
+    /// Returns whether unchecked code has changed since the base. If the changes are not known, any unchecked code counts.
+    pub(crate) fn has_unchecked_changes(&self) -> bool {
+        let is_unchecked = |file: &ChangedFile| file.status() >= Some(FileStatus::Unchecked);
+        self.worst.status() >= FileStatus::Unchecked && self.changes.as_ref().is_none_or(|changes| changes.files.iter().any(is_unchecked))
+    }
+}

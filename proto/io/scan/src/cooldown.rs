@@ -1,0 +1,120 @@
+//! Collects the settings and the facts from which `quorate_tally` decides how long a package is held. It decides nothing itself.
+
+use std::time::{Duration, SystemTime};
+
+use quorate_audit::AuditOptions;
+use quorate_proto::track_record::{Departure, DepartureKind, Weight};
+use quorate_proto::{Digest, Timestamp};
+use quorate_registries::cache::Cache;
+use quorate_report::SignalStrength;
+use quorate_tally::Policy;
+use quorate_tally::cooldown::{CooldownFacts, Cooldowns};
+use quorate_tally::passage::{FileCase, Passage, Tolerance, decide_passage};
+use quorate_tally::policy::GateRules;
+
+use crate::findings::CheckedFile;
+use crate::options::{Invocation, Mode};
+use crate::settings::Settings;
+
+/// Everything in the user's options and settings that decides whether a package passes.
+pub(crate) struct Standards {
+    pub(crate) mode: Mode,
+    pub(crate) cooldowns: Cooldowns,
+    /// Whether the checkout's settings and commit dates count. `--no-config` is for a checkout that a pull request's author controls.
+    pub(crate) trusts_checkout: bool,
+    options: AuditOptions,
+    rules: GateRules,
+    /// The `--min-age` of `quorate scan`.
+    cooldown_min: Duration,
+}
+
+impl Standards {
+    /// Reads `quorate.toml`, and completes it with the tables of the user's policy.
+    pub(crate) fn read(invocation: Invocation<'_>, policy: &Policy) -> anyhow::Result<Self> {
+        let mut options = invocation.options.audit.clone();
+        let trusts_checkout = !invocation.options.no_config;
+        let settings = if trusts_checkout { Settings::read(options.since.as_deref())? } else { Settings::default() };
+        let min_age = options.min_age.take_if(|_| invocation.mode == Mode::Scan);
+        Ok(Self {
+            mode: invocation.mode,
+            cooldowns: settings.cooldowns().or(policy.cooldowns().unwrap_or_default()),
+            trusts_checkout,
+            options,
+            rules: policy.gate(),
+            cooldown_min: min_age.map_or(Duration::ZERO, |min_age| age(min_age.since(now()))),
+        })
+    }
+
+    /// Returns the revision that `--since` names.
+    pub(crate) fn since(&self) -> Option<&str> {
+        self.options.since.as_deref()
+    }
+
+    pub(crate) fn tolerance(&self) -> Tolerance<'_> {
+        let tolerance = self.options.tolerance(&self.rules).with_cooldowns(&self.cooldowns).with_cooldown_min(self.cooldown_min);
+        match self.mode {
+            Mode::Scan => tolerance.allowing_unverified().holding_too_different(),
+            Mode::Audit => tolerance.allowing_unverified(),
+            Mode::StrictAudit => tolerance,
+        }
+    }
+
+    /// Returns the facts that decide a file's cooldown. A file counts as unchecked unless a rebuild or its comparison shows otherwise.
+    pub(crate) fn facts(&self, file: &CheckedFile, cache: &Cache) -> CooldownFacts {
+        let conclusion = &file.conclusion;
+        let stated = conclusion.details.public_since.or(conclusion.published.map(|time| time.min(now())));
+        let public_since = stated.unwrap_or_else(|| first_seen(cache, conclusion.artifact.digest));
+        let changes = file.code.as_ref().and_then(|code| code.changes.as_ref());
+        let unchecked_since = changes.and_then(|changes| changes.unchecked_since).map_or(public_since, |time| time.min(public_since));
+
+        let mut facts = CooldownFacts::default();
+        facts.public_since = Some(public_since);
+        // In a strict audit, only `--allow-unknown` or `--min-age` passes an unverified file, and those options keep their meaning.
+        facts.unchecked_since = (self.mode != Mode::StrictAudit && file.has_unchecked_code()).then_some(unchecked_since);
+        facts.signals = file.signals().iter().map(|signal| signal.kind).collect();
+        if conclusion.details.departure.is_some() && facts.signals.is_empty() {
+            facts.signals.insert(DepartureKind::Unknown);
+        }
+        facts
+    }
+
+    /// Decides about one file by itself, to learn whether its changes are worth fetching.
+    pub(crate) fn passage(&self, file: &CheckedFile, cache: &Cache) -> Passage {
+        let tolerance = self.tolerance();
+        let facts = self.facts(file, cache);
+        let conclusion = &file.conclusion;
+        let case = FileCase::new(tolerance.disposition_of(conclusion), &conclusion.details, conclusion.published.into());
+        decide_passage(case.with_cooldown(Some(&facts)), tolerance)
+    }
+
+    pub(crate) fn strength(&self, signal: &Departure) -> SignalStrength {
+        match signal.weight {
+            Weight::Downgraded => SignalStrength::Downgrade,
+            Weight::Notable if self.cooldowns.for_signal(signal.kind, self.rules.wait()).is_zero() => SignalStrength::Warning,
+            Weight::Notable if signal.kind.is_weak() => SignalStrength::Weak,
+            Weight::Notable => SignalStrength::Strong,
+        }
+    }
+}
+
+pub(crate) fn now() -> Timestamp {
+    Timestamp::from(SystemTime::now()).whole_seconds()
+}
+
+/// Returns how long ago `time` was. A time in the future has no age.
+pub(crate) fn age(time: Timestamp) -> Duration {
+    SystemTime::from(now()).duration_since(time.into()).unwrap_or_default()
+}
+
+/// Returns when this machine first saw a file, and records the current time if the file is new.
+///
+/// If the registry states no upload time, the file's cooldown starts at this time.
+pub(crate) fn first_seen(cache: &Cache, digest: Digest) -> Timestamp {
+    let name = format!("seen-{}", digest.to_hex());
+    cache.own_derived(&name).and_then(|text| text.parse().ok()).unwrap_or_else(|| {
+        let now = now();
+        // A write error is ignored, because its only effect is that the cooldown starts again with the next scan.
+        let _ = cache.put_own_derived(&name, &[now.to_string().as_bytes()]);
+        now
+    })
+}

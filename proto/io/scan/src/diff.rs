@@ -1,0 +1,137 @@
+//! `quorate diff`: shows two releases of a package file by file, with the origin of each change.
+
+mod render;
+
+use std::time::Duration;
+
+use anyhow::Context as _;
+use quorate_inspect::inspector::changes::{Before, ChangeQuery, ChangedFile, FileStatus, TextDiff};
+use quorate_lockfile::release::Releases;
+use quorate_proto::version::Versions;
+use quorate_proto::{ArtifactSlot, FileName, PackageType, Purl};
+use quorate_report::text::Paint;
+
+use crate::cooldown::now;
+use crate::findings::Evidence;
+use crate::options::SourceOptions;
+use crate::workspace::Workspace;
+use crate::{files, named, upgrades};
+use render::Page;
+
+/// The arguments of `quorate diff`.
+#[derive(Debug, clap::Args)]
+#[group(skip)]
+pub struct DiffOptions {
+    /// The package, such as npm:zod, pypi:click, cargo:serde or go:MODULE
+    package: Releases,
+    /// The old and the new version [default: the previous and the newest]
+    #[arg(value_name = "VERSION", num_args = 0..=2)]
+    versions: Vec<String>,
+    /// The published file of the new version, if it has several
+    #[arg(long, value_name = "NAME")]
+    file: Option<FileName>,
+    /// Show only the files whose path contains this text
+    #[arg(long, value_name = "TEXT")]
+    path: Option<String>,
+    /// List the changed files without their lines
+    #[arg(long)]
+    summary: bool,
+    /// Also show the lines of documentation and other files that cannot run
+    #[arg(long, conflicts_with = "summary")]
+    all: bool,
+}
+
+/// Compares two releases, and returns the text for a terminal.
+pub async fn diff(options: &DiffOptions, sources: &SourceOptions, paint: Paint) -> anyhow::Result<String> {
+    let workspace = Workspace::open(sources, &())?;
+    let _in_use = workspace.cache.lock_for_use().context("locking the cache")?;
+    let inspector = &workspace.inspector;
+    let (old, new) = options.old_and_new()?;
+    let package = named::release(new, inspector).await?;
+    let inspection = inspector.inspect(&package, options.file.clone()).await?;
+    files::require_available(&inspection.outcome)?;
+
+    let evidence = Evidence::of(&inspection);
+    let query = ChangeQuery {
+        checks: &upgrades::checks(&inspection, &evidence),
+        signals: evidence.signals(),
+        base: old,
+        cooldown: Duration::ZERO,
+        now: now(),
+        looks_past_base: false,
+        diffs_max: if options.summary { 0 } else { usize::MAX },
+    };
+    let changes = inspector.changes(&inspection, query).await?.with_context(|| format!("{package} is too large to be compared"))?;
+    if let Some(old) = old {
+        let order = |base: &String| package.version_order().and_then(|order| order.compare(base, old));
+        let is_found = changes.base.as_ref().is_some_and(|base| base == old || order(base).is_some_and(std::cmp::Ordering::is_eq));
+        let hint = "check the version, and name the old version first";
+        anyhow::ensure!(is_found, "the registry does not serve version {old} of {} to compare with: {hint}", package.path());
+    }
+    Ok(Page { slot: &inspection.artifact.slot, changes: &changes, options, paint }.render())
+}
+
+impl DiffOptions {
+    /// Returns the old version, if the user named it, and the new release.
+    fn old_and_new(&self) -> anyhow::Result<(Option<&str>, Releases)> {
+        let release = |version: &String| Releases { package: self.package.package.clone(), versions: Versions::One(version.clone()) };
+        Ok(match (&self.package.versions, &self.versions[..]) {
+            (_, []) => (None, self.package.clone()),
+            (Versions::Any, [new]) => (None, release(new)),
+            (Versions::Any, [old, new]) | (Versions::One(old), [new]) => (Some(old), release(new)),
+            _ => anyhow::bail!("name two versions at most, as in `quorate diff npm:zod 4.1.0 4.1.1`"),
+        })
+    }
+}
+
+/// Returns the command that shows what has changed in a published file since the version `base`.
+pub(crate) fn command(slot: &ArtifactSlot, base: Option<&str>, names_file: bool) -> Option<String> {
+    let mut words = vec![typed_name(&slot.package)?];
+    words.extend(base.into_iter().chain(slot.package.version()).map(str::to_owned));
+    words.extend(names_file.then(|| format!("--file={}", slot.file)));
+    Some(format!("quorate diff {}", words.iter().map(|word| for_shell(word)).collect::<Vec<_>>().join(" ")))
+}
+
+/// Returns a package's name as people type it, such as `npm:@types/node`. `None` if `quorate diff` does not support the package.
+fn typed_name(package: &Purl) -> Option<String> {
+    let registry = match package.kind()? {
+        PackageType::Deb => return None,
+        _ if package.qualifier("repository_url").is_some() => return Some(package.without_version().to_string()),
+        PackageType::Golang => "go",
+        _ => package.package_type(),
+    };
+    Some(format!("{registry}:{}", package.path()))
+}
+
+/// Quotes a word unless it has only characters that no shell interprets. Publishers choose names and versions.
+fn for_shell(word: &str) -> String {
+    let is_plain = word.chars().all(|c| c.is_ascii_alphanumeric() || "@:/._-+=".contains(c));
+    if is_plain { word.to_owned() } else { format!("'{}'", word.replace('\'', r"'\''")) }
+}
+
+/// Returns the word for a file's status. A file without a status has been removed.
+pub(crate) const fn status_word(status: Option<FileStatus>) -> &'static str {
+    match status {
+        Some(FileStatus::Unexplained) => "unexplained",
+        Some(FileStatus::Unchecked) => "unchecked",
+        Some(FileStatus::Checked) => "checked",
+        Some(FileStatus::NotCode) => "not-code",
+        None => "removed",
+    }
+}
+
+/// Says what a file's lines are compared with, or why it has no lines.
+pub(crate) fn comparison_note(file: &ChangedFile) -> String {
+    let compared = match &file.before {
+        Before::Commit => "compared with the commit".to_owned(),
+        Before::Release(version) if file.is_added => format!("new since {version}"),
+        Before::Release(version) => format!("compared with {version}"),
+        Before::Nothing => "whole file".to_owned(),
+    };
+    match &file.diff {
+        Some(TextDiff::Lines { is_formatted: true, .. }) => format!("{compared}, formatted"),
+        Some(TextDiff::Binary { bytes_before, bytes_after }) => format!("{compared}, binary, from {bytes_before} to {bytes_after} bytes"),
+        Some(TextDiff::TooLarge) => format!("{compared}, too large to show"),
+        Some(TextDiff::Lines { .. }) | None => compared,
+    }
+}

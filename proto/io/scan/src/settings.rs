@@ -1,0 +1,70 @@
+//! Reads the project's settings from `quorate.toml`.
+//!
+//! With `--since`, the settings come from the base revision, so that a pull request cannot loosen its own check.
+
+use std::io::ErrorKind;
+
+use anyhow::Context as _;
+use quorate_report::text::visible;
+use quorate_tally::cooldown::{CooldownTable, Cooldowns, SignalTable};
+use serde::Deserialize;
+
+/// The name of the settings file. It is read from the current directory.
+const FILE: &str = "quorate.toml";
+
+/// The contents of `quorate.toml`. Unknown keys are errors, because a misspelt setting would otherwise have no effect.
+#[derive(Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct Settings {
+    cooldown: CooldownTable,
+    signals: SignalTable,
+}
+
+impl Settings {
+    /// Reads the settings of the working tree, or those of the revision `base`. A missing file gives the defaults.
+    pub(crate) fn read(base: Option<&str>) -> anyhow::Result<Self> {
+        // The working tree's file is always checked, so that a mistake in it fails the pull request that makes it.
+        let own = Self::parse(&read_file(FILE, None)?).with_context(|| format!("reading `{FILE}`"))?;
+        let Some(base) = base else { return Ok(own) };
+        let settings = read_file(FILE, Some(base)).and_then(|text| Self::parse(&text)).unwrap_or_else(|error| {
+            // Failing would also stop the pull request that repairs the file.
+            eprintln!(
+                "note: the default cooldowns apply, because `{FILE}` at {} is not valid: {}",
+                visible(base),
+                visible(&format!("{error:#}"))
+            );
+            Self::default()
+        });
+        if settings != own {
+            eprintln!(
+                "note: this change edits `{FILE}`. The scan uses the settings of {}, so the edit applies once it is merged",
+                visible(base)
+            );
+        }
+        Ok(settings)
+    }
+
+    fn parse(text: &str) -> anyhow::Result<Self> {
+        toml::from_str(text).map_err(|error| {
+            let line = error.span().map_or(0, |span| text[..span.start].matches('\n').count()) + 1;
+            anyhow::anyhow!("line {line}: {}", error.message())
+        })
+    }
+
+    pub(crate) fn cooldowns(self) -> Cooldowns {
+        Cooldowns::new(self.cooldown, self.signals)
+    }
+}
+
+/// Returns the text of a file in the current directory, from the working tree or from a git revision. A missing file counts as empty.
+pub(crate) fn read_file(name: &str, revision: Option<&str>) -> anyhow::Result<String> {
+    let bytes = match revision {
+        Some(revision) => quorate_projects::read_at(revision, name.as_ref()).map(Option::unwrap_or_default).map_err(anyhow::Error::from),
+        None => match quorate_projects::open(name.as_ref()) {
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(Vec::new()),
+            read => read.map_err(anyhow::Error::from),
+        },
+    };
+    let text = bytes.and_then(|bytes| quorate_audit::text_of(&bytes).context("it is neither UTF-8 nor UTF-16 text"));
+    text.with_context(|| format!("reading `{name}`"))
+}

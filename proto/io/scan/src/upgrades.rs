@@ -1,0 +1,105 @@
+//! Finds out what an upgrade changes in a published file, as far as the decision or the report depends on that.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use futures::StreamExt as _;
+use quorate_inspect::inspector::changes::{ChangeQuery, Concluded, FileChecks};
+use quorate_inspect::{Inspection, Inspector};
+use quorate_proto::{ArtifactId, Purl};
+use quorate_registries::cache::Cache;
+use quorate_report::text::{plain, with_causes};
+use quorate_tally::passage::{Clause, Permission};
+
+use crate::code::CheckedCode;
+use crate::cooldown::{Standards, now};
+use crate::findings::{CheckedFile, Evidence};
+
+/// The most files of one package whose lines a report shows.
+pub(crate) const FILES_SHOWN_MAX: usize = 4;
+/// The maximum number of packages whose changes are fetched concurrently after their rebuilds.
+const AT_ONCE: usize = 4;
+
+/// The means to compare the releases of one package.
+#[derive(Clone, Copy)]
+pub(crate) struct Upgrade<'a> {
+    pub(crate) inspector: &'a Inspector,
+    pub(crate) cache: &'a Cache,
+    pub(crate) standards: &'a Standards,
+    /// The version that the project had pinned before.
+    pub(crate) pinned: Option<&'a str>,
+}
+
+/// A file that has a result from a rebuild, which does not say what has changed.
+pub(crate) struct Rebuilt<'a> {
+    pub(crate) package: &'a Purl,
+    pub(crate) pinned: Option<&'a str>,
+    pub(crate) file: CheckedFile,
+}
+
+/// Returns the origins of an inspected package's files, given `evidence`, the package's final result.
+pub(crate) fn checks(inspection: &Inspection, evidence: &Evidence) -> FileChecks {
+    let Some(account) = &evidence.account else { return FileChecks::default() };
+    let changes = evidence.untraced().changes;
+    inspection.checks.clone().concluded(Concluded {
+        outcome: &evidence.outcome,
+        source: evidence.source.as_ref(),
+        account,
+        changes: &changes,
+    })
+}
+
+impl Upgrade<'_> {
+    /// Checks the code of `file`. The base is downloaded only if the file does not pass, or if it is an upgrade with unchecked code.
+    pub(crate) async fn check(self, inspection: &Inspection, file: &CheckedFile) -> CheckedCode {
+        let checks = file.evidence.as_ref().map(|evidence| checks(inspection, evidence)).unwrap_or_default();
+        let code = CheckedCode { worst: checks.worst(), changes: None };
+        let file = CheckedFile { code: Some(Arc::new(code.clone())), ..file.clone() };
+        let passes = self.standards.passage(&file, self.cache).permission == Permission::Pass;
+        if passes && !(self.pinned.is_some() && file.has_unchecked_code()) {
+            return code;
+        }
+        let query = ChangeQuery {
+            checks: &checks,
+            signals: file.signals(),
+            base: self.pinned,
+            cooldown: self.standards.cooldowns.for_unchecked(),
+            now: now(),
+            looks_past_base: !passes,
+            diffs_max: if passes { 0 } else { FILES_SHOWN_MAX },
+        };
+        // Without the changes, all unchecked code counts as new. So an error can lengthen a hold, but cannot hide a finding.
+        let changes = self.inspector.changes(inspection, query).await.unwrap_or_else(|error| {
+            tell_unknown(&inspection.artifact.slot.package, &error);
+            None
+        });
+        CheckedCode { changes, ..code }
+    }
+}
+
+impl Rebuilt<'_> {
+    /// Returns whether the file must be inspected: a cooldown holds it, or it is part of a change and is not verified.
+    pub(crate) fn needs_inspection(&self, standards: &Standards, cache: &Cache) -> bool {
+        if self.file.code.is_some() || self.file.account().is_none() {
+            return false;
+        }
+        let is_held = matches!(standards.passage(&self.file, cache).clause, Clause::Departure | Clause::Unchecked | Clause::Fresh);
+        is_held || (standards.since().is_some() && !self.file.conclusion.state.is_verified())
+    }
+}
+
+/// Inspects files that have been rebuilt, to learn what has changed in them. A file whose inspection fails counts as unchecked.
+pub(crate) async fn check_rebuilt(files: Vec<Rebuilt<'_>>, means: Upgrade<'_>) -> BTreeMap<ArtifactId, Arc<CheckedCode>> {
+    let checked = futures::stream::iter(files).map(async |Rebuilt { package, pinned, file }| {
+        let artifact = file.conclusion.artifact.clone();
+        let inspected = means.inspector.inspect(package, Some(artifact.slot.file.clone())).await;
+        let inspection =
+            inspected.inspect_err(|error| tell_unknown(package, error)).ok().filter(|one| one.artifact.digest == artifact.digest)?;
+        Some((artifact, Arc::new(Upgrade { pinned, ..means }.check(&inspection, &file).await)))
+    });
+    checked.buffer_unordered(AT_ONCE).collect::<Vec<_>>().await.into_iter().flatten().collect()
+}
+
+fn tell_unknown(package: &Purl, error: &dyn std::error::Error) {
+    eprintln!("note: the changes in {package} are not shown: {}", plain(&with_causes(error)));
+}

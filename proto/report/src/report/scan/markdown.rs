@@ -1,0 +1,103 @@
+//! Lays out a scan's report as Markdown. Every text from a package stands in a code span or a code block.
+
+use std::fmt::Write as _;
+
+use super::summary::Summary;
+use super::terminal::LINE_CHARS_MAX;
+use super::{Decision, Scanned};
+use crate::assessment::{CodeEvidence, FileReview};
+use crate::report::Report;
+use crate::report::markdown::{FOLDED_MAX, SECTIONS_MAX, block, cell, commits};
+use crate::text::{count, source_line, visible, word};
+
+impl Report {
+    pub(in crate::report) fn scan_as_markdown(&self) -> String {
+        let packages = self.scanned();
+        let summary = Summary { report: self, packages: &packages };
+        let result = if self.exit == 0 { "passed" } else { "failed" };
+        let mut text = format!("## Quorate scan {result}\n\n{}\n", summary.counts().for_markdown());
+
+        let (findings, rest): (Vec<Scanned<'_>>, Vec<_>) = packages.iter().partition(|package| package.label().is_some());
+        // A change must not be able to push its own acceptances out of the report.
+        let has_section = |(place, package): &(usize, Scanned<'_>)| *place < SECTIONS_MAX || package.assessment.newly_accepted_in.is_some();
+        let (in_full, brief): (Vec<_>, Vec<_>) = findings.into_iter().enumerate().partition(has_section);
+        text.extend(in_full.into_iter().map(|(_, package)| section(package)));
+        if !brief.is_empty() {
+            let _ = write!(text, "\n### {}\n\nThe scan's log shows their code.\n", count(brief.len(), "more finding"));
+            text += &table(&brief.into_iter().map(|(_, package)| package).collect::<Vec<_>>());
+        }
+
+        text.push('\n');
+        text.extend(summary.details().iter().map(|sentence| format!("- {}\n", sentence.for_markdown())));
+        let passed: Vec<_> = rest.into_iter().filter(|package| package.status == Decision::Pass).collect();
+        if !passed.is_empty() {
+            let _ = write!(
+                text,
+                "\n<details><summary>{} that passed</summary>\n{}\n</details>\n",
+                count(passed.len(), "package"),
+                table(&passed)
+            );
+        }
+        text + &format!("\n{}\n", summary.result().for_markdown())
+    }
+}
+
+fn section(package: Scanned<'_>) -> String {
+    let Scanned { row, assessment, .. } = package;
+    let title = format!("{}: {} {}", package.label().unwrap_or_default(), cell(&package.name()), package.versions().for_markdown());
+    let mut text = format!("\n### {}\n", title.trim_end());
+    for paragraph in package.acceptance().iter().chain(&assessment.explanation) {
+        let _ = writeln!(text, "\n{}", paragraph.for_markdown());
+    }
+    text.extend(assessment.files.iter().filter(|file| !file.note.is_empty()).map(file_block));
+    for paragraph in package.files_not_shown().iter().chain(&assessment.advice) {
+        let _ = writeln!(text, "\n{}", paragraph.for_markdown());
+    }
+
+    let _ = writeln!(text, "\n- In {}", cell(&row.place()));
+    text.extend(row.review.iter().filter_map(|review| review.commits.as_ref()).map(|between| format!("- {}\n", commits(between))));
+    text.extend(assessment.diff_command.iter().map(|command| format!("- Full diff: {}\n", cell(command))));
+    if let Some(command) = package.accept_command() {
+        text += "\nTo accept it after a review, run this command and commit the file that it writes:\n";
+        text += &block("sh", &visible(&command));
+    }
+    text
+}
+
+fn file_block(file: &FileReview) -> String {
+    let mut text = format!("\n{} ({})\n", cell(&file.path), cell(&file.note));
+    if !file.lines.is_empty() {
+        text += &block("diff", &file.lines.iter().map(|line| source_line(line, LINE_CHARS_MAX)).collect::<Vec<_>>().join("\n"));
+    }
+    if file.lines_left_out > 0 {
+        let _ = writeln!(text, "\n… and {}", count(file.lines_left_out, "more changed line"));
+    }
+    text
+}
+
+fn table(packages: &[Scanned<'_>]) -> String {
+    let mut text = "\n| package | version | result | risk signals | commits |\n|---|---|---|---|---|\n".to_owned();
+    for package in packages.iter().take(FOLDED_MAX) {
+        let signals: Vec<_> = package.assessment.signals.iter().map(|signal| word(&signal.kind)).collect();
+        let between = package.row.review.as_ref().and_then(|review| review.commits.as_ref()).map(commits).unwrap_or_default();
+        let versions = package.versions().for_markdown();
+        let _ = writeln!(text, "| {} | {versions} | {} | {} | {between} |", cell(&package.name()), result(*package), signals.join(", "));
+    }
+    if packages.len() > FOLDED_MAX {
+        let _ = writeln!(text, "\nAnd {} more, which `--format csv` lists.", packages.len() - FOLDED_MAX);
+    }
+    text
+}
+
+fn result(package: Scanned<'_>) -> String {
+    let evidence = match package.assessment.evidence {
+        Some(CodeEvidence::Rebuilt) => "matches its rebuild",
+        Some(CodeEvidence::Checked) => "matches its source",
+        Some(CodeEvidence::Approved) => "has a signed approval",
+        Some(CodeEvidence::Unchecked) => "has unchecked code",
+        Some(CodeEvidence::Unexplained) => "has unexplained code",
+        None => "not checked",
+    };
+    let accepted = if package.row.is_accepted { ", accepted" } else { "" };
+    format!("{}: {evidence}{accepted}", package.label().unwrap_or("PASS"))
+}

@@ -1,0 +1,128 @@
+//! The last lines of a scan's report: the counts, what was not checked, and the result with one next step.
+
+use std::collections::BTreeSet;
+
+use super::{Decision, Scanned};
+use crate::assessment::{CodeEvidence, Prose};
+use crate::report::{Report, Since};
+use crate::state::RowState;
+use crate::text::{count, day_and_minute};
+
+/// The most packages of one kind that the scan of a whole project names. The scan of a change names all.
+const NAMED_MAX: usize = 8;
+
+/// The summary of a scan.
+pub(super) struct Summary<'a> {
+    pub(super) report: &'a Report,
+    pub(super) packages: &'a [Scanned<'a>],
+}
+
+impl<'a> Summary<'a> {
+    /// Returns the counts, such as `10 upgrades: 1 failed, 1 on hold, 8 passed.`
+    pub(super) fn counts(&self) -> Prose {
+        let words = [(Decision::Fail, "failed"), (Decision::Hold, "on hold"), (Decision::Error, "not checked"), (Decision::Pass, "passed")];
+        let counts = words.map(|(decision, word)| (self.with(decision).count(), word));
+        let all: usize = counts.iter().map(|(number, _)| number).sum();
+        let parts: Vec<_> = counts.iter().filter(|(number, _)| *number > 0).map(|(number, word)| format!("{number} {word}")).collect();
+        match &self.report.since {
+            Some(Since { revision, .. }) if self.packages.is_empty() => {
+                Prose::new("No package was added or changed since ").quoting(revision).then(".")
+            }
+            _ if all == 0 => Prose::new("No package needs a check."),
+            Some(_) => Prose::new(format!("{}: {}.", count(all, "upgrade"), parts.join(", "))),
+            None => Prose::new(format!("{}: {}.", count(all, "package"), parts.join(", "))),
+        }
+    }
+
+    /// Returns the sentences that say what the passed packages rest on, and what the scan has left out.
+    pub(super) fn details(&self) -> Vec<Prose> {
+        let mut details = Vec::from_iter(self.matching());
+        let passed = || self.with(Decision::Pass).filter(|package| !package.row.is_accepted);
+        let with_evidence = |evidence| passed().filter(move |package| package.assessment.evidence == evidence).collect::<Vec<_>>();
+        let accepted: Vec<_> = self.with(Decision::Pass).filter(|package| package.row.is_accepted).collect();
+        let past_signals = passed().filter(|package| self.report.since.is_some() && package.label().is_none());
+        let past_signals: Vec<_> = past_signals.filter(|package| !package.assessment.signals.is_empty()).collect();
+
+        details.extend(self.naming("passed with unchecked code", &with_evidence(Some(CodeEvidence::Unchecked))));
+        details.extend(self.naming("passed with unexplained code", &with_evidence(Some(CodeEvidence::Unexplained))));
+        details.extend(self.naming("passed by a signed approval", &with_evidence(Some(CodeEvidence::Approved))));
+        details.extend(self.naming("passed without any check", &with_evidence(None)));
+        details.extend(self.naming("passed with a risk signal whose cooldown has ended", &past_signals));
+        details.extend(self.naming("passed with an accepted finding", &accepted));
+        for package in self.packages {
+            let Some(remark) = package.row.review.as_ref().and_then(|review| review.unchecked.as_ref()) else { continue };
+            details.push(Prose::new("Not checked for ").quoting(package.name_at_version()).then(format!(": {remark}.")));
+        }
+        details.extend(self.skipped());
+        details
+    }
+
+    /// Returns the result, and the one thing to do next.
+    pub(super) fn result(&self) -> Prose {
+        let expiring: Vec<_> = self.with(Decision::Hold).filter_map(|package| package.assessment.hold_ends).collect();
+        let failed = Prose::new("Scan failed.");
+        match expiring.iter().max() {
+            _ if self.report.exit == 0 => Prose::new("Scan passed."),
+            Some(_) if self.report.since.is_none() && self.packages.len() > 1 => {
+                let holds = count(expiring.len(), "hold");
+                failed
+                    .then(format!(" To accept the {holds} that would expire anyway, run the same command with "))
+                    .quoting("--accept-holds")
+            }
+            Some(last) if self.packages.iter().filter(|package| package.status < Decision::Pass).count() == expiring.len() => {
+                failed.then(format!(" Scan again after {}.", day_and_minute(*last)))
+            }
+            _ => failed,
+        }
+    }
+
+    fn with(&self, decision: Decision) -> impl Iterator<Item = Scanned<'a>> + use<'a> {
+        self.packages.iter().copied().filter(move |package| package.status == decision)
+    }
+
+    fn matching(&self) -> Option<Prose> {
+        let number = |evidence| {
+            self.with(Decision::Pass).filter(|package| !package.row.is_accepted && package.assessment.evidence == Some(evidence)).count()
+        };
+        let rebuilt = number(CodeEvidence::Rebuilt);
+        let by_rebuild = if rebuilt > 0 { format!(" ({rebuilt} rebuilt)") } else { String::new() };
+        match rebuilt + number(CodeEvidence::Checked) {
+            0 => None,
+            1 => Some(Prose::new(format!("Of those that passed, 1 matches its source{by_rebuild}."))),
+            all => Some(Prose::new(format!("Of those that passed, {all} match their source{by_rebuild}."))),
+        }
+    }
+
+    /// Returns a sentence such as `2 passed with unchecked code: acorn@8.15.0, ruff@0.9.0 (compiled).`
+    fn naming(&self, predicate: &str, packages: &[Scanned<'_>]) -> Option<Prose> {
+        let named_max = if self.report.since.is_some() { packages.len() } else { NAMED_MAX };
+        let mut text = Prose::new(format!("{} {predicate}: ", packages.len()));
+        for (place, package) in packages.iter().take(named_max).enumerate() {
+            let kind = package.assessment.unchecked_kind.map(|kind| format!(" ({kind})")).unwrap_or_default();
+            text = text.then(if place == 0 { "" } else { ", " }).quoting(package.name_at_version()).then(kind);
+        }
+        match packages.len().saturating_sub(named_max) {
+            _ if packages.is_empty() => None,
+            0 => Some(text.then(".")),
+            more => Some(text.then(format!(", and {more} more, which ")).quoting("--format json").then(" lists.")),
+        }
+    }
+
+    fn skipped(&self) -> Vec<Prose> {
+        let mut sentences = Vec::new();
+        let files: BTreeSet<_> = self.packages.iter().filter(|one| !one.row.is(RowState::NotRead)).map(|one| &one.row.file).collect();
+        if files.len() > 1 {
+            sentences.push(Prose::new(format!("The packages are from {} dependency files.", files.len())));
+        }
+        if let Some(Since { revision, left_out: left_out @ 1.. }) = &self.report.since {
+            sentences.push(
+                Prose::new(format!("Skipped: {} that did not change since ", count(*left_out, "package"))).quoting(revision).then("."),
+            );
+        }
+        if let Some((what, target)) = self.report.left_out_counts() {
+            let sentence = Prose::new(format!("Skipped: {what} not installed on ")).quoting(target);
+            sentences.push(sentence.then(". To check them too, pass ").quoting("--all-files"));
+        }
+        sentences
+    }
+}

@@ -1,0 +1,79 @@
+//! Lays out a scan's report for a terminal.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+
+use super::summary::Summary;
+use super::{Decision, Scanned};
+use crate::assessment::{FileReview, Prose};
+use crate::report::{Report, SHOWN_MAX};
+use crate::text::{Paint, Tone, count, plain, source_line, visible};
+
+/// The indentation of the lines below an entry's first line, which leaves room for the longest label.
+const INDENT: &str = "      ";
+/// The most characters in a line of code.
+pub(super) const LINE_CHARS_MAX: usize = 420;
+
+impl Report {
+    pub(in crate::report) fn scan_for_terminal(&self, paint: Paint) -> String {
+        let packages = self.scanned();
+        let mut text = String::new();
+        // An outage or a project without lock files gives hundreds of equal entries. Entries with code to review are never left out.
+        let mut plain_entries: BTreeMap<(Decision, &str, &str), usize> = BTreeMap::new();
+        for (package, label) in packages.iter().filter_map(|package| Some((*package, package.label()?))) {
+            let is_finding = package.status == Decision::Fail || package.row.is_held || !package.assessment.files.is_empty();
+            let earlier = plain_entries.entry((package.status, label, &package.row.state)).or_default();
+            *earlier += usize::from(!is_finding);
+            if is_finding || *earlier <= SHOWN_MAX {
+                text += &entry(package, label, paint);
+            }
+        }
+        for ((decision, label, state), number) in plain_entries.into_iter().filter(|(_, number)| *number > SHOWN_MAX) {
+            let more = count(number - SHOWN_MAX, "more package");
+            let _ = writeln!(text, "{}{more} in the state `{state}`, which `--format csv` lists\n", labelled(decision, label, paint));
+        }
+
+        let summary = Summary { report: self, packages: &packages };
+        for sentence in [summary.counts()].into_iter().chain(summary.details()) {
+            let _ = writeln!(text, "{}", sentence.for_terminal());
+        }
+        text + &paint.tone(if self.exit == 0 { Tone::Good } else { Tone::Head }, &summary.result().for_terminal()) + "\n"
+    }
+}
+
+fn labelled(decision: Decision, label: &str, paint: Paint) -> String {
+    let tone = if matches!(decision, Decision::Fail | Decision::Error) { Tone::Bad } else { Tone::Unsure };
+    paint.tone(tone, label) + &INDENT[label.len()..]
+}
+
+fn entry(package: Scanned<'_>, label: &str, paint: Paint) -> String {
+    let title = format!("{} {}", plain(&package.name()), package.versions().for_terminal());
+    let mut text = labelled(package.status, label, paint) + &paint.tone(Tone::Head, title.trim_end());
+    if !package.place().is_empty() {
+        let _ = write!(text, "  {}", paint.tone(Tone::Faint, &format!("({})", plain(&package.place()))));
+    }
+
+    let assessment = package.assessment;
+    let mut lines: Vec<_> = package.acceptance().iter().chain(&assessment.explanation).map(Prose::for_terminal).collect();
+    lines.extend(assessment.files.iter().filter(|file| !file.note.is_empty()).flat_map(|file| file_lines(file, paint)));
+    lines.extend(package.files_not_shown().iter().chain(&assessment.advice).map(Prose::for_terminal));
+    lines.extend(assessment.diff_command.iter().map(|command| format!("Full diff: {}", visible(command))));
+    let accept = package.accept_command().map(|command| format!("To accept it after a review: {}", visible(&command)));
+    lines.extend(accept.map(|line| paint.tone(Tone::Faint, &line)));
+    for line in lines {
+        let _ = write!(text, "\n{INDENT}{line}");
+    }
+    text + "\n\n"
+}
+
+fn file_lines(file: &FileReview, paint: Paint) -> Vec<String> {
+    let mut lines = vec![format!("{}  {}", plain(&file.path), paint.tone(Tone::Faint, &format!("({})", plain(&file.note))))];
+    for line in &file.lines {
+        let (sign, code) = line.split_at(1);
+        lines.push(paint.tone(if sign == "+" { Tone::Bad } else { Tone::Faint }, &format!("{sign} {}", source_line(code, LINE_CHARS_MAX))));
+    }
+    if file.lines_left_out > 0 {
+        lines.push(format!("… and {}", count(file.lines_left_out, "more changed line")));
+    }
+    lines
+}

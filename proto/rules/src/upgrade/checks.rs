@@ -1,0 +1,215 @@
+//! Finds the [`FileOrigin`] of each file in a release. Only equal content or a parsed fact makes a file checked.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_proto::account::{Account, Change};
+use quorate_proto::comparison::{Difference, DifferenceClass};
+use quorate_proto::result::{DifferenceList, Outcome, Source, SourceKind};
+use quorate_proto::track_record::Weight;
+
+use super::{FileOrigin, FileStatus};
+use crate::contents::file_kinds::{extension, file_name, is_compiled, is_inert, module_name};
+use crate::contents::{Contents, Declared, Field, PackageFile, REGISTRY_ENTRY, Role};
+use crate::origins::{Evidence, FileOrigins};
+use crate::syntax::{self, VersionChange};
+
+/// The origins of the files in one package. In the default value, no file is checked.
+#[derive(Clone, Debug, Default)]
+pub struct FileChecks {
+    /// The origin of every file that `listed` does not have.
+    others: FileOrigin,
+    /// The files with another origin, by their full name in the archive.
+    listed: BTreeMap<String, FileCheck>,
+}
+
+/// What is known about one file.
+#[derive(Clone, Debug, Default)]
+struct FileCheck {
+    origin: FileOrigin,
+    /// The file's path without the package's top-level directory, as risk signals name it.
+    path: String,
+    /// The content that the commit has at the file's path, if that differs.
+    committed: Option<Vec<u8>>,
+    /// For a manifest, the fields that the commit does not declare.
+    undeclared: Vec<Field>,
+}
+
+/// The final result for a package, from a source comparison or from a rebuild.
+#[derive(Clone, Copy)]
+pub struct Concluded<'a> {
+    /// The outcome of the rebuild, or the reason why there was none.
+    pub outcome: &'a Outcome,
+    /// The source that was rebuilt or compared.
+    pub source: Option<&'a Source>,
+    /// The conclusion and the risk signals.
+    pub account: &'a Account,
+    /// The complete list of changes that belongs to `account`.
+    pub changes: &'a [Change],
+}
+
+/// The inputs from which the origin of each file follows.
+struct Checker<'a> {
+    evidence: &'a Evidence<'a>,
+    origins: &'a FileOrigins,
+    commit: Option<&'a str>,
+    inert: BTreeSet<usize>,
+}
+
+impl FileChecks {
+    /// Checks the files of a package against the release's `commit`, if it has one. No file is unexplained before [`Self::concluded`].
+    pub fn of(evidence: &Evidence<'_>, origins: &FileOrigins, commit: Option<&str>) -> Self {
+        let checker = Checker { evidence, origins, commit, inert: evidence.published.inert_files() };
+        let mut listed = BTreeMap::new();
+        for (place, file) in evidence.published.members.iter().enumerate() {
+            let check = checker.check(place, file);
+            // An archive can have several files with one name, and installers differ in which of them they keep.
+            let is_worse = listed.get(&file.packed.name).is_none_or(|known: &FileCheck| known.origin.status() < check.origin.status());
+            if check.origin != FileOrigin::Commit && is_worse {
+                listed.insert(file.packed.name.clone(), check);
+            }
+        }
+        Self { others: FileOrigin::Commit, listed }
+    }
+
+    /// Checks the files of a Go module, given how it compares with the zip file that was made from its commit.
+    ///
+    /// `commit` has the files of that zip file. It is only needed if the module differs from it.
+    pub fn of_module(outcome: &Outcome, commit: Option<&Contents>) -> Self {
+        let differing = match outcome {
+            _ if outcome.reproduces() => Some(Vec::new()),
+            Outcome::Different { differences, .. } => published_differences(differences),
+            _ => None,
+        };
+        let Some(differing) = differing else { return Self::default() };
+        let check = |name: &str| {
+            let origin = if is_inert(name, b"") { FileOrigin::NotCode } else { FileOrigin::OtherCommit };
+            let committed = commit.and_then(|commit| commit.members.iter().find(|file| file.packed.name == name));
+            (name.to_owned(), FileCheck { origin, committed: committed.map(|file| file.content().to_vec()), ..FileCheck::default() })
+        };
+        Self { others: FileOrigin::Commit, listed: differing.into_iter().map(check).collect() }
+    }
+
+    /// Applies the final result: files that a rebuild produced become checked, and those that count against the release unexplained.
+    #[must_use]
+    pub fn concluded(mut self, result: Concluded<'_>) -> Self {
+        let Concluded { outcome, source, account, changes } = result;
+        let differing = if let Outcome::Different { differences, .. } = outcome { published_differences(differences) } else { None };
+
+        // A build from the published source distribution checks nothing, because the uploader has written that too.
+        let is_from_commit = source.is_some_and(|source| source.kind == SourceKind::Git) && account.commit.is_some();
+        if let Some(differing) = differing.as_ref().filter(|_| is_from_commit) {
+            let rebuilt = self.listed.iter_mut().filter(|(name, _)| *name != REGISTRY_ENTRY && !differing.contains(&name.as_str()));
+            for (_, check) in rebuilt.filter(|(_, check)| check.origin.status() == FileStatus::Unchecked) {
+                check.origin = FileOrigin::Rebuild;
+            }
+        }
+
+        let signals = account.track_record.iter().flat_map(|record| &record.departures);
+        let downgraded: Vec<_> = signals.filter(|one| one.weight == Weight::Downgraded).filter_map(|one| one.subject.as_deref()).collect();
+        for check in self.listed.values_mut().filter(|check| downgraded.contains(&check.path.as_str())) {
+            check.origin = FileOrigin::Unexplained;
+        }
+        let flagged = changes.iter().filter(|change| account.conclusion.accuses() && change.effect.accuses());
+        // If the source comparison has no finding of its own, a rebuild that differs counts against the release.
+        let mismatched = differing.into_iter().flatten().filter(|name| account.conclusion.admits_a_match() && !is_inert(name, b""));
+        for name in flagged.map(|change| change.member.as_str()).chain(mismatched) {
+            self.listed.entry(name.to_owned()).or_default().origin = FileOrigin::Unexplained;
+        }
+        self
+    }
+
+    /// Returns the most urgent origin of any file.
+    pub fn worst(&self) -> FileOrigin {
+        self.listed.values().map(|check| check.origin).fold(self.others, FileOrigin::max)
+    }
+
+    /// Returns the origin of a file of the package.
+    pub fn origin_of(&self, file: &PackageFile) -> FileOrigin {
+        self.listed.get(&file.packed.name).map_or(self.others, |check| check.origin)
+    }
+
+    /// Returns the content that the commit has at the path of `file`, if that differs from the published content.
+    pub(super) fn committed(&self, file: &PackageFile) -> Option<&[u8]> {
+        self.listed.get(&file.packed.name)?.committed.as_deref()
+    }
+
+    /// Returns the fields of the manifest `file` that the commit does not declare.
+    pub(super) fn undeclared(&self, file: &PackageFile) -> &[Field] {
+        self.listed.get(&file.packed.name).map_or(&[], |check| &check.undeclared)
+    }
+}
+
+/// Returns the names of the published files that differ from the rebuild, or `None` if the list of differences is not complete.
+fn published_differences(differences: &DifferenceList) -> Option<Vec<&str>> {
+    let is_complete = usize::try_from(differences.count) == Ok(differences.members.len());
+    let is_published = |one: &&Difference| one.class != DifferenceClass::OnlyRebuilt;
+    is_complete.then(|| differences.members.iter().filter(is_published).map(|one| one.member.as_str()).collect())
+}
+
+impl Checker<'_> {
+    fn check(&self, place: usize, file: &PackageFile) -> FileCheck {
+        let Evidence { packer, tree, .. } = self.evidence;
+        let is_undeclared = |field: &&Field| file.path == REGISTRY_ENTRY || packer.declares(&tree.manifests, field) != Declared::Yes;
+        let is_committed = self.is_committed(place, file);
+        let undeclared: Vec<_> = file.fields().iter().filter(|_| !is_committed).filter(is_undeclared).cloned().collect();
+        let committed = tree.originals.get(&file.path).cloned().flatten();
+
+        let origin = match &file.role {
+            Role::Metadata => FileOrigin::NotCode,
+            _ if self.inert.contains(&place) || is_marker(file) => FileOrigin::NotCode,
+            _ if is_committed => FileOrigin::Commit,
+            Role::Manifest(_) if undeclared.is_empty() && self.commit.is_some() => FileOrigin::Manifest,
+            _ if self.only_states_the_version(file, committed.as_deref()) => FileOrigin::Version,
+            _ => self.unchecked_origin(place, file),
+        };
+        FileCheck { origin, path: file.path.clone(), committed, undeclared }
+    }
+
+    /// Returns whether the release's commit contains the file. A module must also be at its own path, because its path decides which
+    /// imports load it.
+    fn is_committed(&self, place: usize, file: &PackageFile) -> bool {
+        let tree = self.evidence.tree;
+        let is_in_its_place = tree.has_in_place(file) || (module_name(&file.path).is_none() && tree.has_by_name(file));
+        self.commit.is_some() && !self.origins.unproven.contains(&place) && tree.has(file) && is_in_its_place
+    }
+
+    fn only_states_the_version(&self, file: &PackageFile, committed: Option<&[u8]>) -> bool {
+        let version = &self.evidence.published.version;
+        if file.role != Role::Plain || self.commit.is_none() {
+            return false;
+        }
+        if let Some(committed) = committed {
+            let change = VersionChange { before: None, after: version };
+            if syntax::differs_only_in_version(&file.path, committed, file.content(), change) {
+                return true;
+            }
+        }
+        // Any other module could be disabled by replacing it with constants.
+        let name = file_name(&file.path).to_ascii_lowercase();
+        let is_named_so = name.contains("version") || name.starts_with("__about__.");
+        is_named_so && syntax::is_version_file(&file.path, file.content(), version, self.commit)
+    }
+
+    fn unchecked_origin(&self, place: usize, file: &PackageFile) -> FileOrigin {
+        let tree = self.evidence.tree;
+        let is_in_other_commit = file.blobs.iter().any(|blob| tree.elsewhere.contains(blob) || tree.former.contains(blob));
+        match self.commit {
+            _ if is_compiled(&file.path, file.content()) => FileOrigin::Compiled,
+            None if tree.has_content(file) || is_in_other_commit => FileOrigin::OtherCommit,
+            None => FileOrigin::NoCommit,
+            Some(_) if self.origins.stray.contains(&place) => FileOrigin::Unreferenced,
+            Some(_) if is_empty(file) || (tree.has_content(file) && !self.origins.unproven.contains(&place)) => FileOrigin::Copy,
+            Some(_) if is_in_other_commit => FileOrigin::OtherCommit,
+            Some(_) => FileOrigin::Generated,
+        }
+    }
+}
+
+fn is_empty(file: &PackageFile) -> bool {
+    file.packed.content.as_ref().is_some_and(|content| content.is_empty())
+}
+
+/// Returns whether `file` is empty, and nothing can import it in place of a module. An example is `py.typed`.
+fn is_marker(file: &PackageFile) -> bool {
+    is_empty(file) && ["typed", "keep", "gitkeep"].contains(&extension(&file.path))
+}
