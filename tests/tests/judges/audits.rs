@@ -28,8 +28,10 @@ fn a_committed_start_up_file_is_held_by_the_audit_and_only_shown_by_rebuild() {
     world.upstream.publish(&[project.release("1.2.0", false).unwrap()]);
     fs::write(world.network.path("requirements.txt"), "eager==1.2.0\n").unwrap();
     for run in ["First answer", "results from earlier runs"] {
-        let (code, said) = node(&world, &["audit", "requirements.txt", "--dir=auditor", "--allow-unknown"]);
-        assert!(code == 3 && said.starts_with("HELD     pkg:pypi/eager@1.2.0  waiting (notable): 1.2.0 is rebuilt"), "{said}");
+        let (code, said) = node(&world, &["audit", "requirements.txt", "--dir=auditor", "--allow-unknown", "--report=csv=report.csv"]);
+        assert!(code == 3 && said.starts_with("HOLD  eager 1.2.0"), "{said}");
+        let report = fs::read_to_string(world.network.path("report.csv")).unwrap();
+        assert!(report.contains("\"1.2.0 is rebuilt"), "{report}");
         assert!(said.contains("start-up file: eager.pth") && said.contains(run), "{said}");
     }
     let (code, said) = node(&world, &["rebuild", "pkg:pypi/eager@1.2.0"]);

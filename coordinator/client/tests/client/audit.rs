@@ -36,8 +36,8 @@ fn packages_of_lock_files() {
     let ran = network.ask(&["audit", "requirements.txt"]);
     insta::assert_snapshot!(ran.stdout, @r"
     BLOCKED  pkg:pypi/evil@1.0     suspect (critical): 5 of 5 operators agree on another result than the published one, threshold 3 [source: git] (more.txt:1)
-    warning  pkg:pypi/fresh@1.0    waiting (pending): 2 agree, 0 differ, 0 could not build; 2 of 5 operators have answered, threshold 3 [source: git] (requirements.txt:4)
-    warning  pkg:pypi/unheard@2.0  not verified (unknown): nobody has rebuilt it yet (more.txt:2)
+    HELD     pkg:pypi/fresh@1.0    waiting (pending): 2 agree, 0 differ, 0 could not build; 2 of 5 operators have answered, threshold 3 [source: git] (requirements.txt:4)
+    HELD     pkg:pypi/unheard@2.0  not verified (unknown): nobody has rebuilt it yet (more.txt:2)
     read     constraints.txt, more.txt, requirements.txt
     passed   rebuilt from git (2)
     2 of 5 packages verified; 1 not verified, 1 waiting, 1 suspect

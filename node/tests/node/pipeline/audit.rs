@@ -95,10 +95,12 @@ async fn a_person_without_any_setup_audits_a_file_and_hands_the_results_on() {
     let digest = Digest::of(&wheel_of("good", "1.0", "x = 1\n")).to_hex();
     home.write("requirements.txt", &format!("good==1.0 --hash=sha256:{digest}\nevil==1.0\n-e .\n"));
     let (code, table, notes) = said(&home.audit(&index, &["requirements.txt"]).output().await.unwrap());
-    assert!(table.contains("| +steal()\n") && table.contains("after a review: quorate-node audit --accept"), "{table}");
+    assert!(table.contains(" + steal()\n") && table.contains("after a review: quorate-node audit --accept"), "{table}");
+    assert!(table.contains("Its rebuild differs in evil/__init__.py, evil-1.0.dist-info/RECORD"), "{table}");
     assert_eq!(
         table.split_inclusive('\n').filter(|line| !line.starts_with(' ')).collect::<String>(),
-        "BLOCKED  pkg:pypi/evil@1.0  suspect (high): its rebuild differs in evil/__init__.py, evil-1.0.dist-info/RECORD [source: git] (requirements.txt:2)\npassed   rebuilt from git (1)\n1 of 2 packages verified; 1 suspect\n",
+        "FAIL  evil 1.0  (pypi, requirements.txt:2)\n\n2 packages: 1 failed, 1 passed.\n\
+         Of those that passed, 1 matches its source (1 rebuilt).\nScan failed.\n",
         "{notes}"
     );
     assert_eq!(code, Some(1), "{notes}");
@@ -129,11 +131,11 @@ async fn a_scan_with_rebuilds_hands_its_arguments_to_the_node() {
     let registry = format!("--registry=pypi={}", index.url());
     let mirror = format!("--git-mirror=https://github.com/={}/forge/{{name}}", home.path().display());
     let arguments =
-        ["--format=csv", "scan", "--rebuild", "--no-debian", &registry, &mirror, "--report=human=table", "--", "-with a space.txt"];
+        ["--format=csv", "scan", "--rebuild=all", "--no-debian", &registry, &mirror, "--report=human=table", "--", "-with a space.txt"];
     let (code, csv, notes) = said(&home.command(quorate, &arguments).output().await.unwrap());
     assert!(code == Some(1) && csv.contains("\"pkg:pypi/good@1.0\",\"reproduced\""), "{csv}{notes}");
     let table = std::fs::read_to_string(home.path().join("table")).unwrap();
-    assert!(table.contains("| +steal()\n") && table.contains("rebuilt from git (1)"), "{table}");
+    assert!(table.contains(" + steal()\n") && table.contains("1 matches its source (1 rebuilt)"), "{table}");
 }
 
 #[tokio::test]
@@ -154,7 +156,8 @@ async fn an_interrupted_audit_goes_on_where_it_stopped() {
     // This index does not have the first package: what stands is not asked for again.
     let index = serve(&[release(&home, "second", "", "x = 1\n", "x = 1\n")]).await;
     let (code, table, notes) = said(&home.audit(&index, &["requirements.txt"]).output().await.unwrap());
-    assert_eq!((code, table.as_str()), (Some(0), "passed   rebuilt from git (2)\n2 of 2 packages verified\n"), "{notes}");
+    let summary = "2 packages: 2 passed.\nOf those that passed, 2 match their source (2 rebuilt).\nScan passed.\n";
+    assert_eq!((code, table.as_str()), (Some(0), summary), "{notes}");
     assert!(notes.contains("1 of 2 packages have results from earlier runs"), "{notes}");
     assert!(notes.contains("[1 of 1, done]"), "{notes}");
 }
@@ -166,7 +169,7 @@ async fn a_job_that_runs_out_of_time_neither_passes_nor_accuses() {
     home.write("requirements.txt", "slow==1.0\n");
     let (code, table, notes) = said(&home.audit(&index, &["--time-limit", "5", "--allow-unknown"]).output().await.unwrap());
     assert_eq!(code, Some(3), "{table}{notes}");
-    assert!(table.contains("not verified (not-looked-at): stopped after 5 seconds, so it is not known"), "{table}");
+    assert!(table.starts_with("ERROR slow 1.0") && table.contains("Stopped after 5 seconds, so it is not known"), "{table}");
 
     let (registry, mirror) = (format!("pypi={}", index.url()), format!("https://github.com/={}/forge/{{name}}", home.path().display()));
     let words = ["rebuild", "pkg:pypi/slow@1.0", "--time-limit=3", "--no-debian", "--registry", &registry, "--git-mirror", &mirror];
@@ -184,10 +187,11 @@ async fn what_cannot_be_rebuilt_says_why_and_is_tried_again_only_on_request() {
     let (code, table, notes) = said(&home.audit(&index, &[]).output().await.unwrap());
     assert_eq!(code, Some(3), "{notes}");
     assert!(
-        table.contains("not verified (unbuildable): 1.0 could not be built, and it is the package's first release; build failed in"),
+        table.starts_with("HOLD  broken 1.0")
+            && table.contains("1.0 could not be built, and it is the package's first release; build failed in"),
         "{table}"
     );
-    assert!(table.contains("pkg:pypi/absent@1.0  not verified (unknown): cannot find pkg:pypi/absent@1.0 in its registry"), "{table}");
+    assert!(table.contains("ERROR absent 1.0") && table.contains("Cannot find pkg:pypi/absent@1.0 in its registry"), "{table}");
     let (_, same, notes) = said(&home.audit(&index, &[]).output().await.unwrap());
     assert!(notes.contains("no result for 1 package; `--again` tries now") && !notes.contains("done]"), "{notes}");
     assert_eq!(same, table);

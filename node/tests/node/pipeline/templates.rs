@@ -11,12 +11,17 @@ use std::path::{Path, PathBuf};
 use quorate_tests::ci::Runner;
 use quorate_tests::programs::program;
 
+use super::audit::release_in;
 use super::history::{PURE, ago, committed, source, wheel};
 use super::index::{Answer, Index};
 use super::release::{COMMITTED, commit, git};
 
 const HIJACKED: &str = "demo==1.3\n";
 const HONEST: &str = "demo==1.2\n";
+/// Also adds a package with generated code, which is the only one that needs a rebuild.
+const UNCHECKED: &str = "demo==1.2\ngenerated==1.0\n";
+/// What the summary says if that package matches its rebuild.
+const REBUILT: &str = "2 match their source (1 rebuilt)";
 /// Pins a package that the registry does not have. So an audit of everything fails, and one of a change to `demo` does not.
 const ABSENT: &str = "absent==1.0\n";
 const INJECTED: &str = "print('not reviewed')\n";
@@ -29,7 +34,7 @@ const WITHOUT_SCAN: &str = "[ \"$1\" != scan ] || exit 2";
 /// What a push event names as the earlier commit of a new branch.
 const NO_COMMIT: &str = "0000000000000000000000000000000000000000";
 
-/// A registry with the package `demo`, a project that uses it, and a machine without a sandbox.
+/// A registry with the packages `demo` and `generated`, a project that uses `demo`, and a machine without a sandbox.
 struct Team {
     folder: tempfile::TempDir,
     index: Index,
@@ -40,8 +45,9 @@ struct Team {
 impl Team {
     async fn new() -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let (forge, origin) = (folder.path().join("example"), folder.path().join("origin"));
-        let mut index = Index::new(Vec::new());
+        let (forge, origin) = (folder.path().join("demo"), folder.path().join("origin"));
+        let generated = release_in(folder.path(), "generated", "", "x = 1\n", "x = 1\n");
+        let mut index = Index::new(generated.iter().map(|(name, answer)| (name.as_str(), answer.clone())).collect());
         for (version, days) in [("1.0", 200), ("1.1", 180), ("1.2", 160)] {
             committed(&forge, &source("example", version, &[]), days + 1);
             git(&forge, &["tag", &format!("v{version}")]);
@@ -53,7 +59,7 @@ impl Team {
         fs::create_dir(team.path("bin")).unwrap();
         // A job without inputs cannot name the test's registry and forge, so the machine's program adds them.
         let places = format!(
-            "--no-debian --registry pypi={} --git-mirror 'https://github.com/={}/{{owner}}'",
+            "--no-debian --registry pypi={} --git-mirror 'https://github.com/={}/{{name}}'",
             team.index.url(),
             team.folder.path().display()
         );

@@ -23,7 +23,7 @@ use quorate_tally::pack::Imprint;
 use quorate_tally::{Disposition, Pack, Policy, State};
 use quorate_tests::accounts::{account, no_source, policy_v5};
 use quorate_tests::{Member, SIGNED_AT, artifact, different, failed, identical};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{Home, release, said, serve, wheel_of};
 
@@ -97,7 +97,10 @@ async fn both_audits_agree_about_seeded_results_and_advisories() {
         assert_eq!(code, Some(1), "{notes}");
         let report: Value = serde_json::from_str(&report).unwrap();
         let members = ["state", "package", "outcome", "caveat", "severity", "sources"];
-        report["packages"].as_array().unwrap().iter().map(|row| members.map(|member| row[member].clone())).collect::<Vec<_>>()
+        let mut rows: Vec<_> = report["packages"].as_array().unwrap().iter().map(|row| members.map(|member| row[member].clone())).collect();
+        // Only `quorate-node audit` orders its packages by their decision.
+        rows.sort_by_key(|row| row[1].to_string());
+        rows
     });
     assert_eq!((own.len(), others.len()), (64, 64));
     for (own, others) in own.iter().zip(&others) {
@@ -118,9 +121,13 @@ async fn a_result_without_a_source_is_tried_again_and_stands_until_it_is_replace
     let runs =
         [("--allow-unknown", "[2 of 2, done]"), ("--allow-unknown", "`--again` tries now"), ("--again", "[1 of 1, done] pkg:pypi/deleted")];
     for (option, tried) in runs {
-        let (code, table, notes) = said(&home.audit(&index, &["--dir=auditor", option]).output().await.unwrap());
+        let (code, table, notes) =
+            said(&home.audit(&index, &["--dir=auditor", "--report=json=report.json", option]).output().await.unwrap());
         assert!(code == Some(1) && notes.contains(tried), "{table}{notes}");
-        assert!(table.contains("suspect (critical): 1.0 has no commit") && table.contains("rebuilt from git (1)"), "{table}");
+        assert!(table.starts_with("FAIL  deleted 1.0") && table.contains("has no commit for this release"), "{table}");
+        assert!(table.contains("1 matches its source (1 rebuilt)"), "{table}");
+        let report: Value = serde_json::from_slice(&std::fs::read(home.path().join("report.json")).unwrap()).unwrap();
+        assert!(report["packages"][0]["severity"] == "critical" && report["packages"][1]["sources"] == json!(["git"]), "{report}");
     }
 }
 
@@ -159,7 +166,8 @@ async fn an_advisory_in_a_pack_blocks_a_package_without_a_build() {
     let (code, _, notes) = said(&audit().output().await.unwrap());
     assert!(code == Some(0) && notes.contains("advisories in a log are not checked"), "{notes}");
     let (code, table, notes) = said(&audit().arg("--pack=all.pack").output().await.unwrap());
-    assert!(code == Some(1) && table.contains("suspect (compromised): advisory TEAM-9: malware") && notes.is_empty(), "{table}{notes}");
+    assert!(code == Some(1) && notes.is_empty(), "{table}{notes}");
+    assert!(table.starts_with("FAIL  worm 1.0") && table.contains("Advisory TEAM-9: malware"), "{table}");
 }
 
 #[tokio::test]
@@ -189,8 +197,8 @@ async fn only_what_a_pack_lacks_is_built() {
     // The registry has neither of the first two.
     let index = serve(&[release(&home, "young", "", "x = 1\n", "x = 1\n")]).await;
     let (code, table, notes) = said(&home.audit(&index, &["--policy=policy.toml", "--pack=all.pack"]).output().await.unwrap());
-    assert!(code == Some(1) && table.contains("evil@1.0  suspect: by the network"), "{table}{notes}");
-    assert!(table.ends_with("2 of 3 packages verified; 1 suspect\n"), "{table}{notes}");
+    assert!(code == Some(1) && table.starts_with("FAIL  evil 1.0") && table.contains("By the network"), "{table}{notes}");
+    assert!(table.contains("3 packages: 1 failed, 2 passed.\nOf those that passed, 2 match their source (2 rebuilt)."), "{table}{notes}");
     assert!(notes.contains("the pack has verdicts on 2 of 3") && notes.contains("[1 of 1, done] pkg:pypi/young"), "{notes}");
 }
 
@@ -237,5 +245,5 @@ async fn the_results_of_an_audit_are_enough_to_write_a_vouch() {
     assert_eq!(vouch("demo==1.5").await.0, Some(2));
     home.write("policy.toml", &(policy + &vouch("demo==1.4").await.1));
     let (code, table, notes) = audit().await;
-    assert!(code == Some(0) && table.contains("with a vouched difference (1)"), "{table}{notes}");
+    assert!(code == Some(0) && table.contains("1 passed by a signed approval: demo@1.4."), "{table}{notes}");
 }

@@ -47,8 +47,9 @@ async fn a_file_for_another_machine_is_listed_apart_and_blocks_only_once_it_is_k
     let audit = async |arguments: &[&str]| said(&home.audit(&index, arguments).output().await.unwrap());
 
     let (code, table, notes) = audit(&["--platform=linux", "--python=3.12"]).await;
-    let apart = "apart    1 package and 2 other pinned files, not installed on linux-x86_64, Python 3.12; --all-files judges them too";
-    assert_eq!(table, format!("passed   rebuilt from git (1)\n{apart}\n1 of 1 package verified\n"), "{notes}");
+    let passed = "1 package: 1 passed.\nOf those that passed, 1 matches its source (1 rebuilt).";
+    let skipped = "Skipped: 1 package and 2 other pinned files not installed on linux-x86_64, Python 3.12";
+    assert_eq!(table, format!("{passed}\n{skipped}. To check them too, pass --all-files\nScan passed.\n"), "{notes}");
     assert!(code == Some(0) && notes.trim_end().ends_with("--ask-index"), "{notes}");
     let (first, built) = notes.split_once("[1 of 1, done]").unwrap();
     assert!(first.contains("None is verified before it is built") && built.contains("identical"), "{notes}");
@@ -72,7 +73,7 @@ async fn a_file_for_another_machine_is_listed_apart_and_blocks_only_once_it_is_k
     assert_eq!(colleague(&["audit", results, &ask, "--all-files"]).await.0, Some(3));
 
     let (code, table, notes) = audit(&["--platform=windows", "--python=3.12"]).await;
-    assert!(code == Some(1) && table.starts_with("BLOCKED  pkg:pypi/good@1.0  suspect"), "{table}{notes}");
+    assert!(code == Some(1) && table.starts_with("FAIL  good 1.0"), "{table}{notes}");
     assert!(notes.find("SUSPECT  pkg:pypi/good@1.0").unwrap() < notes.find("First answer").unwrap(), "{notes}");
     for (code, table, notes) in [audit(&[]).await, colleague(&["audit", results, &ask, "--allow-unknown"]).await] {
         assert!(code == Some(1) && table.contains(&format!("{WINDOWS} is not installed here, but blocks")), "{table}{notes}");

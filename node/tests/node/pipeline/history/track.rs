@@ -218,7 +218,10 @@ async fn another_name_frees_no_library_and_no_version_file() {
 async fn a_start_up_file_is_not_new_for_the_python_in_its_name() {
     for (added, expected) in [
         (("demo-1.1-py3.9-nspkg.pth", "import sys"), "as usual"),
-        (("demo-1.1-py3.9-nspkg.pth", "import intruder"), "downgraded unexplained-member demo-1.1-py3.9-nspkg.pth"),
+        (
+            ("demo-1.1-py3.9-nspkg.pth", "import intruder"),
+            "downgraded unexplained-member demo-1.1-py3.9-nspkg.pth, notable changed-install-file demo-1.1-py3.9-nspkg.pth",
+        ),
         (("other-1.1-py3.9-nspkg.pth", "import sys"), "unexplained-code"),
     ] {
         let mut project = Project::new();

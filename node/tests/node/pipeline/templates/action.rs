@@ -6,7 +6,7 @@ use std::path::Path;
 use quorate_tests::ci::{Job, Runner, Used, Values};
 
 use super::super::release::git;
-use super::{AUDIT_OPTIONS, HIJACKED, HONEST, INJECTED, NO_BUILD, NO_COMMIT, Team, WITHOUT_SCAN};
+use super::{AUDIT_OPTIONS, HIJACKED, HONEST, INJECTED, NO_BUILD, NO_COMMIT, REBUILT, Team, UNCHECKED, WITHOUT_SCAN};
 
 const ACTION: &str = "deploy/github";
 const SAVE: &str = "actions/cache/save";
@@ -49,14 +49,14 @@ async fn only_a_runner_of_github_is_prepared_and_then_it_rebuilds() {
     let team = Team::new().await;
     // A test must not change its machine. This `sudo` "installs" bubblewrap by removing the broken one before the real one.
     team.program("sudo", &format!("case $* in *install*bubblewrap*) rm {} ;; esac", team.path("bin/bwrap").display()));
-    let runner = pull_request(&team, HONEST).context("runner.environment", "self-hosted");
+    let runner = pull_request(&team, UNCHECKED).context("runner.environment", "self-hosted");
     let job = runner.action(ACTION, &[]);
     assert!(job.code == 0 && job.summary.contains("no package was rebuilt") && job.log.contains("bwrap: setting up uid map"), "{job:?}");
     let runner = runner.context("runner.environment", "github-hosted");
     let job = runner.action(ACTION, NO_BUILD);
     assert!(job.code == 0 && !job.log.contains("::warning::") && team.path("bin/bwrap").exists(), "{}", job.log);
     let job = runner.action(ACTION, &[]);
-    assert!(job.code == 0 && job.log.contains("rebuilt from git (1)") && !job.log.contains("::warning::"), "{}", job.log);
+    assert!(job.code == 0 && job.log.contains(REBUILT) && !job.log.contains("::warning::"), "{}", job.log);
     let cache = Path::new(&job.uses_of(SAVE)[0]["path"]);
     assert!(Team::has_key(&runner.temporary()) && !Team::has_key(cache) && fs::read_dir(cache).unwrap().count() > 0);
 }
@@ -84,14 +84,14 @@ async fn a_quorate_without_scan_is_named_as_too_old() {
 #[tokio::test(flavor = "multi_thread")]
 async fn arguments_may_have_the_options_of_quorate_node_audit() {
     let team = Team::new().await;
-    let runner = pull_request(&team, HONEST);
+    let runner = pull_request(&team, UNCHECKED);
     let run = |more: &str| runner.action(ACTION, &[("arguments", &format!("{AUDIT_OPTIONS} {more}"))]);
     for job in [run(""), run("--no-build")] {
-        assert!(job.code == 0 && job.summary.contains("demo") && !job.log.contains("rebuilt from git"), "{job:?}");
+        assert!(job.code == 0 && job.summary.contains("demo") && !job.log.contains(" rebuilt)"), "{job:?}");
     }
     team.remove("bwrap");
     let job = run("--results signed.results");
-    assert!(job.code == 0 && job.log.contains("rebuilt from git (1)"), "{}", job.log);
+    assert!(job.code == 0 && job.log.contains(REBUILT), "{}", job.log);
     assert!(team.path("checkout/signed.results").exists() && Team::has_key(&team.path("data")));
     let job = run("--rebuild");
     assert!(job.code == 0 && job.log.contains("Signed results"), "{}", job.log);

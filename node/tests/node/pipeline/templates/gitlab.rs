@@ -4,7 +4,7 @@ use std::fs;
 
 use quorate_tests::ci::{Job, Runner};
 
-use super::{AUDIT_OPTIONS, HIJACKED, HONEST, INJECTED, NO_BUILD, NO_COMMIT, Team, WITHOUT_SCAN};
+use super::{AUDIT_OPTIONS, HIJACKED, HONEST, INJECTED, NO_BUILD, NO_COMMIT, REBUILT, Team, UNCHECKED, WITHOUT_SCAN};
 
 fn run(runner: &Runner<'_>, inputs: &[(&str, &str)]) -> Job {
     runner.gitlab("deploy/gitlab/audit.yml", "quorate-audit", inputs)
@@ -28,7 +28,7 @@ async fn a_merge_request_is_judged_with_or_without_a_sandbox() {
     let read = |name| fs::read_to_string(team.path("checkout").join(name)).unwrap();
     assert!(read("quorate-audit.md").contains(INJECTED) && read("quorate-audit.junit").contains("<failure"));
 
-    let runner = merge_request(&team, HONEST);
+    let runner = merge_request(&team, UNCHECKED);
     let cache = team.path("checkout/.quorate/cache");
     fs::create_dir_all(&cache).unwrap();
     fs::write(cache.join("requirements.txt"), HIJACKED).unwrap();
@@ -36,7 +36,7 @@ async fn a_merge_request_is_judged_with_or_without_a_sandbox() {
     assert_eq!(job.code, 0, "the cache is not a part of the project: {}", job.log);
     team.remove("bwrap");
     let job = run(&runner, &[]);
-    assert!(job.code == 0 && job.log.contains("rebuilt from git (1)"), "{}", job.log);
+    assert!(job.code == 0 && job.log.contains(REBUILT), "{}", job.log);
     assert!(Team::has_key(&runner.temporary()) && !Team::has_key(&team.path("checkout")));
 }
 
@@ -84,14 +84,14 @@ async fn an_image_without_quorate_scan_is_told_what_to_install() {
 #[tokio::test(flavor = "multi_thread")]
 async fn arguments_may_have_the_options_of_quorate_node_audit() {
     let team = Team::new().await;
-    let runner = merge_request(&team, HONEST);
+    let runner = merge_request(&team, UNCHECKED);
     let run_with = |more: &str| run(&runner, &[("arguments", &format!("{AUDIT_OPTIONS} {more}"))]);
     for job in [run_with(""), run_with("--no-build")] {
-        assert!(job.code == 0 && !job.log.contains("rebuilt from git"), "{}", job.log);
+        assert!(job.code == 0 && !job.log.contains(" rebuilt)"), "{}", job.log);
     }
     team.remove("bwrap");
     let job = run_with("--results signed.results");
-    assert!(job.code == 0 && job.log.contains("rebuilt from git (1)"), "{}", job.log);
+    assert!(job.code == 0 && job.log.contains(REBUILT), "{}", job.log);
     assert!(team.path("checkout/signed.results").exists() && Team::has_key(&team.path("data")));
     let job = run_with("--rebuild");
     assert!(job.code == 0 && job.log.contains("Signed results"), "{}", job.log);

@@ -56,7 +56,7 @@ async fn the_hook_needs_only_quorate_and_takes_the_options_of_quorate_node_audit
         let (passed, said) = run_script(&team, HONEST, arguments);
         assert!(passed, "{said}");
         let (passed, said) = run_script(&team, HIJACKED, arguments);
-        assert!(!passed && said.contains("BLOCKED  pkg:pypi/demo@1.3"), "{said}");
+        assert!(!passed && said.contains("FAIL  demo 1.3"), "{said}");
     }
 }
 
@@ -83,15 +83,15 @@ async fn a_commit_with_a_hijacked_release_is_refused() {
     let assert_passes = |(passed, said): (bool, String)| assert!(passed && said.contains("Passed"), "{said}");
     let assert_refuses = |(passed, said): (bool, String), package: &str| assert!(!passed && said.contains(package), "{said}");
 
-    assert_refuses(commit(HIJACKED, ""), "BLOCKED  pkg:pypi/demo@1.3");
+    assert_refuses(commit(HIJACKED, ""), "FAIL  demo 1.3");
     assert_passes(commit("demo==1.1\n", ""));
     assert!(commit(&format!("{ABSENT}demo==1.1\n"), "--no-verify").0);
-    assert_refuses(commit(&format!("{ABSENT}{HIJACKED}"), ""), "BLOCKED  pkg:pypi/demo@1.3");
+    assert_refuses(commit(&format!("{ABSENT}{HIJACKED}"), ""), "FAIL  demo 1.1 → 1.3");
     assert_passes(commit(&format!("{ABSENT}{HONEST}"), ""));
 
-    assert_refuses(shell(&team, "pre-commit run --all-files"), "pkg:pypi/absent@1.0");
+    assert_refuses(shell(&team, "pre-commit run --all-files"), "ERROR absent 1.0");
     assert_passes(shell(&team, "pre-commit run --from-ref HEAD~1 --to-ref HEAD"));
-    assert_refuses(shell(&team, "pre-commit run --from-ref HEAD~2 --to-ref HEAD"), "pkg:pypi/absent@1.0");
+    assert_refuses(shell(&team, "pre-commit run --from-ref HEAD~2 --to-ref HEAD"), "ERROR absent 1.0");
 }
 
 #[tokio::test(flavor = "multi_thread")]
