@@ -168,9 +168,15 @@ impl World {
         self.upload_with(name, version, code, &[], days)
     }
 
-    /// Like [`Self::upload`], with further files as paths and texts. In a wheel, a text is appended to the file of that path.
+    /// Like [`Self::upload`], with further files as paths and texts. A text replaces the file of its path, or is appended to it in a wheel.
     pub fn upload_with(&mut self, name: &'static str, version: &'static str, code: &str, more: &[(String, String)], days: i64) -> Pin {
-        let source = [&self.source(name, version, code)[..], more].concat();
+        let mut source = self.source(name, version, code).to_vec();
+        for (path, text) in more {
+            match source.iter_mut().find(|(own, _)| own == path) {
+                Some((_, own)) => own.clone_from(text),
+                None => source.push((path.clone(), text.clone())),
+            }
+        }
         let time = ago(days);
         let below = |top: &str| source.iter().map(|(path, text)| (format!("{top}/{path}"), text.clone())).collect::<Vec<_>>();
         let checksum = match self.lock {

@@ -129,7 +129,11 @@ async fn rebuild_after_scan(args: &Args, scan: &Scan, which: Rebuilds) -> anyhow
     let audit = Arc::new(open(args, &dir, &config, Arc::clone(&scan.project))?);
     let failures = work(args, &config, &audit, packages).await?;
     let report = scan.report_with(args.invocation(), audit.checked(&failures)).await?;
-    audit.write_results(&args.results_path(&dir))?;
+    let path = args.results_path(&dir);
+    if audit.write_results(&path)? > 0 {
+        hand_over(&path, &args.options.audit.files, &audit);
+        eprintln!();
+    }
     args.conclude(&report)
 }
 

@@ -1,7 +1,6 @@
 //! Lists the files and manifest fields of a published or rebuilt package, in a form that is the same for every ecosystem.
 
 pub mod file_kinds;
-mod inert;
 #[cfg(test)]
 pub(crate) mod tests;
 
@@ -237,7 +236,7 @@ impl Contents {
                 key: path.replace(version, OWN_VERSION),
                 unstamped: text.map_or(packed.digest, |text| Digest::of(text.replace(version, OWN_VERSION).as_bytes())),
                 blobs,
-                role: if packed.content.is_some() { packaging.role(&path, &packed) } else { Role::Plain },
+                role: role_of(&packed, &path, packaging),
                 is_run: false,
                 path,
                 packed,
@@ -279,6 +278,15 @@ impl Contents {
             });
         }
         self
+    }
+}
+
+/// Returns the role of a file. A path with `..` can overwrite any other file of the package, so it is never metadata or a manifest.
+fn role_of(packed: &ArchiveMember, path: &str, packaging: &dyn PackagingRules) -> Role {
+    let leaves_its_folder = path.split(['/', '\\']).any(|part| part == "..");
+    match packed.content.as_ref().map(|_| packaging.role(path, packed)) {
+        Some(role) if !leaves_its_folder || matches!(role, Role::Hook(_)) => role,
+        _ => Role::Plain,
     }
 }
 

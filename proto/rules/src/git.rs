@@ -9,10 +9,18 @@ pub mod url;
 
 use std::collections::BTreeSet;
 
+/// The fewest digits to which git abbreviates a commit by default.
+const ABBREVIATED_DIGITS_MIN: usize = 7;
 /// The email addresses that git hosts use as the committer when they commit on behalf of a user.
 const HOST_ADDRESSES: [&str; 4] = ["noreply@github.com", "noreply@gitlab.com", "noreply@codeberg.org", "commits-noreply@bitbucket.org"];
 /// The names, in lower case, that an unconfigured git or a copied example puts into commits. Unrelated people share them.
 const PLACEHOLDER_NAMES: [&str; 8] = ["", "admin", "administrator", "root", "ubuntu", "unknown", "user", "your name"];
+
+/// Returns whether `text` is the start of the ID `commit`, with or without the `g` that `git describe` writes before it.
+pub(crate) fn abbreviates(text: &str, commit: &str) -> bool {
+    let digits = text.strip_prefix('g').unwrap_or(text);
+    digits.len() >= ABBREVIATED_DIGITS_MIN && commit.starts_with(digits)
+}
 
 /// A file, link or submodule of a commit.
 #[derive(Clone, Debug, PartialEq, Eq)]

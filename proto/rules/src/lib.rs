@@ -32,6 +32,7 @@
 pub mod contents;
 pub mod differences;
 pub mod git;
+mod inert;
 pub mod judge;
 pub mod origins;
 pub mod packaging;

@@ -21,6 +21,7 @@ pub(crate) mod rewrite;
 #[cfg(test)]
 mod tests;
 pub(crate) mod unreferenced;
+mod version_files;
 pub(crate) mod version_stamp;
 
 use std::collections::{BTreeSet, HashMap, HashSet};
@@ -113,8 +114,16 @@ impl FileOrigins {
             };
             *count += 1;
         }
+        origins.excuse_inert(evidence.published);
         origins.weigh_added(evidence, &made);
         origins
+    }
+
+    /// Stops counting the files that cannot run as new code, such as type declarations that nothing loads.
+    fn excuse_inert(&mut self, published: &Contents) {
+        if self.has_new_code() {
+            self.count_as_data(published, &published.inert_files());
+        }
     }
 
     /// Stops counting the files that the commit lacks as new code, if they are all harmless for the same reason.
@@ -139,11 +148,15 @@ impl FileOrigins {
 
     /// Records that nothing in the package refers to the files at the given indices. They then count as data, and not as code.
     pub fn set_aside(&mut self, published: &Contents, places: BTreeSet<usize>) {
+        self.count_as_data(published, &places);
+        self.stray.extend(places);
+    }
+
+    fn count_as_data(&mut self, published: &Contents, places: &BTreeSet<usize>) {
         let names: HashSet<_> = places.iter().map(|place| &published.members[*place].packed.name).collect();
         for open in self.open.iter_mut().filter(|open| names.contains(&open.change.member)) {
             (open.change.effect, open.is_generated) = (Effect::Data, false);
         }
-        self.stray.extend(places);
     }
 
     /// Records that a rebuild reproduced the whole package, so that nothing remains unexplained.

@@ -45,6 +45,8 @@ pub enum FileOrigin {
     OtherCommit,
     /// The commit lacks the file, and nothing in the package is known to load it.
     Unreferenced,
+    /// The commit has other content at the file's path. The package's build may have rewritten the file.
+    Edited,
     /// The package's build or release tools may have written the file.
     Generated,
     /// The file is compiled code.
@@ -62,7 +64,7 @@ impl FileOrigin {
         match self {
             Self::NotCode => FileStatus::NotCode,
             Self::Commit | Self::Manifest | Self::Version | Self::Rebuild => FileStatus::Checked,
-            Self::Copy | Self::OtherCommit | Self::Unreferenced | Self::Generated | Self::Compiled | Self::NoCommit => {
+            Self::Copy | Self::OtherCommit | Self::Unreferenced | Self::Edited | Self::Generated | Self::Compiled | Self::NoCommit => {
                 FileStatus::Unchecked
             }
             Self::Unexplained => FileStatus::Unexplained,
@@ -72,14 +74,15 @@ impl FileOrigin {
     /// Describes the origin for a reviewer.
     pub const fn meaning(self) -> &'static str {
         match self {
-            Self::NotCode => "cannot run",
+            Self::NotCode => "documentation, declarations or metadata",
             Self::Commit => "in the release's commit",
             Self::Manifest => "declared in the release's commit",
-            Self::Version => "adds only the version to the release's commit",
+            Self::Version => "differs from the release's commit only in the version or in comments",
             Self::Rebuild => "in the rebuild",
             Self::Copy => "empty, or copied from another path of the commit",
             Self::OtherCommit => "from another commit",
             Self::Unreferenced => "not in the commit, and nothing is known to load it",
+            Self::Edited => "differs from the release's commit",
             Self::Generated => "generated",
             Self::Compiled => "compiled",
             Self::NoCommit => "no commit to compare with",

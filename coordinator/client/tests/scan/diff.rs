@@ -21,6 +21,16 @@ fn the_command_of_a_report_shows_the_injected_line_first_in_every_ecosystem() {
 }
 
 #[test]
+fn a_suspect_release_is_compared_with_the_previous_one() {
+    for (lock, package, version) in [(Lock::Npm, "npm:bravo", "1.2.1"), (Lock::Go, "go:github.com/example/bravo", "v1.2.1")] {
+        let (mut world, mut pins) = World::upgraded(lock);
+        world.hijack(&mut pins);
+        let (_, text, notes) = diff(&world, &[package, version]);
+        assert!(text.contains(&format!("1.2.0 → {version}")), "{text}{notes}");
+    }
+}
+
+#[test]
 fn each_file_has_its_origin_and_minified_code_is_formatted() {
     let half = "function f(a){return a+1}f(2);".repeat(100);
     let mut world = bundle::pinned(&[("dist/index.js", &format!("{half}{half}")), ("README.md", "old\n")]);

@@ -7,6 +7,7 @@ mod command;
 mod cooldowns;
 mod diff;
 mod injection;
+mod origins;
 mod private;
 mod reviews;
 mod systems;

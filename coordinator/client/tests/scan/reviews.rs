@@ -20,7 +20,7 @@ fn a_failed_upgrade_starts_with_the_decision_and_ends_with_the_result() {
     let expected = [
         "FAIL  bravo 1.0.0 → 1.2.1  (npm, package-lock.json:3)",
         "      The package contains code that is not in its git tag v1.2.1.",
-        "      index.js  (unexplained, compared with the commit)",
+        "      index.js  (unexplained, compared with the source)",
         "      + never_reviewed();",
         "      Not shown: 1 other changed file.",
         "      Do not install it.",

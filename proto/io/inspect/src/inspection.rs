@@ -9,7 +9,7 @@ use quorate_proto::result::{Outcome, RegistryView, Source};
 use quorate_proto::{ArtifactId, ArtifactSlot};
 use quorate_rules::upgrade::checks::FileChecks;
 
-use crate::registry::Artifact;
+use crate::registry::{Artifact, go};
 use crate::release::Release;
 
 /// The findings of an inspection of one published file. They are local and unsigned.
@@ -42,8 +42,8 @@ pub struct Inspection {
 #[derive(Clone)]
 pub(crate) enum Published {
     Package(Artifact),
-    /// A Go module, by the path of its zip file.
-    Module(PathBuf),
+    /// A Go module, by the path of its zip file and its place on a proxy.
+    Module(PathBuf, Box<go::Listing>),
 }
 
 impl fmt::Debug for Inspection {

@@ -12,9 +12,9 @@ pub struct CheckedCode {
 }
 
 impl CheckedCode {
-    /// Returns whether unchecked code has changed since the base. If the changes are not known, any unchecked code counts.
+    /// Returns whether unchecked code has changed or a file was removed since the base. If the changes are not known, any unchecked code counts.
     pub(crate) fn has_unchecked_changes(&self) -> bool {
-        let is_unchecked = |file: &ChangedFile| file.status() >= Some(FileStatus::Unchecked);
+        let is_unchecked = |file: &ChangedFile| file.status().is_none_or(|status| status >= FileStatus::Unchecked);
         self.worst.status() >= FileStatus::Unchecked && self.changes.as_ref().is_none_or(|changes| changes.files.iter().any(is_unchecked))
     }
 }

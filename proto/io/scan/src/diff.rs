@@ -123,14 +123,14 @@ pub(crate) const fn status_word(status: Option<FileStatus>) -> &'static str {
 /// Says what a file's lines are compared with, or why it has no lines.
 pub(crate) fn comparison_note(file: &ChangedFile) -> String {
     let compared = match &file.before {
-        Before::Commit => "compared with the commit".to_owned(),
+        Before::Commit => "compared with the source".to_owned(),
         Before::Release(version) if file.is_added => format!("new since {version}"),
         Before::Release(version) => format!("compared with {version}"),
         Before::Nothing => "whole file".to_owned(),
     };
     match &file.diff {
         Some(TextDiff::Lines { is_formatted: true, .. }) => format!("{compared}, formatted"),
-        Some(TextDiff::Binary { bytes_before, bytes_after }) => format!("{compared}, binary, from {bytes_before} to {bytes_after} bytes"),
+        Some(TextDiff::Binary { bytes_before, bytes_after }) => format!("{compared}, binary, {bytes_after} bytes, earlier {bytes_before}"),
         Some(TextDiff::TooLarge) => format!("{compared}, too large to show"),
         Some(TextDiff::Lines { .. }) | None => compared,
     }

@@ -47,6 +47,8 @@ pub(crate) struct Decided {
     pub(crate) files: Vec<CheckedFile>,
     /// Whether the release has other files too, so that a command must name the one that it means.
     pub(crate) has_other_files: bool,
+    /// Those of `files` that the target does not install. They count only because they violate the policy.
+    pub(crate) not_installed: BTreeSet<Digest>,
     /// The rule that decided. `None` if the row is ignored.
     pub(crate) passage: Option<Passage>,
     /// The row's reason without the words that the decision added.
@@ -94,6 +96,7 @@ impl Rows<'_> {
             row,
             files,
             has_other_files: entry.has_several_files(),
+            not_installed: choice.apart.keys().copied().collect(),
             passage,
             finding,
             cooldown,

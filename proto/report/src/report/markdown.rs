@@ -34,16 +34,18 @@ impl Report {
         for (image, files) in self.images.iter().filter_map(|image| Some((image, image.files_line()?))) {
             let _ = writeln!(text, "\n{}: {files}", code_span(&plain(&image.name)));
         }
-        if let Some(apart) = self.apart() {
-            let _ = writeln!(text, "\n<details><summary>{apart}</summary>\n");
-            for row in self.left_out() {
-                let what =
-                    if row.is(RowState::NotInstalled) { "not installed".to_owned() } else { count(row.other_files.len(), "other file") };
-                let _ = writeln!(text, "- {}: {what}", code_span(&row.package));
-            }
-            text += "\n</details>\n";
-        }
+        text.extend(self.apart().map(|title| self.left_out_list(&title)));
         text
+    }
+
+    /// Returns a folded list of the packages and files that the target does not install.
+    pub(super) fn left_out_list(&self, title: &str) -> String {
+        let mut text = format!("\n<details><summary>{title}</summary>\n\n");
+        for row in self.left_out() {
+            let what = if row.is(RowState::NotInstalled) { "not installed".to_owned() } else { count(row.other_files.len(), "other file") };
+            let _ = writeln!(text, "- {}: {what}", code_span(&row.package));
+        }
+        text + "\n</details>\n"
     }
 
     /// A section for each finding and each acceptance, and the other packages in a folded table.

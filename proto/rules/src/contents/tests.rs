@@ -40,12 +40,10 @@ fn inert_paths(package: &Contents) -> Vec<&str> {
 fn declarations_maps_and_documents_cannot_run() {
     let manifest = r#"{ "main": "a.js", "types": "a.d.ts", "scripts": { "test": "node README.md" },
         "exports": { ".": { "types": "./a.d.ts", "default": "./a.js" }, "./*": "./*.d.ts" } }"#;
-    let code =
-        "// See LICENSE.\n/** @type {import('./a.d.ts')} */\neval(x).map(require('./package.json'));\n//# sourceMappingURL=a.js.map\n";
+    let code = "// See LICENSE.\n/** @type {import('./a.d.ts')} */\nlist.map(require('./package.json'));\n//# sourceMappingURL=a.js.map\n";
     let files = [
         ("package.json", manifest),
         ("a.js", code),
-        ("b.ts", "import type { A } from './a.d.ts';\nreadFileSync('README.md');\n"),
         ("tsconfig.json", r#"{ "files": ["a.d.ts"] }"#),
         ("a.d.ts", "export const a: 1;\n"),
         ("a.js.map", "{}"),
@@ -79,6 +77,11 @@ fn a_file_that_a_script_or_a_manifest_loads_can_run() {
         ("a.js", "// './notes.txt'\nfunction (", "notes.txt"),
         ("a.py", "exec(open('notes.txt').read())", "notes.txt"),
         ("a.sh", ". notes.txt", "notes.txt"),
+        ("a.js", "require(`./NOTES.${kind}`);", "NOTES.md"),
+        ("a.js", "require(__filename + '.m' + 'ap');", "a.js.map"),
+        ("a.py", "for name in os.listdir(here): exec(open(name).read())", "conf/README.md"),
+        ("a.js", "run(readFileSync('worker.txt'));", "worker.txt"),
+        ("a.js", "for (const name of readdirSync(__dirname + '/rules')) require('./rules/' + name);", "rules/notes.md"),
     ] {
         let package = package(&NpmPackaging, "demo.tgz", &[(path, content), (loaded, "text")]);
         assert_eq!(inert_paths(&package), [""; 0], "{content}");
@@ -88,9 +91,19 @@ fn a_file_that_a_script_or_a_manifest_loads_can_run() {
 }
 
 #[test]
+fn a_file_that_leaves_the_metadata_directory_is_not_metadata() {
+    let files = ["demo.dist-info/a.json", "demo.dist-info/../demo/a.json", r"demo.dist-info/..\demo\a.json"].map(|path| (path, "{}"));
+    let wheel = package(&PythonPackaging, "demo-1.0.0-py3-none-any.whl", &files);
+    let metadata = wheel.members.iter().filter(|member| member.role == Role::Metadata);
+    assert_eq!(metadata.map(|member| &member.path).collect::<Vec<_>>(), ["demo.dist-info/a.json"]);
+}
+
+#[test]
 fn a_document_that_rust_only_embeds_cannot_run() {
     let files = [("src/lib.rs", r#"#![doc = include_str!("../README.md")] include!("a.txt");"#), ("README.md", ""), ("src/a.txt", "")];
     assert_eq!(inert_paths(&package(&CargoPackaging, "demo.crate", &files)), ["README.md"]);
+    let with_script = [&files[..], &[("build.rs", "fn main() {}")]].concat();
+    assert_eq!(inert_paths(&package(&CargoPackaging, "demo.crate", &with_script)), [""; 0]);
 }
 
 #[test]

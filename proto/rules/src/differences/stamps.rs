@@ -1,10 +1,9 @@
 //! Recognises the time and the commit ID that a build writes into its output. SPEC track-record: A second build.
 
 use super::DifferenceWeight;
+use crate::git::abbreviates;
 use crate::syntax::Language;
 
-/// The fewest digits of an abbreviated commit ID.
-const COMMIT_DIGITS_MIN: usize = 7;
 /// The words in the usual notations of a time.
 const TIME_WORDS: [&str; 21] = [
     "Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun", "Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec",
@@ -44,7 +43,7 @@ pub(super) fn weight(texts: Texts<'_>, commit: &str, path: &str) -> Option<Diffe
     for at in (0..published.len()).filter(|at| published[*at] != rebuilt[*at]) {
         if is_time(published[at]) && is_time(rebuilt[at]) {
             has_constant_time |= !varies(at);
-        } else if is_id_of(commit, published[at]) && rebuilt[at].chars().all(char::is_alphanumeric) {
+        } else if abbreviates(published[at], commit) && rebuilt[at].chars().all(char::is_alphanumeric) {
             let mut statement = (0..at).rev().take_while(is_in_statement).chain((at..rebuilt.len()).take_while(is_in_statement));
             has_lone_commit = has_lone_commit || !statement.any(varies);
         } else {
@@ -103,12 +102,6 @@ fn word(text: &str) -> &str {
 
 fn is_time(token: &str) -> bool {
     time_length(token) == Some(token.len())
-}
-
-/// Returns whether `token` abbreviates `commit`, with or without the `g` that `git describe` puts before it.
-fn is_id_of(commit: &str, token: &str) -> bool {
-    let id = token.strip_prefix('g').unwrap_or(token);
-    id.len() >= COMMIT_DIGITS_MIN && commit.starts_with(id)
 }
 
 #[cfg(test)]

@@ -9,13 +9,12 @@ use serde::de::IgnoredAny;
 use super::javascript::{self, Dialect};
 use super::{Language, python, replace_ranges, shebang, with_stack_for};
 use crate::contents::file_kinds::extension;
+use crate::git::abbreviates;
 
 /// The names that mean the package's own version, in lower case and without underscores.
 const OWN_VERSION_NAMES: [&str; 6] = ["version", "versioninfo", "versiontuple", "libversion", "packageversion", "pkgversion"];
 /// The endings of the names of constants that hold a commit, in lower case and without underscores.
 const COMMIT_NAMES: [&str; 6] = ["commit", "commitid", "githead", "hash", "revision", "sha"];
-/// The fewest digits to which git abbreviates a commit.
-const COMMIT_DIGITS_MIN: usize = 7;
 /// The name that replaces each changed version before two programs are compared.
 const PLACEHOLDER: &str = "__quorate_version__ ";
 
@@ -212,12 +211,6 @@ fn replace_version(text: &str, before: &str, after: &str) -> String {
 fn segments(version: &str) -> Vec<&[u8]> {
     let parts = version.split(['.', '-', '+']).map(str::as_bytes);
     parts.flat_map(|part| part.chunk_by(|one, next| one.is_ascii_digit() == next.is_ascii_digit())).collect()
-}
-
-/// Returns whether `text` is the start of `commit`. `git describe` writes a `g` before it.
-fn abbreviates(text: &str, commit: &str) -> bool {
-    let digits = text.strip_prefix('g').unwrap_or(text);
-    digits.len() >= COMMIT_DIGITS_MIN && commit.starts_with(digits)
 }
 
 fn normalized(name: &str) -> String {

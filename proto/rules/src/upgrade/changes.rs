@@ -1,7 +1,7 @@
 //! Compares the files of a release with those of an earlier release, and sorts the changes for a reviewer.
 
 use std::cmp::Reverse;
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 
 use quorate_proto::track_record::{Departure, DepartureKind};
 
@@ -9,6 +9,7 @@ use super::checks::FileChecks;
 use super::{FileOrigin, FileStatus};
 use crate::contents::file_kinds::file_name;
 use crate::contents::{Contents, PackageFile, Role, words};
+use crate::packaging::npm;
 use crate::syntax::{self, VersionChange};
 
 /// A release, with the origin of each of its files.
@@ -83,9 +84,18 @@ impl<'a> EarlierFiles<'a> {
 
 impl<'a> CheckedRelease<'a> {
     /// Returns whether `earlier` has all the unchecked code of this release, so that none of that code is new.
+    ///
+    /// Removed code counts as a change, because nothing has checked that the build no longer generates it.
     pub fn has_no_unchecked_change_since(self, earlier: &EarlierFiles<'_>) -> bool {
         let is_unchecked = |file: &&PackageFile| self.checks.origin_of(file).status() >= FileStatus::Unchecked;
         self.published.members.iter().filter(is_unchecked).all(|file| self.has_same_code(file, earlier))
+            && !self.lacking(earlier).any(PackageFile::is_code)
+    }
+
+    /// Returns the files of `earlier` that this release lacks.
+    fn lacking<'e>(self, earlier: &EarlierFiles<'e>) -> impl Iterator<Item = &'e PackageFile> {
+        let kept: HashSet<_> = self.published.members.iter().flat_map(|file| [&file.path, &file.key]).collect();
+        earlier.by_path.values().copied().filter(move |file| !kept.contains(&file.path) && !kept.contains(&file.key))
     }
 
     /// Lists the files that have changed since `base`, the most urgent first. Without a base, every file counts as added.
@@ -93,15 +103,24 @@ impl<'a> CheckedRelease<'a> {
     /// An attacker can upload a payload twice, so that the base has it too. Unexplained files are therefore always listed. Unchecked
     /// files and the subjects of risk signals are also listed if they have changed since `older`, a release before the base.
     pub fn changes(self, base: Option<&EarlierFiles<'a>>, older: Option<&EarlierFiles<'a>>) -> Vec<FileChange<'a>> {
-        let mut changes: Vec<_> = self.published.members.iter().filter_map(|file| self.change(file, base, older)).collect();
+        let scripts = self.published.members.iter().flat_map(PackageFile::fields).filter(|field| field.effect.runs_unasked());
+        let script_words: HashSet<_> = scripts.flat_map(|script| words(&script.value)).collect();
+        let has_signal = |file: &PackageFile| self.signals.iter().any(|signal| is_about(signal, file, &script_words));
+        let mut changes: Vec<_> =
+            self.published.members.iter().filter_map(|file| self.change(file, has_signal(file), base, older)).collect();
         changes.extend(base.into_iter().flat_map(|base| self.removed(base)));
         changes.sort_by_cached_key(FileChange::urgency);
         changes
     }
 
-    fn change(self, file: &'a PackageFile, base: Option<&EarlierFiles<'a>>, older: Option<&EarlierFiles<'a>>) -> Option<FileChange<'a>> {
+    fn change(
+        self,
+        file: &'a PackageFile,
+        has_signal: bool,
+        base: Option<&EarlierFiles<'a>>,
+        older: Option<&EarlierFiles<'a>>,
+    ) -> Option<FileChange<'a>> {
         let origin = self.checks.origin_of(file);
-        let has_signal = self.signals.iter().any(|signal| self.is_about(signal, file));
         let differs_from = |earlier: &&EarlierFiles<'a>| match origin.status() {
             FileStatus::Unchecked if !has_signal => !self.has_same_code(file, earlier),
             _ => !earlier.has_same_bytes(file),
@@ -124,9 +143,7 @@ impl<'a> CheckedRelease<'a> {
     }
 
     fn removed(self, base: &EarlierFiles<'a>) -> Vec<FileChange<'a>> {
-        let kept: HashSet<_> = self.published.members.iter().flat_map(|file| [&file.path, &file.key]).collect();
-        let removed = base.by_path.values().filter(|file| !kept.contains(&file.path) && !kept.contains(&file.key));
-        let change = |file: &&'a PackageFile| FileChange {
+        let change = |file: &'a PackageFile| FileChange {
             path: &file.path,
             name: &file.packed.name,
             origin: None,
@@ -136,7 +153,7 @@ impl<'a> CheckedRelease<'a> {
             before: Some(file.content()),
             after: None,
         };
-        removed.map(change).collect()
+        self.lacking(base).map(change).collect()
     }
 
     /// Returns whether `earlier` has a file with the same path and the same code. Only the stated version may differ.
@@ -144,28 +161,24 @@ impl<'a> CheckedRelease<'a> {
         let Some(other) = earlier.counterpart(file) else { return false };
         let version = &self.published.version;
         if let (Role::Manifest(_), Role::Manifest(fields)) = (&file.role, &other.role) {
-            let known: Vec<_> = fields.iter().map(|field| field.unstamped(earlier.version)).collect();
-            return self.checks.undeclared(file).iter().all(|field| fields.contains(field) || known.contains(&field.unstamped(version)));
+            let fields = [fields.as_slice(), &npm::settings(other)].concat();
+            let known: BTreeSet<_> = fields.iter().flat_map(|field| [field.clone(), field.unstamped(earlier.version)]).collect();
+            return self.checks.undeclared(file).iter().all(|field| known.contains(field) || known.contains(&field.unstamped(version)));
         }
         let change = VersionChange { before: Some(earlier.version), after: version };
         let is_restamped = || syntax::differs_only_in_version(&file.path, other.content(), file.content(), change);
         file.packed.digest == other.packed.digest || (file.unstamped == other.unstamped && is_restamped())
     }
+}
 
-    /// Returns whether a reviewer must read `file` to judge `signal`.
-    fn is_about(self, signal: &Departure, file: &PackageFile) -> bool {
-        use DepartureKind::{DependencyScript, InstallScript, RegistryEntry, UnexplainedMember, YoungDependency};
-        let subject = signal.subject.as_deref().unwrap_or_default();
-        let is_named = subject.strip_prefix(&file.path).is_some_and(|rest| rest.is_empty() || rest.starts_with(' '));
-        let is_about_fields = matches!(signal.kind, InstallScript | YoungDependency | DependencyScript | RegistryEntry | UnexplainedMember);
-        let has_field = is_about_fields && file.fields().iter().any(|field| subject.split(' ').next() == Some(&field.name));
-        is_named || has_field || (signal.kind == InstallScript && self.runs_at_installation(file))
-    }
-
-    fn runs_at_installation(self, file: &PackageFile) -> bool {
-        let mut scripts = self.published.members.iter().flat_map(PackageFile::fields).filter(|field| field.effect.runs_unasked());
-        scripts.any(|script| words(&script.value).any(|word| word == file_name(&file.path)))
-    }
+/// Returns whether a reviewer must read `file` to judge `signal`. `script_words` are the words of the package's install scripts.
+fn is_about(signal: &Departure, file: &PackageFile, script_words: &HashSet<&str>) -> bool {
+    use DepartureKind::{DependencyScript, InstallScript, RegistryEntry, UnexplainedMember, YoungDependency};
+    let subject = signal.subject.as_deref().unwrap_or_default();
+    let is_named = subject.strip_prefix(&file.path).is_some_and(|rest| rest.is_empty() || rest.starts_with(' '));
+    let is_about_fields = matches!(signal.kind, InstallScript | YoungDependency | DependencyScript | RegistryEntry | UnexplainedMember);
+    let has_field = is_about_fields && file.fields().iter().any(|field| subject.split(' ').next() == Some(&field.name));
+    is_named || has_field || (signal.kind == InstallScript && script_words.contains(file_name(&file.path)))
 }
 
 impl FileChange<'_> {

@@ -8,10 +8,10 @@ use quorate_proto::result::{DifferenceList, Outcome, Source, SourceKind};
 use quorate_proto::track_record::Weight;
 
 use super::{FileOrigin, FileStatus};
-use crate::contents::file_kinds::{extension, file_name, is_compiled, is_inert, module_name};
+use crate::contents::file_kinds::{extension, is_compiled, is_inert};
 use crate::contents::{Contents, Declared, Field, PackageFile, REGISTRY_ENTRY, Role};
 use crate::origins::{Evidence, FileOrigins};
-use crate::syntax::{self, VersionChange};
+use crate::packaging::npm;
 
 /// The origins of the files in one package. In the default value, no file is checked.
 #[derive(Clone, Debug, Default)]
@@ -82,9 +82,11 @@ impl FileChecks {
         };
         let Some(differing) = differing else { return Self::default() };
         let check = |name: &str| {
-            let origin = if is_inert(name, b"") { FileOrigin::NotCode } else { FileOrigin::OtherCommit };
             let committed = commit.and_then(|commit| commit.members.iter().find(|file| file.packed.name == name));
-            (name.to_owned(), FileCheck { origin, committed: committed.map(|file| file.content().to_vec()), ..FileCheck::default() })
+            (
+                name.to_owned(),
+                FileCheck { origin: FileOrigin::Edited, committed: committed.map(|file| file.content().to_vec()), ..FileCheck::default() },
+            )
         };
         Self { others: FileOrigin::Commit, listed: differing.into_iter().map(check).collect() }
     }
@@ -97,7 +99,7 @@ impl FileChecks {
 
         // A build from the published source distribution checks nothing, because the uploader has written that too.
         let is_from_commit = source.is_some_and(|source| source.kind == SourceKind::Git) && account.commit.is_some();
-        if let Some(differing) = differing.as_ref().filter(|_| is_from_commit) {
+        if let Some(differing) = differing.as_ref().filter(|_| is_from_commit && !lacks_rebuilt_code(outcome)) {
             let rebuilt = self.listed.iter_mut().filter(|(name, _)| *name != REGISTRY_ENTRY && !differing.contains(&name.as_str()));
             for (_, check) in rebuilt.filter(|(_, check)| check.origin.status() == FileStatus::Unchecked) {
                 check.origin = FileOrigin::Rebuild;
@@ -146,12 +148,22 @@ fn published_differences(differences: &DifferenceList) -> Option<Vec<&str>> {
     is_complete.then(|| differences.members.iter().filter(is_published).map(|one| one.member.as_str()).collect())
 }
 
+/// Returns whether the package lacks code that its rebuild has. Removing a module can disable a check in the remaining code.
+fn lacks_rebuilt_code(outcome: &Outcome) -> bool {
+    let Outcome::Different { differences, .. } = outcome else { return false };
+    differences.members.iter().any(|one| one.class == DifferenceClass::OnlyRebuilt && !is_inert(&one.member, b""))
+}
+
 impl Checker<'_> {
     fn check(&self, place: usize, file: &PackageFile) -> FileCheck {
         let Evidence { packer, tree, .. } = self.evidence;
         let is_undeclared = |field: &&Field| file.path == REGISTRY_ENTRY || packer.declares(&tree.manifests, field) != Declared::Yes;
         let is_committed = self.is_committed(place, file);
-        let undeclared: Vec<_> = file.fields().iter().filter(|_| !is_committed).filter(is_undeclared).cloned().collect();
+        let mut undeclared = Vec::new();
+        if !is_committed && matches!(file.role, Role::Manifest(_)) {
+            undeclared.extend(file.fields().iter().filter(is_undeclared).cloned());
+            undeclared.extend(npm::undeclared_settings(&tree.manifests, file));
+        }
         let committed = tree.originals.get(&file.path).cloned().flatten();
 
         let origin = match &file.role {
@@ -159,35 +171,18 @@ impl Checker<'_> {
             _ if self.inert.contains(&place) || is_marker(file) => FileOrigin::NotCode,
             _ if is_committed => FileOrigin::Commit,
             Role::Manifest(_) if undeclared.is_empty() && self.commit.is_some() => FileOrigin::Manifest,
-            _ if self.only_states_the_version(file, committed.as_deref()) => FileOrigin::Version,
+            _ if self.commit.is_some() && self.evidence.only_states_the_version(file, self.commit) => FileOrigin::Version,
             _ => self.unchecked_origin(place, file),
         };
         FileCheck { origin, path: file.path.clone(), committed, undeclared }
     }
 
-    /// Returns whether the release's commit contains the file. A module must also be at its own path, because its path decides which
+    /// Returns whether the release's commit contains the file. Code must also be at its own path, because its path decides which
     /// imports load it.
     fn is_committed(&self, place: usize, file: &PackageFile) -> bool {
         let tree = self.evidence.tree;
-        let is_in_its_place = tree.has_in_place(file) || (module_name(&file.path).is_none() && tree.has_by_name(file));
+        let is_in_its_place = tree.has_in_place(file) || (!file.is_code() && tree.has_by_name(file));
         self.commit.is_some() && !self.origins.unproven.contains(&place) && tree.has(file) && is_in_its_place
-    }
-
-    fn only_states_the_version(&self, file: &PackageFile, committed: Option<&[u8]>) -> bool {
-        let version = &self.evidence.published.version;
-        if file.role != Role::Plain || self.commit.is_none() {
-            return false;
-        }
-        if let Some(committed) = committed {
-            let change = VersionChange { before: None, after: version };
-            if syntax::differs_only_in_version(&file.path, committed, file.content(), change) {
-                return true;
-            }
-        }
-        // Any other module could be disabled by replacing it with constants.
-        let name = file_name(&file.path).to_ascii_lowercase();
-        let is_named_so = name.contains("version") || name.starts_with("__about__.");
-        is_named_so && syntax::is_version_file(&file.path, file.content(), version, self.commit)
     }
 
     fn unchecked_origin(&self, place: usize, file: &PackageFile) -> FileOrigin {
@@ -200,6 +195,7 @@ impl Checker<'_> {
             Some(_) if self.origins.stray.contains(&place) => FileOrigin::Unreferenced,
             Some(_) if is_empty(file) || (tree.has_content(file) && !self.origins.unproven.contains(&place)) => FileOrigin::Copy,
             Some(_) if is_in_other_commit => FileOrigin::OtherCommit,
+            Some(_) if tree.originals.contains_key(&file.path) => FileOrigin::Edited,
             Some(_) => FileOrigin::Generated,
         }
     }

@@ -69,7 +69,7 @@ impl Inspector {
             None => None,
         };
         let checks = FileChecks::of_module(&inspection.outcome, commit.as_ref());
-        Ok(Inspection { checks, published: Some(Published::Module(release.path)), ..inspection })
+        Ok(Inspection { checks, published: Some(Published::Module(release.path, Box::new(release.facts.listing))), ..inspection })
     }
 
     async fn inspect_readable_module(

@@ -76,7 +76,7 @@ pub struct Listing {
 /// The facts about a downloaded module version.
 #[derive(Debug)]
 pub struct Facts {
-    listing: Listing,
+    pub(crate) listing: Listing,
     /// The parsed zip, or the reason why it cannot be read.
     archive: Result<Archive, String>,
 }

@@ -42,15 +42,13 @@ fn needing_review<'c>(changes: &'c ReleaseChanges, decided: &Decided) -> Vec<&'c
     if !unexplained.is_empty() {
         return unexplained;
     }
-    let has_subjects = changes.files.iter().any(|file| file.has_signal);
-    let is_reason = |file: &&ChangedFile| match decided.passage.as_ref().map(|passage| passage.clause) {
-        _ if file.has_signal || file.status() == Some(FileStatus::Unchecked) => true,
-        // A signal about the commit, such as a new committer, puts all changed code in doubt.
-        Some(Clause::Departure) if !has_subjects => file.status() == Some(FileStatus::Checked),
-        Some(Clause::Fresh) => file.status() == Some(FileStatus::Checked),
-        _ => false,
-    };
-    changes.files.iter().filter(|file| file.diff.is_some()).filter(is_reason).collect()
+    let is_about_subjects = decided.passage.as_ref().is_some_and(|passage| passage.clause == Clause::Unchecked)
+        || changes.files.iter().any(|file| file.has_signal);
+    // Any other reason, such as a new committer or a minimum age, puts all changed code in doubt.
+    let least = if is_about_subjects { FileStatus::Unchecked } else { FileStatus::Checked };
+    let with_lines = || changes.files.iter().filter(|file| file.diff.is_some());
+    let reasons: Vec<_> = with_lines().filter(|file| file.has_signal || file.status().is_none_or(|status| status >= least)).collect();
+    if reasons.is_empty() { with_lines().collect() } else { reasons }
 }
 
 /// Returns the version of the release before the base, if a file is compared with that because the base already has the file.
@@ -66,7 +64,8 @@ fn review_of(file: &ChangedFile, against_rebuild: &[MemberDiff]) -> FileReview {
     let Some(diff) = &file.diff else { return review };
     let status = review.status;
     if let Some(rebuilt) = against_rebuild.iter().find(|diff| diff.member == file.name) {
-        return with_lines(review, format!("{status}, compared with the rebuild"), &rebuilt.diff);
+        let remark = if file.is_new_since_base { "" } else { "; the earlier version has the same file" };
+        return with_lines(review, format!("{status}, compared with the rebuild{remark}"), &rebuilt.diff);
     }
     let note = format!("{status}, {}", diff::comparison_note(file));
     if let TextDiff::Lines { hunks, .. } = diff {

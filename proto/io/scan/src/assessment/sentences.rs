@@ -30,16 +30,19 @@ pub(super) fn explanation(decided: &Decided, file: Option<&CheckedFile>) -> Vec<
     let as_stated = || vec![Prose::default().quoting(capitalised(&decided.row.reason))];
     let Some(file) = file.filter(|_| !decided.row.is(RowState::Verdict(State::Compromised))) else { return as_stated() };
     if let Some(accusation) = accusation(file) {
-        return vec![accusation];
+        let artifact = &file.conclusion.artifact;
+        let elsewhere =
+            Prose::new("The file ").quoting(artifact.slot.file.to_string()).then(" is not installed here, but blocks its release.");
+        return decided.not_installed.contains(&artifact.digest).then_some(elsewhere).into_iter().chain([accusation]).collect();
     }
     let signals = of_signals(decided);
     let mut paragraphs = match clause {
         Some(Clause::Departure) if !signals.is_empty() => signals,
         Some(Clause::Unchecked) => vec![unchecked_changes(file).then(release_age(decided, file))],
-        Some(Clause::Fresh) => vec![Prose::new("The release is younger than the minimum age.").then(release_age(decided, file))],
+        Some(Clause::Fresh) => vec![Prose::new("Your settings require a minimum age.").then(release_age(decided, file))],
         _ => return as_stated(),
     };
-    let was_built = file.evidence.as_ref().is_some_and(|evidence| is_unsuccessful_build(&evidence.outcome));
+    let was_built = file.evidence.as_ref().is_some_and(is_unsuccessful_build);
     paragraphs.extend(was_built.then(|| Prose::new("The rebuild did not verify it: ").quoting(&decided.finding)));
     paragraphs
 }
@@ -58,7 +61,8 @@ pub(super) fn of_signals(decided: &Decided) -> Vec<Prose> {
 fn of_kind(signals: &[&Departure]) -> Prose {
     let first = signals[0];
     let subjects: Vec<_> = signals.iter().filter_map(|signal| signal.subject.as_deref()).collect();
-    let mut text = Prose::new(capitalised(first.kind.meaning()));
+    // The meanings are also a part of signed verdicts, which call a file a member.
+    let mut text = Prose::new(capitalised(&first.kind.meaning().replace("member", "file")));
     for (place, subject) in subjects.iter().take(SUBJECTS_NAMED_MAX).enumerate() {
         text = text.then(if place == 0 { ": " } else { ", " }).quoting(*subject);
     }
@@ -100,8 +104,7 @@ fn unexplained_code(evidence: &Evidence, account: &Account) -> Prose {
         (None, Some(commit)) => text.then("commit ").quoting(short(commit)),
         (None, None) => text.then("source"),
     };
-    // A Go module is compared with a copy of its commit, and nothing is built.
-    let is_rebuilt = evidence.outcome.rebuilt().is_some() && account.sum.is_none();
+    let is_rebuilt = evidence.outcome.rebuilt().is_some() && !is_module(evidence);
     text.then(if is_rebuilt { ", nor in a rebuild from it." } else { "." })
 }
 
@@ -112,7 +115,7 @@ fn unchecked_changes(file: &CheckedFile) -> Prose {
     let files = |kind: &str| count(origins.len(), &format!("{kind}file"));
     let them = if origins.len() == 1 { "it" } else { "them" };
     let are_all = |kinds: &[FileOrigin]| origins.iter().all(|origin| kinds.contains(origin));
-    let was_built = file.evidence.as_ref().is_some_and(|evidence| is_unsuccessful_build(&evidence.outcome));
+    let was_built = file.evidence.as_ref().is_some_and(is_unsuccessful_build);
     Prose::new(match origins.len() {
         0 => "The package has code that nobody has checked against its source.".to_owned(),
         _ if origins.contains(&FileOrigin::NoCommit) => format!("{} changed, and there is no commit to compare {them} with.", files("")),
@@ -157,9 +160,10 @@ pub(super) fn advice(decided: &Decided, file: Option<&CheckedFile>) -> Vec<Prose
         Some(RowState::NotRead) => "Correct it, or skip the file with --exclude.".to_owned(),
         Some(RowState::Unknown | RowState::Partly) => return Vec::new(),
         _ if awaits_commit => "The hold lasts until its commit or tag appears, or until somebody accepts it.".to_owned(),
-        Some(RowState::Verdict(_))
-            if row.details.caveat < Some(Caveat::TooDifferent) && row.details.departure != Some(Weight::Downgraded) =>
-        {
+        _ if row.details.departure == Some(Weight::Downgraded) => {
+            "This is a trust downgrade, so the hold lasts until somebody accepts it.".to_owned()
+        }
+        Some(RowState::Verdict(_)) if row.details.caveat < Some(Caveat::TooDifferent) => {
             "The hold lasts until a rebuild verifies it, or until somebody accepts it.".to_owned()
         }
         _ => "The hold lasts until somebody accepts it.".to_owned(),
@@ -176,8 +180,13 @@ fn could_be_rebuilt(file: &CheckedFile) -> bool {
     file.evidence.as_ref().is_some_and(is_unbuilt) && file.account().is_some_and(|account| account.commit.is_some())
 }
 
-const fn is_unsuccessful_build(outcome: &Built) -> bool {
-    matches!(outcome, Built::Different { .. } | Built::BuildFailed { .. } | Built::SandboxViolation { .. })
+fn is_unsuccessful_build(evidence: &Evidence) -> bool {
+    !is_module(evidence) && matches!(evidence.outcome, Built::Different { .. } | Built::BuildFailed { .. } | Built::SandboxViolation { .. })
+}
+
+/// Returns whether the package is a Go module, which is compared with a copy of its commit and is never built.
+fn is_module(evidence: &Evidence) -> bool {
+    evidence.account.as_ref().is_some_and(|account| account.sum.is_some())
 }
 
 fn short(commit: &str) -> String {

@@ -32,11 +32,7 @@ impl Page<'_> {
 
         let hidden = files.iter().filter(|file| file.diff.is_some() && !self.shows_lines(file)).count();
         if hidden > 0 {
-            let _ = writeln!(
-                text,
-                "\nThe lines of {} that cannot run or were removed are not shown. Pass --all to see them.",
-                count(hidden, "file")
-            );
+            let _ = writeln!(text, "\nNot shown: the lines of {} without code. Pass --all to see them.", count(hidden, "file"));
         }
         if files.len() < self.changes.files.len() {
             let _ = writeln!(text, "\n--path leaves out {}.", count(self.changes.files.len() - files.len(), "changed file"));

@@ -18,6 +18,7 @@ impl Report {
         let mut text = format!("## Quorate scan {result}\n\n{}\n", summary.counts().for_markdown());
 
         let (findings, rest): (Vec<Scanned<'_>>, Vec<_>) = packages.iter().partition(|package| package.label().is_some());
+        let has_findings = !findings.is_empty();
         // A change must not be able to push its own acceptances out of the report.
         let has_section = |(place, package): &(usize, Scanned<'_>)| *place < SECTIONS_MAX || package.assessment.newly_accepted_in.is_some();
         let (in_full, brief): (Vec<_>, Vec<_>) = findings.into_iter().enumerate().partition(has_section);
@@ -27,17 +28,19 @@ impl Report {
             text += &table(&brief.into_iter().map(|(_, package)| package).collect::<Vec<_>>());
         }
 
-        text.push('\n');
-        text.extend(summary.details().iter().map(|sentence| format!("- {}\n", sentence.for_markdown())));
+        let details = summary.details();
+        text += if has_findings && !details.is_empty() { "\n### Summary\n\n" } else { "\n" };
+        text.extend(details.iter().map(|sentence| format!("- {}\n", sentence.for_markdown())));
         let passed: Vec<_> = rest.into_iter().filter(|package| package.status == Decision::Pass).collect();
         if !passed.is_empty() {
             let _ = write!(
                 text,
-                "\n<details><summary>{} that passed</summary>\n{}\n</details>\n",
+                "\n<details><summary>{} without a finding</summary>\n{}\n</details>\n",
                 count(passed.len(), "package"),
                 table(&passed)
             );
         }
+        text.extend(self.left_out_counts().map(|_| self.left_out_list("Skipped, because the target does not install them")));
         text + &format!("\n{}\n", summary.result().for_markdown())
     }
 }

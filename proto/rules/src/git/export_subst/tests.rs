@@ -1,3 +1,5 @@
+//! Tests which values `git archive` can write for the placeholders of `export-subst`.
+
 use quorate_normalize::ArchiveMember;
 use quorate_proto::Digest;
 use quorate_proto::comparison::Executable;

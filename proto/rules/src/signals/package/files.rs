@@ -40,7 +40,7 @@ impl<'a> ReleaseComparison<'a> {
                     let kind = self.unprompted_change(member, changes, &|| self.has_foreign_words(member, changes, &known_words));
                     found.extend(kind.map(|kind| Departure::new(Weight::Downgraded, kind).about(&member.path)));
                 }
-                Generated::Newly if inert.contains(&place) => {}
+                _ if inert.contains(&place) => {}
                 Generated::Newly if self.evidence.could_replace_a_module(member) => {
                     found.push(Departure::new(Weight::Notable, DepartureKind::UnexplainedMember).about(&member.path));
                 }

@@ -8,6 +8,7 @@ use quorate_proto::account::Effect;
 
 use crate::contents::file_kinds::{extension, installed_path, is_compilable};
 use crate::contents::{Contents, PackageFile};
+use crate::signals::capability::runs_other_code;
 use crate::syntax::{Language, References};
 
 /// The file names, without their extensions, that stand for their directory in an import.
@@ -22,15 +23,59 @@ const HEADERS: [&str; 3] = ["h", "hh", "hpp"];
 /// Returns the indices of the files that the shell `commands` and the files at the indices `hooks` run, including the hooks themselves.
 pub(super) fn run_by<'a>(published: &'a Contents, commands: impl Iterator<Item = &'a str>, hooks: Vec<usize>) -> BTreeSet<usize> {
     let names = Names::of(published);
-    let mut pending = hooks;
-    pending.extend(commands.flat_map(paths).flat_map(|path| names.resolve("", path)));
-    let mut reached = BTreeSet::new();
-    while let Some(place) = pending.pop() {
-        if reached.insert(place) {
-            pending.extend(names.mentioned_by(&published.members[place]));
+    let mut reached = BTreeSet::from_iter(hooks);
+    let mut pending: Vec<_> = commands.flat_map(paths).filter_map(|path| Target::of("", path)).collect();
+    pending.extend(reached.iter().flat_map(|place| targets(&published.members[*place])));
+    // Each target is followed once, because thousands of files can name the same directory.
+    let mut followed = BTreeSet::new();
+    while let Some(target) = pending.pop() {
+        if followed.insert(target.clone()) {
+            let new = names.find(&target).into_iter().filter(|place| reached.insert(*place));
+            pending.extend(new.flat_map(|place| targets(&published.members[place])));
         }
     }
     reached
+}
+
+/// The files that a path names, relative to the package's directory.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum Target {
+    /// The file or module with this name.
+    Name(String),
+    /// All files whose path begins with this text.
+    Prefix(String),
+}
+
+impl Target {
+    /// Resolves `path` relative to the directory `base`. A pattern or a trailing slash names a whole directory.
+    fn of(base: &str, path: &str) -> Option<Self> {
+        let (fixed, is_pattern) = path.split_once('*').map_or((path, path.ends_with('/')), |(start, _)| (start, true));
+        let mut parts = Vec::new();
+        for part in base.split('/').chain(fixed.split('/')) {
+            match part {
+                "" | "." => {}
+                ".." => parts.truncate(parts.len().checked_sub(1)?),
+                part => parts.push(part),
+            }
+        }
+        let name = parts.join("/");
+        if is_pattern && fixed.contains('/') && !is_only_dots(fixed) {
+            return Some(Self::Prefix(if fixed.ends_with('/') { format!("{name}/") } else { name }));
+        }
+        (path.starts_with('.') || !is_only_dots(fixed)).then_some(Self::Name(name))
+    }
+}
+
+/// Returns the files that `member` may load.
+fn targets(member: &PackageFile) -> Vec<Target> {
+    let path = installed_path(&member.path);
+    let directory = path.rsplit_once('/').map_or("", |(directory, _)| directory);
+    let bases = match extension(path) {
+        "py" => vec![directory, "", "src"],
+        "rs" => vec![directory, module(path)],
+        _ => vec![directory, ""],
+    };
+    mentions(member).iter().flat_map(|mention| bases.iter().filter_map(|base| Target::of(base, mention))).collect()
 }
 
 /// The indices of a package's code files, under each path by which they can be run or imported.
@@ -54,37 +99,14 @@ impl<'a> Names<'a> {
         Self(names)
     }
 
-    fn mentioned_by(&self, member: &PackageFile) -> BTreeSet<usize> {
-        let path = installed_path(&member.path);
-        let mentions = mentions(member);
-        let directory = path.rsplit_once('/').map_or("", |(directory, _)| directory);
-        let bases = match extension(path) {
-            "py" => vec![directory, "", "src"],
-            "rs" => vec![directory, module(path)],
-            _ => vec![directory, ""],
-        };
-        mentions.iter().flat_map(|mention| bases.iter().flat_map(|base| self.resolve(base, mention))).collect()
-    }
-
-    /// Returns the files that `path` names, relative to the directory `base`. A pattern or a trailing slash names a whole directory.
-    fn resolve(&self, base: &str, path: &str) -> Vec<usize> {
-        let (fixed, is_pattern) = path.split_once('*').map_or((path, path.ends_with('/')), |(start, _)| (start, true));
-        let mut parts = Vec::new();
-        for part in base.split('/').chain(fixed.split('/')) {
-            match part {
-                "" | "." => {}
-                ".." if parts.is_empty() => return Vec::new(),
-                ".." => parts.truncate(parts.len() - 1),
-                part => parts.push(part),
+    fn find(&self, target: &Target) -> Vec<usize> {
+        match target {
+            Target::Name(name) => self.0.get(name.as_str()).cloned().unwrap_or_default(),
+            Target::Prefix(start) => {
+                let below = self.0.range(start.as_str()..).take_while(|(other, _)| other.starts_with(start));
+                below.flat_map(|(_, places)| places).copied().collect()
             }
         }
-        let name = parts.join("/");
-        if is_pattern && fixed.contains('/') && !is_only_dots(fixed) {
-            let start = if fixed.ends_with('/') { format!("{name}/") } else { name };
-            let below = self.0.range(start.as_str()..).take_while(|(other, _)| other.starts_with(&start));
-            return below.flat_map(|(_, places)| places).copied().collect();
-        }
-        self.0.get(name.as_str()).filter(|_| path.starts_with('.') || !is_only_dots(fixed)).cloned().unwrap_or_default()
     }
 }
 
@@ -119,12 +141,16 @@ fn is_only_dots(path: &str) -> bool {
 fn mentions(member: &PackageFile) -> BTreeSet<String> {
     let language = Language::of(&member.path, member.content());
     let is_python = language == Some(Language::Python) || extension(&member.path) == "pth";
-    let Some(References { imports, strings, .. }) = language.and_then(|language| language.references(member.content())) else {
+    let Some(References { code, imports, strings, computes_imports, evaluates }) =
+        language.and_then(|language| language.references(member.content()))
+    else {
         let text = if member.content().contains(&0) { "".into() } else { String::from_utf8_lossy(member.content()) };
         let modules = paths(&text).filter(|_| is_python).flat_map(python_modules);
         return paths(&text).filter(|path| !is_only_dots(path)).map(str::to_owned).chain(modules).collect();
     };
-    let named = strings.iter().flat_map(|string| paths(string)).filter(|path| !is_only_dots(path));
+    // In any other file, a string is only text, such as a message.
+    let runs_strings = computes_imports || evaluates || runs_other_code(&member.path, code.as_bytes());
+    let named = strings.iter().filter(|_| runs_strings).flat_map(|string| paths(string)).filter(|path| !is_only_dots(path));
     if is_python {
         // Other strings are left out, because each `setup.py` names its own package without importing it.
         let scripts = named.filter(|path| ["py", "sh"].contains(&extension(path))).map(str::to_owned);

@@ -55,7 +55,7 @@ impl<'a> ReleaseComparison<'a> {
             return Vec::new();
         }
         let run = install_files::run_by(published, commands.into_iter(), hooks);
-        let changed = self.changed().filter(|(place, _)| run.contains(place));
+        let changed = self.changed().filter(|(place, member)| run.contains(place) && !self.evidence.only_states_the_version(member, None));
         changed.map(|(_, member)| Departure::new(Weight::Notable, DepartureKind::ChangedInstallFile).about(&member.path)).collect()
     }
 

@@ -182,6 +182,7 @@ fn a_changed_file_is_a_signal_if_an_install_script_runs_it() {
         ("node setup.js", "require('./');", "main.js", true),
         ("node setup.js", "const main = lib.split('.').join('/');", "main.js", false),
         ("node setup.js", "require('./main');", "lib/part.js", false),
+        ("node setup.js", "console.log('Import it from lib');", "lib/index.js", false),
         ("true", "", "setup.js", false),
     ] {
         let manifest = json!({ "main": "./main.js", "scripts": { "postinstall": command } });
@@ -192,6 +193,18 @@ fn a_changed_file_is_a_signal_if_an_install_script_runs_it() {
         };
         let expected = if is_run { format!("Notable ChangedInstallFile {changed}") } else { String::new() };
         assert_eq!(release("7.1.0", "steal();").after(&release("7.0.0", "")), expected, "{command}: {setup}");
+    }
+}
+
+#[test]
+fn a_version_file_that_an_install_script_loads_is_no_signal() {
+    let manifest = json!({ "scripts": { "postinstall": "node setup.js" } });
+    let release = |version, added: &str| {
+        let text = format!("exports.version = '{version}';\nexports.versionInfo = [{}];\n{added}", str::replace(version, '.', ", "));
+        Release::npm(version, &manifest, &[("setup.js", "require('./version');"), ("version.js", &text)])
+    };
+    for (added, expected) in [("", ""), ("steal();", "Notable ChangedInstallFile version.js")] {
+        assert_eq!(release("7.1.0", added).after(&release("7.0.0", "")), expected);
     }
 }
 

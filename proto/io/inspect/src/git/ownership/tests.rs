@@ -1,3 +1,5 @@
+//! Tests which package a tag belongs to.
+
 use super::*;
 
 /// Describes a package as `manifest's path`, `name` and how its version relates to the wanted one.

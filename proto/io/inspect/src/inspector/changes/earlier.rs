@@ -21,23 +21,26 @@ pub(super) struct OtherReleases<'a> {
     published: &'a Published,
     /// The registry's list. `None` for a Go module, whose proxy states no upload times.
     listed: Option<ReleaseList<Box<dyn ListedFile>>>,
+    /// The lower versions of a Go module, the highest first.
+    lower_modules: Vec<String>,
 }
 
 impl<'a> OtherReleases<'a> {
     /// Lists the other releases. Returns `None` if the inspected release was not downloaded.
     pub(super) async fn of(inspector: &'a Inspector, inspection: &'a Inspection) -> Result<Option<Self>, InspectError> {
         let Some(published) = &inspection.published else { return Ok(None) };
-        let listed = match published {
-            Published::Package(artifact) => Some(artifact.registry.history().await.map_err(InspectError::list(&artifact.release.package))?),
-            Published::Module(_) => None,
+        let package = &inspection.artifact.slot.package;
+        let (listed, lower_modules) = match published {
+            Published::Package(artifact) => (Some(artifact.registry.history().await.map_err(InspectError::list(package))?), Vec::new()),
+            Published::Module(_, listing) => (None, inspector.go.lower_versions(listing).await.map_err(InspectError::registry(package))?),
         };
-        Ok(Some(Self { inspector, inspection, published, listed }))
+        Ok(Some(Self { inspector, inspection, published, listed, lower_modules }))
     }
 
     pub(super) async fn own_contents(&self) -> Result<Contents, InspectError> {
         match self.published {
             Published::Package(artifact) => contents_of(artifact).await,
-            Published::Module(path) => module_contents(path.clone(), self.package().version().unwrap_or_default()).await,
+            Published::Module(path, _) => module_contents(path.clone(), self.package().version().unwrap_or_default()).await,
         }
     }
 
@@ -53,7 +56,7 @@ impl<'a> OtherReleases<'a> {
     ///
     /// Pre-releases come last unless the inspected release is one, because few people have installed or reviewed them.
     pub(super) fn previous_versions(&self) -> impl Iterator<Item = &str> + Send {
-        let Some(listed) = &self.listed else { return Vec::from_iter(self.reference_version()).into_iter() };
+        let Some(listed) = &self.listed else { return self.lower_modules.iter().map(String::as_str).collect::<Vec<_>>().into_iter() };
         let is_earlier = |other: &&OtherRelease<_>| other.published_at.zip(self.own_upload_time()).is_none_or(|(its, own)| its <= own);
         let mut previous: Vec<_> = listed.others.iter().rev().filter(|other| other.order.is_lt()).filter(is_earlier).collect();
         previous.sort_by_key(|other| other.is_prerelease && !listed.is_prerelease);

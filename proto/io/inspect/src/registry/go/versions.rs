@@ -61,13 +61,7 @@ impl ModuleProxy {
     /// The lower versions at the `PROBES` positions are tried from highest to lowest. The first one that was at least `SETTLED` (14 days)
     /// old at the time `at` counts as the previous version. If none is that old, the lowest version is used.
     async fn listed_predecessors(&self, own: &Listing, at: Timestamp) -> Result<Option<Predecessors>, RegistryError> {
-        let Some(order) = order(&own.module.version) else { return Ok(None) };
-        let mut lower = self.versions(&own.module.path, &own.proxy).await?;
-        lower.retain(|version| *version < order);
-        if order.pre.is_empty() && lower.iter().any(|version| version.pre.is_empty()) {
-            lower.retain(|version| version.pre.is_empty());
-        }
-        let lower: Vec<_> = lower.iter().rev().map(|version| format!("v{version}")).collect();
+        let lower = self.lower_versions(own).await?;
         let Some(last) = lower.len().checked_sub(1) else { return Ok(None) };
         let has_age = |info: &Info, age| info.time.is_none_or(|time| time.plus(age) <= at);
         let mut found: Option<Predecessors> = None;
@@ -84,6 +78,17 @@ impl ModuleProxy {
             }
         }
         Ok(found)
+    }
+
+    /// Returns the listed versions below `own`, the highest first. Pre-releases count only for a pre-release, or if there are no others.
+    pub(crate) async fn lower_versions(&self, own: &Listing) -> Result<Vec<String>, RegistryError> {
+        let Some(order) = order(&own.module.version) else { return Ok(Vec::new()) };
+        let mut lower = self.versions(&own.module.path, &own.proxy).await?;
+        lower.retain(|version| *version < order);
+        if order.pre.is_empty() && lower.iter().any(|version| version.pre.is_empty()) {
+            lower.retain(|version| version.pre.is_empty());
+        }
+        Ok(lower.iter().rev().map(|version| format!("v{version}")).collect())
     }
 
     /// Returns the tagged versions that the proxy lists for a module, in ascending order.

@@ -1,0 +1,27 @@
+//! Recognises the files in which a build states the release's version. SPEC account: Parsed facts.
+
+use super::Evidence;
+use crate::contents::file_kinds::stem;
+use crate::contents::{PackageFile, Role};
+use crate::syntax::{self, VersionChange};
+
+/// The names of version files, without extensions, underscores and hyphens. Any other module could be disabled by replacing it with
+/// constants.
+const NAMES: [&str; 5] = ["about", "packageversion", "pkgversion", "version", "versioninfo"];
+
+impl Evidence<'_> {
+    /// Returns whether a parser shows that `file` adds nothing to the source but the release's version, or the ID of its `commit`.
+    pub(crate) fn only_states_the_version(&self, file: &PackageFile, commit: Option<&str>) -> bool {
+        if file.role != Role::Plain {
+            return false;
+        }
+        let version = &self.published.version;
+        let change = VersionChange { before: None, after: version };
+        let committed = self.tree.originals.get(&file.path).and_then(Option::as_deref);
+        if committed.is_some_and(|committed| syntax::differs_only_in_version(&file.path, committed, file.content(), change)) {
+            return true;
+        }
+        let name = stem(&file.path).to_ascii_lowercase().replace(['_', '-'], "");
+        NAMES.contains(&name.as_str()) && syntax::is_version_file(&file.path, file.content(), version, commit)
+    }
+}
