@@ -27,10 +27,19 @@ const NAME_BYTES_MAX: usize = 255;
 impl Contents {
     /// Returns the indices of the files that cannot run.
     ///
-    /// These are documentation and other inert data, source maps, type declarations, Cython's output in a wheel, and each nested
-    /// `package.json` that names no code. A file is left out if code or a manifest loads it. Packaging metadata is left out too.
-    /// The result is empty if the package can run a file whose name is only known at run time.
+    /// These are the files of `unnamed_files`, unless the package can run a file whose name is only known at run time.
     pub fn inert_files(&self) -> BTreeSet<usize> {
+        let unnamed = self.unnamed_files();
+        let mut others =
+            self.members.iter().enumerate().filter(|(place, member)| !unnamed.contains(place) && member.role != Role::Metadata);
+        if unnamed.is_empty() || others.any(|(_, member)| may_run_any_file(member)) { BTreeSet::new() } else { unnamed }
+    }
+
+    /// Returns the indices of the files that are not code by their kind, and that neither code nor a manifest names.
+    ///
+    /// These are documentation and other inert data, source maps, type declarations, Cython's output in a wheel, and each nested
+    /// `package.json` that names no code. Packaging metadata is left out.
+    pub(crate) fn unnamed_files(&self) -> BTreeSet<usize> {
         let sources = self.members.iter().filter(|member| ["pyx", "so", "pyd"].contains(&extension(&member.path)));
         let extension_modules: HashSet<_> = sources.map(|member| module_key(&member.path)).collect();
         let mut candidates = Candidates::default();
@@ -49,9 +58,6 @@ impl Contents {
             }
         }
         while let Some(loader) = loaders.pop().filter(|_| !inert.is_empty()) {
-            if may_run_any_file(&self.members[loader]) {
-                return BTreeSet::new();
-            }
             for name in candidates.loaded_by(&self.members[loader]) {
                 // A file that is loaded as code can load further files.
                 loaders.extend(candidates.by_name.remove(&name).into_iter().flatten().filter(|place| inert.remove(place)));
@@ -77,7 +83,8 @@ fn may_run_any_file(member: &PackageFile) -> bool {
         return true;
     }
     let Some(language) = Language::of(&member.path, content) else {
-        return content.starts_with(b"#!") || runs_other_code(&member.path, content);
+        // An attribute in Rust begins like a shebang.
+        return (content.starts_with(b"#!") && !content.starts_with(b"#![")) || runs_other_code(&member.path, content);
     };
     // Parsing is slow, so a file is parsed only if its text raises the doubt.
     (language.may_compute_imports(content) || runs_other_code(&member.path, content))

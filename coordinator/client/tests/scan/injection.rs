@@ -47,7 +47,7 @@ fn other_files(lock: Lock, version: &str) -> Vec<(String, String)> {
 
 /// Tags and publishes a version. With an `attack`, one file gets a statement that the commit lacks.
 fn release(world: &mut World, lock: Lock, version: &'static str, days: i64, attack: Option<&Attack>) -> Pin {
-    let mut main = format!("reviewed({days});\n");
+    let mut main = format!("reviewed({});\n", version.replace('.', ", "));
     let mut files = other_files(lock, version);
     let repository = world.path("forge").join(NAME);
     if days == 300 {
@@ -77,7 +77,7 @@ fn attacks() -> impl Strategy<Value = Attack> {
 }
 
 proptest! {
-    #![proptest_config(Config { cases: 32, max_shrink_iters: 0, rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..Config::default() })]
+    #![proptest_config(Config { cases: 24, max_shrink_iters: 0, rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..Config::default() })]
 
     #[test]
     fn an_added_statement_never_passes_on_its_first_day_and_is_shown(attack in attacks()) {

@@ -69,8 +69,10 @@ const LEFTOVERS: [&str; 21] = [
 /// The extensions of settings files.
 const SETTINGS: [&str; 7] = ["json", "yml", "yaml", "toml", "ini", "cfg", "xml"];
 /// The extensions of files that only the package's own code can load.
-const RESOURCES: [&str; 18] =
-    ["html", "css", "csv", "svg", "pdf", "docx", "xlsx", "mp4", "sql", "db", "sqlite", "ipynb", "snap", "lock", "zip", "tar", "gz", "tgz"];
+const RESOURCES: [&str; 19] = [
+    "html", "css", "csv", "svg", "pdf", "docx", "xlsx", "mp4", "sql", "db", "sqlite", "ipynb", "snap", "lock", "nix", "zip", "tar", "gz",
+    "tgz",
+];
 /// The name prefixes of files and directories that only the development tools of a package's maintainers read.
 const OF_DEVELOPERS: [&str; 25] = [
     ".circleci",

@@ -86,7 +86,7 @@ fn a_file_that_a_script_or_a_manifest_loads_can_run() {
         let package = package(&NpmPackaging, "demo.tgz", &[(path, content), (loaded, "text")]);
         assert_eq!(inert_paths(&package), [""; 0], "{content}");
     }
-    let chain = [("a.js", "require('./a.d.ts');"), ("a.d.ts", "require('./b.md');"), ("b.md", ""), ("c.md", "")];
+    let chain = [("a.js", "require('./a.txt');"), ("a.txt", "require('./b.md');"), ("b.md", ""), ("c.md", "")];
     assert_eq!(inert_paths(&package(&NpmPackaging, "demo.tgz", &chain)), ["c.md"]);
 }
 

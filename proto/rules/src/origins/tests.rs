@@ -189,9 +189,13 @@ fn a_file_that_is_added_to_an_npm_package_is_stray_unless_code_can_load_it() {
         (".circleci/config.yml", "jobs: { test: npm test }\n"),
     ];
     let previous = Release::npm("1.0.0", fields, &committed, &[]);
-    for (path, expected) in
-        [("test.js", Finding::Stray), ("tmp.js", Finding::Stray), ("local.js", Finding::NewCode), (".cache/compiled.js", Finding::NewCode)]
-    {
+    for (path, expected) in [
+        ("test.js", Finding::Stray),
+        ("tmp.js", Finding::Stray),
+        ("flake.nix", Finding::Stray),
+        ("local.js", Finding::NewCode),
+        (".cache/compiled.js", Finding::NewCode),
+    ] {
         assert_eq!(Release::npm("1.1.0", fields, &committed, &[(path, PAYLOAD)]).after(&previous), expected, "{path}");
     }
 }

@@ -54,7 +54,7 @@ async fn a_file_for_another_machine_is_listed_apart_and_blocks_only_once_it_is_k
     let (first, built) = notes.split_once("[1 of 1, done]").unwrap();
     assert!(first.contains("None is verified before it is built") && built.contains("identical"), "{notes}");
     let report: Value = serde_json::from_str(&audit(&["--format=json"]).await.1).unwrap();
-    let others = report["packages"][1]["otherFiles"].as_array().unwrap();
+    let others = report["packages"].as_array().unwrap().iter().find_map(|package| package["otherFiles"].as_array()).unwrap();
     assert!(others.contains(&json!({"name": WINDOWS, "digest": digests[2], "state": "unknown"})), "{report}");
     for (format, part) in [("sarif", WINDOWS), ("junit", WINDOWS), ("csv", WINDOWS), ("markdown", "good@1.0`: 2 other files")] {
         assert!(audit(&["--format", format]).await.1.contains(part), "{format}");

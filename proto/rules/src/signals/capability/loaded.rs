@@ -48,8 +48,8 @@ impl<'a> Uses<'a> {
 
         // The declarations of most packages mention modules such as `http`, and this check is much cheaper than the one after it.
         if pending.iter().any(|(_, place)| is_declarations_only(&published.members[*place].path, b"")) {
-            let inert = published.inert_files();
-            pending.retain(|(_, place)| !inert.contains(place));
+            let unnamed = published.unnamed_files();
+            pending.retain(|(_, place)| !unnamed.contains(place));
         }
         if !pending.is_empty() {
             let unloaded = layout.unloaded();

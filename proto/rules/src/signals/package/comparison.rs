@@ -1,5 +1,7 @@
 //! Compares a release with one set of earlier releases. The modules `upload`, `files` and `source` add the rules for each kind of signal.
 
+use std::cell::LazyCell;
+
 use quorate_proto::track_record::{Departure, DepartureKind, Weight};
 
 use super::Backing;
@@ -8,6 +10,7 @@ use crate::origins::{Evidence, FileOrigins};
 use crate::releases::baseline::Baseline;
 use crate::releases::habits::Habits;
 use crate::signals::source_changes::SourceChanges;
+use crate::syntax::is_declarations_only;
 
 /// A release together with the earlier releases that it is compared with.
 #[derive(Clone, Copy)]
@@ -69,8 +72,11 @@ impl<'a> ReleaseComparison<'a> {
     }
 
     /// Returns whether the release has code that is not in the commit, not in a rebuild and not in the earlier release.
+    ///
+    /// Type declarations that nothing loads are not code.
     pub(super) fn has_changed_code(&self) -> bool {
-        self.changed().next().is_some()
+        let inert = LazyCell::new(|| self.evidence.published.inert_files());
+        self.changed().any(|(place, member)| !is_declarations_only(&member.path, member.content()) || !inert.contains(&place))
     }
 
     pub(super) fn has_changed_build(&self) -> bool {

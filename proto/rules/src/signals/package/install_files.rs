@@ -15,6 +15,8 @@ use crate::syntax::{Language, References};
 const DIRECTORY_MODULES: [&str; 4] = ["index", "__init__", "__main__", "mod"];
 /// The extensions that an import may leave out.
 const MODULES: [&str; 10] = ["js", "cjs", "mjs", "json", "node", "ts", "py", "so", "pyd", "rs"];
+/// The extensions of files that can be started as programs.
+const SCRIPTS: [&str; 5] = ["js", "cjs", "mjs", "py", "sh"];
 /// The most parts of a dotted name that are followed.
 const PARTS_MAX: usize = 32;
 /// The extensions of C headers.
@@ -148,9 +150,10 @@ fn mentions(member: &PackageFile) -> BTreeSet<String> {
         let modules = paths(&text).filter(|_| is_python).flat_map(python_modules);
         return paths(&text).filter(|path| !is_only_dots(path)).map(str::to_owned).chain(modules).collect();
     };
-    // In any other file, a string is only text, such as a message.
+    // In any other file, a word in a string is only text, such as a message, unless it is the name of a script.
     let runs_strings = computes_imports || evaluates || runs_other_code(&member.path, code.as_bytes());
-    let named = strings.iter().filter(|_| runs_strings).flat_map(|string| paths(string)).filter(|path| !is_only_dots(path));
+    let named = strings.iter().flat_map(|string| paths(string)).filter(|path| !is_only_dots(path));
+    let named = named.filter(|path| runs_strings || SCRIPTS.contains(&extension(path)));
     if is_python {
         // Other strings are left out, because each `setup.py` names its own package without importing it.
         let scripts = named.filter(|path| ["py", "sh"].contains(&extension(path))).map(str::to_owned);
