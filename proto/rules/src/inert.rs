@@ -6,8 +6,9 @@ use memchr::memmem;
 use quorate_proto::account::Effect;
 use serde_json::Value;
 
-use crate::contents::file_kinds::{extension, file_name, is_compiled, is_settings, stem};
+use crate::contents::file_kinds::{extension, file_name, is_compiled, is_named_as_document, is_settings, stem};
 use crate::contents::{Contents, Field, PackageFile, PackagingRules, Role, words};
+use crate::origins::Evidence;
 use crate::packaging::npm::{NpmPackaging, manifest};
 use crate::signals::capability::runs_other_code;
 use crate::syntax::{Language, is_declarations_only};
@@ -19,10 +20,25 @@ const HARMLESS_KEYS: [&str; 7] = ["name", "private", "sideEffects", "type", "typ
 const CYTHON_OUTPUTS: [&str; 3] = ["c", "cc", "cpp"];
 /// The extensions of style sheets, which refer to images and source maps but run nothing.
 const STYLE_SHEETS: [&str; 3] = ["css", "less", "scss"];
+/// The expressions with which a module learns its own location.
+const OWN_LOCATION: [&str; 5] = ["__dirname", "__filename", "import.meta", "__file__", "__path__"];
 /// How much of a name such as `LICENSE-MIT` is searched for, in bytes.
 const DOCUMENT_PREFIX_BYTES: usize = 6;
 /// The length of the longest file name, in bytes.
 const NAME_BYTES_MAX: usize = 255;
+
+impl Evidence<'_> {
+    /// Returns the indices of the published files that cannot run.
+    ///
+    /// A committed file with other content is left out, because committed code may read it in a way that no parser shows. Release tools do
+    /// rewrite documents such as the readme.
+    pub(crate) fn inert_files(&self) -> BTreeSet<usize> {
+        let is_edited = |member: &PackageFile| self.tree.originals.contains_key(&member.path) && !is_named_as_document(&member.path);
+        let mut inert = self.published.inert_files();
+        inert.retain(|place| !is_edited(&self.published.members[*place]));
+        inert
+    }
+}
 
 impl Contents {
     /// Returns the indices of the files that cannot run.
@@ -75,7 +91,8 @@ impl Contents {
     }
 }
 
-/// Returns whether `member` may run a file without naming it: by a computed import, by evaluating text, or by starting a program.
+/// Returns whether `member` may run a file without naming it: by a computed import, by evaluating text, by starting a program, or by
+/// telling a dependency its own location.
 fn may_run_any_file(member: &PackageFile) -> bool {
     let content = member.content();
     let runs_at_installation = matches!(member.role, Role::Hook(effect) if effect.runs_unasked());
@@ -86,11 +103,11 @@ fn may_run_any_file(member: &PackageFile) -> bool {
         // An attribute in Rust begins like a shebang.
         return (content.starts_with(b"#!") && !content.starts_with(b"#![")) || runs_other_code(&member.path, content);
     };
+    let may_run =
+        |code: &[u8]| runs_other_code(&member.path, code) || OWN_LOCATION.iter().any(|word| memmem::find(code, word.as_bytes()).is_some());
     // Parsing is slow, so a file is parsed only if its text raises the doubt.
-    (language.may_compute_imports(content) || runs_other_code(&member.path, content))
-        && language.references(content).is_none_or(|references| {
-            references.computes_imports || references.evaluates || runs_other_code(&member.path, references.code.as_bytes())
-        })
+    (language.may_compute_imports(content) || may_run(content))
+        && language.references(content).is_none_or(|parsed| parsed.computes_imports || parsed.evaluates || may_run(parsed.code.as_bytes()))
 }
 
 /// Returns a file's directory, and its name without any extensions.

@@ -114,15 +114,15 @@ impl FileOrigins {
             };
             *count += 1;
         }
-        origins.excuse_inert(evidence.published);
+        origins.excuse_inert(evidence);
         origins.weigh_added(evidence, &made);
         origins
     }
 
     /// Stops counting the files that cannot run as new code, such as type declarations that nothing loads.
-    fn excuse_inert(&mut self, published: &Contents) {
+    fn excuse_inert(&mut self, evidence: &Evidence<'_>) {
         if self.has_new_code() {
-            self.count_as_data(published, &published.inert_files());
+            self.count_as_data(evidence.published, &evidence.inert_files());
         }
     }
 

@@ -12,6 +12,7 @@
 
 pub mod changes;
 pub mod checks;
+mod manifests;
 
 /// How far a file has been checked, ordered from the least to the most urgent for a reviewer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -76,7 +77,7 @@ impl FileOrigin {
         match self {
             Self::NotCode => "documentation, declarations or metadata",
             Self::Commit => "in the release's commit",
-            Self::Manifest => "declared in the release's commit",
+            Self::Manifest => "the release's commit names what it installs and runs",
             Self::Version => "differs from the release's commit only in the version or in comments",
             Self::Rebuild => "in the rebuild",
             Self::Copy => "empty, or copied from another path of the commit",

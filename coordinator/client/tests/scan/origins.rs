@@ -56,15 +56,14 @@ fn new_type_declarations_pass_unless_they_are_loaded() {
 }
 
 #[test]
-fn a_release_without_a_commit_is_no_trust_downgrade_if_only_its_type_declarations_change() {
-    for (path, strength) in [("dist/index.d.ts", "strong"), ("dist/index.js", "downgrade")] {
-        let mut world = bundle::pinned(&[(path, "export const one = 1;\n")]);
-        let pin =
-            world.upload_with(bundle::NAME, "1.2.1", "reviewed(100);\n", &[(path.to_owned(), "export const one = 2;\n".to_owned())], 1);
-        world.pin(&[pin]);
-        let package = first_package(&world, &[]).1;
-        let is_held_so = package["signals"].as_array().is_some_and(|signals| signals.iter().all(|signal| signal["strength"] == strength));
-        assert!(is_held_so || (strength == "downgrade" && package["status"] == "fail"), "{path}: {package}");
+fn a_committed_file_that_the_upload_edits_passes_only_if_it_is_a_readme() {
+    for (path, before, after, is_passed) in [
+        ("README.txt", "Long.\n", "Short.\n", true),
+        ("KEYS.txt", "ours\n", "theirs\n", false),
+        ("lib/package.json", r#"{ "main": "safe.js" }"#, r#"{ "type": "commonjs" }"#, false),
+    ] {
+        let status = status(&[(path, before)], &[(path, before)], &[(path, after)]);
+        assert_eq!(status == "pass", is_passed, "{path}: {status}");
     }
 }
 

@@ -135,11 +135,17 @@ pub(crate) fn module_name(path: &str) -> Option<&str> {
 pub fn is_inert(path: &str, content: &[u8]) -> bool {
     let path = path.to_ascii_lowercase();
     let is_named_so = match extension(&path) {
-        "" => DOCUMENTS.iter().any(|name| file_name(&path).starts_with(name)),
+        "" => is_named_as_document(&path),
         "txt" => !ACTED_ON.iter().any(|part| file_name(&path).contains(part)) && !path.contains("requirements/"),
         extension => INERT.contains(&extension) || LEFT_BEHIND.contains(&extension),
     };
     is_named_so && !content.starts_with(b"#!") && !is_compiled(&path, content)
+}
+
+/// Returns whether a file's name begins like that of a readme, a licence or a changelog.
+pub(crate) fn is_named_as_document(path: &str) -> bool {
+    let name = file_name(path).to_ascii_lowercase();
+    DOCUMENTS.iter().any(|start| name.starts_with(start))
 }
 
 /// Returns the names of the files that a Rust or JavaScript module loads as code, whatever their extension.

@@ -78,6 +78,8 @@ fn a_file_that_a_script_or_a_manifest_loads_can_run() {
         ("a.py", "exec(open('notes.txt').read())", "notes.txt"),
         ("a.sh", ". notes.txt", "notes.txt"),
         ("a.js", "require(`./NOTES.${kind}`);", "NOTES.md"),
+        ("a.js", "require('loader')(__dirname + '/jobs');", "jobs/README.md"),
+        ("a.py", "attach_stub(__name__, __file__)", "a.pyi"),
         ("a.js", "require(__filename + '.m' + 'ap');", "a.js.map"),
         ("a.py", "for name in os.listdir(here): exec(open(name).read())", "conf/README.md"),
         ("a.js", "run(readFileSync('worker.txt'));", "worker.txt"),

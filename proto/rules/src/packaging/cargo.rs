@@ -3,6 +3,8 @@
 mod features;
 pub mod index;
 
+use std::collections::BTreeMap;
+
 use quorate_normalize::ArchiveMember;
 use quorate_proto::account::Effect;
 use toml::{Table, Value};
@@ -11,7 +13,9 @@ use crate::contents::file_kinds::{extension, file_name, is_resource};
 use crate::contents::{Contents, Declared, Field, Loading, Manifests, PackageFile, PackagingRules, Role};
 
 const MANIFEST: &str = "Cargo.toml";
-const BUILD_SCRIPT: &str = "build.rs";
+pub(crate) const BUILD_SCRIPT: &str = "build.rs";
+/// The setting that switches the build script off. Cargo also writes it into each crate that has no build script.
+pub(crate) const NO_BUILD_SCRIPT: &str = "package.build = false";
 /// The dependency tables that affect the users of a crate, unlike `dev-dependencies`.
 const DEPENDENCIES: [&str; 3] = ["dependencies", "build-dependencies", "build_dependencies"];
 
@@ -71,9 +75,7 @@ impl PackagingRules for CargoPackaging {
     }
 
     fn declares(&self, source: &Manifests, field: &Field) -> Declared {
-        let parsed = |text| toml::from_str::<Table>(text).unwrap_or_default();
-        let workspaces: Vec<_> = source.texts().filter_map(|text| parsed(text).remove("workspace")).collect();
-        if fields(&parsed(source.text(MANIFEST)), &workspaces).contains(field) { Declared::Yes } else { Declared::No }
+        if fields(&parsed(source.text(MANIFEST)), &workspaces(source)).contains(field) { Declared::Yes } else { Declared::No }
     }
 
     fn entry_repeats_manifest(&self) -> bool {
@@ -84,6 +86,22 @@ impl PackagingRules for CargoPackaging {
         let manifest = toml::from_slice(member.content()).ok().filter(|_| member.path == MANIFEST);
         manifest.iter().flat_map(features::optional_dependencies).collect()
     }
+}
+
+fn parsed(text: &str) -> Table {
+    toml::from_str(text).unwrap_or_default()
+}
+
+fn workspaces(source: &Manifests) -> Vec<Value> {
+    source.texts().filter_map(|text| parsed(text).remove("workspace")).collect()
+}
+
+/// Returns the settings of a `Cargo.toml` that determine which code is compiled. It can inherit from the workspaces in `source`.
+pub(crate) fn settings(text: &str, source: &Manifests) -> BTreeMap<String, String> {
+    let manifest = parsed(text);
+    let build = manifest.get("package").and_then(|package| package.get("build")?.as_bool());
+    let keys = fields(&manifest, &workspaces(source)).into_iter().map(|field| format!("{} = {}", field.name, field.value));
+    keys.chain((build == Some(false)).then(|| NO_BUILD_SCRIPT.to_owned())).map(|key| (key, String::new())).collect()
 }
 
 /// Returns whether the crate's manifest parses, and has no library, program or build script in the top-level directory `top`.

@@ -1,5 +1,7 @@
 //! The packaging rules for npm: what packaging tools write into `package.json`, and which fields can cause code to run. Does no I/O.
 
+pub(crate) mod settings;
+
 use std::collections::BTreeSet;
 
 use quorate_normalize::ArchiveMember;
@@ -15,33 +17,6 @@ const MANIFEST: &str = "package.json";
 pub const INSTALL_SCRIPTS: [&str; 3] = ["preinstall", "install", "postinstall"];
 const DEPENDENCIES: [&str; 3] = ["dependencies", "optionalDependencies", "peerDependencies"];
 const ENTRY_POINTS: [&str; 5] = ["main", "module", "browser", "exports", "imports"];
-/// The keys that only describe the package or matter to its developers. Release tools add or rewrite many of them.
-const DESCRIPTIVE: [&str; 24] = [
-    "author",
-    "bugs",
-    "contributors",
-    "description",
-    "devDependencies",
-    "files",
-    "funding",
-    "gitHead",
-    "homepage",
-    "keywords",
-    "license",
-    "maintainers",
-    "name",
-    "packageManager",
-    "private",
-    "publishConfig",
-    "readme",
-    "repository",
-    "typeScriptVersion",
-    "types",
-    "typesPublisherContentHash",
-    "typesVersions",
-    "typings",
-    "version",
-];
 /// The prefixes of version ranges that packaging tools replace when they publish.
 const REWRITTEN: [&str; 5] = ["workspace:", "catalog:", "file:", "link:", "*"];
 
@@ -125,27 +100,6 @@ impl PackagingRules for NpmPackaging {
 
 fn committed_fields(manifest: &Value) -> Vec<Field> {
     [fields(manifest), fields(&manifest["publishConfig"])].concat()
-}
-
-/// Returns the keys of a `package.json` that npm does not act on, but that code may read. Any other file has none.
-///
-/// An example is `binary`, which tells an install script where to download machine code from.
-pub(crate) fn settings(file: &PackageFile) -> Vec<Field> {
-    if file.path == MANIFEST { settings_in(&manifest(file.content())) } else { Vec::new() }
-}
-
-/// Returns the [`settings`] of `file` that the commit's manifest does not have with the same value.
-pub(crate) fn undeclared_settings(source: &Manifests, file: &PackageFile) -> Vec<Field> {
-    let own = manifest(source.text(MANIFEST).as_bytes());
-    let declared: BTreeSet<_> = [&own, &own["publishConfig"]].into_iter().flat_map(settings_in).collect();
-    settings(file).into_iter().filter(|setting| !declared.contains(setting)).collect()
-}
-
-fn settings_in(manifest: &Value) -> Vec<Field> {
-    let is_setting =
-        |key: &str| ![&DEPENDENCIES[..], &ENTRY_POINTS, &["bin", "scripts"], &DESCRIPTIVE].iter().any(|keys| keys.contains(&key));
-    let settings = manifest.as_object().into_iter().flatten().filter(|(key, _)| is_setting(key));
-    settings.map(|(key, value)| Field::new(Effect::ChangedCode, key, &value.to_string())).collect()
 }
 
 /// Returns whether a manifest names a dependency only as an optional peer. npm installs all others, including `optionalDependencies`.

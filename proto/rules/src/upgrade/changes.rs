@@ -6,10 +6,9 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use quorate_proto::track_record::{Departure, DepartureKind};
 
 use super::checks::FileChecks;
-use super::{FileOrigin, FileStatus};
+use super::{FileOrigin, FileStatus, manifests};
 use crate::contents::file_kinds::file_name;
-use crate::contents::{Contents, PackageFile, Role, words};
-use crate::packaging::npm;
+use crate::contents::{Contents, Field, PackageFile, Role, words};
 use crate::syntax::{self, VersionChange};
 
 /// A release, with the origin of each of its files.
@@ -161,9 +160,14 @@ impl<'a> CheckedRelease<'a> {
         let Some(other) = earlier.counterpart(file) else { return false };
         let version = &self.published.version;
         if let (Role::Manifest(_), Role::Manifest(fields)) = (&file.role, &other.role) {
-            let fields = [fields.as_slice(), &npm::settings(other)].concat();
             let known: BTreeSet<_> = fields.iter().flat_map(|field| [field.clone(), field.unstamped(earlier.version)]).collect();
-            return self.checks.undeclared(file).iter().all(|field| known.contains(field) || known.contains(&field.unstamped(version)));
+            let is_known = |field: &Field| known.contains(field) || known.contains(&field.unstamped(version));
+            let [own, before] = [file, other].map(manifests::settings);
+            let is_kept = |key: &String| {
+                own.get(key) == before.get(key)
+                    || own.get(key) == before.get(key).map(|value| value.replace(earlier.version, version)).as_ref()
+            };
+            return self.checks.undeclared(file).iter().all(is_known) && self.checks.differing_settings(file).all(is_kept);
         }
         let change = VersionChange { before: Some(earlier.version), after: version };
         let is_restamped = || syntax::differs_only_in_version(&file.path, other.content(), file.content(), change);

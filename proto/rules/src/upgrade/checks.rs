@@ -7,11 +7,10 @@ use quorate_proto::comparison::{Difference, DifferenceClass};
 use quorate_proto::result::{DifferenceList, Outcome, Source, SourceKind};
 use quorate_proto::track_record::Weight;
 
-use super::{FileOrigin, FileStatus};
+use super::{FileOrigin, FileStatus, manifests};
 use crate::contents::file_kinds::{extension, is_compiled, is_inert};
 use crate::contents::{Contents, Declared, Field, PackageFile, REGISTRY_ENTRY, Role};
 use crate::origins::{Evidence, FileOrigins};
-use crate::packaging::npm;
 
 /// The origins of the files in one package. In the default value, no file is checked.
 #[derive(Clone, Debug, Default)]
@@ -32,6 +31,8 @@ struct FileCheck {
     committed: Option<Vec<u8>>,
     /// For a manifest, the fields that the commit does not declare.
     undeclared: Vec<Field>,
+    /// For a manifest, the keys of the settings that differ from the commit.
+    differing_settings: BTreeSet<String>,
 }
 
 /// The final result for a package, from a source comparison or from a rebuild.
@@ -58,7 +59,7 @@ struct Checker<'a> {
 impl FileChecks {
     /// Checks the files of a package against the release's `commit`, if it has one. No file is unexplained before [`Self::concluded`].
     pub fn of(evidence: &Evidence<'_>, origins: &FileOrigins, commit: Option<&str>) -> Self {
-        let checker = Checker { evidence, origins, commit, inert: evidence.published.inert_files() };
+        let checker = Checker { evidence, origins, commit, inert: evidence.inert_files() };
         let mut listed = BTreeMap::new();
         for (place, file) in evidence.published.members.iter().enumerate() {
             let check = checker.check(place, file);
@@ -139,6 +140,11 @@ impl FileChecks {
     pub(super) fn undeclared(&self, file: &PackageFile) -> &[Field] {
         self.listed.get(&file.packed.name).map_or(&[], |check| &check.undeclared)
     }
+
+    /// Returns the keys of the settings in which the manifest `file` differs from the commit.
+    pub(super) fn differing_settings(&self, file: &PackageFile) -> impl Iterator<Item = &String> {
+        self.listed.get(&file.packed.name).into_iter().flat_map(|check| &check.differing_settings)
+    }
 }
 
 /// Returns the names of the published files that differ from the rebuild, or `None` if the list of differences is not complete.
@@ -159,22 +165,24 @@ impl Checker<'_> {
         let Evidence { packer, tree, .. } = self.evidence;
         let is_undeclared = |field: &&Field| file.path == REGISTRY_ENTRY || packer.declares(&tree.manifests, field) != Declared::Yes;
         let is_committed = self.is_committed(place, file);
-        let mut undeclared = Vec::new();
-        if !is_committed && matches!(file.role, Role::Manifest(_)) {
-            undeclared.extend(file.fields().iter().filter(is_undeclared).cloned());
-            undeclared.extend(npm::undeclared_settings(&tree.manifests, file));
-        }
+        let is_rewritten_manifest = !is_committed && matches!(file.role, Role::Manifest(_));
+        let undeclared: Vec<_> = file.fields().iter().filter(|_| is_rewritten_manifest).filter(is_undeclared).cloned().collect();
+        let differing_settings = if is_rewritten_manifest {
+            manifests::differing_settings(self.evidence.published, file, &tree.manifests)
+        } else {
+            BTreeSet::new()
+        };
         let committed = tree.originals.get(&file.path).cloned().flatten();
 
         let origin = match &file.role {
             Role::Metadata => FileOrigin::NotCode,
             _ if self.inert.contains(&place) || is_marker(file) => FileOrigin::NotCode,
             _ if is_committed => FileOrigin::Commit,
-            Role::Manifest(_) if undeclared.is_empty() && self.commit.is_some() => FileOrigin::Manifest,
+            Role::Manifest(_) if undeclared.is_empty() && differing_settings.is_empty() && self.commit.is_some() => FileOrigin::Manifest,
             _ if self.commit.is_some() && self.evidence.only_states_the_version(file, self.commit) => FileOrigin::Version,
             _ => self.unchecked_origin(place, file),
         };
-        FileCheck { origin, path: file.path.clone(), committed, undeclared }
+        FileCheck { origin, path: file.path.clone(), committed, undeclared, differing_settings }
     }
 
     /// Returns whether the release's commit contains the file. Code must also be at its own path, because its path decides which

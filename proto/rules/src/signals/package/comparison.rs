@@ -1,7 +1,5 @@
 //! Compares a release with one set of earlier releases. The modules `upload`, `files` and `source` add the rules for each kind of signal.
 
-use std::cell::LazyCell;
-
 use quorate_proto::track_record::{Departure, DepartureKind, Weight};
 
 use super::Backing;
@@ -10,7 +8,6 @@ use crate::origins::{Evidence, FileOrigins};
 use crate::releases::baseline::Baseline;
 use crate::releases::habits::Habits;
 use crate::signals::source_changes::SourceChanges;
-use crate::syntax::is_declarations_only;
 
 /// A release together with the earlier releases that it is compared with.
 #[derive(Clone, Copy)]
@@ -72,11 +69,8 @@ impl<'a> ReleaseComparison<'a> {
     }
 
     /// Returns whether the release has code that is not in the commit, not in a rebuild and not in the earlier release.
-    ///
-    /// Type declarations that nothing loads are not code.
     pub(super) fn has_changed_code(&self) -> bool {
-        let inert = LazyCell::new(|| self.evidence.published.inert_files());
-        self.changed().any(|(place, member)| !is_declarations_only(&member.path, member.content()) || !inert.contains(&place))
+        self.changed().next().is_some()
     }
 
     pub(super) fn has_changed_build(&self) -> bool {

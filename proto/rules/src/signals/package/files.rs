@@ -28,7 +28,7 @@ impl<'a> ReleaseComparison<'a> {
         let members = &self.evidence.published.members;
         let counterparts = Counterparts::of(self.nearest, self.evidence.published);
         let known_words = LazyCell::new(|| self.known_words());
-        let inert = LazyCell::new(|| self.evidence.published.inert_files());
+        let inert = LazyCell::new(|| self.evidence.inert_files());
         let (mut found, mut unexplained) = (Vec::new(), BTreeSet::new());
         for (place, member) in self.changed() {
             if self.origins.stale.contains(&place) {
