@@ -186,8 +186,6 @@ impl Candidates {
             // An import needs a string that is a path, so a mention in a licence header is no reason to parse the file.
             Some(_) if !self.has_names_with_spaces && self.named_in(text, Position::InPath).is_empty() => Vec::new(),
             Some(language) => self.loaded_by_program(language, member).unwrap_or(mentioned),
-            // These languages have no way to import a file at run time. `is_run` covers the files that Rust includes.
-            None if matches!(extension(path), "rs" | "go" | "java" | "class") => Vec::new(),
             None => mentioned,
         }
     }

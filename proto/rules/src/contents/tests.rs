@@ -101,8 +101,8 @@ fn a_file_that_leaves_the_metadata_directory_is_not_metadata() {
 }
 
 #[test]
-fn a_document_that_rust_only_embeds_cannot_run() {
-    let files = [("src/lib.rs", r#"#![doc = include_str!("../README.md")] include!("a.txt");"#), ("README.md", ""), ("src/a.txt", "")];
+fn a_document_of_a_crate_can_run_if_it_is_mentioned_or_there_is_a_build_script() {
+    let files = [("src/lib.rs", r#"#![no_std] #[cfg_attr(all(), path = "../NOTES.md")] mod a;"#), ("README.md", ""), ("NOTES.md", "")];
     assert_eq!(inert_paths(&package(&CargoPackaging, "demo.crate", &files)), ["README.md"]);
     let with_script = [&files[..], &[("build.rs", "fn main() {}")]].concat();
     assert_eq!(inert_paths(&package(&CargoPackaging, "demo.crate", &with_script)), [""; 0]);

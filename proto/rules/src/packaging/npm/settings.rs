@@ -38,7 +38,7 @@ const DESCRIPTIVE: [&str; 25] = [
     "version",
 ];
 /// Further keys whose removal changes what is installed or loaded.
-const ACTED_ON: [&str; 3] = ["bin", "peerDependenciesMeta", "type"];
+const ACTED_ON: [&str; 4] = ["bin", "config", "peerDependenciesMeta", "type"];
 
 /// A JSON value that keeps the order of its keys, because Node.js takes the first matching condition of `exports`.
 #[derive(Deserialize)]
