@@ -1,0 +1,1 @@
+"""The projects and the loopback servers of the benchmark `first_scan.py`."""
