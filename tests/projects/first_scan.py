@@ -3,6 +3,7 @@
 
 A git host on the loopback interface adds 50 ms to each request. Three projects are real: their packages come from this machine's
 registries, and their repositories from local mirrors. The fourth is generated, and has a loopback registry with the same delay.
+A real package is left out of the scan and of the clones if its mirror is missing, ends before the release, or lacks files of its tag.
 The exit code is 1 if a goal is missed. The benchmark needs Linux.
 """
 
@@ -34,6 +35,8 @@ MEBIBYTES_MAX = 500
 REFUSE_EVERY = 20
 EXAMPLES_MAX = 5
 OPTIONAL_STEPS = ("clones", "second", "rate-limit", "all-history")
+# The scan believes a "not found" only while the host serves a repository that is known to be public. It knows one on each public host.
+PUBLIC_REPOSITORY = "well-known/public"
 ROOT = Path(__file__).resolve().parents[2]
 
 
@@ -98,6 +101,7 @@ class Bench:
         # The scan runs two comparisons for each job.
         command = [str(self.options.quorate), "scan", "--jobs", str(self.options.concurrency // 2), "--cache-dir", str(self.cache)]
         command += ["--report", f"json={report}", "--git-mirror", f"{FORGE}={self.git.url}/{{owner}}/{{name}}"]
+        command += ["--git-public-repository", f"{self.git.url}/{PUBLIC_REPOSITORY}"]
         if self.project.registry:
             # Without `--all-files`, the scan would skip the platform packages that this machine does not install.
             command += ["--registry", f"npm={self.registry.url}/", "--all-files"]
@@ -150,7 +154,7 @@ class Bench:
         untagged = sum(not source.tag for source in sources)
         yield Row(f"{len(sources)} shallow clones, {untagged} without a tag", f"{seconds:.1f} s, {cpu_seconds:.1f} CPU s with the server")
         if errors:
-            yield Row("clones that failed", str(len(errors)), details=errors)
+            yield Row("clones that failed", str(len(errors)), "0", False, errors)
         ratio = first.seconds / seconds
         yield Row("first scan against the clones", f"{ratio:.2f} times", f"at most {TIME_RATIO_MAX}", ratio <= TIME_RATIO_MAX)
 
@@ -184,6 +188,8 @@ def first_scan_rows(project: Project, first: Scan) -> Iterator[Row]:
     details = (*traffic(first.git_requests), "most: " + ", ".join(f"{count} for {repository}" for repository, count in busiest))
     goal = f"at most {REQUESTS_PER_REPOSITORY_MAX}"
     yield Row("git requests for each repository", f"{average:.2f}", goal, average <= REQUESTS_PER_REPOSITORY_MAX, details)
+    if failed := [request for request in first.git_requests if request.has_failed]:
+        yield Row("fetches that a mirror could not serve", str(len(failed)), details=(counted(request.subject for request in failed),))
     if project.registry:
         yield Row("registry requests", str(len(first.registry_requests)), details=traffic(first.registry_requests))
     yield Row(
@@ -230,7 +236,12 @@ def difference_row(label: str, first: Scan, other: Scan, members: tuple[str, ...
 def measure(bench: Bench, skipped: list[str]) -> Iterator[Row]:
     project = bench.project
     if project.left_out:
-        yield Row("packages left out on both sides", str(len(project.left_out)), details=tuple(project.left_out))
+        (bench.directory / "left-out.json").write_text(json.dumps(project.left_out, indent=2))
+        yield Row(
+            "packages left out on both sides",
+            str(len(project.left_out)),
+            details=tuple(f"{count}: {reason}" for reason, count in Counter(project.left_out.values()).items()),
+        )
     first = bench.scan("first")
     yield from first_scan_rows(project, first)
     if "second" not in skipped:
@@ -258,7 +269,11 @@ def run_project(name: str, options: argparse.Namespace) -> int:
         sys.exit(f"no package of {name} has a usable mirror at {options.mirrors}")
     print(f"{name}: {len(project.sources)} packages from {len(project.repositories)} repositories", flush=True)
     missed = 0
-    with git_host(project.locate) as git, npm_registry(project.registry) as registry:
+    aliases = {PUBLIC_REPOSITORY: min(project.repositories)}
+    with (
+        git_host(lambda repository: project.locate(aliases.get(repository, repository))) as git,
+        npm_registry(project.registry) as registry,
+    ):
         for row in measure(Bench(project, options, git, registry), options.skip):
             print(row, flush=True)
             missed += row.is_met is False

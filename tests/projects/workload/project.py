@@ -35,7 +35,7 @@ class Project:
     # The files of the loopback registry. A real project has none, because it uses the machine's registries.
     registry: Path | None = None
     # The packages that neither the scan nor the clones include, each with the reason.
-    left_out: list[str] = field(default_factory=list)
+    left_out: dict[str, str] = field(default_factory=dict)
 
     @property
     def repositories(self) -> set[str]:

@@ -40,12 +40,23 @@ class Mirrors:
         return bool(prefixes) and self.ends[max(prefixes, key=len)] < datetime.fromisoformat(published)
 
 
+def git(directory: Path, *arguments: str) -> str:
+    command = ["git", "-c", "safe.directory=*", "--git-dir", str(directory), *arguments]
+    return subprocess.check_output(command, env=GIT_ENVIRONMENT, text=True)
+
+
+def lacks_objects(directory: Path, tag: str) -> bool:
+    """A mirror can be a partial clone without large files. Unlike the real host, it then cannot serve the tag."""
+    revision = f"refs/tags/{tag}" if tag else "HEAD"
+    return bool(git(directory, "rev-list", "--objects", "--missing=print", "--quiet", f"{revision}^{{tree}}"))
+
+
 def tag_of(release: Json, directory: Path) -> str:
     """Returns the release's tag, or an empty string. The scan is not asked, because the baseline must not depend on it."""
-    command = ["git", "--git-dir", str(directory), "for-each-ref", "--format=%(refname:strip=2)", "refs/tags"]
-    tags = set(subprocess.check_output(command, env=GIT_ENVIRONMENT, text=True).split())
+    tags = set(git(directory, "for-each-ref", "--format=%(refname:strip=2)", "refs/tags").split())
     version = release["version"]
-    names = [release["name"], release["name"].rpartition("/")[2]]
+    # A monorepo's tags have the package's name, or its last part.
+    names = [release["name"], *(release["name"].rpartition(separator)[2] for separator in "/-")]
     candidates = [f"{name}{separator}{version}" for name in names for separator in ("@", "-v", "-", "/v")]
     candidates += [f"v{version}", version, f"rel_{version.replace('.', '_')}"]
     # Calendar versions lose their leading zeros in the registry.
@@ -89,16 +100,18 @@ def real_project(name: str, mirrors: Mirrors) -> Project:
             files_by_release.setdefault(f"{file['name']}@{file['version']}", []).append(file)
     releases = []
     sources = {}
-    left_out = []
+    left_out = {}
     for label, files in files_by_release.items():
         repository = files[0]["repository"]
         directory = mirrors.locate(repository)
         if directory is None:
-            left_out.append(f"{label}: no mirror")
+            left_out[label] = "no mirror"
         elif mirrors.ends_before(repository, files[0]["published"]):
-            left_out.append(f"{label}: the mirror ends before the release")
+            left_out[label] = "the mirror ends before the release"
+        elif lacks_objects(directory, tag := tag_of(files[0], directory)):
+            left_out[label] = "the mirror lacks files of the release"
         else:
             releases.append(files)
-            sources[label] = Source(repository.lower(), tag_of(files[0], directory))
+            sources[label] = Source(repository.lower(), tag)
     lock_name, write_lock = LOCKS[name]
     return Project(name, lock_name, write_lock(releases), sources, mirrors.locate, left_out=left_out)

@@ -46,9 +46,12 @@ class Request:
     status: int = 0
     size: int = 0
     seconds: float = 0
+    # Whether git failed after the status was sent, for example because a mirror lacks an object.
+    has_failed: bool = False
 
     def __str__(self) -> str:
-        return f"{self.start:.3f}\t{self.seconds:.3f}\t{self.status}\t{self.size}\t{self.subject}\t{self.kind}\t{self.details}"
+        status = "failed" if self.has_failed else self.status
+        return f"{self.start:.3f}\t{self.seconds:.3f}\t{status}\t{self.size}\t{self.subject}\t{self.kind}\t{self.details}"
 
 
 class Server(ThreadingHTTPServer):
@@ -196,8 +199,7 @@ class GitHandler(Handler):
                 self.record.size += len(chunk)
                 self.wfile.write(b"%x\r\n%b\r\n" % (len(chunk), chunk))
             self.wfile.write(b"0\r\n\r\n")
-        if git.returncode != 0:
-            self.record.details += " FAILED"
+        self.record.has_failed = git.returncode != 0
 
 
 class RegistryHandler(Handler):
