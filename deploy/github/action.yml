@@ -22,7 +22,7 @@ inputs:
     description: "`true` posts the report as one comment on the pull request, and updates it in later runs. Needs the permission `pull-requests: write`. Rebuilds then need `persist-credentials: false` in the checkout step"
     default: "false"
   token:
-    description: Token with which git reads the repositories of packages, and the base of the change
+    description: Token for the GitHub server that runs the job. Git uses it for the base of the change, and for the repositories of packages on that server
     default: ${{ github.token }}
   wheel:
     description: Address of Quorate's wheel. Without it, the program comes from the machine, from this revision's release, or is compiled
@@ -65,7 +65,7 @@ runs:
     - name: Restore the compiled programs
       id: compiled
       if: steps.find.outputs.key
-      uses: actions/cache/restore@v5
+      uses: actions/cache/restore@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
       with:
         path: ${{ runner.temp }}/quorate/bin
         key: ${{ steps.find.outputs.key }}
@@ -81,7 +81,7 @@ runs:
 
     - name: Keep the compiled programs
       if: steps.find.outputs.key && steps.compiled.outputs.cache-hit != 'true'
-      uses: actions/cache/save@v5
+      uses: actions/cache/save@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
       with:
         path: ${{ runner.temp }}/quorate/bin
         key: ${{ steps.find.outputs.key }}
@@ -108,7 +108,7 @@ runs:
     - name: Restore downloads and repositories
       id: restored
       if: steps.plan.outputs.command == 'scan'
-      uses: actions/cache/restore@v5
+      uses: actions/cache/restore@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
       with:
         path: ${{ runner.temp }}/quorate/cache
         # No cache has exactly this key, so the newest one that begins with it is taken.
@@ -127,7 +127,9 @@ runs:
         BASE: ${{ steps.base.outputs.commit }}
         LACKS_BASE: ${{ steps.base.outputs.missing }}
         SANDBOX: ${{ steps.sandbox.outputs.sandbox }}
+        IS_PUBLIC: ${{ github.server_url == 'https://github.com' && github.event.repository.visibility == 'public' }}
         GITHUB_TOKEN: ${{ inputs.token }}
+        JOB_TOKEN: ${{ github.token }}
       run: '"$GITHUB_ACTION_PATH/audit" download'
 
     - name: Audit
@@ -144,7 +146,9 @@ runs:
         BASE: ${{ steps.base.outputs.commit }}
         LACKS_BASE: ${{ steps.base.outputs.missing }}
         SANDBOX: ${{ steps.sandbox.outputs.sandbox }}
+        IS_PUBLIC: ${{ github.server_url == 'https://github.com' && github.event.repository.visibility == 'public' }}
         GITHUB_TOKEN: ${{ !steps.download.outputs.builds && inputs.token || '' }}
+        JOB_TOKEN: ${{ !steps.download.outputs.builds && github.token || '' }}
       run: '"$GITHUB_ACTION_PATH/audit" run'
 
     - name: Comment on the pull request
@@ -169,14 +173,14 @@ runs:
 
     - name: Keep downloads and repositories
       if: ${{ !cancelled() && steps.measured.outputs.key && steps.measured.outputs.key != steps.restored.outputs.cache-matched-key }}
-      uses: actions/cache/save@v5
+      uses: actions/cache/save@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
       with:
         path: ${{ runner.temp }}/quorate/cache
         key: ${{ steps.measured.outputs.key }}
 
     - name: Show the findings in code scanning
       if: ${{ !cancelled() && inputs.format == 'sarif' && steps.audit.outputs.report }}
-      uses: github/codeql-action/upload-sarif@v4
+      uses: github/codeql-action/upload-sarif@8aad20d150bbac5944a9f9d289da16a4b0d87c1e # v4.36.2
       with:
         sarif_file: ${{ steps.audit.outputs.report }}
         category: quorate

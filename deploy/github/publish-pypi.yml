@@ -17,11 +17,11 @@ jobs:
   build:
     runs-on: ubuntu-24.04
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@fbc6f3992d24b796d5a048ff273f7fcc4a7b6c09 # v5.1.0
         with:
           persist-credentials: false
           submodules: recursive
-      - uses: actions/setup-python@v6
+      - uses: actions/setup-python@ece7cb06caefa5fff74198d8649806c4678c61a1 # v6.3.0
         with:
           python-version: "3.13"
       - name: Build
@@ -29,7 +29,7 @@ jobs:
         run: |
           python -m pip install build
           python -m build --outdir "$RUNNER_TEMP/release"
-      - uses: actions/upload-artifact@v5
+      - uses: actions/upload-artifact@330a01c490aca151604b8cf639adc76d48f6c5d4 # v5.0.0
         with:
           name: release
           path: ${{ runner.temp }}/release
@@ -40,22 +40,27 @@ jobs:
     needs: build
     runs-on: ubuntu-24.04
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@fbc6f3992d24b796d5a048ff273f7fcc4a7b6c09 # v5.1.0
         with:
           persist-credentials: false
       - uses: OWNER/quorate/deploy/github/setup@COMMIT
-      - uses: actions/download-artifact@v5
+      - uses: actions/download-artifact@634f93cb2916e3fdff6788551b99b062d0335ce0 # v5.0.0
         with:
           name: release
           path: ${{ runner.temp }}/release
       - name: Check
         env:
           OPTIONS: ${{ vars.QUORATE_CHECK_OPTIONS }}
+          # GitHub throttles anonymous clones. The check sends this read-only token only to the server that runs the job.
+          GITHUB_TOKEN: ${{ github.token }}
+          IS_PUBLIC: ${{ github.server_url == 'https://github.com' && github.event.repository.visibility == 'public' }}
         run: |
           read -ra options <<<"$OPTIONS"
+          # The token of a public repository can read nothing private, so it can be sent with every request.
+          if [ "$IS_PUBLIC" = true ] && [ -z "${GH_TOKEN:-}" ]; then options+=(--git-all-public github.com); fi
           quorate-node check "${options[@]}" "$RUNNER_TEMP"/release/*
 
-  # Only this job can get a token. It runs none of the package's code.
+  # Only this job can get a token for the registry. It runs none of the package's code.
   publish:
     needs: check
     runs-on: ubuntu-24.04
@@ -64,11 +69,11 @@ jobs:
       contents: read
       id-token: write
     steps:
-      - uses: actions/download-artifact@v5
+      - uses: actions/download-artifact@634f93cb2916e3fdff6788551b99b062d0335ce0 # v5.0.0
         with:
           name: release
           path: ${{ runner.temp }}/release
-      - uses: actions/setup-python@v6
+      - uses: actions/setup-python@ece7cb06caefa5fff74198d8649806c4678c61a1 # v6.3.0
         with:
           python-version: "3.13"
       - name: Publish

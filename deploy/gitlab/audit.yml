@@ -32,8 +32,18 @@ spec:
     source:
       description: Where cargo finds Quorate, such as `--git https://forge.example/quorate --rev COMMIT`, in place of the wheel
       default: ""
+    stage:
+      description: Stage of the job. Set it if your pipeline's `stages` do not include `test`
+      default: test
 ---
 quorate-audit:
+  stage: $[[ inputs.stage ]]
+  # GitLab leaves a job without rules out of merge request pipelines. A branch with an open merge request is not skipped, because a
+  # project's `workflow:rules` may allow only branch pipelines, and its merge requests would then never be audited.
+  rules:
+    - if: $CI_PIPELINE_SOURCE == "merge_request_event"
+    - if: $CI_COMMIT_BRANCH
+    - if: $CI_COMMIT_TAG
   image: $[[ inputs.image ]]
   variables:
     QUORATE_POLICY: $[[ inputs.policy ]]
@@ -58,6 +68,16 @@ quorate-audit:
       # The cache must be in the project's folder, where the audit would find the lock files in it.
       mkdir -p .quorate
       echo '*' >.quorate/.gitignore
+    - |
+      # Git refuses a checkout of another user, as in an image that does not run as root. The exception goes into a temporary file that
+      # includes the user's configuration, because a shell runner keeps its home directory.
+      if [ -e .git ] && command -v git >/dev/null && ! git rev-parse --git-dir >/dev/null 2>&1; then
+        configure() { git config --file "$scratch/gitconfig" --add "$@"; }
+        [ -n "${GIT_CONFIG_GLOBAL:-}" ] || configure include.path "${XDG_CONFIG_HOME:-${HOME:-}/.config}/git/config"
+        configure include.path "${GIT_CONFIG_GLOBAL:-${HOME:-}/.gitconfig}"
+        configure safe.directory "$(pwd -P)"
+        export GIT_CONFIG_GLOBAL="$scratch/gitconfig"
+      fi
     - |
       # Get `quorate`.
       download() {
@@ -85,9 +105,12 @@ quorate-audit:
     - |
       # Find the base of the change. Compared with the push before it, a branch would pass with the package that failed then.
       base=${CI_MERGE_REQUEST_TARGET_BRANCH_SHA:-${CI_MERGE_REQUEST_DIFF_BASE_SHA:-}}
-      if [ -z "$base" ] && [ "${CI_PIPELINE_SOURCE:-}" = push ] && echo "${CI_COMMIT_BEFORE_SHA:-}" | grep -q '[1-9a-f]'; then
-        base=refs/heads/$CI_DEFAULT_BRANCH
-        if [ "${CI_COMMIT_BRANCH:-}" = "$CI_DEFAULT_BRANCH" ]; then base=$CI_COMMIT_BEFORE_SHA; fi
+      if [ -z "$base" ] && [ "${CI_PIPELINE_SOURCE:-}" = push ] && [ -n "${CI_COMMIT_BRANCH:-}" ]; then
+        if [ "$CI_COMMIT_BRANCH" != "$CI_DEFAULT_BRANCH" ]; then
+          base=refs/heads/$CI_DEFAULT_BRANCH
+        elif echo "${CI_COMMIT_BEFORE_SHA:-}" | grep -q '[1-9a-f]'; then
+          base=$CI_COMMIT_BEFORE_SHA
+        fi
       fi
       fetch_base() {
         if [ "${base#refs/}" = "$base" ] && git rev-parse --quiet --verify "$base^{commit}"; then return; fi

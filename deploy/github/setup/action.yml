@@ -31,7 +31,7 @@ runs:
     - name: Restore the compiled programs
       id: compiled
       if: steps.find.outputs.key
-      uses: actions/cache/restore@v5
+      uses: actions/cache/restore@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
       with:
         path: ${{ runner.temp }}/quorate/bin
         key: ${{ steps.find.outputs.key }}
@@ -43,7 +43,7 @@ runs:
 
     - name: Keep the compiled programs
       if: steps.find.outputs.key && steps.compiled.outputs.cache-hit != 'true'
-      uses: actions/cache/save@v5
+      uses: actions/cache/save@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
       with:
         path: ${{ runner.temp }}/quorate/bin
         key: ${{ steps.find.outputs.key }}

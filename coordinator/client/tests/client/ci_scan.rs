@@ -2,6 +2,10 @@
 //!
 //! A script stands in for `quorate`, so that each test decides what the report says.
 
+mod events;
+mod tokens;
+mod workflows;
+
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
@@ -12,9 +16,10 @@ use quorate_tests::releases::{committed, git};
 const COMMENT: (&str, &str) = ("comment", "true");
 const UNKNOWN_COMMIT: &str = "1111111111111111111111111111111111111111";
 
-/// Records each scan as `TOKENS|ARGUMENTS`. It writes the file `report` as its report, and exits with the code in the file `code`.
+/// Records each scan as `GITHUB_TOKEN|OTHER TOKENS|ARGUMENTS`. It writes the file `report` as its report, and exits with the code
+/// in the file `code`.
 const QUORATE: &str = r#"case "$*" in --version | *--help) exit ;; esac
-echo "$GITHUB_TOKEN$GH_TOKEN|$*" >>../scans
+echo "$GITHUB_TOKEN|$GH_TOKEN$GH_ENTERPRISE_TOKEN$GITHUB_ENTERPRISE_TOKEN$JOB_TOKEN|$*" >>../scans
 for argument; do case $argument in markdown=*) cp ../report "${argument#*=}" ;; esac; done
 exit "$(cat ../code)""#;
 
@@ -27,11 +32,29 @@ struct Machine {
 /// One call of `quorate scan`.
 #[derive(Debug)]
 struct Scan {
-    token: String,
+    /// `GITHUB_TOKEN`, which the scan sends only to the server that runs the job.
+    server_token: String,
+    /// The tokens in all other variables, which the scan may send to other hosts.
+    other_tokens: String,
     arguments: Vec<String>,
 }
 
 impl Scan {
+    fn parse(line: &str) -> Self {
+        let mut fields = line.splitn(3, '|');
+        let mut next = || fields.next().expect("three fields").to_owned();
+        Self { server_token: next(), other_tokens: next(), arguments: next().split(' ').map(str::to_owned).collect() }
+    }
+
+    fn has_token(&self) -> bool {
+        !self.server_token.is_empty() || !self.other_tokens.is_empty()
+    }
+
+    /// The argument after an option.
+    fn value(&self, option: &str) -> Option<&str> {
+        self.arguments.iter().skip_while(|argument| *argument != option).nth(1).map(String::as_str)
+    }
+
     fn count(&self, prefix: &str) -> usize {
         self.arguments.iter().filter(|argument| argument.starts_with(prefix)).count()
     }
@@ -45,9 +68,7 @@ impl Machine {
         // This curl records its command lines.
         let curl = r#"echo "$*" >>../command-lines; exec /usr/bin/curl "$@""#;
         for (name, lines) in [("quorate", QUORATE), ("quorate-node", ""), ("bwrap", ""), ("curl", curl)] {
-            let path = machine.path("bin").join(name);
-            fs::write(&path, format!("#!/bin/sh\n{lines}\n")).expect("written");
-            fs::set_permissions(path, fs::Permissions::from_mode(0o755)).expect("executable");
+            machine.program(name, lines);
         }
         machine.reports("Scan passed.\n", 0);
         machine
@@ -55,6 +76,12 @@ impl Machine {
 
     fn path(&self, name: &str) -> PathBuf {
         self.directory.path().join(name)
+    }
+
+    fn program(&self, name: &str, lines: &str) {
+        let path = self.path("bin").join(name);
+        fs::write(&path, format!("#!/bin/sh\n{lines}\n")).expect("written");
+        fs::set_permissions(path, fs::Permissions::from_mode(0o755)).expect("executable");
     }
 
     fn reports(&self, markdown: &str, code: i32) {
@@ -79,13 +106,18 @@ impl Machine {
     fn scans(&self) -> Vec<Scan> {
         let lines = fs::read_to_string(self.path("scans")).unwrap_or_default();
         fs::write(self.path("scans"), "").expect("written");
-        let scans = lines.lines().filter_map(|line| line.split_once('|'));
-        scans.map(|(token, words)| Scan { token: token.to_owned(), arguments: words.split(' ').map(str::to_owned).collect() }).collect()
+        lines.lines().map(Scan::parse).collect()
+    }
+
+    fn only_scan(&self) -> Scan {
+        let mut scans = self.scans();
+        assert_eq!(scans.len(), 1, "{scans:?}");
+        scans.remove(0)
     }
 
     /// For each scan since the last call, whether it rebuilds and whether it has a token.
     fn builds_and_tokens(&self) -> Vec<(bool, bool)> {
-        self.scans().iter().map(|scan| (scan.count("--rebuild") > 0, !scan.token.is_empty())).collect()
+        self.scans().iter().map(|scan| (scan.count("--rebuild") > 0, scan.has_token())).collect()
     }
 
     fn only_comment(&self) -> String {
@@ -181,11 +213,12 @@ fn a_scan_that_rebuilds_never_has_a_token_that_can_comment() {
     machine.action(&[COMMENT, ("arguments", "--no-build")]);
     assert_eq!(machine.builds_and_tokens(), [(false, true)]);
     for arguments in ["", "--rebuild", "--rebuild=all --results signed"] {
-        machine.runner().variable("GH_TOKEN", PullRequest::TOKEN).action("deploy/github", &[COMMENT, ("arguments", arguments)]);
+        let runner = machine.runner().variable("GH_TOKEN", PullRequest::TOKEN).variable("GH_ENTERPRISE_TOKEN", PullRequest::TOKEN);
+        runner.action("deploy/github", &[COMMENT, ("arguments", arguments)]);
         let scans = machine.scans();
         let [download, rebuild] = scans.as_slice() else { panic!("{scans:?}") };
         assert_eq!(download.arguments, ["scan", "--since", machine.head().as_str()]);
-        assert!(!download.token.is_empty() && rebuild.token.is_empty() && rebuild.count("--rebuild") == 1, "{scans:?}");
+        assert!(download.has_token() && !rebuild.has_token() && rebuild.count("--rebuild") == 1, "{scans:?}");
     }
 }
 

@@ -112,6 +112,15 @@ impl Team {
         Runner::new(&checkout, &self.path("bin"))
     }
 
+    /// Makes git treat the checkout as another user's. The user's own configuration trusts only the remote, which is a local directory.
+    fn as_other_user(&self, runner: Runner<'static>) -> Runner<'static> {
+        let remote = self.path("origin").canonicalize().unwrap();
+        fs::create_dir_all(self.path("home")).unwrap();
+        fs::write(self.path("home/.gitconfig"), format!("[safe]\ndirectory = {0}\ndirectory = {0}/.git\n", remote.display())).unwrap();
+        let runner = runner.variable("HOME", &self.path("home").to_string_lossy());
+        runner.variable("GIT_TEST_ASSUME_DIFFERENT_OWNER", "1").variable("GIT_CONFIG_NOSYSTEM", "1")
+    }
+
     /// Whether a folder has a private key, at any depth.
     fn has_key(folder: &Path) -> bool {
         let mut paths = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());

@@ -158,3 +158,11 @@ async fn a_cache_is_uploaded_only_if_it_changed_and_never_above_its_limit() {
     let cache = Path::new(&job.uses_of(SAVE)[0]["path"]);
     assert!(cache.join("memory-1").exists() && !cache.join("download").exists());
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_the_change_is_scanned_in_a_checkout_of_another_user() {
+    let team = Team::new().await;
+    let job = team.as_other_user(pull_request(&team, HONEST)).action(ACTION, NO_BUILD);
+    assert!(job.code == 0 && !job.log.contains("all packages are audited"), "{}", job.log);
+    assert!(!fs::read_to_string(team.path("home/.gitconfig")).unwrap().contains("checkout"));
+}

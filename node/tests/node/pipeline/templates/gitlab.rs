@@ -110,3 +110,11 @@ async fn a_push_is_compared_with_what_was_accepted_before() {
     let job = push(&team, "main", NO_COMMIT);
     assert!(job.code == 3 && job.log.contains("so all packages are audited"), "{}", job.log);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_the_change_is_scanned_in_a_checkout_of_another_user() {
+    let team = Team::new().await;
+    let job = run(&team.as_other_user(merge_request(&team, HONEST)), NO_BUILD);
+    assert!(job.code == 0 && !job.log.contains("all packages are audited"), "{}", job.log);
+    assert!(!fs::read_to_string(team.path("home/.gitconfig")).unwrap().contains("checkout"));
+}

@@ -34,7 +34,10 @@ fn shell(team: &Team, line: &str) -> (bool, String) {
     let tools = Path::new(env!("CARGO_BIN_EXE_quorate-node")).parent().unwrap().join("../tools/python/bin");
     let mut command = Command::new("sh");
     command.args(["-c", &format!("exec 2>&1; {line}")]).current_dir(team.path("project")).env_clear().env("HOME", team.folder.path());
-    command.env("PATH", format!("{}:/usr/bin:/bin:{}", team.path("bin").display(), tools.display())).env("QUORATE_GIT_DIRECT", "never");
+    command
+        .env("PATH", format!("{}:/usr/bin:/bin:{}", team.path("bin").display(), tools.display()))
+        .env("QUORATE_GIT_DIRECT", "never")
+        .env("QUORATE_OSV", "off");
     let output = command.env("EMAIL", "t@example.org").env("GIT_AUTHOR_NAME", "t").env("GIT_COMMITTER_NAME", "t").output().unwrap();
     (output.status.success(), String::from_utf8(output.stdout).unwrap())
 }
