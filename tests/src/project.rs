@@ -19,11 +19,13 @@ use crate::releases::{ago, committed, git, packed, wheel_files};
 pub use server::{Reply, Server};
 
 /// The user's settings that would change the result of a scan.
-const SETTINGS: [&str; 10] = [
+const SETTINGS: [&str; 12] = [
     "PIP_INDEX_URL",
     "QUORATE_CACHE_DIR",
+    "QUORATE_CACHE_LIMIT",
     "QUORATE_POLICY",
     "QUORATE_SERVER",
+    "QUORATE_TUF",
     "RUST_LOG",
     "UV_DEFAULT_INDEX",
     "UV_INDEX_URL",
@@ -302,7 +304,7 @@ impl World {
     pub fn command(&self, program: impl AsRef<Path>) -> Command {
         let mut command = Command::new(program.as_ref());
         command.current_dir(self.path("project")).env("HOME", self.home.path()).env("USERPROFILE", self.home.path());
-        command.envs([("USER", "alice"), ("QUORATE_GIT_DIRECT", "never"), ("GOSUMDB", "off")]);
+        command.envs([("USER", "alice"), ("QUORATE_GIT_DIRECT", "never"), ("QUORATE_OSV", "off"), ("GOSUMDB", "off")]);
         for variable in SETTINGS {
             command.env_remove(variable);
         }

@@ -463,6 +463,7 @@ const MOVES: &[(&str, usize)] = &[
     ("node/src/queue.rs", 1),
     ("node/src/queue/table/copies.rs", 2),
     ("node/src/watch/store.rs", 1),
+    ("proto/io/registries/src/cache/limit.rs", 1),
     // No rename: links a finished file of the cache into the data folder.
     ("proto/io/registries/src/cache/memory.rs", 1),
 ];

@@ -6,6 +6,7 @@ pub(crate) mod advise;
 pub(crate) mod affected;
 pub(crate) mod audit;
 pub(crate) mod bundle;
+pub(crate) mod cache;
 pub(crate) mod compare;
 pub(crate) mod declare;
 pub(crate) mod diff;

@@ -32,7 +32,7 @@ use crate::commands::what_if::{self, Alternatives};
 #[cfg(unix)]
 use crate::commands::{admission, gate};
 use crate::commands::{
-    advise, affected, audit, bundle, compare, declare, diff, explain, history, import, incident, mirror, monitor, order, pack, scan,
+    advise, affected, audit, bundle, cache, compare, declare, diff, explain, history, import, incident, mirror, monitor, order, pack, scan,
     verify, vouch, watch,
 };
 use crate::hint::hint;
@@ -78,6 +78,7 @@ async fn dispatch(setup: &Setup<'_>) -> anyhow::Result<Answer> {
     match &cli.command {
         Command::Scan(args) => Box::pin(scan::run(args, &Cli::scan_command(), &cli.typed, paint)).await,
         Command::Diff(args) => Box::pin(diff::run(args, cli.format, paint)).await,
+        Command::Cache(args) => cache::run(args, format?),
         Command::Verify(args) => {
             let (format, (trust, found)) = (format?, setup.find(args).await?);
             Ok(verify::answer(&trust, found, format, paint))

@@ -41,7 +41,7 @@ pub struct Review {
 }
 
 /// The commits between two versions.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, serde::Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Commits {
     /// The earlier version.

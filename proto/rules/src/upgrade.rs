@@ -28,7 +28,8 @@ pub enum FileStatus {
 }
 
 /// Where a file of a release comes from, ordered like its [`FileStatus`].
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub enum FileOrigin {
     /// The file is documentation, a type declaration, a source map or packaging metadata, and nothing loads it.
     NotCode,

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::net::{TcpListener, TcpStream};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread;
 
@@ -25,20 +26,29 @@ pub struct Server {
     /// Its URL, without a slash at the end.
     pub url: String,
     replies: Replies,
+    requests: Arc<AtomicUsize>,
 }
 
 impl Server {
     pub(super) fn start() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let server = Self { url: format!("http://{}", listener.local_addr().unwrap()), replies: Replies::default() };
+        let url = format!("http://{}", listener.local_addr().unwrap());
+        let server = Self { url, replies: Replies::default(), requests: Arc::default() };
+        let requests = Arc::clone(&server.requests);
         let replies = Arc::clone(&server.replies);
         thread::spawn(move || {
             for connection in listener.incoming().flatten() {
+                requests.fetch_add(1, Ordering::SeqCst);
                 let replies = Arc::clone(&replies);
                 thread::spawn(move || answer(&connection, &replies));
             }
         });
         server
+    }
+
+    /// Returns the number of requests so far. Each has a connection of its own.
+    pub fn request_count(&self) -> usize {
+        self.requests.load(Ordering::SeqCst)
     }
 
     /// Sets the answer for a path, which is given without its first slash. Paths without an answer are not found.

@@ -9,7 +9,7 @@ mod human;
 mod page;
 mod survey;
 mod view;
-mod words;
+pub(super) mod words;
 
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};

@@ -36,7 +36,7 @@ const COMMON: [&str; 6] = ["since", "rebuild", "exclude", "accept", "format", "r
 const HEADINGS: [(&str, &[&str]); 4] = [
     ("Selecting packages", &["platform", "python", "all_files", "mirror", "against"]),
     ("Accepting findings", &["accept_holds", "baseline", "allow_unknown", "min_age", "no_config", "policy", "pack"]),
-    ("Speed and cache", &["jobs", "time_limit", "cache_dir", "refresh"]),
+    ("Speed and cache", &["jobs", "time_limit", "cache_dir", "cache_limit", "refresh", "all_history"]),
     ("Registries and repositories", &[]),
 ];
 

@@ -1,6 +1,7 @@
 //! The [`Inspector`], which downloads a release, compares it with its source and reaches a conclusion, all without building it.
 
 pub mod changes;
+mod digest;
 mod listings;
 pub mod module;
 mod oversized;
@@ -11,7 +12,7 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use quorate_proto::result::{NotAttemptedReason, Outcome};
-use quorate_proto::{ArtifactId, ArtifactSlot, Digest, FileName, PackageType, Purl};
+use quorate_proto::{ArtifactId, ArtifactSlot, Digest, FileName, PackageType, Purl, Timestamp};
 use quorate_registries::address::without_secret;
 use quorate_registries::cache::memory::MemoryFolder;
 
@@ -41,6 +42,8 @@ pub struct Inspector {
     pub(crate) remembers: bool,
     /// The lower version that the user's project had pinned. It proves that the package had an earlier release.
     pub(crate) pinned: Option<String>,
+    /// A release that was uploaded before this time is older than every cooldown, so none of its risk signals can hold it.
+    pub(crate) settled_before: Option<Timestamp>,
     forges: Arc<Forges>,
     memory_folder: MemoryFolder,
     pypi: PypiIndex,
@@ -70,6 +73,7 @@ impl Inspector {
             signers: Arc::default(),
             remembers: true,
             pinned: None,
+            settled_before: None,
             forges: Arc::default(),
             memory_folder,
             pypi: PypiIndex::new(Arc::clone(&services)),
@@ -118,6 +122,14 @@ impl Inspector {
     #[must_use]
     pub fn upgrading_from(self, pinned: Option<String>) -> Self {
         Self { pinned, ..self }
+    }
+
+    /// Allows the inspection to skip the risk signals of a release that was uploaded before `settled_before`. With `None`, which is the
+    /// default, it skips nothing.
+    #[must_use]
+    pub fn skipping_signals_before(mut self, settled_before: Option<Timestamp>) -> Self {
+        self.settled_before = settled_before;
+        self
     }
 
     /// Sets the repository moves that reviewers have approved, as pairs of a package and its new repository URL.

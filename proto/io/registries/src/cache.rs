@@ -5,6 +5,7 @@
 
 pub mod currency;
 mod files;
+pub mod limit;
 pub mod memory;
 pub mod parts;
 mod site;

@@ -3,6 +3,7 @@
 use std::time::{Duration, SystemTime};
 
 use quorate_audit::AuditOptions;
+use quorate_lockfile::PrivateScopes;
 use quorate_proto::track_record::{Departure, DepartureKind, Weight};
 use quorate_proto::{Digest, Timestamp};
 use quorate_registries::cache::Cache;
@@ -16,16 +17,22 @@ use crate::findings::CheckedFile;
 use crate::options::{Invocation, Mode};
 use crate::settings::Settings;
 
+/// The default cooldown of a strong risk signal. Shorter cooldowns do not settle a release earlier, so its signals are still reported.
+const SETTLED_AGE_MIN: Duration = Duration::from_hours(14 * 24);
+
 /// Everything in the user's options and settings that decides whether a package passes.
 pub(crate) struct Standards {
     pub(crate) mode: Mode,
     pub(crate) cooldowns: Cooldowns,
+    pub(crate) private: PrivateScopes,
     /// Whether the checkout's settings and commit dates count. `--no-config` is for a checkout that a pull request's author controls.
     pub(crate) trusts_checkout: bool,
     options: AuditOptions,
     rules: GateRules,
     /// The `--min-age` of `quorate scan`.
     cooldown_min: Duration,
+    /// Whether `--all-history` was given.
+    reads_all_history: bool,
 }
 
 impl Standards {
@@ -33,14 +40,16 @@ impl Standards {
     pub(crate) fn read(invocation: Invocation<'_>, policy: &Policy) -> anyhow::Result<Self> {
         let mut options = invocation.options.audit.clone();
         let trusts_checkout = !invocation.options.no_config;
-        let settings = if trusts_checkout { Settings::read(options.since.as_deref())? } else { Settings::default() };
+        let settings = Settings::for_scan(invocation.options)?;
         let min_age = options.min_age.take_if(|_| invocation.mode == Mode::Scan);
         Ok(Self {
             mode: invocation.mode,
+            private: settings.private.clone(),
             cooldowns: settings.cooldowns().or(policy.cooldowns().unwrap_or_default()),
             trusts_checkout,
             options,
             rules: policy.gate(),
+            reads_all_history: invocation.options.all_history,
             cooldown_min: min_age.map_or(Duration::ZERO, |min_age| age(min_age.since(now()))),
         })
     }
@@ -48,6 +57,23 @@ impl Standards {
     /// Returns the revision that `--since` names.
     pub(crate) fn since(&self) -> Option<&str> {
         self.options.since.as_deref()
+    }
+
+    /// Returns the age at which a release is settled: no cooldown and no minimum age holds it any longer.
+    pub(crate) fn longest_cooldown(&self) -> Duration {
+        let min_age = self.options.min_age.map_or(Duration::ZERO, |min_age| age(min_age.since(now())));
+        self.tolerance().longest_wait().max(min_age).max(SETTLED_AGE_MIN)
+    }
+
+    /// Returns the upload time before which a release is settled, or `None` if every release must be inspected in full.
+    ///
+    /// A strict audit inspects in full, because others use its signed results under cooldowns of their own.
+    pub(crate) fn settled_before(&self) -> Option<Timestamp> {
+        if self.reads_all_history || self.mode == Mode::StrictAudit {
+            return None;
+        }
+        let seconds = i64::try_from(self.longest_cooldown().as_secs()).ok()?;
+        Some(Timestamp::from_unix_seconds(now().unix_seconds().saturating_sub(seconds).max(0)))
     }
 
     pub(crate) fn tolerance(&self) -> Tolerance<'_> {

@@ -1,5 +1,6 @@
 //! The interface through which a report reads the results for a project's packages, whether from source comparisons or from rebuilds.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use quorate_inspect::Inspection;
@@ -14,6 +15,7 @@ use quorate_report::Look;
 use quorate_tally::conclusion::Conclusion;
 
 use crate::code::CheckedCode;
+use crate::facts::FactCache;
 
 /// The results of checking a project's packages.
 pub trait Findings: Sync {
@@ -35,6 +37,16 @@ pub trait Findings: Sync {
 
     /// Returns which of a published file's contents are checked and what has changed, if that is known already.
     fn code(&self, _package: &Purl, _digest: Digest) -> Option<Arc<CheckedCode>> {
+        None
+    }
+
+    /// Returns the checksums other than SHA-256 that a published file is already known to match.
+    fn checksums(&self, _package: &Purl, _digest: Digest) -> Option<&BTreeSet<String>> {
+        None
+    }
+
+    /// Returns the stored facts about settled packages, if these findings use them.
+    fn fact_cache(&self) -> Option<&FactCache> {
         None
     }
 }

@@ -1,5 +1,6 @@
 //! The command-line options that `quorate scan` and `quorate-node audit` share.
 
+pub mod cache;
 mod sources;
 
 use std::num::NonZeroUsize;
@@ -10,6 +11,7 @@ use quorate_audit::AuditOptions;
 use quorate_report::Format;
 
 use crate::accepted::Acceptance;
+use cache::CacheLimit;
 pub use sources::SourceOptions;
 
 /// The options that say what is scanned, and how the result is reported.
@@ -35,6 +37,11 @@ pub struct ScanOptions {
     /// Time limit for each package, in seconds
     #[arg(long, value_name = "S", default_value = "1800")]
     time_limit: u64,
+    /// Read earlier releases and git history for every package, and use no cached facts
+    #[arg(long)]
+    pub(crate) all_history: bool,
+    #[command(flatten)]
+    pub(crate) cache_limit: CacheLimit,
     /// Use the verdicts in this file from `quorate pack` where it has one
     #[arg(long, value_name = "FILE")]
     pub(crate) pack: Option<PathBuf>,

@@ -16,6 +16,7 @@ use quorate_report::text::{plain, with_causes};
 use quorate_report::{Commits, Outcome, Review, Row};
 use serde_json::Value;
 
+use crate::cooldown::now;
 use crate::findings::{Evidence, Findings};
 
 /// The maximum number of repositories that are queried concurrently.
@@ -62,9 +63,17 @@ pub(crate) async fn add_commits(rows: &mut [Row], findings: &dyn Findings, inspe
         let Ok(package) = row.package.parse::<Purl>() else { return };
         let Some(since) = replaced_version(&package, &row.before).filter(|version| is_lower(version, &package)) else { return };
         let Some(source) = source_of(&package, findings).filter(|source| source.kind == SourceKind::Git) else { return };
+        if let Some(commits) = findings.fact_cache().and_then(|facts| facts.commits(&package, &source, &since, now())) {
+            row.review.get_or_insert_default().commits = Some(commits);
+            return;
+        }
         match inspector.upgrade(&package, &source, &since).await {
             Ok(Some(Upgrade { commits: count, has_more, people, comparison, .. })) => {
-                row.review.get_or_insert_default().commits = Some(Commits { since, count, has_more, people, comparison });
+                let commits = Commits { since, count, has_more, people, comparison };
+                if let Some(facts) = findings.fact_cache() {
+                    facts.store_commits(&package, &source, &commits);
+                }
+                row.review.get_or_insert_default().commits = Some(commits);
             }
             Ok(None) => {}
             Err(error) => eprintln!("note: the commits of {package} are not shown: {}", plain(&with_causes(&error))),

@@ -50,15 +50,24 @@ pub(crate) fn checks(inspection: &Inspection, evidence: &Evidence) -> FileChecks
 }
 
 impl Upgrade<'_> {
-    /// Checks the code of `file`. The base is downloaded only if the file does not pass, or if it is an upgrade with unchecked code.
+    /// Returns whether the decision or the report needs a file's changes: the file does not pass, or it is an upgrade with unchecked code.
+    pub(crate) fn needs_changes(self, file: &CheckedFile) -> bool {
+        !self.passes(file) || (self.pinned.is_some() && file.has_unchecked_code())
+    }
+
+    fn passes(self, file: &CheckedFile) -> bool {
+        self.standards.passage(file, self.cache).permission == Permission::Pass
+    }
+
+    /// Checks the code of `file`. The base is downloaded only if [the changes are needed](Self::needs_changes).
     pub(crate) async fn check(self, inspection: &Inspection, file: &CheckedFile) -> CheckedCode {
         let checks = file.evidence.as_ref().map(|evidence| checks(inspection, evidence)).unwrap_or_default();
         let code = CheckedCode { worst: checks.worst(), changes: None };
         let file = CheckedFile { code: Some(Arc::new(code.clone())), ..file.clone() };
-        let passes = self.standards.passage(&file, self.cache).permission == Permission::Pass;
-        if passes && !(self.pinned.is_some() && file.has_unchecked_code()) {
+        if !self.needs_changes(&file) {
             return code;
         }
+        let passes = self.passes(&file);
         let query = ChangeQuery {
             checks: &checks,
             signals: file.signals(),

@@ -32,7 +32,7 @@ pub(super) fn anomalies(number: usize) -> String {
 }
 
 /// A size for people, in decimal units.
-pub(super) fn size(bytes: u64) -> String {
+pub(crate) fn size(bytes: u64) -> String {
     for (unit, scale) in [("GB", 1_000_000_000), ("MB", 1_000_000), ("kB", 1000)] {
         if bytes >= scale {
             let tenths = bytes / (scale / 10);

@@ -16,13 +16,13 @@ const IN_DATA: &str = "memory";
 const CARRIED_OVER: &str = "carried-over";
 
 /// The kinds of file that earlier programs kept among the derived files, as `KIND-USER-DIGEST`. Here they are `KIND-DIGEST`.
-const FORMER_KINDS: [&str; 3] = ["precedent-1", "origin-1", "sumdb"];
+pub(super) const FORMER_KINDS: [&str; 3] = ["precedent-1", "origin-1", "sumdb"];
 
 /// A folder of files that a node must not forget.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct MemoryFolder {
-    path: PathBuf,
+    pub(super) path: PathBuf,
 }
 
 impl MemoryFolder {

@@ -1,6 +1,6 @@
 //! Holds the results of a scan's source comparisons, and provides them to the report through the [`Findings`] trait.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use quorate_lockfile::target::Names;
@@ -9,6 +9,7 @@ use quorate_report::Look;
 use quorate_tally::conclusion::Conclusion;
 
 use crate::code::CheckedCode;
+use crate::facts::{FactCache, FileFacts};
 use crate::failure::Failure;
 use crate::findings::{CheckedFile, Evidence, Findings};
 use crate::given::Given;
@@ -17,6 +18,7 @@ use crate::given::Given;
 pub(super) struct Compared {
     pub(super) releases: BTreeMap<Purl, ComparedRelease>,
     pub(super) given: Arc<Given>,
+    pub(super) facts: Arc<FactCache>,
     /// The results of earlier rebuilds on this machine.
     pub(super) earlier: Option<Box<dyn Findings>>,
 }
@@ -27,8 +29,25 @@ pub(super) struct ComparedRelease {
     /// The names of the release's files, if the registry was asked to list them.
     pub(super) names: Names,
     pub(super) files: Vec<CheckedFile>,
+    /// For each file, the checksums other than SHA-256 that it matches.
+    checksums: BTreeMap<Digest, BTreeSet<String>>,
+    /// The number of files whose inspection has begun. The other files have their result from stored facts.
+    pub(super) inspections: u64,
     /// The error that stopped the comparison before all of the release's files had a result, if there was one.
     pub(super) failure: Option<Failure>,
+}
+
+impl ComparedRelease {
+    /// Creates the results of a release of which no file has been compared yet.
+    pub(super) fn new(package: Purl) -> Self {
+        Self { package, names: Names::default(), files: Vec::new(), checksums: BTreeMap::new(), inspections: 0, failure: None }
+    }
+
+    /// Adds the result for a file, which follows from `facts`.
+    pub(super) fn add(&mut self, file: CheckedFile, facts: &FileFacts) {
+        self.files.push(file);
+        self.checksums.insert(facts.artifact.digest, facts.checksums.clone());
+    }
 }
 
 impl Compared {
@@ -59,5 +78,13 @@ impl Findings for Compared {
 
     fn code(&self, package: &Purl, digest: Digest) -> Option<Arc<CheckedCode>> {
         self.own_file(package, digest)?.code.clone()
+    }
+
+    fn checksums(&self, package: &Purl, digest: Digest) -> Option<&BTreeSet<String>> {
+        self.releases.get(package)?.checksums.get(&digest)
+    }
+
+    fn fact_cache(&self) -> Option<&FactCache> {
+        Some(&self.facts)
     }
 }

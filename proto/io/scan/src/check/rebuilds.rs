@@ -53,7 +53,7 @@ impl Scan {
         let failures = self.failures.iter().filter(is_unsettled).chain(rebuilt.failures);
         let failures: Failures = failures.map(|(package, failure)| (package.clone(), failure.clone())).collect();
         let checked = Checked { findings: &findings, failures: &failures, ..rebuilt };
-        self.project.report(invocation, checked, || Ok(self.workspace.inspector.clone())).await
+        self.finish(invocation, checked).await
     }
 }
 
@@ -111,6 +111,10 @@ impl Findings for Combined<'_> {
 
     fn file_names(&self, package: &Purl) -> Names {
         self.compared.file_names(package)
+    }
+
+    fn checksums(&self, package: &Purl, digest: Digest) -> Option<&BTreeSet<String>> {
+        self.compared.checksums(package, digest)
     }
 
     fn look(&self, package: &Purl, digest: Digest) -> Option<Look> {

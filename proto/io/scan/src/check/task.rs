@@ -1,35 +1,40 @@
 //! Runs the source comparison for the files of one release, and derives a conclusion for each file.
 
+mod reuse;
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_inspect::{Inspection, Inspector};
+use quorate_inspect::Inspector;
 use quorate_lockfile::Entry;
 use quorate_lockfile::target::Names;
 use quorate_proto::account::Account;
 use quorate_proto::track_record::TrackRecord;
-use quorate_proto::{Digest, Purl};
+use quorate_proto::{Digest, FileName, Purl};
 use quorate_registries::cache::Cache;
 use quorate_report::Look;
 use quorate_tally::State;
-use quorate_tally::conclusion::Conclusion;
 use quorate_tally::local::{self, LocalFinding};
 
 use super::compared::ComparedRelease;
 use crate::cooldown::{first_seen, now};
+use crate::facts::{FactCache, FileFacts};
 use crate::failure::{Failure, PackageProblem, out_of_time};
 use crate::files::{self, ChosenFile};
-use crate::findings::{CheckedFile, Evidence};
+use crate::findings::CheckedFile;
 use crate::given::Given;
+use crate::pins;
 use crate::progress::Line;
 use crate::project::Project;
 use crate::upgrades::Upgrade;
 
 /// The task of checking one release.
+#[derive(Clone)]
 pub(super) struct Task {
     pub(super) project: Arc<Project>,
     pub(super) given: Arc<Given>,
+    pub(super) facts: Arc<FactCache>,
     pub(super) inspector: Inspector,
     pub(super) cache: Cache,
     pub(super) package: Purl,
@@ -41,7 +46,7 @@ impl Task {
     /// Returns whether the task can be skipped, because every file that would be installed already has a verdict.
     ///
     /// Such a verdict comes from the offline verdict database or from an earlier rebuild.
-    pub(super) fn is_settled(&self) -> bool {
+    fn has_verdicts(&self) -> bool {
         let known = self.given.with(&self.package, Vec::new());
         self.is_given(&self.installed(&Names::default()))
             && !files::may_have_unpinned(&self.entries)
@@ -52,28 +57,51 @@ impl Task {
     ///
     /// `_line` is held only to keep the package in the progress display until the task ends.
     pub(super) async fn run(self, time_limit: Duration, _line: Line) -> ComparedRelease {
-        let mut release = ComparedRelease { package: self.package.clone(), names: Names::default(), files: Vec::new(), failure: None };
+        let mut release = ComparedRelease::new(self.package.clone());
         let ended = tokio::time::timeout(time_limit, self.compare_files(&mut release)).await;
         let error = ended.unwrap_or_else(|_| Err(out_of_time(time_limit))).err();
-        ComparedRelease { failure: error.as_ref().map(Failure::of), ..release }
+        release.failure = error.as_ref().map(Failure::of);
+        release
     }
 
     async fn compare_files(&self, release: &mut ComparedRelease) -> anyhow::Result<()> {
-        let pinned = self.project.pinned_before(&self.package);
-        let inspector = self.inspector.clone().upgrading_from(self.project.upgraded_from(&self.package));
-        let upgrade = Upgrade { inspector: &inspector, cache: &self.cache, standards: &self.project.standards, pinned };
+        let stored = self.facts.recall(&self.package, now());
         for file in self.choose_files(&mut release.names).await? {
-            let inspection = inspector.inspect(&self.package, file).await?;
-            files::require_available(&inspection.outcome)?;
-            let not_compared = || PackageProblem("it could not be compared with its source, so only a rebuild can check it".to_owned());
-            let conclusion = self.conclude(&inspection, inspection.account.as_ref().ok_or_else(not_compared)?);
-            let file = CheckedFile { conclusion, evidence: Some(Evidence::of(&inspection)), code: None };
-            // The conclusion is kept even if the time limit ends the next step.
-            release.files.push(file.clone());
-            let code = upgrade.check(&inspection, &file).await;
-            release.files.last_mut().expect("a file has just been added").code = Some(Arc::new(code));
+            if let Some((checked, facts)) = self.recall_file(&stored, &file, &release.names).await {
+                release.add(checked, facts);
+                continue;
+            }
+            release.inspections += 1;
+            match self.inspect(&file, release).await.inspect_err(|_| self.facts.forget(&self.package, &file))? {
+                facts if self.passing(&facts).is_some() => self.facts.store(&self.package, &release.names, facts),
+                _ => self.facts.forget(&self.package, &file),
+            }
         }
         Ok(())
+    }
+
+    /// Inspects one file, adds its result to `release`, and returns the facts that the result follows from.
+    async fn inspect(&self, chosen: &ChosenFile, release: &mut ComparedRelease) -> anyhow::Result<FileFacts> {
+        let began_at = now();
+        let upgraded_from = self.project.upgraded_from(&self.package);
+        let settled_before = self.project.standards.settled_before();
+        let inspector = self.inspector.clone().upgrading_from(upgraded_from.clone()).skipping_signals_before(settled_before);
+        let inspection = inspector.inspect(&self.package, chosen.clone()).await?;
+        files::require_available(&inspection.outcome)?;
+        let not_compared = || PackageProblem("it could not be compared with its source, so only a rebuild can check it".to_owned());
+        let mut facts = FileFacts::of(&inspection, chosen.clone(), upgraded_from, began_at).ok_or_else(not_compared)?;
+        facts.checksums = pins::matching(&self.entries, facts.artifact.digest, &self.cache);
+        let file = self.conclude(&facts);
+        // The conclusion is kept even if the time limit ends the next step.
+        release.add(file.clone(), &facts);
+        let code = self.upgrade(&inspector).check(&inspection, &file).await;
+        facts.worst = code.worst;
+        release.files.last_mut().expect("a file has just been added").code = Some(Arc::new(code));
+        Ok(facts)
+    }
+
+    fn upgrade<'a>(&'a self, inspector: &'a Inspector) -> Upgrade<'a> {
+        Upgrade { inspector, cache: &self.cache, standards: &self.project.standards, pinned: self.project.pinned_before(&self.package) }
     }
 
     /// Chooses the files that would be installed and have no verdict yet. Fills in `names` if the registry is asked for its list.
@@ -81,7 +109,11 @@ impl Task {
         if let Some(chosen) = files::without_index(&self.package, &self.entries)? {
             return Ok(chosen);
         }
-        let listed = self.inspector.python_files(&self.package).await?;
+        self.choose_listed(self.inspector.python_files(&self.package).await?, names)
+    }
+
+    /// Chooses among the files that a Python index has `listed`, and fills in their `names`.
+    fn choose_listed(&self, listed: Vec<(FileName, Digest)>, names: &mut Names) -> anyhow::Result<Vec<ChosenFile>> {
         *names = listed.iter().map(|(name, digest)| (*digest, name.to_string())).collect();
         Ok(files::among_listed(listed, &self.entries, &self.installed(names), |digests| self.is_given(digests))?)
     }
@@ -97,16 +129,17 @@ impl Task {
         !given.is_empty() && pinned.is_subset(&given)
     }
 
-    fn conclude(&self, inspection: &Inspection, account: &Account) -> Conclusion {
-        let Inspection { artifact, registry, outcome, source, anomalies, .. } = inspection;
+    /// Derives a file's conclusion from its facts, under the user's current policy and approvals.
+    fn conclude(&self, facts: &FileFacts) -> CheckedFile {
+        let FileFacts { artifact, registry, outcome, source, anomalies, account, .. } = facts;
         let now = now();
         let first_seen = if registry.published_at.is_none() { first_seen(&self.cache, artifact.digest) } else { now };
         let finding = LocalFinding { artifact, registry, outcome, source: source.as_ref(), anomalies, account, first_seen };
-        let conclusion = local::conclude(finding, &self.project.advice.policy, &self.project.advice.vouches, now);
-        if conclusion.state != State::Unverified || account.conclusion.accuses() {
-            return conclusion;
+        let mut conclusion = local::conclude(finding, &self.project.advice.policy, &self.project.advice.vouches, now);
+        if conclusion.state == State::Unverified && !account.conclusion.accuses() {
+            conclusion.reason = summary(self.package.version().unwrap_or_default(), account);
         }
-        Conclusion { reason: summary(self.package.version().unwrap_or_default(), account), ..conclusion }
+        CheckedFile { conclusion, evidence: Some(facts.evidence()), code: None }
     }
 }
 

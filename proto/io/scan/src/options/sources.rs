@@ -7,6 +7,7 @@ use anyhow::Context as _;
 use quorate_inspect::definition::Definitions;
 use quorate_inspect::git::address::Forge;
 use quorate_inspect::git::{Direct, ForgeHost, Forges, GitAccess, Mirror, MirrorEnd, PublicRepository, TokenFile};
+use quorate_inspect::provenance::{RootRefresh, TufRepository};
 use quorate_inspect::{Inspector, Services};
 use quorate_lockfile::target::Python;
 use quorate_registries::Http;
@@ -14,6 +15,11 @@ use quorate_registries::cache::{Cache, Reuse};
 
 /// The default of `--python`.
 const PYTHON: &str = "python3";
+
+/// The variable that names a mirror of Sigstore's TUF repository, or is `off`.
+const TUF_VARIABLE: &str = "QUORATE_TUF";
+/// The variable that names the first `root.json` of that repository, if it is not Sigstore's.
+const TUF_ROOT_VARIABLE: &str = "QUORATE_TUF_ROOT";
 
 /// The types that `--registry` accepts. `conda`, `deb` and `buildspecs` only matter for rebuilds.
 const REGISTRY_TYPES: [&str; 9] = ["cargo", "deb", "golang", "maven", "npm", "pypi", "conda", "go", "buildspecs"];
@@ -87,6 +93,26 @@ impl SourceOptions {
         (self.git_direct || !self.no_git_direct) && Direct::Clone.unless_forbidden() == Direct::Clone
     }
 
+    /// Prepares the process for a command that somebody waits for: see [`quorate_registries::interactive`]. Call it before any request.
+    ///
+    /// Such a command also refreshes the trust roots when it meets an unknown one. If it may read only mirrors, it must not contact public
+    /// hosts, so it then refreshes them only from a mirror that `QUORATE_TUF` names.
+    pub fn make_interactive(&self) -> anyhow::Result<()> {
+        quorate_registries::interactive::enable();
+        match std::env::var(TUF_VARIABLE).unwrap_or_default().as_str() {
+            "" if self.clones() => RootRefresh::new(None).install(),
+            "" | "off" => {}
+            mirror => {
+                let url = quorate_registries::address::parse(mirror, TUF_VARIABLE).ok();
+                let url = url.with_context(|| format!("{TUF_VARIABLE} must be `off`, or the http or https URL of a TUF repository"))?;
+                let first_root = std::env::var_os(TUF_ROOT_VARIABLE).map(std::fs::read).transpose();
+                let first_root = first_root.with_context(|| format!("reading the file that {TUF_ROOT_VARIABLE} names"))?;
+                RootRefresh::new(Some(TufRepository::at(url.into(), first_root))).install();
+            }
+        }
+        Ok(())
+    }
+
     /// The configured registries, by package type.
     pub fn registries(&self) -> BTreeMap<String, String> {
         self.registry.iter().cloned().collect()
@@ -125,7 +151,7 @@ impl SourceOptions {
 
     /// Returns the cache directory, or `None` if no directory was specified and the user has no home directory.
     pub fn cache_dir(&self) -> Option<PathBuf> {
-        self.cache_dir.clone().or_else(|| quorate_audit::user_folder("XDG_CACHE_HOME", ".cache"))
+        super::cache::cache_dir(self.cache_dir.as_deref())
     }
 
     /// Returns the Python interpreter to run. If `--python` is only a version number, such as `3.12`, this is the default `python3`.
@@ -151,8 +177,20 @@ impl SourceOptions {
 
     /// Creates an inspector with these settings.
     pub fn inspector(&self, services: Services) -> anyhow::Result<Inspector> {
+        Ok(Inspector::new(services)?.with_forges(self.forges()?).with_definitions(self.read_definitions()?))
+    }
+
+    /// Returns a text that changes with every option that can change what an inspection finds. It may contain credentials.
+    pub(crate) fn inspection_settings(&self) -> anyhow::Result<String> {
+        let ends = self.git_mirror_ends_file.as_ref().and_then(|path| std::fs::read_to_string(path).ok());
+        let mirrors = (&self.git_mirror, &self.git_mirror_ends, ends);
+        let hosts = (&self.git_forge, &self.git_all_public, self.clones());
+        Ok(format!("{:?} {mirrors:?} {hosts:?} {:?}", self.registries(), self.read_definitions()?))
+    }
+
+    fn read_definitions(&self) -> anyhow::Result<Definitions> {
         let definitions = self.definitions.as_deref().map(Definitions::open).transpose().context("cannot use the reviewed definitions")?;
-        Ok(Inspector::new(services)?.with_forges(self.forges()?).with_definitions(definitions.unwrap_or_default()))
+        Ok(definitions.unwrap_or_default())
     }
 }
 
