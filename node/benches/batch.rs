@@ -114,7 +114,7 @@ fn run(folder: &Path, cache: &Path, workers: usize) -> Run {
     let _ = std::fs::remove_file(&results);
     let (began, before) = (Instant::now(), processor::children_seconds());
     let mut command = Command::new(env!("CARGO_BIN_EXE_quorate-node"));
-    command.env("QUORATE_GIT_DIRECT", "never");
+    command.env("QUORATE_GIT_DIRECT", "never").env("QUORATE_OSV", "off");
     // Source distributions are built only for repositories that are gone.
     command
         .args(["rebuild", "--git-mirror", "https://=/nonexistent/{owner}/{name}", "--no-debian", "--jobs", &workers.to_string(), "--list"])

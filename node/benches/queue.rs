@@ -106,7 +106,7 @@ fn resident(pid: u32) -> usize {
 
 fn program(dir: &Path, args: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_quorate-node"));
-    command.env("QUORATE_GIT_DIRECT", "never");
+    command.env("QUORATE_GIT_DIRECT", "never").env("QUORATE_OSV", "off");
     command.current_dir(dir).args(args);
     command
 }

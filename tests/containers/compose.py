@@ -24,7 +24,7 @@ exec postgres -h '*' -k /tmp --dynamic_shared_memory_type=mmap
 """
 
 # No test asks a real registry or forge.
-OFFLINE = {"PIP_INDEX_URL": "http://registry.example/simple", "QUORATE_GIT_DIRECT": "never"}
+OFFLINE = {"PIP_INDEX_URL": "http://registry.example/simple", "QUORATE_GIT_DIRECT": "never", "QUORATE_OSV": "off"}
 
 
 class Project:

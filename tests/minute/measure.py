@@ -70,7 +70,8 @@ class Network:
 
     def variables(self, name: str) -> dict[str, str]:
         registry = f"{self.world.url}/{name}/npm/"
-        return {"PATH": os.environ["PATH"], "HOME": str(self.folder / name), "QUORATE_GIT_DIRECT": "never", "npm_config_registry": registry}
+        offline = {"QUORATE_GIT_DIRECT": "never", "QUORATE_OSV": "off"}
+        return {"PATH": os.environ["PATH"], "HOME": str(self.folder / name), **offline, "npm_config_registry": registry}
 
     def run(self, name: str, program: str, *words: str) -> str:
         command = [str(self.programs / program), *words]

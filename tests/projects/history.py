@@ -161,7 +161,7 @@ def replay(change: Change, rebuild: bool, options: argparse.Namespace) -> Json:
     cpu_before = children_cpu_seconds()
     with tempfile.TemporaryDirectory() as directory:
         check_out(Path(directory), change)
-        environment = {**os.environ, "GOSUMDB": "off"}
+        environment = {**os.environ, "GOSUMDB": "off", "QUORATE_OSV": "off"}
         ended = subprocess.run(scan_command(options, rebuild), cwd=directory, env=environment, capture_output=True, text=True, check=False)
     result = {
         "project": change.project.name,

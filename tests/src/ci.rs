@@ -70,6 +70,7 @@ impl<'a> Runner<'a> {
             .variable("PATH", &format!("{}:/usr/bin:/bin", programs.display()))
             .variable("HOME", &home.to_string_lossy())
             .variable("QUORATE_GIT_DIRECT", "never")
+            .variable("QUORATE_OSV", "off")
     }
 
     /// Sets a variable of all scripts.

@@ -64,7 +64,7 @@ fn command(prefix: &[&str], name: &str) -> anyhow::Result<Command> {
         command.args(rest).arg(program);
     }
     // A local network asks no forge but its own, which a mirror rule names.
-    command.env("QUORATE_GIT_DIRECT", "never");
+    command.env("QUORATE_GIT_DIRECT", "never").env("QUORATE_OSV", "off");
     Ok(command)
 }
 

@@ -52,7 +52,13 @@ fn main() -> anyhow::Result<ExitCode> {
     let audit = |program: &Path, name: &str, options: &[String]| {
         let mut command = Command::new(program);
         command.arg("audit").arg(here.join(lock)).args(["--format=json", "--no-debian", "--git-mirror", mirror]).args(options);
-        command.arg("--dir").arg(folder.path().join(name)).arg("--cache-dir").arg(caches.join(name)).env("QUORATE_GIT_DIRECT", "never");
+        command
+            .arg("--dir")
+            .arg(folder.path().join(name))
+            .arg("--cache-dir")
+            .arg(caches.join(name))
+            .env("QUORATE_GIT_DIRECT", "never")
+            .env("QUORATE_OSV", "off");
         Run::of(command).with_context(|| format!("running `{}`", program.display()))
     };
     let own = Path::new(env!("CARGO_BIN_EXE_quorate-node"));

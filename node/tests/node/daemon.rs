@@ -29,7 +29,7 @@ use tempfile::TempDir;
 
 fn program() -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_quorate-node"));
-    command.env("RUST_LOG", "warn").env("QUORATE_GIT_DIRECT", "never").stdin(Stdio::null());
+    command.env("RUST_LOG", "warn").env("QUORATE_GIT_DIRECT", "never").env("QUORATE_OSV", "off").stdin(Stdio::null());
     command
 }
 

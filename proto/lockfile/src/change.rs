@@ -33,6 +33,7 @@ impl Entry {
     fn has_origin_of(&self, earlier: &Self) -> bool {
         // Every field is named, so that a new one needs a decision here. `hosts` follows from the fingerprints of the whole file.
         // So does `private_sources`, apart from the project's configuration, which need not be committed.
+        // The contents of `patch_files` are among the fingerprints.
         let Self {
             digests,
             other_digests,
@@ -46,7 +47,19 @@ impl Entry {
             indexes,
             source_package,
             installation:
-                Installation { files, is_from_source, is_toolchain, fingerprints, conditions: _, requires_python: _, private_sources: _ },
+                Installation {
+                    files,
+                    is_from_source,
+                    is_toolchain,
+                    fingerprints,
+                    conditions: _,
+                    requires_python: _,
+                    private_sources: _,
+                    sources: _,
+                    file_hosts: _,
+                    privacy: _,
+                    patch_files: _,
+                },
             purl: _,
             name: _,
             version: _,

@@ -8,6 +8,8 @@ use std::sync::Arc;
 use quorate_proto::Digest;
 use serde::Deserialize;
 
+use crate::Privacy;
+
 /// Dependencies that are followed for one package. A package beyond that counts as installed.
 const STEPS_MAX: usize = 1000;
 
@@ -27,8 +29,16 @@ pub struct Installation {
     /// Digests of the texts that decide what is fetched and that the entry does not keep whole, such as addresses. Only a comparison
     /// of two entries reads them. The texts themselves may have passwords.
     pub(crate) fingerprints: BTreeSet<Digest>,
+    /// The patch files that are applied to the package, relative to the lock file's directory.
+    pub(crate) patch_files: BTreeSet<String>,
     /// The URLs or hosts that the package comes from, if it [may be private](crate::Entry::may_be_private).
     pub(crate) private_sources: BTreeSet<String>,
+    /// All URLs or hosts of registries that the project names for the package, including the public registry and its mirrors.
+    pub(crate) sources: BTreeSet<String>,
+    /// The hosts in the URLs of a Python package's files.
+    pub(crate) file_hosts: BTreeSet<String>,
+    /// What a scan does with the package, if its name is in a private scope.
+    pub(crate) privacy: Option<Privacy>,
 }
 
 /// A file of a release.
@@ -94,6 +104,8 @@ impl Installation {
         }
         self.files.extend(other.files);
         self.fingerprints.extend(other.fingerprints);
+        self.patch_files.extend(other.patch_files);
+        self.file_hosts.extend(other.file_hosts);
         self.is_from_source |= other.is_from_source;
     }
 }

@@ -22,6 +22,7 @@ mod installation;
 mod maven;
 mod met;
 mod npm;
+pub mod patches;
 mod private;
 pub mod project;
 mod python;
@@ -39,6 +40,7 @@ pub use format::Format;
 pub use go::standard_library as go_standard_library;
 pub use installation::Installation;
 pub use npm::{Pin, lock::pins as npm_pins, pnpm::pins as pnpm_pins, yarn::pins as yarn_pins};
+pub use private::{Privacy, PrivateScopes};
 pub use target::Target;
 
 pub use text::decode;

@@ -3,6 +3,8 @@
 //! No registry's URL is built in. The registry that serves more packages of a file than any other is taken to be the public one or a proxy
 //! for it. Packages from any other place may be private, unless [`Entry::take_as_public`] recognises that place.
 
+mod scopes;
+
 use std::collections::BTreeMap;
 
 use percent_encoding::percent_decode_str;
@@ -12,6 +14,10 @@ use url::Url;
 use crate::hosts::is_fetched;
 use crate::python::has_public_form;
 use crate::{Entry, Source, address, without_secrets};
+pub use scopes::{Privacy, PrivateScopes};
+
+/// Stands for the public cargo registry, which lock files name by a fixed URL even if it is read through a mirror.
+const PUBLIC_CARGO_REGISTRY: &str = "the public registry";
 
 /// The claim of a registry to be the main one of a file. The fields are compared in this order.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -27,6 +33,16 @@ impl Entry {
         self.private_host().is_some()
     }
 
+    /// What a scan does with the package, if [`PrivateScopes::apply`] has found its name in a private scope.
+    pub fn privacy(&self) -> Option<&Privacy> {
+        self.installation.privacy.as_ref()
+    }
+
+    /// Whether a scan may ask a registry for the package: it is public, or its package URL names its private registry.
+    pub fn may_be_looked_up(&self) -> bool {
+        self.privacy().map_or_else(|| !self.may_be_private(), |privacy| *privacy == Privacy::Scanned)
+    }
+
     /// The host that the package comes from, if it [may be private](Self::may_be_private).
     pub fn private_host(&self) -> Option<&str> {
         self.installation.private_sources.first().map(|source| address::host(source))
@@ -35,6 +51,7 @@ impl Entry {
     /// Records that the project takes the package from this URL, which may be that of a private registry.
     pub fn add_private_source(&mut self, url: &str) {
         self.installation.private_sources.insert(without_secrets(url));
+        self.installation.sources.insert(without_secrets(url));
     }
 
     /// The scope of an npm package from a registry, without `@`.
@@ -50,6 +67,10 @@ pub(crate) fn mark(entries: &mut [Entry]) {
     let main = main_registry(entries);
     for entry in entries {
         let sources = sources(entry);
+        entry.installation.sources.extend(sources.iter().cloned());
+        if entry.source == Some(Source::Registry) && kind(entry) == Some(PackageType::Cargo) {
+            entry.installation.sources.insert(PUBLIC_CARGO_REGISTRY.to_owned());
+        }
         if !sources.iter().any(|source| main.as_ref() == Some(&registry_at(source, entry))) {
             entry.installation.private_sources.extend(sources);
         }

@@ -219,6 +219,7 @@ pub fn installation(root: PathBuf, reading: Reading, open: Open<'_>) -> Result<V
     }
     for Item { entry, .. } in items.iter_mut().filter(|item| item.entry.source == Some(Source::Registry)) {
         entry.indexes.extend(indexes.iter().cloned());
+        entry.installation.sources.extend(indexes.iter().map(ToString::to_string));
     }
     Ok(items)
 }

@@ -53,6 +53,9 @@ impl Entry {
         self.installation.files.insert(installation::File { name, sha256 });
         if let Some(place) = place {
             self.installation.note(place);
+            if place.contains("://") {
+                self.installation.file_hosts.insert(crate::address::host(&crate::without_secrets(place)).to_owned());
+            }
         }
         self.with(digests)
     }

@@ -20,6 +20,9 @@ pub struct Assessment {
     /// The risk signals, including those whose cooldown has ended.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub signals: Vec<Signal>,
+    /// The IDs of OSV's malware records about the release.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub malware: Vec<String>,
     /// When the package's hold ends. `None` if it is not on hold, or if time alone does not end the hold.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hold_ends: Option<Timestamp>,
@@ -38,12 +41,34 @@ pub struct Assessment {
     /// The file through which the scanned change itself accepts the finding.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub newly_accepted_in: Option<String>,
+    /// The registry or git host whose failure has left the package unchecked.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failed_host: Option<FailedHost>,
     /// Why the package does not pass, one paragraph for each reason.
     #[serde(skip)]
     pub explanation: Vec<Prose>,
     /// What to do about it, and when the hold ends.
     #[serde(skip)]
     pub advice: Vec<Prose>,
+}
+
+/// Whether a scan has checked its public packages against OSV's malware records.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(tag = "status", rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum OsvCheck {
+    /// OSV has answered every query.
+    Checked {
+        /// The number of releases that OSV was asked about.
+        packages: usize,
+    },
+    /// OSV gave no usable answer for some or all packages.
+    NotChecked {
+        /// What went wrong.
+        reason: String,
+    },
+    /// The user's settings have turned the check off.
+    Off,
 }
 
 /// How far a package's code has been checked, ordered from the best to the worst.
@@ -89,6 +114,25 @@ pub enum SignalStrength {
     Strong,
     /// The signal is a trust downgrade, which time does not end.
     Downgrade,
+}
+
+/// A registry or git host that did not serve a scan's requests.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct FailedHost {
+    /// The host's name, with its port if that is not the default.
+    pub host: String,
+    /// What the host does, such as `limits requests (HTTP 429)`. It may quote the host.
+    pub problem: String,
+    /// What the user can do about it, as a sentence.
+    pub remedy: String,
+}
+
+impl FailedHost {
+    /// Describes a failing host.
+    pub const fn new(host: String, problem: String, remedy: String) -> Self {
+        Self { host, problem, remedy }
+    }
 }
 
 /// A file that needs a review.

@@ -20,7 +20,7 @@ mod substitute;
 pub mod text;
 
 #[doc(hidden)]
-pub use assessment::{Assessment, CodeEvidence, FileReview, Prose, Signal, SignalStrength};
+pub use assessment::{Assessment, CodeEvidence, FailedHost, FileReview, OsvCheck, Prose, Signal, SignalStrength};
 #[doc(hidden)]
 pub use baseline::accept;
 #[doc(hidden)]

@@ -16,7 +16,7 @@ use quorate_tally::passage::{FileAge, Permission, Tolerance};
 use quorate_tally::policy::GateRules;
 use serde::Serialize;
 
-use crate::assessment::Assessment;
+use crate::assessment::{Assessment, OsvCheck};
 use crate::image::ImageSummary;
 use crate::row::{Outcome, Row};
 use crate::state::RowState;
@@ -90,6 +90,9 @@ pub struct Report {
     /// Whether the audit has built nothing.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     no_build: bool,
+    /// Whether a scan has asked OSV for malware records.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    osv: Option<OsvCheck>,
     /// Number of packages by state.
     totals: BTreeMap<String, usize>,
     #[serde(skip)]
@@ -193,6 +196,7 @@ impl Report {
             target: None,
             since: None,
             no_build: false,
+            osv: None,
             totals,
             packages,
             assessments: None,

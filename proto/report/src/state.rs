@@ -24,6 +24,8 @@ pub enum RowState {
     OtherHost,
     /// The target leaves the package out.
     NotInstalled,
+    /// The project's settings declare the package private, and tell a scan to skip it.
+    Private,
     /// A line or file was not read.
     NotRead,
     /// A list of bad releases has the package.
@@ -54,7 +56,7 @@ pub enum RowState {
 
 impl RowState {
     /// All states but the verdicts.
-    const OWN: [Self; 20] = [
+    const OWN: [Self; 21] = [
         Self::Unknown,
         Self::NotLookedAt,
         Self::Partly,
@@ -62,6 +64,7 @@ impl RowState {
         Self::Unpinned,
         Self::OtherHost,
         Self::NotInstalled,
+        Self::Private,
         Self::NotRead,
         Self::Listed,
         Self::Unclear,
@@ -88,6 +91,7 @@ impl RowState {
             Self::Unpinned => "unpinned",
             Self::OtherHost => "other-host",
             Self::NotInstalled => "not-installed",
+            Self::Private => "private",
             Self::NotRead => "not-read",
             Self::Listed => "listed",
             Self::Unclear => "unclear",

@@ -19,7 +19,12 @@ pub(crate) fn built() -> PathBuf {
 /// Returns a command for one of this project's programs.
 pub(crate) fn program(name: &str) -> Command {
     let mut command = Command::new(quorate_tests::programs::program(&built(), name));
-    command.env("RUST_LOG", "info").env("QUORATE_GIT_DIRECT", "never").env_remove("QUORATE_POLICY").env_remove("QUORATE_SERVER");
+    command
+        .env("RUST_LOG", "info")
+        .env("QUORATE_GIT_DIRECT", "never")
+        .env("QUORATE_OSV", "off")
+        .env_remove("QUORATE_POLICY")
+        .env_remove("QUORATE_SERVER");
     command
 }
 

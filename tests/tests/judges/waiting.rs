@@ -84,7 +84,7 @@ fn a_full_disk_gives_no_finding_and_a_build_cannot_feign_one() {
         let mut rebuild = Command::new("bwrap");
         rebuild.args(["--dev-bind", "/", "/", "--size", &(disk_mib << 20).to_string(), "--tmpfs"]).arg(&work);
         rebuild.arg(program("quorate-node").get_program()).args(["rebuild", &package, "--format", "json", "--no-debian"]);
-        rebuild.args(["--git-mirror", &world.upstream.mirror_rule("alpha")]).env("QUORATE_GIT_DIRECT", "never");
+        rebuild.args(["--git-mirror", &world.upstream.mirror_rule("alpha")]).env("QUORATE_GIT_DIRECT", "never").env("QUORATE_OSV", "off");
         let output = rebuild.env("TMPDIR", &work).arg("--cache-dir").arg(world.network.path("cache")).output().unwrap();
         let said = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap()).concat();
         assert_eq!((said.contains("build-failed"), said.contains("the disk is full")), (is_finding, !is_finding), "{disk_mib} MiB: {said}");

@@ -223,6 +223,7 @@ fn the_hook_asks_the_network_for_people_with_a_policy() {
     let check = |arguments: &[&str], variables: &[(&str, &str)]| {
         let mut command = Command::new(&hook);
         command.args(arguments).args(["--pack", "team.pack", "requirements.txt"]).current_dir(home).env_clear().env("HOME", home);
+        command.env("QUORATE_OSV", "off");
         let output = command.env("PATH", format!("{}:/usr/bin:/bin", programs().display())).envs(variables.iter().copied()).output();
         let direct = network.world.run(&["audit", "--policy", "policy.toml", "--pack", "team.pack", "requirements.txt"]);
         let ran = crate::world::Ran::from(output.expect("it runs"));

@@ -236,7 +236,7 @@ impl Stage {
         let node = program(Path::new(env!("CARGO_BIN_EXE_quorate")).parent().expect("a folder"), "quorate-node");
         let audit = |format: &str| -> Ran {
             let mut command = Command::new(&node);
-            command.env_clear().env("HOME", home).env("QUORATE_GIT_DIRECT", "never").current_dir(home);
+            command.env_clear().env("HOME", home).env("QUORATE_GIT_DIRECT", "never").env("QUORATE_OSV", "off").current_dir(home);
             command.args(["audit", "requirements.txt", "--all-files", "--dir=node", "--policy=policy.toml", "--no-debian", format]);
             command.arg(format!("--registry=pypi={}/simple/", self.shelf)).args(options).output().expect("runs").into()
         };

@@ -196,7 +196,7 @@ impl World {
     /// The command in its home folder, with an empty environment.
     pub(crate) fn command(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
-        command.args(arguments).env_clear().env("HOME", self.home.path()).current_dir(self.home.path());
+        command.args(arguments).env_clear().env("QUORATE_OSV", "off").env("HOME", self.home.path()).current_dir(self.home.path());
         command
     }
 }

@@ -2,13 +2,17 @@
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 mod bundle;
+mod cache;
 mod changes;
 mod command;
 mod cooldowns;
 mod diff;
+mod hosts;
 mod injection;
+mod malware;
 mod origins;
 mod private;
+mod private_scopes;
 mod reviews;
 mod systems;
 mod unchecked;

@@ -33,7 +33,12 @@ impl Home {
     fn command(&self, program: PathBuf, arguments: &[&str]) -> Command {
         let mut command = Command::new(program);
         command.args(arguments).current_dir(self.path()).kill_on_drop(true);
-        command.env("HOME", self.path()).env("USER", "alice").env("QUORATE_GIT_DIRECT", "never").env_remove("RUST_LOG");
+        command
+            .env("HOME", self.path())
+            .env("USER", "alice")
+            .env("QUORATE_GIT_DIRECT", "never")
+            .env("QUORATE_OSV", "off")
+            .env_remove("RUST_LOG");
         for variable in ["XDG_CACHE_HOME", "XDG_DATA_HOME", "XDG_CONFIG_HOME", "QUORATE_CACHE_DIR", "QUORATE_SERVER", "QUORATE_POLICY"] {
             command.env_remove(variable);
         }

@@ -59,7 +59,7 @@ impl Machine {
             if program == "quorate-node" { node.to_owned() } else { quorate_tests::programs::program(node.parent().unwrap(), program) };
         let mut command = Command::new(program);
         command.env("HOME", self.folder.path()).env("PIP_INDEX_URL", self.index.url()).env_remove("SUDO_USER").env_remove("RUST_LOG");
-        command.env("QUORATE_GIT_DIRECT", "never").env_remove("XDG_CONFIG_HOME").env_remove("XDG_DATA_HOME");
+        command.env("QUORATE_GIT_DIRECT", "never").env("QUORATE_OSV", "off").env_remove("XDG_CONFIG_HOME").env_remove("XDG_DATA_HOME");
         command.current_dir(self.folder.path()).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
         command
     }

@@ -77,7 +77,7 @@ impl Node {
         let log = fs::File::options().create(true).append(true).open(self.path("log")).unwrap();
         let mut command = Command::new(env!("CARGO_BIN_EXE_quorate-node"));
         command.args(["run", "--config", &self.text("node.toml")]).stdin(Stdio::null()).stderr(log);
-        command.env("QUORATE_GIT_DIRECT", "never");
+        command.env("QUORATE_GIT_DIRECT", "never").env("QUORATE_OSV", "off");
         self.child = Some(command.env("RUST_LOG", "warn,quorate_node=info").env("NO_COLOR", "1").spawn().unwrap());
     }
 

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use quorate_proto::PackageType;
 use url::Url;
 
 use crate::address::{AddressError, parse};
@@ -29,18 +30,23 @@ impl Settings {
 
     /// Whether the name of a module must not be published.
     pub fn is_private(&self, module: &str) -> bool {
-        [&self.private, &self.no_proxy, &self.no_database].into_iter().any(|patterns| is_among(patterns, module))
+        [&self.private, &self.no_proxy, &self.no_database].into_iter().any(|patterns| is_excluded(patterns, module))
     }
 
     /// Whether the proxy may be asked for a module.
     pub fn uses_proxy(&self, module: &str) -> bool {
-        !is_among(&self.no_proxy, module)
+        !is_excluded(&self.no_proxy, module)
     }
 
     /// Whether the checksum database may be asked for a module.
     pub fn uses_database(&self, module: &str) -> bool {
-        self.database != "off" && !is_among(&self.no_database, module)
+        self.database != "off" && !is_excluded(&self.no_database, module)
     }
+}
+
+/// Whether these patterns of Go's settings, or the project's private scopes, keep a module away from public servers.
+fn is_excluded(patterns: &str, module: &str) -> bool {
+    is_among(patterns, module) || crate::private::is_declared(PackageType::Golang, module)
 }
 
 /// Whether one of these patterns matches the first parts of a module's path.

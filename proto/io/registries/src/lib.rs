@@ -12,7 +12,7 @@
 //! | [`cargo`] | the index that replaces the default one, else cargo's own | `credentials.toml`, and variables such as `CARGO_REGISTRIES_NAME_TOKEN` |
 //! | [`apt`] | the archives in apt's lists | `auth.conf` and `auth.conf.d/*.conf` |
 //! | [`go`] | the first proxy in `GOPROXY` | the address, and [`netrc`] |
-//! | [`maven`] | the mirror in `settings.xml`, else Maven's own | `settings.xml` |
+//! | [`maven`] | the mirror in `settings.xml`, else Maven's or Gradle's own | `settings.xml` |
 //!
 //! A client that was led to a gate does not know its registry any more, but [`former`] does. On a machine without the client, the
 //! address in Quorate's package counts.
@@ -33,13 +33,16 @@ pub mod former;
 pub mod go;
 pub mod http;
 pub mod integrity;
+pub mod interactive;
 pub mod maven;
 pub mod mirrors;
 pub mod netrc;
 pub mod npm;
+pub mod osv;
 pub mod owner;
 mod packaged;
 pub mod platform;
+pub mod private;
 pub mod pypi;
 pub mod secret;
 pub mod traffic;

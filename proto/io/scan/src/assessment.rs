@@ -6,17 +6,19 @@ mod sentences;
 use std::path::Path;
 
 use quorate_inspect::inspector::changes::{FileOrigin, FileStatus};
-use quorate_report::{Assessment, CodeEvidence, Outcome, Row, RowState, Signal, SignalStrength};
+use quorate_report::{Assessment, CodeEvidence, FailedHost, Outcome, Row, RowState, Signal, SignalStrength};
 use quorate_tally::State;
 
 use crate::accepted::{self, Accepted};
 use crate::cooldown::Standards;
+use crate::failure::Failures;
 use crate::findings::CheckedFile;
 use crate::rows::Decided;
 
 /// The inputs that are shared by the assessments of all packages.
 pub(crate) struct Assessor<'a> {
     pub(crate) standards: &'a Standards,
+    pub(crate) failures: &'a Failures,
     pub(crate) accepted: &'a Accepted,
     /// The findings that the `--since` revision had accepted. `None` without that option.
     pub(crate) accepted_before: Option<&'a Accepted>,
@@ -34,15 +36,21 @@ impl Assessor<'_> {
         let worst = worst.filter(|_| is_of_installed_bytes);
         assessment.evidence = worst.map(evidence);
         assessment.unchecked_kind = worst.filter(|file| evidence(file) == CodeEvidence::Unchecked).and_then(unchecked_kind);
+        if decided.is_patched && assessment.evidence.is_some_and(|evidence| evidence <= CodeEvidence::Unchecked) {
+            assessment.evidence = Some(CodeEvidence::Unchecked);
+            assessment.unchecked_kind = Some("patched");
+        }
         for signal in decided.files.iter().flat_map(CheckedFile::signals) {
             let signal = Signal::new(signal.kind, self.standards.strength(signal), signal.subject.clone());
             if !assessment.signals.contains(&signal) {
                 assessment.signals.push(signal);
             }
         }
+        assessment.malware.clone_from(&decided.malware);
         assessment.base = worst.and_then(|file| file.code.as_ref()?.changes.as_ref()?.base.clone());
         assessment.hold_ends = decided.hold_ends().filter(|_| row.outcome == Outcome::NotEnoughEvidence);
         assessment.newly_accepted_in = self.newly_accepted_in(decided, row);
+        assessment.failed_host = self.failed_host(row);
 
         let has_warning = assessment.signals.iter().any(|signal| signal.strength == SignalStrength::Warning);
         if row.outcome >= Outcome::NotEnoughEvidence || assessment.newly_accepted_in.is_some() {
@@ -57,6 +65,13 @@ impl Assessor<'_> {
             assessment.explanation = sentences::of_signals(decided);
         }
         assessment
+    }
+
+    /// Returns the host whose failure has left the package unchecked, if any.
+    fn failed_host(&self, row: &Row) -> Option<FailedHost> {
+        let package = row.package.parse::<quorate_proto::Purl>().ok().filter(|_| row.is(RowState::NotLookedAt))?;
+        let failed = self.failures.get(&package)?.host.clone()?;
+        Some(FailedHost::new(failed.host, failed.problem, failed.remedy))
     }
 
     /// Returns the file that accepts the finding, unless the `--since` revision had accepted the finding already.

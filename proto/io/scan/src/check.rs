@@ -12,7 +12,9 @@ use quorate_registries::cache::Cache;
 use quorate_report::Report;
 
 use crate::concurrent::Runner;
-use crate::failure::Failures;
+use crate::facts::FactCache;
+use crate::failure::{Failure, Failures, prepare_retry};
+use crate::malware::Malware;
 use crate::options::Invocation;
 use crate::progress::Progress;
 use crate::project::{Checked, Project, Start};
@@ -54,7 +56,8 @@ impl Scan {
 
         let earlier = extension.earlier_results(&project.advice)?;
         let given = Arc::new(project.given(earlier.as_deref())?);
-        let mut compared = Compared { releases: BTreeMap::new(), given: Arc::clone(&given), earlier };
+        let facts = Arc::new(FactCache::open(cache, &project, invocation.sources)?);
+        let mut compared = Compared { releases: BTreeMap::new(), given: Arc::clone(&given), facts: Arc::clone(&facts), earlier };
         // With `--since` and no `--platform`, check the packages of all platforms. A pull request can add a package that is installed only
         // on colleagues' machines, and a source comparison works on any machine.
         if invocation.options.audit.since.is_some() && invocation.options.audit.platform.is_empty() {
@@ -64,19 +67,32 @@ impl Scan {
         let tasks = project.packages_to_check(&compared).into_iter().map(|(package, entries)| Task {
             project: Arc::clone(&project),
             given: Arc::clone(&given),
+            facts: Arc::clone(&facts),
             inspector: inspector.clone(),
             cache: cache.clone(),
             package,
             entries,
         });
-        let tasks: Vec<_> = tasks.filter(|task| !task.is_settled()).collect();
-        let failures = compare_all(invocation, tasks, cache, &mut compared).await?;
+        let tasks = Task::unsettled(tasks, &mut compared);
+        let comparisons = compare_all(invocation, tasks, cache, &mut compared);
+        let (failures, malware) = tokio::try_join!(comparisons, Box::pin(Malware::of(invocation, project.packages())))?;
+        project.malware.get_or_init(|| malware);
         Ok(Start::Selected(Box::new(Self { project, compared, failures, workspace })))
     }
 
     /// Builds the report from the source comparisons alone.
     pub async fn report(&self, invocation: Invocation<'_>) -> anyhow::Result<Report> {
-        Ok(self.project.report(invocation, self.checked(), || Ok(self.workspace.inspector.clone())).await?.without_builds())
+        Ok(self.finish(invocation, self.checked()).await?.without_builds())
+    }
+
+    /// Builds the report, and then enforces the cache's size limit.
+    async fn finish(&self, invocation: Invocation<'_>, checked: Checked<'_>) -> anyhow::Result<Report> {
+        let report = self.project.report(invocation, checked, || Ok(self.workspace.inspector.clone())).await?;
+        let inspections = self.compared.releases.values().map(|release| release.inspections).sum();
+        if let Err(error) = self.workspace.cache.enforce_limit(invocation.options.cache_limit.bytes(), inspections) {
+            eprintln!("note: the cache may exceed its size limit: {error}");
+        }
+        Ok(report)
     }
 
     fn checked(&self) -> Checked<'_> {
@@ -90,6 +106,8 @@ impl Scan {
 }
 
 /// Runs the source comparisons in `tasks` concurrently, adds their results to `compared`, and returns the packages that failed to finish.
+///
+/// A package that fails because of an outage is tried once more, after all others.
 async fn compare_all(invocation: Invocation<'_>, tasks: Vec<Task>, cache: &Cache, compared: &mut Compared) -> anyhow::Result<Failures> {
     let mut failures = Failures::new();
     if tasks.is_empty() {
@@ -100,15 +118,35 @@ async fn compare_all(invocation: Invocation<'_>, tasks: Vec<Task>, cache: &Cache
         .context("nothing was checked, because git does not run: install git, and make sure that it is in PATH")?;
     let _in_use = cache.lock_for_use().context("locking the cache")?;
     let progress = Progress::begin(tasks.len(), 0);
-    let tasks = tasks.into_iter().map(|task| {
-        let line = progress.line(&task.package);
-        task.run(invocation.options.time_limit(), line)
-    });
-    let ended = |release: ComparedRelease| {
-        progress.accounted(None);
-        failures.extend(release.failure.clone().map(|failure| (release.package.clone(), failure)));
-        compared.releases.insert(release.package.clone(), release);
-    };
-    Runner::default().each(tasks, invocation.options.comparisons_at_once(), ended).await?;
+    let mut runner = Runner::default();
+    let mut pending = tasks;
+    for is_last_try in [false, true] {
+        let mut retried: Vec<(Task, Failure)> = Vec::new();
+        let running = pending.into_iter().map(|task| {
+            let line = progress.line(&task.package);
+            let comparison = task.clone().run(invocation.options.time_limit(), line);
+            async move { (task, comparison.await) }
+        });
+        let ended = |ended: (Task, ComparedRelease)| {
+            let (task, release) = ended;
+            match release.failure.clone() {
+                Some(failure) if !is_last_try && failure.is_worth_retrying() => retried.push((task, failure)),
+                failure => {
+                    failures.extend(failure.map(|failure| (release.package.clone(), failure)));
+                    progress.accounted(None);
+                }
+            }
+            // A second try that fails earlier must not hide a finding of the first one.
+            let first = compared.releases.get(&release.package).filter(|_| release.failure.is_some());
+            if first.is_none_or(|first| first.files.len() <= release.files.len()) {
+                compared.releases.insert(release.package.clone(), release);
+            }
+        };
+        runner.each(running, invocation.options.comparisons_at_once(), ended).await?;
+        // In reverse order, so that packages which were never requested come before those that made a host look broken.
+        let (tasks, causes): (Vec<_>, Vec<_>) = retried.into_iter().rev().unzip();
+        prepare_retry(&causes, &progress).await;
+        pending = tasks;
+    }
     Ok(failures)
 }

@@ -14,6 +14,7 @@ use quorate_report::text::Paint;
 use crate::cooldown::now;
 use crate::findings::Evidence;
 use crate::options::SourceOptions;
+use crate::settings::Settings;
 use crate::workspace::Workspace;
 use crate::{files, named, upgrades};
 use render::Page;
@@ -43,10 +44,16 @@ pub struct DiffOptions {
 
 /// Compares two releases, and returns the text for a terminal.
 pub async fn diff(options: &DiffOptions, sources: &SourceOptions, paint: Paint) -> anyhow::Result<String> {
+    sources.make_interactive()?;
     let workspace = Workspace::open(sources, &())?;
     let _in_use = workspace.cache.lock_for_use().context("locking the cache")?;
     let inspector = &workspace.inspector;
     let (old, new) = options.old_and_new()?;
+    let private = Settings::read(None)?.private;
+    // The checkout may be a pull request's, so its settings can only stop a request, and cannot lead it to another registry.
+    let located = private.locate(new.package.clone());
+    anyhow::ensure!(located == new.package, "`quorate.toml` declares this package private, so name its registry: quorate diff '{located}'");
+    quorate_registries::private::declare(&private);
     let package = named::release(new, inspector).await?;
     let inspection = inspector.inspect(&package, options.file.clone()).await?;
     files::require_available(&inspection.outcome)?;

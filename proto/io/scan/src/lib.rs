@@ -3,7 +3,8 @@
 //! A scan needs no key, no server and no sandbox. [`scan`] runs these steps:
 //!
 //! 1. [`project`] reads the dependency files, and selects the packages to check.
-//! 2. [`check`] has `quorate-inspect` compare each package with its repository and its earlier releases.
+//! 2. [`check`] has `quorate-inspect` compare each package with its repository and its earlier releases. Meanwhile, `malware` asks OSV.
+//!    [`facts`] stores the comparisons of settled packages for later scans.
 //! 3. `quorate_tally::local` turns each comparison into a conclusion, and applies the user's approvals.
 //! 4. `upgrades` finds which files are unchecked, since when, and what has changed since the version that the project had pinned.
 //! 5. `rows` applies advisories and the cooldowns of `quorate.toml`, and `assessment` explains each decision to the reviewer.
@@ -22,10 +23,12 @@ pub mod code;
 pub mod concurrent;
 mod cooldown;
 pub mod diff;
+pub mod facts;
 pub mod failure;
 pub mod files;
 pub mod findings;
 pub mod given;
+mod malware;
 mod named;
 pub mod options;
 mod pins;

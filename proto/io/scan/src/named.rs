@@ -4,9 +4,9 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use quorate_inspect::Inspector;
-use quorate_lockfile::Entry;
 use quorate_lockfile::project::Item;
 use quorate_lockfile::release::{Releases, ReleasesError};
+use quorate_lockfile::{Entry, PrivateScopes};
 use quorate_proto::Purl;
 use quorate_proto::version::Versions;
 
@@ -61,9 +61,9 @@ pub(crate) async fn release(named: Releases, inspector: &Inspector) -> anyhow::R
     Ok(package.qualifier("repository_url").into_iter().fold(release, Purl::in_repository))
 }
 
-/// Creates the item to scan for a package named on the command line.
-pub(crate) async fn item(named: Releases, inspector: &Inspector) -> anyhow::Result<Item> {
-    let release = release(named, inspector).await?;
+/// Creates the item to scan for a package named on the command line. A private name is only looked up in its own registry.
+pub(crate) async fn item(named: Releases, private: &PrivateScopes, inspector: &Inspector) -> anyhow::Result<Item> {
+    let release = release(Releases { package: private.locate(named.package), ..named }, inspector).await?;
     let version = release.version().map(str::to_owned);
     let entry = Entry { name: Some(release.path()), version, purl: Some(release), ..Entry::default() };
     Ok(Item { file: COMMAND_LINE.to_owned(), entry: entry.respelt() })

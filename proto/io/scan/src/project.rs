@@ -1,7 +1,7 @@
 //! Selects the packages of a project that need to be checked, and builds the report from their results.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use anyhow::Context as _;
 use quorate_audit::{Comparison, Installed, Selection};
@@ -26,8 +26,10 @@ use crate::failure::Failures;
 use crate::findings::CheckedFile;
 use crate::findings::Findings;
 use crate::given::Given;
+use crate::malware::Malware;
 use crate::options::Invocation;
 use crate::rows::{Decided, Rows};
+use crate::settings::Settings;
 use crate::upgrades::{self, Rebuilt, Upgrade};
 use crate::{named, pins, review};
 
@@ -59,6 +61,8 @@ pub struct Project {
     pub(crate) accepted_before: Option<Accepted>,
     /// The npm releases whose checksum in the lock file has changed since the `--since` revision, while their version has not.
     pub(crate) repinned: BTreeSet<Purl>,
+    /// What OSV has said. It is set once the source comparisons have ended.
+    pub(crate) malware: OnceLock<Malware>,
     /// For each element of `items`, the versions that its package had at the `--since` revision.
     before: Vec<Vec<String>>,
     /// For each changed release, the version that it replaces.
@@ -82,6 +86,7 @@ pub struct Checked<'a> {
 impl Project {
     /// Reads the dependency files and the user's settings. `inspector` is only called to find the newest version of a named package.
     pub async fn select(invocation: Invocation<'_>, inspector: impl FnOnce() -> anyhow::Result<Inspector>) -> anyhow::Result<Start<Self>> {
+        invocation.sources.make_interactive()?;
         if !invocation.options.accept.is_empty() {
             Accepted::read(None)?.add(&invocation.options.accept)?;
             eprintln!("Accepted in {}. Commit that file: scans and audits in this directory obey it.", accepted::FILE);
@@ -94,9 +99,10 @@ impl Project {
         if !packages.is_empty() {
             anyhow::ensure!(options.since.is_none(), "a package that is named on the command line has no git history: leave out --since");
             let inspector = inspector()?;
+            let private = Settings::for_scan(invocation.options)?.private;
             named.managers = 1;
             for package in packages {
-                named.items.push(named::item(package, &inspector).await?);
+                named.items.push(named::item(package, &private, &inspector).await?);
             }
         }
         if !options.against.is_empty() {
@@ -124,8 +130,10 @@ impl Project {
         let advice = Advice::load(policy, options.pack.as_ref())?;
         let standards = Standards::read(invocation, &advice.policy)?;
         let mirrors = [sources.registry_urls(), quorate_registries::mirrors::for_items(&items).await].concat();
+        quorate_registries::private::declare(&standards.private);
         for item in &mut items {
             item.entry.take_as_public(&mirrors);
+            standards.private.apply(&mut item.entry);
         }
         let mut notes = Vec::new();
         let target = options.audit.target(sources.target_python().as_deref(), &items, &mut notes)?;
@@ -139,7 +147,25 @@ impl Project {
             review::replaced_version(&package, before).map(|version| (package, version))
         };
         let pinned = items.iter().zip(&before).filter_map(replaced).collect();
-        Ok(Self { items, target, advice, standards, accepted, accepted_before, repinned, before, pinned, comparison })
+        Ok(Self {
+            items,
+            target,
+            advice,
+            standards,
+            accepted,
+            accepted_before,
+            repinned,
+            malware: OnceLock::new(),
+            before,
+            pinned,
+            comparison,
+        })
+    }
+
+    /// Returns the IDs of OSV's malware records about an entry.
+    pub(crate) fn malware_records(&self, item: &Item) -> Vec<String> {
+        let records = self.malware.get().and_then(|malware| malware.records_of(&item.entry));
+        records.filter(|_| Row::outside(&item.file, &item.entry).is_none()).into_iter().flatten().cloned().collect()
     }
 
     /// Returns the version that the project had pinned in place of `package`.
@@ -165,12 +191,13 @@ impl Project {
         by_package(self.items.iter())
     }
 
-    /// Returns the releases that are worth checking. Releases that the target platform does not install, or that an advisory already
-    /// blocks, are left out. So are those from another registry, because the public registry must not learn the name of a private package.
+    /// Returns the releases that are worth checking. Releases that the target platform does not install, or that an advisory or a
+    /// malware record already blocks, are left out. So are those from an unlisted registry, because their names may be private.
     pub fn packages_to_check(&self, findings: &dyn Findings) -> Packages {
-        let is_open = |Item { file, entry }: &&Item| {
+        let is_open = |item: &&Item| {
+            let Item { file, entry } = item;
             let is_blocked = Row::of(file, entry, self.facts(&[])).outcome == Outcome::Violated;
-            !is_blocked && !entry.may_be_private() && !self.choice(entry, findings).is_left_out
+            !is_blocked && self.malware_records(item).is_empty() && entry.may_be_looked_up() && !self.choice(entry, findings).is_left_out
         };
         by_package(self.items.iter().filter(is_open))
     }
@@ -215,6 +242,11 @@ impl Project {
         let with_before = |(decided, before): (&Decided, &Vec<String>)| Row { before: before.clone(), ..rows.finish(decided, accepted) };
         let mut finished: Vec<_> = decided.iter().zip(&self.before).map(with_before).collect();
         invocation.options.audit.apply_baseline(&mut finished)?;
+        // Not even a baseline accepts known malware.
+        for (row, _) in finished.iter_mut().zip(&decided).filter(|(_, decided)| !decided.malware.is_empty()) {
+            row.outcome = Outcome::Violated;
+            row.is_accepted = false;
+        }
         if invocation.shows_commits() && finished.iter().any(|row| !row.before.is_empty()) {
             review::add_commits(&mut finished, findings, &inspector()?).await;
         }
@@ -226,13 +258,15 @@ impl Project {
 
         let assessor = Assessor {
             standards: &self.standards,
+            failures: checked.failures,
             accepted,
             accepted_before: self.accepted_before.as_ref(),
             baseline: invocation.options.audit.baseline.as_deref(),
         };
         let assessments: Vec<_> = decided.iter().zip(&finished).map(|(decided, row)| assessor.assess(decided, row)).collect();
         let report = Report::of_scan(finished.into_iter().zip(assessments).collect(), self.standards.tolerance(), policy);
-        Ok(self.comparison.mark(report.for_target(&self.target)))
+        let osv = self.malware.get().and_then(|malware| malware.check.clone());
+        Ok(self.comparison.mark(report.for_target(&self.target).with_osv(osv)))
     }
 
     pub(crate) fn rows<'a>(&'a self, checked: Checked<'a>) -> Rows<'a> {

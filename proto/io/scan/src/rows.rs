@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use quorate_lockfile::Entry;
 use quorate_lockfile::project::Item;
 use quorate_lockfile::target::Choice;
+use quorate_lockfile::{Entry, Privacy};
 use quorate_proto::Digest;
 use quorate_proto::Purl;
 use quorate_proto::{ArtifactId, ModuleSum, Timestamp};
@@ -56,7 +56,10 @@ pub(crate) struct Decided {
     pub(crate) cooldown: Option<CooldownFacts>,
     /// The line that would accept the finding.
     pub(crate) acceptance: Option<Acceptance>,
-    is_patched: bool,
+    /// The IDs of OSV's malware records about the release.
+    pub(crate) malware: Vec<String>,
+    /// Whether the project changes the package with a patch, which no check examines.
+    pub(crate) is_patched: bool,
 }
 
 impl Decided {
@@ -78,7 +81,8 @@ impl Rows<'_> {
         let files = if is_outside { Vec::new() } else { self.covered_files(entry, &known, &choice) };
         let digests = files.iter().map(|file| file.conclusion.artifact.digest).collect();
         let row = if is_outside { row } else { self.with_failure(self.with_pins(row, item, &digests), item) };
-        let row = row.or_private(entry, &digests);
+        let malware = self.project.malware_records(item);
+        let row = with_malware(self.with_privacy(row, entry, &digests), &malware);
 
         let age = self.age(entry, &files, Facts { known: &known, ..self.facts }.published(entry, &choice));
         let standards = &self.project.standards;
@@ -100,6 +104,7 @@ impl Rows<'_> {
             passage,
             finding,
             cooldown,
+            malware,
             is_patched: entry.patched,
         }
     }
@@ -220,13 +225,33 @@ impl Rows<'_> {
         let is_compared =
             pins::has_only_others(entry) && row.outcome != Outcome::Violated && matches!(row.kind(), Some(RowState::Verdict(_)));
         let Some(published) = files.first().filter(|_| is_compared) else { return row };
-        match pins::are_kept(entry, *published, self.cache) {
+        let known = entry.purl.as_ref().and_then(|package| self.findings.checksums(package, *published));
+        match pins::are_kept(entry, *published, known, self.cache) {
             Some(false) => row.restated(RowState::OtherBytes, Outcome::Violated, format!("not the published file: that is {published}")),
             None if entry.purl.as_ref().is_some_and(|package| self.project.repinned.contains(package)) => {
                 let reason = "its checksum has changed, and the published file could not be compared with it".to_owned();
                 row.restated(RowState::NotLookedAt, Outcome::NotEnoughEvidence, reason)
             }
             Some(true) | None => row,
+        }
+    }
+
+    /// Skips or holds a package that was not looked up because its name is private, or may be.
+    fn with_privacy(&self, row: Row, entry: &Entry, files: &BTreeSet<Digest>) -> Row {
+        // A repository or an archive is held wherever it comes from.
+        let is_settled = matches!(row.outcome, Outcome::Violated | Outcome::Ignored) || row.is(RowState::Git) || row.is(RowState::Url);
+        match entry.privacy().filter(|_| !is_settled) {
+            None | Some(Privacy::Scanned) => row.or_private(entry, files),
+            Some(Privacy::Misplaced { source, registry }) => {
+                let reason =
+                    format!("may be dependency confusion: quorate.toml assigns its name to {registry}, but it comes from {source}");
+                row.restated(RowState::OtherHost, Outcome::NotEnoughEvidence, reason)
+            }
+            // Exit code 0 of a strict audit means that everything is verified.
+            Some(_) if self.project.standards.mode == Mode::StrictAudit => {
+                row.restated(RowState::OtherHost, Outcome::NotEnoughEvidence, "is private, so it was not looked up".to_owned())
+            }
+            Some(_) => row.restated(RowState::Private, Outcome::Ignored, "is private, and was skipped without any check".to_owned()),
         }
     }
 
@@ -242,6 +267,14 @@ impl Rows<'_> {
             Row { reason, ..row }
         }
     }
+}
+
+/// Fails a release that has malware `records`, whatever else is known about it. The registry has often removed such a release already.
+fn with_malware(row: Row, records: &[String]) -> Row {
+    if records.is_empty() {
+        return row;
+    }
+    row.restated(RowState::Verdict(State::Compromised), Outcome::Violated, format!("is known malware in OSV: {}", records.join(", ")))
 }
 
 fn is_archive(path: &str) -> bool {

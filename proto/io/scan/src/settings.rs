@@ -5,9 +5,12 @@
 use std::io::ErrorKind;
 
 use anyhow::Context as _;
+use quorate_lockfile::PrivateScopes;
 use quorate_report::text::visible;
 use quorate_tally::cooldown::{CooldownTable, Cooldowns, SignalTable};
 use serde::Deserialize;
+
+use crate::options::ScanOptions;
 
 /// The name of the settings file. It is read from the current directory.
 const FILE: &str = "quorate.toml";
@@ -18,9 +21,15 @@ const FILE: &str = "quorate.toml";
 pub(crate) struct Settings {
     cooldown: CooldownTable,
     signals: SignalTable,
+    pub(crate) private: PrivateScopes,
 }
 
 impl Settings {
+    /// Reads the settings that apply under the options `--since` and `--no-config`.
+    pub(crate) fn for_scan(options: &ScanOptions) -> anyhow::Result<Self> {
+        if options.no_config { Ok(Self::default()) } else { Self::read(options.audit.since.as_deref()) }
+    }
+
     /// Reads the settings of the working tree, or those of the revision `base`. A missing file gives the defaults.
     pub(crate) fn read(base: Option<&str>) -> anyhow::Result<Self> {
         // The working tree's file is always checked, so that a mistake in it fails the pull request that makes it.
@@ -29,7 +38,7 @@ impl Settings {
         let settings = read_file(FILE, Some(base)).and_then(|text| Self::parse(&text)).unwrap_or_else(|error| {
             // Failing would also stop the pull request that repairs the file.
             eprintln!(
-                "note: the default cooldowns apply, because `{FILE}` at {} is not valid: {}",
+                "note: the default settings apply, because `{FILE}` at {} is not valid: {}",
                 visible(base),
                 visible(&format!("{error:#}"))
             );

@@ -2,6 +2,7 @@
 //!
 //! This module decides what the report says. [`terminal`] and [`markdown`] lay it out.
 
+mod hosts;
 mod markdown;
 mod summary;
 mod terminal;
@@ -11,7 +12,7 @@ use quorate_tally::passage::Tolerance;
 use serde::Serialize;
 
 use super::{Report, by_urgency};
-use crate::assessment::{Assessment, Prose, SignalStrength};
+use crate::assessment::{Assessment, OsvCheck, Prose, SignalStrength};
 use crate::row::{Outcome, Row};
 use crate::state::RowState;
 use crate::text::count;
@@ -27,7 +28,7 @@ pub(super) enum Decision {
     Hold,
     Error,
     Pass,
-    /// The package is not installed, or is a directory of the project.
+    /// The package is not installed, is a directory of the project, or is in a private scope that the settings skip.
     Skipped,
 }
 
@@ -54,6 +55,12 @@ impl Report {
         Self { assessments: Some(Vec::new()), ..Self::of_nothing() }
     }
 
+    /// Says whether the packages were checked against OSV's malware records.
+    #[must_use]
+    pub fn with_osv(self, osv: Option<OsvCheck>) -> Self {
+        Self { osv, ..self }
+    }
+
     /// Returns the packages of a scan, ordered by their decision.
     pub(super) fn scanned(&self) -> Vec<Scanned<'_>> {
         let packages = self.packages.iter().zip(&self.failing).zip(self.assessments.iter().flatten());
@@ -69,7 +76,7 @@ fn decision(row: &Row, fails: bool) -> Decision {
         _ if row.outcome == Outcome::Violated => Decision::Fail,
         Some(RowState::NotLookedAt | RowState::NotRead | RowState::Unknown) if fails => Decision::Error,
         _ if fails => Decision::Hold,
-        Some(RowState::NotInstalled | RowState::Path) => Decision::Skipped,
+        Some(RowState::NotInstalled | RowState::Path | RowState::Private) => Decision::Skipped,
         _ => Decision::Pass,
     }
 }

@@ -27,6 +27,8 @@ impl Report {
                 let _ = write!(text, "<skipped message=\"allowed: {reason}\"/>");
             } else if row.is(RowState::NotInstalled) {
                 text.push_str("<skipped message=\"not installed on the target\"/>");
+            } else if row.is(RowState::Private) {
+                text.push_str("<skipped message=\"private, not checked\"/>");
             }
             if !row.other_files.is_empty() {
                 let names: Vec<_> = row.other_files.iter().map(|file| markup(&file.label())).collect();

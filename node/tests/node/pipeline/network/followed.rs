@@ -16,7 +16,12 @@ fn on_machine(machine: &Machine, registries: &Registries, words: &str) -> Comman
     let mut command = Command::new("bwrap");
     command.args(["--dev-bind", "/", "/", "--die-with-parent", "--tmpfs", "/etc/apt", "--tmpfs", "/usr/share/keyrings", "--ro-bind"]);
     command.arg(machine.path("archive.gpg")).args([KEYRING, env!("CARGO_BIN_EXE_quorate-node")]).args(words.split(' '));
-    command.env_clear().env("PATH", "/usr/bin:/bin").env("HOME", machine.path("")).env("QUORATE_GIT_DIRECT", "never");
+    command
+        .env_clear()
+        .env("PATH", "/usr/bin:/bin")
+        .env("HOME", machine.path(""))
+        .env("QUORATE_GIT_DIRECT", "never")
+        .env("QUORATE_OSV", "off");
     command.env("PIP_INDEX_URL", format!("{url}/simple")).env("GOPROXY", format!("{url}/go")).env("GOSUMDB", "off");
     command.current_dir(machine.path("")).stdin(Stdio::null()).kill_on_drop(true);
     command

@@ -8,6 +8,7 @@ use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use quorate_proto::{FileName, Purl};
 use quorate_registries::attestation::Attestation;
+use quorate_registries::private::is_hidden_from;
 use quorate_registries::{Download, RegistryError};
 use quorate_rules::contents::{Contents, Field, PackagingRules};
 use quorate_rules::releases::{NameAge, OtherRelease, ReleaseList};
@@ -94,10 +95,16 @@ impl<R: PackageRegistry> InRegistry for Downloaded<R> {
     }
 
     fn age_of<'a>(&'a self, dependency: &'a Field) -> BoxFuture<'a, Result<NameAge, ListError>> {
+        if is_hidden_from(&self.release.package, &dependency.name) {
+            return std::future::ready(Ok(NameAge::Unlisted)).boxed();
+        }
         self.registry.age_of(&self.release, dependency).boxed()
     }
 
     fn install_scripts_of<'a>(&'a self, published: &'a Contents, dependency: &'a Field) -> BoxFuture<'a, Result<Vec<String>, ListError>> {
+        if is_hidden_from(&self.release.package, &dependency.name) {
+            return std::future::ready(Ok(Vec::new())).boxed();
+        }
         self.registry.install_scripts_of(&self.release, published, dependency).boxed()
     }
 

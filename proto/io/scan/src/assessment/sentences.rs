@@ -26,6 +26,9 @@ const SUBJECTS_NAMED_MAX: usize = 4;
 
 /// Explains a package's finding. `file` is its published file with the weakest evidence.
 pub(super) fn explanation(decided: &Decided, file: Option<&CheckedFile>) -> Vec<Prose> {
+    if !decided.malware.is_empty() {
+        return vec![Prose::new("OSV lists this release as malware: ").quoting(decided.malware.join(", ")).then(".")];
+    }
     let clause = decided.passage.as_ref().map(|passage| passage.clause);
     let as_stated = || vec![Prose::default().quoting(capitalised(&decided.row.reason))];
     let Some(file) = file.filter(|_| !decided.row.is(RowState::Verdict(State::Compromised))) else { return as_stated() };
@@ -145,6 +148,10 @@ fn release_age(decided: &Decided, file: &CheckedFile) -> String {
 
 /// Says what to do about a finding, and when its hold ends.
 pub(super) fn advice(decided: &Decided, file: Option<&CheckedFile>) -> Vec<Prose> {
+    if let Some(record) = decided.malware.first() {
+        let advice = Prose::new("Do not install it. If it was installed, rotate the credentials that those machines could reach.");
+        return vec![advice, Prose::new("Details: ").quoting(format!("https://osv.dev/vulnerability/{record}"))];
+    }
     let row = &decided.row;
     let clause = decided.passage.as_ref().map(|passage| passage.clause);
     let awaits_commit = file.and_then(CheckedFile::account).is_some_and(Account::awaits_commit);

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{Decision, Scanned};
-use crate::assessment::{CodeEvidence, Prose};
+use crate::assessment::{CodeEvidence, OsvCheck, Prose};
 use crate::report::{Report, Since};
 use crate::state::RowState;
 use crate::text::{count, day_and_minute};
@@ -28,6 +28,7 @@ impl<'a> Summary<'a> {
             Some(Since { revision, .. }) if self.packages.is_empty() => {
                 Prose::new("No package was added or changed since ").quoting(revision).then(".")
             }
+            _ if all == 0 && !self.private().is_empty() => Prose::new("No package was checked."),
             _ if all == 0 => Prose::new("No package needs a check."),
             Some(_) => Prose::new(format!("{}: {}.", count(all, "upgrade"), parts.join(", "))),
             None => Prose::new(format!("{}: {}.", count(all, "package"), parts.join(", "))),
@@ -53,6 +54,8 @@ impl<'a> Summary<'a> {
             let Some(remark) = package.row.review.as_ref().and_then(|review| review.unchecked.as_ref()) else { continue };
             details.push(Prose::new("Not checked for ").quoting(package.name_at_version()).then(format!(": {remark}.")));
         }
+        details.extend(self.malware_check());
+        details.extend(self.naming("skipped as private, without any check", &self.private()));
         details.extend(self.skipped());
         details
     }
@@ -78,6 +81,21 @@ impl<'a> Summary<'a> {
 
     fn with(&self, decision: Decision) -> impl Iterator<Item = Scanned<'a>> + use<'a> {
         self.packages.iter().copied().filter(move |package| package.status == decision)
+    }
+
+    fn private(&self) -> Vec<Scanned<'a>> {
+        self.with(Decision::Skipped).filter(|package| package.row.is(RowState::Private)).collect()
+    }
+
+    /// Says whether OSV was asked. If the user has turned the check off, the summary makes no claim about it.
+    fn malware_check(&self) -> Option<Prose> {
+        match self.report.osv.as_ref()? {
+            OsvCheck::Off | OsvCheck::Checked { packages: 0 } => None,
+            OsvCheck::Checked { packages } => {
+                Some(Prose::new(format!("Looked up in OSV's malware records: {}.", count(*packages, "public package"))))
+            }
+            OsvCheck::NotChecked { reason } => Some(Prose::new("Not checked: OSV's malware records (").quoting(reason).then(").")),
+        }
     }
 
     fn matching(&self) -> Option<Prose> {

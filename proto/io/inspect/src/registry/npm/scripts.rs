@@ -4,6 +4,7 @@ use std::collections::{BTreeSet, VecDeque};
 
 use quorate_proto::{Purl, Timestamp};
 use quorate_registries::npm::packument::{Entry, Packument, version};
+use quorate_registries::private::is_hidden_from;
 use quorate_rules::contents::Field;
 use quorate_rules::packaging::npm::{INSTALL_SCRIPTS, default_dependencies};
 use quorate_rules::releases::ONE_UPLOAD;
@@ -20,9 +21,11 @@ const PACKAGES_MAX: usize = 32;
 const GUESSES: usize = 3;
 
 impl NpmRegistry {
-    /// Fetches the metadata of the package that `dependency` installs. Returns `None` if that package is not from a registry.
+    /// Fetches the metadata of the package that `dependency` installs. Returns `None` if that package is not from a registry, or
+    /// if its name is private and the release is not.
     pub(super) async fn packument_of(&self, release: &Release<Facts>, dependency: &Field) -> Result<Option<Packument>, ListError> {
         let name = if dependency.place().is_empty() { Some(&*dependency.name) } else { dependency.place().strip_prefix("npm:") };
+        let name = name.filter(|name| !is_hidden_from(&release.package, name));
         let Some(package) = name.and_then(|name| Purl::of("npm", name, None).ok()) else { return Ok(None) };
         let package = release.package.qualifier("repository_url").into_iter().fold(package, Purl::in_repository);
         Ok(Some(self.client_for(&package).await?.packument(&release::name_of(&package)?, JUST_LISTED).await?))

@@ -1,0 +1,181 @@
+//! The names that a project declares private in the `[[private]]` tables of `quorate.toml`, and the registry that each belongs to.
+//!
+//! SPEC cli: Private packages.
+
+use percent_encoding::percent_decode_str;
+use quorate_proto::{PackageType, Purl};
+use serde::Deserialize;
+use url::Url;
+
+use crate::{Entry, address};
+
+/// All private scopes of a project. A package belongs to the first scope that matches its name.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(transparent)]
+pub struct PrivateScopes(Vec<Scope>);
+
+/// What a scan does with a package in a private scope.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Privacy {
+    /// The package is checked in the scope's registry, which its package URL now names.
+    Scanned,
+    /// The package is not checked.
+    Skipped,
+    /// The project takes the package from another place than the scope's registry, as in a dependency confusion attack.
+    Misplaced {
+        /// The URL or host that the project names.
+        source: String,
+        /// The URL of the scope's registry.
+        registry: String,
+    },
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Scope {
+    packages: Vec<Pattern>,
+    registry: RegistryUrl,
+    #[serde(default)]
+    action: Action,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum Action {
+    #[default]
+    Scan,
+    Skip,
+}
+
+/// A pattern such as `npm:@corp` or `pypi:corp-*`. It matches the first segments of a name, as the patterns of `GOPRIVATE` do.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(try_from = "String")]
+struct Pattern {
+    kind: PackageType,
+    name: String,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(try_from = "String")]
+struct RegistryUrl(String);
+
+impl PrivateScopes {
+    /// Returns whether a name is in a private scope. Maven's names may be written `group:artifact` or `group/artifact`.
+    pub fn contains(&self, kind: PackageType, name: &str) -> bool {
+        self.scope_of(kind, name).is_some()
+    }
+
+    /// Returns `package` with the URL of its scope's registry. A public package, or one that names a registry already, stays as it is.
+    pub fn locate(&self, package: Purl) -> Purl {
+        match self.scope_of_package(&package).filter(|_| package.qualifier("repository_url").is_none()) {
+            Some(scope) => package.in_repository(&scope.registry.0),
+            None => package,
+        }
+    }
+
+    /// Records the [`Privacy`] of an entry whose name is in a private scope. Call it after [`Entry::take_as_public`].
+    pub fn apply(&self, entry: &mut Entry) {
+        let Some(scope) = entry.purl.as_ref().and_then(|package| self.scope_of_package(package)) else { return };
+        let registry = &scope.registry.0;
+        let privacy = match (scope.foreign_source(entry), scope.action) {
+            (Some(source), _) => Privacy::Misplaced { source: source.to_owned(), registry: registry.clone() },
+            (None, Action::Skip) => Privacy::Skipped,
+            (None, Action::Scan) => {
+                entry.purl = entry.purl.take().map(|package| package.in_repository(registry));
+                entry.installation.private_sources.clear();
+                entry.indexes.clear();
+                entry.hosts.clear();
+                Privacy::Scanned
+            }
+        };
+        entry.installation.privacy = Some(privacy);
+    }
+
+    fn scope_of_package(&self, package: &Purl) -> Option<&Scope> {
+        self.scope_of(package.kind()?, &package.path())
+    }
+
+    fn scope_of(&self, kind: PackageType, name: &str) -> Option<&Scope> {
+        let name = normalised(kind, name);
+        self.0.iter().find(|scope| scope.packages.iter().any(|pattern| pattern.kind == kind && pattern.matches(&name)))
+    }
+}
+
+impl Scope {
+    /// Returns a place other than the scope's registry from which the project may take the package.
+    fn foreign_source<'e>(&self, entry: &'e Entry) -> Option<&'e str> {
+        let registry = &self.registry.0;
+        let named = entry.purl.as_ref().and_then(|package| package.qualifier("repository_url"));
+        let others = entry.location.as_deref().into_iter().chain(named);
+        let mut sources = entry.installation.sources.iter().map(String::as_str).chain(others);
+        let is_on_host = |source: &str| address::host(source).eq_ignore_ascii_case(address::host(registry));
+        // If the pinned checksum is compared with the registry's file, no other place can supply different bytes.
+        if self.action == Action::Scan && !entry.digests.is_empty() {
+            let has_own_host = sources.clone().any(is_on_host);
+            return sources.next().filter(|_| !has_own_host);
+        }
+        // Otherwise the path counts too, because one host can serve the registries of many owners.
+        let foreign = sources.find(|source| !address::is_below(&percent_decode_str(source).decode_utf8_lossy(), registry));
+        foreign.or_else(|| entry.installation.file_hosts.iter().map(String::as_str).find(|host| !is_on_host(host)))
+    }
+}
+
+impl Pattern {
+    fn matches(&self, name: &str) -> bool {
+        let mut segments = name.split('/');
+        self.name.split('/').all(|pattern| segments.next().is_some_and(|segment| matches_segment(pattern, segment)))
+    }
+}
+
+/// Matches one segment of a name against a pattern in which `*` stands for any characters.
+fn matches_segment(pattern: &str, segment: &str) -> bool {
+    let Some((literal, rest)) = pattern.split_once('*') else { return pattern == segment };
+    let mut literals = rest.split('*');
+    let last = literals.next_back().unwrap_or_default();
+    let remainder = segment.strip_prefix(literal).and_then(|text| literals.try_fold(text, |text, part| Some(text.split_once(part)?.1)));
+    remainder.is_some_and(|text| text.ends_with(last))
+}
+
+/// Returns one spelling for all names that a registry takes for the same package.
+fn normalised(kind: PackageType, name: &str) -> String {
+    let name = name.to_lowercase();
+    match kind {
+        PackageType::Pypi => name.split(['-', '_', '.']).filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-"),
+        PackageType::Cargo => name.replace('_', "-"),
+        PackageType::Maven => name.replace(':', "/"),
+        PackageType::Npm | PackageType::Golang | PackageType::Deb => name,
+    }
+}
+
+impl TryFrom<String> for Pattern {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        let invalid =
+            || format!("`{text}` is not a pattern such as npm:@corp, pypi:corp-*, cargo:corp-*, go:corp.example or maven:com.corp");
+        let (kind, name) = text.split_once(':').ok_or_else(invalid)?;
+        let kind = PackageType::from_alias(kind).filter(|kind| *kind != PackageType::Deb).ok_or_else(invalid)?;
+        // A pattern that can match no name would silently leave the scope public.
+        let is_allowed = |character: char| character.is_ascii_alphanumeric() || "@/:*-_.~".contains(character);
+        let is_valid = name.chars().all(is_allowed) && !name.ends_with(['-', '_', '.']);
+        let name = normalised(kind, name).trim_end_matches('/').to_owned();
+        if !is_valid || name.split('/').any(str::is_empty) {
+            return Err(invalid());
+        }
+        Ok(Self { kind, name })
+    }
+}
+
+impl TryFrom<String> for RegistryUrl {
+    type Error = &'static str;
+
+    fn try_from(text: String) -> Result<Self, Self::Error> {
+        let url = Url::parse(text.strip_prefix("sparse+").unwrap_or(&text)).ok().filter(|url| matches!(url.scheme(), "http" | "https"));
+        let url = url.ok_or("`registry` must be an http or https URL")?;
+        if !url.username().is_empty() || url.password().is_some() || url.query().is_some() {
+            return Err("`registry` must not contain credentials or a query: keep credentials in your package client's configuration");
+        }
+        Ok(Self(url.into()))
+    }
+}
