@@ -111,6 +111,7 @@ fn a_hijack_of_this_minute_is_blocked_and_a_patch_is_named() {
         code == Some(1) && table.contains("only minutes old") && table.contains("charlie@1.0.0: the project patches it"),
         "{table}{notes}"
     );
+    assert!(table.contains("charlie@1.0.0 (patched)"), "a patched package must count as unchecked: {table}");
 }
 
 #[test]
@@ -149,9 +150,9 @@ fn no_option_passes_a_package_that_could_not_be_looked_at() {
     let (code, table, notes) = quorate(&world, &["scan", "--allow-unknown", "../plain.txt"]);
     assert!(code == Some(3) && table.starts_with("ERROR alpha 1.0") && table.contains("no registry address"), "{table}{notes}");
 
-    world.server.set("cargo/br/av/bravo", Reply::Status(429));
+    world.server.set("cargo/br/av/bravo", Reply::Status(503));
     let (code, table, notes) = scan_changes(&world, &["--allow-unknown", "--report=json=../known.json"]);
-    assert!(code == Some(3) && table.contains("ERROR bravo 1.0.0 → 1.2.0"), "{table}{notes}");
+    assert!(code == Some(3) && table.contains("so 1 package was not checked: bravo@1.2.0"), "{table}{notes}");
     assert_eq!(scan_changes(&world, &["--baseline=../known.json", "--min-age=1d"]).0, Some(3));
 }
 

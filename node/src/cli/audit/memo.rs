@@ -89,7 +89,7 @@ impl Memo {
     pub(super) fn failure(&self, package: &Purl) -> Option<Failure> {
         let packages = self.packages();
         let wait = packages.get(package)?.wait.as_ref()?;
-        Some(Failure { text: wait.failure.clone()?, is_outage: wait.is_outage })
+        Some(Failure::new(wait.failure.clone()?, wait.is_outage))
     }
 
     /// Lets a package wait. A release waits no longer than it is old, because a late tag usually comes within minutes.

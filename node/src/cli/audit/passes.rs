@@ -1,4 +1,6 @@
 //! Takes the packages of an audit through two passes: the accounts of all, and then the builds.
+//!
+//! A package that has no result because a host has failed is tried once more at the end.
 
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -6,7 +8,7 @@ use std::time::Instant;
 
 use quorate_engine::pipeline::Engine;
 use quorate_scan::concurrent::Runner;
-use quorate_scan::failure::Failures;
+use quorate_scan::failure::{Failures, prepare_retry};
 use quorate_scan::progress::Progress;
 use quorate_scan::{Invocation, Mode};
 
@@ -40,17 +42,36 @@ pub(super) async fn run(tasks: Vec<Task>, engine: &Arc<Engine>, invocation: Invo
     let (ended, mut left): (Vec<_>, Vec<_>) = accounted.into_iter().partition(Task::has_ended);
     // A doubt is cleared first. Then come long builds, so that none of them runs alone at the end.
     left.sort_by_key(|task| Reverse((matches!(task.sighting, Sighting::Doubted(_)), (jobs > 1).then_some(task.weight))));
-    let (progress, mut failures) = (Progress::begin(all, ended.len()), Failures::new());
+    let progress = Progress::begin_builds(all, ended.len());
+    let mut failures = Failures::new();
     let mut close = |task: Task| {
         let (words, failure) = task.close();
+        // The report has one line for each failing host, instead of one for each of its packages.
+        if failure.as_ref().is_some_and(|failure| failure.host.is_some()) {
+            progress.accounted(None);
+        } else {
+            progress.ended(&task.package, &words);
+        }
         failures.extend(failure.map(|failure| (task.package.clone(), failure)));
-        progress.ended(&task.package, &words);
     };
-    ended.into_iter().for_each(&mut close);
+    let mut retried = Vec::new();
+    let mut close_or_retry = |task: Task| match task.failure().filter(|failure| failure.host.is_some()) {
+        Some(failure) => retried.push((task, failure)),
+        None => close(task),
+    };
+    ended.into_iter().for_each(&mut close_or_retry);
     let builds = left.into_iter().map(|task| {
         let line = progress.line(&task.package);
         task.build(Arc::clone(engine), line)
     });
-    runner.each(builds, jobs, close).await?;
+    runner.each(builds, jobs, close_or_retry).await?;
+
+    let (retried, causes): (Vec<_>, Vec<_>) = retried.into_iter().rev().unzip();
+    prepare_retry(&causes, &progress).await;
+    let second_tries = retried.into_iter().map(|task| {
+        let line = progress.line(&task.package);
+        task.retry(Arc::clone(engine), line)
+    });
+    runner.each(second_tries, jobs, close).await?;
     Ok(failures)
 }

@@ -76,9 +76,13 @@ impl Task {
     }
 
     /// The first pass. Signs the accounts that no build can change.
-    pub(super) async fn account(mut self, engine: Arc<Engine>, _line: Line) -> Self {
+    pub(super) async fn account(self, engine: Arc<Engine>, _line: Line) -> Self {
+        self.accounted(&engine).await
+    }
+
+    async fn accounted(mut self, engine: &Engine) -> Self {
         let began = Instant::now();
-        let ended = tokio::time::timeout(self.audit.time_limit, self.account_files(&engine)).await;
+        let ended = tokio::time::timeout(self.audit.time_limit, self.account_files(engine)).await;
         self.spent = began.elapsed();
         if let Err(error) = ended.unwrap_or_else(|_| Err(out_of_time(self.audit.time_limit))) {
             self.sighting = self.sighting.clone().max(Sighting::Failed);
@@ -129,16 +133,26 @@ impl Task {
         Some(Job { file: Some(name.parse().ok()?), ..Job::of(self.package.clone()) })
     }
 
+    /// Returns why the package has no result, if it has none.
+    pub(super) fn failure(&self) -> Option<Failure> {
+        let error = self.failure.as_ref()?;
+        let of_rebuild = |cause: &RebuildError| Failure::new(format!("{error:#}"), is_outage(cause));
+        Some(error.downcast_ref().map_or_else(|| Failure::of(error), of_rebuild))
+    }
+
+    /// Runs both passes again, for the files that still have no result.
+    pub(super) async fn retry(self, engine: Arc<Engine>, line: Line) -> Self {
+        let task = Self { words: self.words, published: self.published, ..Self::new(self.audit, self.package, self.entries) };
+        task.accounted(&engine).await.build(engine, line).await
+    }
+
     /// Notes when the package is to be tried again. Returns its outcomes in a few words, and why it has no result.
     pub(super) fn close(&self) -> (String, Option<Failure>) {
         let cause = self.failure.as_ref().and_then(anyhow::Error::downcast_ref::<RebuildError>);
-        let failure = self.failure.as_ref().map(|error| match cause {
-            Some(cause) => Failure { text: format!("{error:#}"), is_outage: is_outage(cause) },
-            None => Failure::of(error),
-        });
-        // The user mends this machine, and runs the command again at once.
+        let failure = self.failure();
+        // The user mends this machine, or sets a token or a proxy, and runs the command again at once.
         let is_own_fault = matches!(cause, Some(RebuildError::Sandbox(_) | RebuildError::Environment(_) | RebuildError::Disk { .. }));
-        if is_own_fault || self.is_settled() {
+        if is_own_fault || failure.as_ref().is_some_and(|failure| failure.host.is_some()) || self.is_settled() {
             self.audit.memo.release(&self.package);
         } else {
             let tried = Try { settings: self.settings(), at: now(), published: self.published, failure: failure.clone() };

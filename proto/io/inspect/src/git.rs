@@ -32,6 +32,7 @@ mod fetched;
 #[cfg(test)]
 pub(crate) mod fixture;
 mod forges;
+mod gh;
 mod history;
 mod host;
 mod inspect;

@@ -1,5 +1,7 @@
 //! Verifies the provenance that publishers attach to their packages. The rules are specified in `docs/spec/provenance.md`.
 
+mod roots;
+
 use std::path::Path;
 use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 
@@ -15,6 +17,8 @@ use crate::error::{InspectError, describe};
 use crate::inspector::Inspector;
 use crate::registry::{Artifact, ListedFile};
 use crate::release::Release;
+pub use quorate_provenance::TufRepository;
+pub use roots::RootRefresh;
 
 static PINNED: LazyLock<Trust> = LazyLock::new(|| Trust::of(&Signers::default()).expect("the pinned trust roots are valid"));
 
@@ -43,6 +47,21 @@ impl Inspector {
         documents.first().and_then(|_| examine_for(documents, subject, accepted.as_deref().unwrap_or_else(|| &PINNED), repository))
     }
 
+    /// Verifies one provenance document. If it is signed under an unknown trust root, verifies it again with refreshed roots.
+    ///
+    /// Roots are refreshed only in a process that has installed a [`RootRefresh`], and never if a policy names its own roots.
+    async fn current_claim(&self, document: &[u8], subject: Subject<'_>, repository: Option<&str>) -> Claim {
+        let claim = self.claim_for(&[document], subject, repository).expect("a document always gives a claim");
+        let Some(refresh) = RootRefresh::installed().filter(|_| claim.has_unknown_root()) else { return claim };
+        let accepted = self.signers.0.lock().unwrap_or_else(PoisonError::into_inner).as_ref().map(|(signers, _)| signers.clone());
+        let signers = accepted.unwrap_or_default();
+        if !signers.roots.is_empty() {
+            return claim;
+        }
+        let trust = Trust::of(&Signers { roots: refresh.roots().await.to_vec(), ..signers });
+        trust.ok().and_then(|trust| examine_for(&[document], subject, &trust, repository)).unwrap_or(claim)
+    }
+
     /// Verifies the provenance that a registry lists for a file.
     pub async fn provenance_of(
         &self,
@@ -54,7 +73,7 @@ impl Inspector {
             Ok(document) => {
                 let digests = subject_digests(&release.path, release.digest).await;
                 let subject = Subject { name: release.file.as_str(), digests: &digests };
-                self.claim_for(&[document], subject, repository).expect("a document always gives a claim").attested
+                self.current_claim(&document, subject, repository).await.attested
             }
             Err(detail) => Attested { state: Standing::Hint, detail, repository: None, commit: None, contradicted: false },
         })
@@ -93,13 +112,16 @@ impl Inspector {
         let Some(attestation) = before.file.attestation() else { return Ok(None) };
         let Ok(document) = self.listed_document(&attestation, &release.package).await? else { return Ok(None) };
         let subject = Subject { name: before.file.name().as_str(), digests: &[attestation.digest] };
-        let verifies_for =
-            |repository| self.claim_for(&[&document], subject, repository).is_some_and(|claim| claim.attested.state == Standing::Verified);
-        let was_verified = match established {
-            [] => verifies_for(None),
-            established => established.iter().any(|repository| verifies_for(Some(repository.as_str()))),
-        };
-        Ok(was_verified.then_some(dropped))
+        let mut repositories: Vec<_> = established.iter().map(|repository| Some(repository.as_str())).collect();
+        if repositories.is_empty() {
+            repositories.push(None);
+        }
+        for repository in repositories {
+            if self.current_claim(&document, subject, repository).await.attested.state == Standing::Verified {
+                return Ok(Some(dropped));
+            }
+        }
+        Ok(None)
     }
 }
 

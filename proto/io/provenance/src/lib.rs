@@ -93,6 +93,11 @@ fn of(state: Standing, detail: String, Origin { repository, commit, reference }:
 }
 
 impl Claim {
+    /// Returns whether it is a hint only because its authority or log is in none of the trust roots, so that newer roots may verify it.
+    pub fn has_unknown_root(&self) -> bool {
+        self.attested.detail == trust::UNKNOWN_ROOT
+    }
+
     /// Makes it a hint if it comes from another repository than the package's own. Every repository can get a valid signature.
     #[must_use]
     pub fn of_repository(mut self, own: &str) -> Self {

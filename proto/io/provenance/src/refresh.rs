@@ -13,6 +13,7 @@ use crate::trust::{PINNED, TrustError, root, roots_of};
 pub struct TufRepository {
     address: String,
     first_root: Vec<u8>,
+    uses_cache: bool,
 }
 
 /// The trust roots of a policy, one for each Sigstore instance.
@@ -40,7 +41,13 @@ pub enum RefreshError {
 impl TufRepository {
     /// A mirror, or the repository of a private instance. Without a first `root.json`, that of the public instance counts.
     pub fn at(address: String, first_root: Option<Vec<u8>>) -> Self {
-        Self { address, first_root: first_root.unwrap_or_else(|| SigstoreInstance::PublicGood.tuf_root().to_vec()) }
+        Self { address, first_root: first_root.unwrap_or_else(|| SigstoreInstance::PublicGood.tuf_root().to_vec()), uses_cache: true }
+    }
+
+    /// Keeps no metadata in the user's cache folder. Only the expiry of the metadata then limits a return to an earlier version.
+    #[must_use]
+    pub fn without_cache(self) -> Self {
+        Self { uses_cache: false, ..self }
     }
 }
 
@@ -61,8 +68,9 @@ impl Roots {
     ///
     /// The library keeps verified metadata in the user's cache folder, and so refuses a return to an earlier version.
     pub async fn refresh(&mut self, repository: &TufRepository, client: &Client) -> Result<(), RefreshError> {
-        let TufRepository { address, first_root } = repository;
+        let TufRepository { address, first_root, uses_cache } = repository;
         let config = TufConfig::custom(address, TufBootstrap::trusted(first_root)).with_http_client(client.clone());
+        let config = if *uses_cache { config } else { config.without_cache() };
         let failed = |source| RefreshError::Repository { address: address.clone(), source: Box::new(source) };
         let new = TrustedRoot::from_tuf(config).await.map_err(failed)?;
         root(&new)?;

@@ -15,7 +15,7 @@ pub(crate) const PINNED: [(SigstoreInstance, &str); 2] =
     [(SigstoreInstance::PublicGood, SIGSTORE_PRODUCTION_TRUSTED_ROOT), (SigstoreInstance::GitHub, SIGSTORE_GITHUB_TRUSTED_ROOT)];
 
 /// The reason for a bundle whose authority or log is in none of the roots.
-const UNKNOWN_ROOT: &str = "it is signed under an unknown trust root: the node's roots may be out of date, \
+pub(crate) const UNKNOWN_ROOT: &str = "it is signed under an unknown trust root: the node's roots may be out of date, \
     and `quorate policy update --roots` refreshes them";
 
 /// Trust roots and keys, ready for use.

@@ -47,6 +47,7 @@ fn a_wrong_file_signer_or_predicate_type_never_verifies() {
     assert_hint(&claim(&bundle, &own, &PINNED).of_repository(REPOSITORY).attested, "another repository");
     let other_root = Signers { roots: vec![sample("trusted_roots/scaffolding.json").to_string()], ..Signers::default() };
     assert_hint(&claim(&bundle, &own, &Trust::of(&other_root).unwrap()).attested, "unknown trust root");
+    assert!(claim(&bundle, &own, &Trust::of(&other_root).unwrap()).has_unknown_root());
     let (mut forged, mut changed) = (bundle.clone(), statement(&bundle));
     changed["subject"][0]["digest"]["sha512"] = json!("0".repeat(128));
     forged["dsseEnvelope"]["payload"] = json!(BASE64.encode(changed.to_string().as_bytes()));

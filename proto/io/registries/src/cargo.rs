@@ -145,11 +145,7 @@ fn host_in(request: &str) -> Option<String> {
 
 /// cargo's configuration of this user, with the registries and tokens that environment variables name.
 fn config() -> Config {
-    let folder = std::env::var_os("CARGO_HOME").map(PathBuf::from).or_else(|| Some(home()?.join(".cargo")));
-    let read = |names: [&str; 2]| {
-        let text = names.iter().find_map(|name| fs::read_to_string(folder.as_ref()?.join(name)).ok());
-        toml::from_str::<Config>(&text.unwrap_or_default()).unwrap_or_default()
-    };
+    let read = |names| toml::from_str::<Config>(&user_file(names).unwrap_or_default()).unwrap_or_default();
     let (mut config, credentials) = (read(["config.toml", "config"]), read(["credentials.toml", "credentials"]));
     let capitals = |name: &str| name.to_uppercase().replace('-', "_");
     for (variable, _) in std::env::vars_os() {
@@ -167,6 +163,18 @@ fn config() -> Config {
         registry.token = variable("TOKEN").or_else(|| registry.token.take());
     }
     config
+}
+
+/// Reads the first of these files that exists in cargo's home directory.
+fn user_file(names: [&str; 2]) -> Option<String> {
+    let folder = std::env::var_os("CARGO_HOME").map(PathBuf::from).or_else(|| Some(home()?.join(".cargo")))?;
+    names.iter().find_map(|name| fs::read_to_string(folder.join(name)).ok())
+}
+
+/// Returns `http.cainfo` from the user's configuration.
+pub(crate) fn ca_file() -> Option<String> {
+    let config: toml::Table = user_file(["config.toml", "config"])?.parse().ok()?;
+    Some(config.get("http")?.get("cainfo")?.as_str()?.to_owned())
 }
 
 fn in_cargo(config: &Config) -> Vec<Secret> {

@@ -22,8 +22,8 @@ pub enum RegistryError {
         /// The HTTP status.
         status: u16,
     },
-    /// The host asked for a pause, which is not over.
-    #[error("{url} was not requested: its host asked for a pause until {until}")]
+    /// The host asked for a pause, which is not over, or an interactive command has stopped asking a host that keeps failing.
+    #[error("{url} was not requested: its host has refused or failed other requests, and is not asked again before {until}")]
     Paused {
         /// The address.
         url: Box<Url>,

@@ -12,7 +12,10 @@ mod checked;
 pub mod client;
 pub mod date;
 mod document;
+pub mod limiter;
+pub(crate) mod proxies;
 pub mod rest;
+mod retry;
 pub mod served;
 
 use std::collections::BTreeMap;
@@ -31,9 +34,11 @@ use url::Url;
 
 use crate::cache::{Arrived, Cache, Currency, Reuse};
 use crate::secret::stripped;
-use crate::{RegistryError, apt, traffic};
+use crate::{RegistryError, apt, interactive, traffic};
 use client::{authorized, client, staying, trusting};
 use document::{Copies, Document, Validators};
+pub use retry::try_again;
+use retry::{FailedAttempt, repeated};
 
 /// Longest time for a whole answer.
 const ANSWER_MAX: Duration = Duration::from_mins(30);
@@ -42,7 +47,7 @@ const PATIENCE: Duration = Duration::from_secs(5);
 /// Longest time for the answer to a client's question.
 const QUESTION_MAX: Duration = Duration::from_mins(1);
 const NOT_MODIFIED: u16 = 304;
-/// Pauses before the second and the third attempt.
+/// A node's pauses before the second and the third attempt.
 const PAUSES: [Duration; 2] = [Duration::from_millis(200), Duration::from_millis(800)];
 
 /// Clients for the hosts of apt's archives that have their own certificate authority. No other host can use it.
@@ -120,7 +125,8 @@ impl Http {
         {
             return limited(held.clone().answer(url)?, url, limit);
         }
-        let request = self.request(url, accept, held.as_ref().and_then(Document::validators), limit);
+        let validators = held.as_ref().and_then(Document::validators);
+        let request = repeated(url, &PAUSES, || self.request_once(url, accept, validators, limit));
         let reply = match self.copy_in_need(held.as_ref(), currency, now) {
             Some(copy) => match timeout(PATIENCE, request).await {
                 Ok(reply) if !reply.as_ref().is_err_and(RegistryError::is_temporary) => reply,
@@ -154,16 +160,12 @@ impl Http {
 
     /// Begins to download a file, for callers that pass it on while it arrives. They must check it.
     pub async fn open(&self, url: &Url, limit: u64) -> Result<Response, RegistryError> {
-        send(self.get(url).header("accept", "*/*").header(ACCEPT_ENCODING, "identity"), url, limit).await
+        repeated(url, &[], || self.open_once(url, limit)).await
     }
 
     /// The `Last-Modified` of a file, without its content.
     pub async fn modified_at(&self, url: &Url) -> Result<Option<Timestamp>, RegistryError> {
-        let response = match send(self.client_for(url).head(url.clone()).header("accept", "*/*"), url, u64::MAX).await {
-            // Some servers know no `HEAD`, and the signature of a redirect may be valid only for `GET`.
-            Err(RegistryError::Status { status: 403 | 405 | 501, .. }) => self.open(url, u64::MAX).await?,
-            answer => answer?,
-        };
+        let response = repeated(url, &[], || self.head_once(url)).await?;
         Ok(response.headers().get(LAST_MODIFIED).and_then(|value| date::rfc2822(value.to_str().ok()?)))
     }
 
@@ -222,13 +224,7 @@ impl Http {
         {
             return Download::of(arrived, cache).map_err(disk(url));
         }
-        let mut tries = PAUSES.iter();
-        let arrived = loop {
-            match (self.download_once(url, limit, cache).await, tries.next()) {
-                (Err(error), Some(pause)) if error.is_brief() => tokio::time::sleep(*pause).await,
-                (answer, _) => break answer?,
-            }
-        };
+        let arrived = repeated(url, &PAUSES, || self.download_once(url, limit, cache)).await?;
         let digest = arrived.digest;
         if expected != Some(digest) {
             let path = arrived.path().to_owned();
@@ -258,17 +254,19 @@ impl Http {
         spawn_blocking(move || work(&copies)).await.ok()
     }
 
-    async fn request(&self, url: &Url, accept: &str, validators: Option<&Validators>, limit: u64) -> Result<Reply, RegistryError> {
-        let mut tries = PAUSES.iter();
-        loop {
-            match (self.request_once(url, accept, validators, limit).await, tries.next()) {
-                (Err(error), Some(pause)) if error.is_brief() => tokio::time::sleep(*pause).await,
-                (answer, _) => return answer,
-            }
+    async fn open_once(&self, url: &Url, limit: u64) -> Result<Response, FailedAttempt> {
+        send(self.get(url).header("accept", "*/*").header(ACCEPT_ENCODING, "identity"), url, limit).await
+    }
+
+    async fn head_once(&self, url: &Url) -> Result<Response, FailedAttempt> {
+        match send(self.client_for(url).head(url.clone()).header("accept", "*/*"), url, u64::MAX).await {
+            // Some servers know no `HEAD`, and the signature of a redirect may be valid only for `GET`.
+            Err(FailedAttempt { error: RegistryError::Status { status: 403 | 405 | 501, .. }, .. }) => self.open_once(url, u64::MAX).await,
+            answer => answer,
         }
     }
 
-    async fn request_once(&self, url: &Url, accept: &str, validators: Option<&Validators>, limit: u64) -> Result<Reply, RegistryError> {
+    async fn request_once(&self, url: &Url, accept: &str, validators: Option<&Validators>, limit: u64) -> Result<Reply, FailedAttempt> {
         let mut request = self.get(url).header("accept", accept).header(ACCEPT_ENCODING, "gzip");
         let Validators { etag, last_modified } = validators.cloned().unwrap_or_default();
         for (name, value) in [(IF_NONE_MATCH, etag), (IF_MODIFIED_SINCE, last_modified)] {
@@ -292,14 +290,13 @@ impl Http {
         let unreadable = |reason: String| RegistryError::Unreadable { url: boxed(url), reason };
         let bytes = served::unpacked(bytes, encoding.as_deref(), limit).map_err(|error| unreadable(error.to_string()))?;
         if served::is_web_page(&bytes) && !accept.contains("html") {
-            return Err(unreadable("the answer is a web page".to_owned()));
+            return Err(unreadable("the answer is a web page".to_owned()).into());
         }
         Ok(Reply::Content(Body { url: last, bytes: bytes.into() }, validators))
     }
 
-    async fn download_once(&self, url: &Url, limit: u64, cache: &Cache) -> Result<Arrived, RegistryError> {
-        let request = self.get(url).header("accept", "*/*").header(ACCEPT_ENCODING, "identity");
-        let response = send(request, url, limit).await?;
+    async fn download_once(&self, url: &Url, limit: u64, cache: &Cache) -> Result<Arrived, FailedAttempt> {
+        let response = self.open_once(url, limit).await?;
         let is_packed = served::encoding(response.headers()).is_some_and(|encoding| encoding.ends_with("gzip"));
         let mut incoming = cache.incoming().map_err(disk(url))?;
         stream(response, url, limit, |chunk| incoming.write(chunk).map_err(disk(url))).await?;
@@ -309,23 +306,24 @@ impl Http {
         }
         let cache = cache.clone();
         let unpacked = spawn_blocking(move || unpacked(arrived, limit, &cache)).await;
-        unpacked.map_err(std::io::Error::other).flatten().map_err(disk(url))
+        Ok(unpacked.map_err(std::io::Error::other).flatten().map_err(disk(url))?)
     }
 
     fn get(&self, url: &Url) -> RequestBuilder {
         self.client_for(url).get(url.clone())
     }
 
-    fn client_for(&self, url: &Url) -> &Client {
+    fn client_for(&self, url: &Url) -> Client {
         let own = url.host_str().filter(|_| url.scheme() == "https").and_then(|host| OF_ARCHIVES.get(host));
-        own.unwrap_or(&self.client)
+        proxies::client_for(url).unwrap_or_else(|| own.unwrap_or(&self.client).clone())
     }
 }
 
-async fn send(request: RequestBuilder, url: &Url, limit: u64) -> Result<Response, RegistryError> {
+async fn send(request: RequestBuilder, url: &Url, limit: u64) -> Result<Response, FailedAttempt> {
     let now = Timestamp::from(SystemTime::now());
-    if let Some(until) = rest::until(url, now) {
-        return Err(RegistryError::Paused { url: boxed(url), until });
+    // In an interactive command, the host's limiter decides about pauses.
+    if let Some(until) = rest::until(url, now).filter(|_| !interactive::is_enabled()) {
+        return Err(RegistryError::Paused { url: boxed(url), until }.into());
     }
     traffic::request();
     let sent = authorized(request, url).send().await;
@@ -335,12 +333,16 @@ async fn send(request: RequestBuilder, url: &Url, limit: u64) -> Result<Response
     match status.as_u16() {
         NOT_MODIFIED => Ok(response),
         // Only these say that the page does not exist. Any other error may be temporary.
-        404 | 410 => Err(RegistryError::NotFound { url: boxed(url), status: status.as_u16() }),
+        404 | 410 => Err(RegistryError::NotFound { url: boxed(url), status: status.as_u16() }.into()),
         _ if !status.is_success() => {
-            rest::keep(url, &response, Timestamp::from(SystemTime::now()));
-            Err(RegistryError::Status { url: boxed(url), status: status.as_u16() })
+            let now = Timestamp::from(SystemTime::now());
+            rest::keep(url, &response, now);
+            let retry_after = rest::asked_for(response.headers(), now).map(|until| rest::wait_until(until, now));
+            Err(FailedAttempt { error: RegistryError::Status { url: boxed(url), status: status.as_u16() }, retry_after })
         }
-        _ if response.content_length().is_some_and(|length| length > limit) => Err(RegistryError::TooLarge { url: boxed(url), limit }),
+        _ if response.content_length().is_some_and(|length| length > limit) => {
+            Err(RegistryError::TooLarge { url: boxed(url), limit }.into())
+        }
         _ => Ok(response),
     }
 }

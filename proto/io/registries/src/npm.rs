@@ -42,6 +42,30 @@ fn scopes_in(settings: &[(String, String)], former: &BTreeMap<String, String>) -
 
 /// The registry of packages whose package URL names no registry.
 pub async fn default_registry(configured: Option<&str>) -> Result<Url, AddressError> {
+    find_default_registry(configured).await.inspect(use_configured_proxy)
+}
+
+/// Makes an interactive command reach `registry`, and the registries of scopes, through the proxy in npm's settings.
+fn use_configured_proxy(registry: &Url) {
+    if crate::interactive::is_enabled()
+        && let Some(proxy) = setting("https-proxy").or_else(|| setting("proxy"))
+    {
+        let exceptions = setting("noproxy");
+        for registry in SCOPES.values().chain([registry]) {
+            crate::http::proxies::route(registry, &proxy, exceptions.as_deref());
+        }
+    }
+}
+
+/// Returns a setting from npm's variables, or else from the user's or the machine's files.
+pub(crate) fn setting(name: &str) -> Option<String> {
+    let variable = format!("npm_config_{}", name.replace('-', "_"));
+    let named = std::env::var(&variable).or_else(|_| std::env::var(variable.to_uppercase())).ok().filter(|text| !text.is_empty());
+    let value = named.or_else(|| npmrc().into_iter().rfind(|(other, _)| other == name).map(|(_, text)| text));
+    value.filter(|text| !["", "null", "false"].contains(&text.as_str()))
+}
+
+async fn find_default_registry(configured: Option<&str>) -> Result<Url, AddressError> {
     if let Some(text) = configured {
         return parse(text, "the configuration");
     }
@@ -53,8 +77,7 @@ pub async fn default_registry(configured: Option<&str>) -> Result<Url, AddressEr
 
 /// The registry in npm's variable or files, which pnpm, Yarn and Bun read too.
 fn configured_without_npm() -> Option<String> {
-    let named = ["npm_config_registry", "NPM_CONFIG_REGISTRY"].into_iter().find_map(|name| std::env::var(name).ok());
-    named.filter(|text| !text.is_empty()).or_else(|| npmrc().into_iter().rfind(|(name, _)| name == "registry").map(|(_, text)| text))
+    setting("registry")
 }
 
 /// Reads the address from npm's output. Old versions print warnings before it.

@@ -5,6 +5,13 @@ use std::time::Duration;
 
 use quorate_inspect::InspectError;
 use quorate_proto::Purl;
+use quorate_registries::http::limiter::{HostProblem, reopen_hosts};
+use quorate_report::text::count;
+
+use crate::progress::Progress;
+
+/// How long failing hosts get to recover before their packages are tried again.
+const RECOVERY_TIME: Duration = Duration::from_secs(2);
 
 /// The packages that have no result, each with the reason.
 pub type Failures = BTreeMap<Purl, Failure>;
@@ -18,7 +25,15 @@ pub struct Failure {
     ///
     /// The package has not been checked in that case, so no command-line option lets it pass.
     pub is_outage: bool,
+    /// The problem of a registry or git host that caused the outage, if there was one.
+    pub host: Option<HostProblem>,
+    is_out_of_time: bool,
 }
+
+/// The error of a package whose check has reached the time limit.
+#[derive(Debug, thiserror::Error)]
+#[error("stopped after {} seconds, so it is not known whether the release is sound: pass a longer --time-limit", .0.as_secs())]
+struct OutOfTime(Duration);
 
 /// An error that is caused by the package itself instead of by an outage, such as a file that the registry does not have.
 #[derive(Debug, thiserror::Error)]
@@ -26,19 +41,36 @@ pub struct Failure {
 pub struct PackageProblem(pub String);
 
 impl Failure {
+    /// Describes a failure with this error message.
+    pub fn new(text: String, is_outage: bool) -> Self {
+        let host = is_outage.then(|| HostProblem::behind(&text)).flatten();
+        Self { text, is_outage, host, is_out_of_time: false }
+    }
+
     /// Classifies an error. Every error is treated as an outage unless it is known to be caused by the package.
     pub fn of(error: &anyhow::Error) -> Self {
         let is_about_package = error.is::<PackageProblem>() || error.downcast_ref::<InspectError>().is_some_and(|error| !error.is_outage());
-        Self { text: format!("{error:#}"), is_outage: !is_about_package }
+        Self { is_out_of_time: error.is::<OutOfTime>(), ..Self::new(format!("{error:#}"), !is_about_package) }
+    }
+
+    /// Returns whether the package gets a second try. One that has used up its time limit does not.
+    pub const fn is_worth_retrying(&self) -> bool {
+        self.is_outage && !self.is_out_of_time
     }
 }
 
 /// Returns the error for a package whose check has reached the time limit.
 pub fn out_of_time(limit: Duration) -> anyhow::Error {
-    anyhow::anyhow!(
-        "stopped after {} seconds, so it is not known whether the release is sound: pass a longer --time-limit",
-        limit.as_secs()
-    )
+    OutOfTime(limit).into()
+}
+
+/// Prepares the second try of the packages that have these `failures`: waits briefly for failing hosts, and allows requests to them again.
+pub async fn prepare_retry(failures: &[Failure], progress: &Progress) {
+    if failures.iter().any(|failure| failure.host.is_some()) {
+        progress.print(&format!("note: trying {} again, because a host has failed", count(failures.len(), "package")));
+        tokio::time::sleep(RECOVERY_TIME).await;
+    }
+    reopen_hosts();
 }
 
 #[cfg(test)]
@@ -59,5 +91,11 @@ mod tests {
         for (error, is_outage) in table {
             assert_eq!(Failure::of(&error).is_outage, is_outage, "{error}");
         }
+    }
+
+    #[test]
+    fn an_outage_is_retried_unless_the_time_limit_was_reached() {
+        let errors = [anyhow::anyhow!("cannot reach the host"), out_of_time(Duration::from_secs(1)), PackageProblem(String::new()).into()];
+        assert_eq!(errors.map(|error| Failure::of(&error).is_worth_retrying()), [true, false, false]);
     }
 }

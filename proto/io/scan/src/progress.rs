@@ -1,6 +1,8 @@
 //! Shows a scan's progress on stderr: how many packages are done, which are being checked, and the estimated time left.
 
-use std::time::Duration;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
+use std::time::{Duration, Instant};
 
 use indicatif::{MultiProgress, ProgressBar, ProgressState, ProgressStyle};
 use quorate_proto::Purl;
@@ -8,27 +10,49 @@ use quorate_report::text::plain;
 
 /// The maximum number of characters shown of a package's outcome.
 const WORDS_CHARS_MAX: usize = 80;
+/// How often a line of progress is printed outside a terminal while packages are compared.
+const COMPARISON_INTERVAL: Duration = Duration::from_secs(5);
+/// The same while packages are built, which can take hours.
+const BUILD_INTERVAL: Duration = Duration::from_secs(30);
+/// The maximum number of slow packages that a line of progress names.
+const SLOW_NAMED_MAX: usize = 3;
+
+/// The packages that are being checked, each with the time at which its check began.
+type Running = Mutex<BTreeMap<Purl, Instant>>;
 
 /// The progress display of a scan or audit.
 ///
-/// On a terminal, it shows a progress bar above the packages that are being checked. If stderr is not a terminal, [`Self::ended`] prints
-/// one line for each finished package instead.
+/// On a terminal, it shows a progress bar above the packages that are being checked. If stderr is not a terminal, it prints a line every
+/// few seconds instead, which names the packages that take long.
 pub struct Progress {
     lines: MultiProgress,
     bar: ProgressBar,
     /// The number of packages that need no work. They are left out of the time estimate, because they finish immediately.
     instant: u64,
+    running: Arc<Running>,
+    /// Dropping this sender ends the thread that prints the lines.
+    _printing: mpsc::Sender<()>,
 }
 
 /// The status line of a package that is being checked. The line disappears when this value is dropped.
 pub struct Line {
     package: Purl,
     bar: ProgressBar,
+    running: Arc<Running>,
 }
 
 impl Progress {
-    /// Starts showing the progress of `all` packages, of which `instant` need no work.
+    /// Starts showing the progress of the source comparisons of `all` packages, of which `instant` need no work.
     pub fn begin(all: usize, instant: usize) -> Self {
+        Self::with_interval(all, instant, COMPARISON_INTERVAL)
+    }
+
+    /// Like [`Self::begin`], for builds.
+    pub fn begin_builds(all: usize, instant: usize) -> Self {
+        Self::with_interval(all, instant, BUILD_INTERVAL)
+    }
+
+    fn with_interval(all: usize, instant: usize, interval: Duration) -> Self {
         let instant = instant as u64;
         let left = move |state: &ProgressState, to: &mut dyn std::fmt::Write| {
             let _ =
@@ -36,22 +60,45 @@ impl Progress {
         };
         let lines = MultiProgress::new();
         let bar = lines.add(ProgressBar::new(all as u64).with_style(style("{pos}/{len} {bar:30} {left}").with_key("left", left)));
-        bar.enable_steady_tick(Duration::from_secs(1));
-        Self { lines, bar, instant }
+        let running = Arc::<Running>::default();
+        let (printing, ended) = mpsc::channel();
+        if bar.is_hidden() {
+            let bar = bar.clone();
+            let running = Arc::clone(&running);
+            // A thread of its own keeps printing while the runtime's threads are busy.
+            std::thread::spawn(move || {
+                while ended.recv_timeout(interval) == Err(mpsc::RecvTimeoutError::Timeout) {
+                    let left = time_left(bar.elapsed(), bar.position().saturating_sub(instant), all as u64 - instant);
+                    let ages = locked(&running).iter().map(|(package, began)| (began.elapsed(), package.to_string())).collect();
+                    eprintln!("{}", status(&format!("{} of {all}", bar.position()), &left, ages, interval));
+                }
+            });
+        } else {
+            bar.enable_steady_tick(Duration::from_secs(1));
+        }
+        Self { lines, bar, instant, running, _printing: printing }
     }
 
     /// Adds a status line for `package` below the progress bar.
     pub fn line(&self, package: &Purl) -> Line {
         let bar = self.lines.add(ProgressBar::new_spinner().with_style(style("  {msg} {elapsed}")).with_message(package.to_string()));
-        bar.enable_steady_tick(Duration::from_secs(1));
-        Line { package: package.clone(), bar }
+        if !bar.is_hidden() {
+            bar.enable_steady_tick(Duration::from_secs(1));
+        }
+        locked(&self.running).insert(package.clone(), Instant::now());
+        Line { package: package.clone(), bar, running: Arc::clone(&self.running) }
+    }
+
+    /// Prints a line on stderr, above the progress bar.
+    pub fn print(&self, line: &str) {
+        self.lines.suspend(|| eprintln!("{line}"));
     }
 
     /// Advances the progress bar after a package's source comparison, and prints the warning `alarm` if there is one.
     pub fn accounted(&self, alarm: Option<String>) {
         self.bar.inc(1);
         if let Some(alarm) = alarm {
-            self.lines.suspend(|| eprintln!("{alarm}"));
+            self.print(&alarm);
         }
     }
 
@@ -88,8 +135,27 @@ impl Line {
 
 impl Drop for Line {
     fn drop(&mut self) {
+        locked(&self.running).remove(&self.package);
         self.bar.finish_and_clear();
     }
+}
+
+fn locked(running: &Running) -> MutexGuard<'_, BTreeMap<Purl, Instant>> {
+    running.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Returns a line of progress. Of the `running` packages, it names those that have taken longest, if they have taken at least `slow`.
+fn status(done: &str, left: &str, mut running: Vec<(Duration, String)>, slow: Duration) -> String {
+    running.retain(|(age, _)| *age >= slow);
+    running.sort_by(|one, other| other.cmp(one));
+    let mut named: Vec<_> =
+        running.iter().take(SLOW_NAMED_MAX).map(|(age, name)| format!("{} ({} s)", plain(name), age.as_secs())).collect();
+    if running.len() > SLOW_NAMED_MAX {
+        named.push(format!("and {} more", running.len() - SLOW_NAMED_MAX));
+    }
+    let left = if left.is_empty() { String::new() } else { format!(", {left}") };
+    let waiting = if named.is_empty() { String::new() } else { format!("; still working on {}", named.join(", ")) };
+    format!("progress: {done} packages{left}{waiting}")
 }
 
 fn style(template: &str) -> ProgressStyle {
@@ -112,6 +178,16 @@ fn time_left(elapsed: Duration, done: u64, all: u64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_line_of_progress_names_only_the_slowest_packages() {
+        let line = |ages: &[u64]| {
+            let running = ages.iter().map(|age| (Duration::from_secs(*age), format!("p{age}"))).collect();
+            status("7 of 40", "about 2 min left", running, COMPARISON_INTERVAL)
+        };
+        assert_eq!(line(&[1, 4]), "progress: 7 of 40 packages, about 2 min left");
+        assert!(line(&[6, 1, 30, 9, 5]).ends_with("left; still working on p30 (30 s), p9 (9 s), p6 (6 s), and 1 more"));
+    }
 
     #[test]
     fn the_time_left_follows_from_what_is_done() {

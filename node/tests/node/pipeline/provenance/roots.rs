@@ -1,6 +1,7 @@
 //! `quorate policy update --roots` against a TUF repository on loopback, and what a node then verifies under that policy.
 
 use data_encoding::HEXLOWER;
+use quorate_inspect::provenance::{RootRefresh, TufRepository};
 use quorate_proto::attested::{Attested, Standing};
 use quorate_proto::{Digest, SecretKey};
 use quorate_provenance::{Subject, Trust, examine};
@@ -119,4 +120,22 @@ async fn trust_roots_follow_their_repository_through_a_rotation_and_nothing_unve
     assert!(repository.update(&[]).await.1.contains("your trust roots are current"));
     repository.publish(3, &older, 2);
     repository.is_refused("rollback").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_scan_refreshes_its_trust_roots_once_and_keeps_them_if_the_answer_does_not_verify() {
+    let repository = Repository(Publisher::new().await);
+    let mut newer = sample("trusted_roots/public-good.json");
+    newer["tlogs"][0]["baseUrl"] = "https://log.example".into();
+    repository.rotate(1, &[1]);
+    repository.publish(1, &newer, 1);
+    let first_root = std::fs::read(repository.0.site.path("registry/1.root.json")).unwrap();
+    let new_refresh = || RootRefresh::new(Some(TufRepository::at(repository.0.site.url.clone(), Some(first_root.clone()))));
+    let new_logs = |roots: &[String]| (roots.len(), roots.iter().filter(|root| root.contains("log.example")).count());
+
+    let refresh = new_refresh();
+    assert_eq!(new_logs(refresh.roots().await), (2, 1));
+    repository.publish(2, &newer, 2);
+    assert_eq!(new_logs(refresh.roots().await), (2, 1));
+    assert_eq!(new_logs(new_refresh().roots().await), (2, 0));
 }

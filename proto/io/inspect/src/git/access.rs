@@ -13,11 +13,11 @@ use quorate_proto::Timestamp;
 use quorate_registries::cache::{Cache, Currency};
 use quorate_registries::secret::redacted;
 
-use super::host::{DENIALS, Failure, FailureKind, Host};
+use super::host::{Advice, DENIALS, Failure, FailureKind, Host};
 use super::listing::on_same_host;
 use super::scope;
 use crate::git::repository::GitError;
-use crate::git::repository::exchange::Login;
+use crate::git::repository::exchange::{self, Login};
 use crate::git::repository::remote::{self, Advertised};
 use crate::notes::{Note, now};
 
@@ -29,10 +29,24 @@ const PUBLIC_IN_NEED_FOR: Duration = Duration::from_hours(30 * 24);
 /// Maximum number of public repositories to remember per host. They are requested to check whether a "not found" is really throttling.
 const WITNESSES_MAX: usize = 3;
 
-const UNPROVEN: &str = "; that may be throttling, because the forge shows no public repository either. \
-                        Name one with `source.git_public_repositories` or `--git-public-repository`, or give the node a token";
-const TOKEN_WITHHELD: &str = "; the token was not sent, because the repository may be private. If the token can read only public ones, \
-                              name the host in `source.git_all_public` or `--git-all-public`";
+const UNPROVEN: Advice = Advice {
+    in_error: "; that may be throttling, because the forge shows no public repository either. \
+               Name one with `source.git_public_repositories` or `--git-public-repository`, or give the node a token",
+    in_report: None,
+};
+/// The same advice for a host on which no public repository is known. A missing repository is then as likely as throttling.
+const NO_PUBLIC_REPOSITORY: Advice = Advice {
+    in_report: Some(
+        "If the host needs a token, pass `--git-token HOST=FILE`. \
+         If not, name one of its public repositories with `--git-public-repository URL`.",
+    ),
+    ..UNPROVEN
+};
+const TOKEN_WITHHELD: Advice = Advice {
+    in_error: "; the token was not sent, because the repository may be private. If the token can read only public ones, \
+               name the host in `source.git_all_public` or `--git-all-public`",
+    in_report: Some("The token was not sent, because the repository may be private. To send it, pass `--git-all-public HOST`."),
+};
 const TOKEN_REFUSED: &str = "; check whether the token has expired";
 
 /// A client for one repository on a git host, or on a mirror that is reached by URL.
@@ -62,7 +76,14 @@ impl<'a> Access<'a> {
     pub(super) async fn redirection(self) -> Option<String> {
         let host = Host::of(self.url, self.cache)?;
         let login = Box::pin(self.login(&host)).await;
-        host.send(login.as_ref(), async { Ok(remote::redirection(self.url).await) }).await.ok().flatten()
+        let ask = || async move {
+            let target = remote::redirection(self.url).await;
+            match exchange::last().status {
+                Some(429 | 500..) => Err(GitError::Forge { command: "ls-remote".to_owned(), message: "the host is busy".to_owned() }),
+                _ => Ok(target),
+            }
+        };
+        host.send(login.as_ref(), ask).await.ok().flatten()
     }
 
     /// Returns whether the git host may be redirecting every request to another host, for example to a notice that the client is
@@ -80,7 +101,7 @@ impl<'a> Access<'a> {
     /// The repository is known to exist, so a redirect or a "private or not found" response is treated as a temporary error.
     pub(super) async fn download<F: Future<Output = Result<(), GitError>>>(self, command: impl Fn() -> F) -> Result<(), GitError> {
         match (self.try_download(command).await, Host::of(self.url, self.cache)) {
-            (Err(failure), Some(host)) if failure.kind != FailureKind::Settled => Err(host.pause(&failure, None, "")),
+            (Err(failure), Some(host)) if failure.kind != FailureKind::Settled => Err(host.pause(&failure, Advice::NONE)),
             (done, _) => done.map_err(|failure| failure.error),
         }
     }
@@ -103,7 +124,7 @@ impl<'a> Access<'a> {
         F: Future<Output = Result<T, GitError>>,
     {
         let login = self.login(host).await;
-        let failure = match host.send(login.as_ref(), Box::pin(command())).await {
+        let failure = match host.send(login.as_ref(), &command).await {
             Ok(answer) => {
                 self.note_answer(host, login.as_ref());
                 return Ok((answer, login));
@@ -119,7 +140,7 @@ impl<'a> Access<'a> {
         if failure.status == Some(401) {
             tracing::warn!(host = %host.origin, "the forge answers its token with status 401{TOKEN_REFUSED}");
         }
-        match host.send(None, Box::pin(command())).await {
+        match host.send(None, &command).await {
             Ok(answer) => {
                 if failure.status == Some(401) {
                     host.reject(&login);
@@ -137,7 +158,7 @@ impl<'a> Access<'a> {
     /// Returns the token to send, or `None` if the host has no usable token or the repository may be private.
     async fn login(self, host: &Host) -> Option<Login> {
         let (forges, has_password) = (scope::forges(), redacted(self.url) != self.url);
-        let login = forges.login(&host.origin).filter(|login| !has_password && !host.rejects(login))?;
+        let login = forges.login(&host.origin).await.filter(|login| !has_password && !host.rejects(login))?;
         if forges.is_all_public(&host.origin) || self.was_public_within(PUBLIC_FOR) {
             return Some(login);
         }
@@ -167,18 +188,21 @@ impl<'a> Access<'a> {
             // both.
             Some(witness) => {
                 let is_denied = self.greet(host, login).await.is_err_and(|again| again.kind == FailureKind::Denied);
-                (is_denied && Access { url: &witness, cache: self.cache }.greet(host, login).await.is_ok(), "")
+                (is_denied && Access { url: &witness, cache: self.cache }.greet(host, login).await.is_ok(), Advice::NONE)
             }
-            None if is_token_refused => (false, TOKEN_REFUSED),
+            None if is_token_refused => (false, Advice { in_error: TOKEN_REFUSED, in_report: None }),
             None => {
                 // A small git host may have no known public repository to probe. In that case, believe the response once the host has kept
                 // giving it for a day.
-                let has_lasted = forges.public_at(&host.origin).is_empty() && self.denial_note().count_refusal(now());
-                (has_lasted, if login.is_none() && forges.login(&host.origin).is_some() { TOKEN_WITHHELD } else { UNPROVEN })
+                let knows_none = forges.public_at(&host.origin).is_empty();
+                let has_lasted = knows_none && self.denial_note().count_refusal(now());
+                let is_withheld = login.is_none() && forges.login(&host.origin).await.is_some();
+                let without_token = if knows_none { NO_PUBLIC_REPOSITORY } else { UNPROVEN };
+                (has_lasted, if is_withheld { TOKEN_WITHHELD } else { without_token })
             }
         };
         if !is_believed {
-            return host.pause(&failure, None, advice);
+            return host.pause(&failure, advice);
         }
         self.public_note().remove();
         if let GitError::Forge { message, .. } = &failure.error {
@@ -211,7 +235,7 @@ impl<'a> Access<'a> {
 
     /// Checks with a single request whether the git host serves the repository.
     async fn greet(self, host: &Host, login: Option<&Login>) -> Result<(), Failure> {
-        host.send(login, Box::pin(remote::greet(self.url))).await?;
+        host.send(login, || remote::greet(self.url)).await?;
         self.note_answer(host, login);
         Ok(())
     }

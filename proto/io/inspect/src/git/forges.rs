@@ -5,14 +5,21 @@
 
 use std::path::{Path, PathBuf};
 
+use quorate_registries::interactive;
 use quorate_registries::secret::redacted;
 use url::Url;
 
+use super::gh;
 use crate::git::repository::exchange::Login;
 
+const GITHUB: &str = "https://github.com";
+/// The environment variables that can name a GitHub Enterprise host.
+const GITHUB_HOSTS: [&str; 2] = ["GH_HOST", "GITHUB_SERVER_URL"];
+
 /// The conventional environment variables for tokens, as (token variable, default host, variables that override the host).
-const VARIABLES: [(&str, &str, &[&str]); 5] = [
-    ("GH_TOKEN", "github.com", &["GITHUB_SERVER_URL"]),
+///
+/// The variables of the GitHub CLI are in [`gh_variables`].
+const VARIABLES: [(&str, &str, &[&str]); 4] = [
     ("GITHUB_TOKEN", "github.com", &["GITHUB_SERVER_URL"]),
     ("GITLAB_TOKEN", "gitlab.com", &["GITLAB_HOST", "CI_SERVER_URL"]),
     ("CODEBERG_TOKEN", "codeberg.org", &[]),
@@ -36,6 +43,8 @@ const WELL_KNOWN: [&str; 8] = [
 pub struct Forges {
     files: Vec<TokenFile>,
     variables: Vec<(ForgeHost, &'static str)>,
+    /// The hosts for which an interactive command may ask the GitHub CLI for a token.
+    github_hosts: Vec<ForgeHost>,
     all_public: Vec<ForgeHost>,
     public: Vec<PublicRepository>,
     mirror_ends_file: Option<PathBuf>,
@@ -86,7 +95,9 @@ pub enum ForgesError {
 impl Forges {
     /// Creates settings that take tokens from the conventional environment variables, such as `GITHUB_TOKEN`.
     pub fn of_environment() -> Self {
-        Self { variables: variables(|name| std::env::var(name).ok()), ..Self::default() }
+        let value = |name: &str| std::env::var(name).ok();
+        let github_hosts = [ForgeHost(GITHUB.to_owned())].into_iter().chain(enterprise_host(value)).collect();
+        Self { variables: variables(value), github_hosts, ..Self::default() }
     }
 
     /// Adds token files, which take precedence over environment variables. Fails if a file does not contain a token.
@@ -125,12 +136,15 @@ impl Forges {
     }
 
     /// Reads the token for `origin`, a URL origin such as `https://forge.example:8443`.
-    pub(super) fn login(&self, origin: &str) -> Option<Login> {
+    pub(super) async fn login(&self, origin: &str) -> Option<Login> {
         if let Some(file) = self.files.iter().find(|file| file.host.0 == origin) {
             return file.login().inspect_err(|error| tracing::warn!(%error, "the forge is asked without a token")).ok();
         }
-        let (host, variable) = self.variables.iter().find(|(host, _)| host.0 == origin)?;
-        host.login(&std::env::var(variable).ok()?)
+        if let Some((host, variable)) = self.variables.iter().find(|(host, _)| host.0 == origin) {
+            return host.login(&std::env::var(variable).ok()?);
+        }
+        let host = self.github_hosts.iter().find(|host| host.0 == origin && interactive::is_enabled())?;
+        host.login(&gh::token(origin.trim_start_matches("https://")).await?)
     }
 
     pub(super) fn is_all_public(&self, origin: &str) -> bool {
@@ -155,7 +169,35 @@ fn variables(value: impl Fn(&str) -> Option<String>) -> Vec<(ForgeHost, &'static
         let host = others.iter().find_map(|name| set(name)).unwrap_or_else(|| usual.to_owned());
         Some((host.parse().ok()?, variable))
     };
-    VARIABLES.into_iter().filter_map(with_host).collect()
+    gh_variables(&set).into_iter().chain(VARIABLES.into_iter().filter_map(with_host)).collect()
+}
+
+/// Returns the token variables of the GitHub CLI that are set, each with the host that `gh help environment` assigns to it.
+fn gh_variables(set: &impl Fn(&str) -> Option<String>) -> Vec<(ForgeHost, &'static str)> {
+    let enterprise = enterprise_host(set);
+    // Workflows often copy the job's own token into `GH_TOKEN`. That token is for the server that runs the job.
+    let is_of_job = set("GITHUB_SERVER_URL").is_some() && set("GH_TOKEN") == set("GITHUB_TOKEN");
+    let is_cloud = |host: &ForgeHost| host.0.ends_with(".ghe.com");
+    let own = enterprise.clone().filter(is_cloud).unwrap_or_else(|| ForgeHost(GITHUB.to_owned()));
+    let server = enterprise.filter(|host| !is_cloud(host));
+    let hosts =
+        [(Some(own).filter(|_| !is_of_job), "GH_TOKEN"), (server.clone(), "GH_ENTERPRISE_TOKEN"), (server, "GITHUB_ENTERPRISE_TOKEN")];
+    hosts.into_iter().filter(|(_, variable)| set(variable).is_some()).filter_map(|(host, variable)| Some((host?, variable))).collect()
+}
+
+/// Returns the GitHub Enterprise host that the environment names, if any.
+fn enterprise_host(value: impl Fn(&str) -> Option<String>) -> Option<ForgeHost> {
+    GITHUB_HOSTS.into_iter().filter_map(|name| value(name)?.parse::<ForgeHost>().ok()).find(|host| host.0 != GITHUB)
+}
+
+/// Returns how a user passes a token for `origin`, or `None` if no token would be sent there.
+pub(super) fn token_advice(origin: &str) -> Option<String> {
+    if origin == GITHUB {
+        return Some("set `GH_TOKEN=$(gh auth token)` after `gh auth login`, or `GITHUB_TOKEN` in a workflow".to_owned());
+    }
+    let host = origin.strip_prefix("https://")?;
+    let variable = VARIABLES.into_iter().find(|(_, usual, _)| *usual == host);
+    Some(variable.map_or_else(|| format!("pass `--git-token {host}=FILE`"), |(variable, ..)| format!("set `{variable}`")))
 }
 
 impl ForgeHost {
@@ -254,5 +296,23 @@ mod tests {
         assert_eq!(hosts(""), ["https://github.com"]);
         assert_eq!(hosts("https://forge.example"), ["https://forge.example"]);
         assert_eq!(hosts("http://forge.example"), [""; 0]);
+    }
+
+    #[test]
+    fn the_variables_of_the_github_cli_are_for_the_hosts_that_it_uses_them_for() {
+        let server = "GITHUB_SERVER_URL=https://forge.example";
+        for (environment, expected) in [
+            ("GH_TOKEN=a".to_owned(), "GH_TOKEN github.com"),
+            (format!("{server} GH_TOKEN=a GITHUB_TOKEN=b"), "GH_TOKEN github.com, GITHUB_TOKEN forge.example"),
+            (format!("{server} GH_TOKEN=b GITHUB_TOKEN=b"), "GITHUB_TOKEN forge.example"),
+            (format!("{server} GH_ENTERPRISE_TOKEN=a"), "GH_ENTERPRISE_TOKEN forge.example"),
+            ("GH_HOST=forge.example GITHUB_ENTERPRISE_TOKEN=a".to_owned(), "GITHUB_ENTERPRISE_TOKEN forge.example"),
+            ("GH_HOST=team.ghe.com GH_TOKEN=a".to_owned(), "GH_TOKEN team.ghe.com"),
+            ("GITHUB_SERVER_URL=https://github.com GH_ENTERPRISE_TOKEN=a".to_owned(), ""),
+        ] {
+            let value = |name: &str| environment.split(' ').find_map(|pair| pair.strip_prefix(name)?.strip_prefix('=')).map(str::to_owned);
+            let found: Vec<_> = variables(value).iter().map(|(host, name)| format!("{name} {}", host.0.replace("https://", ""))).collect();
+            assert_eq!(found.join(", "), expected, "{environment}");
+        }
     }
 }

@@ -3,6 +3,13 @@
 //! All jobs in the process that use the same cache share the backoff state. Anonymous and authenticated requests back off separately,
 //! because git hosts rate-limit them separately. Each repository that the host refuses to serve also has its own backoff, so that one
 //! blocked or broken repository does not prevent reading the others.
+//!
+//! An interactive command has no queue that could retry a job. It uses the host's [`Limiter`] instead of this backoff, and repeats a
+//! refused command itself.
+
+mod problem;
+#[cfg(test)]
+mod tests;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -11,19 +18,26 @@ use std::time::Duration;
 
 use quorate_proto::{Digest, Timestamp};
 use quorate_registries::cache::Cache;
-use quorate_registries::http::rest::retry_after;
+use quorate_registries::http::limiter::{Attempts, Limiter, Service};
+use quorate_registries::http::rest::{retry_after, wait_until};
+use quorate_registries::interactive;
 use quorate_registries::secret::redacted;
 
 use super::pause::{Pauses, Refusal};
 use crate::git::repository::GitError;
 use crate::git::repository::exchange::{self, Login};
-use crate::git::repository::remote::is_lacking;
+use crate::git::repository::remote::{self, is_lacking};
 use crate::notes::now;
+use problem::Symptoms;
 
 /// The longest that a job waits for a backoff to end. If more time remains, the job fails and its queue retries it later.
 const WAIT_MAX: Duration = Duration::from_secs(10);
 /// How long to stop sending a token after the git host has rejected it.
 const REJECTED_FOR: Duration = Duration::from_mins(5);
+/// If a host has never answered, it is probed once a command has run for this long, and the probe gets the same time.
+///
+/// Git has no setting for a connection timeout, and waits for minutes if a firewall drops its packets.
+const FIRST_ANSWER_MAX: Duration = Duration::from_secs(15);
 /// The HTTP statuses with which a git host says that a repository is private or does not exist.
 pub(super) const DENIALS: [u16; 3] = [401, 404, 410];
 
@@ -44,6 +58,20 @@ pub(super) struct Host {
     pub(super) origin: String,
     repository: String,
     cache_dir: PathBuf,
+    is_interactive: bool,
+}
+
+/// What the user can do about a refusal.
+#[derive(Clone, Copy)]
+pub(super) struct Advice {
+    /// The end of the error message.
+    pub(super) in_error: &'static str,
+    /// The sentence in a scan's report, if the usual one about a token does not apply.
+    pub(super) in_report: Option<&'static str>,
+}
+
+impl Advice {
+    pub(super) const NONE: Self = Self { in_error: "", in_report: None };
 }
 
 /// A failed request to a git host.
@@ -51,6 +79,8 @@ pub(super) struct Failure {
     pub(super) error: GitError,
     pub(super) kind: FailureKind,
     pub(super) status: Option<u16>,
+    /// The time from the `Retry-After` header.
+    asked: Option<Timestamp>,
     /// The token that was sent with the request, if any.
     pub(super) login: Option<Login>,
 }
@@ -67,7 +97,27 @@ pub(super) enum FailureKind {
 
 impl From<GitError> for Failure {
     fn from(error: GitError) -> Self {
-        Self { error, kind: FailureKind::Settled, status: None, login: None }
+        Self { error, kind: FailureKind::Settled, status: None, asked: None, login: None }
+    }
+}
+
+impl Failure {
+    /// Returns the name of the git command, and its message without passwords.
+    fn command_and_message(&self) -> (String, String) {
+        match &self.error {
+            GitError::Forge { command, message } => (command.clone(), redacted(message)),
+            error => ("fetch".to_owned(), redacted(&error.to_string())),
+        }
+    }
+
+    fn symptoms<'a>(&self, message: &'a str) -> Symptoms<'a> {
+        let retry_after = self.asked.map(|until| wait_until(until, now()));
+        Symptoms { status: self.status, retry_after, has_token: self.login.is_some(), message }
+    }
+
+    /// Returns whether the host has refused or failed the request, as opposed to answering it or to a fault of this machine.
+    fn is_refusal(&self) -> bool {
+        self.kind == FailureKind::Settled && matches!(self.error, GitError::Forge { .. }) && !is_lacking(&self.error)
     }
 }
 
@@ -75,54 +125,113 @@ impl Host {
     /// Returns the host of `url`, or `None` if `url` is not an HTTP or HTTPS URL, as for a local repository.
     pub(super) fn of(url: &str, cache: &Cache) -> Option<Self> {
         let url = url::Url::parse(url).ok().filter(|url| ["https", "http"].contains(&url.scheme()))?;
-        Some(Self { origin: url.origin().ascii_serialization(), repository: url.path().to_owned(), cache_dir: cache.derived("") })
+        Some(Self {
+            origin: url.origin().ascii_serialization(),
+            repository: url.path().to_owned(),
+            cache_dir: cache.derived(""),
+            is_interactive: interactive::is_enabled(),
+        })
     }
 
     /// Runs a git command once the current backoff has ended, or fails if the backoff lasts longer than [`WAIT_MAX`].
     ///
     /// If the host refuses the request, a new backoff starts, unless the response is a redirect or says "private or not found".
-    pub(super) async fn send<T>(&self, login: Option<&Login>, command: impl Future<Output = Result<T, GitError>>) -> Result<T, Failure> {
-        self.wait(login).await?;
-        let (done, exchange) = exchange::observed(login.cloned(), command).await;
-        let error = match done {
-            Err(error @ GitError::Forge { .. }) if !is_lacking(&error) => error,
-            done => return Ok(done?),
-        };
-        let asked = exchange.retry_after.as_deref().and_then(|text| retry_after(text, now()));
-        let kind = match exchange.status.filter(|_| !exchange.has_repository && asked.is_none()) {
-            Some(status) if DENIALS.contains(&status) => FailureKind::Denied,
-            Some(300..400) => FailureKind::Redirected,
-            _ => FailureKind::Settled,
-        };
-        let failure = Failure { error, kind, status: exchange.status, login: login.cloned() };
-        if kind != FailureKind::Settled {
-            return Err(failure);
+    pub(super) async fn send<T, F>(&self, login: Option<&Login>, command: impl Fn() -> F) -> Result<T, Failure>
+    where
+        F: Future<Output = Result<T, GitError>>,
+    {
+        if self.is_interactive {
+            return Box::pin(self.send_with_retries(login, command)).await;
         }
-        let error = self.pause(&failure, asked, "");
-        Err(Failure { error, ..failure })
+        self.wait(login).await?;
+        match attempt(login, Box::pin(command())).await {
+            Err(failure) if failure.is_refusal() => Err(Failure { error: self.pause(&failure, Advice::NONE), ..failure }),
+            done => done,
+        }
     }
 
-    /// Starts a backoff after `failure`, and returns a temporary error whose message ends with `advice`.
-    ///
-    /// `asked` is the time from the host's `Retry-After` header.
-    pub(super) fn pause(&self, failure: &Failure, asked: Option<Timestamp>, advice: &str) -> GitError {
-        let refusal = if asked.is_some() || failure.status == Some(429) { Refusal::Limit(asked) } else { Refusal::Other };
-        let until = self.with_pauses(failure.login.as_ref(), |pauses| pauses.begin(&self.repository, refusal, now())).whole_seconds();
-        let status = failure.status.filter(|status| *status != 200).map(|status| format!(" with status {status}")).unwrap_or_default();
-        let (command, said) = match &failure.error {
-            GitError::Forge { command, message } => (command.clone(), message.clone()),
-            error => ("fetch".to_owned(), error.to_string()),
+    /// Runs a git command when the host's limiter admits it, and repeats it for as long as the limiter allows.
+    async fn send_with_retries<T, F>(&self, login: Option<&Login>, command: impl Fn() -> F) -> Result<T, Failure>
+    where
+        F: Future<Output = Result<T, GitError>>,
+    {
+        let limiter = self.limiter(login);
+        let url = self.url();
+        let mut attempts = Attempts::default();
+        loop {
+            let permit = limiter.admit(&url).await.map_err(|closed| GitError::Forge {
+                command: "fetch".to_owned(),
+                message: format!("{url} was not requested, because its host {}", closed.problem),
+            })?;
+            let done = tokio::select! {
+                done = attempt(login, Box::pin(command())) => done,
+                error = Box::pin(self.silence(&limiter)) => Err(Failure { login: login.cloned(), ..Failure::from(error) }),
+            };
+            let failure = match done {
+                Err(failure) if failure.is_refusal() => failure,
+                done => {
+                    limiter.answered();
+                    return done;
+                }
+            };
+            let (_, message) = failure.command_and_message();
+            let Some(wait) = limiter.retry_in(&url, failure.symptoms(&message).cause(), &mut attempts) else {
+                return Err(Failure { error: self.pause(&failure, Advice::NONE), ..failure });
+            };
+            drop(permit);
+            tokio::time::sleep(wait).await;
+        }
+    }
+
+    /// Completes with an error if the host has never answered, and does not answer a probe either. Otherwise never completes.
+    async fn silence(&self, limiter: &Limiter) -> GitError {
+        tokio::time::sleep(FIRST_ANSWER_MAX).await;
+        let url = self.url();
+        let probe = exchange::observed(None, remote::greet(&url));
+        if limiter.has_answered() || tokio::time::timeout(FIRST_ANSWER_MAX, probe).await.is_ok() || limiter.has_answered() {
+            return std::future::pending().await;
+        }
+        GitError::Forge { command: "fetch".to_owned(), message: "the connection timed out".to_owned() }
+    }
+
+    /// Records `failure` and starts a backoff. Returns a temporary error whose message ends with `advice`.
+    pub(super) fn pause(&self, failure: &Failure, advice: Advice) -> GitError {
+        let (command, said) = failure.command_and_message();
+        let login = failure.login.as_ref();
+        let url = self.url();
+        let backoff = if self.is_interactive {
+            let symptoms = failure.symptoms(&said);
+            self.limiter(login).give_up(&url, symptoms.cause(), symptoms.problem(&self.origin, advice.in_report));
+            String::new()
+        } else {
+            let is_limit = failure.asked.is_some() || failure.status == Some(429);
+            let refusal = if is_limit { Refusal::Limit(failure.asked) } else { Refusal::Other };
+            let until = self.with_pauses(login, |pauses| pauses.begin(&self.repository, refusal, now()));
+            format!(", and is left alone until {}", until.whole_seconds())
         };
+        let status = failure.status.filter(|status| *status != 200).map(|status| format!(" with status {status}")).unwrap_or_default();
         // Put git's message on one line, inside other text, so that `Answer::in_message` cannot mistake it for a definitive answer such
         // as "repository not found".
-        let said = redacted(&said.replace(['\n', '\r'], " "));
-        let message = format!("{}{} has failed{status}, and is left alone until {until} ({said}){advice}", self.origin, self.repository);
-        GitError::Forge { command, message }
+        let said = said.replace(['\n', '\r'], " ");
+        GitError::Forge { command, message: format!("{url} has failed{status}{backoff} ({said}){}", advice.in_error) }
     }
 
     /// Resets the backoff after a successful download.
     pub(super) fn relax(&self, login: Option<&Login>) {
-        self.with_pauses(login, |pauses| pauses.relax(&self.repository));
+        if self.is_interactive {
+            self.limiter(login).served(&self.url());
+        } else {
+            self.with_pauses(login, |pauses| pauses.relax(&self.repository));
+        }
+    }
+
+    /// Returns the repository's URL, without credentials.
+    fn url(&self) -> String {
+        format!("{}{}", self.origin, self.repository)
+    }
+
+    fn limiter(&self, login: Option<&Login>) -> Limiter {
+        Limiter::of(&self.origin, if login.is_some() { Service::AuthenticatedGit } else { Service::AnonymousGit })
     }
 
     /// Stops sending this token for [`REJECTED_FOR`], because git hosts block IP addresses that keep sending an invalid token.
@@ -170,4 +279,20 @@ impl Host {
         let mut states = STATES.lock().unwrap_or_else(PoisonError::into_inner);
         change(states.entry((self.cache_dir.clone(), self.origin.clone())).or_default())
     }
+}
+
+/// Runs a git command once, and classifies its failure by the host's HTTP responses.
+async fn attempt<T>(login: Option<&Login>, command: impl Future<Output = Result<T, GitError>>) -> Result<T, Failure> {
+    let (done, exchange) = exchange::observed(login.cloned(), command).await;
+    let error = match done {
+        Err(error @ GitError::Forge { .. }) if !is_lacking(&error) => error,
+        done => return Ok(done?),
+    };
+    let asked = exchange.retry_after.as_deref().and_then(|text| retry_after(text, now()));
+    let kind = match exchange.status.filter(|_| !exchange.has_repository && asked.is_none()) {
+        Some(status) if DENIALS.contains(&status) => FailureKind::Denied,
+        Some(300..400) => FailureKind::Redirected,
+        _ => FailureKind::Settled,
+    };
+    Err(Failure { error, kind, status: exchange.status, asked, login: login.cloned() })
 }

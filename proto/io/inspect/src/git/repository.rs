@@ -19,6 +19,7 @@ pub mod remote;
 pub mod submodules;
 #[cfg(target_os = "linux")]
 mod tip;
+mod user_config;
 
 use std::path::{Path, PathBuf};
 

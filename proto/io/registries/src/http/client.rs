@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use reqwest::{Certificate, Client, ClientBuilder, RequestBuilder, redirect};
+use reqwest::{Certificate, Client, ClientBuilder, Proxy, RequestBuilder, redirect};
 use url::Url;
 
 use crate::secret;
@@ -33,6 +33,11 @@ pub fn client(answer_max: Duration) -> Result<Client, reqwest::Error> {
 pub(super) fn trusting(answer_max: Duration, authorities: &Path) -> io::Result<Client> {
     let certificates = Certificate::from_pem_bundle(&std::fs::read(authorities)?).map_err(io::Error::other)?;
     builder(answer_max).tls_certs_merge(certificates).build().map_err(io::Error::other)
+}
+
+/// Makes a client that uses `proxy` instead of the one that the environment names.
+pub(super) fn through(answer_max: Duration, proxy: Proxy) -> Result<Client, reqwest::Error> {
+    builder(answer_max).proxy(proxy).build()
 }
 
 /// Makes a client that follows no redirects.

@@ -65,6 +65,11 @@ pub fn asked_for(headers: &HeaderMap, now: Timestamp) -> Option<Timestamp> {
     headers.get(RETRY_AFTER).and_then(|value| value.to_str().ok()).and_then(|text| retry_after(text, now))
 }
 
+/// Returns the time from `now` to `until`, in whole seconds.
+pub fn wait_until(until: Timestamp, now: Timestamp) -> Duration {
+    Duration::from_secs((until.unix_seconds() - now.unix_seconds()).try_into().unwrap_or(0))
+}
+
 /// Reads `Retry-After`, which has seconds or a date. The result is at most a day from now.
 pub fn retry_after(text: &str, now: Timestamp) -> Option<Timestamp> {
     let text = text.trim();

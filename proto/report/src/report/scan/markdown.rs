@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use super::summary::Summary;
 use super::terminal::LINE_CHARS_MAX;
-use super::{Decision, Scanned};
+use super::{Decision, Scanned, hosts};
 use crate::assessment::{CodeEvidence, FileReview};
 use crate::report::Report;
 use crate::report::markdown::{FOLDED_MAX, SECTIONS_MAX, block, cell, commits};
@@ -17,7 +17,9 @@ impl Report {
         let result = if self.exit == 0 { "passed" } else { "failed" };
         let mut text = format!("## Quorate scan {result}\n\n{}\n", summary.counts().for_markdown());
 
-        let (findings, rest): (Vec<Scanned<'_>>, Vec<_>) = packages.iter().partition(|package| package.label().is_some());
+        let (failed_hosts, entries) = hosts::split(&packages);
+        text.extend(failed_hosts.iter().map(|sentence| format!("\n**ERROR:** {}\n", sentence.for_markdown())));
+        let (findings, rest): (Vec<Scanned<'_>>, Vec<_>) = entries.iter().partition(|package| package.label().is_some());
         let has_findings = !findings.is_empty();
         // A change must not be able to push its own acceptances out of the report.
         let has_section = |(place, package): &(usize, Scanned<'_>)| *place < SECTIONS_MAX || package.assessment.newly_accepted_in.is_some();

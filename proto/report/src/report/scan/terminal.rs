@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use super::summary::Summary;
-use super::{Decision, Scanned};
+use super::{Decision, Scanned, hosts};
 use crate::assessment::{FileReview, Prose};
 use crate::report::{Report, SHOWN_MAX};
 use crate::text::{Paint, Tone, count, plain, source_line, visible};
@@ -17,10 +17,11 @@ pub(super) const LINE_CHARS_MAX: usize = 420;
 impl Report {
     pub(in crate::report) fn scan_for_terminal(&self, paint: Paint) -> String {
         let packages = self.scanned();
+        let (failed_hosts, entries) = hosts::split(&packages);
         let mut text = String::new();
         // An outage or a project without lock files gives hundreds of equal entries. Entries with code to review are never left out.
         let mut plain_entries: BTreeMap<(Decision, &str, &str), usize> = BTreeMap::new();
-        for (package, label) in packages.iter().filter_map(|package| Some((*package, package.label()?))) {
+        for (package, label) in entries.iter().filter_map(|package| Some((*package, package.label()?))) {
             let is_finding = package.status == Decision::Fail || package.row.is_held || !package.assessment.files.is_empty();
             let earlier = plain_entries.entry((package.status, label, &package.row.state)).or_default();
             *earlier += usize::from(!is_finding);
@@ -31,6 +32,9 @@ impl Report {
         for ((decision, label, state), number) in plain_entries.into_iter().filter(|(_, number)| *number > SHOWN_MAX) {
             let more = count(number - SHOWN_MAX, "more package");
             let _ = writeln!(text, "{}{more} in the state `{state}`, which `--format csv` lists\n", labelled(decision, label, paint));
+        }
+        for sentence in failed_hosts {
+            let _ = writeln!(text, "{}{}\n", labelled(Decision::Error, "ERROR", paint), sentence.for_terminal());
         }
 
         let summary = Summary { report: self, packages: &packages };

@@ -1,11 +1,12 @@
 //! Runs git safely: with limits on time and output, and without prompts.
 //!
 //! The repositories are untrusted, so git runs no hooks, ignores replaced objects, and uses only the listed protocols. It also reads
-//! neither the system's nor the user's configuration, so settings such as `core.autocrlf` cannot change a result.
+//! neither the system's nor the user's configuration, so settings such as `core.autocrlf` cannot change a result. The only
+//! exception is the proxy and certificate settings that [`user_config`] passes on.
 //!
 //! [`GitError::is_temporary`] decides from git's messages whether the network, this machine or the repository is at fault.
 
-use std::ffi::OsStr;
+use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
@@ -16,7 +17,7 @@ use tokio::process::Command;
 use tokio::time::timeout;
 
 use super::answer::Answer;
-use super::{damage, exchange};
+use super::{damage, exchange, user_config};
 
 /// Default time limit of a git command.
 pub(super) const GIT_MAX: Duration = Duration::from_mins(10);
@@ -39,6 +40,9 @@ const KEPT: &[&str] = &[
     "ALL_PROXY",
     "SSL_CERT_FILE",
     "SSL_CERT_DIR",
+    "GIT_SSL_CAPATH",
+    "GIT_PROXY_SSL_CAINFO",
+    "GIT_HTTP_PROXY_AUTHMETHOD",
     // On Windows, name resolution and temporary files need these.
     "SystemRoot",
     "TEMP",
@@ -235,14 +239,13 @@ impl<'a> Call<'a> {
         words.find(|arg| !arg.starts_with('-') && !arg.contains(['/', '='])).unwrap_or_default().to_owned()
     }
 
-    fn command(&self) -> Command {
+    async fn command(&self) -> Command {
         let mut command = Command::new(program());
         command.env_clear().envs(std::env::vars_os().filter(|(key, _)| is_kept(key))).envs(FIXED.iter().copied());
-        command.envs(quorate_registries::http::authorities::for_git().map(|file| ("GIT_SSL_CAINFO", file)));
         command.env("GIT_ALLOW_PROTOCOL", self.reach.protocols());
         command.envs(self.envs.iter().copied());
         if self.reach == Reach::Forge {
-            command.envs(exchange::variables());
+            configure_network(&mut command, user_config::network_settings().await);
         }
         for setting in SETTINGS {
             command.args(["-c", setting]);
@@ -290,7 +293,7 @@ impl<'a> Call<'a> {
     pub(super) async fn ended(self) -> Result<(bool, Vec<u8>, Vec<u8>), GitError> {
         let name = self.name();
         let failed = |source| GitError::Run { command: name.clone(), source };
-        let run = timeout(self.limit, ended(self.command(), self.input)).await;
+        let run = timeout(self.limit, ended(self.command().await, self.input)).await;
         let (status, answer, complaint) =
             run.map_err(|_| GitError::TooLong { command: name.clone(), limit: self.limit })?.map_err(failed)?;
         if answer.len() as u64 > ANSWER_BYTES_MAX {
@@ -298,6 +301,28 @@ impl<'a> Call<'a> {
         }
         let complaint = if self.reach == Reach::Forge { exchange::note(&complaint) } else { complaint };
         Ok((status.success(), answer, complaint))
+    }
+}
+
+/// Passes the certificate authorities, the `user_settings` and the token to a command that contacts a git host.
+///
+/// The settings are passed in the environment, because other users can read a command line and a proxy's URL may contain a password.
+fn configure_network(command: &mut Command, user_settings: &[(String, String)]) {
+    let mut settings: Vec<(String, OsString)> = Vec::new();
+    let is_configured = user_settings.iter().any(|(name, _)| name.ends_with(".sslcainfo"));
+    match quorate_registries::http::authorities::for_git() {
+        // `GIT_SSL_CAINFO` overrides the configuration, so a file that the user has not named in that variable is only the default.
+        Some(file) if is_configured && std::env::var_os("GIT_SSL_CAINFO").is_none() => {
+            settings.push(("http.sslCAInfo".to_owned(), file.into()));
+        }
+        file => {
+            command.envs(file.map(|file| ("GIT_SSL_CAINFO", file)));
+        }
+    }
+    settings.extend(user_settings.iter().cloned().chain(exchange::token_setting()).map(|(name, value)| (name, value.into())));
+    command.envs(exchange::variables().iter().copied()).env("GIT_CONFIG_COUNT", settings.len().to_string());
+    for (index, (name, value)) in settings.into_iter().enumerate() {
+        command.env(format!("GIT_CONFIG_KEY_{index}"), name).env(format!("GIT_CONFIG_VALUE_{index}"), value);
     }
 }
 
@@ -311,7 +336,7 @@ fn is_kept(variable: &OsStr) -> bool {
 /// Given a bare name and a changed environment, the standard library starts a program by forking this whole process, which takes longer
 /// than most git commands.
 #[cfg(unix)]
-fn program() -> PathBuf {
+pub(super) fn program() -> PathBuf {
     let is_program = |path: &PathBuf| path.is_absolute() && path.is_file() && rustix::fs::access(path, rustix::fs::Access::EXEC_OK).is_ok();
     let folders = std::env::var_os("PATH").unwrap_or_default();
     std::env::split_paths(&folders).map(|folder| folder.join("git")).find(is_program).unwrap_or_else(|| "git".into())
@@ -319,7 +344,7 @@ fn program() -> PathBuf {
 
 /// Finds the full path of git.
 #[cfg(not(unix))]
-fn program() -> PathBuf {
+pub(super) fn program() -> PathBuf {
     platform::program("git")
 }
 

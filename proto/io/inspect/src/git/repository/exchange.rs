@@ -91,20 +91,19 @@ pub(crate) async fn observed<F: Future>(login: Option<Login>, commands: F) -> (F
 }
 
 /// Returns the git host's responses to the last command that ran inside [`observed`].
-pub(super) fn last() -> Exchange {
+pub(crate) fn last() -> Exchange {
     OBSERVED.try_with(|(_, exchange)| exchange.borrow().clone()).unwrap_or_default()
 }
 
-/// Returns the environment variables that turn on tracing and pass the token to git. Empty outside [`observed`].
-pub(super) fn variables() -> Vec<(&'static str, String)> {
-    let Ok(login) = OBSERVED.try_with(|(login, _)| login.clone()) else { return Vec::new() };
-    let mut variables = vec![("GIT_TRACE_CURL", "1".to_owned()), ("GIT_TRACE_CURL_NO_DATA", "1".to_owned())];
-    if let Some(login) = login {
-        variables.push(("GIT_CONFIG_COUNT", "1".to_owned()));
-        variables.push(("GIT_CONFIG_KEY_0", format!("http.{}/.extraHeader", login.origin)));
-        variables.push(("GIT_CONFIG_VALUE_0", format!("Authorization: Basic {}", login.encoded)));
-    }
-    variables
+/// Returns the environment variables that turn on tracing. Empty outside [`observed`].
+pub(super) fn variables() -> &'static [(&'static str, &'static str)] {
+    if OBSERVED.try_with(|_| ()).is_ok() { &[("GIT_TRACE_CURL", "1"), ("GIT_TRACE_CURL_NO_DATA", "1")] } else { &[] }
+}
+
+/// Returns the name and value of the git setting that sends the token, if the command runs inside [`observed`] and has one.
+pub(super) fn token_setting() -> Option<(String, String)> {
+    let login = OBSERVED.try_with(|(login, _)| login.clone()).ok()??;
+    Some((format!("http.{}/.extraHeader", login.origin), format!("Authorization: Basic {}", login.encoded)))
 }
 
 /// Records the HTTP responses traced in a git command's standard error (`complaint`).
