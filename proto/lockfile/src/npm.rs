@@ -28,7 +28,7 @@ pub struct Pin {
 }
 
 /// Splits `name@version`. A scope begins with another `@`.
-fn split(spec: &str) -> (&str, &str) {
+pub(crate) fn split(spec: &str) -> (&str, &str) {
     let at = spec.char_indices().skip(1).find(|(_, c)| *c == '@').map_or(spec.len(), |(at, _)| at);
     (&spec[..at], spec.get(at + 1..).unwrap_or_default())
 }

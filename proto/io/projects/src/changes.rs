@@ -12,7 +12,7 @@ use std::rc::Rc;
 
 use quorate_lockfile::project::{Item, Open, Project, ProjectError};
 use quorate_lockfile::release::unqualified;
-use quorate_lockfile::{Entry, Source};
+use quorate_lockfile::{Entry, Source, patches};
 
 use crate::earlier::{Earlier, Revision};
 use crate::search::{Root, SearchError};
@@ -97,14 +97,23 @@ impl Comparison {
                 // Nothing reads it, but it must be compared.
                 let _ = open(&file.path);
             }
-            let items = items_of(file, &open)?;
-            if is_same.get() {
-                same.insert(&file.path);
-                for item in &items {
-                    self.leave_out(item);
+            let mut items = items_of(file, &open)?;
+            let has_same_entries = is_same.replace(true);
+            let unread_manifests = patches::mark(&file.path, &mut items, &open);
+            let has_same_patches = is_same.get();
+            // A changed manifest or patch file affects only the patched packages of a lock file that has not changed.
+            let items = items.into_iter().map(|item| (has_same_entries && (has_same_patches || !item.entry.patched), item));
+            let mut is_unaffected = has_same_entries;
+            for (is_unchanged, item) in items.chain(unread_manifests.into_iter().map(|item| (has_same_patches, item))) {
+                if is_unchanged {
+                    self.leave_out(&item);
+                } else {
+                    is_unaffected = false;
+                    self.candidates.push(item);
                 }
-            } else {
-                self.candidates.extend(items);
+            }
+            if is_unaffected {
+                same.insert(&file.path);
             }
         }
         let earlier = |file: File| EarlierFile { folder: Rc::clone(folder), is_same_now: same.contains(&file.path), file };
@@ -176,7 +185,10 @@ impl EarlierFile {
                 Ok(Vec::new())
             })
         };
-        items_of(&self.file, &open).unwrap_or_default()
+        let mut items = items_of(&self.file, &open).unwrap_or_default();
+        // A manifest that could not be read at the revision declares no patches, so the current ones count as new.
+        patches::mark(&self.file.path, &mut items, &open);
+        items
     }
 }
 

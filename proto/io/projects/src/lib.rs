@@ -23,7 +23,7 @@ use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
 use quorate_lockfile::project::{self, Item, Open, Project, ProjectError};
-use quorate_lockfile::{FILE_BYTES_MAX, Format, Reading, Unreadable};
+use quorate_lockfile::{FILE_BYTES_MAX, Format, Reading, Unreadable, patches};
 
 pub use changes::{Changes, EarlierVersions, changes};
 pub use git::GitError;
@@ -100,7 +100,11 @@ impl File {
 
     /// The packages of the file and of those that it includes, the release of Go that it asks for, and all that was not read.
     pub fn items(&self) -> Result<Vec<Item>, ProjectError> {
-        self.items_from(&|path| self.open(path))
+        let open = |path: &Path| self.open(path);
+        let mut items = self.items_from(&open)?;
+        let unread = patches::mark(&self.path, &mut items, &open);
+        items.extend(unread);
+        Ok(items)
     }
 
     /// Opens this file, or one that it needs.

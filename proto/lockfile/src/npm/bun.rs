@@ -6,6 +6,7 @@ use serde::de::IgnoredAny;
 use super::{entry, split};
 use crate::installation::Machines;
 use crate::met::{Met, Parts};
+use crate::patches::Declarations;
 use crate::syntax::{Members, check_version, from_yaml};
 use crate::{Digest, Entry};
 
@@ -15,6 +16,8 @@ struct Lock {
     version: u64,
     #[serde(default)]
     packages: Members<Vec<Part>>,
+    #[serde(default, rename = "patchedDependencies")]
+    patches: Declarations,
 }
 
 /// A package is a list: `name@version`, the registry if it is another one, its dependencies, and the digest. For a place that is
@@ -31,7 +34,15 @@ enum Part {
 pub(crate) fn lock(text: &str) -> Result<Parts, String> {
     let locks: Vec<Lock> = from_yaml(text)?;
     check_version("lockfileVersion", locks.iter().map(|lock| lock.version).max(), 3)?;
-    Ok(locks.iter().flat_map(|lock| &lock.packages.0).map(|(line, path, parts)| Met::at(*line, of_package(path, parts))).collect())
+    Ok(locks.iter().flat_map(of_document).collect())
+}
+
+fn of_document(lock: &Lock) -> impl Iterator<Item = Met> {
+    let with_patches = |mut entry| {
+        lock.patches.add_to(&mut entry);
+        entry
+    };
+    lock.packages.0.iter().map(move |(line, path, parts)| Met::at(*line, of_package(path, parts).map(with_patches)))
 }
 
 fn of_package(path: &str, parts: &[Part]) -> Result<Entry, String> {

@@ -35,6 +35,7 @@ struct Package {
     #[serde(default, deserialize_with = "address")]
     resolved: Option<String>,
     integrity: Option<String>,
+    patched: Option<Patch>,
     #[serde(default)]
     link: bool,
     #[serde(default)]
@@ -67,8 +68,31 @@ struct Dependency<'t> {
     optional: bool,
     #[serde(default)]
     bundled: bool,
+    patched: Option<Patch>,
     #[serde(default, borrow)]
     dependencies: Listed<'t>,
+}
+
+/// A patch that npm 12 applies to a package.
+#[derive(Deserialize)]
+#[serde(untagged)]
+enum Patch {
+    Locked {
+        path: String,
+        integrity: Option<String>,
+    },
+    /// `npm ls` prints only the path.
+    Path(String),
+}
+
+impl Patch {
+    fn add_to(&self, entry: &mut Entry) {
+        let (Self::Locked { path, .. } | Self::Path(path)) = self;
+        entry.add_patch(path);
+        if let Self::Locked { integrity: Some(integrity), .. } = self {
+            entry.installation.note(integrity);
+        }
+    }
 }
 
 /// npm 5 and 6 write `"resolved": false` for some bundled packages.
@@ -162,7 +186,7 @@ fn tree(top: Option<Listed<'_>>) -> impl Iterator<Item = (String, &RawValue, Res
 
 /// The entry of a folder. `None` for the project's own folders, which are not below `node_modules` and come from nowhere.
 fn of_folder(folder: &str, package: Package) -> Option<Entry> {
-    let Package { name, version, resolved, integrity, link, dev, optional, dev_optional, in_bundle, os, cpu, libc } = package;
+    let Package { name, version, resolved, integrity, patched, link, dev, optional, dev_optional, in_bundle, os, cpu, libc } = package;
     let is_fetched = resolved.as_ref().is_some_and(|place| place.contains("://"));
     let installed = folder.rsplit_once("node_modules/").map(|(_, name)| name).or(is_fetched.then_some(folder))?;
     let name = name.as_deref().unwrap_or(installed);
@@ -170,6 +194,9 @@ fn of_folder(folder: &str, package: Package) -> Option<Entry> {
         return Some(Entry::new("npm", name, None).from(Source::Path, resolved.as_deref()));
     }
     let mut entry = entry(installed, name, version.as_deref().unwrap_or_default(), resolved.as_deref());
+    if let Some(patch) = patched {
+        patch.add_to(&mut entry);
+    }
     // npm leaves out optional packages only.
     entry.installation.conditions.extend(Machines { os, cpu, libc }.condition().filter(|_| optional));
     Some(Entry {
@@ -181,10 +208,13 @@ fn of_folder(folder: &str, package: Package) -> Option<Entry> {
 }
 
 fn of_dependency(installed: &str, dependency: &Dependency<'_>) -> Entry {
-    let Dependency { version, from, resolved, integrity, dev, optional, bundled, .. } = dependency;
+    let Dependency { version, from, resolved, integrity, dev, optional, bundled, patched, .. } = dependency;
     let version = version.as_deref().unwrap_or_default();
     let (name, version) = version.strip_prefix("npm:").map_or((installed, version), split);
     let place = resolved.as_deref().or(from.as_deref().filter(|from| from.starts_with(['.', '/'])));
-    let entry = entry(installed, name, version, place).with(Digest::integrity(integrity.as_deref().unwrap_or_default()));
+    let mut entry = entry(installed, name, version, place).with(Digest::integrity(integrity.as_deref().unwrap_or_default()));
+    if let Some(patch) = patched {
+        patch.add_to(&mut entry);
+    }
     Entry { dev: Some(*dev), optional: Some(*optional), bundled: *bundled, ..entry }
 }

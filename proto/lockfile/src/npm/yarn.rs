@@ -133,6 +133,19 @@ fn machines(conditions: &str) -> Option<Machines> {
     Some(machines)
 }
 
+/// Returns the paths of the patch files in a resolution such as `patch:NAME@…#./a.patch&~/b.patch::locator=app%40workspace%3Aapp`.
+///
+/// `~/` is the project's root, and other paths start in the workspace of the locator. Yarn's built-in patches have no file.
+fn patch_files(resolution: &str) -> Vec<String> {
+    let (plain, bindings) = resolution.split_once("::").unwrap_or((resolution, ""));
+    let locator = form_urlencoded::parse(bindings.as_bytes()).find(|(key, _)| key == "locator").unwrap_or_default().1;
+    let workspace = locator.split_once("@workspace:").map_or(".", |(_, directory)| directory);
+    let selector = percent_decode_str(plain.split_once('#').unwrap_or_default().1).decode_utf8_lossy();
+    let paths = selector.split('&').filter_map(|patch| patch.rsplit('!').next());
+    let paths = paths.filter(|path| !path.is_empty() && !path.contains("builtin<"));
+    paths.map(|path| path.strip_prefix("~/").map_or_else(|| format!("{workspace}/{path}"), str::to_owned)).collect()
+}
+
 /// `npm:1.0.0`, `workspace:.`, `patch:NAME@…`, or an address.
 fn of_resolution(name: &str, place: &str) -> Entry {
     let plain = place.split("::").next().unwrap_or(place);
@@ -143,7 +156,9 @@ fn of_resolution(name: &str, place: &str) -> Entry {
     }
     if let Some(patched) = plain.strip_prefix("patch:") {
         let original = percent_decode_str(patched.split('#').next().unwrap_or(patched)).decode_utf8_lossy();
-        return Entry { patched: true, ..of_resolution(name, split(&original).1) };
+        let mut entry = Entry { patched: true, ..of_resolution(name, split(&original).1) };
+        entry.installation.patch_files.extend(patch_files(place));
+        return entry;
     }
     let source = match plain {
         _ if is_local(plain) => Source::Path,

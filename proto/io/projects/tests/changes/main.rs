@@ -2,6 +2,7 @@
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 mod history;
+mod patches;
 mod tracked;
 
 use std::fs;
