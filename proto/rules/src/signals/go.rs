@@ -16,7 +16,7 @@ use super::commits::CommitFacts;
 /// The facts about one version of a Go module.
 #[derive(Debug)]
 pub struct GoModule {
-    /// The previous version that the proxy lists, or else the lower version that the user's project had pinned.
+    /// The previous version that the proxy serves, or else the lower version that the user's project had pinned.
     pub previous_version: Option<String>,
     /// Whether the version is a pseudo-version, which names a commit instead of a tag.
     pub is_pseudo_version: bool,

@@ -15,6 +15,8 @@ use crate::{Inspector, Services};
 
 pub(crate) const ADA: &str = "Ada <ada@keeper.example>";
 pub(crate) const BO: &str = "Bo <bo@stranger.example>";
+/// The registry answers with status 403 for a file that has this content.
+pub(crate) const FORBIDDEN: &str = "403 Forbidden";
 
 /// A git host whose repositories are directories, a registry that serves the files of a directory, and a cache.
 pub(crate) struct Fixture {
@@ -40,7 +42,12 @@ impl Fixture {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let registry = format!("http://{}/", listener.local_addr().unwrap());
         let root = folder.path().join("registry");
-        let answer = move |uri: Uri| std::future::ready(std::fs::read(root.join(&uri.path()[1..])).map_err(|_| StatusCode::NOT_FOUND));
+        let answer = move |uri: Uri| {
+            std::future::ready(match std::fs::read(root.join(&uri.path()[1..])) {
+                Ok(content) if content == FORBIDDEN.as_bytes() => Err(StatusCode::FORBIDDEN),
+                content => content.map_err(|_| StatusCode::NOT_FOUND),
+            })
+        };
         tokio::spawn(axum::serve(listener, axum::Router::new().fallback(answer)).into_future());
         let template = format!("file://{}/git/{{name}}", folder.path().display());
         let mirror = Mirror { prefix: "https://github.com/".to_owned(), template };

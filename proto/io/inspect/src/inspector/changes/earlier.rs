@@ -32,7 +32,10 @@ impl<'a> OtherReleases<'a> {
         let package = &inspection.artifact.slot.package;
         let (listed, lower_modules) = match published {
             Published::Package(artifact) => (Some(artifact.registry.history().await.map_err(InspectError::list(package))?), Vec::new()),
-            Published::Module(_, listing) => (None, inspector.go.lower_versions(listing).await.map_err(InspectError::registry(package))?),
+            Published::Module(_, listing) => {
+                let previous = inspection.account.as_ref().and_then(|account| account.track_record.as_ref()?.since.as_deref());
+                (None, inspector.go.lower_versions(listing, previous).await.map_err(InspectError::registry(package))?)
+            }
         };
         Ok(Some(Self { inspector, inspection, published, listed, lower_modules }))
     }

@@ -6,18 +6,20 @@ use quorate_proto::account::{Change, Effect, MemberDiff, Origins, Report};
 use quorate_proto::result::FoundBy;
 use quorate_proto::track_record::DepartureKind;
 use quorate_proto::track_record::TrackRecord;
+use quorate_registries::RegistryError;
 use quorate_rules::contents::file_kinds::is_inert;
 use quorate_rules::judge::case::{Case, Code, FileForm, Heaviest, Unexplained, Weighing};
 use quorate_rules::judge::source_status::{CommitMatch, CommitPresence, RepositoryStatus, SourceStatus};
 use quorate_rules::report::draft::AccountDraft;
 use quorate_rules::report::{DIFF_BYTES_MAX, DIFFS_MAX};
+use quorate_rules::signals::go::ModuleManifests;
 
 use super::archive::{Archive, CONTENTS_BYTES_MAX, Content, File};
 use super::history::Past;
 use super::module::Revision;
 use super::place::{Place, ToldBy};
 use super::search::{Compared, Search};
-use super::{Facts, Info, ModuleProxy};
+use super::{Facts, Info, Listing, ModuleProxy};
 use crate::definition::Field;
 use crate::git::miss::of_search;
 use crate::git::repository::GitError;
@@ -41,6 +43,14 @@ pub(crate) struct ModuleComparison {
     pub(crate) obstacle: Option<String>,
 }
 
+/// What is known about a module version before its repository is opened.
+struct Inspected<'a> {
+    listing: &'a Listing,
+    at: Timestamp,
+    pinned: Option<&'a str>,
+    manifests: ModuleManifests,
+}
+
 impl ModuleProxy {
     /// Compares a module with its source repository. `pinned` is the lower version that the user's project had pinned, if any.
     pub(crate) async fn compare_with_repository(
@@ -53,13 +63,19 @@ impl ModuleProxy {
         let info = listing.info(&self.services).await?;
         let now = Timestamp::from(std::time::SystemTime::now());
         let at = info.time.map_or(now, |time| time.min(now));
-        let (predecessors, manifests) = tokio::try_join!(self.predecessors(listing, at, pinned), self.manifests(listing, archive))?;
-        let past = Past { modules: self, listing, at, predecessors, manifests };
-        let mut comparison = Box::pin(self.compare_in_first_place(release, archive, &info, &past)).await?;
-        if let Some((record, manifest)) = comparison.draft.track_record.as_mut().zip(past.manifests.packed.as_deref()) {
+        let inspected = Inspected { listing, at, pinned, manifests: self.manifests(listing, archive).await? };
+        let mut comparison = Box::pin(self.compare_in_first_place(release, archive, &info, &inspected)).await?;
+        if let Some((record, manifest)) = comparison.draft.track_record.as_mut().zip(inspected.manifests.packed.as_deref()) {
             Box::pin(self.clear_old_requirements(record, manifest, &listing.proxy, at)).await;
         }
         Ok(comparison)
+    }
+
+    /// Looks up the earlier versions of a module. `tagged` holds the versions of its repository's tags.
+    async fn past<'a>(&'a self, inspected: &Inspected<'a>, tagged: &[semver::Version]) -> Result<Past<'a>, RegistryError> {
+        let Inspected { listing, at, pinned, .. } = *inspected;
+        let predecessors = Box::pin(self.predecessors(listing, at, tagged, pinned)).await?;
+        Ok(Past { modules: self, listing, at, predecessors, manifests: inspected.manifests.clone() })
     }
 
     /// Compares a module with the first of its possible repositories that exists.
@@ -68,9 +84,9 @@ impl ModuleProxy {
         release: &Release<Facts>,
         archive: &Archive,
         info: &Info,
-        past: &Past<'_>,
+        inspected: &Inspected<'_>,
     ) -> Result<ModuleComparison, ResolveError> {
-        let listing = past.listing;
+        let listing = inspected.listing;
         let defined = |field| release.settings.get(&field).cloned();
         let places = match defined(Field::Repository) {
             Some(repository) => {
@@ -84,7 +100,9 @@ impl ModuleProxy {
                 let revisions = self.services.git.revisions(&place.repository, &self.services.cache).await?;
                 let search = Search { module: &listing.module, archive, revisions: &revisions, folder: &place.folder };
                 let time = info.time.map(Timestamp::unix_seconds);
-                self.compare_in(&search, place, past, defined(Field::Commit), time).await.map_err(|error| match error {
+                let tagged = listing.module.tagged_versions(&place.folder, revisions.tags.iter().map(|tag| tag.name.as_str()));
+                let past = self.past(inspected, &tagged).await?;
+                self.compare_in(&search, place, &past, defined(Field::Commit), time).await.map_err(|error| match error {
                     ResolveError::Git(error) => of_search(&place.repository, error),
                     other => other,
                 })
@@ -96,7 +114,7 @@ impl ModuleProxy {
         }
         let obstacle = misses.iter().find(|miss| miss.lacks_mirror()).map(ToString::to_string);
         let presence = if places.is_empty() { CommitPresence::NoRepository } else { CommitPresence::Unsearched };
-        let track_record = Some(past.without_commit(Vec::new()));
+        let track_record = Some(self.past(inspected, &[]).await?.without_commit(Vec::new()));
         Ok(ModuleComparison {
             case: Case::of(FileForm::Copy, SourceStatus::alone(presence)),
             draft: AccountDraft { members: origins(archive, archive.files.len()), track_record, ..AccountDraft::default() },

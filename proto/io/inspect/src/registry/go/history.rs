@@ -15,17 +15,16 @@ use super::archive::{Archive, File};
 use super::files::MANIFEST;
 use super::module::{Module, Revision};
 use super::search::{Compared, Search};
-use super::versions::{Predecessors, served};
+use super::versions::Predecessors;
 use super::{Listing, ModuleProxy};
 use crate::git::repository::GitError;
 use crate::git::{ChangedFile, Descent, Released, Upstream};
-use crate::release::ARTIFACT_BYTES_MAX;
 use crate::source::ResolveError;
 
 /// The maximum size of a file that is read from git for the comparison with the previous version, in bytes.
 const FILE_BYTES_MAX: u64 = 8 << 20;
 
-/// A module version together with the earlier versions that its proxy lists.
+/// A module version together with the earlier versions that its proxy serves.
 pub(super) struct Past<'a> {
     pub(super) modules: &'a ModuleProxy,
     pub(super) listing: &'a Listing,
@@ -144,7 +143,7 @@ impl Past<'_> {
     /// An oversized history is only a weak signal, so it must not hide these strong ones.
     async fn compare_zips(&self, archive: &Archive) -> Result<ModuleHistory, ResolveError> {
         let Some(Predecessors { nearest, .. }) = &self.predecessors else { return Ok(ModuleHistory::NotRead) };
-        let Some(previous) = self.archive_of(nearest).await? else { return Ok(ModuleHistory::NotRead) };
+        let Some(previous) = self.modules.archive_of(nearest).await? else { return Ok(ModuleHistory::NotRead) };
         let usual = capabilities_in(&previous, &nearest.module);
         let mut capabilities = capabilities_in(archive, &self.listing.module);
         capabilities.retain(|capability, _| !usual.contains_key(capability));
@@ -152,15 +151,6 @@ impl Past<'_> {
         let manifests = [previous_manifest.as_str(), self.manifests.packed.as_deref().unwrap_or_default()];
         let young_dependencies = self.modules.young_requirements(self.listing, manifests, self.at).await?;
         Ok(ModuleHistory::Oversized(Additions { capabilities: capabilities.into_iter().collect(), young_dependencies }))
-    }
-
-    /// Downloads the zip of another version. Returns `None` if the proxy does not serve it, or if it cannot be read.
-    async fn archive_of(&self, other: &Listing) -> Result<Option<Archive>, ResolveError> {
-        let services = &self.modules.services;
-        let download = services.http.download(&other.zip, None, ARTIFACT_BYTES_MAX, &services.cache).await;
-        let Some(download) = served(download)? else { return Ok(None) };
-        let read = tokio::task::spawn_blocking(move || Archive::read(&download.path)).await.map_err(std::io::Error::other)?;
-        Ok(read.ok())
     }
 
     /// Returns the direct dependencies that were added to `go.mod` since the previous version and were less than 30 days old at the time of
@@ -217,7 +207,7 @@ impl Past<'_> {
         if tagged.is_some() && tagged.as_ref() == info.origin.as_ref().map(|origin| &origin.commit) {
             return Ok(tagged);
         }
-        let Some(archive) = self.archive_of(nearest).await? else {
+        let Some(archive) = self.modules.archive_of(nearest).await? else {
             return match nearest.module.revision() {
                 Revision::Tag(_) => Ok(tagged),
                 Revision::Commit(digits) => Ok(search.revisions.own_commit(digits).await?.map(|commit| commit.id)),

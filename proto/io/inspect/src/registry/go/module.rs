@@ -54,6 +54,28 @@ impl Module {
         self.path.rsplit_once('/').filter(|(_, last)| is_major(last)).map_or((&self.path, None), |(path, major)| (path, Some(major)))
     }
 
+    /// Returns the versions of this module that `tags` stand for, in ascending order. `folder` is the module's directory in the repository.
+    pub(super) fn tagged_versions<'t>(&self, folder: &str, tags: impl Iterator<Item = &'t str>) -> Vec<semver::Version> {
+        let is_gopkg = self.path.starts_with("gopkg.in/");
+        let suffix = if is_gopkg { self.path.rsplit_once('.').map(|(_, major)| major) } else { self.split_major().1 };
+        let path_major = suffix.and_then(|major| major.strip_prefix('v')?.parse::<u64>().ok());
+        let version_of = |tag: &str| {
+            let (directory, name) = tag.rsplit_once('/').unwrap_or(("", tag));
+            let version = order(name).filter(|version| directory == folder && version.build.is_empty())?;
+            if (Self { path: String::new(), version: name.to_owned() }).is_pseudo() {
+                return None;
+            }
+            match path_major {
+                Some(major) => (version.major == major).then_some(version),
+                None if version.major < 2 => Some(version),
+                None => order(&format!("{name}+incompatible")),
+            }
+        };
+        let mut versions: Vec<_> = tags.filter_map(version_of).collect();
+        versions.sort();
+        versions
+    }
+
     /// Returns whether the version is a pseudo-version, which refers to a commit instead of a tag.
     pub fn is_pseudo(&self) -> bool {
         matches!(self.revision(), Revision::Commit(_))
@@ -86,6 +108,21 @@ pub fn order(version: &str) -> Option<semver::Version> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn tags_count_for_the_module_of_their_directory_and_major_version() {
+        let tags = ["v2.0.0", "v1.2.0", "v0.9.0", "sub/v1.1.0", "v1.3", "v1.4.0+build", "v0.0.0-20180830191138-d8f796af33cc", "latest"];
+        for (path, folder, expected) in [
+            ("go.example/demo", "", "0.9.0 1.2.0 2.0.0+incompatible"),
+            ("go.example/demo/v2", "", "2.0.0"),
+            ("go.example/demo/v3", "", ""),
+            ("go.example/demo/sub", "sub", "1.1.0"),
+            ("gopkg.in/demo.v1", "", "1.2.0"),
+        ] {
+            let versions = Module { path: path.to_owned(), version: String::new() }.tagged_versions(folder, tags.into_iter());
+            assert_eq!(versions.iter().map(ToString::to_string).collect::<Vec<_>>().join(" "), expected, "{path}");
+        }
+    }
 
     #[test]
     fn a_version_names_a_tag_or_a_commit() {

@@ -12,13 +12,16 @@ use url::Url;
 
 use super::archive::Archive;
 use super::files::{self, MANIFEST};
-use super::module::{Module, Revision};
+use super::module::{Module, Revision, order};
 use super::place::Place;
 use super::{Listing, ModuleProxy};
+use crate::git::Revisions;
 use crate::source::ResolveError;
 
 /// The maximum number of new dependencies whose age is looked up. Any further ones are reported as recently created, without a lookup.
 const REQUIREMENTS_MAX: usize = 32;
+/// The maximum number of a dependency's lowest tags that the proxy is asked to confirm.
+const LOWEST_TAGS_MAX: usize = 3;
 /// Go's limit on the size of a `go.mod`, in bytes.
 const MANIFEST_BYTES_MAX: u64 = 16 << 20;
 
@@ -63,7 +66,7 @@ impl ModuleProxy {
 
     /// Estimates when a module first appeared: the time of the required version or of the module's lowest version, whichever is earlier.
     async fn first_time(&self, module: &Module, proxy: &Url) -> Result<Option<Timestamp>, RegistryError> {
-        let lowest = self.versions(&module.path, proxy).await?.first().map(|version| format!("v{version}"));
+        let lowest = self.versions_unless_refused(&module.path, proxy).await?.first().map(|version| format!("v{version}"));
         let mut times = Vec::new();
         for version in lowest.into_iter().chain([module.version.clone()]).collect::<BTreeSet<_>>() {
             times.extend(self.listed(Module { path: module.path.clone(), version }, proxy).await?.and_then(|(_, info)| info.time));
@@ -71,9 +74,9 @@ impl ModuleProxy {
         Ok(times.into_iter().min())
     }
 
-    /// Removes the signals about young dependencies whose repository shows that only the required commit is young.
+    /// Removes the signals about young dependencies whose repository shows that only the required version is young.
     ///
-    /// This applies to modules that `manifest` requires at a pseudo-version, because a proxy does not list their earlier commits.
+    /// The proxy's list does not settle this, because it has no pseudo-versions, and may lack versions that the proxy has not cached.
     ///
     /// The caller must not hold the lock of a cached clone, because the dependency can be in the same repository, or in one that requires
     /// this module in turn.
@@ -83,7 +86,7 @@ impl ModuleProxy {
             return;
         }
         let required = requirements(manifest.lines());
-        for module in required.iter().filter(|module| module.is_pseudo()) {
+        for module in &required {
             let is_about =
                 |signal: &Departure| signal.kind == DepartureKind::YoungDependency && signal.subject.as_ref() == Some(&module.path);
             if !record.departures.iter().any(is_about) {
@@ -101,7 +104,7 @@ impl ModuleProxy {
     async fn is_old_in_repository(&self, module: &Module, proxy: &Url, at: Timestamp) -> Result<bool, ResolveError> {
         let Some((_, info)) = self.listed(module.clone(), proxy).await? else { return Ok(false) };
         for place in self.places(module.split_major().0, &info).await? {
-            match Box::pin(self.is_old_in(&place, module, at)).await {
+            match Box::pin(self.is_old_in(&place, module, proxy, at)).await {
                 Err(ResolveError::Missing(_)) => {}
                 answer => return answer,
             }
@@ -109,21 +112,45 @@ impl ModuleProxy {
         Ok(false)
     }
 
-    /// Returns whether the required commit has an ancestor, at least 30 days older than `at`, whose `go.mod` declares the same module path.
-    ///
-    /// Old commits alone are not enough, because a copy of an old project under a new name has them too.
-    async fn is_old_in(&self, place: &Place, module: &Module, at: Timestamp) -> Result<bool, ResolveError> {
-        let Revision::Commit(digits) = module.revision() else { return Ok(false) };
+    /// Returns whether the repository at `place` has had the module for 30 days at the time `at`.
+    async fn is_old_in(&self, place: &Place, module: &Module, proxy: &Url, at: Timestamp) -> Result<bool, ResolveError> {
         let revisions = self.services.git.revisions(&place.repository, &self.services.cache).await?;
-        let Some(required) = revisions.own_commit(digits).await? else { return Ok(false) };
-        let latest = at.unix_seconds().saturating_sub(YOUNG.as_secs().cast_signed());
-        let Some(ancestor) = revisions.ancestor_at(&required, latest).await? else { return Ok(false) };
-        let entries = revisions.repository().entries(&ancestor).await?;
-        let path = format!("{}{MANIFEST}", files::base(&entries, &place.folder, module.split_major().1));
-        let Some(entry) = entries.iter().find(|entry| entry.path == path) else { return Ok(false) };
-        let manifest = revisions.content(&entry.id, MANIFEST_BYTES_MAX).await?.unwrap_or_default();
-        Ok(declared_path(&String::from_utf8_lossy(&manifest)) == Some(&module.path))
+        if let Revision::Commit(digits) = module.revision() {
+            return has_old_ancestor(&revisions, place, module, digits, at).await;
+        }
+        let tagged = module.tagged_versions(&place.folder, revisions.tags.iter().map(|tag| tag.name.as_str()));
+        let required = order(&module.version);
+        for version in tagged.iter().take(LOWEST_TAGS_MAX) {
+            if Some(version) >= required.as_ref() {
+                break;
+            }
+            let earlier = Module { path: module.path.clone(), version: format!("v{version}") };
+            if self.confirmed_time(earlier, proxy).await?.is_some_and(|time| time.plus(YOUNG) <= at) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
+}
+
+/// Returns whether the commit `digits` has an ancestor, at least 30 days older than `at`, whose `go.mod` declares the same module path.
+///
+/// Old commits alone are not enough, because a copy of an old project under a new name has them too.
+async fn has_old_ancestor(
+    revisions: &Revisions,
+    place: &Place,
+    module: &Module,
+    digits: &str,
+    at: Timestamp,
+) -> Result<bool, ResolveError> {
+    let Some(required) = revisions.own_commit(digits).await? else { return Ok(false) };
+    let latest = at.unix_seconds().saturating_sub(YOUNG.as_secs().cast_signed());
+    let Some(ancestor) = revisions.ancestor_at(&required, latest).await? else { return Ok(false) };
+    let entries = revisions.repository().entries(&ancestor).await?;
+    let path = format!("{}{MANIFEST}", files::base(&entries, &place.folder, module.split_major().1));
+    let Some(entry) = entries.iter().find(|entry| entry.path == path) else { return Ok(false) };
+    let manifest = revisions.content(&entry.id, MANIFEST_BYTES_MAX).await?.unwrap_or_default();
+    Ok(declared_path(&String::from_utf8_lossy(&manifest)) == Some(&module.path))
 }
 
 impl Archive {

@@ -3,7 +3,7 @@
 
 use serde_json::json;
 
-use crate::git::fixture::{BO, Fixture, Project};
+use crate::git::fixture::{BO, FORBIDDEN, Fixture, Project};
 
 const DEMO: &str = "github.com/keeper/demo";
 const TAGLESS: &str = "github.com/keeper/tagless";
@@ -82,9 +82,10 @@ async fn a_dependency_without_tags_is_as_old_as_its_module_path_in_its_repositor
 }
 
 #[tokio::test]
-async fn a_pinned_version_is_the_previous_version_if_the_proxy_lists_none() {
+async fn a_pinned_version_is_the_previous_version_if_neither_the_proxy_nor_a_tag_names_one() {
     let fixture = Fixture::new().await;
     let demo = established(&fixture);
+    demo.git("tag --delete v1.0.0");
     demo.commit("run.go", "package demo\n\nimport _ \"os/exec\"\n");
     release(&fixture, &demo, "v1.1.0");
     fixture.serve(&format!("{DEMO}/@v/list"), "v1.1.0\n");
@@ -92,6 +93,76 @@ async fn a_pinned_version_is_the_previous_version_if_the_proxy_lists_none() {
     assert_eq!(signals(&fixture, "v1.1.0", Some("v1.2.0")).await, ["FirstRelease"]);
     assert_eq!(signals(&fixture, "v1.1.0", Some("v1.0.0")).await, ["Capability run.go starts processes"]);
     assert_eq!(signals(&fixture, "v1.1.0", Some("v1.0.1")).await, ["RewrittenHistory v1.0.1"]);
+}
+
+#[tokio::test]
+async fn tags_complete_a_list_that_is_refused_or_has_only_cached_versions() {
+    for list in [FORBIDDEN, "", "v1.2.0\n", "v1.0.0\nv1.2.0\n"] {
+        let fixture = Fixture::new().await;
+        let demo = Project { age_days: 100, ..established(&fixture) };
+        demo.commit("web.go", "package demo\n\nimport _ \"net/http\"\n");
+        release(&fixture, &demo, "v1.1.0");
+        let demo = Project { age_days: 0, ..demo };
+        demo.commit("run.go", "package demo\n\nimport _ \"os/exec\"\n");
+        release(&fixture, &demo, "v1.2.0");
+        fixture.serve(&format!("{DEMO}/@v/list"), list);
+        assert_eq!(signals(&fixture, "v1.2.0", None).await, ["Capability run.go starts processes"], "{list}");
+        assert_eq!(signals(&fixture, "v1.0.0", None).await, ["FirstRelease"], "{list}");
+    }
+}
+
+#[tokio::test]
+async fn a_tag_counts_only_if_the_proxy_serves_it_as_a_version_of_this_module() {
+    for (first_path, refused) in [(DEMO, None), (DEMO, Some("info")), (DEMO, Some("zip")), ("go.example/original", Some("mod"))] {
+        let fixture = Fixture::new().await;
+        let demo = fixture.project("demo");
+        demo.commit("go.mod", &manifest(first_path, ""));
+        demo.git("tag v1.0.0");
+        if let Some(ending) = refused {
+            publish(&fixture, &demo, "v1.0.0");
+            fixture.serve(&format!("{DEMO}/@v/v1.0.0.{ending}"), FORBIDDEN);
+        }
+        demo.commit("go.mod", &manifest(DEMO, "// later\n"));
+        release(&fixture, &demo, "v1.1.0");
+        fixture.serve(&format!("{DEMO}/@v/list"), FORBIDDEN);
+        assert_eq!(signals(&fixture, "v1.1.0", None).await, ["FirstRelease"], "{first_path} {refused:?}");
+    }
+}
+
+#[tokio::test]
+async fn tags_that_the_proxy_does_not_serve_hide_no_listed_version() {
+    let fixture = Fixture::new().await;
+    let demo = established(&fixture);
+    demo.commit("run.go", "package demo\n\nimport _ \"os/exec\"\n");
+    release(&fixture, &demo, "v1.1.0");
+    for tag in ["v0.1.0", "v1.0.1", "v1.0.2", "v1.0.3", "v1.0.4", "v1.0.5"] {
+        demo.git(&format!("tag {tag}"));
+    }
+    assert_eq!(signals(&fixture, "v1.1.0", None).await, ["Capability run.go starts processes"]);
+}
+
+#[tokio::test]
+async fn an_unlisted_dependency_is_as_old_as_its_lowest_tag_that_the_proxy_serves() {
+    const HELPER: &str = "github.com/keeper/helper";
+    let young = [format!("YoungDependency {HELPER}")];
+    for (is_served, expected) in [(true, &[][..]), (false, &young)] {
+        let fixture = Fixture::new().await;
+        let mut helper = fixture.project("helper");
+        helper.commit("go.mod", &manifest(HELPER, ""));
+        helper.git("tag v1.0.0");
+        if is_served {
+            publish(&fixture, &helper, "v1.0.0");
+        }
+        helper.age_days = 2;
+        helper.commit("helper.go", "package helper\n");
+        helper.git("tag v1.1.0");
+        publish(&fixture, &helper, "v1.1.0");
+        fixture.serve(&format!("{HELPER}/@v/list"), FORBIDDEN);
+        let demo = established(&fixture);
+        demo.commit("go.mod", &manifest(DEMO, &format!("require {HELPER} v1.1.0\n")));
+        release(&fixture, &demo, "v1.1.0");
+        assert_eq!(signals(&fixture, "v1.1.0", None).await, expected);
+    }
 }
 
 #[tokio::test]
