@@ -1,13 +1,12 @@
 //! Finds the repository from which Maven takes packages on this machine: a mirror in its settings, else the address that is
-//! built into Maven.
+//! built into Maven. Without `mvn`, the address comes from Quorate's package, or from a distribution of Maven or Gradle on the disk.
 
-use std::fs::File;
-use std::io::Read as _;
+mod distributions;
+
 use std::path::{Path, PathBuf};
 
 use roxmltree::{Document, Node};
 use url::Url;
-use zip::ZipArchive;
 
 use crate::address::{AddressError, parse};
 use crate::former::behind_gate;
@@ -16,7 +15,6 @@ use crate::{answer, home, text_of};
 
 /// The file in which Maven keeps its default repository, within its library `maven-model-builder`.
 const SUPER_POM: &str = "org/apache/maven/model/pom-4.0.0.xml";
-const SUPER_POM_BYTES_MAX: u64 = 1 << 20;
 /// The name of the default repository.
 const CENTRAL: &str = "central";
 
@@ -34,7 +32,9 @@ pub async fn default_repository(configured: Option<&str>) -> Result<Url, Address
     }
     match installation.as_deref().and_then(built_in) {
         Some(text) => parse(&text, "Maven"),
-        None => crate::packaged::address("maven", "mvn"),
+        None => {
+            crate::packaged::address("maven", "mvn").or_else(|unknown| parse(&distributions::address().ok_or(unknown)?, "Maven or Gradle"))
+        }
     }
 }
 
@@ -74,14 +74,7 @@ fn text(node: Node<'_, '_>, name: &str) -> Option<String> {
 }
 
 fn built_in(installation: &Path) -> Option<String> {
-    let libraries = installation.join("lib").read_dir().ok()?.flatten();
-    let library = libraries.map(|entry| entry.path()).find(|path| {
-        let name = path.file_name().unwrap_or_default().to_string_lossy();
-        name.starts_with("maven-model-builder") && name.ends_with(".jar")
-    })?;
-    let mut archive = ZipArchive::new(File::open(library).ok()?).ok()?;
-    let mut pom = String::new();
-    archive.by_name(SUPER_POM).ok()?.take(SUPER_POM_BYTES_MAX).read_to_string(&mut pom).ok()?;
+    let pom = String::from_utf8(distributions::library_file(installation, "maven-model-builder", SUPER_POM)?).ok()?;
     let document = Document::parse(&pom).ok()?;
     let central = elements(&document, "repository").find(|repository| text(*repository, "id").as_deref() == Some(CENTRAL))?;
     text(central, "url")
@@ -90,6 +83,7 @@ fn built_in(installation: &Path) -> Option<String> {
 #[cfg(test)]
 mod tests {
     #![expect(clippy::unwrap_used, reason = "tests")]
+    use std::fs::File;
     use std::io::Write as _;
 
     use super::*;

@@ -1,7 +1,8 @@
-//! The addresses that Quorate's wheel brings for a machine without package clients.
+//! The addresses that Quorate's wheel and system packages bring for a machine without package clients.
 //!
 //! `deploy/packages/build` asks the clients of the packing machine for their built-in registries, and writes them into
 //! `share/quorate/registries.toml`, beside the programs' folder `bin`. The keys are those of [`former`](crate::former).
+//! Two system packages cannot own one file, so the package `quorate-node` has its copy in `share/quorate-node`.
 
 use std::collections::BTreeMap;
 
@@ -20,5 +21,7 @@ fn read() -> Option<BTreeMap<String, String>> {
     let program = std::env::current_exe().ok()?;
     // uv and pipx put a symbolic link on the `PATH`, and macOS reports the link instead of its target.
     let program = program.canonicalize().unwrap_or(program);
-    toml::from_str(&text_of(program.parent()?.parent()?.join("share/quorate/registries.toml"))).ok()
+    let share = program.parent()?.parent()?.join("share");
+    let files = ["quorate", "quorate-node"].map(|package| share.join(package).join("registries.toml"));
+    toml::from_str(&text_of(files.iter().find(|file| file.is_file())?)).ok()
 }
