@@ -6,6 +6,7 @@ mod differences;
 mod npm;
 mod output;
 mod remedy;
+mod version;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -93,7 +94,8 @@ async fn examine(rehearsal: &Rehearsal, file: Unpublished, place: &Place, checko
     match rehearsal.examine(&file, &StderrProgress).await {
         Ok(finding) => {
             let of_manifest = npm::advice(&file).with_context(|| format!("reading `{}`", file.path.display()))?;
-            let mut answer = Answer::of(file, place, finding, checkout);
+            let generated = version::generated(&file, checkout);
+            let mut answer = Answer::of(file, place, finding, checkout, generated);
             answer.advice.extend(of_manifest);
             Ok(answer)
         }

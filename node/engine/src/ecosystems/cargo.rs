@@ -206,7 +206,7 @@ impl Ecosystem for Crates {
     }
 
     async fn fetch(&self, release: &Release<Facts>, build_dir: &BuildDir, plan: &BuildPlan) -> Result<Inputs, BuildError> {
-        let registry = self.reader.client_for(&release.package).await.map_err(|error| BuildError::Registry(error.to_string()))?;
+        let registry = self.reader.client_for_builds(&release.package).await.map_err(|error| BuildError::Registry(error.to_string()))?;
         let withheld = Withheld {
             name: release.facts.name.clone(),
             version: release.facts.version.clone(),

@@ -10,6 +10,7 @@ use quorate_proto::track_record::Weight;
 
 use super::checkout::Checkout;
 use super::remedy::{self, Release, Remedy};
+use super::version::GeneratedVersion;
 use crate::cli::rebuild::{self, DIFFERENT, NOT_ENOUGH_EVIDENCE};
 
 /// The answer about one file.
@@ -28,7 +29,13 @@ impl Answer {
         Self { file, finding: None, remedies: vec![remedy], advice: Vec::new() }
     }
 
-    pub(super) fn of(file: Unpublished, place: &Place, mut finding: Finding, checkout: &Checkout) -> Self {
+    pub(super) fn of(
+        file: Unpublished,
+        place: &Place,
+        mut finding: Finding,
+        checkout: &Checkout,
+        generated: Option<GeneratedVersion>,
+    ) -> Self {
         let mut advice = Vec::from_iter(remedy::of_place(place));
         // Provenance comes with the upload, so no unpublished file has any.
         if let Some(account) = finding.account.as_mut().filter(|_| !matches!(place, Place::Taken(_))) {
@@ -36,18 +43,29 @@ impl Answer {
         }
         let account = finding.account.as_deref().cloned().unwrap_or_default();
         let (tag, any_tag) = (file.tag_among(&checkout.tags), file.tag_among(&checkout.all_tags));
-        let release = Release { finding: &finding, account: &account, head: &checkout.commit, tag, any_tag };
+        let generated = generated.filter(|_| !matches!(place, Place::Taken(_)));
+        let release = Release {
+            finding: &finding,
+            account: &account,
+            head: &checkout.commit,
+            tag,
+            any_tag,
+            has_generated_version: generated.is_some(),
+        };
         let is_verified = rebuild::exit_code(&finding) == 0;
         // Whatever else differs may only follow from the wrong commit or the missing tag.
         let uncommitted = remedy::uncommitted(&checkout.changed).filter(|_| !is_verified);
-        if let Some(remedy) = of_commit(&release, is_verified) {
+        let of_commit = of_commit(&release, is_verified);
+        let (of_version, nightly) = match generated {
+            Some(generated) if generated.is_local || of_commit.is_some() => (Some(generated.remedy), None),
+            generated => (None, generated.map(|generated| generated.remedy)),
+        };
+        if let Some(remedy) = of_version.or(of_commit) {
             // A tag must neither go onto a commit that lacks the release, nor be moved once the release is published.
             let remedy = if matches!(place, Place::Taken(_)) { remedy::of_earlier_release() } else { uncommitted.unwrap_or(remedy) };
             return Self { file, finding: Some(finding), remedies: vec![remedy], advice };
         }
-        if is_untagged(&finding) {
-            advice.push(remedy::untagged(&release));
-        }
+        advice.extend(nightly.or_else(|| is_untagged(&finding).then(|| remedy::untagged(&release))));
         let mut remedies = Vec::from_iter(uncommitted);
         // The match of a downgraded release is withheld, and its departures say why.
         let is_withheld = account.departure() == Some(Weight::Downgraded) && matches!(finding.outcome, Outcome::SourceUnavailable { .. });

@@ -1,6 +1,6 @@
 //! Reads the commit that the maintainer means to release. Needs no history, so a shallow checkout will do.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use anyhow::Context as _;
@@ -15,6 +15,9 @@ pub(super) struct Checkout {
     pub(super) all_tags: Vec<String>,
     /// The tracked files that differ from the commit.
     pub(super) changed: Vec<String>,
+    /// Whether the checkout has only a part of the history.
+    pub(super) is_shallow: bool,
+    folder: PathBuf,
 }
 
 impl Checkout {
@@ -27,7 +30,9 @@ impl Checkout {
             };
             let changed = git(folder, &["diff", "--name-only", "--no-ext-diff", "HEAD", "--"]).unwrap_or_default();
             let changed = changed.lines().map(str::to_owned).collect();
-            anyhow::Ok(Self { changed, tags: names(&["--points-at", &commit])?, all_tags: names(&[])?, commit })
+            let is_shallow = git(folder, &["rev-parse", "--is-shallow-repository"])? == "true";
+            let tags = names(&["--points-at", &commit])?;
+            anyhow::Ok(Self { changed, tags, all_tags: names(&[])?, commit, is_shallow, folder: folder.to_owned() })
         };
         read().with_context(|| {
             format!(
@@ -35,6 +40,11 @@ impl Checkout {
                 folder.display()
             )
         })
+    }
+
+    /// Returns whether any file of the commit contains `text`.
+    pub(super) fn mentions(&self, text: &str) -> bool {
+        git(&self.folder, &["grep", "--quiet", "--fixed-strings", "-e", text, &self.commit, "--", ":/"]).is_ok()
     }
 }
 

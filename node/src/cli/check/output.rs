@@ -14,9 +14,11 @@ use crate::cli::rebuild::{self, DIFFERENT};
 /// Version of the JSON output.
 const SCHEMA_VERSION: u32 = 1;
 
-/// A paragraph for each file. The remedies come last, where the reader of a job's log looks first.
+/// Returns the overall answer, then each file's answer with its remedies, and then the details of each file.
 pub(super) fn report(answers: &[Answer]) -> String {
-    crate::cli::clean(&answers.iter().map(paragraph).collect::<Vec<_>>().join("\n").replace('\t', "    "))
+    let decisions: String = answers.iter().map(decision).collect();
+    let paragraphs: Vec<_> = [overall(answers), decisions].into_iter().chain(answers.iter().map(details)).collect();
+    crate::cli::clean(&paragraphs.join("\n").replace('\t', "    "))
 }
 
 pub(super) fn view(answers: &[Answer], checkout: &Checkout) -> Value {
@@ -40,19 +42,44 @@ pub(super) fn view(answers: &[Answer], checkout: &Checkout) -> Value {
     })
 }
 
-fn paragraph(answer: &Answer) -> String {
-    let mut text = String::new();
-    let mut line = |label: &str, value: String| {
-        let _ = writeln!(text, "{label:<12}{value}");
-    };
-    let name = &answer.file.file;
-    let is_notable = answer.finding.as_ref().and_then(|finding| finding.account.as_deref()).and_then(Account::departure).is_some();
-    match answer.exit_code() {
-        0 if is_notable => line("ready", format!("{name} will be verified. It is notable, so gates make it wait")),
-        0 => line("ready", format!("{name} will be verified")),
-        DIFFERENT => line("stop", format!("{name} would be suspect")),
-        _ => line("stop", format!("{name} is not ready to be published")),
+fn overall(answers: &[Answer]) -> String {
+    let stopped = answers.iter().filter(|answer| answer.exit_code() != 0).count();
+    match (stopped, answers.len()) {
+        (0, _) => "Ready to publish.\n".to_owned(),
+        (_, 1) => "Do not publish yet.\n".to_owned(),
+        (1, all) => format!("Do not publish yet: 1 of {all} files needs a change.\n"),
+        (_, all) => format!("Do not publish yet: {stopped} of {all} files need a change.\n"),
     }
+}
+
+fn add_line(text: &mut String, label: &str, value: &str) {
+    let _ = writeln!(text, "{label:<12}{value}");
+}
+
+/// Says whether a file is ready, and what to change.
+fn decision(answer: &Answer) -> String {
+    let mut text = String::new();
+    let name = &answer.file.file;
+    let is_held = answer.finding.as_ref().and_then(|finding| finding.account.as_deref()).and_then(Account::departure).is_some();
+    let (label, words) = match answer.exit_code() {
+        0 if is_held => ("ready", "will be verified, but gates will hold it for review, because it has a risk signal"),
+        0 => ("ready", "will be verified"),
+        DIFFERENT => ("stop", "would be suspect"),
+        _ => ("stop", "is not ready to be published"),
+    };
+    add_line(&mut text, label, &format!("{name} {words}"));
+    for (label, list) in [("remedy", &answer.remedies), ("advice", &answer.advice)] {
+        for remedy in list {
+            add_line(&mut text, label, &format!("{}: {}", remedy.cause, remedy.text.replace('\n', " ")));
+        }
+    }
+    text
+}
+
+fn details(answer: &Answer) -> String {
+    let mut text = String::new();
+    let mut line = |label: &str, value: String| add_line(&mut text, label, &value);
+    line("file", answer.file.file.to_string());
     line("package", answer.file.package.to_string());
     line("digest", answer.file.digest.to_string());
     if let Some(finding) = &answer.finding {
@@ -65,11 +92,6 @@ fn paragraph(answer: &Answer) -> String {
         }
         line("result", result_line(&finding.outcome));
         evidence_lines(finding, &mut line);
-    }
-    for (label, list) in [("advice", &answer.advice), ("remedy", &answer.remedies)] {
-        for remedy in list {
-            line(label, format!("{}: {}", remedy.cause, remedy.text.replace('\n', " ")));
-        }
     }
     text
 }

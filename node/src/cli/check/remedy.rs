@@ -83,6 +83,8 @@ pub(super) struct Release<'a> {
     pub(super) tag: Option<&'a str>,
     /// The release's tag on any commit of the checkout.
     pub(super) any_tag: Option<&'a str>,
+    /// Whether the build tool generated the version, so that no tag should be named after it.
+    pub(super) has_generated_version: bool,
 }
 
 pub(super) fn of_conclusion(release: &Release<'_>) -> Vec<Remedy> {
@@ -148,6 +150,10 @@ fn of_other_causes(release: &Release<'_>, members: &str) -> String {
 fn of_outcome(release: &Release<'_>, members: &str) -> String {
     match &release.finding.outcome {
         Outcome::Different { .. } => format!("remove or commit {members}, and {BUILD_CLEAN}"),
+        Outcome::BuildFailed { summary, .. } if let Some(name) = missing_crate(summary) => format!(
+            "the registry lacks the required version of {name}. If that crate is in this workspace, pack with `cargo package --workspace` \
+             and check all files together, or publish {name} first"
+        ),
         Outcome::BuildFailed { .. } => {
             "make the commit build with no network but the registry: declare all build requirements, and download nothing else".to_owned()
         }
@@ -161,6 +167,12 @@ fn of_outcome(release: &Release<'_>, members: &str) -> String {
         Outcome::NotAttempted { .. } => "build with the ecosystem's usual tools, from a manifest that the commit has".to_owned(),
         _ => format!("commit the package's manifest with this name and version, and {}", release.push()),
     }
+}
+
+/// Returns the name of the dependency that cargo did not find, according to its `log`.
+fn missing_crate(log: &str) -> Option<&str> {
+    let marks = ["no matching package named `", "searched package name: `", "failed to select a version for the requirement `"];
+    marks.into_iter().find_map(|mark| log.split_once(mark)?.1.split(['`', ' ']).next())
 }
 
 pub(super) fn of_departure(release: &Release<'_>, departure: &Departure) -> Remedy {
@@ -289,6 +301,9 @@ impl Release<'_> {
         if let Some(tag) = self.tag {
             return format!("push the tag with `git push {remote} {tag}`");
         }
+        if self.has_generated_version {
+            return "tag the commit with the release's version, push the tag, and build again".to_owned();
+        }
         if self.finding.package.kind() == Some(PackageType::Pypi) && version.contains('+') {
             return format!("choose a version without the local part of {version}, tag the commit with it, push the tag, and build again");
         }
@@ -299,7 +314,14 @@ impl Release<'_> {
 
 #[cfg(test)]
 mod tests {
-    use super::ASSISTS;
+    use super::{ASSISTS, missing_crate};
+
+    #[test]
+    fn cargo_names_the_crate_or_the_version_that_the_registry_lacks() {
+        assert_eq!(missing_crate("Caused by:\n  no matching package named `common` found"), Some("common"));
+        assert_eq!(missing_crate("  failed to select a version for the requirement `common = \"=1.1.0\"`"), Some("common"));
+        assert_eq!(missing_crate("error: failed to parse manifest"), None);
+    }
 
     #[test]
     fn every_assist_that_the_specification_lists_for_a_usual_build_has_one_remedy() {

@@ -112,6 +112,9 @@ async fn an_uncommitted_change_and_a_fork_are_named_with_their_remedy() {
     let output = output(&project, &index.url(), &["--checkout=../clone", "demo-1.2.0-py3-none-any.whl"]).await;
     let said = String::from_utf8(output.stdout).unwrap();
     assert!(said.contains("+import subprocess") && said.contains("remove or commit demo/__init__.py"), "{said}");
+    let starts: Vec<_> = said.lines().take(4).map(|line| line.split("  ").next().unwrap()).collect();
+    assert_eq!(starts, ["Do not publish yet.", "", "stop", "remedy"], "{said}");
+    assert!(said.find("remove or commit") < said.find("+import subprocess"), "{said}");
     assert_eq!(output.status.code(), Some(1));
 }
 
@@ -246,6 +249,47 @@ async fn a_crate_passes_unless_it_was_packed_with_an_uncommitted_file() {
         3,
         ["inert-data", "remove or commit demo-1.0.0/src/extra.rs"],
     );
+}
+
+#[tokio::test]
+async fn the_crates_of_a_workspace_pass_together_and_a_missing_one_is_named() {
+    let project = Project::new(Kind::Cargo, "");
+    let index = crate::crates::index::serve(Vec::new(), &Counted::default()).await;
+    let clone = project.source();
+    write(&clone.join("Cargo.toml"), "[workspace]\nmembers = [\"common\", \"tool\"]\nresolver = \"2\"\n");
+    let requirement = "[dependencies]\ncommon = { path = \"../common\", version = \"=1.1.0\", features = [\"fast\"] }\n";
+    for (name, rest) in [("common", "[features]\nfast = []\n"), ("tool", requirement)] {
+        let package =
+            format!("name = \"{name}\"\nversion = \"1.1.0\"\nedition = \"2021\"\nrepository = \"https://github.com/{OWNER}/demo\"");
+        write(&clone.join(name).join("Cargo.toml"), &format!("[package]\n{package}\n{rest}"));
+        write(&clone.join(name).join("src/lib.rs"), "pub const ONE: u8 = 1;\n");
+    }
+    run(Command::new("cargo").args(["generate-lockfile", "--offline"]).current_dir(&clone)).unwrap();
+    release_again(&project);
+    let words = ["package", "--workspace", "--offline", "--no-verify", "--target-dir"];
+    run(Command::new("cargo").args(words).arg(project.path("release")).current_dir(&clone)).unwrap();
+    let files = ["package/tool-1.1.0.crate", "package/common-1.1.0.crate"];
+    assert_ready(&check(&project, &index, &files).await);
+    assert_stopped(&check(&project, &index, &files[..1]).await, 3, ["build-failed", "or publish common first"]);
+}
+
+#[tokio::test]
+async fn a_version_that_the_build_tool_generated_is_never_suggested_as_a_tag() {
+    let (project, index) = with_history().await;
+    project.git(&["commit", "--quiet", "--allow-empty", "--message=later"]);
+    project.push(OWNER, &["main"]);
+    let version = format!("0.1.dev1+g{}", &project.git(&["rev-parse", "HEAD"])[..9]);
+    let name = format!("demo-{version}-py3-none-any.whl");
+    edit(&project, "pyproject.toml", "1.0.0", &version);
+    pack(&project);
+    project.git(&["restore", "pyproject.toml"]);
+    let answer = check(&project, &index.url(), &[&name]).await;
+    assert_eq!(causes(&answer, "remedies"), ["generated-version"], "{answer:#}");
+    assert!(answer["exitCode"] != 0 && answer.to_string().contains("Run `git fetch --tags`"), "{answer:#}");
+
+    write(&project.source().join(".git/shallow"), &format!("{}\n", project.git(&["rev-parse", "HEAD"])));
+    let answer = check(&project, &index.url(), &[&name]).await;
+    assert!(answer.to_string().contains("git fetch --unshallow --tags"), "{answer:#}");
 }
 
 #[tokio::test]

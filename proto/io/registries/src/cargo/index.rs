@@ -33,6 +33,8 @@ pub struct Registry {
     http: Http,
     index: Url,
     config: OnceCell<IndexConfig>,
+    /// Versions that are listed although the index does not have them yet.
+    unpublished: Vec<Line>,
 }
 
 /// `config.json` of an index.
@@ -130,7 +132,13 @@ impl CrateName {
 impl Registry {
     /// Creates a client for the index at `index`, the base address of its sparse files.
     pub fn new(http: Http, index: Url) -> Self {
-        Self { http, index: with_slash(index), config: OnceCell::new() }
+        Self { http, index: with_slash(index), config: OnceCell::new(), unpublished: Vec::new() }
+    }
+
+    /// Lists these versions as if they had been published. Their files cannot be downloaded.
+    #[must_use]
+    pub fn with_unpublished(self, unpublished: Vec<Line>) -> Self {
+        Self { unpublished, ..self }
     }
 
     /// The base address, ending in a slash.
@@ -140,6 +148,16 @@ impl Registry {
 
     /// Fetches all versions of a crate.
     pub async fn lines(&self, name: &CrateName, currency: Currency) -> Result<Vec<Line>, RegistryError> {
+        let unpublished: Vec<_> = self.unpublished.iter().filter(|line| is_same(&line.name, name.as_str())).cloned().collect();
+        let mut lines = match self.published_lines(name, currency).await {
+            Err(RegistryError::NotFound { .. }) if !unpublished.is_empty() => Vec::new(),
+            lines => lines?,
+        };
+        lines.extend(unpublished);
+        Ok(lines)
+    }
+
+    async fn published_lines(&self, name: &CrateName, currency: Currency) -> Result<Vec<Line>, RegistryError> {
         let url = self.join(&name.index_path())?;
         let body = self.http.bytes(&url, ACCEPT, currency, INDEX_BYTES_MAX).await?;
         match parse(&body.bytes, name) {
