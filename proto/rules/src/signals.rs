@@ -14,6 +14,7 @@ pub mod capability;
 pub mod commits;
 pub mod go;
 pub mod package;
+pub mod settled;
 pub mod source_changes;
 
 use quorate_proto::track_record::{Departure, DepartureKind, TrackRecord, Weight};

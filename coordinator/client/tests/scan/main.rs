@@ -14,6 +14,7 @@ mod origins;
 mod private;
 mod private_scopes;
 mod reviews;
+mod settled;
 mod systems;
 mod unchecked;
 mod wheels;

@@ -6,6 +6,7 @@
 pub mod account;
 mod baselines;
 mod commit;
+pub(crate) mod depth;
 mod history;
 pub mod locate;
 pub mod observe;
@@ -31,7 +32,8 @@ use crate::memory::PreviousRelease;
 use crate::registry::Artifact;
 use crate::source::Candidate;
 use baselines::CachedBaseline;
-use commit::LookBack;
+use commit::{LookBack, Tree};
+use depth::Depth;
 use history::{ReleaseHistory, previous_release};
 use locate::{Located, Rewrite};
 use observe::KnownDescent;
@@ -76,6 +78,8 @@ pub struct SourceComparison {
     /// The "provenance was dropped" record to report unless this release has provenance that verifies. Set only if the previous release had
     /// provenance.
     dropped_provenance: Option<Attested>,
+    /// Whether the release is settled and matches its tag, so that its risk signals cannot matter.
+    needs_no_signals: bool,
     /// Whether the search for previous releases has run, even if it found none.
     has_looked_back: bool,
     /// The digest and files of the first earlier release that was read. They are cached because several rules need the nearest release.
@@ -98,12 +102,20 @@ struct Search {
 impl Inspector {
     /// Finds a package's commit, and compares the package with it.
     pub async fn compare(&self, artifact: Artifact) -> Result<SourceComparison, InspectError> {
-        let mut history = ReleaseHistory::of(self, &artifact).await?;
-        let published = Arc::new(contents_of(&artifact).await?);
+        self.compare_to_depth(artifact, Depth::AllSignals).await
+    }
+
+    /// Works like [`Self::compare`], but reads only what `depth` requires.
+    pub(crate) async fn compare_to_depth(&self, artifact: Artifact, depth: Depth) -> Result<SourceComparison, InspectError> {
+        let mut history = ReleaseHistory::of(self, &artifact, depth).await?;
         let (located, repository) = Box::pin(history.locate()).await?;
+        // The files are read after the search, so that a package that waits for its repository takes little memory.
+        let published = Arc::new(contents_of(&artifact).await?);
         let history = Arc::new(history);
         let search = Search { inspector: self.clone(), artifact, history, published, located, repository, is_rerelease: false };
-        let comparison = Box::pin(SourceComparison::read(search, LookBack::IfUnexplained)).await?;
+        let may_skip_history = depth == Depth::Settled && repository == RepositoryStatus::Established;
+        let look_back = if may_skip_history { LookBack::IfDowngradable } else { LookBack::IfUnexplained };
+        let comparison = Box::pin(SourceComparison::read(search, look_back)).await?;
         if comparison.may_be_rerelease()
             && let Some(located) = Box::pin(comparison.history.commit_of_original(&comparison.published)).await?
         {
@@ -151,7 +163,7 @@ impl SourceComparison {
     async fn read(search: Search, look_back: LookBack) -> Result<Self, InspectError> {
         let Search { inspector, artifact, history, published, located, repository, is_rerelease } = search;
         let packaging = artifact.packaging;
-        let commit_files = commit::read_tree(&history, &located, &published, packaging, look_back).await?;
+        let Tree { files: commit_files, is_final } = commit::read_tree(&history, &located, &published, packaging, look_back).await?;
         let is_rollback = commit::is_rollback(&history, &located).await?;
         let is_versioned = located.commit_match() == Some(CommitMatch::Versioned);
         let is_own_commit = !is_rollback && !is_rerelease;
@@ -165,7 +177,10 @@ impl SourceComparison {
             as_previous = Some(Arc::new(previous_release(&artifact.release, own, CommitMatch::Versioned, baseline)));
         }
 
-        let dropped_provenance = Box::pin(inspector.dropped_provenance(&artifact, &history.releases, &history.established)).await?;
+        let mut dropped_provenance = None;
+        if !is_final {
+            dropped_provenance = Box::pin(inspector.dropped_provenance(&artifact, &history.releases, &history.established)).await?;
+        }
         let previous = history.known_previous();
         let baselines: Vec<_> = previous.iter().map(|release| &release.baseline).collect();
         let origins = FileOrigins::of(&Evidence {
@@ -195,6 +210,7 @@ impl SourceComparison {
             is_rollback,
             is_rerelease,
             dropped_provenance,
+            needs_no_signals: is_final,
             previous_contents: OnceLock::new(),
             descent: Arc::default(),
         })

@@ -6,6 +6,8 @@
 //! 3. the history of the package manifest;
 //! 4. commits that contain the published files.
 //!
+//! [`type_declarations`] replaces these steps for `@types` packages.
+//!
 //! Nothing is built. A commit qualifies only if its manifests are consistent with the release's name and version ([`package`]). Commits are
 //! ranked by how many published files they contain byte for byte ([`order`]). Each result records how its commit was found, and the
 //! supporting evidence.
@@ -25,6 +27,7 @@ pub mod tags;
 pub mod version;
 
 mod access;
+pub(crate) mod batch;
 mod blobs;
 mod content;
 mod descent;
@@ -33,6 +36,7 @@ mod fetched;
 pub(crate) mod fixture;
 mod forges;
 mod gh;
+pub(crate) mod hints;
 mod history;
 mod host;
 mod inspect;
@@ -46,6 +50,7 @@ mod siblings;
 mod submodules;
 mod tagged;
 mod target;
+pub(crate) mod type_declarations;
 mod upstream;
 
 use std::path::PathBuf;
@@ -61,6 +66,7 @@ use address::Forge;
 pub(crate) use descent::SINCE_MAX;
 pub use descent::{Descent, Released};
 pub use forges::{ForgeHost, Forges, ForgesError, PublicRepository, TokenFile};
+use hints::SearchHints;
 use inspect::{CommitInspector, InspectedCommit};
 pub use location::{Direct, Mirror, MirrorError};
 pub use members::{MEMBERS_BYTES_MAX, tar_members};
@@ -136,6 +142,11 @@ impl Wanted<'_> {
     pub fn is_named(&self, name: &str) -> bool {
         self.names.first().is_none_or(|own| self.versions.is_same_name(own, name))
     }
+
+    /// Describes the release `version` of the wanted package, for fetching its tag in advance.
+    pub(crate) fn expecting(&self, version: &str) -> batch::ExpectedRelease {
+        batch::ExpectedRelease { names: self.names.clone(), version: version.to_owned(), rule: self.versions }
+    }
 }
 
 impl GitAccess {
@@ -203,7 +214,11 @@ impl GitAccess {
     }
 
     async fn candidates_at(&self, address: &str, wanted: &Wanted<'_>, cache: &Cache) -> Result<Vec<Candidate>, ResolveError> {
-        let target = self.open(address, wanted, cache).await?;
+        batch::expect(address, wanted.expecting(&wanted.version));
+        let mut target = self.open(address, wanted, cache).await?;
+        if let Some(folder) = type_declarations::folder(address, wanted).filter(|_| !wanted.settings.contains_key(&Field::Commit)) {
+            target.blobs.repository = target.blobs.repository.limited_to(folder);
+        }
         let inspector = CommitInspector::new(target.blobs.clone(), wanted);
         let mut search = Search { target, inspector, found: Vec::new(), misses: Vec::new() };
         search.run().await?;
@@ -250,6 +265,9 @@ impl Search<'_> {
         if let Some(commit) = wanted.settings.get(&Field::Commit) {
             return self.named(commit, FoundBy::Definition).await;
         }
+        if let Some(folder) = self.target.repository().folder().map(str::to_owned) {
+            return self.in_folder(&folder).await;
+        }
         // Look at tags first, because that does not require fetching the history.
         self.tagged().await?;
         if let Some(commit) = wanted.commit {
@@ -260,8 +278,7 @@ impl Search<'_> {
         }
         self.target.fetch_history().await?;
         self.inspector.restart_clock();
-        let found = history::commits(&mut self.inspector).await;
-        self.take(found, FoundBy::ManifestHistory, "the history of its manifests").await?;
+        self.in_manifest_history().await?;
         // Each round searches only for the published files that the best commit so far does not contain.
         for _ in 0..CONTENT_ROUNDS_MAX {
             let best = self.best().map(|found| Arc::clone(&found.inspection));
@@ -277,6 +294,24 @@ impl Search<'_> {
         Ok(())
     }
 
+    /// Step 3: searches ever larger parts of the manifests' history, until one has a commit with the package's name and version.
+    async fn in_manifest_history(&mut self) -> Result<(), GitError> {
+        let tagged = self.best().and_then(|best| best.inspection.package.as_ref().ok()).map(|package| package.directory.clone());
+        let folder = tagged.as_deref().or(self.inspector.wanted.directory).map(|folder| folder.trim_matches('/'));
+        for extent in history::Extent::widening(folder, SearchHints::current().previous_upload) {
+            let found = history::commits(&mut self.inspector, extent).await;
+            let mut is_over = found.is_err();
+            for id in found.iter().flatten() {
+                let package = self.inspector.inspect(id).await?.package.clone();
+                is_over |= package.is_ok_and(|package| package.sureness == package::Sureness::NameAndVersion);
+            }
+            if is_over || extent.is_everything() {
+                return self.take(found, FoundBy::ManifestHistory, "the history of its manifests").await;
+            }
+        }
+        Ok(())
+    }
+
     /// Step 1: checks the commit that the publisher or a reviewed build definition names.
     async fn named(&mut self, commit: &str, by: FoundBy) -> Result<(), GitError> {
         let mut inspection = None;
@@ -287,6 +322,10 @@ impl Search<'_> {
             } else if self.is_foreign(commit).await? {
                 self.misses.insert(0, Miss::ForeignCommit { address: self.target.address.clone(), commit: commit.to_owned() });
                 return Ok(());
+            }
+            // The commit is probably the source, so fetch all of its files in one request instead of its manifests first.
+            if self.target.blobs.is_partial() && self.target.repository().find_commit(commit).await?.is_some() {
+                self.target.blobs.complete(commit).await?;
             }
             self.inspector.restart_clock();
             inspection = self.inspect(commit).await?;
@@ -368,7 +407,10 @@ impl Search<'_> {
 
     /// Returns whether the search can stop: the best commit so far has no file that differs from its published counterpart.
     fn is_settled(&self) -> bool {
-        self.best().is_some_and(|best| best.inspection.fit.is_whole())
+        let is_rewritten_tag =
+            |best: &Found| best.tag.is_some() && best.inspection.fit.has_same_code(self.inspector.wanted.manifest.files());
+        self.best()
+            .is_some_and(|best| best.inspection.fit.is_whole() || (SearchHints::current().accepts_rewritten_tag && is_rewritten_tag(best)))
     }
 
     async fn candidates(mut self, keys: &SourceKeys) -> Result<Vec<Candidate>, ResolveError> {
@@ -378,7 +420,8 @@ impl Search<'_> {
         if self.found.is_empty() {
             // If the build definition pins a commit, no other commit is acceptable, so do not search for one.
             let is_named = self.inspector.wanted.settings.contains_key(&Field::Commit);
-            let late = if is_named { Ok(None) } else { history::late(&mut self.inspector).await };
+            let is_in_folder = self.target.repository().folder().is_some();
+            let late = if is_named || is_in_folder { Ok(None) } else { history::late(&mut self.inspector).await };
             match late.map_err(|error| miss::of_search(&self.target.address, error))? {
                 Some(next) if next.package.is_ok() && next.fit.is_whole() && !is_late(&next) => {
                     self.add(next, FoundBy::ManifestHistory, None);

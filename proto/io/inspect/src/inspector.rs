@@ -19,6 +19,7 @@ use quorate_registries::cache::memory::MemoryFolder;
 use crate::definition::Definitions;
 use crate::error::InspectError;
 use crate::git::Forges;
+use crate::git::batch::{self, Batch};
 use crate::inspection::Inspection;
 use crate::memory::{Memory, OriginMemory};
 use crate::provenance::TrustedSigners;
@@ -45,6 +46,7 @@ pub struct Inspector {
     /// A release that was uploaded before this time is older than every cooldown, so none of its risk signals can hold it.
     pub(crate) settled_before: Option<Timestamp>,
     forges: Arc<Forges>,
+    batch: Option<Arc<Batch>>,
     memory_folder: MemoryFolder,
     pypi: PypiIndex,
     npm: NpmRegistry,
@@ -75,6 +77,7 @@ impl Inspector {
             pinned: None,
             settled_before: None,
             forges: Arc::default(),
+            batch: None,
             memory_folder,
             pypi: PypiIndex::new(Arc::clone(&services)),
             npm: NpmRegistry::new(Arc::clone(&services)),
@@ -89,6 +92,12 @@ impl Inspector {
     #[must_use]
     pub fn with_forges(self, forges: Forges) -> Self {
         Self { forges: Arc::new(forges), ..self }
+    }
+
+    /// Makes all inspections share their requests to git hosts. Use this only for releases that have been published by now.
+    #[must_use]
+    pub fn in_one_batch(self) -> Self {
+        Self { batch: Some(Batch::begin()), ..self }
     }
 
     /// Sets the reviewed build definitions, which can override the repository, commit or directory of a release.
@@ -177,7 +186,8 @@ impl Inspector {
         Box::pin(async move {
             let (package, file) = chosen_file(&without_secret(package), file).map_err(|error| InspectError::list(package)(error.into()))?;
             let inspect = || Box::pin(self.inspect_once(&package, file.as_ref()));
-            let (inspection, _) = self.with_listings(&package, inspect, |inspection| inspection.account.as_ref()).await?;
+            let inspected = Box::pin(self.with_listings(&package, inspect, |inspection| inspection.account.as_ref()));
+            let (inspection, _) = batch::within(self.batch.as_ref(), inspected).await?;
             Ok(inspection)
         })
     }

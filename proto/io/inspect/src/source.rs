@@ -82,6 +82,11 @@ impl Candidate {
         };
         Self { source, material, time: None, fetched_from: None, directory: None, lacks: Vec::new() }
     }
+
+    /// Returns whether only one directory of the commit was fetched, as for an `@types` package.
+    pub(crate) fn is_one_folder(&self) -> bool {
+        matches!(&self.material, Material::Commit { repository, .. } if repository.folder().is_some())
+    }
 }
 
 /// A part that a source references but does not contain.

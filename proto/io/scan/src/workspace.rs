@@ -49,7 +49,7 @@ impl Workspace {
         };
         let services = sources.services(&cache)?;
         let go_env = extension.go_env(&services);
-        let inspector = go_env.into_iter().fold(sources.inspector(services)?, Inspector::with_go_env);
+        let inspector = go_env.into_iter().fold(sources.inspector(services)?, Inspector::with_go_env).in_one_batch();
         Ok(Self { inspector, cache, _temporary: temporary })
     }
 }

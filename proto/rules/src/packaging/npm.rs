@@ -78,6 +78,7 @@ impl PackagingRules for NpmPackaging {
         match declared.iter().find(|known| known.effect == field.effect && known.name == field.name) {
             Some(known) if REWRITTEN.iter().any(|start| known.value.starts_with(start)) => Declared::Yes,
             Some(_) => Declared::Derivable,
+            None if is_typed_library(&field.name, own["name"].as_str().unwrap_or_default()) => Declared::Yes,
             None if is_platform_package(&field.name, own["name"].as_str().unwrap_or_default()) => Declared::Derivable,
             None => Declared::No,
         }
@@ -119,6 +120,14 @@ fn is_platform_package(dependency: &str, package: &str) -> bool {
     let family = package.trim_start_matches('@').split('/').next().unwrap_or_default();
     let rest = dependency.trim_start_matches('@').strip_prefix(family);
     rest.is_some_and(|rest| rest.starts_with(['/', '-']) && names_a_platform(rest))
+}
+
+/// Returns whether `package` has the type declarations for `dependency`, as `@types/demo` has for `demo`.
+///
+/// Once a library ships its own declarations, that package is replaced by a stub that only depends on the library.
+fn is_typed_library(dependency: &str, package: &str) -> bool {
+    let flat = dependency.strip_prefix('@').map_or_else(|| dependency.to_owned(), |scoped| scoped.replacen('/', "__", 1));
+    package.strip_prefix("@types/") == Some(&flat)
 }
 
 /// Returns the fields that the registry's metadata (`entry`) has and the tarball's `package.json` (`packed`) lacks.
@@ -218,10 +227,15 @@ fn fields(manifest: &Value) -> Vec<Field> {
     let scripts =
         install_scripts(&manifest["scripts"]).into_iter().map(|name| field(Effect::InstallScript, name, &manifest["scripts"][name]));
     let dependencies = DEPENDENCIES.into_iter().flat_map(|key| table(Effect::Dependency, key, key));
-    let entry_points = ENTRY_POINTS.map(|key| field(Effect::EntryPoint, key, &manifest[key]));
+    let entry_points = ENTRY_POINTS.map(|key| field(Effect::EntryPoint, key, &manifest[key]).filter(|_| !is_unset(key, &manifest[key])));
     let mut programs: Vec<_> = table(Effect::EntryPoint, "bin", bare);
     programs.push(field(Effect::EntryPoint, "directories.bin", &manifest["directories"]["bin"]));
     scripts.chain(dependencies).chain(entry_points).chain(programs).flatten().collect()
+}
+
+/// Returns whether a key of a manifest has the same effect as no key. Node.js ignores an empty `main`.
+fn is_unset(key: &str, value: &Value) -> bool {
+    key == "main" && value == ""
 }
 
 /// Parses a `package.json`, with or without a byte order mark. Returns JSON `null` if the text is not a JSON object.

@@ -34,6 +34,7 @@ use crate::releases::baseline::Baseline;
 use crate::releases::habits::Habits;
 use comparison::ReleaseComparison;
 pub use dependencies::DependencyFacts;
+pub(super) use files::MODULES;
 use source::SourceFacts;
 
 /// The number of releases in which a file must have been identical before a change to it can raise a signal (`ConstantMember`).

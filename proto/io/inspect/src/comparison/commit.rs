@@ -8,19 +8,29 @@ use quorate_rules::judge::source_status::{CommitMatch, CommitPresence};
 use quorate_rules::origins::commit_files::CommitFiles;
 use quorate_rules::origins::{Evidence, FileOrigins};
 
+use super::depth::needs_no_history;
 use super::history::ReleaseHistory;
 use super::locate::Located;
 use crate::error::{InspectError, answered};
 use crate::git::Miss;
-use crate::source::ResolveError;
+use crate::source::{Candidate, ResolveError};
 
 /// The condition under which a comparison fetches the previous releases.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum LookBack {
     /// Fetch the previous releases only if some file of the package cannot be traced to the commit.
     IfUnexplained,
+    /// Like `IfUnexplained`, but leave out data files, and the risk signals too, if the release cannot be a trust downgrade.
+    IfDowngradable,
     /// Always fetch the previous releases. This is used when a rebuild differs from the published package.
     Always,
+}
+
+/// The files of the commit that a release is compared with.
+pub(super) struct Tree {
+    pub(super) files: CommitFiles,
+    /// Whether the comparison with these files is final, so that neither earlier releases nor the git history have to be read.
+    pub(super) is_final: bool,
 }
 
 pub(super) fn presence(located: &Located) -> CommitPresence {
@@ -42,7 +52,7 @@ pub(super) async fn read_tree(
     published: &Contents,
     packaging: &dyn PackagingRules,
     look_back: LookBack,
-) -> Result<CommitFiles, InspectError> {
+) -> Result<Tree, InspectError> {
     let own = located.candidates.first();
     let nearest = match own {
         Some(own) => Some(own.clone()),
@@ -55,25 +65,47 @@ pub(super) async fn read_tree(
     if located.commit_match() == Some(CommitMatch::Versioned) {
         tree.accept_version();
     }
-    let alone = FileOrigins::of(&Evidence { packer: packaging, published, tree: &tree, baselines: &[], rebuilt: None });
-    if look_back == LookBack::IfUnexplained && alone.open.is_empty() && tree.displaced.is_empty() {
-        return Ok(tree);
+    let evidence = Evidence { packer: packaging, published, tree: &tree, baselines: &[], rebuilt: None };
+    let alone = FileOrigins::of(&evidence);
+    if let Some(own) = own.filter(|_| look_back == LookBack::IfDowngradable)
+        && Box::pin(needs_no_history(history, own, &evidence, &alone)).await?
+    {
+        return Ok(Tree { files: tree, is_final: true });
     }
-    let home = history.predecessors().await?.first().map(|predecessor| predecessor.previous_release.repository.clone());
+    if look_back == LookBack::Always || !alone.open.is_empty() || !tree.displaced.is_empty() {
+        add_other_commits(&mut tree, history, located, published, packaging).await?;
+    }
+    Ok(Tree { files: tree, is_final: false })
+}
+
+/// Searches for the previous releases, and records which of the files that `tree` lacks are in other commits.
+async fn add_other_commits(
+    tree: &mut CommitFiles,
+    history: &ReleaseHistory,
+    located: &Located,
+    published: &Contents,
+    packaging: &dyn PackagingRules,
+) -> Result<(), InspectError> {
+    let own = located.candidates.first();
+    let nearest = history.predecessors().await?.first();
+    let home = nearest.map(|predecessor| predecessor.previous_release.repository.clone());
+    // The index of all files in a history is too costly for a repository of which a package is one directory in thousands.
+    if own.or(nearest.and_then(|nearest| nearest.candidate.as_ref())).is_some_and(Candidate::is_one_folder) {
+        return Ok(());
+    }
     let is_named = located.commit_match() == Some(CommitMatch::Versioned)
         && own.is_some_and(|own| matches!(own.source.found_by, FoundBy::Tag | FoundBy::PublisherCommit));
-    let Some(address) = nearest.map(|nearest| nearest.source.uri).or(home) else { return Ok(tree) };
+    let Some(address) = own.map(|own| own.source.uri.clone()).or(home) else { return Ok(()) };
     let precedents = history.known_previous();
     let baselines: Vec<_> = precedents.iter().map(|previous_release| &previous_release.baseline).collect();
     if !is_named {
         // Neither a tag nor the publisher names the commit, so the search may have picked one next to the real release commit. A published
         // file is therefore accepted if any other commit has it.
-        tree.elsewhere = in_other_commits(history, &address, published, &tree).await?;
-    } else if FileOrigins::of(&Evidence { packer: packaging, published, tree: &tree, baselines: &baselines, rebuilt: None }).has_new_code()
-    {
-        tree.former = in_other_commits(history, &address, published, &tree).await?;
+        tree.elsewhere = in_other_commits(history, &address, published, tree).await?;
+    } else if FileOrigins::of(&Evidence { packer: packaging, published, tree, baselines: &baselines, rebuilt: None }).has_new_code() {
+        tree.former = in_other_commits(history, &address, published, tree).await?;
     }
-    Ok(tree)
+    Ok(())
 }
 
 /// Returns whether the release may republish old code: the uploader could choose its commit, and that commit is older than the previous

@@ -8,6 +8,7 @@
 
 mod earlier;
 mod moves;
+mod prefetch;
 mod rerelease;
 
 use std::time::SystemTime;
@@ -21,12 +22,14 @@ use quorate_rules::releases::{ESTABLISHED, ONE_UPLOAD, OtherRelease, ReleaseList
 use tokio::sync::OnceCell;
 
 use super::baselines::CachedBaseline;
+use super::depth::Depth;
 use super::locate::{Located, Rewrite};
 use crate::comparison::contents_of;
 use crate::definition::Field;
 use crate::error::InspectError;
 use crate::error::answered;
 use crate::git::PublishedMember;
+use crate::git::hints::SearchHints;
 use crate::git::{Upstream, Wanted};
 use crate::inspector::Inspector;
 use crate::memory::PreviousRelease;
@@ -47,6 +50,7 @@ type Listing = OtherRelease<Box<dyn ListedFile>>;
 pub(super) struct ReleaseHistory {
     inspector: Inspector,
     artifact: Artifact,
+    pub(super) depth: Depth,
     pub(super) releases: ReleaseList<Box<dyn ListedFile>>,
     /// An earlier release that this machine has checked and stored, so that it is known even if the registry no longer lists it.
     remembered: Option<PreviousRelease>,
@@ -86,7 +90,7 @@ pub(super) struct Predecessor {
 
 impl ReleaseHistory {
     /// Creates the history of `artifact` from the registry's list of releases and the earlier release that this machine has stored, if any.
-    pub(super) async fn of(inspector: &Inspector, artifact: &Artifact) -> Result<Self, InspectError> {
+    pub(super) async fn of(inspector: &Inspector, artifact: &Artifact, depth: Depth) -> Result<Self, InspectError> {
         let release = &artifact.release;
         let mut releases = artifact.registry.history().await.map_err(InspectError::list(&release.package))?;
         if let Some(pinned) = &inspector.pinned {
@@ -102,6 +106,7 @@ impl ReleaseHistory {
         Ok(Self {
             inspector: inspector.clone(),
             artifact: artifact.clone(),
+            depth,
             releases,
             remembered,
             established: Vec::new(),
@@ -127,6 +132,9 @@ impl ReleaseHistory {
             return Ok((self.in_named().await?, RepositoryStatus::Established));
         }
         let foremost = self.establish().await?;
+        if self.depth == Depth::AllSignals || self.looks_built().await? {
+            self.expect_earlier_tags().await;
+        }
         let mut located = self.search(&self.established).await?;
         let mut neighbours = Vec::new();
         while let Some(neighbour) = self.neighbour(&located, &foremost).await? {
@@ -215,6 +223,7 @@ impl ReleaseHistory {
     }
 
     async fn find_predecessors(&self, count: usize) -> Result<Walk, InspectError> {
+        self.expect_earlier_tags().await;
         let earlier = || self.releases.predecessors(self.at());
         let mut walk = Box::pin(self.walk(earlier(), count, |_| self.established.clone())).await?;
         // Use the release that this machine has stored if no earlier release's commit was found by version, or if the registry no longer
@@ -246,6 +255,12 @@ impl ReleaseHistory {
         self.artifact.release.registry.published_at
     }
 
+    /// Returns the time of the last upload that is at least a day before `at`. Uploads within a day may be parts of one release.
+    fn upload_before(&self, at: Option<Timestamp>) -> Option<Timestamp> {
+        let times = self.releases.others.iter().filter_map(|other| other.published_at);
+        times.filter(|time| Some(time.plus(ONE_UPLOAD)) <= at).max()
+    }
+
     /// Returns the description of the release, including its files, that the search for its commit takes as input.
     async fn wanted(&self) -> Result<Wanted<'_>, ResolveError> {
         let registry = &self.artifact.registry;
@@ -255,7 +270,8 @@ impl ReleaseHistory {
 
     async fn search(&self, addresses: &[String]) -> Result<Located, InspectError> {
         let wanted = self.wanted().await?;
-        Box::pin(self.inspector.locate(&wanted, self.artifact.registry.attestation(), addresses)).await
+        let hints = SearchHints { previous_upload: self.upload_before(self.at()), accepts_rewritten_tag: self.depth == Depth::Settled };
+        hints.apply(Box::pin(self.inspector.locate(&wanted, self.artifact.registry.attestation(), addresses))).await
     }
 
     /// Searches for the commit in the repositories that the release itself, its attestation or a later release names.
@@ -324,8 +340,9 @@ impl ReleaseHistory {
             // Without the list of files, the search stops at the first commit with the right version, which is accurate enough for an
             // earlier release.
             let wanted = artifact.registry.wanted_without_members().await;
-            let located =
-                self.inspector.locate(&wanted, artifact.registry.attestation(), &places(artifact.registry.repositories())).await?;
+            let addresses = places(artifact.registry.repositories());
+            let hints = SearchHints { previous_upload: self.upload_before(other.published_at), accepts_rewritten_tag: false };
+            let located = hints.apply(Box::pin(self.inspector.locate(&wanted, artifact.registry.attestation(), &addresses))).await?;
             unread += usize::from(located.is_unread());
             has_unversioned_prerelease |= other.is_prerelease && located.commit_match() != Some(CommitMatch::Versioned);
             match (located.commit_match(), located.candidates.into_iter().next()) {

@@ -10,7 +10,7 @@ use quorate_rules::judge::source_status::CommitMatch;
 use crate::definition::Field;
 use crate::error::InspectError;
 use crate::error::describe;
-use crate::git::{ManifestRule, Miss, Misses, Named, Wanted};
+use crate::git::{ManifestRule, Miss, Misses, Named, Wanted, type_declarations};
 use crate::inspector::Inspector;
 use crate::source::{Candidate, ResolveError};
 
@@ -70,6 +70,9 @@ impl Located {
     /// A temporary failure is returned as an error, because it says nothing about the repository's contents.
     pub fn of(found: Result<Vec<Candidate>, ResolveError>) -> Result<Self, InspectError> {
         let misses = match found {
+            Ok(candidates) if candidates.iter().any(Candidate::is_one_folder) => {
+                return Ok(Self { candidates, manifest: Rewrite::Generated, misses: Vec::new() });
+            }
             Ok(candidates) => return Ok(Self { candidates, ..Self::default() }),
             Err(error) if error.is_temporary() => return Err(error.into()),
             Err(ResolveError::Missing(Misses(misses))) => misses,
@@ -164,7 +167,7 @@ impl Inspector {
             }
             let found = self.services.in_git(wanted.clone(), attestation, async { Vec::new() });
             let mut located = Located::of(Box::pin(found).await)?;
-            if located.is_lacking() && !located.is_cut_short() {
+            if located.is_lacking() && !located.is_cut_short() && type_declarations::folder(address, &wanted).is_none() {
                 Box::pin(self.loosen(&wanted, &mut located)).await?;
             }
             if located.commit_match() == Some(CommitMatch::Versioned) && located.manifest == Rewrite::Kept {

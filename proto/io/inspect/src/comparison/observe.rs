@@ -22,6 +22,7 @@ use quorate_rules::signals::source_changes::SourceChanges;
 use quorate_rules::signals::{Observations, detect};
 
 use super::SourceComparison;
+use super::depth::Depth;
 use super::source_changes::source_changes;
 use crate::error::{InspectError, answered};
 use crate::git::{Descent, Released, Upstream};
@@ -81,6 +82,15 @@ struct Package<'a> {
 }
 
 impl SourceComparison {
+    /// Finds the risk signals that need no rebuild.
+    pub(crate) async fn signals(&self) -> Result<RiskSignals, InspectError> {
+        if self.needs_no_signals {
+            return Ok(RiskSignals { record: TrackRecord::default(), is_off_branch: false, previous_upload: None });
+        }
+        let files = Files { origins: &self.origins, rebuilt: None, is_verified: false };
+        Box::pin(self.observe(files)).await?.signals().await
+    }
+
     /// Collects the facts for the risk signals.
     pub async fn observe<'a>(&'a self, files: Files<'a>) -> Result<Observed<'a>, InspectError> {
         let mut package = Package::of(self, files);
@@ -89,7 +99,9 @@ impl SourceComparison {
         }
         let home = self.located.candidates.first().filter(|_| self.status.address == RepositoryStatus::Established);
         let previous = Box::pin(self.history.known_or_nearest(home.map(|own| &own.source.uri))).await?;
-        Box::pin(package.read_commits(&previous)).await?;
+        if self.history.depth == Depth::AllSignals {
+            Box::pin(package.read_commits(&previous)).await?;
+        }
         let earlier = if previous.is_empty() {
             Box::pin(package.releases_without_commits()).await?
         } else {
@@ -302,18 +314,30 @@ impl<'a> Package<'a> {
             return Ok(reference);
         }
         let nearest = &releases[0];
-        let commit = comparison.located.candidates.first().and_then(|own| own.source.commit.as_deref());
-        let changes = match (&self.repository, commit) {
-            (Some(repository), Some(commit)) => {
-                source_changes(repository, [&nearest.commit, commit], [&nearest.version, &comparison.published.version]).await?
-            }
-            (None, Some(_)) => SourceChanges::unknown(),
-            (_, None) => SourceChanges::default(),
-        };
+        let changes = Box::pin(self.changes_since(nearest)).await?;
         if !changes.has_changed_build() || comparison.versioned_commit().is_none() {
             reference.contents = comparison.shared_contents_before(nearest).await?;
         }
         Ok(Reference { changes: Some(changes), ..reference })
+    }
+
+    /// Reads what has changed in the repository between the commit of `earlier` and that of this release.
+    async fn changes_since(&self, earlier: &PreviousRelease) -> Result<SourceChanges, InspectError> {
+        let SourceComparison { inspector, artifact, history, located, published, .. } = self.comparison;
+        let Some(own) = located.candidates.first().map(|own| &own.source) else { return Ok(SourceChanges::default()) };
+        let Some(commit) = own.commit.as_deref() else { return Ok(SourceChanges::default()) };
+        let commits = [earlier.commit.as_str(), commit];
+        let repository = match history.depth {
+            Depth::AllSignals => self.repository.clone(),
+            Depth::Settled => {
+                let services = &inspector.services;
+                answered(services.git.open_commits(&own.uri, commits, artifact.release.registry.published_at, &services.cache).await)?
+            }
+        };
+        match repository {
+            Some(repository) => source_changes(&repository, commits, [&earlier.version, &published.version]).await,
+            None => Ok(SourceChanges::unknown()),
+        }
     }
 
     #[expect(clippy::redundant_closure_for_method_calls, reason = "the path of a method is not general over the upload's lifetime")]

@@ -1,7 +1,10 @@
 //! Searches the history of the package manifest for the range of commits in which it declared the wanted version.
 
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
+
+use quorate_proto::Timestamp;
 
 use super::inspect::{CommitInspector, InspectedCommit};
 use super::version::VersionRule;
@@ -21,6 +24,45 @@ const LATE_MAX: usize = 8;
 /// Python files that may contain the version if the manifest reads it at build time.
 const PYTHON_VERSION_FILES: [&str; 4] = ["__init__.py", "__about__.py", "_version.py", "version.py"];
 
+/// The part of a repository's history that a search reads.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Extent<'a> {
+    /// The package's directory. `None` selects the manifests of all directories.
+    folder: Option<&'a str>,
+    /// The upload time of the previous release. `None` selects all commits.
+    since: Option<Timestamp>,
+}
+
+impl<'a> Extent<'a> {
+    /// Returns the extents to search in order: the package's directory since the previous release, that directory, and everything.
+    ///
+    /// The wider ones are needed because a publisher can state a wrong directory, and a registry mirror a wrong time.
+    pub(super) fn widening(folder: Option<&'a str>, since: Option<Timestamp>) -> Vec<Self> {
+        let mut extents = vec![Self { folder, since }, Self { folder, since: None }, Self::default()];
+        extents.dedup();
+        extents
+    }
+
+    pub(super) fn is_everything(self) -> bool {
+        self == Self::default()
+    }
+
+    /// Returns the pathspecs of the manifests named `file`. Those above the package's directory count, because it can inherit a version.
+    fn manifests(self, file: &str) -> Vec<String> {
+        let Some(folder) = self.folder else { return vec![format!(":(glob)**/{file}")] };
+        let folders = Path::new(folder).ancestors().map(Path::to_string_lossy);
+        folders.map(|above| if above.is_empty() { format!(":(literal){file}") } else { format!(":(literal){above}/{file}") }).collect()
+    }
+
+    /// Returns the pathspec of the files named `file` anywhere in the package.
+    fn files(self, file: &str) -> String {
+        match self.folder.filter(|folder| !folder.is_empty() && !folder.contains(['*', '?', '[', '\\'])) {
+            Some(folder) => format!(":(glob){folder}/**/{file}"),
+            None => format!(":(glob)**/{file}"),
+        }
+    }
+}
+
 /// Returns `git log` arguments that limit a search to commits made before the release.
 ///
 /// There is no lower bound, because a registry mirror may report when it copied the release, which can be years after publication.
@@ -36,15 +78,15 @@ fn everywhere(limit: Option<String>) -> Vec<String> {
 
 /// Formats a Unix time for git. The value is raised to at least 100,000,000 (in 1973), because git does not read smaller numbers as
 /// seconds.
-fn git_date(seconds: i64) -> String {
+pub(super) fn git_date(seconds: i64) -> String {
     format!("@{}", seconds.max(100_000_000))
 }
 
 /// Returns commits that have the wanted version.
 ///
 /// First come the newest commits that still had that version before the release, then the commits that introduced the version.
-pub(super) async fn commits(inspector: &mut CommitInspector<'_>) -> Result<Vec<String>, GitError> {
-    let touched = touching(inspector, bounds(inspector)).await?;
+pub(super) async fn commits(inspector: &mut CommitInspector<'_>, extent: Extent<'_>) -> Result<Vec<String>, GitError> {
+    let touched = touching(inspector, bounds(inspector), extent).await?;
     let (mut last, mut first) = (Vec::new(), Vec::new());
     for commit in &touched {
         if changes_version_of_sibling(inspector, commit).await? {
@@ -95,7 +137,7 @@ async fn changes_version_of_sibling(inspector: &mut CommitInspector<'_>, commit:
 pub(super) async fn late(inspector: &mut CommitInspector<'_>) -> Result<Option<Arc<InspectedCommit>>, GitError> {
     let Some(published) = inspector.wanted.published_at else { return Ok(None) };
     let after = format!("--since={}", git_date(published.plus(CLOCKS_APART).unix_seconds()));
-    let touched = touching(inspector, everywhere(Some(after))).await?;
+    let touched = touching(inspector, everywhere(Some(after)), Extent::default()).await?;
     for commit in touched.iter().rev().take(LATE_MAX) {
         if inspector.holds(&commit.id).await? {
             return inspector.inspect(&commit.id).await.map(Some);
@@ -105,11 +147,12 @@ pub(super) async fn late(inspector: &mut CommitInspector<'_>) -> Result<Option<A
 }
 
 /// Returns the commits that add or remove the version string in a manifest.
-async fn touching(inspector: &CommitInspector<'_>, mut args: Vec<String>) -> Result<Vec<Logged>, GitError> {
+async fn touching(inspector: &CommitInspector<'_>, mut args: Vec<String>, extent: Extent<'_>) -> Result<Vec<Logged>, GitError> {
+    args.extend(extent.since.map(|since| format!("--since={}", git_date(since.unix_seconds()))));
     args.push("--".to_owned());
-    args.extend(inspector.wanted.manifest.files().iter().map(|file| format!(":(glob)**/{file}")));
+    args.extend(inspector.wanted.manifest.files().iter().flat_map(|file| extent.manifests(file)));
     if inspector.wanted.versions == VersionRule::Pep440 {
-        args.extend(PYTHON_VERSION_FILES.iter().map(|file| format!(":(glob)**/{file}")));
+        args.extend(PYTHON_VERSION_FILES.iter().map(|file| extent.files(file)));
     }
     let args: Vec<&str> = args.iter().map(String::as_str).collect();
     if inspector.blobs.is_partial() {

@@ -6,6 +6,7 @@ use std::collections::HashSet;
 use std::time::Duration;
 
 use quorate_proto::Digest;
+use quorate_rules::contents::file_kinds::is_inert;
 use quorate_rules::git::blob::BlobIds;
 pub use quorate_rules::git::blob::blob_id;
 
@@ -65,6 +66,8 @@ pub(super) struct Fit {
     pub(super) of: usize,
     /// The blob IDs of published files whose path exists in the tree with different content.
     pub(super) changed: Vec<String>,
+    /// The paths of the files in `changed`.
+    changed_paths: Vec<String>,
     /// The blob IDs of published files for which the tree has neither the content nor the path.
     pub(super) absent: Vec<String>,
 }
@@ -81,6 +84,7 @@ pub(super) fn fit(members: &[PublishedMember], entries: &[Entry], directory: &st
             fit.matched += 1;
         } else if LAYOUTS.iter().any(|layout| paths.contains(format!("{base}{layout}{}", member.path).as_str())) {
             fit.changed.push(member.stored_blob().clone());
+            fit.changed_paths.push(member.path.clone());
         } else {
             fit.absent.push(member.stored_blob().clone());
         }
@@ -92,6 +96,12 @@ impl Fit {
     /// Returns whether no published file differs from the file at its path in the tree, and at least one matches if any were compared.
     pub(super) fn is_whole(&self) -> bool {
         self.changed.is_empty() && (self.matched > 0 || self.of == 0)
+    }
+
+    /// Returns whether the only files that differ are documents, or `manifests` at the top of the package.
+    pub(super) fn has_same_code(&self, manifests: &[&str]) -> bool {
+        let may_be_rewritten = |path: &String| manifests.contains(&path.as_str()) || is_inert(path, b"");
+        self.changed_paths.iter().all(may_be_rewritten) && (self.matched > 0 || self.of == 0)
     }
 
     /// Returns whether more files match than differ. A single matching file, such as a licence, proves nothing if others differ.

@@ -14,6 +14,7 @@ pub(crate) mod exchange;
 mod export;
 mod filters;
 pub mod history;
+pub(crate) mod memo;
 pub mod objects;
 pub mod remote;
 pub mod submodules;
@@ -25,12 +26,15 @@ use std::path::{Path, PathBuf};
 
 pub use command::GitError;
 use command::{Call, words};
+use memo::Reading;
 pub use objects::{Entry, EntryKind, Logged};
 
 /// A local repository, identified by its git directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Repository {
     git_dir: PathBuf,
+    /// The only directory whose files are listed, if the rest of the repository is of no interest.
+    folder: Option<String>,
 }
 
 /// A tag and its commit.
@@ -60,12 +64,22 @@ impl Repository {
     pub fn open(path: &Path) -> Option<Self> {
         let inner = path.join(".git");
         let git_dir = if inner.is_dir() { inner } else { path.to_owned() };
-        (git_dir.join("HEAD").is_file() && git_dir.join("objects").is_dir()).then_some(Self { git_dir })
+        (git_dir.join("HEAD").is_file() && git_dir.join("objects").is_dir()).then_some(Self { git_dir, folder: None })
     }
 
     /// Returns the path of the git directory.
     pub fn path(&self) -> &Path {
         &self.git_dir
+    }
+
+    /// Returns a view of this repository in which each commit has only the files in `folder`, so that no other file has to be fetched.
+    pub(crate) fn limited_to(self, folder: String) -> Self {
+        Self { folder: Some(folder), ..self }
+    }
+
+    /// Returns the directory that this view is limited to.
+    pub(crate) fn folder(&self) -> Option<&str> {
+        self.folder.as_deref()
     }
 
     /// Lists all tags.
@@ -77,8 +91,10 @@ impl Repository {
 
     /// Reads the metadata of the commit that `revision` resolves to, dereferencing tags.
     pub async fn commit(&self, revision: &str) -> Result<Commit, GitError> {
-        let revision = format!("{revision}^{{commit}}");
-        let text = self.git(&["show", "-s", "--no-show-signature", "--format=%H %T %ct", "--end-of-options", &revision]).await?;
+        let peeled = format!("{revision}^{{commit}}");
+        let args = ["show", "-s", "--no-show-signature", "--format=%H %T %ct", "--end-of-options", &peeled];
+        let answer = self.read(Reading { args: &args, input: "", objects: &[revision] }).await?;
+        let text = String::from_utf8_lossy(&answer);
         let mut words = text.split_whitespace();
         let parsed = (|| Some((words.next()?, words.next()?, words.next()?.parse().ok()?)))();
         let (id, tree, committed_at) =

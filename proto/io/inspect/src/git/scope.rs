@@ -13,7 +13,7 @@ use quorate_registries::cache::Cache;
 
 use super::location::Age;
 use super::target::Target;
-use super::{Forges, GitAccess, MirrorEnd, fetched};
+use super::{Forges, GitAccess, MirrorEnd, batch, fetched};
 use crate::git::repository::Repository;
 use crate::notes::{Note, now};
 use crate::source::ResolveError;
@@ -87,7 +87,8 @@ impl Scope {
     /// may be reused to find tags, but not to conclude that a tag is missing.
     pub(crate) fn begin(forges: Arc<Forges>, cache: Cache, package: Purl, accounted: Option<SystemTime>) -> Arc<Self> {
         let ends = forges.mirror_ends_file().map(fetched::in_file).unwrap_or_default();
-        Arc::new(Self { forges, cache, package, began: SystemTime::now(), accounted, ends, seen: Mutex::default() })
+        let began = batch::began().unwrap_or_else(SystemTime::now);
+        Arc::new(Self { forges, cache, package, began, accounted, ends, seen: Mutex::default() })
     }
 
     /// Runs `work` with this scope as the current job.

@@ -4,6 +4,7 @@
 //! the clone's second use on, a single fetch both updates it and yields the branches and tags, so `git ls-remote` is not needed. A corrupt
 //! clone is replaced.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
@@ -15,7 +16,7 @@ use quorate_registries::secret::redacted;
 
 use super::access::Access;
 use super::blobs::Blobs;
-use super::{VersionRule, Wanted, tags};
+use super::{VersionRule, Wanted, batch, tags};
 use crate::definition::Field;
 use crate::git::repository::history::OWN;
 use crate::git::repository::remote::{self, Depth};
@@ -26,6 +27,8 @@ use crate::source::ResolveError;
 const TAG_BYTES_MAX: usize = 255;
 /// Maximum number of tags to inspect for one version.
 pub(super) const TAGS_MAX: usize = 6;
+/// A clone with more branches and tags than this stores them in a single file.
+const LOOSE_REFS_MAX: usize = 200;
 /// The file that shows that a cached clone has its history. It holds a digest of the remote and local refs as of the last fetch.
 const HISTORY_MARK: &str = "quorate-branches";
 /// The file that shows that a clone's history was too large to fetch. The fetch is not retried for [`TOO_LARGE_PAUSE`].
@@ -109,7 +112,7 @@ impl Target {
             return self.has(commit).await;
         }
         let tags = self.tags(&wanted.names, &wanted.version, wanted.versions).await?;
-        if !self.missing(&tags).await?.is_empty() {
+        if !refspecs_of_missing(&tags, &self.held_tags().await?).is_empty() {
             return Ok(false);
         }
         let Some(named) = wanted.commit.filter(|commit| is_commit(commit)) else { return Ok(!tags.is_empty()) };
@@ -121,14 +124,23 @@ impl Target {
         Ok(self.repository().sizes(&[commit]).await? != [None])
     }
 
-    /// Fetches those of `tags` that the cached clone is missing.
+    /// Fetches those of `tags` that the cached clone is missing. The same request fetches the tags that the current batch expects to need.
     pub(super) async fn fetch_tags(&self, tags: &[Tag]) -> Result<(), GitError> {
-        if self.blobs.url.is_none() {
+        if self.blobs.url.is_none() || tags.is_empty() {
             return Ok(());
         }
-        let missing = self.missing(tags).await?;
+        let held = self.held_tags().await?;
+        let missing = refspecs_of_missing(tags, &held);
         if missing.is_empty() {
             return Ok(());
+        }
+        let together = refspecs_of_missing(&[tags, &self.expected_tags().await?].concat(), &held);
+        if together.len() > missing.len() {
+            match self.fetch(&together, self.depth()).await {
+                // The tag of another release may be at fault, so try again without the others.
+                Err(error) if !error.is_temporary() || matches!(error, GitError::TooLong { .. }) => {}
+                fetched => return fetched,
+            }
         }
         match self.fetch(&missing, self.depth()).await {
             Err(error) if remote::is_lacking(&error) => {
@@ -136,6 +148,13 @@ impl Target {
             }
             fetched => fetched,
         }
+    }
+
+    /// Returns the best tag of each release that the current batch expects from this repository.
+    async fn expected_tags(&self) -> Result<Vec<Tag>, GitError> {
+        let releases = batch::take_expected(&self.address);
+        let all = self.usable_tags().await?;
+        Ok(releases.iter().filter_map(|one| named_tags(&all, &one.names, &one.version, one.rule).into_iter().next()).collect())
     }
 
     /// Fetches `commit` into the cached clone.
@@ -180,6 +199,9 @@ impl Target {
             }
             copied => copied,
         };
+        if copied.is_ok() && self.state.lines().nth(LOOSE_REFS_MAX).is_some() {
+            repository.pack_references().await?;
+        }
         match &copied {
             Ok(()) => write_mark(repository, HISTORY_MARK, &history_mark(repository, &self.state).await?)?,
             Err(GitError::TooLarge { .. }) => write_mark(repository, TOO_LARGE_MARK, "")?,
@@ -211,15 +233,20 @@ impl Target {
         if self.blobs.is_partial() || self.has_history() { Depth::History } else { Depth::Tips }
     }
 
-    /// Returns the refspecs that fetch those of `tags` that the cached clone is missing.
-    ///
-    /// Each refspec names the object ID from the git host's list of tags. This saves a request, and fetches the same object even if the tag
-    /// has moved since.
-    async fn missing(&self, tags: &[Tag]) -> Result<Vec<String>, GitError> {
-        let held = self.repository().tags().await?;
-        let is_held = |tag: &&Tag| held.iter().any(|held| held.name == tag.name && held.object == tag.object);
-        Ok(tags.iter().filter(|tag| !is_held(tag)).map(|tag| format!("+{}:refs/tags/{}", tag.object, tag.name)).collect())
+    /// Returns the tags that have been fetched.
+    pub(super) async fn held_tags(&self) -> Result<Vec<Tag>, GitError> {
+        if self.blobs.url.is_some() && self.repository().is_empty() { Ok(Vec::new()) } else { self.repository().tags().await }
     }
+}
+
+/// Returns the refspecs that fetch those of `tags` that are not among the `held` tags.
+///
+/// Each refspec names the object ID from the git host's list of tags. This saves a request, and fetches the same object even if the tag has
+/// moved since.
+fn refspecs_of_missing(tags: &[Tag], held: &[Tag]) -> Vec<String> {
+    let is_held = |tag: &&Tag| held.iter().any(|held| held.name == tag.name && held.object == tag.object);
+    let refspecs = tags.iter().filter(|tag| !is_held(tag)).map(|tag| format!("+{}:refs/tags/{}", tag.object, tag.name));
+    refspecs.collect::<BTreeSet<_>>().into_iter().collect()
 }
 
 /// Selects the tags that have `version` and either one of `names` or no name, best match first.

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_proto::Timestamp;
 use quorate_registries::cache::Cache;
 
+use super::batch::ExpectedRelease;
 use super::blobs::Blobs;
 use super::target::{self, Target};
 use super::{ChangedFile, GitAccess, VersionRule, miss};
@@ -71,6 +72,40 @@ impl GitAccess {
     /// Fails with [`Miss::TooLong`](super::Miss::TooLong) if the history is too large to fetch.
     pub async fn upstream(&self, address: &str, published_at: Option<Timestamp>, cache: &Cache) -> Result<Upstream, ResolveError> {
         self.open_history(address, published_at, cache).await.map_err(|unread| unread.error)
+    }
+
+    /// Returns whether the repository at `address` lists a tag that is named after `release`. Fetches nothing but the list.
+    pub(crate) async fn lists_tag(
+        &self,
+        address: &str,
+        release: &ExpectedRelease,
+        published_at: Option<Timestamp>,
+        cache: &Cache,
+    ) -> Result<bool, ResolveError> {
+        let target = self.locate(address, published_at, cache).await?;
+        Ok(!target.tags(&release.names, &release.version, release.rule).await?.is_empty())
+    }
+
+    /// Opens a repository in order to compare the files of two `commits`. The history is not fetched if both commits came with their tags.
+    pub(crate) async fn open_commits(
+        &self,
+        address: &str,
+        commits: [&str; 2],
+        published_at: Option<Timestamp>,
+        cache: &Cache,
+    ) -> Result<Upstream, ResolveError> {
+        let target = self.locate(address, published_at, cache).await?;
+        let held = target.held_tags().await?;
+        if !commits.iter().all(|commit| held.iter().any(|tag| tag.commit == *commit)) {
+            return Ok(Upstream { is_locked: false, ..Upstream::within(&target).await.map_err(|unread| unread.error)? });
+        }
+        Ok(Upstream {
+            address: target.address.clone(),
+            moved: target.moved.clone(),
+            blobs: target.blobs.clone(),
+            tip: None,
+            is_locked: false,
+        })
     }
 
     /// Works like [`Self::upstream`], but a failure also says whether the history has always been too large.

@@ -17,6 +17,9 @@ pub enum VersionRule {
 const PLACEHOLDERS: [&str; 7] =
     ["0", "0.0.0", "0.0.0-dev", "0.0.0-development", "0.0.0-semantic-release", "0.0.0-semantically-released", "0.0.0-semantic-released"];
 
+/// The patch number that manifests have if the publisher counts the releases.
+const ANY_PATCH: &str = "9999";
+
 impl VersionRule {
     /// Returns whether `text` denotes the same version as `version`.
     ///
@@ -36,8 +39,11 @@ impl VersionRule {
     }
 
     /// Returns whether the manifest version `text` is a placeholder such as `0.0.0`, and not the release's actual `version`.
+    ///
+    /// `1.2.9999` stands for any version `1.2.x`.
     pub fn is_placeholder(self, text: &str, version: &str) -> bool {
-        PLACEHOLDERS.contains(&text) && !self.is_same(text, version)
+        let leaves_out_patch = text.strip_suffix(ANY_PATCH).is_some_and(|line| line.ends_with('.') && version.starts_with(line));
+        (PLACEHOLDERS.contains(&text) || leaves_out_patch) && !self.is_same(text, version)
     }
 
     /// Returns whether two names refer to the same package under the ecosystem's normalisation rules.
@@ -93,5 +99,7 @@ mod tests {
         assert!(VersionRule::Semver.is_placeholder("0.0.0-development", "1.2.3"));
         assert!(!VersionRule::Semver.is_placeholder("0.0.0", "0.0.0"));
         assert!(!VersionRule::Semver.is_placeholder("1.2.3", "1.2.4"));
+        assert!(VersionRule::Semver.is_placeholder("0.7.9999", "0.7.34"));
+        assert!(!VersionRule::Semver.is_placeholder("0.7.9999", "0.71.4"));
     }
 }

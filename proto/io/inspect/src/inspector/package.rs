@@ -2,44 +2,47 @@
 
 use quorate_proto::result::{NotAttemptedReason, Outcome};
 use quorate_rules::judge::case::{Case, End, RebuildFacts, Signals};
-use quorate_rules::judge::{Judgement, Need, judge};
+use quorate_rules::judge::{Judgement, Need, Ruling, judge};
 use quorate_rules::upgrade::checks::FileChecks;
 
 use super::Inspector;
+use crate::comparison::SourceComparison;
 use crate::comparison::account::Ruled;
-use crate::comparison::observe::Files;
+use crate::comparison::depth::Depth;
+use crate::comparison::observe::RiskSignals;
 use crate::error::InspectError;
 use crate::inspection::Inspection;
 use crate::inspection::Published;
 use crate::registry::Artifact;
 
+/// The decision about a package, with what led to it.
+struct Judged {
+    comparison: SourceComparison,
+    case: Case,
+    ruling: Ruling,
+    signals: Option<RiskSignals>,
+}
+
+impl Judged {
+    /// Returns whether nothing was found that holds or fails a release of any age, or that could do so once the git history is known.
+    fn is_clean(&self) -> bool {
+        !self.ruling.conclusion.accuses() && self.signals.as_ref().is_some_and(|signals| !signals.record.alerts())
+    }
+}
+
 impl Inspector {
-    /// Inspects a package by calling [`judge`] repeatedly, supplying the facts that it asks for, until it returns a decision.
-    ///
-    /// If [`judge`] asks for a rebuild, this function declines. `refusal` is the reason why not even a node could rebuild the package, if
-    /// there is one.
+    /// Inspects a package. `refusal` is the reason why not even a node could rebuild the package, if there is one.
     pub(super) async fn inspect_package(
         &self,
         artifact: Artifact,
         refusal: Option<NotAttemptedReason>,
     ) -> Result<Inspection, InspectError> {
-        let mut comparison = Box::pin(self.compare(artifact.clone())).await?;
-        let mut case = comparison.case();
-        let mut signals = None;
-        let ruling = loop {
-            match judge(&case) {
-                Judgement::Rules(ruling) => break ruling,
-                Judgement::Waits => return Err(InspectError::Hidden(comparison.obstacle.unwrap_or_default())),
-                Judgement::Needs(Need::Rebuild(_)) => case.rebuild = Some(RebuildFacts::ended(End::Refusal)),
-                Judgement::Needs(Need::TrackRecord { .. }) => {
-                    let files = Files { origins: &comparison.origins, rebuilt: None, is_verified: false };
-                    let found = Box::pin(comparison.observe(files)).await?.signals().await?;
-                    comparison = comparison.with_previous_upload(&found).unwrap_or(comparison);
-                    case = Case { rebuild: case.rebuild, track: Signals::of(Some(&found.record)), ..comparison.case() };
-                    signals = Some(found);
-                }
-                Judgement::Needs(need) => unreachable!("the judge only needs {need:?} after a rebuild that differs"),
-            }
+        let is_settled = artifact.release.registry.published_at.zip(self.settled_before).is_some_and(|(uploaded, limit)| uploaded < limit);
+        let quick = if is_settled { Some(Box::pin(self.judge(&artifact, Depth::Settled)).await?) } else { None };
+        // The cheap path can only clear a release. Anything else is decided and explained with the whole history.
+        let Judged { comparison, case, ruling, signals } = match quick.filter(Judged::is_clean) {
+            Some(judged) => judged,
+            None => Box::pin(self.judge(&artifact, Depth::AllSignals)).await?,
         };
 
         let not_built = Outcome::NotAttempted { reason: NotAttemptedReason::UnsupportedKind };
@@ -60,5 +63,26 @@ impl Inspector {
         let (account, report) = comparison.account(ruled).await?.ruled(ruling).account(ruling.signed());
         let checks = comparison.with_evidence(None, |evidence| FileChecks::of(evidence, &comparison.origins, account.commit.as_deref()));
         Ok(Inspection { account: Some(account), report, checks, published: Some(Published::Package(artifact)), ..inspection })
+    }
+
+    /// Calls [`judge`] repeatedly, supplying the facts that it asks for, until it returns a decision. A rebuild is declined.
+    async fn judge(&self, artifact: &Artifact, depth: Depth) -> Result<Judged, InspectError> {
+        let mut comparison = Box::pin(self.compare_to_depth(artifact.clone(), depth)).await?;
+        let mut case = comparison.case();
+        let mut signals = None;
+        loop {
+            match judge(&case) {
+                Judgement::Rules(ruling) => return Ok(Judged { comparison, case, ruling, signals }),
+                Judgement::Waits => return Err(InspectError::Hidden(comparison.obstacle.unwrap_or_default())),
+                Judgement::Needs(Need::Rebuild(_)) => case.rebuild = Some(RebuildFacts::ended(End::Refusal)),
+                Judgement::Needs(Need::TrackRecord { .. }) => {
+                    let found = Box::pin(comparison.signals()).await?;
+                    comparison = comparison.with_previous_upload(&found).unwrap_or(comparison);
+                    case = Case { rebuild: case.rebuild, track: Signals::of(Some(&found.record)), ..comparison.case() };
+                    signals = Some(found);
+                }
+                Judgement::Needs(need) => unreachable!("the judge only needs {need:?} after a rebuild that differs"),
+            }
+        }
     }
 }

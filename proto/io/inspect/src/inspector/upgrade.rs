@@ -7,7 +7,7 @@ use quorate_rules::git::url::comparison;
 
 use super::Inspector;
 use crate::error::InspectError;
-use crate::git::{Released, SINCE_MAX};
+use crate::git::{Released, SINCE_MAX, batch};
 use crate::release::release_of;
 
 /// The commits between two releases of a package.
@@ -29,6 +29,10 @@ impl Inspector {
     ///
     /// Returns `None` if the commit of either release is unknown.
     pub async fn upgrade(&self, package: &Purl, source: &Source, from: &str) -> Result<Option<Upgrade>, InspectError> {
+        batch::within(self.batch.as_ref(), Box::pin(self.read_upgrade(package, source, from))).await
+    }
+
+    async fn read_upgrade(&self, package: &Purl, source: &Source, from: &str) -> Result<Option<Upgrade>, InspectError> {
         let Some((commit, version)) = source.commit.as_deref().zip(package.version()) else { return Ok(None) };
         let scope = self.scope(package);
         let earlier = match scope.run(Box::pin(self.tagged_alike(source, version, from))).await? {

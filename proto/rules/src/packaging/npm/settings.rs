@@ -7,7 +7,7 @@ use serde::Deserialize;
 use serde::de::{Deserializer, MapAccess, Visitor};
 use serde_json::Value;
 
-use super::{DEPENDENCIES, ENTRY_POINTS};
+use super::{DEPENDENCIES, ENTRY_POINTS, is_unset};
 
 /// The keys that only describe the package or matter to its developers. Release tools add or rewrite many of them.
 const DESCRIPTIVE: [&str; 25] = [
@@ -85,6 +85,7 @@ impl Entries {
         for (key, value) in last_entries {
             match value {
                 _ if key == "scripts" || key.starts_with('_') || DESCRIPTIVE.contains(&key) => {}
+                Ordered::Other(value) if is_unset(key, value) => {}
                 Ordered::Object(names) if DEPENDENCIES.contains(&key) => {
                     settings.extend(names.0.iter().map(|(name, _)| (format!("{key}.{name}"), String::new())));
                 }

@@ -21,7 +21,7 @@ use crate::releases::baseline::Baseline;
 use crate::signals::source_changes::SourceChanges;
 
 /// The extensions of files that programs import. Removing such a file can change what the package does.
-const MODULES: [&str; 6] = ["py", "js", "cjs", "mjs", "json", "rs"];
+pub(crate) const MODULES: [&str; 6] = ["py", "js", "cjs", "mjs", "json", "rs"];
 
 impl<'a> ReleaseComparison<'a> {
     pub(super) fn of_members(&self, changes: &SourceChanges) -> Vec<Departure> {

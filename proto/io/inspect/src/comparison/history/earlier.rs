@@ -8,8 +8,9 @@ use quorate_rules::signals::package::source::Prereleases;
 use super::Listing;
 use super::{ReleaseHistory, has};
 use crate::comparison::contents_of;
-use crate::error::InspectError;
+use crate::error::{InspectError, answered};
 use crate::memory::PreviousRelease;
+use crate::registry::Artifact;
 
 /// An earlier release that is known only from its published package, without a commit.
 pub(crate) struct Upload {
@@ -53,6 +54,21 @@ impl ReleaseHistory {
         for other in self.releases.predecessors(self.at()) {
             if let Some(upload) = self.upload(other).await? {
                 return Ok(Some(upload));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Downloads the nearest previous release for which the repository at `address` lists a tag.
+    ///
+    /// A release without a tag is skipped, because an attacker could have uploaded it to make a change look normal.
+    pub(crate) async fn previous_with_tag(&self, address: &str) -> Result<Option<Artifact>, InspectError> {
+        let services = &self.inspector.services;
+        let wanted = self.artifact.registry.wanted_without_members().await;
+        for other in self.releases.predecessors(self.at()) {
+            let release = wanted.expecting(&other.version);
+            if answered(services.git.lists_tag(address, &release, self.at(), &services.cache).await)? == Some(true) {
+                return self.download(other).await;
             }
         }
         Ok(None)

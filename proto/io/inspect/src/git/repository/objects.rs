@@ -3,12 +3,14 @@
 //! One git process returns many objects, so the cost depends on the requested objects and not on the size of the repository. Tree
 //! listings use NUL-terminated records.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_proto::Digest;
 pub use quorate_rules::git::{Entry, EntryKind};
 
 use super::command::{Call, GitError, words};
+use super::memo::Reading;
 use super::{Repository, fits};
 use crate::recent::Recent;
 
@@ -26,15 +28,19 @@ pub struct Logged {
 /// Maximum total size in bytes of the objects that one call reads.
 const OBJECTS_BYTES_MAX: u64 = 48 << 20;
 
+/// Up to this many objects are read without asking for their sizes first, which saves a process.
+const FEW_OBJECTS_MAX: usize = 16;
+
 /// A cache of recent `git log` results.
 static SEARCHES: Recent<Vec<Logged>> = Recent::new(4 << 20);
 
 impl Repository {
     /// Lists every file of a commit.
     pub async fn entries(&self, commit: &str) -> Result<Vec<Entry>, GitError> {
-        let args = ["ls-tree", "-r", "-z", "--full-tree", "--end-of-options", commit];
-        let listing = Call::new(&words(&args)).within(&self.git_dir).text().await?;
-        let entries = listed(&listing);
+        let args = ["--literal-pathspecs", "ls-tree", "-r", "-z", "--full-tree", "--end-of-options", commit];
+        let args = [&args[..], self.folder().as_slice()].concat();
+        let listing = self.read(Reading { args: &args, input: "", objects: &[commit] }).await?;
+        let entries = listed(&String::from_utf8_lossy(&listing));
         fits::entries(entries.len())?;
         Ok(entries)
     }
@@ -44,9 +50,8 @@ impl Repository {
         if ids.is_empty() {
             return Ok(Vec::new());
         }
-        let args = words(&["cat-file", "--batch-check=%(objectsize)", "--buffer"]);
-        let text = Call::new(&args).within(&self.git_dir).input(lines(ids).as_bytes()).text().await?;
-        let mut sizes: Vec<_> = text.lines().map(|line| line.parse().ok()).collect();
+        let answer = self.cat_file("--batch-check=%(objectsize)", ids).await?;
+        let mut sizes: Vec<_> = String::from_utf8_lossy(&answer).lines().map(|line| line.parse().ok()).collect();
         sizes.resize(ids.len(), None);
         Ok(sizes)
     }
@@ -56,24 +61,36 @@ impl Repository {
     /// An element is `None` if the object is missing, is larger than `limit` bytes, or would take the total above 48 MiB.
     pub async fn objects(&self, ids: &[&str], limit: u64) -> Result<Vec<Option<Vec<u8>>>, GitError> {
         let mut left = OBJECTS_BYTES_MAX;
-        let is_taken: Vec<bool> = self
-            .sizes(ids)
-            .await?
-            .into_iter()
-            .map(|size| {
-                let taken = size.is_some_and(|size| size <= limit.min(left));
-                left -= if taken { size.unwrap_or(0) } else { 0 };
-                taken
-            })
-            .collect();
-        let taken: Vec<&str> = ids.iter().zip(&is_taken).filter(|(_, taken)| **taken).map(|(id, _)| *id).collect();
-        if taken.is_empty() {
-            return Ok(vec![None; ids.len()]);
+        let mut takes = |size: u64| {
+            let fits = size <= limit.min(left);
+            left -= if fits { size } else { 0 };
+            fits
+        };
+        if ids.len() <= FEW_OBJECTS_MAX {
+            match self.contents(ids).await {
+                Ok(all) => return Ok(all.into_iter().map(|content| content.filter(|content| takes(content.len() as u64))).collect()),
+                Err(GitError::TooLarge { .. }) => {}
+                Err(error) => return Err(error),
+            }
         }
-        let args = words(&["cat-file", "--batch=%(objectsize)", "--buffer"]);
-        let answer = Call::new(&args).within(&self.git_dir).input(lines(&taken).as_bytes()).bytes().await?;
-        let mut rest = answer.as_slice();
-        Ok(is_taken.into_iter().map(|taken| taken.then(|| next_object(&mut rest)).flatten()).collect())
+        let is_taken: Vec<bool> = self.sizes(ids).await?.into_iter().map(|size| size.is_some_and(&mut takes)).collect();
+        let taken: Vec<&str> = ids.iter().zip(&is_taken).filter(|(_, taken)| **taken).map(|(id, _)| *id).collect();
+        let mut contents = self.contents(&taken).await?.into_iter();
+        Ok(is_taken.into_iter().map(|taken| taken.then(|| contents.next().flatten()).flatten()).collect())
+    }
+
+    /// Reads objects of any size. Fails if git's output exceeds its limit.
+    async fn contents(&self, ids: &[&str]) -> Result<Vec<Option<Vec<u8>>>, GitError> {
+        if ids.is_empty() {
+            return Ok(Vec::new());
+        }
+        let answer = self.cat_file("--batch=%(objectsize)", ids).await?;
+        let mut rest = &answer[..];
+        Ok(ids.iter().map(|_| next_object(&mut rest)).collect())
+    }
+
+    async fn cat_file(&self, format: &str, ids: &[&str]) -> Result<Arc<[u8]>, GitError> {
+        self.read(Reading { args: &["cat-file", format, "--buffer"], input: &lines(ids), objects: ids }).await
     }
 
     /// Reads one object. Returns `None` if it is missing or has more than `limit` bytes.

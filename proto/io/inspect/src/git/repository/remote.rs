@@ -138,7 +138,7 @@ pub async fn begin(folder: &Path) -> Result<Repository, GitError> {
     }
     let init = [&words(&["init", "--quiet", "--bare", "--template="])[..], &[folder.as_os_str()]].concat();
     Call::new(&init).text().await?;
-    Ok(Repository { git_dir: folder.to_owned() })
+    Ok(Repository { git_dir: folder.to_owned(), folder: None })
 }
 
 /// How much history to fetch.
@@ -187,6 +187,11 @@ impl Repository {
         Ok(self.git(&["show-ref", "--heads", "--tags", "--dereference"]).await?.replace(' ', "\t"))
     }
 
+    /// Stores all refs in one file. Git otherwise keeps a file for each, which is slow and wastes space if there are thousands.
+    pub(crate) async fn pack_references(&self) -> Result<(), GitError> {
+        self.git(&["pack-refs", "--all"]).await.map(drop)
+    }
+
     /// Deletes the ref `name`, if it exists.
     pub(crate) async fn remove_reference(&self, name: &str) -> Result<(), GitError> {
         self.git(&["update-ref", "-d", name]).await.map(drop)
@@ -217,6 +222,11 @@ impl Repository {
     /// Returns whether this is a partial clone, i.e. whether some commits were fetched without their blobs.
     pub fn is_partial(&self) -> bool {
         self.pack_files().any(|path| path.extension().is_some_and(|ending| ending == "promisor"))
+    }
+
+    /// Returns whether nothing has been fetched into this cached clone yet.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.pack_files().next().is_none()
     }
 
     async fn fetch(&self, url: &str, command: &[&str], wanted: &[&str], limits: Limits) -> Result<(), GitError> {

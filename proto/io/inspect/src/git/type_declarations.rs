@@ -1,0 +1,76 @@
+//! The search for the commit of an `@types` package.
+//!
+//! These packages are published from one directory each of a very large repository, soon after a commit changes that directory. There are
+//! no tags. The search therefore reads only that directory, beginning at the upload time.
+
+#[cfg(test)]
+mod tests;
+
+use std::time::Duration;
+
+use quorate_proto::result::FoundBy;
+
+use super::history::{SEARCH_MAX, git_date};
+use super::package::Contradiction;
+use super::repository::GitError;
+use super::{Search, Wanted};
+
+/// The commits of this period before the upload are searched first.
+const RECENT: Duration = Duration::from_hours(7 * 24);
+const COMMITS_MAX: &str = "--max-count=24";
+
+/// Returns the directory that the `wanted` package is published from, if it is an `@types` package in the repository at `address`.
+pub(crate) fn folder(address: &str, wanted: &Wanted<'_>) -> Option<String> {
+    let folder = format!("types/{}", wanted.names.first()?.strip_prefix("@types/")?);
+    (address.to_lowercase().ends_with("/definitelytyped") || wanted.directory == Some(&folder)).then_some(folder)
+}
+
+impl Search<'_> {
+    /// Finds the last commit before the upload that changed `folder` and has the published declarations.
+    pub(super) async fn in_folder(&mut self, folder: &str) -> Result<(), GitError> {
+        self.target.fetch_history().await?;
+        self.inspector.restart_clock();
+        let Some(tip) = self.target.default_tip().await? else { return Ok(()) };
+        let uploaded = self.inspector.wanted.published_at.map(quorate_proto::Timestamp::unix_seconds);
+        let until = uploaded.map(|uploaded| format!("--until={}", git_date(uploaded)));
+        let args: Vec<_> = ["--first-parent", "--max-count=1", &tip].into_iter().chain(until.as_deref()).collect();
+        let Some(start) = self.target.repository().log(&args, SEARCH_MAX).await?.pop() else { return Ok(()) };
+
+        let since = format!("--since={}", git_date(start.committed_at.saturating_sub_unsigned(RECENT.as_secs())));
+        let recent = self.changing(folder, &[&since, &start.id]).await?;
+        if self.take_first_match(recent.iter().chain([&start.id])).await? {
+            return Ok(());
+        }
+        // The upload time can be too late, because a registry mirror may state when it copied the release.
+        let at_start = self.inspector.inspect(&start.id).await?;
+        if !matches!(at_start.package, Err(Contradiction::OtherPackages(_))) {
+            let all = self.changing(folder, &[&start.id]).await?;
+            self.take_first_match(all.iter()).await?;
+        }
+        Ok(())
+    }
+
+    /// Lists the commits in `range` that change `folder`, the newest first.
+    async fn changing(&self, folder: &str, range: &[&str]) -> Result<Vec<String>, GitError> {
+        let path = format!(":(literal){folder}");
+        let args = [&["--first-parent", COMMITS_MAX], range, &["--", &path]].concat();
+        let commits = self.target.repository().log(&args, SEARCH_MAX.min(self.inspector.left())).await?;
+        Ok(commits.into_iter().map(|commit| commit.id).collect())
+    }
+
+    /// Records those of `commits` that have the package, up to the first that has the published declarations. Returns whether one has.
+    async fn take_first_match(&mut self, commits: impl Iterator<Item = &String>) -> Result<bool, GitError> {
+        for commit in commits {
+            self.target.blobs.complete(commit).await?;
+            let inspection = self.inspector.inspect(commit).await?;
+            if inspection.package.is_ok() {
+                let is_match = inspection.fit.has_same_code(self.inspector.wanted.manifest.files());
+                self.add(inspection, FoundBy::ManifestHistory, None);
+                if is_match {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(false)
+    }
+}
