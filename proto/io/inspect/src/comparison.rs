@@ -78,8 +78,8 @@ pub struct SourceComparison {
     /// The "provenance was dropped" record to report unless this release has provenance that verifies. Set only if the previous release had
     /// provenance.
     dropped_provenance: Option<Attested>,
-    /// Whether the release is settled and matches its tag, so that its risk signals cannot matter.
-    needs_no_signals: bool,
+    /// Which risk signals must be found. `None` if the release is settled and matches its tag, so that none can matter.
+    depth: Option<Depth>,
     /// Whether the search for previous releases has run, even if it found none.
     has_looked_back: bool,
     /// The digest and files of the first earlier release that was read. They are cached because several rules need the nearest release.
@@ -197,6 +197,7 @@ impl SourceComparison {
             status: status(&located, repository, previous.first(), history.releases.is_prerelease, is_own_commit),
             obstacle: obstacle(&inspector, &artifact, &located).filter(|_| !is_settled),
             has_looked_back: look_back == LookBack::Always || !previous.is_empty() || !origins.open.is_empty(),
+            depth: (!is_final).then_some(history.depth),
             inspector,
             artifact,
             history,
@@ -210,7 +211,6 @@ impl SourceComparison {
             is_rollback,
             is_rerelease,
             dropped_provenance,
-            needs_no_signals: is_final,
             previous_contents: OnceLock::new(),
             descent: Arc::default(),
         })

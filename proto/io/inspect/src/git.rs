@@ -298,14 +298,15 @@ impl Search<'_> {
     async fn in_manifest_history(&mut self) -> Result<(), GitError> {
         let tagged = self.best().and_then(|best| best.inspection.package.as_ref().ok()).map(|package| package.directory.clone());
         let folder = tagged.as_deref().or(self.inspector.wanted.directory).map(|folder| folder.trim_matches('/'));
-        for extent in history::Extent::widening(folder, SearchHints::current().previous_upload) {
+        let widest = history::Extent::widest(&self.inspector).await?;
+        for extent in history::Extent::widening(folder, SearchHints::current().previous_upload, widest) {
             let found = history::commits(&mut self.inspector, extent).await;
             let mut is_over = found.is_err();
             for id in found.iter().flatten() {
                 let package = self.inspector.inspect(id).await?.package.clone();
                 is_over |= package.is_ok_and(|package| package.sureness == package::Sureness::NameAndVersion);
             }
-            if is_over || extent.is_everything() {
+            if is_over || extent == widest {
                 return self.take(found, FoundBy::ManifestHistory, "the history of its manifests").await;
             }
         }

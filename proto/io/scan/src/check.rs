@@ -118,7 +118,8 @@ async fn compare_all(invocation: Invocation<'_>, tasks: Vec<Task>, cache: &Cache
         .context("nothing was checked, because git does not run: install git, and make sure that it is in PATH")?;
     let _in_use = cache.lock_for_use().context("locking the cache")?;
     let progress = Progress::begin(tasks.len(), 0);
-    let mut runner = Runner::default();
+    let at_once = invocation.options.comparisons_at_once();
+    let mut runner = Runner::default().overtaking(at_once.saturating_mul(2));
     let mut pending = tasks;
     for is_last_try in [false, true] {
         let mut retried: Vec<(Task, Failure)> = Vec::new();
@@ -142,7 +143,7 @@ async fn compare_all(invocation: Invocation<'_>, tasks: Vec<Task>, cache: &Cache
                 compared.releases.insert(release.package.clone(), release);
             }
         };
-        runner.each(running, invocation.options.comparisons_at_once(), ended).await?;
+        runner.each(running, at_once, ended).await?;
         // In reverse order, so that packages which were never requested come before those that made a host look broken.
         let (tasks, causes): (Vec<_>, Vec<_>) = retried.into_iter().rev().unzip();
         prepare_retry(&causes, &progress).await;

@@ -14,6 +14,9 @@ use crate::accepted::Acceptance;
 use cache::CacheLimit;
 pub use sources::SourceOptions;
 
+/// The least number of packages that are compared at once if `--jobs` is not given.
+const DEFAULT_COMPARISONS_MIN: usize = 16;
+
 /// The options that say what is scanned, and how the result is reported.
 #[derive(Debug, clap::Args)]
 #[group(skip)]
@@ -90,9 +93,10 @@ impl ScanOptions {
         self.jobs.or_else(|| std::thread::available_parallelism().ok()).map_or(1, NonZeroUsize::get)
     }
 
-    /// Returns the number of packages to compare at once. This is twice [`Self::jobs`], because a comparison often waits for a server.
+    /// Returns the number of packages to compare at once. This is more than [`Self::jobs`], because a comparison often waits for a server.
     pub fn comparisons_at_once(&self) -> usize {
-        self.jobs().saturating_mul(2)
+        let twice = self.jobs().saturating_mul(2);
+        if self.jobs.is_some() { twice } else { twice.max(DEFAULT_COMPARISONS_MIN) }
     }
 
     /// The time limit for all work on one package.

@@ -3,7 +3,6 @@
 //! A release is *settled* once it is older than every cooldown. A risk signal that only starts a cooldown then changes nothing, so only
 //! the facts that can lead to a trust downgrade are worth fetching.
 
-use quorate_rules::contents::Contents;
 use quorate_rules::origins::{Evidence, FileOrigins};
 use quorate_rules::signals::settled::{differs_from_commit, may_be_downgraded};
 
@@ -21,7 +20,7 @@ pub(crate) enum Depth {
     Settled,
 }
 
-/// Returns whether the release matches the tag of `own`, and has nothing that earlier releases could turn into a trust downgrade.
+/// Returns whether the release matches the tag or `@types` directory of `own`, and has nothing that earlier releases could turn into a trust downgrade.
 ///
 /// This downloads the previous release, but fetches nothing from the git host.
 pub(super) async fn needs_no_history(
@@ -30,10 +29,9 @@ pub(super) async fn needs_no_history(
     evidence: &Evidence<'_>,
     origins: &FileOrigins,
 ) -> Result<bool, InspectError> {
-    if own.source.reference.is_none() || differs_from_commit(evidence, origins) {
+    if !(own.source.reference.is_some() || own.is_one_folder()) || differs_from_commit(evidence, origins) {
         return Ok(false);
     }
-    let Some(previous) = history.previous_with_tag(&own.source.uri).await? else { return Ok(false) };
-    let previous: Contents = contents_of(&previous).await?;
-    Ok(!may_be_downgraded(evidence, &previous))
+    let Some(previous) = history.previous_with_tag(own).await? else { return Ok(false) };
+    Ok(!may_be_downgraded(evidence, &contents_of(&previous).await?))
 }

@@ -84,7 +84,7 @@ struct Package<'a> {
 impl SourceComparison {
     /// Finds the risk signals that need no rebuild.
     pub(crate) async fn signals(&self) -> Result<RiskSignals, InspectError> {
-        if self.needs_no_signals {
+        if self.depth.is_none() {
             return Ok(RiskSignals { record: TrackRecord::default(), is_off_branch: false, previous_upload: None });
         }
         let files = Files { origins: &self.origins, rebuilt: None, is_verified: false };

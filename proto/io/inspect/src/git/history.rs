@@ -7,6 +7,7 @@ use std::time::Duration;
 use quorate_proto::Timestamp;
 
 use super::inspect::{CommitInspector, InspectedCommit};
+use super::package;
 use super::version::VersionRule;
 use crate::git::repository::history::OWN;
 use crate::git::repository::remote::BLOBS_AT_ONCE_MAX;
@@ -34,17 +35,21 @@ pub(super) struct Extent<'a> {
 }
 
 impl<'a> Extent<'a> {
-    /// Returns the extents to search in order: the package's directory since the previous release, that directory, and everything.
+    /// Returns the extents to search in order: the package's directory since the previous release, that directory, and the `widest` one.
     ///
     /// The wider ones are needed because a publisher can state a wrong directory, and a registry mirror a wrong time.
-    pub(super) fn widening(folder: Option<&'a str>, since: Option<Timestamp>) -> Vec<Self> {
-        let mut extents = vec![Self { folder, since }, Self { folder, since: None }, Self::default()];
+    pub(super) fn widening(folder: Option<&'a str>, since: Option<Timestamp>, widest: Self) -> Vec<Self> {
+        let mut extents = vec![Self { folder, since }, Self { folder, since: None }, widest];
         extents.dedup();
         extents
     }
 
-    pub(super) fn is_everything(self) -> bool {
-        self == Self::default()
+    /// Returns the directory that the publisher states if the package was there at the time of the release, and otherwise everything.
+    pub(super) async fn widest(inspector: &CommitInspector<'a>) -> Result<Self, GitError> {
+        let Some(folder) = inspector.wanted.directory.map(|folder| folder.trim_matches('/')) else { return Ok(Self::default()) };
+        let Some(commit) = newest(inspector).await? else { return Ok(Self::default()) };
+        let is_there = package::is_in(&inspector.blobs, &commit, folder, inspector.wanted).await?;
+        Ok(Self { folder: Some(folder).filter(|_| is_there), since: None })
     }
 
     /// Returns the pathspecs of the manifests named `file`. Those above the package's directory count, because it can inherit a version.
@@ -137,7 +142,7 @@ async fn changes_version_of_sibling(inspector: &mut CommitInspector<'_>, commit:
 pub(super) async fn late(inspector: &mut CommitInspector<'_>) -> Result<Option<Arc<InspectedCommit>>, GitError> {
     let Some(published) = inspector.wanted.published_at else { return Ok(None) };
     let after = format!("--since={}", git_date(published.plus(CLOCKS_APART).unix_seconds()));
-    let touched = touching(inspector, everywhere(Some(after)), Extent::default()).await?;
+    let touched = touching(inspector, everywhere(Some(after)), Extent::widest(inspector).await?).await?;
     for commit in touched.iter().rev().take(LATE_MAX) {
         if inspector.holds(&commit.id).await? {
             return inspector.inspect(&commit.id).await.map(Some);

@@ -80,6 +80,17 @@ pub(super) async fn find(blobs: &Blobs, entries: &[Entry], wanted: &Wanted<'_>) 
     Ok(judge(&read_folders(blobs, &manifests).await?, wanted))
 }
 
+/// Returns whether a manifest in `folder` of `commit` has the name of the wanted package, with any version.
+pub(super) async fn is_in(blobs: &Blobs, commit: &str, folder: &str, wanted: &Wanted<'_>) -> Result<bool, GitError> {
+    let rule = wanted.manifest.as_committed().unwrap_or(wanted.manifest);
+    let entries = blobs.repository.entries(commit).await?;
+    let mut manifests = manifests(&entries, folder, |file| rule.files().contains(&file));
+    manifests.retain(|entry| split(&entry.path).0 == folder);
+    let folders = read_folders(blobs, &manifests).await?;
+    let mut names = folders.iter().flat_map(|(_, contents)| contents).filter_map(|(file, bytes)| rule.read(file, bytes, None)?.name);
+    Ok(names.any(|name| wanted.is_named(&name)))
+}
+
 /// Selects the manifests among a commit's files. Those in the directory `first` come first, and then the shallowest.
 pub(super) fn manifests<'e>(entries: &'e [Entry], first: &str, is_manifest: impl Fn(&str) -> bool) -> Vec<&'e Entry> {
     let is_wanted = |entry: &&Entry| {

@@ -11,6 +11,7 @@ use crate::comparison::contents_of;
 use crate::error::{InspectError, answered};
 use crate::memory::PreviousRelease;
 use crate::registry::Artifact;
+use crate::source::Candidate;
 
 /// An earlier release that is known only from its published package, without a commit.
 pub(crate) struct Upload {
@@ -59,15 +60,17 @@ impl ReleaseHistory {
         Ok(None)
     }
 
-    /// Downloads the nearest previous release for which the repository at `address` lists a tag.
+    /// Downloads the nearest previous release for which the repository of `own` lists a tag.
     ///
-    /// A release without a tag is skipped, because an attacker could have uploaded it to make a change look normal.
-    pub(crate) async fn previous_with_tag(&self, address: &str) -> Result<Option<Artifact>, InspectError> {
+    /// A release without a tag is skipped, because an attacker could have uploaded it to make a change look normal. An `@types` package
+    /// needs no tag, because it has no code that could be removed.
+    pub(crate) async fn previous_with_tag(&self, own: &Candidate) -> Result<Option<Artifact>, InspectError> {
         let services = &self.inspector.services;
         let wanted = self.artifact.registry.wanted_without_members().await;
         for other in self.releases.predecessors(self.at()) {
             let release = wanted.expecting(&other.version);
-            if answered(services.git.lists_tag(address, &release, self.at(), &services.cache).await)? == Some(true) {
+            let is_tagged = services.git.lists_tag(&own.source.uri, &release, self.at(), &services.cache);
+            if own.is_one_folder() || answered(is_tagged.await)? == Some(true) {
                 return self.download(other).await;
             }
         }

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::command::{Call, words};
 use super::{Commit, GitError, Repository};
 
 /// Revision arguments that select the project's own branches and tags.
@@ -46,7 +45,7 @@ impl Repository {
     /// Returns the IDs of the old and new blobs of every change that `git log` selects with `args`.
     pub async fn changed_blobs(&self, args: &[&str], limit: Duration) -> Result<BTreeSet<String>, GitError> {
         let all = [&["log", "--raw", "-c", "--no-abbrev", "--no-renames", "--format="], args].concat();
-        let text = Call::new(&words(&all)).within(&self.git_dir).limit(limit).text().await?;
+        let text = self.search(&all, limit).await?;
         // Each line is `:mode mode object object status<TAB>path`, with more columns for a merge. Mode 160000 is a submodule.
         let records = text.lines().filter_map(|line| Some(line.split_once('\t')?.0.trim_start_matches(':').split(' ')));
         let fields = records.filter(|fields| fields.clone().all(|field| field != "160000")).flatten();

@@ -31,8 +31,8 @@ const OBJECTS_BYTES_MAX: u64 = 48 << 20;
 /// Up to this many objects are read without asking for their sizes first, which saves a process.
 const FEW_OBJECTS_MAX: usize = 16;
 
-/// A cache of recent `git log` results.
-static SEARCHES: Recent<Vec<Logged>> = Recent::new(4 << 20);
+/// A cache of the output of recent `git log` commands.
+static SEARCHES: Recent<Arc<str>> = Recent::new(16 << 20);
 
 impl Repository {
     /// Lists every file of a commit.
@@ -61,19 +61,19 @@ impl Repository {
     /// An element is `None` if the object is missing, is larger than `limit` bytes, or would take the total above 48 MiB.
     pub async fn objects(&self, ids: &[&str], limit: u64) -> Result<Vec<Option<Vec<u8>>>, GitError> {
         let mut left = OBJECTS_BYTES_MAX;
-        let mut takes = |size: u64| {
+        let mut admit = |size: u64| {
             let fits = size <= limit.min(left);
             left -= if fits { size } else { 0 };
             fits
         };
         if ids.len() <= FEW_OBJECTS_MAX {
             match self.contents(ids).await {
-                Ok(all) => return Ok(all.into_iter().map(|content| content.filter(|content| takes(content.len() as u64))).collect()),
+                Ok(all) => return Ok(all.into_iter().map(|content| content.filter(|content| admit(content.len() as u64))).collect()),
                 Err(GitError::TooLarge { .. }) => {}
                 Err(error) => return Err(error),
             }
         }
-        let is_taken: Vec<bool> = self.sizes(ids).await?.into_iter().map(|size| size.is_some_and(&mut takes)).collect();
+        let is_taken: Vec<bool> = self.sizes(ids).await?.into_iter().map(|size| size.is_some_and(&mut admit)).collect();
         let taken: Vec<&str> = ids.iter().zip(&is_taken).filter(|(_, taken)| **taken).map(|(id, _)| *id).collect();
         let mut contents = self.contents(&taken).await?.into_iter();
         Ok(is_taken.into_iter().map(|taken| taken.then(|| contents.next().flatten()).flatten()).collect())
@@ -98,21 +98,24 @@ impl Repository {
         Ok(self.objects(&[id], limit).await?.pop().flatten())
     }
 
-    /// Runs `git log` with `args` and the time limit `limit`. The result is cached for as long as the history is unchanged.
+    /// Runs `git log` with `args` and the time limit `limit`.
     pub async fn log(&self, args: &[&str], limit: Duration) -> Result<Vec<Logged>, GitError> {
         let fixed =
             ["log", "--no-show-signature", "--no-color", "--no-ext-diff", "--no-textconv", "--no-renames", "--format=%H %ct %P", "-s"];
-        let all = [&fixed[..], args].concat();
+        Ok(logged(&self.search(&[&fixed[..], args].concat(), limit).await?))
+    }
+
+    /// Runs a git command that searches the history. Its output is cached for as long as the history is unchanged.
+    pub(super) async fn search(&self, args: &[&str], limit: Duration) -> Result<Arc<str>, GitError> {
         // Include `HEAD` and `shallow` in the cache key, because a shallow clone can gain history without any branch or tag changing.
         let [head, shallow] = ["HEAD", "shallow"].map(|name| std::fs::read(self.git_dir.join(name)).ok());
-        let question = Digest::of(format!("{:?}", (&self.git_dir, &all, self.references().await?, head, shallow)).as_bytes());
-        if let Some(found) = SEARCHES.get(question) {
-            return Ok(found);
+        let question = Digest::of(format!("{:?}", (&self.git_dir, args, self.references().await?, head, shallow)).as_bytes());
+        if let Some(text) = SEARCHES.get(question) {
+            return Ok(text);
         }
-        let text = Call::new(&words(&all)).within(&self.git_dir).limit(limit).text().await?;
-        let found = logged(&text);
-        SEARCHES.keep(question, found.clone(), 2 * text.len());
-        Ok(found)
+        let text: Arc<str> = Call::new(&words(args)).within(&self.git_dir).limit(limit).text().await?.into();
+        SEARCHES.keep(question, Arc::clone(&text), text.len());
+        Ok(text)
     }
 
     /// Returns all refs with their object IDs, one per line. Callers can compare two results to detect a change.
