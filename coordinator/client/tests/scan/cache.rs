@@ -126,7 +126,12 @@ fn without_a_hash_the_registry_must_still_publish_the_same_file() {
 #[test]
 fn a_finding_of_a_fresh_inspection_replaces_the_facts() {
     for option in ["--refresh", "--all-history"] {
-        let (world, _) = scanned(Lock::Npm, 100);
+        let mut world = World::new(Lock::Npm);
+        world.release("bravo", "1.0.0", 300);
+        world.tag("bravo", "1.2.0", INJECTED, 100);
+        let pin = world.upload("bravo", "1.2.0", INJECTED, 100);
+        world.pin(&[pin]);
+        passing_scan(&world, &[]);
         let repository = world.path("forge/bravo");
         git(&repository, &["tag", "--delete", "v1.2.0"]);
         git(&repository, &["reset", "--quiet", "--hard", "v1.0.0"]);

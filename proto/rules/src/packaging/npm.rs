@@ -13,6 +13,10 @@ use crate::contents::{Contents, Declared, Field, Loading, Manifests, PackageFile
 use crate::git::url::public_repository;
 
 const MANIFEST: &str = "package.json";
+/// The file that lists the `@types` packages whose library now has its own declarations.
+///
+/// The last release of such a package is a stub that only depends on the library. This file is its only source.
+pub const STUB_LIST: &str = "notNeededPackages.json";
 /// The scripts that npm runs when it installs a package.
 pub const INSTALL_SCRIPTS: [&str; 3] = ["preinstall", "install", "postinstall"];
 const DEPENDENCIES: [&str; 3] = ["dependencies", "optionalDependencies", "peerDependencies"];
@@ -62,7 +66,7 @@ impl PackagingRules for NpmPackaging {
     }
 
     fn is_source_manifest(&self, path: &str) -> bool {
-        path == MANIFEST
+        path == MANIFEST || path == STUB_LIST
     }
 
     fn declares(&self, source: &Manifests, field: &Field) -> Declared {
@@ -78,7 +82,7 @@ impl PackagingRules for NpmPackaging {
         match declared.iter().find(|known| known.effect == field.effect && known.name == field.name) {
             Some(known) if REWRITTEN.iter().any(|start| known.value.starts_with(start)) => Declared::Yes,
             Some(_) => Declared::Derivable,
-            None if is_typed_library(&field.name, own["name"].as_str().unwrap_or_default()) => Declared::Yes,
+            None if own.is_null() && is_library_of_stub(&field.name, source.text(STUB_LIST)) => Declared::Yes,
             None if is_platform_package(&field.name, own["name"].as_str().unwrap_or_default()) => Declared::Derivable,
             None => Declared::No,
         }
@@ -122,12 +126,15 @@ fn is_platform_package(dependency: &str, package: &str) -> bool {
     rest.is_some_and(|rest| rest.starts_with(['/', '-']) && names_a_platform(rest))
 }
 
-/// Returns whether `package` has the type declarations for `dependency`, as `@types/demo` has for `demo`.
-///
-/// Once a library ships its own declarations, that package is replaced by a stub that only depends on the library.
-fn is_typed_library(dependency: &str, package: &str) -> bool {
-    let flat = dependency.strip_prefix('@').map_or_else(|| dependency.to_owned(), |scoped| scoped.replacen('/', "__", 1));
-    package.strip_prefix("@types/") == Some(&flat)
+/// Returns whether the text of a [`STUB_LIST`] names `dependency` as a library that has replaced an `@types` package.
+fn is_library_of_stub(dependency: &str, list: &str) -> bool {
+    let list = manifest(list.as_bytes());
+    list["packages"].as_object().is_some_and(|stubs| stubs.values().any(|stub| stub["libraryName"] == dependency))
+}
+
+/// Returns whether the text of a [`STUB_LIST`] says that `version` of `@types/NAME` is a stub.
+pub fn is_listed_stub(name: &str, version: &str, list: &[u8]) -> bool {
+    manifest(list)["packages"][name]["asOfVersion"] == version
 }
 
 /// Returns the fields that the registry's metadata (`entry`) has and the tarball's `package.json` (`packed`) lacks.

@@ -6,13 +6,19 @@
 #[cfg(test)]
 mod tests;
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_proto::result::FoundBy;
+use quorate_rules::contents::file_kinds::file_name;
+use quorate_rules::packaging::npm::{STUB_LIST, is_listed_stub};
 
 use super::history::{SEARCH_MAX, git_date};
-use super::package::Contradiction;
+use super::inspect::InspectedCommit;
+use super::order::Fit;
+use super::package::{Contradiction, Package, Sureness};
 use super::repository::GitError;
+use super::upstream::FILE_BYTES_MAX;
 use super::{Search, Wanted};
 
 /// The commits of this period before the upload are searched first.
@@ -41,11 +47,29 @@ impl Search<'_> {
         if self.take_first_match(recent.iter().chain([&start.id])).await? {
             return Ok(());
         }
+        if self.target.repository().entries(&start.id).await?.is_empty() {
+            return self.as_stub(folder, &start.id).await;
+        }
         // The upload time can be too late, because a registry mirror may state when it copied the release.
         let at_start = self.inspector.inspect(&start.id).await?;
         if !matches!(at_start.package, Err(Contradiction::OtherPackages(_))) {
             let all = self.changing(folder, &[&start.id]).await?;
             self.take_first_match(all.iter()).await?;
+        }
+        Ok(())
+    }
+
+    /// Records `commit`, which lacks `folder`, as the source if it lists the release as the stub that replaces the declarations.
+    async fn as_stub(&mut self, folder: &str, commit: &str) -> Result<(), GitError> {
+        let blobs = &mut self.target.blobs;
+        blobs.repository = blobs.repository.clone().limited_to(STUB_LIST.to_owned());
+        blobs.complete(commit).await?;
+        let Some(entry) = blobs.repository.entries(commit).await?.pop() else { return Ok(()) };
+        let list = blobs.repository.object(&entry.id, FILE_BYTES_MAX).await?.unwrap_or_default();
+        if is_listed_stub(file_name(folder), &self.inspector.wanted.version, &list) {
+            let package = Package { directory: String::new(), sureness: Sureness::NameAndVersion, is_version_of_sibling: false };
+            let inspection = InspectedCommit { commit: blobs.repository.commit(commit).await?, package: Ok(package), fit: Fit::default() };
+            self.add(Arc::new(inspection), FoundBy::ManifestHistory, None);
         }
         Ok(())
     }

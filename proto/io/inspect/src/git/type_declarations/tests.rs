@@ -23,7 +23,7 @@ impl Publisher {
     /// Publishes 1.0.0 of `@types/demo`, and leaves the clock 100 days later.
     async fn new() -> Self {
         let fixture = Fixture::new().await;
-        let project = fixture.project("declarations");
+        let project = fixture.project("DefinitelyTyped");
         for folder in ["types/demo/v1", "types/other"] {
             std::fs::create_dir_all(project.folder.join(folder)).unwrap();
         }
@@ -121,15 +121,20 @@ async fn added_code_is_flagged_whatever_the_version_and_the_stated_repository() 
 }
 
 #[tokio::test]
-async fn the_stub_that_replaces_a_package_may_depend_only_on_its_library() {
-    for (dependency, is_flagged) in [("demo", false), ("stranger", true)] {
+async fn a_stub_may_depend_on_a_library_only_if_the_repository_lists_both() {
+    for (dependency, listed_version, is_flagged) in
+        [("demo", Some("2.0.0"), false), ("stranger", Some("2.0.0"), true), ("demo", Some("1.5.0"), true), ("demo", None, true)]
+    {
         let mut publisher = Publisher::new().await;
-        let library = json!({ "versions": { "1.0.0": {} }, "time": { "1.0.0": "2020-01-01T00:00:00Z" } });
+        let library = json!({ "name": dependency, "versions": { "1.0.0": {} }, "time": { "1.0.0": "2020-01-01T00:00:00Z" } });
         publisher.fixture.serve(dependency, library.to_string());
-        publisher.project.git("rm -r --quiet types/demo");
-        publisher.project.commit("README.md", "removed");
+        if let Some(version) = listed_version {
+            publisher.project.git("rm -r --quiet types/demo");
+            let list = json!({ "packages": { "demo": { "libraryName": "demo", "asOfVersion": version } } });
+            publisher.project.commit("notNeededPackages.json", &list.to_string());
+        }
         publisher.publish("2.0.0", &json!({ "repository": null, "dependencies": { dependency: "*" } }), &[]);
         let inspection = publisher.inspect("2.0.0").await;
-        assert_eq!(alerts(&inspection), is_flagged, "{inspection:?}");
+        assert_eq!(alerts(&inspection), is_flagged, "{dependency} {listed_version:?}: {inspection:?}");
     }
 }
