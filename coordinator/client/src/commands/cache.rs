@@ -99,7 +99,7 @@ fn human(view: &CacheView) -> String {
     }
     for content in view.contents.iter().filter(|content| !content.removable && content.size_bytes > 0) {
         let reason = if content.kind == ContentKind::Remembered {
-            " and first-seen times,\nbecause they expose an attacker who deletes a package's earlier releases, and date Go modules."
+            " and first-seen times.\nThey expose an attacker who deletes a package's earlier releases,\nand they start the cooldown of Go modules, which have no upload time."
         } else {
             ", which belong to `quorate-node`.\nTo remove unused toolchains, run `quorate-node toolchains prune`."
         };

@@ -124,6 +124,15 @@ fn without_a_hash_the_registry_must_still_publish_the_same_file() {
 }
 
 #[test]
+fn all_history_implies_refresh() {
+    let (world, _) = scanned(Lock::Npm, 100);
+    world.server.set("npm/bravo", quorate_tests::project::Reply::Status(403));
+    passing_scan(&world, &[]);
+    let (code, table, notes) = scan(&world, &["--all-history"]);
+    assert!(code == Some(3) && table.contains("HTTP 403"), "{table}{notes}");
+}
+
+#[test]
 fn a_finding_of_a_fresh_inspection_replaces_the_facts() {
     for option in ["--refresh", "--all-history"] {
         let mut world = World::new(Lock::Npm);

@@ -69,7 +69,10 @@ fn another_checksum_under_the_same_version_is_compared_with_the_published_file()
     world.pin(&pins);
     let (code, table, notes) = scan_changes(&world, &[]);
     assert!(
-        code == Some(1) && table.contains("FAIL  charlie 1.0.0") && table.contains("Not the published file") && !table.contains("--accept"),
+        code == Some(1)
+            && table.contains("FAIL  charlie 1.0.0")
+            && table.contains("The lock file's hash differs")
+            && !table.contains("--accept"),
         "{table}{notes}"
     );
 }
@@ -164,4 +167,19 @@ fn an_age_and_a_list_work_as_in_the_other_audit() {
         let (code, table, notes) = scan_changes(&world, &[option]);
         assert_eq!(code, Some(expected), "{option}: {table}{notes}");
     }
+}
+
+#[test]
+fn accepting_the_finding_of_the_published_file_does_not_accept_another_hash() {
+    let (mut world, mut pins) = World::upgraded(Lock::Npm);
+    world.hijack(&mut pins);
+    let (_, table, _) = scan_changes(&world, &[]);
+    let finding = table.split_once("--accept '").unwrap().1.split_once('\'').unwrap().0;
+    assert_eq!(quorate(&world, &["scan", "--accept", finding]).0, Some(0));
+    assert_eq!(scan_changes(&world, &[]).0, Some(0));
+
+    pins[1].checksum = pins[0].checksum.clone();
+    world.pin(&pins);
+    let (code, table, notes) = scan_changes(&world, &[]);
+    assert!(code == Some(1) && table.contains("The lock file's hash differs") && !table.contains("--accept"), "{table}{notes}");
 }

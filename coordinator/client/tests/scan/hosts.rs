@@ -3,7 +3,7 @@
 use std::io::{BufRead as _, BufReader};
 use std::process::{Command, Stdio};
 
-use quorate_tests::project::{Lock, Reply, World, run};
+use quorate_tests::project::{INJECTED, Lock, Reply, World, run};
 
 use crate::{QUORATE, first_package, scan, scan_changes};
 
@@ -52,8 +52,39 @@ fn a_package_is_tried_again_at_the_end() {
 fn progress_names_a_package_that_takes_long() {
     let (world, _) = World::upgraded(Lock::Npm);
     world.server.set("npm/bravo", Reply::Silence);
-    let (_, _, notes) = scan_changes(&world, &["--time-limit=12"]);
-    assert!(notes.lines().any(|line| line.starts_with("progress: ") && line.contains("pkg:npm/bravo@1.2.0 (")), "{notes}");
+    let (_, table, notes) = scan_changes(&world, &["--time-limit=12"]);
+    assert!(table.contains("pass a longer --time-limit") && !table.contains("Scan again"), "{table}");
+    assert!(notes.lines().any(|line| line.starts_with("progress: ") && line.contains(" bravo@1.2.0 (")), "{notes}");
+}
+
+#[test]
+fn a_package_without_a_version_gets_a_note_or_the_advice_to_name_one() {
+    let (world, _) = World::upgraded(Lock::Npm);
+    let (code, _, notes) = scan(&world, &["npm:alpha"]);
+    assert!(code == Some(0) && notes.contains("note: checking alpha 1.2.0, the newest release"), "{notes}");
+
+    world.server.set("npm/bravo", Reply::Status(403));
+    let (code, _, notes) = scan(&world, &["npm:bravo"]);
+    assert!(code == Some(2) && notes.contains("add `@VERSION`"), "{notes}");
+}
+
+#[test]
+fn facts_are_not_stored_while_the_repository_is_not_readable() {
+    let mut world = World::new(Lock::Npm);
+    let sound = world.release("alpha", "1.0.0", 300);
+    world.release("bravo", "1.0.0", 300);
+    world.tag("bravo", "1.2.0", "reviewed();\n", 100);
+    let hijacked = world.upload("bravo", "1.2.0", &format!("reviewed();\n{INJECTED}\n"), 100);
+    world.pin(&[sound, hijacked]);
+
+    // Git cannot list the tags of a repository with this file, just as if its host denied access.
+    world.write("forge/bravo/.git/packed-refs", "damaged\n");
+    let (code, table, notes) = scan(&world, &[]);
+    assert!(code == Some(0) && table.contains("bravo@1.2.0 (repository not readable)"), "{table}{notes}");
+
+    std::fs::remove_file(world.path("forge/bravo/.git/packed-refs")).unwrap();
+    let (code, table, notes) = scan(&world, &[]);
+    assert!(code == Some(1) && table.contains(INJECTED), "{table}{notes}");
 }
 
 #[test]

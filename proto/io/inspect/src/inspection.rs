@@ -34,6 +34,10 @@ pub struct Inspection {
     pub differences: Option<Vec<u8>>,
     /// Which of the package's files the commit confirms.
     pub checks: FileChecks,
+    /// Whether the release names a repository that could not be read, for example because its host says that it is private or missing.
+    pub is_repository_unread: bool,
+    /// Whether the release's tooling generates its manifest, so that no rebuild of its commit can produce the package.
+    pub has_generated_manifest: bool,
     /// The downloaded package, for comparing it with other releases. `None` if it was not downloaded.
     pub(crate) published: Option<Published>,
 }
@@ -66,6 +70,8 @@ impl Inspection {
             report: None,
             differences: None,
             checks: FileChecks::default(),
+            is_repository_unread: false,
+            has_generated_manifest: false,
             published: None,
         }
     }

@@ -175,8 +175,8 @@ pub enum ListError {
     /// The registry's URL is not configured or is invalid.
     #[error("cannot find the registry's address")]
     Address(#[from] AddressError),
-    /// A request to the registry failed.
-    #[error("the registry failed")]
+    /// A request to the registry failed, or the registry does not have the page.
+    #[error(transparent)]
     Registry(#[from] RegistryError),
 }
 

@@ -34,11 +34,26 @@ pub enum AddressError {
     )]
     BehindGate(&'static str),
     /// No address is configured, and the package client does not know one.
-    #[error("no registry address, because `{client}` gave none: install that client, or pass `--registry TYPE=URL`")]
+    #[error(
+        "no registry address, because `{client}` is missing or names none: install or configure that client, or pass `--registry {}=URL`",
+        registry_type(.client)
+    )]
     Unknown {
         /// The package client that was asked.
         client: String,
     },
+}
+
+/// Returns the type under which `--registry` names the registry of the package client that the command `client` runs.
+fn registry_type(client: &str) -> &str {
+    match client.split(' ').next() {
+        Some("mvn") => "maven",
+        Some("go") => "golang",
+        Some("apt") => "deb",
+        Some(program @ ("cargo" | "npm")) => program,
+        _ if client.split(' ').any(|word| word == "pip") => "pypi",
+        _ => "TYPE",
+    }
 }
 
 /// The registry in the qualifier `repository_url` of a package URL.
@@ -94,6 +109,16 @@ pub fn below(base: &Url, path: &str) -> Option<Url> {
 mod tests {
     #![expect(clippy::unwrap_used, reason = "tests")]
     use super::*;
+
+    #[test]
+    fn the_advice_for_an_unknown_address_names_the_registry_type() {
+        for (client, kind) in
+            [("mvn", "maven"), ("go env GOPROXY", "golang"), ("npm config get registry", "npm"), ("python3 -m pip", "pypi")]
+        {
+            let message = AddressError::Unknown { client: client.to_owned() }.to_string();
+            assert!(message.ends_with(&format!("`--registry {kind}=URL`")), "{message}");
+        }
+    }
 
     #[test]
     fn a_package_url_can_name_its_registry() {

@@ -99,7 +99,9 @@ fn evidence(file: &CheckedFile) -> CodeEvidence {
 
 /// Says why a file is unchecked, unless the reason is the most common one, generated code.
 fn unchecked_kind(file: &CheckedFile) -> Option<&'static str> {
-    match file.code.as_ref()?.worst {
+    let code = file.code.as_ref()?;
+    match code.worst {
+        _ if code.is_repository_unread => Some("repository not readable"),
         FileOrigin::Compiled => Some("compiled"),
         FileOrigin::NoCommit => Some("no commit"),
         _ => None,

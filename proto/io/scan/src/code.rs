@@ -9,6 +9,10 @@ pub struct CheckedCode {
     pub(crate) worst: FileOrigin,
     /// The changes since the base. `None` if no decision depends on them, or if the base could not be downloaded.
     pub(crate) changes: Option<ReleaseChanges>,
+    /// Whether the release names a repository that could not be read.
+    pub(crate) is_repository_unread: bool,
+    /// Whether the release's manifest is generated, which rules out a rebuild.
+    pub(crate) has_generated_manifest: bool,
 }
 
 impl CheckedCode {

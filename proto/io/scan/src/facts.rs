@@ -28,7 +28,7 @@ use crate::project::Project;
 
 /// The version of the stored format. Entries of other versions have other names, so they are never read.
 const FORMAT: u32 = 1;
-/// How long facts are reused if the release's commit or history could not be read, because a repository can reappear.
+/// How long facts are reused if the release has no commit or its history could not be read, because both can appear later.
 const ABSENCE_LIFETIME: Duration = Duration::from_hours(24);
 /// The environment variables with which package clients choose a registry or a checksum database.
 const REGISTRY_VARIABLES: [&str; 10] = [

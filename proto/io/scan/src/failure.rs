@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use quorate_inspect::InspectError;
+use quorate_inspect::registry::ListError;
 use quorate_proto::Purl;
 use quorate_registries::http::limiter::{HostProblem, reopen_hosts};
 use quorate_report::text::count;
@@ -27,6 +28,8 @@ pub struct Failure {
     pub is_outage: bool,
     /// The problem of a registry or git host that caused the outage, if there was one.
     pub host: Option<HostProblem>,
+    /// Whether `text` says what to do, and merely scanning again would not help.
+    pub(crate) has_remedy: bool,
     is_out_of_time: bool,
 }
 
@@ -44,13 +47,15 @@ impl Failure {
     /// Describes a failure with this error message.
     pub fn new(text: String, is_outage: bool) -> Self {
         let host = is_outage.then(|| HostProblem::behind(&text)).flatten();
-        Self { text, is_outage, host, is_out_of_time: false }
+        Self { text, is_outage, host, has_remedy: false, is_out_of_time: false }
     }
 
     /// Classifies an error. Every error is treated as an outage unless it is known to be caused by the package.
     pub fn of(error: &anyhow::Error) -> Self {
         let is_about_package = error.is::<PackageProblem>() || error.downcast_ref::<InspectError>().is_some_and(|error| !error.is_outage());
-        Self { is_out_of_time: error.is::<OutOfTime>(), ..Self::new(format!("{error:#}"), !is_about_package) }
+        let is_out_of_time = error.is::<OutOfTime>();
+        let lacks_address = matches!(error.downcast_ref(), Some(InspectError::List { source: ListError::Address(_), .. }));
+        Self { has_remedy: is_out_of_time || lacks_address, is_out_of_time, ..Self::new(format!("{error:#}"), !is_about_package) }
     }
 
     /// Returns whether the package gets a second try. One that has used up its time limit does not.
@@ -66,8 +71,10 @@ pub fn out_of_time(limit: Duration) -> anyhow::Error {
 
 /// Prepares the second try of the packages that have these `failures`: waits briefly for failing hosts, and allows requests to them again.
 pub async fn prepare_retry(failures: &[Failure], progress: &Progress) {
-    if failures.iter().any(|failure| failure.host.is_some()) {
-        progress.print(&format!("note: trying {} again, because a host has failed", count(failures.len(), "package")));
+    let problems = failures.iter().filter_map(|failure| failure.host.as_ref());
+    let asked_again = problems.filter(|problem| !problem.closes_host_for(RECOVERY_TIME)).count();
+    if asked_again > 0 {
+        progress.print(&format!("note: trying {} again, because a host has failed", count(asked_again, "package")));
         tokio::time::sleep(RECOVERY_TIME).await;
     }
     reopen_hosts();

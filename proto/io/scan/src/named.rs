@@ -3,12 +3,14 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
-use quorate_inspect::Inspector;
+use quorate_inspect::registry::ListError;
+use quorate_inspect::{InspectError, Inspector};
 use quorate_lockfile::project::Item;
 use quorate_lockfile::release::{Releases, ReleasesError};
 use quorate_lockfile::{Entry, PrivateScopes};
 use quorate_proto::Purl;
 use quorate_proto::version::Versions;
+use quorate_report::text::visible;
 
 /// The text that reports show instead of a dependency file's name for a package that was named on the command line.
 const COMMAND_LINE: &str = "command line";
@@ -52,7 +54,7 @@ pub(crate) async fn release(named: Releases, inspector: &Inspector) -> anyhow::R
     let Releases { package, versions } = named;
     let version = match versions {
         Versions::One(version) => version,
-        Versions::Any => inspector.newest_version(&package).await?,
+        Versions::Any => inspector.newest_version(&package).await.map_err(with_remedy)?,
         Versions::Range(_) => {
             anyhow::bail!("a scan checks one release of {package}, not a range: name one version, or none for the newest")
         }
@@ -61,10 +63,25 @@ pub(crate) async fn release(named: Releases, inspector: &Inspector) -> anyhow::R
     Ok(package.qualifier("repository_url").into_iter().fold(release, Purl::in_repository))
 }
 
+/// Suggests naming a version if the registry has refused to list them, because some proxies serve only releases that are named.
+fn with_remedy(error: InspectError) -> anyhow::Error {
+    let is_refused = error.is_outage() && matches!(error, InspectError::List { source: ListError::Registry(_), .. });
+    let error = anyhow::Error::new(error);
+    if is_refused {
+        anyhow::anyhow!("{error:#}. If the registry does not list versions, name one: add `@VERSION` to the package")
+    } else {
+        error
+    }
+}
+
 /// Creates the item to scan for a package named on the command line. A private name is only looked up in its own registry.
 pub(crate) async fn item(named: Releases, private: &PrivateScopes, inspector: &Inspector) -> anyhow::Result<Item> {
+    let is_newest = matches!(named.versions, Versions::Any);
     let release = release(Releases { package: private.locate(named.package), ..named }, inspector).await?;
     let version = release.version().map(str::to_owned);
+    if let Some(version) = version.as_ref().filter(|_| is_newest) {
+        eprintln!("note: checking {} {}, the newest release", visible(&release.path()), visible(version));
+    }
     let entry = Entry { name: Some(release.path()), version, purl: Some(release), ..Entry::default() };
     Ok(Item { file: COMMAND_LINE.to_owned(), entry: entry.respelt() })
 }

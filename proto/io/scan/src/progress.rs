@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use indicatif::{MultiProgress, ProgressBar, ProgressState, ProgressStyle};
 use quorate_proto::Purl;
-use quorate_report::text::plain;
+use quorate_report::text::{count, plain, visible};
 
 /// The maximum number of characters shown of a package's outcome.
 const WORDS_CHARS_MAX: usize = 80;
@@ -69,8 +69,8 @@ impl Progress {
             std::thread::spawn(move || {
                 while ended.recv_timeout(interval) == Err(mpsc::RecvTimeoutError::Timeout) {
                     let left = time_left(bar.elapsed(), bar.position().saturating_sub(instant), all as u64 - instant);
-                    let ages = locked(&running).iter().map(|(package, began)| (began.elapsed(), package.to_string())).collect();
-                    eprintln!("{}", status(&format!("{} of {all}", bar.position()), &left, ages, interval));
+                    let ages = locked(&running).iter().map(|(package, began)| (began.elapsed(), label(package))).collect();
+                    eprintln!("{}", status(&format!("{} of {}", bar.position(), count(all, "package")), &left, ages, interval));
                 }
             });
         } else {
@@ -81,7 +81,7 @@ impl Progress {
 
     /// Adds a status line for `package` below the progress bar.
     pub fn line(&self, package: &Purl) -> Line {
-        let bar = self.lines.add(ProgressBar::new_spinner().with_style(style("  {msg} {elapsed}")).with_message(package.to_string()));
+        let bar = self.lines.add(ProgressBar::new_spinner().with_style(style("  {msg} {elapsed}")).with_message(label(package)));
         if !bar.is_hidden() {
             bar.enable_steady_tick(Duration::from_secs(1));
         }
@@ -129,7 +129,7 @@ impl Drop for Progress {
 impl Line {
     /// Shows the current `activity` next to the package's name.
     pub fn show(&self, activity: &str) {
-        self.bar.set_message(format!("{}  {activity}", self.package));
+        self.bar.set_message(format!("{}  {activity}", label(&self.package)));
     }
 }
 
@@ -138,6 +138,12 @@ impl Drop for Line {
         locked(&self.running).remove(&self.package);
         self.bar.finish_and_clear();
     }
+}
+
+/// Returns a release's name and version as people write them, such as `@scope/name@1.0.0`.
+fn label(package: &Purl) -> String {
+    let version = package.version().map(|version| format!("@{version}")).unwrap_or_default();
+    visible(&format!("{}{version}", package.path()))
 }
 
 fn locked(running: &Running) -> MutexGuard<'_, BTreeMap<Purl, Instant>> {
@@ -155,7 +161,7 @@ fn status(done: &str, left: &str, mut running: Vec<(Duration, String)>, slow: Du
     }
     let left = if left.is_empty() { String::new() } else { format!(", {left}") };
     let waiting = if named.is_empty() { String::new() } else { format!("; still working on {}", named.join(", ")) };
-    format!("progress: {done} packages{left}{waiting}")
+    format!("progress: {done}{left}{waiting}")
 }
 
 fn style(template: &str) -> ProgressStyle {
@@ -183,10 +189,15 @@ mod tests {
     fn a_line_of_progress_names_only_the_slowest_packages() {
         let line = |ages: &[u64]| {
             let running = ages.iter().map(|age| (Duration::from_secs(*age), format!("p{age}"))).collect();
-            status("7 of 40", "about 2 min left", running, COMPARISON_INTERVAL)
+            status("7 of 40 packages", "about 2 min left", running, COMPARISON_INTERVAL)
         };
         assert_eq!(line(&[1, 4]), "progress: 7 of 40 packages, about 2 min left");
         assert!(line(&[6, 1, 30, 9, 5]).ends_with("left; still working on p30 (30 s), p9 (9 s), p6 (6 s), and 1 more"));
+    }
+
+    #[test]
+    fn a_scoped_name_is_shown_without_escapes() {
+        assert_eq!(label(&"pkg:npm/%40scope/name@1.0.0".parse().expect("a package URL")), "@scope/name@1.0.0");
     }
 
     #[test]

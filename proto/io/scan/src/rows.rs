@@ -60,6 +60,8 @@ pub(crate) struct Decided {
     pub(crate) malware: Vec<String>,
     /// Whether the project changes the package with a patch, which no check examines.
     pub(crate) is_patched: bool,
+    /// Whether the package's check has failed with an error that already says what to do.
+    pub(crate) has_remedy: bool,
 }
 
 impl Decided {
@@ -106,6 +108,7 @@ impl Rows<'_> {
             cooldown,
             malware,
             is_patched: entry.patched,
+            has_remedy: entry.purl.as_ref().and_then(|package| self.failures.get(package)).is_some_and(|failure| failure.has_remedy),
         }
     }
 
@@ -220,17 +223,19 @@ impl Rows<'_> {
 
     /// Blocks an npm package if the checksum in its lock file does not match the file that the registry publishes.
     ///
-    /// The package also fails if its checksum has changed and could not be compared with the published file.
+    /// The package also fails if its checksum has changed and could not be compared with the published file. Both replace every finding
+    /// that can be accepted, because a review of the published file says nothing about the bytes that the lock file pins.
     fn with_pins(&self, row: Row, Item { entry, .. }: &Item, files: &BTreeSet<Digest>) -> Row {
         let is_compared =
-            pins::has_only_others(entry) && row.outcome != Outcome::Violated && matches!(row.kind(), Some(RowState::Verdict(_)));
+            pins::has_only_others(entry) && matches!(row.kind(), Some(RowState::Verdict(state)) if state != State::Compromised);
         let Some(published) = files.first().filter(|_| is_compared) else { return row };
         let known = entry.purl.as_ref().and_then(|package| self.findings.checksums(package, *published));
         match pins::are_kept(entry, *published, known, self.cache) {
             Some(false) => row.restated(RowState::OtherBytes, Outcome::Violated, format!("not the published file: that is {published}")),
             None if entry.purl.as_ref().is_some_and(|package| self.project.repinned.contains(package)) => {
                 let reason = "its checksum has changed, and the published file could not be compared with it".to_owned();
-                row.restated(RowState::NotLookedAt, Outcome::NotEnoughEvidence, reason)
+                let outcome = row.outcome.max(Outcome::NotEnoughEvidence);
+                row.restated(RowState::NotLookedAt, outcome, reason)
             }
             Some(true) | None => row,
         }

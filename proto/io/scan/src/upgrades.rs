@@ -62,7 +62,8 @@ impl Upgrade<'_> {
     /// Checks the code of `file`. The base is downloaded only if [the changes are needed](Self::needs_changes).
     pub(crate) async fn check(self, inspection: &Inspection, file: &CheckedFile) -> CheckedCode {
         let checks = file.evidence.as_ref().map(|evidence| checks(inspection, evidence)).unwrap_or_default();
-        let code = CheckedCode { worst: checks.worst(), changes: None };
+        let Inspection { is_repository_unread, has_generated_manifest, .. } = *inspection;
+        let code = CheckedCode { worst: checks.worst(), changes: None, is_repository_unread, has_generated_manifest };
         let file = CheckedFile { code: Some(Arc::new(code.clone())), ..file.clone() };
         if !self.needs_changes(&file) {
             return code;

@@ -126,6 +126,11 @@ impl Located {
         self.candidates.is_empty() && self.misses.iter().all(is_closed)
     }
 
+    /// Returns whether there was a repository to search, but [none could be opened](Self::is_unread).
+    pub(crate) fn names_unread_repository(&self) -> bool {
+        self.is_unread() && self.misses.iter().any(|miss| *miss != Miss::NoAddress)
+    }
+
     /// Describes the local setting, such as a missing or outdated mirror, that kept the search from reading a repository.
     pub fn obstacle(&self) -> Option<String> {
         let hides = |miss: &&Miss| match miss {

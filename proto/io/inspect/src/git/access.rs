@@ -42,11 +42,6 @@ const NO_PUBLIC_REPOSITORY: Advice = Advice {
     ),
     ..UNPROVEN
 };
-const TOKEN_WITHHELD: Advice = Advice {
-    in_error: "; the token was not sent, because the repository may be private. If the token can read only public ones, \
-               name the host in `source.git_all_public` or `--git-all-public`",
-    in_report: Some("The token was not sent, because the repository may be private. To send it, pass `--git-all-public HOST`."),
-};
 const TOKEN_REFUSED: &str = "; check whether the token has expired";
 
 /// A client for one repository on a git host, or on a mirror that is reached by URL.
@@ -138,7 +133,7 @@ impl<'a> Access<'a> {
             return Err(failure);
         }
         if failure.status == Some(401) {
-            tracing::warn!(host = %host.origin, "the forge answers its token with status 401{TOKEN_REFUSED}");
+            host.report_refused_token();
         }
         match host.send(None, &command).await {
             Ok(answer) => {
@@ -198,7 +193,7 @@ impl<'a> Access<'a> {
                 let has_lasted = knows_none && self.denial_note().count_refusal(now());
                 let is_withheld = login.is_none() && forges.login(&host.origin).await.is_some();
                 let without_token = if knows_none { NO_PUBLIC_REPOSITORY } else { UNPROVEN };
-                (has_lasted, if is_withheld { TOKEN_WITHHELD } else { without_token })
+                (has_lasted, if is_withheld { Advice::TOKEN_WITHHELD } else { without_token })
             }
         };
         if !is_believed {

@@ -18,12 +18,13 @@ use std::time::Duration;
 
 use quorate_proto::{Digest, Timestamp};
 use quorate_registries::cache::Cache;
-use quorate_registries::http::limiter::{Attempts, Limiter, Service};
+use quorate_registries::http::limiter::{Attempts, Cause, Limiter, Service};
 use quorate_registries::http::rest::{retry_after, wait_until};
 use quorate_registries::interactive;
 use quorate_registries::secret::redacted;
 
 use super::pause::{Pauses, Refusal};
+use super::scope;
 use crate::git::repository::GitError;
 use crate::git::repository::exchange::{self, Login};
 use crate::git::repository::remote::{self, is_lacking};
@@ -50,6 +51,8 @@ struct State {
     with_token: Pauses,
     /// The digest of a token that the host rejected, and the time until which that token is not sent.
     rejected: Option<(Digest, Timestamp)>,
+    /// Whether the user of an interactive command has been told that the host answers the token with 401.
+    has_reported_token: bool,
 }
 
 /// A git host or mirror that is reached over HTTP or HTTPS, together with the repository being requested from it.
@@ -72,6 +75,20 @@ pub(super) struct Advice {
 
 impl Advice {
     pub(super) const NONE: Self = Self { in_error: "", in_report: None };
+    pub(super) const TOKEN_WITHHELD: Self = Self {
+        in_error: "; the token was not sent, because the repository may be private. If the token can read only public ones, \
+                   name the host in `source.git_all_public` or `--git-all-public`",
+        in_report: Some("The token was not sent, because the repository may be private. To send it, pass `--git-all-public HOST`."),
+    };
+    const CHECK_LIMITED: Self = Self {
+        in_report: Some(
+            "The token was not sent, because the anonymous request that checks whether a repository is public is rate limited too. \
+             To send it without that check, pass `--git-all-public HOST`.",
+        ),
+        ..Self::TOKEN_WITHHELD
+    };
+    const TOKEN_REJECTED: Self =
+        Self { in_report: Some("The host has also rejected your token. Check whether it has expired."), ..Self::NONE };
 }
 
 /// A failed request to a git host.
@@ -175,11 +192,39 @@ impl Host {
                 }
             };
             let (_, message) = failure.command_and_message();
-            let Some(wait) = limiter.retry_in(&url, failure.symptoms(&message).cause(), &mut attempts) else {
-                return Err(Failure { error: self.pause(&failure, Advice::NONE), ..failure });
+            let cause = failure.symptoms(&message).cause();
+            let Some(wait) = limiter.retry_in(&url, cause, &mut attempts) else {
+                let advice = if login.is_none() { Box::pin(self.advice_without_token(cause)).await } else { Advice::NONE };
+                return Err(Failure { error: self.pause(&failure, advice), ..failure });
             };
             drop(permit);
             tokio::time::sleep(wait).await;
+        }
+    }
+
+    /// Explains why a refused request was anonymous, if the user has a token for the host.
+    async fn advice_without_token(&self, cause: Cause) -> Advice {
+        let forges = scope::forges();
+        if !matches!(cause, Cause::RateLimit(_) | Cause::Blocked) || forges.login(&self.origin).await.is_none() {
+            Advice::NONE
+        } else if forges.is_all_public(&self.origin) || self.with_state(|state| state.has_reported_token) {
+            Advice::TOKEN_REJECTED
+        } else if cause == Cause::Blocked {
+            Advice::TOKEN_WITHHELD
+        } else {
+            Advice::CHECK_LIMITED
+        }
+    }
+
+    /// Reports that the host answers the token with 401. An interactive command prints one note for the host.
+    pub(super) fn report_refused_token(&self) {
+        if !self.is_interactive {
+            tracing::warn!(host = %self.origin, "the git host answers its token with status 401; check whether the token has expired");
+        } else if !self.with_state(|state| std::mem::replace(&mut state.has_reported_token, true)) {
+            eprintln!(
+                "note: {} rejects your token (HTTP 401), so it is asked without one; check whether the token has expired",
+                self.origin
+            );
         }
     }
 

@@ -7,6 +7,7 @@ use quorate_proto::result::{Outcome, SOURCE_EVIDENCE_CHARS_MAX};
 use quorate_proto::{Digest, ModuleSum};
 use quorate_rules::contents::Contents;
 use quorate_rules::judge::case::{Case, RebuildFacts, Signals};
+use quorate_rules::judge::source_status::CommitPresence;
 use quorate_rules::judge::{Judgement, Withheld, judge};
 use quorate_rules::packaging::go;
 use quorate_rules::report::draft::AccountDraft;
@@ -111,6 +112,7 @@ impl Inspector {
         };
         let withheld = ruling.withheld_outcome(|| reason.clone());
         let mut inspection = Inspection::of(release, withheld.clone().unwrap_or(Outcome::SourceUnavailable { summary: reason }));
+        inspection.is_repository_unread = case.source_status.presence == CommitPresence::Unsearched;
         if ruling.withheld == Some(Withheld::OtherSum) {
             return Ok(ModuleInspection { inspection, zip: None });
         }

@@ -9,6 +9,7 @@ use super::Inspector;
 use crate::comparison::SourceComparison;
 use crate::comparison::account::Ruled;
 use crate::comparison::depth::Depth;
+use crate::comparison::locate::Rewrite;
 use crate::comparison::observe::RiskSignals;
 use crate::error::InspectError;
 use crate::inspection::Inspection;
@@ -47,6 +48,8 @@ impl Inspector {
 
         let not_built = Outcome::NotAttempted { reason: NotAttemptedReason::UnsupportedKind };
         let mut inspection = Inspection::of(&artifact.release, comparison.outcome_without_source());
+        inspection.is_repository_unread = comparison.located.names_unread_repository();
+        inspection.has_generated_manifest = comparison.located.manifest == Rewrite::Generated;
         if case.rebuild.is_some() {
             inspection.outcome = refusal.map_or(not_built.clone(), |reason| Outcome::NotAttempted { reason });
             inspection.source = comparison.versioned_commit().map(|own| own.source.clone());

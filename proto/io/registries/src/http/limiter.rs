@@ -67,6 +67,12 @@ impl HostProblem {
         Self { host: host.to_owned(), problem: problem.into(), remedy: remedy.into() }
     }
 
+    /// Describes a host that cannot be reached because the proxy answers with 407. `settings` names the places that configure the proxy.
+    pub fn behind_proxy(origin: &str, settings: &str) -> Self {
+        let problem = "cannot be reached, because your proxy rejected the credentials (HTTP 407)";
+        Self::new(origin, problem, format!("Check the user name and password in {settings}."))
+    }
+
     /// Returns the problem behind an error message, if the message names a URL whose last request has failed.
     ///
     /// The message is searched because several layers between a request and its package keep only the text of an error.
@@ -74,6 +80,14 @@ impl HostProblem {
         let problems = locked(&PROBLEMS);
         let named = problems.iter().filter(|(url, _)| message.contains(url.as_str()));
         named.max_by_key(|(url, _)| url.len()).map(|(_, problem)| problem.clone())
+    }
+
+    /// Returns whether the host is closed, and [`reopen_hosts`] would still leave it closed after `wait`.
+    pub fn closes_host_for(&self, wait: Duration) -> bool {
+        let then = Instant::now() + wait;
+        locked(&LIMITERS)
+            .values()
+            .any(|limiter| locked(&limiter.health).lasting_problem(then).is_some_and(|problem| problem.host == self.host))
     }
 }
 

@@ -80,7 +80,10 @@ impl FailedAttempt {
     }
 
     fn problem(&self, origin: &str, cause: Cause) -> HostProblem {
+        let behind_proxy = || HostProblem::behind_proxy(origin, "`HTTPS_PROXY`");
         match &self.error {
+            RegistryError::Status { status: 407, .. } => behind_proxy(),
+            RegistryError::Unreachable { source, .. } if root_cause(source).to_string().contains("proxy authentication") => behind_proxy(),
             RegistryError::Status { status, .. } if matches!(cause, Cause::RateLimit(_)) => {
                 let remedy = format!("{}, or name a mirror with `--registry TYPE=URL`.", try_again(self.retry_after));
                 HostProblem::new(origin, format!("limits requests (HTTP {status})"), remedy)

@@ -14,6 +14,9 @@ use crate::upgrades::FILES_SHOWN_MAX;
 /// The most lines that are shown of an unexplained file, and of any other file.
 const UNEXPLAINED_LINES_MAX: usize = 24;
 const LINES_MAX: usize = 10;
+/// The fields of a `package.json` that only describe the package. Publishing tools generate many lines of them.
+const DESCRIPTIVE_FIELDS: [&str; 10] =
+    ["author", "bugs", "contributors", "description", "funding", "homepage", "keywords", "license", "maintainers", "repository"];
 
 /// Adds the code of `file` that needs a review.
 pub(super) fn add(assessment: &mut Assessment, file: &CheckedFile, decided: &Decided) {
@@ -102,11 +105,50 @@ fn named(path: &str, status: &'static str) -> FileReview {
 fn with_lines(mut review: FileReview, note: String, diff: &str) -> FileReview {
     let lines_max = if review.status == status_word(Some(FileStatus::Unexplained)) { UNEXPLAINED_LINES_MAX } else { LINES_MAX };
     let hunks = diff.lines().skip_while(|line| !line.starts_with("@@"));
-    let changed: Vec<_> = hunks.filter(|line| line.starts_with(['+', '-']) && !line[1..].trim().is_empty()).collect();
+    let is_changed = |line: &&str| line.starts_with(['+', '-']) && !line[1..].trim().is_empty();
+    let mut lines: Vec<_> = hunks.collect();
+    if review.path.rsplit('/').next() == Some("package.json") && lines.iter().copied().filter(is_changed).count() > lines_max {
+        lines = descriptions_last(lines);
+    }
+    let changed: Vec<_> = lines.into_iter().filter(is_changed).collect();
     let is_added_only = changed.len() > lines_max && changed.iter().any(|line| line.starts_with('+'));
     review.lines =
         changed.iter().filter(|line| !is_added_only || line.starts_with('+')).take(lines_max).map(|line| (*line).to_owned()).collect();
     review.lines_left_out = changed.len() - review.lines.len();
     review.note = note;
     review
+}
+
+/// Moves the descriptive fields in the diff of a `package.json` to the end, so that they cannot hide a script or a dependency.
+fn descriptions_last(lines: Vec<&str>) -> Vec<&str> {
+    // The indentation of the descriptive field whose object or array is open.
+    let mut open: Option<usize> = None;
+    let (descriptive, other): (Vec<_>, Vec<_>) = lines.into_iter().partition(|line| {
+        let text = line.get(1..).unwrap_or_default().trim_end();
+        let content = text.trim_start();
+        let indentation = text.len() - content.len();
+        if open.is_some_and(|outer| indentation > outer) {
+            return true;
+        }
+        let closes_field = open.take().is_some() && content.starts_with([']', '}']);
+        let field = content.strip_prefix('"').and_then(|rest| rest.split_once('"'));
+        let is_descriptive = field.is_some_and(|(name, _)| DESCRIPTIVE_FIELDS.contains(&name));
+        open = (is_descriptive && content.ends_with(['[', '{'])).then_some(indentation);
+        closes_field || is_descriptive
+    });
+    [other, descriptive].concat()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_list_of_contributors_does_not_hide_a_new_dependency() {
+        let contributors = "+    { \"name\": \"Ada\" },\n".repeat(30);
+        let diff = format!("@@ -1 +1 @@\n+  \"contributors\": [\n{contributors}+  ],\n   \"dependencies\": {{\n+    \"injected\": \"*\"\n");
+        let review = with_lines(named("package.json", status_word(Some(FileStatus::Unexplained))), String::new(), &diff);
+        assert_eq!(review.lines[..2], ["+    \"injected\": \"*\"", "+  \"contributors\": ["]);
+        assert_eq!(review.lines_left_out, 33 - UNEXPLAINED_LINES_MAX);
+    }
 }

@@ -23,11 +23,16 @@ const PUSH_DELAY: Duration = Duration::from_mins(15);
 const COMMIT_DIGITS: usize = 7;
 /// How many subjects of one kind of risk signal are named.
 const SUBJECTS_NAMED_MAX: usize = 4;
+/// The words before the published file's digest in the reason of a row whose pinned hash is wrong.
+const OTHER_BYTES: &str = "not the published file: that is ";
 
 /// Explains a package's finding. `file` is its published file with the weakest evidence.
 pub(super) fn explanation(decided: &Decided, file: Option<&CheckedFile>) -> Vec<Prose> {
     if !decided.malware.is_empty() {
         return vec![Prose::new("OSV lists this release as malware: ").quoting(decided.malware.join(", ")).then(".")];
+    }
+    if let Some(published) = decided.row.reason.strip_prefix(OTHER_BYTES).filter(|_| decided.row.is(RowState::OtherBytes)) {
+        return vec![Prose::new("The lock file's hash differs from that of the published file, which is ").quoting(published).then(".")];
     }
     let clause = decided.passage.as_ref().map(|passage| passage.clause);
     let as_stated = || vec![Prose::default().quoting(capitalised(&decided.row.reason))];
@@ -119,14 +124,20 @@ fn unchecked_changes(file: &CheckedFile) -> Prose {
     let them = if origins.len() == 1 { "it" } else { "them" };
     let are_all = |kinds: &[FileOrigin]| origins.iter().all(|origin| kinds.contains(origin));
     let was_built = file.evidence.as_ref().is_some_and(is_unsuccessful_build);
+    let is_unread = file.code.as_ref().is_some_and(|code| code.is_repository_unread);
+    let lacks_commit = file.evidence.as_ref().is_some_and(|evidence| evidence.source.is_none())
+        && file.account().is_some_and(|account| account.commit.is_none());
+    let without_commit = || format!("{} changed, and there is no commit to compare {them} with.", files(""));
     Prose::new(match origins.len() {
         0 => "The package has code that nobody has checked against its source.".to_owned(),
-        _ if origins.contains(&FileOrigin::NoCommit) => format!("{} changed, and there is no commit to compare {them} with.", files("")),
+        _ if is_unread => format!("{} changed, and the package's repository is not readable.", files("")),
+        _ if origins.contains(&FileOrigin::NoCommit) => without_commit(),
         _ if was_built => format!("{} changed that neither the commit nor the rebuild contains.", files("")),
         _ if are_all(&[FileOrigin::Compiled]) => format!("{} changed, and nobody has rebuilt {them}.", files("compiled ")),
         _ if are_all(&[FileOrigin::Generated, FileOrigin::Compiled]) => {
             format!("{} changed, and nobody has rebuilt {them}.", files("generated "))
         }
+        _ if lacks_commit => without_commit(),
         _ => format!("{} changed that the release's commit does not confirm.", files("")),
     })
 }
@@ -162,6 +173,7 @@ pub(super) fn advice(decided: &Decided, file: Option<&CheckedFile>) -> Vec<Prose
             "It passes only because of --allow-unknown.".to_owned()
         }
         _ if let Some(end) = decided.hold_ends() => format!("The hold ends on {}.", day_and_minute(end)),
+        Some(RowState::NotLookedAt) if decided.has_remedy => "Nothing is known about it, so it cannot be accepted.".to_owned(),
         Some(RowState::NotLookedAt) => "Nothing is known about it, so no option passes it. Scan again.".to_owned(),
         Some(RowState::Unpinned) => "Pin its version in a lock file, or skip the file with --exclude.".to_owned(),
         Some(RowState::NotRead) => "Correct it, or skip the file with --exclude.".to_owned(),
@@ -184,7 +196,8 @@ pub(super) fn advice(decided: &Decided, file: Option<&CheckedFile>) -> Vec<Prose
 
 fn could_be_rebuilt(file: &CheckedFile) -> bool {
     let is_unbuilt = |evidence: &Evidence| evidence.outcome == Built::NotAttempted { reason: NotAttemptedReason::UnsupportedKind };
-    file.evidence.as_ref().is_some_and(is_unbuilt) && file.account().is_some_and(|account| account.commit.is_some())
+    let has_recipe = file.code.as_ref().is_none_or(|code| !code.has_generated_manifest);
+    has_recipe && file.evidence.as_ref().is_some_and(is_unbuilt) && file.account().is_some_and(|account| account.commit.is_some())
 }
 
 fn is_unsuccessful_build(evidence: &Evidence) -> bool {

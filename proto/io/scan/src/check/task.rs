@@ -73,7 +73,7 @@ impl Task {
             }
             release.inspections += 1;
             match self.inspect(&file, release).await.inspect_err(|_| self.facts.forget(&self.package, &file))? {
-                facts if self.passing(&facts).is_some() => self.facts.store(&self.package, &release.names, facts),
+                Some(facts) if self.passing(&facts).is_some() => self.facts.store(&self.package, &release.names, facts),
                 _ => self.facts.forget(&self.package, &file),
             }
         }
@@ -81,7 +81,9 @@ impl Task {
     }
 
     /// Inspects one file, adds its result to `release`, and returns the facts that the result follows from.
-    async fn inspect(&self, chosen: &ChosenFile, release: &mut ComparedRelease) -> anyhow::Result<FileFacts> {
+    ///
+    /// Returns `None` if the release's repository could not be read. Those facts must not be stored, because it may be back at any time.
+    async fn inspect(&self, chosen: &ChosenFile, release: &mut ComparedRelease) -> anyhow::Result<Option<FileFacts>> {
         let began_at = now();
         let upgraded_from = self.project.upgraded_from(&self.package);
         let settled_before = self.project.standards.settled_before();
@@ -97,7 +99,7 @@ impl Task {
         let code = self.upgrade(&inspector).check(&inspection, &file).await;
         facts.worst = code.worst;
         release.files.last_mut().expect("a file has just been added").code = Some(Arc::new(code));
-        Ok(facts)
+        Ok((!inspection.is_repository_unread).then_some(facts))
     }
 
     fn upgrade<'a>(&'a self, inspector: &'a Inspector) -> Upgrade<'a> {

@@ -83,7 +83,7 @@ pub struct SourceOptions {
     #[arg(long, value_name = "DIR", env = "QUORATE_CACHE_DIR", hide_env_values = true)]
     cache_dir: Option<PathBuf>,
     /// Ignore cached registry pages and files, and download everything again
-    #[arg(long)]
+    #[arg(long, default_value_if("all_history", "true", "true"))]
     refresh: bool,
 }
 
@@ -144,7 +144,7 @@ impl SourceOptions {
         }
     }
 
-    /// Returns whether cached registry pages and files may be used, which `--refresh` turns off.
+    /// Returns whether cached registry pages and files may be used, which `--refresh` and `--all-history` turn off.
     pub const fn reuse(&self) -> Reuse {
         if self.refresh { Reuse::Anew } else { Reuse::Kept }
     }

@@ -43,6 +43,7 @@ impl Symptoms<'_> {
             Some(status) if matches!(self.cause(), Cause::RateLimit(_)) => format!("limits {requests} (HTTP {status})"),
             Some(status @ 500..) => return HostProblem::new(origin, format!("fails with HTTP {status}"), "Try again later."),
             Some(407) | None => return self.unreachable(origin),
+            Some(status @ (404 | 410)) => format!("answers {requests} with \"not found\" (HTTP {status})"),
             Some(status @ 300..) => format!("refuses {requests} (HTTP {status})"),
             // A proxy's answer to `CONNECT` has status 200 too.
             Some(_) if self.message.contains("unable to access") => return self.unreachable(origin),
@@ -54,10 +55,15 @@ impl Symptoms<'_> {
             (None, Some(advice)) if !self.has_token => format!("Run the command again with a token: {advice}."),
             (None, _) => format!("{}.", try_again(self.retry_after)),
         };
-        HostProblem::new(origin, problem, remedy)
+        let mirror =
+            if matches!(self.status, Some(404 | 410)) { "If this host is a mirror, check its URL in `--git-mirror`. " } else { "" };
+        HostProblem::new(origin, problem, format!("{mirror}{remedy}"))
     }
 
     fn unreachable(self, origin: &str) -> HostProblem {
+        if self.status == Some(407) || self.detail().split(' ').any(|word| word == "407") {
+            return HostProblem::behind_proxy(origin, "git's `http.proxy` or in `HTTPS_PROXY`");
+        }
         let remedy = if self.message.contains("certificate") {
             "If your company has its own certificate authority, name its PEM file in git's `http.sslCAInfo` or in `GIT_SSL_CAINFO`."
         } else {
@@ -88,6 +94,9 @@ mod tests {
             (Some(401), false, "", Cause::Blocked, "GH_TOKEN=$(gh auth token)"),
             (Some(401), true, "", Cause::Blocked, "has expired"),
             (Some(403), true, "", Cause::Denied, "HTTP 403"),
+            (Some(404), false, "", Cause::Blocked, "\"not found\" (HTTP 404). If this host is a mirror, check its URL"),
+            (Some(407), false, "", Cause::Blocked, "your proxy rejected the credentials"),
+            (None, false, "fatal: CONNECT tunnel failed, response 407", Cause::Temporary, "your proxy rejected the credentials"),
             (Some(200), false, "fatal: remote error: log in", Cause::Temporary, "(remote error: log in). Run the command again with a"),
             (Some(503), false, "", Cause::Temporary, "fails with HTTP 503. Try again later."),
             (Some(200), false, untrusted, Cause::Temporary, "http.sslCAInfo"),

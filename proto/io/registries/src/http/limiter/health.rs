@@ -75,6 +75,11 @@ impl Health {
         }
     }
 
+    /// Returns the problem that has closed the host, if the host cannot be reopened at `time`.
+    pub(super) fn lasting_problem(&self, time: Instant) -> Option<&HostProblem> {
+        self.closure.as_ref().filter(|closure| closure.until > time).map(|closure| &closure.problem)
+    }
+
     pub(super) const fn has_answered(&self) -> bool {
         self.has_answered
     }
@@ -216,6 +221,7 @@ mod tests {
         let mut health = Health::default();
         health.give_up("a", asking(600), &problem(), now);
         health.served("b", now);
+        assert_eq!([599, 600].map(|seconds| health.lasting_problem(now + Duration::from_secs(seconds)).is_some()), [true, false]);
         health.reopen(now + Duration::from_secs(599));
         assert_eq!(health.pause(now), Err(problem()));
         health.reopen(now + Duration::from_mins(10));
