@@ -138,8 +138,6 @@ quorate-audit:
           exit 2
         fi
         set -- "$@" --report markdown=quorate-audit.md
-        # This directory holds the private keys that sign rebuild results, so it is outside the cache.
-        given --dir || set -- "$@" --dir "$scratch/data"
         export QUORATE_CACHE_DIR="${QUORATE_CACHE_DIR:-$PWD/.quorate/cache}"
         # Above 2 GiB, only the memory of earlier releases stays.
         if [ -d .quorate/cache ] && [ "$(du -sk .quorate/cache | cut -f 1)" -gt 2097152 ]; then
@@ -160,6 +158,8 @@ quorate-audit:
         else
           echo "No package is rebuilt, because this job lacks quorate-node or a sandbox. 'quorate-node doctor' checks the sandbox."
         fi
+        # This directory holds the private keys that sign rebuild results, so it is outside the cache.
+        case " $QUORATE_AUDIT_ARGUMENTS $* " in *" --rebuild"[\ =]*) given --dir || set -- "$@" --dir "$scratch/data" ;; esac
       fi
     - |
       # shellcheck disable=SC2086 # The arguments are several words.

@@ -301,7 +301,7 @@ impl DepartureKind {
             Self::MovedTag => "its tag has other code than the module",
             Self::RewrittenHistory => "its repository's history is unrelated to an earlier release",
             Self::OffBranch => "its commit is not on the branch of earlier releases",
-            Self::YoungDependency => "it has a new dependency whose name was less than 30 days old",
+            Self::YoungDependency => "it has a new dependency whose name was unregistered, private or less than 30 days old",
             Self::Capability => "its code does something for the first time",
             Self::NewCommitter => "its release commit is by a new committer, and nobody known merged it",
             Self::Unsigned => "it is not signed, unlike earlier releases",

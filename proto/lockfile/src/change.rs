@@ -55,6 +55,7 @@ impl Entry {
                     conditions: _,
                     requires_python: _,
                     private_sources: _,
+                    other_registries: _,
                     sources: _,
                     file_hosts: _,
                     privacy: _,

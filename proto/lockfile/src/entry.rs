@@ -194,6 +194,7 @@ impl Entry {
     /// Treats these registries as the public one. Each is an address or a host.
     pub fn take_as_public(&mut self, mirrors: &[String]) {
         let is_mirror = |address: &str| mirrors.iter().any(|mirror| address::is_below(address, mirror));
+        self.reconsider_proxy(is_mirror);
         self.installation.private_sources.retain(|source| !is_mirror(source));
         let had_index = !self.indexes.is_empty();
         self.indexes.retain(|index| !is_mirror(index));

@@ -35,6 +35,8 @@ pub struct Installation {
     pub(crate) private_sources: BTreeSet<String>,
     /// All URLs or hosts of registries that the project names for the package, including the public registry and its mirrors.
     pub(crate) sources: BTreeSet<String>,
+    /// The file's other registries, if the package comes from its main one and that is assumed to be a proxy.
+    pub(crate) other_registries: Arc<BTreeSet<String>>,
     /// The hosts in the URLs of a Python package's files.
     pub(crate) file_hosts: BTreeSet<String>,
     /// What a scan does with the package, if its name is in a private scope.

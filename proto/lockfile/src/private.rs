@@ -1,17 +1,20 @@
 //! Finds the packages that may be private, so that a scan does not send their names to a public registry.
 //!
 //! No registry's URL is built in. The registry that serves more packages of a file than any other is taken to be the public one or a proxy
-//! for it. Packages from any other place may be private, unless [`Entry::take_as_public`] recognises that place.
+//! for it. Packages from any other place may be private, unless [`Entry::take_as_public`] recognises that place. A project
+//! that also uses the public registry directly needs no proxy, so there even the packages of the main registry may be private.
 
 mod scopes;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use percent_encoding::percent_decode_str;
 use quorate_proto::{PackageType, Purl};
 use url::Url;
 
 use crate::hosts::is_fetched;
+use crate::installation::Installation;
 use crate::python::has_public_form;
 use crate::{Entry, Source, address, without_secrets};
 pub use scopes::{Privacy, PrivateScopes};
@@ -31,6 +34,22 @@ impl Entry {
     /// most of the file's packages. Call [`take_as_public`](Self::take_as_public) first.
     pub fn may_be_private(&self) -> bool {
         self.private_host().is_some()
+    }
+
+    /// Whether the package's registry is taken for a proxy only as long as none of the file's other registries is known to be public.
+    pub fn has_doubtful_proxy(&self) -> bool {
+        !self.installation.other_registries.is_empty()
+    }
+
+    /// Stops taking the package's registry for a proxy if its file also uses the default registry or one that `is_public`.
+    pub(crate) fn reconsider_proxy(&mut self, is_public: impl Fn(&str) -> bool) {
+        let Installation { sources, other_registries, private_sources, .. } = &mut self.installation;
+        if sources.iter().any(|source| is_public(source)) {
+            // A later call with other mirrors must not doubt a registry that is known to be public.
+            *other_registries = Arc::default();
+        } else if other_registries.iter().any(|registry| registry.is_empty() || is_public(registry)) {
+            private_sources.extend(sources.iter().cloned());
+        }
     }
 
     /// What a scan does with the package, if [`PrivateScopes::apply`] has found its name in a private scope.
@@ -64,21 +83,27 @@ impl Entry {
 
 /// Marks the entries of one file that may be private. They must still have all of their hosts.
 pub(crate) fn mark(entries: &mut [Entry]) {
-    let main = main_registry(entries);
+    let ranks = ranks(entries);
+    let main = main_registry(&ranks);
+    let others: Arc<BTreeSet<_>> = Arc::new(ranks.keys().filter(|registry| Some(*registry) != main).cloned().collect());
+    // A URL of the public form may be a second name of the public registry. For cargo, that registry has only one name.
+    let has_public_form = main.is_some_and(|main| ranks[main].has_public_form);
     for entry in entries {
         let sources = sources(entry);
         entry.installation.sources.extend(sources.iter().cloned());
         if entry.source == Some(Source::Registry) && kind(entry) == Some(PackageType::Cargo) {
             entry.installation.sources.insert(PUBLIC_CARGO_REGISTRY.to_owned());
         }
-        if !sources.iter().any(|source| main.as_ref() == Some(&registry_at(source, entry))) {
+        if !sources.iter().any(|source| main == Some(&registry_at(source, entry))) {
             entry.installation.private_sources.extend(sources);
+        } else if !has_public_form || kind(entry) == Some(PackageType::Cargo) {
+            entry.installation.other_registries = Arc::clone(&others);
         }
     }
 }
 
-/// The registry that serves more packages than any other. An empty name stands for the packages whose registry the file does not name.
-fn main_registry(entries: &[Entry]) -> Option<String> {
+/// The rank of each registry of a file. An empty name stands for the packages whose registry the file does not name.
+fn ranks(entries: &[Entry]) -> BTreeMap<String, Rank> {
     let mut ranks = BTreeMap::<String, Rank>::new();
     for entry in entries.iter().filter(|entry| is_fetched(entry)) {
         let source = sources(entry).into_iter().next().unwrap_or_default();
@@ -86,9 +111,14 @@ fn main_registry(entries: &[Entry]) -> Option<String> {
         rank.packages += 1;
         rank.has_public_form |= entry.source == Some(Source::Registry) || has_public_form(&source);
     }
-    let best = *ranks.values().max()?;
-    ranks.retain(|_, rank| *rank == best);
-    ranks.pop_first().filter(|_| ranks.is_empty()).map(|(registry, _)| registry)
+    ranks
+}
+
+/// The registry that serves more packages than any other.
+fn main_registry(ranks: &BTreeMap<String, Rank>) -> Option<&String> {
+    let best = ranks.values().max()?;
+    let mut registries = ranks.iter().filter(|(_, rank)| *rank == best).map(|(registry, _)| registry);
+    registries.next().filter(|_| registries.next().is_none())
 }
 
 /// The URLs or hosts that the file names for a package. Empty if it names none, or one that can only be the public registry.

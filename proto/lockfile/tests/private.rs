@@ -47,7 +47,10 @@ fn private(file_name: &str, text: &str, mirrors: &[&str]) -> String {
     let mut reading = read(file_name, text.as_bytes()).unwrap();
     assert!(reading.faults.is_empty() && !reading.entries.is_empty(), "{reading:?}");
     for entry in &mut reading.entries {
-        entry.take_as_public(&mirrors);
+        // A scan applies the mirrors of its options first, and those of the machine later.
+        for mirror in mirrors.iter().rev() {
+            entry.take_as_public(std::slice::from_ref(mirror));
+        }
     }
     reading.entries.iter().filter(|entry| entry.may_be_private()).filter_map(|entry| entry.name.as_ref()?.chars().last()).collect()
 }
@@ -72,7 +75,8 @@ fn a_package_from_another_registry_than_most_may_be_private() {
             (&[public, public, OWN], &[PROXY], "c"),
             (&[public, public], &[], ""),
             (&[PROXY], &[], ""),
-            (&[PROXY, PROXY, public], &[PUBLIC], ""),
+            (&[PROXY, PROXY, public], &[PUBLIC], "ab"),
+            (&[PROXY, PROXY, public], &[PUBLIC, PROXY], ""),
             (&[PROXY, PROXY, OWN], &[], "c"),
             (&[PROXY, PROXY, OWN_HOST], &[], "c"),
         ] {

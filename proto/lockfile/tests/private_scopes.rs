@@ -53,7 +53,10 @@ fn a_pattern_matches_whole_segments_in_every_spelling() {
         (Golang, "git.corp.example/teams/tool", false),
         (Golang, "other.example/git.corp.example/team", false),
         (Maven, "com.corp:core", true),
+        (Maven, "com.corp.team.web:core", true),
         (Maven, "com.corporate/core", false),
+        (Maven, "org.corp:lib", true),
+        (Maven, "org.corp.web:core", false),
         (Maven, "org.corp.web/library", true),
     ] {
         assert_eq!(scopes.contains(kind, name), expected, "{name}");
@@ -62,7 +65,7 @@ fn a_pattern_matches_whole_segments_in_every_spelling() {
 
 #[test]
 fn mistakes_in_a_table_are_errors() {
-    for pattern in ["'@corp'", "'npm:'", "'deb:corp'", "'pypi:corp-'", "'pypi:corp-?'", "'go:corp.example//team'"] {
+    for pattern in ["'@corp'", "'npm:'", "'npm:corp/*'", "'deb:corp'", "'pypi:corp-'", "'pypi:corp-?'", "'go:corp.example//team'"] {
         assert!(parse(pattern, OWN, "scan").unwrap_err().message().contains("is not a pattern"), "{pattern}");
     }
     assert!(parse("'npm:@corp'", "corp.example", "scan").unwrap_err().message().contains("http or https"));
@@ -114,4 +117,25 @@ fn only_a_compared_checksum_excuses_another_path_or_file_host() {
         assert_eq!(applied(file_name, &text, "scan").privacy(), Some(&Privacy::Scanned), "{text}");
         assert!(matches!(applied(file_name, &text, "skip").privacy(), Some(Privacy::Misplaced { .. })), "{text}");
     }
+}
+
+#[test]
+fn a_table_that_does_not_decide_only_withholds_its_names() {
+    let entry = || read("package-lock.json", npm_lock(OWN).as_bytes()).unwrap().entries.remove(0);
+    let withheld = Privacy::Withheld { reason: "is listed elsewhere".to_owned() };
+    for (deciding, expected) in [("'npm:@other'", withheld), ("'npm:@corp'", Privacy::Scanned)] {
+        let mut scopes = parse(deciding, OWN, "scan").unwrap();
+        scopes.withhold(parse("'npm:@corp'", OWN, "skip").unwrap(), "is listed elsewhere");
+        let mut entry = entry();
+        scopes.apply(&mut entry);
+        assert_eq!(entry.may_be_looked_up(), expected == Privacy::Scanned);
+        assert_eq!(entry.privacy(), Some(&expected));
+    }
+}
+
+#[test]
+fn a_scope_without_its_at_sign_is_withheld() {
+    let package = "pkg:npm/%40corp/ui".parse().unwrap();
+    assert!(parse("'npm:corp'", OWN, "skip").unwrap().withheld(&package).unwrap().contains("Write npm:@corp"));
+    assert_eq!(parse("'npm:corp', 'npm:@corp'", OWN, "skip").unwrap().withheld(&package), None);
 }

@@ -104,7 +104,8 @@ pub(crate) async fn run(args: &Args, command: &clap::Command, typed: &clap::ArgM
     if let Some(which) = &args.rebuild {
         return rebuild::hand_over(which, command, typed).map(|replaced| match replaced {});
     }
-    for option in rebuild::typed_options(command, typed) {
+    // `--no-build` asks for what happens anyway, and the CI templates pass it on.
+    for option in rebuild::typed_options(command, typed).filter(|option| *option != "no-build") {
         eprintln!("note: --{option} has no effect without --rebuild");
     }
     logging::start("warn,rustls_platform_verifier=off");

@@ -72,7 +72,37 @@ fn a_change_cannot_declare_its_own_package_private() {
     let (mut world, mut pins) = World::upgraded(Lock::Npm);
     world.hijack(&mut pins);
     declare(&world, "npm:bravo", &format!("{}/npm/", world.server.url), "skip");
-    assert_eq!(bravo(&report_with(&world, "off", &["--since=HEAD"]))["status"], "fail");
+    for option in ["--since=HEAD", "--no-config"] {
+        assert_withheld(&world, &[option, "--allow-unknown"]);
+    }
+}
+
+fn assert_withheld(world: &World, arguments: &[&str]) {
+    let osv = Osv::start();
+    let report = report_with(world, &osv.url, arguments);
+    assert_eq!(bravo(&report)["status"], "hold", "{report}");
+    assert!(bravo(&report)["reason"].as_str().unwrap().contains("does not apply to this scan"), "{report}");
+    assert!(osv.asked().iter().all(|name| name != "bravo"));
+}
+
+#[test]
+fn a_table_in_another_directory_or_a_misnamed_file_withholds_its_names() {
+    let table = "[[private]]\npackages = ['npm:bravo']\nregistry = 'http://127.0.0.1:1/npm/'\naction = 'skip'\n";
+    for file in ["web/quorate.toml", "web/app/quorate.toml", ".quorate.toml"] {
+        let (world, _) = World::upgraded(Lock::Npm);
+        std::fs::create_dir_all(world.path("project/web/app")).unwrap();
+        std::fs::rename(world.path("project/package-lock.json"), world.path("project/web/app/package-lock.json")).unwrap();
+        world.write(&format!("project/{file}"), table);
+        assert_withheld(&world, &["web/app"]);
+    }
+}
+
+#[test]
+fn single_brackets_get_advice() {
+    let (world, _) = World::upgraded(Lock::Npm);
+    world.write("project/quorate.toml", "[private]\npackages = ['npm:bravo']\n");
+    let (code, _, notes) = scan(&world, &["--no-config"]);
+    assert!(code == Some(2) && notes.contains("write `[[private]]`"), "{notes}");
 }
 
 #[test]

@@ -12,7 +12,9 @@ pub async fn for_items(items: &[Item]) -> Vec<String> {
     let names_one = |kind: PackageType| {
         items.iter().filter_map(|Item { entry, .. }| Some((entry, entry.purl.as_ref().filter(|purl| purl.kind() == Some(kind))?))).any(
             |(entry, purl)| {
-                entry.may_be_private() || entry.other_index().or(entry.other_host()).or(purl.qualifier("repository_url")).is_some()
+                entry.may_be_private()
+                    || entry.has_doubtful_proxy()
+                    || entry.other_index().or(entry.other_host()).or(purl.qualifier("repository_url")).is_some()
             },
         )
     };

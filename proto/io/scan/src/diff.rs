@@ -49,7 +49,8 @@ pub async fn diff(options: &DiffOptions, sources: &SourceOptions, paint: Paint) 
     let _in_use = workspace.cache.lock_for_use().context("locking the cache")?;
     let inspector = &workspace.inspector;
     let (old, new) = options.old_and_new()?;
-    let private = Settings::read(None)?.private;
+    let mut private = Settings::read(None)?.private;
+    crate::settings::withheld::add(&mut private, [])?;
     // The checkout may be a pull request's, so its settings can only stop a request, and cannot lead it to another registry.
     let located = private.locate(new.package.clone());
     anyhow::ensure!(located == new.package, "`quorate.toml` declares this package private, so name its registry: quorate diff '{located}'");

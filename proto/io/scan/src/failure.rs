@@ -30,6 +30,8 @@ pub struct Failure {
     pub host: Option<HostProblem>,
     /// Whether `text` says what to do, and merely scanning again would not help.
     pub(crate) has_remedy: bool,
+    /// Whether the registry has answered that it does not have the release.
+    pub(crate) is_unlisted: bool,
     is_out_of_time: bool,
 }
 
@@ -47,7 +49,7 @@ impl Failure {
     /// Describes a failure with this error message.
     pub fn new(text: String, is_outage: bool) -> Self {
         let host = is_outage.then(|| HostProblem::behind(&text)).flatten();
-        Self { text, is_outage, host, has_remedy: false, is_out_of_time: false }
+        Self { text, is_outage, host, has_remedy: false, is_unlisted: false, is_out_of_time: false }
     }
 
     /// Classifies an error. Every error is treated as an outage unless it is known to be caused by the package.
@@ -55,7 +57,13 @@ impl Failure {
         let is_about_package = error.is::<PackageProblem>() || error.downcast_ref::<InspectError>().is_some_and(|error| !error.is_outage());
         let is_out_of_time = error.is::<OutOfTime>();
         let lacks_address = matches!(error.downcast_ref(), Some(InspectError::List { source: ListError::Address(_), .. }));
-        Self { has_remedy: is_out_of_time || lacks_address, is_out_of_time, ..Self::new(format!("{error:#}"), !is_about_package) }
+        let is_unlisted = is_about_package && matches!(error.downcast_ref(), Some(InspectError::List { .. }));
+        Self {
+            has_remedy: is_out_of_time || lacks_address,
+            is_unlisted,
+            is_out_of_time,
+            ..Self::new(format!("{error:#}"), !is_about_package)
+        }
     }
 
     /// Returns whether the package gets a second try. One that has used up its time limit does not.

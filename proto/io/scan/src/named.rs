@@ -77,6 +77,9 @@ fn with_remedy(error: InspectError) -> anyhow::Error {
 /// Creates the item to scan for a package named on the command line. A private name is only looked up in its own registry.
 pub(crate) async fn item(named: Releases, private: &PrivateScopes, inspector: &Inspector) -> anyhow::Result<Item> {
     let is_newest = matches!(named.versions, Versions::Any);
+    if let Some(reason) = private.withheld(&named.package) {
+        anyhow::bail!("{} {reason}", named.package.path());
+    }
     let release = release(Releases { package: private.locate(named.package), ..named }, inspector).await?;
     let version = release.version().map(str::to_owned);
     if let Some(version) = version.as_ref().filter(|_| is_newest) {

@@ -1,6 +1,7 @@
 //! Selects the packages of a project that need to be checked, and builds the report from their results.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
 use anyhow::Context as _;
@@ -29,7 +30,7 @@ use crate::given::Given;
 use crate::malware::Malware;
 use crate::options::Invocation;
 use crate::rows::{Decided, Rows};
-use crate::settings::Settings;
+use crate::settings::{Settings, withheld};
 use crate::upgrades::{self, Rebuilt, Upgrade};
 use crate::{named, pins, review};
 
@@ -99,7 +100,8 @@ impl Project {
         if !packages.is_empty() {
             anyhow::ensure!(options.since.is_none(), "a package that is named on the command line has no git history: leave out --since");
             let inspector = inspector()?;
-            let private = Settings::for_scan(invocation.options)?.private;
+            let mut private = Settings::for_scan(invocation.options)?.private;
+            withheld::add(&mut private, options.files.iter().map(PathBuf::as_path))?;
             named.managers = 1;
             for package in packages {
                 named.items.push(named::item(package, &private, &inspector).await?);
@@ -130,10 +132,13 @@ impl Project {
         let advice = Advice::load(policy, options.pack.as_ref())?;
         let standards = Standards::read(invocation, &advice.policy)?;
         let mirrors = [sources.registry_urls(), quorate_registries::mirrors::for_items(&items).await].concat();
-        quorate_registries::private::declare(&standards.private);
+        let mut private = standards.private.clone();
+        let files: BTreeSet<_> = items.iter().map(|item| Path::new(&item.file)).collect();
+        tell(&withheld::add(&mut private, options.audit.files.iter().map(PathBuf::as_path).chain(files))?);
+        quorate_registries::private::declare(&private);
         for item in &mut items {
             item.entry.take_as_public(&mirrors);
-            standards.private.apply(&mut item.entry);
+            private.apply(&mut item.entry);
         }
         let mut notes = Vec::new();
         let target = options.audit.target(sources.target_python().as_deref(), &items, &mut notes)?;

@@ -9,7 +9,7 @@ use quorate_lockfile::target::Choice;
 use quorate_lockfile::{Entry, Privacy};
 use quorate_proto::Digest;
 use quorate_proto::Purl;
-use quorate_proto::{ArtifactId, ModuleSum, Timestamp};
+use quorate_proto::{ArtifactId, ModuleSum, PackageType, Timestamp};
 use quorate_registries::cache::Cache;
 use quorate_report::{Facts, Outcome, Row, RowState};
 use quorate_tally::conclusion::Conclusion;
@@ -27,6 +27,8 @@ use crate::findings::CheckedFile;
 use crate::findings::Findings;
 use crate::options::Mode;
 use crate::project::Project;
+
+const LIST_AS_PRIVATE: &str = "If the package is private, list it in a [[private]] table of quorate.toml";
 
 /// The inputs that are shared by all rows of a report.
 pub(crate) struct Rows<'a> {
@@ -246,7 +248,8 @@ impl Rows<'_> {
         // A repository or an archive is held wherever it comes from.
         let is_settled = matches!(row.outcome, Outcome::Violated | Outcome::Ignored) || row.is(RowState::Git) || row.is(RowState::Url);
         match entry.privacy().filter(|_| !is_settled) {
-            None | Some(Privacy::Scanned) => row.or_private(entry, files),
+            None | Some(Privacy::Scanned) => with_remedy(row.or_private(entry, files), entry),
+            Some(Privacy::Withheld { reason }) => row.restated(RowState::OtherHost, Outcome::NotEnoughEvidence, reason.clone()),
             Some(Privacy::Misplaced { source, registry }) => {
                 let reason =
                     format!("may be dependency confusion: quorate.toml assigns its name to {registry}, but it comes from {source}");
@@ -268,10 +271,23 @@ impl Rows<'_> {
         let reason = if is_unknown { failure.text.clone() } else { format!("{}; last try: {}", row.reason, failure.text) };
         if failure.is_outage && (is_unknown || row.is(RowState::Partly)) {
             row.restated(RowState::NotLookedAt, Outcome::NotEnoughEvidence, reason)
+        } else if failure.is_unlisted && is_unknown && entry.privacy().is_none() {
+            Row { reason: format!("{reason}. {LIST_AS_PRIVATE}"), ..row }
         } else {
             Row { reason, ..row }
         }
     }
+}
+
+/// Tells the user how to end the hold of a package from an unknown registry.
+fn with_remedy(row: Row, entry: &Entry) -> Row {
+    if !row.is(RowState::OtherHost) {
+        return row;
+    }
+    let is_python = entry.purl.as_ref().is_some_and(|package| package.kind() == Some(PackageType::Pypi));
+    let hashes = if is_python && !entry.may_be_private() { "pin its hashes, or " } else { "" };
+    let reason = format!("{}. {LIST_AS_PRIVATE}. If it is public, {hashes}pass --mirror with the URL of your proxy", row.reason);
+    Row { reason, ..row }
 }
 
 /// Fails a release that has malware `records`, whatever else is known about it. The registry has often removed such a release already.

@@ -11,7 +11,7 @@ use crate::{Entry, address};
 
 /// All private scopes of a project. A package belongs to the first scope that matches its name.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
-#[serde(transparent)]
+#[serde(from = "Vec<Scope>")]
 pub struct PrivateScopes(Vec<Scope>);
 
 /// What a scan does with a package in a private scope.
@@ -29,6 +29,11 @@ pub enum Privacy {
         /// The URL of the scope's registry.
         registry: String,
     },
+    /// The name may be private, but no table that applies says what to do. The package is held without a lookup.
+    Withheld {
+        /// Why the package is held, as a phrase that follows its name.
+        reason: String,
+    },
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
@@ -38,6 +43,9 @@ struct Scope {
     registry: RegistryUrl,
     #[serde(default)]
     action: Action,
+    /// If set, the scope only withholds its names, for this reason. Its `registry` and `action` are not trusted.
+    #[serde(skip)]
+    withheld: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -60,13 +68,45 @@ struct Pattern {
 #[serde(try_from = "String")]
 struct RegistryUrl(String);
 
+impl From<Vec<Scope>> for PrivateScopes {
+    /// Adds a scope that withholds `@corp/*` for each pattern such as `npm:corp`, because its author may have forgotten the `@`.
+    fn from(mut scopes: Vec<Scope>) -> Self {
+        let mut guessed = Vec::new();
+        for scope in &scopes {
+            let unscoped = scope.packages.iter().filter(|pattern| pattern.kind == PackageType::Npm && !pattern.name.contains(['@', '*']));
+            for Pattern { kind, name } in unscoped {
+                let reason = format!(
+                    "may be private and was not looked up: the [[private]] pattern npm:{name} names one package. \
+                     Write npm:@{name} to list the scope"
+                );
+                let packages = vec![Pattern { kind: *kind, name: format!("@{name}") }];
+                guessed.push(Scope { packages, withheld: Some(reason), ..scope.clone() });
+            }
+        }
+        scopes.extend(guessed);
+        Self(scopes)
+    }
+}
+
 impl PrivateScopes {
+    /// Adds the names of `others`, so that their packages are [withheld](Privacy::Withheld) unless an earlier scope has them.
+    pub fn withhold(&mut self, others: Self, reason: &str) {
+        self.0.extend(others.0.into_iter().map(|scope| Scope { withheld: Some(reason.to_owned()), ..scope }));
+    }
+
+    /// Returns the reason why a package is [withheld](Privacy::Withheld), if it is.
+    pub fn withheld(&self, package: &Purl) -> Option<&str> {
+        self.scope_of_package(package)?.withheld.as_deref()
+    }
+
     /// Returns whether a name is in a private scope. Maven's names may be written `group:artifact` or `group/artifact`.
     pub fn contains(&self, kind: PackageType, name: &str) -> bool {
         self.scope_of(kind, name).is_some()
     }
 
     /// Returns `package` with the URL of its scope's registry. A public package, or one that names a registry already, stays as it is.
+    ///
+    /// Do not contact the registry of a package that is [withheld](Self::withheld), because a pull request may have chosen it.
     pub fn locate(&self, package: Purl) -> Purl {
         match self.scope_of_package(&package).filter(|_| package.qualifier("repository_url").is_none()) {
             Some(scope) => package.in_repository(&scope.registry.0),
@@ -77,6 +117,10 @@ impl PrivateScopes {
     /// Records the [`Privacy`] of an entry whose name is in a private scope. Call it after [`Entry::take_as_public`].
     pub fn apply(&self, entry: &mut Entry) {
         let Some(scope) = entry.purl.as_ref().and_then(|package| self.scope_of_package(package)) else { return };
+        if let Some(reason) = scope.withheld.clone() {
+            entry.installation.privacy = Some(Privacy::Withheld { reason });
+            return;
+        }
         let registry = &scope.registry.0;
         let privacy = match (scope.foreign_source(entry), scope.action) {
             (Some(source), _) => Privacy::Misplaced { source: source.to_owned(), registry: registry.clone() },
@@ -124,8 +168,17 @@ impl Scope {
 impl Pattern {
     fn matches(&self, name: &str) -> bool {
         let mut segments = name.split('/');
-        self.name.split('/').all(|pattern| segments.next().is_some_and(|segment| matches_segment(pattern, segment)))
+        self.name.split('/').enumerate().all(|(place, pattern)| {
+            let matches = if self.kind == PackageType::Maven && place == 0 { matches_group } else { matches_segment };
+            segments.next().is_some_and(|segment| matches(pattern, segment))
+        })
     }
+}
+
+/// Matches a Maven group and the groups below it, which have the same owner. `com.corp` and `com.corp.*` mean the same.
+fn matches_group(pattern: &str, group: &str) -> bool {
+    let parent = pattern.strip_suffix(".*").unwrap_or(pattern);
+    matches_segment(parent, group) || matches_segment(&format!("{parent}.*"), group)
 }
 
 /// Matches one segment of a name against a pattern in which `*` stands for any characters.
@@ -160,7 +213,8 @@ impl TryFrom<String> for Pattern {
         let is_allowed = |character: char| character.is_ascii_alphanumeric() || "@/:*-_.~".contains(character);
         let is_valid = name.chars().all(is_allowed) && !name.ends_with(['-', '_', '.']);
         let name = normalised(kind, name).trim_end_matches('/').to_owned();
-        if !is_valid || name.split('/').any(str::is_empty) {
+        let lacks_at_sign = kind == PackageType::Npm && name.contains('/') && !name.starts_with(['@', '*']);
+        if !is_valid || lacks_at_sign || name.split('/').any(str::is_empty) {
             return Err(invalid());
         }
         Ok(Self { kind, name })

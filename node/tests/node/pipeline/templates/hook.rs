@@ -64,6 +64,19 @@ async fn the_hook_needs_only_quorate_and_takes_the_options_of_quorate_node_audit
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_patch_stands_for_the_lock_files_above_it() {
+    let team = Team::new().await;
+    team.program("quorate", "echo \"$@\"");
+    fs::create_dir_all(team.path("project/web/patches")).unwrap();
+    for file in ["web/pnpm-lock.yaml", "web/patches/a.patch", "web/patches/b.patch", "unrelated.patch"] {
+        fs::write(team.path("project").join(file), "").unwrap();
+    }
+    for (arguments, expected) in [("web/patches/a.patch web/patches/b.patch", "scan web/pnpm-lock.yaml\n"), ("unrelated.patch", "")] {
+        assert_eq!(run_script(&team, HONEST, arguments), (true, expected.to_owned()));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_machine_without_quorate_scan_is_told_what_to_install() {
     let team = Team::new().await;
     team.program("quorate", WITHOUT_SCAN);

@@ -1,0 +1,76 @@
+//! Withholds the names of every `[[private]]` table in reach from public services, even if that table's settings do not apply.
+//!
+//! Such a table may be a pull request's, so it can only stop a lookup. It never lets a package pass, and its registry is not contacted.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use anyhow::Context as _;
+use quorate_lockfile::PrivateScopes;
+use serde::Deserialize;
+
+use super::{FILE, parse, read_file};
+
+/// The part of a settings file that counts even if the file does not apply.
+#[derive(Deserialize)]
+struct Tables {
+    #[serde(default)]
+    private: PrivateScopes,
+}
+
+/// Adds the names from the settings files in reach of `paths` and of the current directory to `scopes`. Returns notes for the user.
+pub(crate) fn add<'p>(scopes: &mut PrivateScopes, paths: impl IntoIterator<Item = &'p Path>) -> anyhow::Result<Vec<String>> {
+    let mut notes = Vec::new();
+    for (directory, shown) in directories(paths)? {
+        for name in file_names(&directory) {
+            let file = shown.join(&name).display().to_string();
+            if name != FILE {
+                notes.push(format!("the settings in `{file}` do not apply, because the file must be named `{FILE}`"));
+            }
+            let text = read_file(directory.join(&name), None)?;
+            // A mistake in a file that does not apply matters only if it may hide a private name.
+            if text.contains("private") {
+                let tables: Tables = parse(&text).with_context(|| format!("reading the private packages in `{file}`"))?;
+                scopes.withhold(tables.private, &reason(&file));
+            }
+        }
+    }
+    Ok(notes)
+}
+
+fn reason(file: &str) -> String {
+    format!(
+        "was not looked up, because a [[private]] table in {file} lists it. That table does not apply to this scan: only {FILE} in the \
+         current directory does, at the base revision with --since, and not with --no-config"
+    )
+}
+
+/// Returns the directories of `paths`, the current one, and their parents, each with its path from the top of the project.
+///
+/// That top is the repository's root. Outside a repository, it is the current directory, or the path itself if that lies elsewhere.
+fn directories<'p>(paths: impl IntoIterator<Item = &'p Path>) -> anyhow::Result<BTreeMap<PathBuf, PathBuf>> {
+    let current = Path::new(".").canonicalize().context("finding the current directory")?;
+    let mut found = BTreeMap::new();
+    for path in paths.into_iter().chain([Path::new(".")]) {
+        let path = Path::new(".").join(path);
+        let directory = if path.is_dir() { Some(path.as_path()) } else { path.parent() };
+        let Some(start) = directory.and_then(|directory| directory.canonicalize().ok()) else { continue };
+        let root = start.ancestors().find(|directory| directory.join(".git").exists());
+        let top = root.unwrap_or(if start.starts_with(&current) { &current } else { &start });
+        for directory in start.ancestors() {
+            let Ok(shown) = directory.strip_prefix(top) else { break };
+            found.insert(directory.to_owned(), shown.to_owned());
+        }
+    }
+    Ok(found)
+}
+
+/// Returns the names of the settings file in `directory` and of its misspellings, such as `Quorate.toml` and `.quorate.toml`.
+fn file_names(directory: &Path) -> Vec<String> {
+    let listed = std::fs::read_dir(directory).into_iter().flatten().flatten().filter_map(|entry| entry.file_name().into_string().ok());
+    let mut names: Vec<_> = listed.filter(|name| name != FILE && name.trim_start_matches('.').eq_ignore_ascii_case(FILE)).collect();
+    names.sort();
+    names.insert(0, FILE.to_owned());
+    names.retain(|name| directory.join(name).is_file());
+    names
+}
