@@ -306,7 +306,9 @@ impl Row {
             let seen: BTreeSet<_> = own.map(|file| file.artifact.digest).collect();
             seen.first().copied().filter(|_| seen.is_disjoint(&pinned))
         });
-        let Some(published) = published.filter(|_| self.outcome != Outcome::Violated) else { return self };
+        // A suspect file can be accepted, so it must not hide the wrong hash of another file.
+        let is_final = self.outcome == Outcome::Violated && !self.is(RowState::Verdict(State::Suspect));
+        let Some(published) = published.filter(|_| !is_final) else { return self };
         let reason = format!("not the published file: that is {published}");
         self.restated(RowState::OtherBytes, Outcome::Violated, reason)
     }

@@ -154,6 +154,19 @@ fn another_checksum_than_the_published_jar_has_is_blocked() {
 }
 
 #[test]
+fn a_suspect_pom_does_not_hide_the_wrong_checksum_of_its_jar() {
+    let world = world_at("2099-01-01T00:00:00Z", &[("maven/org.example/good@1.0.0", "good-1.0.0.pom")]);
+    let artifact = |name: &str, content: &str| {
+        format!("<artifact name='{name}'><sha256 value='{}'/></artifact>", Digest::of(content.as_bytes()).to_hex())
+    };
+    let artifacts = artifact("good-1.0.0.pom", "good-1.0.0.pom") + &artifact("good-1.0.0.jar", "other");
+    let component = format!("<component group='org.example' name='good' version='1.0.0'>{artifacts}</component>");
+    write(&world, &[("gradle/verification-metadata.xml", &format!("<verification-metadata>{component}</verification-metadata>"))]);
+    let ran = audit(&world, &[]);
+    assert!(ran.code == 1 && ran.stdout.contains("other-bytes"), "{}", ran.stdout);
+}
+
+#[test]
 fn includes_and_constraints_count_as_they_do_for_pip() {
     let both = [("requirements.txt", "-c base.txt\n-rweb.txt"), ("web.txt", "--pre --requirem base.txt"), ("base.txt", "bad==1.0.0")];
     assert_eq!(findings(&both), (1, vec!["suspect base.txt:1".to_owned()]));

@@ -98,6 +98,14 @@ fn a_table_in_another_directory_or_a_misnamed_file_withholds_its_names() {
 }
 
 #[test]
+fn outside_a_repository_a_table_in_any_parent_withholds_its_names() {
+    let (world, _) = World::upgraded(Lock::Npm);
+    std::fs::rename(world.path("project/.git"), world.path("history")).unwrap();
+    world.write("quorate.toml", "[[private]]\npackages = ['npm:bravo']\nregistry = 'http://127.0.0.1:1/npm/'\n");
+    assert_withheld(&world, &[]);
+}
+
+#[test]
 fn single_brackets_get_advice() {
     let (world, _) = World::upgraded(Lock::Npm);
     world.write("project/quorate.toml", "[private]\npackages = ['npm:bravo']\n");

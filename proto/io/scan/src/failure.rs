@@ -28,11 +28,18 @@ pub struct Failure {
     pub is_outage: bool,
     /// The problem of a registry or git host that caused the outage, if there was one.
     pub host: Option<HostProblem>,
-    /// Whether `text` says what to do, and merely scanning again would not help.
-    pub(crate) has_remedy: bool,
-    /// Whether the registry has answered that it does not have the release.
-    pub(crate) is_unlisted: bool,
-    is_out_of_time: bool,
+    pub(crate) cause: Cause,
+}
+
+/// The causes of a failure that a scan treats differently from the others.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Cause {
+    OutOfTime,
+    /// This machine knows no address of the package's registry.
+    NoRegistry,
+    /// The registry has answered that it does not have the release.
+    Unlisted,
+    Other,
 }
 
 /// The error of a package whose check has reached the time limit.
@@ -49,26 +56,29 @@ impl Failure {
     /// Describes a failure with this error message.
     pub fn new(text: String, is_outage: bool) -> Self {
         let host = is_outage.then(|| HostProblem::behind(&text)).flatten();
-        Self { text, is_outage, host, has_remedy: false, is_unlisted: false, is_out_of_time: false }
+        Self { text, is_outage, host, cause: Cause::Other }
     }
 
     /// Classifies an error. Every error is treated as an outage unless it is known to be caused by the package.
     pub fn of(error: &anyhow::Error) -> Self {
         let is_about_package = error.is::<PackageProblem>() || error.downcast_ref::<InspectError>().is_some_and(|error| !error.is_outage());
-        let is_out_of_time = error.is::<OutOfTime>();
-        let lacks_address = matches!(error.downcast_ref(), Some(InspectError::List { source: ListError::Address(_), .. }));
-        let is_unlisted = is_about_package && matches!(error.downcast_ref(), Some(InspectError::List { .. }));
-        Self {
-            has_remedy: is_out_of_time || lacks_address,
-            is_unlisted,
-            is_out_of_time,
-            ..Self::new(format!("{error:#}"), !is_about_package)
-        }
+        let cause = match error.downcast_ref() {
+            _ if error.is::<OutOfTime>() => Cause::OutOfTime,
+            Some(InspectError::List { source: ListError::Address(_), .. }) => Cause::NoRegistry,
+            Some(InspectError::List { .. }) if is_about_package => Cause::Unlisted,
+            _ => Cause::Other,
+        };
+        Self { cause, ..Self::new(format!("{error:#}"), !is_about_package) }
+    }
+
+    /// Returns whether the error message says what to do, and merely scanning again would not help.
+    pub(crate) const fn has_remedy(&self) -> bool {
+        matches!(self.cause, Cause::OutOfTime | Cause::NoRegistry)
     }
 
     /// Returns whether the package gets a second try. One that has used up its time limit does not.
     pub const fn is_worth_retrying(&self) -> bool {
-        self.is_outage && !self.is_out_of_time
+        self.is_outage && !matches!(self.cause, Cause::OutOfTime)
     }
 }
 

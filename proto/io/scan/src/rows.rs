@@ -22,7 +22,7 @@ use quorate_tally::{Disposition, State};
 use super::{pins, review};
 use crate::accepted::{Acceptance, Accepted};
 use crate::code::CheckedCode;
-use crate::failure::Failures;
+use crate::failure::{Cause, Failure, Failures};
 use crate::findings::CheckedFile;
 use crate::findings::Findings;
 use crate::options::Mode;
@@ -110,7 +110,7 @@ impl Rows<'_> {
             cooldown,
             malware,
             is_patched: entry.patched,
-            has_remedy: entry.purl.as_ref().and_then(|package| self.failures.get(package)).is_some_and(|failure| failure.has_remedy),
+            has_remedy: entry.purl.as_ref().and_then(|package| self.failures.get(package)).is_some_and(Failure::has_remedy),
         }
     }
 
@@ -271,7 +271,7 @@ impl Rows<'_> {
         let reason = if is_unknown { failure.text.clone() } else { format!("{}; last try: {}", row.reason, failure.text) };
         if failure.is_outage && (is_unknown || row.is(RowState::Partly)) {
             row.restated(RowState::NotLookedAt, Outcome::NotEnoughEvidence, reason)
-        } else if failure.is_unlisted && is_unknown && entry.privacy().is_none() {
+        } else if failure.cause == Cause::Unlisted && is_unknown && entry.privacy().is_none() {
             Row { reason: format!("{reason}. {LIST_AS_PRIVATE}"), ..row }
         } else {
             Row { reason, ..row }

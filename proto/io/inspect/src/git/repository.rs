@@ -92,13 +92,14 @@ impl Repository {
     /// Reads the metadata of the commit that `revision` resolves to, dereferencing tags.
     pub async fn commit(&self, revision: &str) -> Result<Commit, GitError> {
         let peeled = format!("{revision}^{{commit}}");
-        let args = ["show", "-s", "--no-show-signature", "--format=%H %T %ct", "--end-of-options", &peeled];
+        // `git show` would look for renamed files, and fail in a clone that lacks their contents.
+        let args = ["log", "--max-count=1", "--no-show-signature", "--format=%H %T %ct", "--end-of-options", &peeled];
         let answer = self.read(Reading { args: &args, input: "", objects: &[revision] }).await?;
         let text = String::from_utf8_lossy(&answer);
         let mut words = text.split_whitespace();
         let parsed = (|| Some((words.next()?, words.next()?, words.next()?.parse().ok()?)))();
         let (id, tree, committed_at) =
-            parsed.ok_or_else(|| GitError::Failed { command: "show".to_owned(), message: format!("unexpected output {text:?}") })?;
+            parsed.ok_or_else(|| GitError::Failed { command: "log".to_owned(), message: format!("unexpected output {text:?}") })?;
         Ok(Commit { id: id.to_owned(), tree: tree.to_owned(), committed_at })
     }
 

@@ -40,14 +40,14 @@ pub(crate) fn add<'p>(scopes: &mut PrivateScopes, paths: impl IntoIterator<Item 
 
 fn reason(file: &str) -> String {
     format!(
-        "was not looked up, because a [[private]] table in {file} lists it. That table does not apply to this scan: only {FILE} in the \
-         current directory does, at the base revision with --since, and not with --no-config"
+        "was not looked up, because a [[private]] table in {file} lists it. That table does not apply to this scan. Run the scan in \
+         that file's directory and without --no-config. With --since, merge the table first"
     )
 }
 
-/// Returns the directories of `paths`, the current one, and their parents, each with its path from the top of the project.
+/// Returns the directories of `paths`, the current one, and their parents, each with the path to show for it.
 ///
-/// That top is the repository's root. Outside a repository, it is the current directory, or the path itself if that lies elsewhere.
+/// The parents end at the repository's root. Outside a repository, as in a container build, all parents count.
 fn directories<'p>(paths: impl IntoIterator<Item = &'p Path>) -> anyhow::Result<BTreeMap<PathBuf, PathBuf>> {
     let current = Path::new(".").canonicalize().context("finding the current directory")?;
     let mut found = BTreeMap::new();
@@ -56,9 +56,8 @@ fn directories<'p>(paths: impl IntoIterator<Item = &'p Path>) -> anyhow::Result<
         let directory = if path.is_dir() { Some(path.as_path()) } else { path.parent() };
         let Some(start) = directory.and_then(|directory| directory.canonicalize().ok()) else { continue };
         let root = start.ancestors().find(|directory| directory.join(".git").exists());
-        let top = root.unwrap_or(if start.starts_with(&current) { &current } else { &start });
-        for directory in start.ancestors() {
-            let Ok(shown) = directory.strip_prefix(top) else { break };
+        for directory in start.ancestors().take_while(|directory| root.is_none_or(|root| directory.starts_with(root))) {
+            let shown = directory.strip_prefix(root.unwrap_or(&current)).unwrap_or(directory);
             found.insert(directory.to_owned(), shown.to_owned());
         }
     }

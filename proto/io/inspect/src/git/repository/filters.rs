@@ -138,7 +138,7 @@ impl Repository {
         let format: String = PLACEHOLDERS.iter().flat_map(|placeholder| ["%", placeholder, "%x00"]).collect();
         let format = format!("--format={format}%D%x00");
         let mailmap = format!("mailmap.blob={commit}:.mailmap");
-        let args = ["-c", &mailmap, "show", "-s", "--no-show-signature", "--decorate=short", &format, "--end-of-options", commit];
+        let args = ["-c", &mailmap, "log", "--max-count=1", "--no-show-signature", "--decorate=short", &format, "--end-of-options", commit];
         let answer = self.git(&args).await?;
         let mut fields = answer.split('\0').map(str::to_owned);
         let mut values: BTreeMap<_, _> = PLACEHOLDERS.into_iter().zip(&mut fields).collect();

@@ -136,5 +136,6 @@ async fn a_stub_may_depend_on_a_library_only_if_the_repository_lists_both() {
         publisher.publish("2.0.0", &json!({ "repository": null, "dependencies": { dependency: "*" } }), &[]);
         let inspection = publisher.inspect("2.0.0").await;
         assert_eq!(alerts(&inspection), is_flagged, "{dependency} {listed_version:?}: {inspection:?}");
+        assert!(is_flagged || inspection.source.is_some(), "{inspection:?}");
     }
 }
