@@ -102,6 +102,9 @@ pub trait PackagingRules: Sync {
     /// This is asked about the files in the package's directory and in the directories above it.
     fn is_source_manifest(&self, path: &str) -> bool;
 
+    /// Adds the manifests that a release tool derives from the committed ones in a fixed way.
+    fn add_implied_manifests(&self, _source: &mut Manifests, _published: &Contents) {}
+
     /// Returns whether the source's manifests declare a field of a published manifest.
     fn declares(&self, source: &Manifests, field: &Field) -> Declared;
 

@@ -15,6 +15,7 @@ mod source_changes;
 use std::path::Path;
 use std::sync::{Arc, Mutex, OnceLock};
 
+use futures::future::BoxFuture;
 use quorate_proto::attested::Attested;
 use quorate_proto::result::FoundBy;
 use quorate_proto::{Digest, FileName};
@@ -106,7 +107,13 @@ impl Inspector {
     }
 
     /// Works like [`Self::compare`], but reads only what `depth` requires.
-    pub(crate) async fn compare_to_depth(&self, artifact: Artifact, depth: Depth) -> Result<SourceComparison, InspectError> {
+    ///
+    /// The future is boxed as a trait object, because its type would make those of its callers exceed the compiler's recursion limit.
+    pub(crate) fn compare_to_depth(&self, artifact: Artifact, depth: Depth) -> BoxFuture<'_, Result<SourceComparison, InspectError>> {
+        Box::pin(self.find_and_compare(artifact, depth))
+    }
+
+    async fn find_and_compare(&self, artifact: Artifact, depth: Depth) -> Result<SourceComparison, InspectError> {
         let mut history = ReleaseHistory::of(self, &artifact, depth).await?;
         let (located, repository) = Box::pin(history.locate()).await?;
         // The files are read after the search, so that a package that waits for its repository takes little memory.

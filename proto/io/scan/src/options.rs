@@ -40,7 +40,7 @@ pub struct ScanOptions {
     /// Time limit for each package, in seconds
     #[arg(long, value_name = "S", default_value = "1800")]
     time_limit: u64,
-    /// Read earlier releases and git history for every package; implies --refresh
+    /// Read the history of every package, however old; implies --refresh
     #[arg(long)]
     pub(crate) all_history: bool,
     #[command(flatten)]

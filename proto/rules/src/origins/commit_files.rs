@@ -159,6 +159,7 @@ impl CommitFiles {
         if let Some(directory) = directory {
             let base = if directory.is_empty() { directory } else { format!("{directory}/") };
             let attributes = tree.read_manifests(commit, &entries, &base, packaging).await?;
+            packaging.add_implied_manifests(&mut tree.manifests, published);
             let places = Places::new(&entries, &base, published);
             tree.read_originals(commit, &places, published).await?;
             if attributes.may_rewrite {

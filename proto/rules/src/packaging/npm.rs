@@ -69,6 +69,15 @@ impl PackagingRules for NpmPackaging {
         path == MANIFEST || path == STUB_LIST
     }
 
+    fn add_implied_manifests(&self, source: &mut Manifests, published: &Contents) {
+        // The name comes from the registry's file name, because the uploader can write any name into the manifest.
+        let name = published.file.strip_suffix(&format!("-{}.tgz", published.version)).unwrap_or_default();
+        let list = manifest(source.text(STUB_LIST).as_bytes());
+        if let Some(library) = list["packages"][name]["libraryName"].as_str() {
+            source.own.entry(MANIFEST.to_owned()).or_insert_with(|| json!({ "dependencies": { library: "*" } }).to_string());
+        }
+    }
+
     fn declares(&self, source: &Manifests, field: &Field) -> Declared {
         let own = manifest(source.text(MANIFEST).as_bytes());
         let declared = committed_fields(&own);
@@ -82,7 +91,6 @@ impl PackagingRules for NpmPackaging {
         match declared.iter().find(|known| known.effect == field.effect && known.name == field.name) {
             Some(known) if REWRITTEN.iter().any(|start| known.value.starts_with(start)) => Declared::Yes,
             Some(_) => Declared::Derivable,
-            None if own.is_null() && is_library_of_stub(&field.name, source.text(STUB_LIST)) => Declared::Yes,
             None if is_platform_package(&field.name, own["name"].as_str().unwrap_or_default()) => Declared::Derivable,
             None => Declared::No,
         }
@@ -124,12 +132,6 @@ fn is_platform_package(dependency: &str, package: &str) -> bool {
     let family = package.trim_start_matches('@').split('/').next().unwrap_or_default();
     let rest = dependency.trim_start_matches('@').strip_prefix(family);
     rest.is_some_and(|rest| rest.starts_with(['/', '-']) && names_a_platform(rest))
-}
-
-/// Returns whether the text of a [`STUB_LIST`] names `dependency` as a library that has replaced an `@types` package.
-fn is_library_of_stub(dependency: &str, list: &str) -> bool {
-    let list = manifest(list.as_bytes());
-    list["packages"].as_object().is_some_and(|stubs| stubs.values().any(|stub| stub["libraryName"] == dependency))
 }
 
 /// Returns whether the text of a [`STUB_LIST`] says that `version` of `@types/NAME` is a stub.

@@ -70,7 +70,7 @@ impl Inspector {
 
     /// Calls [`judge`] repeatedly, supplying the facts that it asks for, until it returns a decision. A rebuild is declined.
     async fn judge(&self, artifact: &Artifact, depth: Depth) -> Result<Judged, InspectError> {
-        let mut comparison = Box::pin(self.compare_to_depth(artifact.clone(), depth)).await?;
+        let mut comparison = self.compare_to_depth(artifact.clone(), depth).await?;
         let mut case = comparison.case();
         let mut signals = None;
         loop {

@@ -10,10 +10,11 @@ use serde_json::Value;
 use super::{DEPENDENCIES, ENTRY_POINTS, is_unset};
 
 /// The keys that only describe the package or matter to its developers. Release tools add or rewrite many of them.
-const DESCRIPTIVE: [&str; 25] = [
+const DESCRIPTIVE: [&str; 26] = [
     "author",
     "bugs",
     "contributors",
+    "deprecated",
     "description",
     "devDependencies",
     "files",

@@ -121,7 +121,7 @@ async fn added_code_is_flagged_whatever_the_version_and_the_stated_repository() 
 }
 
 #[tokio::test]
-async fn a_stub_may_depend_on_a_library_only_if_the_repository_lists_both() {
+async fn a_stub_may_depend_only_on_the_library_that_the_repository_lists_for_it() {
     for (dependency, listed_version, is_flagged) in
         [("demo", Some("2.0.0"), false), ("stranger", Some("2.0.0"), true), ("demo", Some("1.5.0"), true), ("demo", None, true)]
     {
@@ -130,12 +130,13 @@ async fn a_stub_may_depend_on_a_library_only_if_the_repository_lists_both() {
         publisher.fixture.serve(dependency, library.to_string());
         if let Some(version) = listed_version {
             publisher.project.git("rm -r --quiet types/demo");
-            let list = json!({ "packages": { "demo": { "libraryName": "demo", "asOfVersion": version } } });
+            let entry = |library: &str| json!({ "libraryName": library, "asOfVersion": version });
+            let list = json!({ "packages": { "demo": entry("demo"), "stranger": entry("stranger") } });
             publisher.project.commit("notNeededPackages.json", &list.to_string());
         }
-        publisher.publish("2.0.0", &json!({ "repository": null, "dependencies": { dependency: "*" } }), &[]);
+        publisher.publish("2.0.0", &json!({ "repository": null, "deprecated": "a stub", "dependencies": { dependency: "*" } }), &[]);
         let inspection = publisher.inspect("2.0.0").await;
         assert_eq!(alerts(&inspection), is_flagged, "{dependency} {listed_version:?}: {inspection:?}");
-        assert!(is_flagged || inspection.source.is_some(), "{inspection:?}");
+        assert!(is_flagged || inspection.checks.worst().status() < FileStatus::Unchecked, "{inspection:?}");
     }
 }
