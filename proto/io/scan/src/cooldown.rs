@@ -67,9 +67,9 @@ impl Standards {
 
     /// Returns the upload time before which a release is settled, or `None` if every release must be inspected in full.
     ///
-    /// A strict audit inspects in full, because others use its signed results under cooldowns of their own.
+    /// An audit inspects in full, because scripts read the risk signals in its report, also those whose cooldown is over.
     pub(crate) fn settled_before(&self) -> Option<Timestamp> {
-        if self.reads_all_history || self.mode == Mode::StrictAudit {
+        if self.reads_all_history || self.mode != Mode::Scan {
             return None;
         }
         let seconds = i64::try_from(self.longest_cooldown().as_secs()).ok()?;
