@@ -87,6 +87,21 @@ fn an_old_bundle_needs_one_fetch_of_tags_and_no_history() {
 }
 
 #[test]
+fn a_manifest_that_was_committed_just_after_the_tag_is_checked() {
+    let mut world = with_history();
+    world.tag("bravo", "2.0.0", CODE, 101);
+    let manifest = json!({ "name": "bravo", "version": "2.0.0", "repository": "https://github.com/example/bravo", "type": "commonjs" });
+    let files = [file("package.json", &manifest.to_string()), file(HELPER.0, HELPER.1)];
+    committed(&world.path("forge/bravo"), &files, 101);
+    let pin = world.upload_with("bravo", "2.0.0", CODE, &files, 100);
+    world.pin(&[pin]);
+    for (cache, options) in [("cheap", &[][..]), ("thorough", &["--all-history"])] {
+        let (package, _) = scanned(&world, cache, options);
+        assert_eq!(package["evidence"], "checked", "{cache}: {package}");
+    }
+}
+
+#[test]
 fn an_attack_gets_the_same_answer_at_any_age_with_and_without_the_cheap_path() {
     let attacks: [(&str, Attack); 4] = [
         ("an added line", |world, days| {

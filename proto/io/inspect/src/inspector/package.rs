@@ -3,6 +3,8 @@
 use quorate_proto::result::{NotAttemptedReason, Outcome};
 use quorate_rules::judge::case::{Case, End, RebuildFacts, Signals};
 use quorate_rules::judge::{Judgement, Need, Ruling, judge};
+use quorate_rules::signals::settled::differs_from_commit;
+use quorate_rules::upgrade::FileStatus;
 use quorate_rules::upgrade::checks::FileChecks;
 
 use super::Inspector;
@@ -29,6 +31,16 @@ impl Judged {
     fn is_clean(&self) -> bool {
         !self.ruling.conclusion.accuses() && self.signals.as_ref().is_some_and(|signals| !signals.record.alerts())
     }
+
+    /// Returns whether only a document or a manifest keeps the release from being checked. A commit next to its tag may have that file.
+    fn is_nearly_checked(&self) -> bool {
+        let comparison = &self.comparison;
+        let Some(own) = comparison.versioned_commit() else { return false };
+        comparison.with_evidence(None, |evidence| {
+            let checks = || FileChecks::of(evidence, &comparison.origins, own.source.commit.as_deref());
+            !differs_from_commit(evidence, &comparison.origins) && checks().worst().status() >= FileStatus::Unchecked
+        })
+    }
 }
 
 impl Inspector {
@@ -41,7 +53,7 @@ impl Inspector {
         let is_settled = artifact.release.registry.published_at.zip(self.settled_before).is_some_and(|(uploaded, limit)| uploaded < limit);
         let quick = if is_settled { Some(Box::pin(self.judge(&artifact, Depth::Settled)).await?) } else { None };
         // The cheap path can only clear a release. Anything else is decided and explained with the whole history.
-        let Judged { comparison, case, ruling, signals } = match quick.filter(Judged::is_clean) {
+        let Judged { comparison, case, ruling, signals } = match quick.filter(|quick| quick.is_clean() && !quick.is_nearly_checked()) {
             Some(judged) => judged,
             None => Box::pin(self.judge(&artifact, Depth::AllSignals)).await?,
         };
