@@ -407,6 +407,8 @@ impl Search<'_> {
     }
 
     /// Returns whether the search can stop: the best commit so far has no file that differs from its published counterpart.
+    ///
+    /// If the [hints](SearchHints) allow it, a tag that differs only in manifests and documents is enough too.
     fn is_settled(&self) -> bool {
         let is_rewritten_tag =
             |best: &Found| best.tag.is_some() && best.inspection.fit.has_same_code(self.inspector.wanted.manifest.files());

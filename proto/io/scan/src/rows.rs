@@ -28,6 +28,8 @@ use crate::findings::Findings;
 use crate::options::Mode;
 use crate::project::Project;
 
+/// The words before the published file's digest in the reason of a row whose pinned hash is wrong.
+pub(crate) const OTHER_BYTES: &str = "not the published file: that is ";
 const LIST_AS_PRIVATE: &str = "If the package is private, list it in a [[private]] table of quorate.toml";
 
 /// The inputs that are shared by all rows of a report.
@@ -233,7 +235,7 @@ impl Rows<'_> {
         let Some(published) = files.first().filter(|_| is_compared) else { return row };
         let known = entry.purl.as_ref().and_then(|package| self.findings.checksums(package, *published));
         match pins::are_kept(entry, *published, known, self.cache) {
-            Some(false) => row.restated(RowState::OtherBytes, Outcome::Violated, format!("not the published file: that is {published}")),
+            Some(false) => row.restated(RowState::OtherBytes, Outcome::Violated, format!("{OTHER_BYTES}{published}")),
             None if entry.purl.as_ref().is_some_and(|package| self.project.repinned.contains(package)) => {
                 let reason = "its checksum has changed, and the published file could not be compared with it".to_owned();
                 let outcome = row.outcome.max(Outcome::NotEnoughEvidence);

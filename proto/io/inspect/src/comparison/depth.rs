@@ -20,7 +20,8 @@ pub(crate) enum Depth {
     Settled,
 }
 
-/// Returns whether the release matches the tag or `@types` directory of `own`, and has nothing that earlier releases could turn into a trust downgrade.
+/// Returns whether the release matches the tag or `@types` directory of `own`, and has nothing that earlier releases could turn into a
+/// trust downgrade.
 ///
 /// This downloads the previous release, but fetches nothing from the git host.
 pub(super) async fn needs_no_history(

@@ -95,13 +95,18 @@ pub(super) fn fit(members: &[PublishedMember], entries: &[Entry], directory: &st
 impl Fit {
     /// Returns whether no published file differs from the file at its path in the tree, and at least one matches if any were compared.
     pub(super) fn is_whole(&self) -> bool {
-        self.changed.is_empty() && (self.matched > 0 || self.of == 0)
+        self.changed.is_empty() && self.has_match()
+    }
+
+    /// Returns whether at least one file matches, or none were compared.
+    fn has_match(&self) -> bool {
+        self.matched > 0 || self.of == 0
     }
 
     /// Returns whether the only files that differ are documents, or `manifests` at the top of the package.
     pub(super) fn has_same_code(&self, manifests: &[&str]) -> bool {
         let may_be_rewritten = |path: &String| manifests.contains(&path.as_str()) || is_inert(path, b"");
-        self.changed_paths.iter().all(may_be_rewritten) && (self.matched > 0 || self.of == 0)
+        self.changed_paths.iter().all(may_be_rewritten) && self.has_match()
     }
 
     /// Returns whether more files match than differ. A single matching file, such as a licence, proves nothing if others differ.

@@ -16,6 +16,7 @@ use quorate_tally::passage::Clause;
 use crate::cooldown::age;
 use crate::findings::{CheckedFile, Evidence};
 use crate::rows::Decided;
+use crate::rows::OTHER_BYTES;
 
 /// For how long after an upload a maintainer may still be about to push its commit.
 const PUSH_DELAY: Duration = Duration::from_mins(15);
@@ -23,8 +24,6 @@ const PUSH_DELAY: Duration = Duration::from_mins(15);
 const COMMIT_DIGITS: usize = 7;
 /// How many subjects of one kind of risk signal are named.
 const SUBJECTS_NAMED_MAX: usize = 4;
-/// The words before the published file's digest in the reason of a row whose pinned hash is wrong.
-const OTHER_BYTES: &str = "not the published file: that is ";
 
 /// Explains a package's finding. `file` is its published file with the weakest evidence.
 pub(super) fn explanation(decided: &Decided, file: Option<&CheckedFile>) -> Vec<Prose> {
