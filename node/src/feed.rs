@@ -1,4 +1,4 @@
-//! Feeds on disk: the node's own feed, and the newest part of all others, so that any peer can serve a node that is behind.
+//! Feeds on disk: the newest part of the node's own feed and of all others, so that any peer can serve a node that is behind.
 //!
 //! In scope: durable appends, recovery, using each sequence number once, proofs of equivocation, and the list of evidence
 //! files that results name. Out of scope: the network. `docs/spec/feed.md` is the specification.
@@ -11,6 +11,7 @@ mod dispute;
 mod door;
 mod file;
 mod holds;
+mod index;
 mod intake;
 mod own;
 mod proofs;
@@ -19,6 +20,7 @@ mod store;
 #[cfg(test)]
 mod tests;
 mod trim;
+mod trim_own;
 mod word;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,10 +37,9 @@ use quorate_gossip::wanted::Wanted;
 use quorate_proto::claims::Claims;
 use quorate_proto::entry::{EntryStatement, VerifiedEntry};
 use quorate_proto::feed::{EquivocationProof, FeedPosition, FeedStep};
-use quorate_proto::result::RebuildResult;
 use quorate_proto::verified::{FeedItem, RejectError, VerifiedStatement};
 use quorate_proto::witness_check::Claim;
-use quorate_proto::{ArtifactId, FileName, NodeId, OperatorId, TaskId, Timestamp};
+use quorate_proto::{ArtifactId, Digest, FileName, NodeId, OperatorId, TaskId, Timestamp};
 use quorate_tally::Policy;
 use quorate_tally::crew::{Answers, Release};
 use tokio::sync::watch;
@@ -53,11 +54,11 @@ use file::FeedFile;
 pub use file::FeedFileError;
 use holds::Holds;
 pub use holds::{Due, Promised, Step};
+use index::Index;
 use own::OwnFiles;
 pub use own::begin;
 use proofs::Proofs;
 use trim::Evidence;
-use word::Said;
 pub use word::Word;
 
 /// All feeds of a data folder. Clones share one state. The folder stays locked until the last clone is dropped.
@@ -82,15 +83,14 @@ struct State {
     feeds: BTreeMap<NodeId, FeedFile>,
     proofs: Proofs,
     wanted: Wanted,
-    /// The files that the own feed has a result for, and the last word on each. A file whose bytes have changed is a different
-    /// artifact.
-    signed: BTreeMap<ArtifactId, Said>,
-    /// The time of the last own entry.
-    last_signed: Option<Timestamp>,
+    index: Index,
     holds: Holds,
     claims: Claims,
     answers: Answers,
+    /// The stored evidence that only results of other nodes name.
     evidence: Evidence,
+    /// The evidence that the own feed names, with its disk space.
+    own_evidence: Evidence,
 }
 
 /// The owner of a data folder.
@@ -178,18 +178,19 @@ impl Feeds {
         if let Some(reason) = own_files.halted()? {
             return Err(FeedError::Halted { reason });
         }
+        let own_path = dir.join(format!("{}.feed", own::stem(&own)));
         let mut state = State {
             feeds: BTreeMap::new(),
             proofs: Proofs::open(data_dir, &enrolled)?,
             wanted: Wanted::default(),
-            signed: BTreeMap::new(),
-            last_signed: None,
+            index: Index::open(&own_path)?,
             holds: Holds::open(data_dir, operator, own)?,
             claims: Claims::new(own, operator),
             answers: Answers::default(),
             evidence: Evidence::default(),
+            own_evidence: Evidence::default(),
         };
-        state.load_own(&dir, own, &own_files)?;
+        state.load_own(own_path, own, &own_files)?;
         state.load_others(&dir, own)?;
         state.holds.loaded();
         state.find_evidence(own, &blobs);
@@ -231,15 +232,13 @@ impl Feeds {
         // lose the entry unnoticed, and another one would get its number.
         inner.own_files.publish(head.next())?;
         if let Some(result) = verified.result() {
-            state.note(result.artifact().clone(), result.result());
+            state.index.note(result.artifact().clone(), result.result());
             state.answers.saw(result.artifact(), result.result());
         }
-        // The own evidence stays, even if others name it too.
         for digest in verified.evidence() {
-            state.evidence.remove(digest);
+            state.keep_as_own(digest, inner.blobs.size(digest));
             state.wanted.remove(digest);
         }
-        state.last_signed = Some(verified.signed_at());
         state.claims.saw(&verified);
         state.holds.saw(&verified, now())?;
         Ok(item)
@@ -290,17 +289,17 @@ impl Feeds {
 
     /// Whether the own feed has a result for exactly this file. Blocks while an entry is written.
     pub fn has_signed(&self, artifact: &ArtifactId) -> bool {
-        self.0.lock().signed.contains_key(artifact)
+        self.0.lock().index.has(artifact)
     }
 
     /// Whether a result about this file would add to the own feed. Blocks while an entry is written.
     pub fn is_news(&self, artifact: &ArtifactId, word: Word) -> bool {
-        word.adds_to(self.0.lock().signed.get(artifact).copied())
+        self.0.lock().index.is_news(artifact, word)
     }
 
     /// All files that the own feed has a result for, and whether the last vote has reproduced them. Blocks while an entry is written.
     pub fn signed(&self) -> BTreeMap<ArtifactId, bool> {
-        self.0.lock().signed.iter().map(|(artifact, said)| (artifact.clone(), said.last.reproduces)).collect()
+        self.0.lock().index.reproduced()
     }
 
     /// Replaces the operators whose entries are accepted from now on.
@@ -316,7 +315,13 @@ impl Feeds {
     /// The number of own entries, and the time of the last one. Blocks while an entry is written.
     pub fn own_end(&self) -> (u64, Option<Timestamp>) {
         let state = self.0.lock();
-        (state.feeds.get(&self.0.own).map_or(0, |feed| feed.head().next()), state.last_signed)
+        let Some(feed) = state.feeds.get(&self.0.own) else { return (0, None) };
+        (feed.head().next(), feed.entries().last().map(|entry| entry.signed_at))
+    }
+
+    /// The sequence number of the oldest own entry that was not removed. Blocks while an entry is written.
+    pub(crate) fn own_first(&self) -> u64 {
+        self.0.lock().feeds.get(&self.0.own).map_or(0, FeedFile::first)
     }
 
     /// The stored proofs of equivocation, at most one for each node.
@@ -332,6 +337,14 @@ impl Feeds {
     /// Consecutive own entries, starting with `from`.
     pub fn own_items(&self, from: u64, bytes_max: usize) -> Result<Vec<FeedItem>, FeedError> {
         self.0.items(self.0.own, from, bytes_max)
+    }
+
+    /// Consecutive own entries, and the sequence number of the first. That is `from`, or the oldest entry if `from` was removed.
+    pub(crate) fn own_items_since(&self, from: u64, bytes_max: usize) -> Result<(u64, Vec<FeedItem>), FeedError> {
+        let state = self.0.lock();
+        let Some(feed) = state.feeds.get(&self.0.own) else { return Ok((from, Vec::new())) };
+        let from = from.max(feed.first());
+        Ok((from, feed.items(from, bytes_max)?))
     }
 
     /// The folder of content-addressed files.
@@ -362,7 +375,12 @@ pub fn begun(data_dir: &Path) -> Result<Vec<NodeId>, FeedError> {
 pub fn read(data_dir: &Path, node: NodeId) -> Result<Vec<EntryStatement>, FeedError> {
     migrate::check(data_dir)?;
     let path = own::feeds_dir(data_dir).join(format!("{}.feed", own::stem(&node)));
-    Ok(FeedFile::read(&path, node)?.entries)
+    let mut entries = Vec::new();
+    FeedFile::read(&path, node, |entry, _| {
+        entries.push(entry);
+        Ok(())
+    })?;
+    Ok(entries)
 }
 
 fn now() -> Timestamp {
@@ -370,23 +388,21 @@ fn now() -> Timestamp {
 }
 
 impl State {
-    /// Remembers an own result.
-    fn note(&mut self, artifact: ArtifactId, result: &RebuildResult) {
-        let word = Word::with_account(&artifact, &result.outcome, &result.assists, result.account.as_deref());
-        let said = word.after(self.signed.get(&artifact).copied());
-        self.signed.insert(artifact, said);
-    }
-
-    fn load_own(&mut self, dir: &Path, own: NodeId, files: &OwnFiles) -> Result<(), FeedError> {
+    fn load_own(&mut self, path: PathBuf, own: NodeId, files: &OwnFiles) -> Result<(), FeedError> {
         let published = files.published()?.ok_or(FeedError::NotBegun { node: own })?;
-        let path = dir.join(format!("{}.feed", own::stem(&own)));
-        let opened = match FeedFile::read(&path, own) {
+        let read = FeedFile::read(&path, own, |entry, digest| {
+            if let EntryStatement::Result(statement) = &entry {
+                self.index.note(statement.artifact(), &statement.predicate);
+            }
+            self.load(&entry, digest)
+        });
+        let opened = match read {
             // No entry can be found in the file. Whether that matters depends on the mark.
-            Err(FeedFileError::Stored(error)) if error.is_foreign() => file::Opened::empty(path, own),
+            Err(FeedError::File(FeedFileError::Stored(error))) if error.is_foreign() => file::Opened::empty(path, own),
             opened => opened?,
         };
-        // A peer's copy may lack the oldest entries.
-        let held = if opened.file.first() == 0 { opened.file.head().next() } else { 0 };
+        // A peer's copy may lack entries that the log lacks too.
+        let held = if opened.is_authors { opened.file.head().next() } else { 0 };
         if held < published {
             return Err(FeedError::Lost { held, published });
         }
@@ -398,28 +414,18 @@ impl State {
         if held != published {
             files.publish(held)?;
         }
-        self.last_signed = opened.entries.last().map(dispute::signed_at);
-        for entry in &opened.entries {
-            if let EntryStatement::Result(statement) = entry {
-                self.note(statement.artifact(), &statement.predicate);
-            }
-        }
-        self.add_feed(opened)
+        self.feeds.insert(own, opened.file);
+        Ok(())
     }
 
-    /// Adds a feed to the state, with everything that follows from its entries.
-    fn add_feed(&mut self, opened: file::Opened) -> Result<(), FeedError> {
-        let node = opened.file.node();
-        for (sequence, entry) in (opened.file.first()..).zip(&opened.entries) {
-            self.wanted.extend(node, entry.evidence());
-            let digest = opened.file.digest(sequence).expect("every entry that was read has a digest");
-            self.holds.load(entry, digest)?;
-            self.claims.load(entry, digest);
-            if let EntryStatement::Result(statement) = entry {
-                self.answers.saw(&statement.artifact(), &statement.predicate);
-            }
+    /// Adds everything that follows from a stored entry to the state.
+    fn load(&mut self, entry: &EntryStatement, digest: Digest) -> Result<(), FeedError> {
+        self.wanted.extend(entry.position().node, entry.evidence());
+        self.holds.load(entry, digest)?;
+        self.claims.load(entry, digest);
+        if let EntryStatement::Result(statement) = entry {
+            self.answers.saw(&statement.artifact(), &statement.predicate);
         }
-        self.feeds.insert(node, opened.file);
         Ok(())
     }
 
@@ -429,16 +435,16 @@ impl State {
         for entry in fs::read_dir(dir).map_err(failed)? {
             let path = entry.map_err(failed)?.path();
             let Some(node) = node_of(&path, ".feed").filter(|node| *node != own) else { continue };
-            match FeedFile::read(&path, node) {
+            match FeedFile::read(&path, node, |entry, digest| self.load(&entry, digest)) {
                 Ok(opened) => self.add_other_feed(opened)?,
-                Err(error) if error.is_damage() => {
+                Err(FeedError::File(error)) if error.is_damage() => {
                     tracing::warn!(
                         %node, %error,
                         "feed file of another node is damaged: renaming it to `.broken` and fetching the feed again"
                     );
                     fs::rename(&path, path.with_extension("broken")).map_err(failed)?;
                 }
-                Err(error) => return Err(error.into()),
+                Err(error) => return Err(error),
             }
         }
         Ok(())
@@ -453,7 +459,8 @@ impl State {
             );
             opened.file.cut_tail()?;
         }
-        self.add_feed(opened)
+        self.feeds.insert(opened.file.node(), opened.file);
+        Ok(())
     }
 
     fn feed(&mut self, inner: &Inner, node: NodeId) -> &mut FeedFile {

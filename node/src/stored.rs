@@ -79,6 +79,11 @@ pub(crate) fn decode<T: DeserializeOwned>(format: Format, path: &Path, json: &[u
     }
 }
 
+/// The disk space of a file of `size` bytes. File systems allocate whole blocks, and most files of a node are smaller than one.
+pub(crate) fn disk_bytes(size: u64) -> u64 {
+    size.next_multiple_of(4096)
+}
+
 /// Reads the version in the first line of a file that is not JSON.
 pub(crate) fn first_line(format: Format, bytes: &[u8]) -> Result<u32, FormatError> {
     let line = bytes.split(|byte| *byte == b'\n').next().unwrap_or_default();

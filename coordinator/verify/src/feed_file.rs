@@ -10,6 +10,10 @@ const FEED: Format = Format { name: "QFEED", version: 1 };
 /// The first line of a file.
 const MAGIC: &[u8] = b"QFEED/1\n";
 
+/// The format of a feed whose oldest entries were removed, and the first line that it has at the feed's own node.
+const TAIL: Format = Format { name: "QTAIL", version: 2 };
+const OWN_TAIL_MAGIC: &[u8] = b"QTAIL/2\n";
+
 /// The entries of a file. Nothing is verified.
 #[derive(Debug)]
 pub struct FeedFile {
@@ -40,7 +44,8 @@ impl FeedFile {
     /// Parses the bytes of a file.
     pub fn parse(bytes: &[u8]) -> Result<Self, FeedFileError> {
         FEED.read_first_line(bytes)?;
-        let mut rest = bytes.strip_prefix(MAGIC).ok_or(FeedFileError::Foreign)?;
+        TAIL.read_first_line(bytes)?;
+        let mut rest = bytes.strip_prefix(MAGIC).or_else(|| bytes.strip_prefix(OWN_TAIL_MAGIC)).ok_or(FeedFileError::Foreign)?;
         let mut items = Vec::new();
         while let Some((head, behind)) = rest.split_at_checked(8) {
             // A record has a length and a checksum of four bytes each. The checksum protects the node against torn writes;

@@ -131,6 +131,7 @@ impl Membership {
             Err(idle) => tracing::warn!("{idle}"),
         }
         let mut list = self.list.as_ref().map(|list| places.watch.share_of(list)).unwrap_or_default();
+        feeds.set_listed(config.watch.packages.iter().chain(&list.packages).cloned());
         list.packages.retain(|package| package.version().is_none() || !queue::is_done(&Job::of(package.clone()), signed.keys()));
         let feeds = feeds.clone();
         let is_signed: IsSigned = Arc::new(move |artifact| feeds.has_signed(artifact));

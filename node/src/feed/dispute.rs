@@ -7,6 +7,8 @@ use quorate_proto::entry::EntryStatement;
 use quorate_proto::feed::FeedPosition;
 use quorate_proto::{Digest, Timestamp};
 
+use super::file::FeedFile;
+
 /// The entry that the peer has.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Unknown {
@@ -16,11 +18,11 @@ pub(super) struct Unknown {
 }
 
 impl Unknown {
-    /// The reason why the key must not sign again. `before` is the digest of the own entry before this one.
-    pub(super) fn reason(&self, own: &[EntryStatement], before: Option<Digest>) -> String {
+    /// The reason why the key must not sign again.
+    pub(super) fn reason(&self, own: Option<&FeedFile>) -> String {
         let FeedPosition { node, sequence, .. } = self.position;
         let digest = self.digest;
-        match self.first_double(own, before) {
+        match own.and_then(|own| self.first_double(own)) {
             None => format!("a peer has entry {sequence} of this feed, which is lost here: {digest}"),
             Some(since) => format!(
                 "a peer has another entry {sequence} of this feed: {digest}. Entries from {since} on exist twice, so votes of this \
@@ -34,11 +36,12 @@ impl Unknown {
     ///
     /// If the entry continues an own one, it is this number. Otherwise the histories part earlier. The second one began after
     /// the first had ended, so all its entries are younger than the peer's.
-    fn first_double(&self, own: &[EntryStatement], before: Option<Digest>) -> Option<u64> {
+    fn first_double(&self, own: &FeedFile) -> Option<u64> {
         let sequence = self.position.sequence;
-        let older = || own.iter().take_while(|entry| signed_at(entry) < self.signed_at).count() as u64;
+        let before = sequence.checked_sub(1).and_then(|before| own.digest(before));
+        let older = || own.first() + own.entries().iter().take_while(|entry| entry.signed_at < self.signed_at).count() as u64;
         let since = if self.position.previous == before { sequence } else { older().min(sequence) };
-        (since < own.len() as u64).then_some(since)
+        (since < own.head().next()).then_some(since)
     }
 }
 

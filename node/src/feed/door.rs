@@ -7,6 +7,7 @@ use quorate_gossip::store::reason;
 use quorate_proto::certificate::{CertificateError, KnownCertificates, VerifiedCertificate};
 use quorate_proto::dsse::DsseError;
 use quorate_proto::entry::VerifiedEntry;
+use quorate_proto::source_comparison::VerifiedComparison;
 use quorate_proto::verified::{FeedItem, RejectError};
 use quorate_proto::wire::FEED_ITEM_BYTES_MAX;
 use quorate_proto::{OperatorId, Timestamp};
@@ -91,6 +92,12 @@ impl Door {
 
     fn admitted(&self) -> MutexGuard<'_, Admitted> {
         self.admitted.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Verifies a comparison attestation.
+    pub(super) fn verify_comparison(&self, item: &FeedItem) -> Result<VerifiedComparison, RejectError> {
+        let certificate = self.admitted().verify(&item.certificate).map_err(RejectError::Certificate)?;
+        VerifiedComparison::verify(&item.envelope, &certificate)
     }
 
     /// Returns the entry if it counts.

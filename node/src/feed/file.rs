@@ -2,7 +2,7 @@
 //!
 //! `docs/spec/feed.md`, section 4.
 
-use std::fs::{self, File, OpenOptions};
+use std::fs::{File, OpenOptions};
 use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
@@ -13,9 +13,10 @@ use quorate_proto::entry::{EntryStatement, VerifiedEntry};
 use quorate_proto::feed::{FeedHead, FeedPosition, FeedStep};
 use quorate_proto::result::RESULT_ENVELOPE_BYTES_MAX;
 use quorate_proto::verified::FeedItem;
-use quorate_proto::{Digest, NodeId, OperatorId};
+use quorate_proto::{Digest, NodeId, OperatorId, Timestamp};
 
-use super::record::{self, MAGIC, TAIL_MAGIC};
+use super::record::{self, MAGIC, OWN_TAIL_MAGIC, Reader};
+use super::{FeedError, dispute};
 use crate::stored::StoredError;
 
 /// The file of one feed. Its entries `first..next` are durable.
@@ -38,6 +39,7 @@ pub(super) struct Entry {
     digest: Digest,
     offset: u64,
     length: usize,
+    pub(super) signed_at: Timestamp,
     /// The files that it names.
     pub(super) evidence: Box<[Digest]>,
 }
@@ -96,8 +98,8 @@ impl FeedFileError {
 /// The result of reading a file.
 pub(super) struct Opened {
     pub(super) file: FeedFile,
-    /// The statements of all entries, in order.
-    pub(super) entries: Vec<EntryStatement>,
+    /// Whether the file has all entries, except those that their author has removed.
+    pub(super) is_authors: bool,
     /// Number of bytes behind the last complete record. They belong to an unfinished record, or are damaged.
     pub(super) tail_bytes: u64,
 }
@@ -105,7 +107,7 @@ pub(super) struct Opened {
 impl Opened {
     /// A feed without entries.
     pub(super) fn empty(path: PathBuf, node: NodeId) -> Self {
-        Self { file: FeedFile::empty(path, node), entries: Vec::new(), tail_bytes: 0 }
+        Self { file: FeedFile::empty(path, node), is_authors: true, tail_bytes: 0 }
     }
 }
 
@@ -118,43 +120,46 @@ pub(super) struct Batch {
 }
 
 impl FeedFile {
-    /// Reads the file without changing it. A missing file is an empty feed.
-    pub(super) fn read(path: &Path, node: NodeId) -> Result<Opened, FeedFileError> {
-        let bytes = match fs::read(path) {
-            Ok(bytes) => bytes,
-            Err(e) if e.kind() == io::ErrorKind::NotFound => Vec::new(),
-            Err(source) => return Err(FeedFileError::Io { path: path.to_owned(), source }),
-        };
-        record::check(&bytes).map_err(StoredError::format(path))?;
-        let (found, good) = record::scan(&bytes);
-        // The first line of a tail must not stand before entry 0.
-        let good = if found.is_empty() && bytes.starts_with(TAIL_MAGIC) { 0 } else { good };
-        let mut file = Self { length: good as u64, ..Self::empty(path.to_owned(), node) };
-        let mut entries = Vec::with_capacity(found.len());
-        for record in found {
+    /// Reads the file without changing it, and passes each statement to `visit`, with its digest. A missing file is an empty feed.
+    pub(super) fn read(
+        path: &Path,
+        node: NodeId,
+        mut visit: impl FnMut(EntryStatement, Digest) -> Result<(), FeedError>,
+    ) -> Result<Opened, FeedError> {
+        let Some(mut reader) = Reader::open(path).map_err(FeedFileError::from)? else { return Ok(Opened::empty(path.to_owned(), node)) };
+        let is_tail = reader.magic.is_some_and(|magic| magic != MAGIC);
+        let mut file = Self::empty(path.to_owned(), node);
+        while let Some(record) = reader.next_record().map_err(|e| file.io(e))? {
             let sequence = file.head.next();
             let broken = |reason: String| FeedFileError::Broken { path: path.to_owned(), sequence, reason };
             let (digest, entry) = parse(record.content).map_err(broken)?;
             let position = entry.position();
-            if let Some(previous) = position.previous.filter(|_| entries.is_empty() && bytes.starts_with(TAIL_MAGIC)) {
+            if let Some(previous) = position.previous.filter(|_| is_tail && file.entries.is_empty()) {
                 file.head = FeedHead::behind(position.sequence, previous);
             }
             let FeedStep::Append(head) = file.head.step(&position, digest) else {
-                return Err(broken(format!("it says that it has sequence {}", position.sequence)));
+                return Err(broken(format!("it says that it has sequence {}", position.sequence)).into());
             };
             if position.node != node {
-                return Err(broken(format!("it is of node {}", position.node)));
+                return Err(broken(format!("it is of node {}", position.node)).into());
             }
             file.entries.push(Entry {
                 digest,
                 offset: record.offset as u64,
                 length: record.content.len(),
+                signed_at: dispute::signed_at(&entry),
                 evidence: entry.evidence().into(),
             });
             (file.head, file.operator) = (head, Some(entry.operator()));
-            entries.push(entry);
+            visit(entry, digest)?;
         }
-        Ok(Opened { file, entries, tail_bytes: (bytes.len() - good) as u64 })
+        // The first line of a tail must not stand before entry 0.
+        if is_tail && file.entries.is_empty() {
+            reader.good = 0;
+        }
+        file.length = reader.good as u64;
+        let is_authors = file.first() == 0 || reader.magic == Some(OWN_TAIL_MAGIC);
+        Ok(Opened { file, is_authors, tail_bytes: reader.tail_bytes() })
     }
 
     /// An empty feed. The first entry creates its file.
@@ -195,27 +200,27 @@ impl FeedFile {
         self.length
     }
 
-    /// Removes all but the newest `count` entries, of which there is at least one.
-    pub(super) fn keep_newest(&mut self, count: usize) -> Result<(), FeedFileError> {
+    /// Removes all but the newest `count` entries, of which there is at least one. `magic` is the first line of the new file.
+    pub(super) fn keep_newest(&mut self, count: usize, magic: &[u8]) -> Result<(), FeedFileError> {
         let removed = self.entries.len().saturating_sub(count.max(1));
         if removed == 0 || self.in_doubt {
             return Ok(());
         }
         let begin = self.entries[removed].offset - record::HEADER_BYTES as u64;
-        let draft = self.copy_from(begin).map_err(|e| self.io(e))?;
+        let draft = self.copy_from(begin, magic).map_err(|e| self.io(e))?;
         // After an error the name may lead to either file.
         self.in_doubt = true;
         draft.replace(&self.path, Flush::ContentAndName).map_err(|e| self.io(e))?;
         self.in_doubt = false;
-        let shift = begin - TAIL_MAGIC.len() as u64;
+        let shift = begin - magic.len() as u64;
         self.entries.drain(..removed);
         self.entries.iter_mut().for_each(|entry| entry.offset -= shift);
         self.length -= shift;
         Ok(())
     }
 
-    fn copy_from(&self, begin: u64) -> io::Result<Draft> {
-        let (draft, mut old) = (Draft::new(durable::parent(&self.path), Access::Umask)?.write(TAIL_MAGIC)?, File::open(&self.path)?);
+    fn copy_from(&self, begin: u64, magic: &[u8]) -> io::Result<Draft> {
+        let (draft, mut old) = (Draft::new(durable::parent(&self.path), Access::Umask)?.write(magic)?, File::open(&self.path)?);
         old.seek(SeekFrom::Start(begin))?;
         io::copy(&mut old.take(self.length - begin), &mut draft.file())?;
         draft.file().sync_all()?;
@@ -334,7 +339,13 @@ impl Batch {
         let content = item.encode();
         let record = record::encode(&content);
         let offset = (self.bytes.len() + record.len() - content.len()) as u64;
-        self.entries.push(Entry { digest: verified.digest(), offset, length: content.len(), evidence: verified.evidence().into() });
+        self.entries.push(Entry {
+            digest: verified.digest(),
+            offset,
+            length: content.len(),
+            signed_at: verified.signed_at(),
+            evidence: verified.evidence().into(),
+        });
         self.bytes.extend(record);
         (self.head, self.operator) = (head, Some(verified.operator()));
     }
@@ -344,7 +355,8 @@ impl Batch {
     }
 }
 
-fn parse(content: &[u8]) -> Result<(Digest, EntryStatement), String> {
+/// Parses the content of a record. Returns the digest of its envelope, and its statement.
+pub(super) fn parse(content: &[u8]) -> Result<(Digest, EntryStatement), String> {
     let item = FeedItem::decode(content).map_err(|e| e.to_string())?;
     let envelope = Envelope::parse(&item.envelope, RESULT_ENVELOPE_BYTES_MAX).map_err(|e| e.to_string())?;
     let entry = EntryStatement::parse(envelope.payload()).map_err(|e| e.to_string())?;

@@ -219,6 +219,18 @@ impl Holds {
         now >= until || placed.is_none_or(|(_, promise)| matches!(self.sightings.decide(task, &promise, settle, now), Decision::Reveal(_)))
     }
 
+    /// The sequence number and the promise of each own commitment that is not revealed yet.
+    pub(super) fn commitments(&self) -> impl Iterator<Item = (u64, Promise)> {
+        self.held.values().filter_map(|held| held.placed)
+    }
+
+    /// Removes the holds whose commitments come before entry `end` of the own feed.
+    pub(super) fn end_before(&mut self, end: u64) -> Result<(), FeedError> {
+        let ended = self.held.iter().filter(|(_, held)| held.placed.is_some_and(|(sequence, _)| sequence < end));
+        let tasks: Vec<_> = ended.map(|(task, _)| *task).collect();
+        tasks.iter().try_for_each(|task| self.end(task))
+    }
+
     fn begin(&mut self, task: TaskId, due: &Due<'_>, promise: Promise) -> Result<Step, FeedError> {
         let mut nonce = [0; 32];
         getrandom::fill(&mut nonce).map_err(|error| FeedError::Random(error.to_string()))?;

@@ -75,14 +75,34 @@ impl Feeds {
             Err(EquivocationError::Item(error)) => return Accepted::Rejected(error.name()),
             Err(EquivocationError::NoContradiction) => return Accepted::Rejected("no-contradiction"),
         };
-        if proof.node() == self.0.own {
+        let is_own = proof.node() == self.0.own;
+        if is_own {
             self.accept_items(proof.items(), now());
         }
         let mut state = self.0.lock();
+        // If the own entry at that place was removed, both items have passed as duplicates.
+        if is_own
+            && self.0.halted.borrow().is_none()
+            && let Ok(entry) = self.0.door.verify(&proof.items()[1], now())
+        {
+            self.0.halt(&state, &entry);
+        }
         if state.proofs.has(&proof.node()) {
             return Accepted::Duplicate;
         }
         state.keep_proof(proof, Accepted::New)
+    }
+}
+
+impl Inner {
+    /// Stops the own key from signing, permanently, because `entry` belongs to another history.
+    fn halt(&self, state: &State, entry: &VerifiedEntry) {
+        let unknown = Unknown { position: entry.position(), digest: entry.digest(), signed_at: entry.signed_at() };
+        let reason = unknown.reason(state.feeds.get(&self.own));
+        if let Err(error) = self.own_files.halt(&reason) {
+            tracing::error!(error = &error as &dyn std::error::Error, "cannot write the halt of the own feed");
+        }
+        self.halted.send_replace(Some(reason));
     }
 }
 
@@ -132,17 +152,12 @@ impl Intake<'_> {
     /// older than what was published. In both cases the key must not sign again.
     fn place_own(&self, verified: &VerifiedEntry) -> Accepted {
         let (position, digest) = (verified.position(), verified.digest());
-        let held = |sequence| self.state.feeds.get(&position.node).and_then(|feed| feed.digest(sequence));
-        if held(position.sequence) == Some(digest) {
+        let feed = self.state.feeds.get(&position.node);
+        // A removed entry cannot be compared. Two histories differ in all later entries too.
+        if feed.is_some_and(|feed| position.sequence < feed.first() || feed.digest(position.sequence) == Some(digest)) {
             return Accepted::Duplicate;
         }
-        let own = super::read(&self.inner.data_dir, position.node).unwrap_or_default();
-        let unknown = Unknown { position, digest, signed_at: verified.signed_at() };
-        let reason = unknown.reason(&own, position.sequence.checked_sub(1).and_then(held));
-        if let Err(error) = self.inner.own_files.halt(&reason) {
-            tracing::error!(error = &error as &dyn std::error::Error, "cannot write the halt of the own feed");
-        }
-        self.inner.halted.send_replace(Some(reason));
+        self.inner.halt(self.state, verified);
         Accepted::Rejected(reason::OWN_FEED)
     }
 

@@ -3,10 +3,15 @@
 //! After [`MAGIC`] come the records. A record has the length of its content, the CRC-32 of length and content, and the
 //! content, which is an encoded `FeedItem`. Both numbers have four bytes, little-endian.
 
+use std::fs::File;
+use std::io::{self, BufRead as _, BufReader, Read as _};
+use std::path::Path;
+
+use quorate_durable as durable;
 use quorate_proto::format::{Format, FormatError};
 use quorate_proto::wire::FEED_ITEM_BYTES_MAX;
 
-use crate::stored;
+use crate::stored::{self, StoredError};
 
 /// The newest version of a feed file.
 const FORMAT: Format = Format { name: "QFEED", version: 1 };
@@ -15,8 +20,14 @@ const FORMAT: Format = Format { name: "QFEED", version: 1 };
 pub const MAGIC: &[u8; 8] = b"QFEED/1\n";
 
 /// The same for a file that has only the newest entries of a feed.
-const TAIL: Format = Format { name: "QTAIL", version: 1 };
+const TAIL: Format = Format { name: "QTAIL", version: 2 };
 pub(super) const TAIL_MAGIC: &[u8; 8] = b"QTAIL/1\n";
+
+/// The first line of an own feed whose oldest entries the node has removed. It differs from that of a peer's copy, which must not replace
+/// the own feed, and it makes earlier releases refuse the file by its version.
+pub(super) const OWN_TAIL_MAGIC: &[u8; 8] = b"QTAIL/2\n";
+
+const MAGICS: [&[u8; 8]; 3] = [MAGIC, TAIL_MAGIC, OWN_TAIL_MAGIC];
 
 /// Bytes of length and checksum.
 pub(super) const HEADER_BYTES: usize = 8;
@@ -51,7 +62,7 @@ pub fn check(file: &[u8]) -> Result<(), FormatError> {
 /// to an unfinished record, or are damaged.
 pub fn scan(file: &[u8]) -> (Vec<Found<'_>>, usize) {
     let mut found = Vec::new();
-    if !file.starts_with(MAGIC) && !file.starts_with(TAIL_MAGIC) {
+    if magic_of(file).is_none() {
         return (found, 0);
     }
     let mut at = MAGIC.len();
@@ -60,6 +71,54 @@ pub fn scan(file: &[u8]) -> (Vec<Found<'_>>, usize) {
         at += HEADER_BYTES + content.len();
     }
     (found, at)
+}
+
+/// Reads the records of a file one at a time, so that a large feed is never in memory as a whole.
+pub(super) struct Reader {
+    file: BufReader<File>,
+    /// The first line, or `None` if the file ends within it.
+    pub(super) magic: Option<&'static [u8; 8]>,
+    /// The number of bytes up to the end of the last record that was read.
+    pub(super) good: usize,
+    size: u64,
+    record: Vec<u8>,
+}
+
+impl Reader {
+    /// Opens a file and [checks](check) its version. Returns `None` if the file is missing.
+    pub(super) fn open(path: &Path) -> Result<Option<Self>, StoredError> {
+        let Some(file) = durable::found(File::open(path)).map_err(StoredError::io(path))? else { return Ok(None) };
+        let size = file.metadata().map_err(StoredError::io(path))?.len();
+        let mut file = BufReader::new(file);
+        let beginning = file.fill_buf().map_err(StoredError::io(path))?;
+        check(beginning).map_err(StoredError::format(path))?;
+        let magic = magic_of(beginning);
+        let good = magic.map_or(0, |magic| magic.len());
+        file.consume(good);
+        Ok(Some(Self { file, magic, good, size, record: Vec::new() }))
+    }
+
+    /// Returns the next record, or `None` at the end of the complete records.
+    pub(super) fn next_record(&mut self) -> io::Result<Option<Found<'_>>> {
+        self.record.clear();
+        self.file.by_ref().take(HEADER_BYTES as u64).read_to_end(&mut self.record)?;
+        let Some(length) = self.record.first_chunk::<4>().copied().filter(|_| self.magic.is_some()) else { return Ok(None) };
+        let length = u64::from(u32::from_le_bytes(length)).min(FEED_ITEM_BYTES_MAX as u64);
+        self.file.by_ref().take(length).read_to_end(&mut self.record)?;
+        let Some(content) = content_at(&self.record, 0) else { return Ok(None) };
+        let offset = self.good + HEADER_BYTES;
+        self.good = offset + content.len();
+        Ok(Some(Found { offset, content }))
+    }
+
+    /// The number of bytes behind the last record that was read.
+    pub(super) fn tail_bytes(&self) -> u64 {
+        self.size.saturating_sub(self.good as u64)
+    }
+}
+
+fn magic_of(file: &[u8]) -> Option<&'static [u8; 8]> {
+    MAGICS.into_iter().find(|magic| file.starts_with(*magic))
 }
 
 fn content_at(file: &[u8], at: usize) -> Option<&[u8]> {

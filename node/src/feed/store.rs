@@ -27,6 +27,13 @@ impl FeedStore for Feeds {
         self.blocking(move |feeds| feeds.accept_items(&items, now)).await.unwrap_or_default()
     }
 
+    async fn accept_comparisons(&self, items: Vec<FeedItem>) -> Vec<Accepted> {
+        let now = Timestamp::from(std::time::SystemTime::now());
+        let check =
+            move |feeds: &Self| items.iter().map(|item| Accepted::of_comparison(&feeds.0.door.verify_comparison(item), now)).collect();
+        self.blocking(check).await.unwrap_or_default()
+    }
+
     async fn wanted_blobs(&self) -> Vec<Digest> {
         self.blocking(|feeds| feeds.0.lock().wanted.some(WANTED_MAX, feeds.0.began.elapsed())).await.unwrap_or_default()
     }
@@ -37,7 +44,11 @@ impl FeedStore for Feeds {
             let mut state = feeds.0.lock();
             if state.wanted.contains(digest) && feeds.blobs().put(&bytes).map_err(log).is_ok() {
                 state.wanted.remove(digest);
-                state.evidence.insert(digest, bytes.len() as u64);
+                if state.own_evidence.contains(digest) {
+                    state.keep_as_own(digest, Some(bytes.len() as u64));
+                } else {
+                    state.evidence.insert(digest, bytes.len() as u64);
+                }
             }
         })
         .await;
@@ -59,4 +70,33 @@ impl Feeds {
 
 fn log(error: impl std::error::Error) {
     tracing::error!(%error, "cannot read or write the stored feeds");
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_gossip::store::reason;
+    use quorate_proto::source_comparison::CodeStatus;
+    use quorate_tests::compared::{findings, signed};
+    use quorate_tests::{Member, artifact};
+
+    use super::*;
+    use crate::blob::BlobStore;
+    use crate::feed::{Own, begin};
+
+    #[tokio::test]
+    async fn comparisons_of_peers_are_verified_and_not_stored() {
+        let now = crate::feed::now().unix_seconds();
+        let [own, other, stranger] = [1, 2, 3].map(|seed| Member::with_validity(seed, 0, now - 86_400, now + 86_400));
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        begin(dir.path(), &own.node()).expect("an empty feed");
+        let blobs = BlobStore::open(&dir.path().join("blobs")).expect("an empty store");
+        let enrolled = [own.operator(), other.operator()].into();
+        let feeds = Feeds::open(dir.path(), Own { node: own.node(), operator: own.operator() }, enrolled, blobs).expect("empty feeds");
+        let sign = |node: &Member, at| signed(node, &artifact("click", "8.1.8", b""), findings(CodeStatus::Checked), at);
+        let items = vec![sign(&other, now), sign(&stranger, now), sign(&other, now + 3600), sign(&other, now - 3600)];
+        let outcomes = feeds.accept_comparisons(items).await;
+        assert_eq!(outcomes[0], Accepted::New);
+        assert_eq!(outcomes[1..], ["unknown-operator", reason::FUTURE, reason::STALE].map(Accepted::Rejected));
+        assert_eq!(feeds.heads().await, []);
+    }
 }

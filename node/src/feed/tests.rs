@@ -1,6 +1,8 @@
 //! Tests the fault tables of `docs/spec/feed.md`, section 6, on files that are cut and damaged on purpose.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
+mod trimmed;
+
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -22,7 +24,8 @@ use quorate_proto::verified::FeedItem;
 use quorate_proto::{ArtifactId, ArtifactSlot, Digest, NodeId, OperatorId, SecretKey, TaskId, Timestamp};
 use tempfile::TempDir;
 
-use super::{Due, FeedError, FeedFileError, Feeds, Own, Promised, Said, Step, Word, begin, own, record};
+use super::word::Said;
+use super::{Due, FeedError, FeedFileError, Feeds, Own, Promised, Step, Word, begin, own, record};
 use crate::attest::{self, Binding, Place};
 use crate::blob::BlobStore;
 

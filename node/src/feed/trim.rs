@@ -1,16 +1,16 @@
 //! Keeps the feeds and evidence of other nodes below a limit, by removing the oldest entries. `docs/spec/feed.md`, section 7.
 //!
-//! The own feed with its evidence, proofs of equivocation, and the last entry of every feed always stay.
+//! Proofs of equivocation and the last entry of every feed always stay. The own feed and its evidence have a limit of their own.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use quorate_proto::{Digest, NodeId, OperatorId};
 
 use super::file::{Entry, FeedFile};
-use super::{FeedError, Feeds, State};
+use super::{FeedError, Feeds, State, record};
 use crate::blob::BlobStore;
 
-/// The stored evidence that only results of other nodes name.
+/// Evidence files and their sizes.
 #[derive(Debug, Default)]
 pub(super) struct Evidence {
     sizes: HashMap<Digest, u64>,
@@ -30,8 +30,21 @@ impl Evidence {
         self.bytes -= self.sizes.remove(&digest).unwrap_or(0);
     }
 
+    pub(super) fn contains(&self, digest: Digest) -> bool {
+        self.sizes.contains_key(&digest)
+    }
+
+    pub(super) fn bytes(&self) -> u64 {
+        self.bytes
+    }
+
+    /// The files that are not in `named`.
+    pub(super) fn except(&self, named: &HashSet<Digest>) -> Vec<Digest> {
+        self.sizes.keys().filter(|digest| !named.contains(digest)).copied().collect()
+    }
+
     /// The bytes of a feed's newest entry with its evidence, then of the two newest, and so on.
-    fn weights(&self, feed: &FeedFile) -> Vec<u64> {
+    pub(super) fn weights(&self, feed: &FeedFile) -> Vec<u64> {
         let (mut counted, mut sum) = (HashSet::new(), 0);
         let add = |entry: &Entry| {
             let files = entry.evidence.iter().filter(|digest| counted.insert(**digest));
@@ -53,37 +66,40 @@ impl Feeds {
         let newest = |(node, count): (&NodeId, &usize)| state.feeds[node].entries().iter().rev().take(*count);
         let named: HashSet<Digest> = kept.iter().flat_map(newest).flat_map(|entry| entry.evidence.iter().copied()).collect();
         // Evidence goes first: after a crash it is fetched again, while a file that no entry names would stay for ever.
-        let unnamed: Vec<_> = state.evidence.sizes.keys().filter(|digest| !named.contains(digest)).copied().collect();
-        for digest in unnamed {
+        for digest in state.evidence.except(&named) {
             inner.blobs.remove(digest)?;
             state.evidence.remove(digest);
         }
         state.wanted.retain(|digest| named.contains(&digest));
         for (node, count) in kept {
-            state.feed(inner, node).keep_newest(count)?;
+            state.feed(inner, node).keep_newest(count, record::TAIL_MAGIC)?;
         }
         state.evidence.floor = state.bytes_of_others(inner.own);
-        tracing::info!(
-            bytes = state.evidence.floor,
-            "removed the oldest entries of other nodes; their authors and the coordinator have them"
-        );
+        tracing::info!(bytes = state.evidence.floor, "removed the oldest entries of other nodes; the coordinator has them");
         Ok(())
     }
 }
 
 impl State {
-    /// Finds the stored evidence of others at a start. It is no longer wanted.
+    /// Finds the stored evidence at a start. It is no longer wanted.
     pub(super) fn find_evidence(&mut self, own: NodeId, blobs: &BlobStore) {
-        let named = |is_own: bool| {
-            let feeds = self.feeds.values().filter(move |feed| (feed.node() == own) == is_own);
-            feeds.flat_map(FeedFile::entries).flat_map(|entry| entry.evidence.iter().copied()).collect::<HashSet<_>>()
-        };
-        for digest in named(false).difference(&named(true)) {
-            if let Some(size) = blobs.size(*digest) {
-                self.evidence.insert(*digest, size);
+        for digest in self.named_evidence(|node| node == own) {
+            self.keep_as_own(digest, blobs.size(digest));
+        }
+        for digest in self.named_evidence(|node| node != own) {
+            if !self.own_evidence.contains(digest)
+                && let Some(size) = blobs.size(digest)
+            {
+                self.evidence.insert(digest, size);
             }
         }
-        self.wanted.retain(|digest| !self.evidence.sizes.contains_key(&digest) && !blobs.has(digest));
+        self.wanted.retain(|digest| !self.evidence.contains(digest) && !blobs.has(digest));
+    }
+
+    /// The evidence that the feeds of the selected nodes name.
+    pub(super) fn named_evidence(&self, is_selected: impl Fn(NodeId) -> bool) -> HashSet<Digest> {
+        let feeds = self.feeds.values().filter(|feed| is_selected(feed.node()));
+        feeds.flat_map(FeedFile::entries).flat_map(|entry| entry.evidence.iter().copied()).collect()
     }
 
     fn bytes_of_others(&self, own: NodeId) -> u64 {

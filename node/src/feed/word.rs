@@ -97,6 +97,26 @@ impl Word {
         last.weight == Some(Weight::Downgraded) && is_milder && !self.basis.is_as_firm_as(last.basis)
     }
 
+    pub(super) fn is_ordered(self) -> bool {
+        self.ordered.is_some()
+    }
+
+    /// Whether it accuses or downgrades the file, or reports a rebuild that differs from it.
+    pub(super) fn is_flagged(self) -> bool {
+        self.conclusion.is_some_and(Conclusion::accuses) || self.weight == Some(Weight::Downgraded) || (self.is_built && !self.reproduces)
+    }
+
+    /// A digest that is the same for results that say the same about this artifact.
+    pub(super) fn digest(self, artifact: &ArtifactId) -> Digest {
+        let said = (artifact, self.outcome, self.conclusion, self.weight, self.awaits_commit);
+        Digest::of(&serde_json::to_vec(&said).expect("names and digests always serialise"))
+    }
+
+    /// Whether it should take the place of `last`, the only earlier result about the file.
+    pub fn replaces(self, last: Self) -> bool {
+        self.adds_to(Some(Said { last, times: 1 }))
+    }
+
     /// Whether it says more than the feed.
     ///
     /// A build in a way that was ordered confirms the last word or says nothing. So whoever orders one changes no vote.

@@ -17,13 +17,13 @@ use quorate_proto::format::{Format, FormatError};
 use quorate_proto::result::EnvironmentClass;
 use quorate_proto::{Digest, TaskId};
 
-use crate::stored::StoredError;
+use crate::stored::{StoredError, disk_bytes};
 
 /// The newest version of a file. Its first line has no slash: `QINTER1`.
 const FORMAT: Format = Format { name: "QINTER", version: 1 };
 /// The first line of a file.
 const MAGIC: &[u8; 8] = b"QINTER1\n";
-/// Most bytes of all files together. When there are more, the oldest files are removed. The only effect is that the node no
+/// Most disk space of all files together. When there are more, the oldest files are removed. The only effect is that the node no
 /// longer checks build witnesses for their tasks.
 const BYTES_MAX: u64 = 1 << 30;
 /// Most bytes that are left after the oldest files were removed.
@@ -78,7 +78,7 @@ impl Kept {
         let mut held_bytes = self.held_bytes.lock().unwrap_or_else(PoisonError::into_inner);
         durable::replace(&path, &bytes).map_err(failed)?;
         // The size of a replaced file stays in the sum, so the sum may be too high. `prune` counts the files again.
-        *held_bytes += bytes.len() as u64;
+        *held_bytes += disk_bytes(bytes.len() as u64);
         if *held_bytes > self.bytes_max {
             *held_bytes = self.prune(&path).map_err(failed)?;
         }
@@ -123,7 +123,7 @@ fn files(dir: &Path) -> io::Result<Vec<(PathBuf, u64, SystemTime)>> {
     let look = |entry: io::Result<fs::DirEntry>| {
         let entry = entry?;
         let data = entry.metadata()?;
-        Ok((entry.path(), data.len(), data.modified()?))
+        Ok((entry.path(), disk_bytes(data.len()), data.modified()?))
     };
     fs::read_dir(dir)?.map(look).collect()
 }

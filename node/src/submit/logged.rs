@@ -6,6 +6,8 @@
 //! An entry is *missing* if it is overdue and the log has grown since without it. A coordinator that does not answer, or a log
 //! that does not grow, proves nothing. `quorate monitor` checks the verdicts. `docs/spec/witness.md`, section 8.
 
+mod trim;
+
 use std::fs;
 use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
@@ -27,6 +29,8 @@ use super::client::coordinator_client::CoordinatorClient;
 use super::link::Link;
 use crate::feed::{FeedError, Feeds};
 use crate::logs::Logs;
+use trim::Trimming;
+pub(crate) use trim::warn_without_log;
 
 /// The pause between two rounds.
 const LOOK_EVERY: Duration = Duration::from_secs(10);
@@ -188,6 +192,7 @@ pub(crate) struct Seeker {
     /// A file with the progress. It is a hint: without it the search begins at the newest entry.
     remembered: PathBuf,
     heard: Option<SignedNote>,
+    trimming: Trimming,
 }
 
 impl Seeker {
@@ -201,10 +206,10 @@ impl Seeker {
         let hint = fs::read_to_string(&remembered).ok().and_then(|text| Search::parse(&text));
         let search = hint.unwrap_or_else(|| Search { next: acknowledged.borrow().saturating_sub(1), absent: None });
         let (shown, receiver) = watch::channel(Logged::default());
-        (Self { subject, client, acknowledged, shown, search, remembered, heard: None }, receiver)
+        (Self { subject, client, acknowledged, shown, search, remembered, heard: None, trimming: Trimming::default() }, receiver)
     }
 
-    /// Searches until it is dropped.
+    /// Searches, and removes old entries that the log has, until it is dropped.
     pub(crate) async fn run(mut self) {
         self.remember();
         loop {
@@ -222,19 +227,23 @@ impl Seeker {
                 self.remember();
             }
             self.show();
+            self.trim().await;
             tokio::time::sleep(LOOK_EVERY).await;
         }
     }
 
     /// Looks for acknowledged entries until one is absent, or until the entries of this round are checked.
     async fn look(&mut self) -> Result<(), LookError> {
-        let (feeds, from) = (self.subject.feeds.clone(), self.search.next);
-        let due = usize::try_from(self.acknowledged.borrow().saturating_sub(from)).unwrap_or(usize::MAX);
-        if due == 0 {
+        let next = self.search.next;
+        if next >= *self.acknowledged.borrow() {
             return Ok(());
         }
-        let items = tokio::task::spawn_blocking(move || feeds.own_items(from, READ_BYTES_MAX)).await;
-        let items = items.map_err(|_| LookError::Task)??;
+        let (from, items) = self.on_feeds(move |feeds| feeds.own_items_since(next, READ_BYTES_MAX)).await?;
+        // Removed entries were proved to be in the log.
+        if from > next {
+            self.search = Search { next: from, absent: None };
+        }
+        let due = usize::try_from(self.acknowledged.borrow().saturating_sub(from)).unwrap_or(usize::MAX);
         for item in items.iter().take(due) {
             if self.ask(item).await? != Answer::Logged {
                 break;
@@ -243,11 +252,26 @@ impl Seeker {
         Ok(())
     }
 
-    async fn ask(&mut self, item: &FeedItem) -> Result<Answer, LookError> {
-        let request = ProveEntryRequest { node: self.subject.node.as_bytes().to_vec().into(), sequence: self.search.next };
+    /// Runs work on the feeds in a thread that may wait for the disk.
+    async fn on_feeds<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Feeds) -> Result<T, FeedError> + Send + 'static,
+    ) -> Result<T, LookError> {
+        let feeds = self.subject.feeds.clone();
+        Ok(tokio::task::spawn_blocking(move || work(&feeds)).await.map_err(|_| LookError::Task)??)
+    }
+
+    /// Asks whether the log has the own entry `item`, and verifies the answer.
+    async fn prove(&mut self, sequence: u64, item: &FeedItem) -> Result<Answer, LookError> {
+        let request = ProveEntryRequest { node: self.subject.node.as_bytes().to_vec().into(), sequence };
         let view = self.client.prove_entry(request).await.map_err(|status| LookError::Rpc(Box::new(status)))?.into_inner();
         let (answer, note) = self.subject.log.read(&view, &item.envelope)?;
         self.hear(note).await?;
+        Ok(answer)
+    }
+
+    async fn ask(&mut self, item: &FeedItem) -> Result<Answer, LookError> {
+        let answer = self.prove(self.search.next, item).await?;
         let before = self.search.missing();
         self.search.apply(answer, SystemTime::now().into());
         match (before, self.search.missing()) {

@@ -400,12 +400,18 @@ fn own_results_are_compared_with_the_log() {
     assert_eq!(ran.code, 3, "{}{}", ran.stdout, ran.stderr);
     assert!(ran.stdout.contains("1 of 2 in the log; 1 MISSING: 1\n"), "{}", ran.stdout);
 
+    // The feed of a node that has removed its first entry.
+    let trimmed = std::fs::read(feed_file(&world, "trimmed.feed", std::slice::from_ref(&second))).expect("written");
+    let trimmed = world.file("trimmed.feed", &[b"QTAIL/2\n", &trimmed[8..]].concat()).display().to_string();
+
     // Logged, but not in the feed file: with a new sequence number, and with an existing one.
     let mut more = all.clone();
     more.push(second.envelope);
     let ran = monitor(&world, &more, &["--own", &honest]);
     assert_eq!(ran.code, 1, "{}{}", ran.stdout, ran.stderr);
     assert!(ran.stdout.contains("the log has entry 1 of"), "{}", ran.stdout);
+    let ran = monitor(&world, &more, &["--own", &trimmed]);
+    assert!(ran.stdout.contains("1 of 1 in the log") && !ran.stdout.contains("the log has entry"), "{}{}", ran.stdout, ran.stderr);
     let forged = quorate_tests::Member::new(1).says(&artifact, different("forged", "m"));
     let ran = monitor(&world, &all, &["--own", &feed_file(&world, "forged.feed", &[forged])]);
     assert_eq!(ran.code, 1, "{}{}", ran.stdout, ran.stderr);

@@ -90,7 +90,8 @@ fn compare(from: String, entries: &[(FeedPosition, Digest)], audit: &Audit) -> O
         }
     }
     if let Some(node) = node {
-        let end = entries.len() as u64;
+        // The node may have removed its oldest entries.
+        let end = entries.last().map_or(0, |(position, _)| position.sequence.saturating_add(1));
         // Either the feed file is an old copy, or somebody else has the node's key.
         let foreign = audit.sequences(node).filter(|sequence| *sequence >= end);
         report.contradictions.extend(foreign.map(|sequence| format!("the log has entry {sequence} of {node}, but the feed file does not")));
