@@ -2,6 +2,7 @@
 //!
 //! `coordinator.example.toml` documents every key with its default. A test reads it with this code.
 
+pub(crate) mod comparisons;
 pub(crate) mod log_key;
 
 use std::fs;
@@ -62,14 +63,13 @@ pub struct Config {
 
 /// The section `[log]`.
 #[derive(Clone, Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(from = "comparisons::LogSection")]
 pub struct LogConfig {
     /// The origin line and key name. It must not change once the log has an entry.
     pub origin: String,
     /// The file with the seed of the log's key, as `init` writes it.
     pub key_file: PathBuf,
     /// Addresses or absolute paths of copies of the log. At a start they show whether the data folder is an old copy.
-    #[serde(default)]
     pub mirrors: Vec<String>,
 }
 

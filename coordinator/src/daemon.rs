@@ -3,7 +3,7 @@
 mod lobby;
 mod restored;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -20,6 +20,7 @@ use tokio::sync::oneshot;
 use tokio::task::{JoinHandle, JoinSet};
 
 use crate::alerts::receivers::{AlertSources, Receivers};
+use crate::config::comparisons::ComparisonsSetting;
 use crate::config::log_key::key_of;
 use crate::config::{Config, MeshSection, SharedSection, load_key, make_key};
 use crate::ingest::door::Door;
@@ -67,6 +68,10 @@ pub struct Parts {
 }
 
 impl Parts {
+    fn paths(&self) -> Paths {
+        Paths::new(&self.data_dir).publishing(if self.witnesses.is_some() { Publication::Witnessed } else { Publication::AtOnce })
+    }
+
     /// The log's key and origin. Refuses those that contradict the data folder or the witnesses.
     fn key(&self) -> anyhow::Result<LogKey> {
         let key = key_of(&self.origin, &self.log_key, &self.data_dir)?;
@@ -86,7 +91,7 @@ pub struct Core {
     untallied: Arc<Untallied>,
     tally: std::thread::JoinHandle<()>,
     cosigning: Option<Cosigning>,
-    /// Answers other front ends, until it is dropped.
+    /// Polls publishers and answers other front ends, until it is dropped.
     inbox: JoinSet<()>,
     /// Whether the log was empty at this start.
     is_new: bool,
@@ -119,7 +124,7 @@ impl Drop for Announced {
 impl Core {
     /// Opens the store, and starts the writer and the tally. Blocks, and needs a tokio runtime around it.
     pub fn start(parts: Parts) -> anyhow::Result<Self> {
-        let (core, go) = Self::open(parts, None, false)?;
+        let (core, go) = Self::open(parts, None, false, ComparisonsSetting::default())?;
         begin_writing(&core.app, go);
         Ok(core)
     }
@@ -128,20 +133,19 @@ impl Core {
     pub fn start_shared(parts: Parts, section: &SharedSection) -> anyhow::Result<Self> {
         let shared = Shared::open(section)?;
         shared.state().get_or_put(POLICY, parts.policy.bytes.clone())?;
-        let (core, go) = Self::open(parts, Some(shared), false)?;
+        let (core, go) = Self::open(parts, Some(shared), false, ComparisonsSetting::default())?;
         begin_writing(&core.app, go);
         Ok(core)
     }
 
     /// The same, but the writer waits for [`Go`]. So does a new policy, if peers or mirrors (`may_be_old`) or
     /// witnesses may have seen more of the log.
-    fn open(parts: Parts, shared: Option<Arc<Shared>>, may_be_old: bool) -> anyhow::Result<(Self, Go)> {
+    fn open(parts: Parts, shared: Option<Arc<Shared>>, may_be_old: bool, comparisons: ComparisonsSetting) -> anyhow::Result<(Self, Go)> {
         let key = parts.key()?;
+        let paths = parts.paths();
         let vkey = key.signer.verifier().to_string();
         let PolicyText { bytes: policy_bytes, policy } = parts.policy;
         let policy = Arc::new(policy);
-        let publication = if parts.witnesses.is_some() { Publication::Witnessed } else { Publication::AtOnce };
-        let paths = Paths::new(&parts.data_dir).publishing(publication);
         let opened = match &shared {
             Some(shared) => Writer::open_shared(paths, key, shared).map(|writer| (writer, "shared".to_owned())),
             None => Writer::open(paths, key).map(|(writer, rung)| (writer, rung.to_string())),
@@ -158,6 +162,7 @@ impl Core {
         if !writer.store().paths().vkey().exists() {
             write_new(&writer.store().paths().vkey(), &format!("{vkey}\n"), 0o644).context("writing the log's verifier key")?;
         }
+        let door = Arc::new(Door::new(policy.enrolled().clone()).with_comparisons(comparisons.decide(writer.store())?));
         let untallied = Arc::new(Untallied::default());
         // A front end does this when it takes over.
         if shared.is_none() {
@@ -172,7 +177,6 @@ impl Core {
         let mut registry = Registry::default();
         let metrics = Metrics::register(&mut registry);
         let views = Arc::new(Views::default());
-        let door = Arc::new(Door::new(policy.enrolled().clone()));
         let watchers = Watchers { untallied: Arc::clone(&untallied), views: Arc::clone(&views), policy: policy.digest() };
         let cosigning = match parts.witnesses {
             Some(witnesses) => Some(Cosigning::start(witnesses, Arc::clone(writer.store()), metrics.clone()).context("asking witnesses")?),
@@ -181,10 +185,11 @@ impl Core {
         let (go, start) = oneshot::channel();
         let (ingest, ended) =
             Ingest::start_with(Some(policy_bytes.clone()), writer, door, watchers, metrics, start).context("starting the writer")?;
+        ingest.comparison_counters().register(&mut registry);
         let id = format!("urn:quorate:coordinator:{}", parts.origin);
         let tallier = Tallier { policy: Arc::clone(&policy), key: parts.statement_key, id: id.clone() };
         let tally = tallier.start(ingest.clone(), Arc::clone(&untallied)).context("starting the tally")?;
-        let mut inbox = JoinSet::new();
+        let mut inbox: JoinSet<()> = std::iter::once(crate::publishers::follow(&ingest, &policy, &mut registry)).collect();
         if let Some(shared) = shared {
             let log = (parts.log_key.node_id(), parts.origin.clone());
             inbox.spawn(Inbox { ingest: ingest.clone(), policy: Arc::clone(&policy), log }.serve(shared));
@@ -255,6 +260,18 @@ pub async fn run(config: Config) -> anyhow::Result<Ended> {
 
 /// As [`run`], with a choice of when it begins to sign.
 pub async fn run_with(config: Config, first: FirstSignature) -> anyhow::Result<Ended> {
+    run_with_settings(config, first, ComparisonsSetting::default()).await
+}
+
+/// As [`run_with`], with a configuration file. This also applies the keys that [`Config`] has no field for.
+pub async fn run_file(path: &Path, first: FirstSignature) -> anyhow::Result<Ended> {
+    let loading = || format!("loading configuration `{}`", path.display());
+    let config = Config::load(path).with_context(loading)?;
+    let comparisons = ComparisonsSetting::load(path).with_context(loading)?;
+    run_with_settings(config, first, comparisons).await
+}
+
+async fn run_with_settings(config: Config, first: FirstSignature, comparisons: ComparisonsSetting) -> anyhow::Result<Ended> {
     let _traces = quorate_traces::start("quorate-coordinator");
     // Before the policy is read, so that no later request is lost. Usually there is none.
     let _ = std::fs::remove_file(Paths::new(&config.data_dir).reload());
@@ -275,13 +292,14 @@ pub async fn run_with(config: Config, first: FirstSignature) -> anyhow::Result<E
         return lobby::run(&config, &key.signer.verifier().to_string(), in_force, policy).await;
     }
     let parts = parts_of(&config, PolicyText::parse(policy).context(loading)?)?;
-    serve(config, first, parts, shared, in_force).await
+    serve(config, first, comparisons, parts, shared, in_force).await
 }
 
 /// Runs a coordinator whose policy has operators.
 async fn serve(
     config: Config,
     first: FirstSignature,
+    comparisons: ComparisonsSetting,
     parts: Parts,
     shared: Option<Arc<Shared>>,
     in_force: InForce,
@@ -291,7 +309,7 @@ async fn serve(
     let (log_key, witnesses) = (SecretKey::from_seed(&parts.log_key.seed()), parts.witnesses.clone());
     let has_peers = config.mesh.as_ref().is_some_and(|mesh| must_have_peers(mesh, &paths) || paths.peers().exists());
     let may_be_old = first == FirstSignature::Confirmed && (has_peers || !config.log.mirrors.is_empty());
-    let (core, go) = tokio::task::spawn_blocking(move || Core::open(parts, shared, may_be_old)).await??;
+    let (core, go) = tokio::task::spawn_blocking(move || Core::open(parts, shared, may_be_old, comparisons)).await??;
     // Before the writer begins: a new receiver gets every verdict from now on.
     let receivers = start_receivers(&config, &core.app)?;
     let mesh = match &config.mesh {

@@ -5,6 +5,8 @@
 //!
 //! The [`door`] does the verifying. After each batch the writer updates the tally's queue ([`untallied`]) and the cache ([`views`]).
 
+mod allowance;
+mod comparisons;
 pub mod door;
 mod following;
 pub(crate) mod inbox;
@@ -19,13 +21,13 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
 use quorate_gossip::Accepted;
+use quorate_proto::Digest;
 use quorate_proto::verified::FeedItem;
-use quorate_proto::{Digest, Timestamp};
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
-use crate::metrics::Metrics;
-use crate::store::{Admitted, BlobRefused, Glance, Store, StoreError, Writer};
+use crate::metrics::{ComparisonCounters, Metrics};
+use crate::store::{BlobRefused, Glance, Store, StoreError, Writer};
 use door::{Door, Refused};
 use request::Request;
 use under_way::UnderWay;
@@ -55,6 +57,9 @@ struct Placed {
     answered: oneshot::Receiver<Vec<Accepted>>,
 }
 
+/// Makes the writer's request for verified items of one kind.
+type ToRequest<T> = fn(Vec<T>, UnderWay, oneshot::Sender<Vec<Accepted>>) -> Request;
+
 impl Placed {
     /// Waits until the valid items are durable. Returns one outcome for each item, in order.
     async fn outcomes(self) -> Result<Vec<Accepted>, Unavailable> {
@@ -75,7 +80,7 @@ fn shares(items: Vec<FeedItem>) -> impl Iterator<Item = Vec<FeedItem>> {
 }
 
 /// Logs what was refused: one line for all items that came together, because a stranger may send any number.
-fn report_refused(checked: &[Result<Admitted, Refused>]) {
+fn report_refused<T>(checked: &[Result<T, Refused>]) {
     let mut refused = checked.iter().filter_map(|item| item.as_ref().err());
     if let Some(first) = refused.next() {
         tracing::info!(items = 1 + refused.count(), reason = first.name, first = first.detail, "results refused");
@@ -83,7 +88,12 @@ fn report_refused(checked: &[Result<Admitted, Refused>]) {
 }
 
 /// Sends the valid items to the writer. Blocks while its queue is full.
-fn place(share: Vec<Result<Admitted, Refused>>, under_way: &mut UnderWay, requests: &mpsc::Sender<Request>) -> Result<Placed, Unavailable> {
+fn place<T>(
+    share: Vec<Result<T, Refused>>,
+    under_way: &mut UnderWay,
+    requests: &mpsc::Sender<Request>,
+    request: ToRequest<T>,
+) -> Result<Placed, Unavailable> {
     let mut under_way = under_way.split(share.len());
     let mut refused = Vec::with_capacity(share.len());
     let mut admitted = Vec::with_capacity(share.len());
@@ -93,7 +103,7 @@ fn place(share: Vec<Result<Admitted, Refused>>, under_way: &mut UnderWay, reques
     let (answer, answered) = oneshot::channel();
     if !admitted.is_empty() {
         let under_way = under_way.split(admitted.len());
-        requests.blocking_send(Request::Items(admitted, under_way, answer)).map_err(|_| Unavailable)?;
+        requests.blocking_send(request(admitted, under_way, answer)).map_err(|_| Unavailable)?;
     }
     Ok(Placed { refused, answered })
 }
@@ -111,6 +121,7 @@ pub struct Ingest {
     /// Number of submitted items without an answer.
     under_way: Arc<AtomicUsize>,
     metrics: Metrics,
+    comparisons: ComparisonCounters,
     store: Arc<Store>,
 }
 
@@ -146,7 +157,7 @@ impl Ingest {
         })?;
         let cores = thread::available_parallelism().map_or(1, usize::from);
         let [long, short] = [(); 2].map(|()| Arc::new(Semaphore::new(cores)));
-        Ok((Self { requests, door, long, short, under_way, metrics, store }, ended))
+        Ok((Self { requests, door, long, short, under_way, metrics, comparisons: ComparisonCounters::new(), store }, ended))
     }
 
     /// The store, for reading.
@@ -166,7 +177,10 @@ impl Ingest {
         // The parts of a long submission are answered one by one. A short one counts until its caller has the answer: under load most
         // of these callers come back at once, and a batch that waits for them is larger.
         let parts = under_way.split(if count > SHARE_ITEMS { count } else { 0 });
-        let outcomes = self.try_accept(items, parts).await.unwrap_or_else(|Unavailable| vec![Accepted::Unavailable; count]);
+        let door = Arc::clone(&self.door);
+        let check = move |share| door.check_all(share, std::time::SystemTime::now().into());
+        let outcomes = self.try_accept(items, parts, check, Request::Items).await;
+        let outcomes = outcomes.unwrap_or_else(|Unavailable| vec![Accepted::Unavailable; count]);
         let new = outcomes.iter().filter(|outcome| **outcome == Accepted::New).count();
         self.metrics.items_of("new", new as u64);
         for outcome in &outcomes {
@@ -176,17 +190,22 @@ impl Ingest {
     }
 
     /// Verifies one submission on one core, so that its parts reach the writer in order. A feed with a gap is refused.
-    async fn try_accept(&self, items: Vec<FeedItem>, mut under_way: UnderWay) -> Result<Vec<Accepted>, Unavailable> {
+    async fn try_accept<T: 'static>(
+        &self,
+        items: Vec<FeedItem>,
+        mut under_way: UnderWay,
+        check: impl Fn(Vec<FeedItem>) -> Vec<Result<T, Refused>> + Send + 'static,
+        request: ToRequest<T>,
+    ) -> Result<Vec<Accepted>, Unavailable> {
         let turn = self.turn(items.len()).await?;
-        let now = Timestamp::from(std::time::SystemTime::now());
-        let (door, requests) = (Arc::clone(&self.door), self.requests.clone());
-        let check = move || {
+        let requests = self.requests.clone();
+        let check_and_place = move || {
             // Held until the computation ends, even if the caller has given up.
             let _turn = turn;
-            let checked = shares(items).map(|share| door.check_all(share, now)).inspect(|checked| report_refused(checked));
-            checked.map(|checked| place(checked, &mut under_way, &requests)).collect::<Result<Vec<_>, _>>()
+            let checked = shares(items).map(check).inspect(|checked| report_refused(checked));
+            checked.map(|checked| place(checked, &mut under_way, &requests, request)).collect::<Result<Vec<_>, _>>()
         };
-        let placed = tokio::task::spawn_blocking(check).await.map_err(|_| Unavailable)??;
+        let placed = tokio::task::spawn_blocking(check_and_place).await.map_err(|_| Unavailable)??;
         let mut outcomes = Vec::new();
         for share in placed {
             outcomes.extend(share.outcomes().await?);

@@ -8,9 +8,9 @@ use std::process::ExitCode;
 use anyhow::Context as _;
 use clap::{CommandFactory as _, Parser, Subcommand, ValueEnum};
 use quorate_coordinator::commands::check::check;
-use quorate_coordinator::commands::{drill, invitations, invite, moving, policy, receiver, remove, setup, watch};
-use quorate_coordinator::config::{Config, make_log};
-use quorate_coordinator::daemon::{Ended, FirstSignature, run_with};
+use quorate_coordinator::commands::{drill, invitations, invite, moving, policy, publisher, receiver, remove, setup, watch};
+use quorate_coordinator::config::make_log;
+use quorate_coordinator::daemon::{Ended, FirstSignature, run_file};
 use quorate_coordinator::peers::old_copy::OldCopy;
 use quorate_coordinator::store::files::Paths;
 use quorate_coordinator::verdicts::drill::AskError;
@@ -69,6 +69,8 @@ enum Command {
     Watch(watch::Arguments),
     /// Prints the policy in force, or replaces it. The coordinator may be running.
     Policy(policy::Arguments),
+    /// Follows operators who publish static files. The coordinator may be running.
+    Publisher(publisher::Arguments),
     /// Adds, lists and removes receivers of alerts. The coordinator may be running.
     Receiver(receiver::Arguments),
     /// Moves the log between its data folder and a shared store. The coordinator must not run.
@@ -125,8 +127,7 @@ fn dispatch(command: Command) -> anyhow::Result<()> {
         Command::Init { dir, origin } => init(&dir, &origin),
         Command::Run { config, alone } => {
             let first = if alone { FirstSignature::Alone } else { FirstSignature::Confirmed };
-            let config = Config::load(&config).with_context(|| format!("loading configuration `{}`", config.display()))?;
-            match tokio::runtime::Runtime::new().context("starting the runtime")?.block_on(run_with(config, first))? {
+            match tokio::runtime::Runtime::new().context("starting the runtime")?.block_on(run_file(&config, first))? {
                 Ended::Told => Ok(()),
                 Ended::PolicyChanged => Err(start_again()).context("starting again with the new policy"),
                 Ended::Deposed => {
@@ -140,6 +141,7 @@ fn dispatch(command: Command) -> anyhow::Result<()> {
         Command::Remove(arguments) => remove::run(&arguments),
         Command::Watch(arguments) => watch::run(&arguments),
         Command::Policy(arguments) => policy::run(&arguments),
+        Command::Publisher(arguments) => publisher::run(&arguments),
         Command::Receiver(arguments) => receiver::run(&arguments),
         Command::Move(arguments) => moving::run(&arguments),
         Command::Check { dir } => {

@@ -201,6 +201,28 @@ impl Metrics {
     }
 }
 
+/// Counts submitted comparisons by outcome. They are apart from [`Metrics::items`], because a comparison is not a result.
+#[derive(Clone, Debug)]
+pub(crate) struct ComparisonCounters(Family<Outcome, Counter>);
+
+impl ComparisonCounters {
+    pub(crate) fn new() -> Self {
+        let counters = Family::<Outcome, Counter>::default();
+        for outcome in ITEMS {
+            drop(counters.get_or_create(&Outcome { outcome }));
+        }
+        Self(counters)
+    }
+
+    pub(crate) fn count(&self, outcome: &'static str) {
+        self.0.get_or_create(&Outcome { outcome }).inc();
+    }
+
+    pub(crate) fn register(&self, registry: &mut Registry) {
+        registry.register("quorate_comparisons", "Comparison attestations by outcome: new, duplicate or unavailable", self.0.clone());
+    }
+}
+
 fn new<M: Metric + Clone + Default>(registry: &mut Registry, name: &str, help: &str) -> M {
     added(registry, name, help, M::default())
 }

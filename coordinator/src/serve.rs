@@ -5,6 +5,7 @@
 //! [`site`] has the state that all handlers share. Every other module answers a group of routes.
 
 mod artifacts;
+mod coverage;
 pub mod dashboard;
 mod declarations;
 mod evidence;
@@ -15,6 +16,7 @@ mod join;
 mod json;
 mod lists;
 mod logged;
+mod lookup;
 mod metrics;
 mod network;
 mod openapi;
@@ -69,10 +71,13 @@ pub fn router(app: &App) -> Router {
     let changing = Router::new()
         .route("/api/v1/affected", get(lists::affected))
         .route("/api/v1/known", get(lists::known))
+        .route("/api/v1/coverage", get(coverage::coverage))
         .route("/api/v1/network", get(network::network))
         .route("/api/v1/watch-list", get(network::watch_list).post(network::take_back).layer(DefaultBodyLimit::max(WATCH_LIST_BYTES_MAX)))
         .route("/api/v1/join", post(join::join))
         .layer(DefaultBodyLimit::max(DECLARATION_BYTES_MAX))
+        .route("/api/v1/lookup", post(lookup::look_up).layer(DefaultBodyLimit::max(lookup::REQUEST_BYTES_MAX)))
+        .route("/api/v1/compared-releases", get(lookup::compared_releases))
         .route("/api/v1/openapi.json", get(openapi::document))
         .route("/checkpoint", get(evidence::checkpoint))
         .route("/metrics", get(metrics::metrics))

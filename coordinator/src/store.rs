@@ -23,6 +23,8 @@ pub mod writer;
 mod affected;
 mod blobs;
 mod budget;
+mod comparisons;
+mod coverage;
 mod declarations;
 mod drills;
 mod embedded;
@@ -70,11 +72,15 @@ use quorate_tlog::{Checkpoint, VerifierKey};
 
 use affected::Found;
 pub use affected::{Affected, AffectedQuery, AffectedResult, EmptyQuery, Reach, Span};
+pub(crate) use batch::AdmittedComparison;
 pub use batch::{Admitted, Census, SignedVerdict};
 pub use blobs::BlobRefused;
 pub(crate) use blobs::Glance;
 pub use budget::Budget;
 use cache::Bounded;
+pub use comparisons::{LoggedComparison, ReleaseComparisons};
+use coverage::CachedCoverage;
+pub(crate) use coverage::{Coverage, Covered, RegistryCoverage};
 pub use drills::KeepError;
 pub(crate) use drills::prepare as prepare_drills;
 pub use embedded::inspect::Inspection;
@@ -205,6 +211,7 @@ pub struct Store {
     /// Answers to incident queries that are longer than a page, each with the size of the log that it is about.
     answers: Bounded<String, (u64, Arc<Found>)>,
     census: Mutex<Census>,
+    coverage: Mutex<Option<CachedCoverage>>,
     equivocations: RwLock<Arc<Vec<EquivocationProof>>>,
     drills: RwLock<Arc<Drills>>,
     declarations: RwLock<Arc<Declarations>>,
@@ -245,6 +252,7 @@ impl Store {
             checks: Bounded::brief(CHECKS_KEPT, ENTRIES_KEPT_FOR),
             answers: Bounded::new(ANSWERS_KEPT),
             census: Mutex::default(),
+            coverage: Mutex::default(),
             equivocations: RwLock::default(),
             drills: RwLock::default(),
             declarations: RwLock::default(),

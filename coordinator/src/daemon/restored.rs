@@ -14,7 +14,7 @@ use quorate_proto::Digest;
 use crate::config::Config;
 use crate::store::files::Paths;
 use crate::store::shared::Shared;
-use crate::store::state::InForce;
+use crate::store::state::{InForce, LOGS_COMPARISONS};
 use crate::store::{PolicyText, Writer};
 
 /// Returns the policy to run with. `held` is the one in force. Blocks.
@@ -36,6 +36,8 @@ pub(super) fn policy(config: &Config, in_force: &InForce, held: Vec<u8>) -> anyh
     }
     if is_copied {
         write(&paths.unconfirmed(), b"")?;
+        // The mark may be left from an empty log that this folder had before.
+        found(fs::remove_file(paths.root().join(LOGS_COMPARISONS)))?;
     }
     // Making the index takes long, and may be interrupted.
     write(&mark, b"")?;

@@ -10,16 +10,21 @@ use quorate_gossip::store::reason;
 use quorate_proto::certificate::VerifiedCertificate;
 use quorate_proto::declaration::{DeclarationError, VerifiedDeclaration};
 use quorate_proto::entry::VerifiedEntry;
+use quorate_proto::source_comparison::VerifiedComparison;
 use quorate_proto::verified::{FeedItem, RejectError};
 use quorate_proto::wire::FEED_ITEM_BYTES_MAX;
 use quorate_proto::{Digest, OperatorId, Timestamp};
-use quorate_tally::Policy;
+use quorate_tally::{Declarations, Policy};
 
-use crate::store::Admitted;
 use crate::store::cache::Bounded;
+use crate::store::{Admitted, AdmittedComparison};
 
 /// Number of verified certificates that are cached, about 2 KiB each.
 const CERTIFICATES_KEPT: usize = 4_096;
+
+/// Largest number of declarations that one signer can log. Each takes about 2 KiB of memory for good, so this bounds what a
+/// stolen key can do. A signer who needs more asks for a new key in the policy.
+const OF_A_SIGNER_MAX: usize = 16_384;
 
 /// Name of the error about a declaration whose signer the policy does not trust for it.
 pub const UNHEARD: &str = "unknown-signer";
@@ -31,6 +36,7 @@ pub(crate) const TOO_MANY: &str = "too-many";
 #[derive(Debug)]
 pub struct Door {
     enrolled: BTreeSet<OperatorId>,
+    admits_comparisons: bool,
     certificates: Bounded<Digest, Arc<VerifiedCertificate>>,
 }
 
@@ -62,7 +68,7 @@ pub fn declaration(envelope: &[u8], policy: &Policy, now: Timestamp) -> Result<V
     let declared = VerifiedDeclaration::verify(envelope)?;
     let said = declared.declaration();
     if declared.is_ahead_of(now) {
-        return Err(Refused { name: reason::FUTURE, detail: format!("signed at {}, but it is {now} here", said.signed_at()) });
+        return Err(from_the_future(said.signed_at(), now));
     }
     if !policy.hears(said) {
         return Err(Refused {
@@ -73,10 +79,51 @@ pub fn declaration(envelope: &[u8], policy: &Policy, now: Timestamp) -> Result<V
     Ok(declared)
 }
 
+/// Refuses a declaration if its signer has too many in the log. A repeated one is not logged again, so it does not count.
+pub(crate) fn check_signer_limit(declared: &VerifiedDeclaration, known: &Declarations) -> Result<(), Refused> {
+    if known.leaf_of(&declared.digest()).is_none() && known.count_of(&declared.signer()) >= OF_A_SIGNER_MAX {
+        let detail = format!("the log has {OF_A_SIGNER_MAX} declarations of this key already: use another key of the policy");
+        return Err(Refused { name: TOO_MANY, detail });
+    }
+    Ok(())
+}
+
+fn check_size(item: &FeedItem) -> Result<(), Refused> {
+    let got = item.certificate.len() + item.envelope.len();
+    if got > FEED_ITEM_BYTES_MAX {
+        return Err(Refused { name: "oversized", detail: format!("the item has {got} bytes, the limit is {FEED_ITEM_BYTES_MAX}") });
+    }
+    Ok(())
+}
+
+fn from_the_future(signed_at: Timestamp, now: Timestamp) -> Refused {
+    Refused { name: reason::FUTURE, detail: format!("signed at {signed_at}, but it is {now} here") }
+}
+
 impl Door {
     /// Makes a door for the operators in a policy.
     pub fn new(enrolled: BTreeSet<OperatorId>) -> Self {
-        Self { enrolled, certificates: Bounded::new(CERTIFICATES_KEPT) }
+        Self { enrolled, admits_comparisons: false, certificates: Bounded::new(CERTIFICATES_KEPT) }
+    }
+
+    /// Sets whether comparisons are taken in. By default they are not.
+    pub(crate) fn with_comparisons(self, admits_comparisons: bool) -> Self {
+        Self { admits_comparisons, ..self }
+    }
+
+    pub(super) fn admits_comparisons(&self) -> bool {
+        self.admits_comparisons
+    }
+
+    /// Verifies a comparison attestation. `now` is the time of this machine.
+    pub(super) fn check_comparison(&self, item: FeedItem, now: Timestamp) -> Result<AdmittedComparison, Refused> {
+        check_size(&item)?;
+        let certificate = self.certificate(&item.certificate)?;
+        let comparison = VerifiedComparison::verify(&item.envelope, &certificate)?;
+        if comparison.is_ahead_of(now) {
+            return Err(from_the_future(comparison.signed_at(), now));
+        }
+        Ok(AdmittedComparison { certificate, comparison, envelope: item.envelope })
     }
 
     /// Verifies one item. `now` is the time of this machine.
@@ -97,18 +144,14 @@ impl Door {
 
     /// Verifies an item. `latest` is the certificate of the item before, which most items share.
     fn check_after(&self, latest: Option<&Arc<VerifiedCertificate>>, item: FeedItem, now: Timestamp) -> Result<Admitted, Refused> {
-        let got = item.certificate.len() + item.envelope.len();
-        if got > FEED_ITEM_BYTES_MAX {
-            return Err(Refused { name: "oversized", detail: format!("the item has {got} bytes, the limit is {FEED_ITEM_BYTES_MAX}") });
-        }
+        check_size(&item)?;
         let certificate = match latest.filter(|latest| latest.bytes() == item.certificate) {
             Some(latest) => Arc::clone(latest),
             None => self.certificate(&item.certificate)?,
         };
         let entry = VerifiedEntry::verify(&item.envelope, &certificate)?;
         if entry.is_ahead_of(now) {
-            let signed_at = entry.signed_at();
-            return Err(Refused { name: reason::FUTURE, detail: format!("signed at {signed_at}, but it is {now} here") });
+            return Err(from_the_future(entry.signed_at(), now));
         }
         Ok(Admitted { certificate, entry, envelope: item.envelope })
     }

@@ -36,6 +36,8 @@ struct Asked {
     drills: Vec<Vec<u8>>,
     #[prost(bytes = "vec", repeated, tag = "4")]
     declarations: Vec<Vec<u8>>,
+    #[prost(message, repeated, tag = "5")]
+    comparisons: Vec<api::FeedItem>,
 }
 
 /// Their answers, in the same order. Where some are missing, the store was unavailable.
@@ -45,6 +47,9 @@ pub(super) struct Answer {
     blobs: Vec<Option<Digest>>,
     drills: Vec<u64>,
     declarations: Vec<(u64, Outcome)>,
+    /// A sequencer of an earlier release leaves this out.
+    #[serde(default)]
+    comparisons: Vec<Outcome>,
 }
 
 /// An [`Accepted`] of an item that the front end has verified.
@@ -73,6 +78,9 @@ impl<'s> Posted<'s> {
                 Request::Items(items, ..) => asked.items.extend(items.iter_mut().map(|item| {
                     FeedItem { certificate: item.certificate.bytes().to_vec(), envelope: std::mem::take(&mut item.envelope) }.to_message()
                 })),
+                Request::Comparisons(items, ..) => asked.comparisons.extend(items.iter_mut().map(|item| {
+                    FeedItem { certificate: item.certificate.bytes().to_vec(), envelope: std::mem::take(&mut item.envelope) }.to_message()
+                })),
                 Request::Blobs(blobs, _) => asked.blobs.extend(blobs.iter_mut().map(std::mem::take)),
                 Request::Drill(envelope, _) => asked.drills.push(std::mem::take(envelope)),
                 Request::Declaration(envelope, _) => asked.declarations.push(std::mem::take(envelope)),
@@ -96,9 +104,13 @@ impl<'s> Posted<'s> {
     pub(super) fn deliver(self, answer: Answer) {
         let (mut items, mut blobs) = (answer.items.into_iter().map(Accepted::from), answer.blobs.into_iter());
         let (mut drills, mut declarations) = (answer.drills.into_iter(), answer.declarations.into_iter());
+        let mut comparisons = answer.comparisons.into_iter().map(Accepted::from);
         for request in self.requests {
             match request {
                 Request::Items(sent, under_way, to) => answer_all(vec![(items.by_ref().take(sent.len()).collect(), under_way, to)]),
+                Request::Comparisons(sent, under_way, to) => {
+                    answer_all(vec![(comparisons.by_ref().take(sent.len()).collect(), under_way, to)]);
+                }
                 Request::Blobs(sent, to) => drop(to.send(blobs.by_ref().take(sent.len()).collect())),
                 Request::Drill(_, to) => drop(drills.next().map(|leaf| to.send(leaf))),
                 Request::Declaration(_, to) => drop(declarations.next().map(|(leaf, outcome)| to.send((leaf, outcome.into())))),
@@ -141,6 +153,8 @@ impl Inbox {
     async fn answer(&self, asked: Asked, answer: &mut Answer) -> Result<(), Unavailable> {
         let items = asked.items.iter().map(FeedItem::from_message).collect();
         answer.items = self.ingest.accept(items).await.into_iter().map(Outcome::from).collect();
+        let comparisons = asked.comparisons.iter().map(FeedItem::from_message).collect();
+        answer.comparisons = self.ingest.accept_comparisons(comparisons).await.into_iter().map(Outcome::from).collect();
         answer.blobs = self.ingest.keep_blobs(asked.blobs).await?;
         for envelope in asked.drills {
             VerifiedDrill::verify(&envelope, &self.log.0, &self.log.1).map_err(|_| Unavailable)?;

@@ -6,7 +6,7 @@ use tokio::sync::oneshot;
 
 use super::under_way::UnderWay;
 use crate::store::batch::MarkChanges;
-use crate::store::{Admitted, SignedVerdict};
+use crate::store::{Admitted, AdmittedComparison, SignedVerdict};
 
 /// The changes that one round of the tally has found.
 #[derive(Debug, Default)]
@@ -18,6 +18,7 @@ pub(crate) struct Round {
 
 pub(super) enum Request {
     Items(Vec<Admitted>, UnderWay, oneshot::Sender<Vec<Accepted>>),
+    Comparisons(Vec<AdmittedComparison>, UnderWay, oneshot::Sender<Vec<Accepted>>),
     /// Every result before entry `tallied` is in a verdict once this round is logged.
     Tallied {
         round: Round,

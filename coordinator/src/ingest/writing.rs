@@ -15,6 +15,7 @@ use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
+use super::allowance::Allowances;
 use super::request::{Request, Round};
 use super::under_way::UnderWay;
 use crate::ingest::untallied::Untallied;
@@ -23,7 +24,7 @@ use crate::metrics::Metrics;
 use crate::store::batch::{Batch, Effects};
 use crate::store::rows::SlotKey;
 use crate::store::writer::Durable;
-use crate::store::{BlobRefused, StoreError, Writer};
+use crate::store::{AdmittedComparison, BlobRefused, StoreError, Writer};
 
 /// Largest number of items in a batch. A batch waits for the disk three times whatever its size, so large ones are cheaper.
 const BATCH_ITEMS_MAX: usize = 4_000;
@@ -64,6 +65,7 @@ pub(super) struct Actor {
     /// Time that the next batch waits for items.
     group_for: Duration,
     unpublished: Unpublished,
+    allowances: Allowances,
 }
 
 /// Batches that are durable and acknowledged, but not published yet.
@@ -81,7 +83,16 @@ pub(super) enum Next {
 
 impl Actor {
     pub(super) fn new(writer: Writer, watchers: Watchers, metrics: Metrics, runtime: Handle, under_way: Arc<AtomicUsize>) -> Self {
-        Self { writer, watchers, metrics, runtime, under_way, group_for: GROUP_MIN, unpublished: Unpublished::default() }
+        Self {
+            writer,
+            watchers,
+            metrics,
+            runtime,
+            under_way,
+            group_for: GROUP_MIN,
+            unpublished: Unpublished::default(),
+            allowances: Allowances::default(),
+        }
     }
 
     /// Writes what is requested, once `start` says so. If its sender is dropped instead, nothing is ever written.
@@ -164,6 +175,9 @@ impl Actor {
                     let outcomes = admitted.into_iter().map(|item| batch.offer(item)).collect::<Result<Vec<_>, _>>()?;
                     items.push((outcomes, under_way, answer));
                 }
+                Request::Comparisons(admitted, under_way, answer) => {
+                    items.push((offer_comparisons(&mut batch, admitted, &mut self.allowances)?, under_way, answer));
+                }
                 Request::Tallied { round: Round { verdicts, marks }, tallied, done: answer } => {
                     self.metrics.verdicts.inc_by(verdicts.len() as u64);
                     verdicts.into_iter().try_for_each(|verdict| batch.verdict(verdict))?;
@@ -171,7 +185,7 @@ impl Actor {
                         batch.marks(changes);
                     }
                     batch.tallied(tallied, self.watchers.policy);
-                    done.push(answer);
+                    done.push(((), answer));
                 }
                 Request::Blobs(files, answer) => blobs.push((files, answer)),
                 Request::Drill(envelope, answer) => drills.push((batch.drill(envelope)?, answer)),
@@ -202,15 +216,9 @@ impl Actor {
             }
         }
         // Sent after publication: the next round compares its verdicts with the published ones.
-        for answer in done {
-            let _ = answer.send(());
-        }
-        for (leaf, answer) in drills {
-            let _ = answer.send(leaf);
-        }
-        for (logged, answer) in declarations {
-            let _ = answer.send(logged);
-        }
+        send_all(done);
+        send_all(drills);
+        send_all(declarations);
         if !blobs.is_empty() {
             // Files are stored only if a published result names them, and it may be in this batch.
             self.publish()?;
@@ -296,11 +304,43 @@ pub(crate) fn resume_tally(writer: &Writer, untallied: &Untallied, policy: Diges
     Ok(due)
 }
 
+/// Adds comparisons to a batch, as far as their operators' allowances permit.
+fn offer_comparisons(
+    batch: &mut Batch<'_>,
+    items: Vec<AdmittedComparison>,
+    allowances: &mut Allowances,
+) -> Result<Vec<Accepted>, StoreError> {
+    let now = Instant::now();
+    let mut exhausted = None;
+    let mut has_room = |item: &AdmittedComparison| {
+        let operator = item.comparison.operator();
+        // The certificate counts too, because an operator can make the log take a new one with each comparison.
+        let is_allowed = allowances.spend(operator, item.envelope.len() + item.certificate.bytes().len(), now);
+        if !is_allowed {
+            exhausted = Some(operator);
+        }
+        is_allowed
+    };
+    let outcomes = items.into_iter().map(|item| batch.offer_comparison(item, &mut has_room)).collect();
+    if let Some(operator) = exhausted {
+        tracing::warn!(%operator, "an operator has used up its daily allowance of comparisons: its nodes must submit them again later");
+    }
+    outcomes
+}
+
+fn send_all<T>(answers: Vec<(T, oneshot::Sender<T>)>) {
+    for (value, answer) in answers {
+        // Fails only if the caller has gone away.
+        let _ = answer.send(value);
+    }
+}
+
 /// Plays requests through, so that the index learns which rows they read. The real batch reports what fails.
 fn rehearse(mut batch: Batch<'_>, requests: &[Request]) {
     for request in requests {
         match request {
             Request::Items(items, ..) => items.iter().for_each(|item| drop(batch.offer(item.clone()))),
+            Request::Comparisons(items, ..) => items.iter().for_each(|item| drop(batch.offer_comparison(item.clone(), |_| true))),
             Request::Tallied { round, .. } => round.verdicts.iter().for_each(|verdict| drop(batch.verdict(verdict.clone()))),
             Request::Blobs(..) | Request::Drill(..) | Request::Declaration(..) => {}
         }
@@ -336,6 +376,7 @@ fn trace(effects: &[Effects], took: Duration) {
 fn weight(request: &Request) -> usize {
     match request {
         Request::Items(items, ..) => items.len(),
+        Request::Comparisons(items, ..) => items.len(),
         Request::Tallied { round, .. } => round.verdicts.len(),
         Request::Blobs(blobs, _) => blobs.len(),
         Request::Drill(..) | Request::Declaration(..) => 1,

@@ -10,6 +10,8 @@ mod advised;
 mod artifact;
 mod artifact_data;
 mod chooser;
+mod comparisons;
+mod coverage;
 mod declared;
 mod diff;
 mod evidence;
@@ -43,6 +45,7 @@ use serde::Deserialize;
 
 use crate::serve::site::{ApiError, App, Parsed, SlotQuery, pick};
 use advised::Advised;
+use comparisons::Comparisons;
 use layout::{Frame, message};
 
 /// The usual qualifiers by which results tell packages of one name apart.
@@ -69,6 +72,7 @@ pub(crate) fn routes() -> Router<App> {
         .route("/operator/{operator}", get(operator))
         .route("/incidents", get(incidents))
         .route("/registries", get(registries))
+        .route("/coverage", get(coverage))
         .route("/network", get(network))
 }
 
@@ -115,17 +119,18 @@ async fn package(State(app): State<App>, address: Uri) -> Response {
         // Another parameter counts as a qualifier only if some result has it.
         let exact = whole.map(|whole| package_data::Package::load(store, whole)).transpose()?.filter(|found| !found.releases.is_empty());
         let found = exact.map_or_else(|| package_data::Package::load(store, known), Ok)?;
-        Ok((Advised::about(store, policy, |one| one.concerns(&found.asked)), found))
+        let comparisons = Comparisons::load(store, policy, &found.asked)?;
+        Ok((Advised::about(store, policy, |one| one.concerns(&found.asked)), comparisons, found))
     });
     match read.await {
-        Ok((advised, found)) if found.releases.is_empty() && !advised.is_empty() => {
-            page(&app, StatusCode::OK, &found.title(), &advised.page(&found.title()))
+        Ok((advised, comparisons, found)) if !found.releases.is_empty() || !comparisons.is_empty() => {
+            page(&app, StatusCode::OK, &found.title(), &found.render(&advised, &comparisons))
         }
-        Ok((_, found)) if found.releases.is_empty() => {
+        Ok((advised, _, found)) if !advised.is_empty() => page(&app, StatusCode::OK, &found.title(), &advised.page(&found.title())),
+        Ok((_, _, found)) => {
             let hint = format!("there are no results about {}: search for a similar name above", found.asked);
             failure(&app, &ApiError::not_found(hint))
         }
-        Ok((advised, found)) => page(&app, StatusCode::OK, &found.title(), &found.render(&advised)),
         Err(error) => failure(&app, &error),
     }
 }
@@ -205,6 +210,14 @@ async fn incidents(State(app): State<App>) -> Response {
 async fn registries(State(app): State<App>) -> Response {
     match app.read_with_policy(registries::Registries::load).await {
         Ok(found) => page(&app, StatusCode::OK, "Registries", &found.render()),
+        Err(error) => failure(&app, &error),
+    }
+}
+
+/// The page `/coverage`: the share of new releases that were compared and rebuilt.
+async fn coverage(State(app): State<App>) -> Response {
+    match super::coverage::load(&app).await {
+        Ok(found) => page(&app, StatusCode::OK, "Coverage", &coverage::render(&found, app.ingest.logs_comparisons())),
         Err(error) => failure(&app, &error),
     }
 }

@@ -1,4 +1,4 @@
-//! The gRPC service. Nodes submit their results here.
+//! The gRPC services. Nodes submit their results and comparisons here.
 //!
 //! Bounds what a call costs before the call is decoded, because anybody can connect.
 
@@ -29,6 +29,7 @@ use tonic::{Request, Response, Status};
 use super::{evidence, json};
 use crate::alerts::follow::{Follower, Step};
 use crate::ingest::views::VerdictEvent;
+use crate::rpc::comparisons_server::{Comparisons, ComparisonsServer};
 use crate::rpc::coordinator_server::{Coordinator, CoordinatorServer};
 use crate::serve::site::{ApiError, App, Site, SlotQuery, digest, pick};
 use crate::store::VerdictView;
@@ -60,9 +61,9 @@ pub(super) fn routes(app: &App) -> axum::Router {
     let service = CoordinatorServer::new(Service { app: Arc::clone(app) })
         .max_decoding_message_size(REQUEST_BYTES_MAX)
         .max_encoding_message_size(quorate_proto::bundle::BUNDLE_BYTES_MAX + 1024);
-    let path = format!("/{}/{{*method}}", crate::rpc::coordinator_server::SERVICE_NAME);
+    let comparisons = ComparisonsServer::new(Service { app: Arc::clone(app) }).max_decoding_message_size(REQUEST_BYTES_MAX);
     let guarded = from_fn_with_state(Arc::clone(app), guard);
-    let guarded = axum::Router::new().route_service(&path, service).merge(standard::health(app)).layer(guarded);
+    let guarded = standard::route(service).merge(standard::route(comparisons)).merge(standard::health(app)).layer(guarded);
     // Outermost, so that the limits see the decoded request. Plain gRPC passes unchanged.
     guarded.route_layer(tonic_web::GrpcWebLayer::new()).merge(standard::reflection())
 }
@@ -142,6 +143,15 @@ struct Service {
 type Answer<T> = Result<Response<T>, Status>;
 
 impl Service {
+    /// Returns the items of a submission, unless it is too large.
+    fn items_of(&self, request: &api::SubmitRequest) -> Result<Vec<FeedItem>, Status> {
+        if request.encoded_len() > SUBMIT_BYTES_MAX {
+            self.app.ingest.metrics().reject("oversized-submission");
+            return Err(Status::invalid_argument("a submission can have at most 4 MiB: send fewer items at once"));
+        }
+        Ok(request.items.iter().map(FeedItem::from_message).collect())
+    }
+
     /// The checkpoint that clients get.
     fn checkpoint(&self) -> Result<Bytes, Status> {
         let note = self.app.store().log().shown().note;
@@ -150,15 +160,25 @@ impl Service {
 }
 
 #[tonic::async_trait]
+impl Comparisons for Service {
+    async fn submit(&self, request: Request<api::SubmitRequest>) -> Answer<api::SubmitResponse> {
+        if !self.app.ingest.logs_comparisons() {
+            return Err(Status::unimplemented("this coordinator does not log source comparisons: its owner can set `log.comparisons`"));
+        }
+        let accepted = self.app.ingest.accept_comparisons(self.items_of(request.get_ref())?).await;
+        if accepted.contains(&Accepted::Unavailable) {
+            return Err(Status::unavailable(
+                "the store is recovering, or the operator has used up its daily allowance of comparisons: submit all items again later",
+            ));
+        }
+        Ok(Response::new(api::SubmitResponse { outcomes: accepted.into_iter().map(outcome).collect() }))
+    }
+}
+
+#[tonic::async_trait]
 impl Coordinator for Service {
     async fn submit(&self, request: Request<api::SubmitRequest>) -> Answer<api::SubmitResponse> {
-        let request = request.into_inner();
-        if request.encoded_len() > SUBMIT_BYTES_MAX {
-            self.app.ingest.metrics().reject("oversized-submission");
-            return Err(Status::invalid_argument("a submission can have at most 4 MiB: send fewer items at once"));
-        }
-        let items = request.items.iter().map(FeedItem::from_message).collect();
-        let accepted = self.app.ingest.accept(items).await;
+        let accepted = self.app.ingest.accept(self.items_of(request.get_ref())?).await;
         if accepted.contains(&Accepted::Unavailable) {
             // Some items may be stored already. The next submission gets `Duplicate` for them.
             return Err(Status::unavailable("the store is recovering: submit all items again"));

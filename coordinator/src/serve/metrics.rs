@@ -1,5 +1,7 @@
 //! `GET /metrics`: the figures for Prometheus.
 
+use std::time::Duration;
+
 use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::response::Response;
@@ -8,15 +10,24 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 
+use super::coverage;
 use super::health::Problem;
 use crate::metrics::Part;
 use crate::serve::site::{ApiError, App};
 use crate::store::shared::Shared;
 
+/// The longest wait for the coverage figures. The other metrics are most needed when the store is slow or away.
+const COVERAGE_WITHIN: Duration = Duration::from_secs(2);
+
 pub(super) async fn metrics(State(app): State<App>, headers: HeaderMap) -> Result<Response, ApiError> {
     look(&app);
     let mut text = String::new();
     encode_registry(&mut text, &app.registry).map_err(|_| ApiError::internal())?;
+    if let Ok(Ok(figures)) = tokio::time::timeout(COVERAGE_WITHIN, coverage::load(&app)).await {
+        let mut registry = Registry::default();
+        coverage::register(&figures, &mut registry);
+        encode_registry(&mut text, &registry).map_err(|_| ApiError::internal())?;
+    }
     if let Some(shared) = app.store().shared() {
         encode_registry(&mut text, &of_front_end(shared)).map_err(|_| ApiError::internal())?;
     }

@@ -3,6 +3,8 @@
 //! Normal running `offer`s items. Recovery and rebuilds `replay` leaves. Both end in the same `apply_…` functions, so a rebuilt
 //! index equals the lost one, row for row. Nothing takes effect before the batch is committed.
 
+mod comparisons;
+
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
@@ -18,12 +20,15 @@ use quorate_tally::record::owners;
 use quorate_tally::share::Kind;
 use quorate_tally::{Engine, State, Verdict};
 use quorate_tlog::Entry;
+use quorate_tlog::tile::TILE_WIDTH;
 
 use super::StoreError;
 use super::index::{Index, IndexDraft, IndexError, Rows};
 use super::leaf::{self, Leaf, LeafError, POLICY_MAGIC};
+use super::rows::report::{Report, Work};
 use super::rows::{self, ArtifactKey, Entering, EquivocationRow, FeedRow, NodeRow, ShareRow, SlotKey, VerdictRow};
 use super::terms::{self, Toolchains};
+pub(crate) use comparisons::AdmittedComparison;
 
 /// An item that the door has verified.
 #[derive(Clone, Debug)]
@@ -212,8 +217,7 @@ impl<'s> Batch<'s> {
     /// Adds a leaf that stands in the log or in a stage file. It was accepted before, so it must fit.
     pub(crate) fn replay(&mut self, entry: Entry) -> Result<(), StoreError> {
         let bytes = entry.as_bytes().to_vec();
-        let leaf = self.end();
-        self.leaves.push(entry);
+        let leaf = self.push_entry(entry)?;
         match Leaf::read(&bytes)? {
             Leaf::Policy(digest) => self.rows.put(rows::policy(digest), leaf.to_be_bytes().to_vec()),
             Leaf::Certificate(certificate) => self.apply_certificate(leaf, Arc::new(*certificate)),
@@ -221,6 +225,7 @@ impl<'s> Batch<'s> {
             Leaf::Drill => self.apply_drill(leaf, bytes),
             Leaf::Declaration | Leaf::Outside => self.apply_declaration(leaf, bytes),
             Leaf::Result(node) | Leaf::Commitment(node) | Leaf::Check(node) => self.replay_entry(leaf, node, &bytes)?,
+            Leaf::Comparison(node) => self.replay_comparison(leaf, node, &bytes)?,
         }
         Ok(())
     }
@@ -254,16 +259,15 @@ impl<'s> Batch<'s> {
 
     /// The leaf of the certificate for an item. The one in force stays while it covers the item, so that nobody fills the log by
     /// swapping certificates.
-    fn certificate_for(&mut self, item: &Admitted) -> Result<u64, StoreError> {
-        let signed_at = item.entry.signed_at();
-        if let Some(state) = self.state(item.entry.node())
-            && state.certificate.operator() == item.entry.operator()
+    fn certificate_for(&mut self, sent: &Arc<VerifiedCertificate>, signed_at: Timestamp) -> Result<u64, StoreError> {
+        if let Some(state) = self.state(sent.node())
+            && state.certificate.operator() == sent.operator()
             && state.certificate.covers(signed_at)
         {
             return Ok(state.row.certificate);
         }
-        let leaf = self.push(item.certificate.bytes().to_vec())?;
-        self.apply_certificate(leaf, Arc::clone(&item.certificate));
+        let leaf = self.push(sent.bytes().to_vec())?;
+        self.apply_certificate(leaf, Arc::clone(sent));
         Ok(leaf)
     }
 
@@ -353,6 +357,9 @@ impl<'s> Batch<'s> {
         if let Some(sum) = statement.result().sum() {
             self.rows.put(rows::sum(sum, &artifact), Vec::new());
         }
+        let result = statement.result();
+        let work = if result.outcome.rebuilt().is_some() { Work::Rebuilt } else { Work::NotBuilt };
+        self.add_report(Report::of(statement.artifact(), statement.operator(), work, result.registry.published_at, result.finished_at))?;
         self.effects.dirty.entry(artifact.slot).or_insert(leaves.leaf);
         self.effects.statements.push((leaves.leaf, statement));
         Ok(())
@@ -450,14 +457,32 @@ impl<'s> Batch<'s> {
     }
 
     fn push(&mut self, bytes: Vec<u8>) -> Result<u64, StoreError> {
+        self.push_entry(Entry::new(bytes).map_err(StoreError::Entry)?)
+    }
+
+    fn push_entry(&mut self, entry: Entry) -> Result<u64, StoreError> {
         let leaf = self.end();
-        self.leaves.push(Entry::new(bytes).map_err(StoreError::Entry)?);
+        let before = if leaf.is_multiple_of(TILE_WIDTH.into()) { Some(0) } else { self.bundle_bytes()? };
+        if let Some(before) = before {
+            // Each entry begins with two bytes for its length.
+            let bytes = before + 2 + entry.as_bytes().len() as u64;
+            self.rows.put(rows::BUNDLE_KEY.to_vec(), [leaf + 1, bytes].map(u64::to_be_bytes).concat());
+        }
+        self.leaves.push(entry);
         Ok(leaf)
+    }
+
+    /// Returns where the last leaf ends in its entry bundle. `None` if an earlier release has written a part of that bundle.
+    fn bundle_bytes(&self) -> Result<Option<u64>, StoreError> {
+        Ok(match rows::numbers(&self.rows.get(rows::BUNDLE_KEY)?.unwrap_or_default())[..] {
+            [size, bytes] if size == self.end() => Some(bytes),
+            _ => None,
+        })
     }
 
     /// Adds a node's entry, and before it the certificate, if the log needs it.
     fn push_item(&mut self, item: Admitted) -> Result<(Leaves, VerifiedEntry), StoreError> {
-        let certificate = self.certificate_for(&item)?;
+        let certificate = self.certificate_for(&item.certificate, item.entry.signed_at())?;
         let bytes = item.envelope.len();
         Ok((Leaves { leaf: self.push(item.envelope)?, certificate, bytes }, item.entry))
     }

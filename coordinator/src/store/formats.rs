@@ -6,13 +6,13 @@
 use quorate_proto::format::{Format, FormatError};
 
 /// The data folder as a whole: the file `format`.
-pub(crate) const DATA: Format = Format { name: "quorate-coordinator-data", version: 3 };
+pub(crate) const DATA: Format = Format { name: "quorate-coordinator-data", version: 4 };
 
 /// Stage files.
 pub(crate) const STAGE: Format = Format { name: "quorate-stage", version: 2 };
 
 /// The index: which rows there are, and what they hold.
-pub(crate) const INDEX: Format = Format { name: "quorate-index", version: 12 };
+pub(crate) const INDEX: Format = Format { name: "quorate-index", version: 13 };
 
 /// The secrets of drills, in `drills/`.
 pub(crate) const DRILL: Format = Format { name: "quorate-drill", version: 1 };

@@ -13,7 +13,7 @@ use quorate_postgres::DatabaseError;
 use quorate_proto::format::FormatError;
 
 pub(super) use key::RowKey;
-use scan::behind;
+pub(super) use scan::behind;
 
 mod draft;
 mod key;

@@ -14,6 +14,7 @@ use quorate_proto::entry::{EntryStatement, VerifiedEntry, VerifiedSignature};
 use quorate_proto::format::FormatError;
 use quorate_proto::outside::{OutsideError, OutsideResult};
 use quorate_proto::result::RebuildResult;
+use quorate_proto::source_comparison::ComparisonAttestation;
 use quorate_proto::statement::{Predicate, Statement, StatementError, predicate_type};
 use quorate_proto::verified::RejectError;
 use quorate_proto::witness_check::WitnessCheck;
@@ -37,6 +38,8 @@ pub(crate) enum Leaf {
     Commitment(NodeId),
     /// A node's check of another operator's build witness, not yet verified.
     Check(NodeId),
+    /// A node's comparison attestation, not yet verified.
+    Comparison(NodeId),
     /// A node's certificate.
     Certificate(Box<VerifiedCertificate>),
     /// A verdict.
@@ -63,8 +66,8 @@ pub enum LeafError {
     /// A certificate that does not hold.
     #[error("log entry is not a valid certificate")]
     Certificate(#[source] quorate_proto::certificate::CertificateError),
-    /// An entry of a feed that does not hold.
-    #[error("log entry is not a valid entry of a node's feed")]
+    /// An entry of a feed, or a comparison, that does not hold.
+    #[error("log entry is not a valid attestation of a node")]
     Entry(#[source] RejectError),
     /// A step of a drill that does not hold.
     #[error("log entry is not a valid step of a drill")]
@@ -104,6 +107,9 @@ impl Leaf {
             unverified_entry(bytes).map(|entry| Self::Commitment(entry.position().node))
         } else if kind == WitnessCheck::TYPE {
             unverified_entry(bytes).map(|entry| Self::Check(entry.position().node))
+        } else if kind == ComparisonAttestation::TYPE {
+            let statement = Statement::<ComparisonAttestation>::parse(payload).map_err(LeafError::Statement)?;
+            Ok(Self::Comparison(statement.predicate.node))
         } else if kind == NodeCertificate::TYPE {
             certificate(bytes).map(Box::new).map(Self::Certificate)
         } else if kind == VerdictSummary::TYPE {

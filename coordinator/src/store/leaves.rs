@@ -4,6 +4,7 @@
 //! disk.
 
 use std::io;
+use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -114,6 +115,15 @@ impl LeafReader {
             return entries.get(entry).map(|entry| entry.as_bytes().to_vec()).ok_or_else(|| missing(format!("leaf {index}")));
         }
         self.leaf_of_full_bundle(bundle, entry)
+    }
+
+    /// Reads a published leaf as [`Self::leaf`] does. If its `range` in its bundle is known, the rest of the bundle is never read.
+    pub(super) fn leaf_in(&self, index: u64, range: Option<Range<u32>>) -> io::Result<Vec<u8>> {
+        let bundle = BundlePath::in_tree(index / u64::from(TILE_WIDTH), self.published().head.size);
+        match bundle.filter(|bundle| bundle.width().is_full()).zip(range) {
+            Some((bundle, range)) => self.objects.get_log_range(&bundle.path(), range),
+            None => self.leaf(index),
+        }
     }
 
     /// Lets the object store fetch the bundles of these leaves side by side.

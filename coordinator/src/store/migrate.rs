@@ -24,6 +24,8 @@ const STEPS: [Step; DATA.version as usize] = [
     |_| Ok(()),
     // The same once more, for rows in fjall. The file `shared` is new: an older release would begin a second log beside it.
     |_| Ok(()),
+    // The log may have comparisons, which an older release cannot read. The index has a new version for the rows of the coverage figures.
+    |_| Ok(()),
 ];
 
 /// Reads the version of a data folder, and refuses a newer one. Changes nothing.

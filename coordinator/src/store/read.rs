@@ -190,7 +190,7 @@ impl Store {
 
     /// Waits until a leaf is published, which takes milliseconds after its commit. Without this a verdict that is being replaced would
     /// be missing for that time. Returns false if it takes too long.
-    fn is_published(&self, leaf: u64) -> bool {
+    pub(super) fn is_published(&self, leaf: u64) -> bool {
         (0..self.objects.rules().publication_wait_ms).any(|wait| {
             if wait > 0 {
                 std::thread::sleep(Duration::from_millis(1));
@@ -402,13 +402,13 @@ impl Store {
         self.reader.leaf(index).map_err(StoreError::io("reading a leaf"))
     }
 
-    /// The end of each node's feed.
+    /// The end of each node's feed. A node that has signed only comparisons has no feed.
     pub fn heads(&self) -> Result<Vec<(NodeId, FeedHead)>, StoreError> {
         let rows = self.index.scan(rows::NODE_PREFIX, Order::Ascending).map(|row| {
             let (key, value) = row?;
             Ok((rows::node_at_end(&key)?, NodeRow::read(&value)?.head))
         });
-        rows.collect()
+        rows.filter(|row: &Result<(_, FeedHead), _>| !row.as_ref().is_ok_and(|(_, head)| head.next() == 0)).collect()
     }
 
     /// Consecutive entries of a feed, up to `bytes_max` in total.

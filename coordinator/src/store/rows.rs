@@ -14,7 +14,9 @@ pub(crate) use share::{Entering, ShareRow};
 pub use verdict::{VerdictRow, flag_bit, flag_named, needs_attention, state_named};
 use verdict::{state_byte, state_of};
 
+pub(super) mod comparison;
 mod feed;
+pub(super) mod report;
 mod share;
 mod verdict;
 
@@ -84,6 +86,8 @@ fn key(kind: u8, parts: &[&[u8]]) -> Vec<u8> {
 
 // Log and tally.
 pub(crate) const TALLIED_KEY: &[u8] = b"m/tallied";
+/// The size of the log, and the number of bytes that its last entry bundle has at that size.
+pub(crate) const BUNDLE_KEY: &[u8] = b"m/bundle";
 pub(crate) const NODE_PREFIX: &[u8] = b"h/";
 pub(crate) const EQUIVOCATION_PREFIX: &[u8] = b"e/";
 pub(crate) const LISTING_PREFIX: &[u8] = b"l/";

@@ -17,10 +17,13 @@ use super::files::{adopt, rewrite, turn, write_new};
 pub(crate) use in_force::InForce;
 
 /// The folders, and the names outside of them.
-pub(crate) const FOLDERS: [&str; 5] = ["alerts", "drills", "invitations", "orders", "receivers"];
+pub(crate) const FOLDERS: [&str; 6] = ["alerts", "drills", "invitations", "orders", "publishers", "receivers"];
 pub(crate) const WATCH_LIST: &str = "watch-list.json";
 pub(crate) const WATCH_CHANGES: &str = "watch-changes.json";
 pub(crate) const WEBHOOK_KEY: &str = "alerts/signing.key";
+
+/// An empty mark: the log began with a release that knows comparisons, so they are logged by default.
+pub(crate) const LOGS_COMPARISONS: &str = "logs-comparisons";
 
 /// The policy in force. Only a shared store has it here.
 pub(crate) const POLICY: &str = "policy.toml";

@@ -22,7 +22,7 @@ async fn the_first_start_warns_of_nothing_and_a_clean_stop_leaves_only_data() {
         let running = place.start().await;
         assert!(place.data().join("drills/socket").exists());
         running.stop();
-        let stored = ["LOCK", "drills", "format", "index", "log", "log.key", "log.vkey", "mesh.key", "peers", "stage"];
+        let stored = ["LOCK", "drills", "format", "index", "log", "log.key", "log.vkey", "logs-comparisons", "mesh.key", "peers", "stage"];
         let held = names(&place.data());
         assert!(held.iter().all(|name| stored.contains(&name.as_str())), "{start} start: {held:?}");
         assert_eq!(names(&place.data().join("drills")), [""; 0], "{start} start");
@@ -42,7 +42,7 @@ async fn a_newer_data_folder_is_refused_by_name_and_stays_as_it_is() {
     let started = binary().args(["run", "--config"]).arg(config).output().unwrap();
     for (code, said) in [(started.status.code(), String::from_utf8(started.stderr).unwrap()), (Some(2), place.check().unwrap_err())] {
         assert_eq!(code, Some(2), "{said}");
-        for part in [format.to_str().unwrap(), "quorate-coordinator-data/7", "quorate-coordinator-data/3", "run the newer release"] {
+        for part in [format.to_str().unwrap(), "quorate-coordinator-data/7", "quorate-coordinator-data/4", "run the newer release"] {
             assert!(said.contains(part), "no `{part}` in: {said}");
         }
     }

@@ -3,6 +3,7 @@
 mod alerts;
 mod checks;
 mod commitments;
+mod comparisons;
 mod declarations;
 mod drills;
 mod example;
@@ -26,6 +27,7 @@ mod operators;
 mod ordering;
 mod outside;
 mod pages;
+mod publishers;
 mod restoring;
 mod second_view;
 mod shared;

@@ -243,6 +243,7 @@ async fn no_page_scrolls_sideways_or_breaks_a_rule_of_accessibility() {
         "/package/pkg:pypi/click",
         "/package/pkg:pypi/click@8.2.0",
         "/incidents",
+        "/coverage",
         "/registries",
         "/operators",
         "/operator/echo",

@@ -24,7 +24,7 @@ use crate::harness::{PATIENCE, Place, Running, binary, client};
 use crate::joining::{invite, post, request};
 
 /// A front end with an empty data folder, the key of `first`, and a port that outlasts restarts.
-fn front_end(first: &Place, more: &str) -> Place {
+pub(crate) fn front_end(first: &Place, more: &str) -> Place {
     let place = Place { folder: tempfile::tempdir().unwrap(), vkey: first.vkey.clone() };
     let (policy, key) = (first.folder.path().join("policy.toml"), first.data().join("log.key"));
     let config = format!(

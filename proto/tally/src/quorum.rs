@@ -6,6 +6,8 @@
 
 use std::collections::BTreeSet;
 
+use quorate_proto::OperatorId;
+
 use crate::attribute::Attribute;
 use crate::groups::{Group, Side, carried, reached};
 use crate::policy::{Join, Policy, Rules};
@@ -26,6 +28,17 @@ pub(crate) fn spread(policy: &Policy, groups: &[Group], on: impl Fn(usize) -> bo
     let speaking = groups.iter().zip(&carried).filter(|(_, carried)| **carried).flat_map(|(group, _)| &group.seats);
     let values = speaking.filter(|seat| on(**seat)).filter_map(|seat| policy.voters().get(*seat)?.attribute(attribute));
     values.collect::<BTreeSet<_>>().len()
+}
+
+impl Policy {
+    /// Returns whether these operators are a quorum under the policy's general rules. Rules for single packages are not applied.
+    pub fn is_quorum(&self, operators: &BTreeSet<OperatorId>) -> bool {
+        let mut side = Side::empty(self.seats());
+        for (seat, _) in self.voters().iter().enumerate().filter(|(_, voter)| operators.contains(&voter.operator)) {
+            side.add(seat);
+        }
+        self.rules().last().is_some_and(|general| Quorum::of(self, general).holds(&side))
+    }
 }
 
 impl<'p> Quorum<'p> {

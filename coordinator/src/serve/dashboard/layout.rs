@@ -8,8 +8,14 @@ use quorate_tally::{Flag, Policy, State, Verdict};
 use super::words;
 
 /// The pages in the navigation.
-const PAGES: [(&str, &str); 5] =
-    [("/", "Verdicts"), ("/incidents", "Incidents"), ("/registries", "Registries"), ("/operators", "Operators"), ("/network", "Network")];
+const PAGES: [(&str, &str); 6] = [
+    ("/", "Verdicts"),
+    ("/incidents", "Incidents"),
+    ("/coverage", "Coverage"),
+    ("/registries", "Registries"),
+    ("/operators", "Operators"),
+    ("/network", "Network"),
+];
 
 /// Votes that are drawn beside a verdict. The numbers count all.
 const DOTS_SHOWN: usize = 20;

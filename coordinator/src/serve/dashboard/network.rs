@@ -41,7 +41,7 @@ impl Network {
     pub(super) fn load(store: &Store, policy: &Policy) -> Result<Self, StoreError> {
         let mut nodes = Vec::new();
         for operator in policy.enrolled() {
-            let (name, found) = (policy.name_of(operator), store.nodes_of(*operator)?);
+            let (name, found) = (policy.name_of(operator), store.nodes_last_seen(*operator)?);
             if found.is_empty() {
                 nodes.push((name.clone(), *operator, None));
             }

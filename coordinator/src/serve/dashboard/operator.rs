@@ -39,7 +39,7 @@ pub(super) struct Operator {
 impl Operator {
     /// Reads an operator. `None`: it neither can vote nor has sent anything.
     pub(super) fn load(store: &Store, policy: &Policy, operator: OperatorId) -> Result<Option<Self>, StoreError> {
-        let mut nodes = store.nodes_of(operator)?;
+        let mut nodes = store.nodes_last_seen(operator)?;
         let is_enrolled = policy.enrolled().contains(&operator);
         if nodes.is_empty() && !is_enrolled {
             return Ok(None);

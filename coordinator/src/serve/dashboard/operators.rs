@@ -32,7 +32,7 @@ struct Row {
 impl Operators {
     pub(super) fn load(store: &Store, policy: &Policy) -> Result<Self, StoreError> {
         let row = |operator: &OperatorId| {
-            let (nodes, marks, record) = (store.nodes_of(*operator)?, store.marks_of(*operator)?.len(), store.record_of(*operator)?);
+            let (nodes, marks, record) = (store.nodes_last_seen(*operator)?, store.marks_of(*operator)?.len(), store.record_of(*operator)?);
             let revokes = Declared::by(store, *operator).revokes();
             Ok(Row { name: policy.name_of(operator), operator: *operator, nodes, marks, record, revokes })
         };

@@ -4,6 +4,7 @@ use maud::{Markup, html};
 use quorate_proto::ArtifactId;
 
 use super::advised::Advised;
+use super::comparisons::Comparisons;
 use super::layout::{artifact_path, columns, departure_badge, feed_path, flag_badge, package_path, state_badge, tally};
 use super::listed::Listed;
 use super::package_data::Package;
@@ -21,9 +22,12 @@ impl Package {
         if version.is_empty() { name } else { format!("{name} {version}") }
     }
 
-    pub(super) fn render(&self, advised: &Advised) -> Markup {
+    pub(super) fn render(&self, advised: &Advised, comparisons: &Comparisons) -> Markup {
         let (name, version) = words::package(&self.asked);
         let all = self.asked.without_version();
+        // The verdicts of other releases are left out then, so that nobody takes them for this one's.
+        let is_only_compared =
+            !comparisons.is_empty() && if version.is_empty() { self.releases.is_empty() } else { self.chosen().is_none() };
         html! {
             nav class="crumbs" aria-label="Where you are" {
                 a href="/" { "Verdicts" } " / "
@@ -32,16 +36,21 @@ impl Package {
             section class="lead" {
                 h1 { (name) @if !version.is_empty() { " " span class="ver" { (version) } } }
                 p class="file" { span class="eco" { (words::plain(self.asked.package_type(), 20)) } " " code class="break" { (words::plain(&self.asked.to_string(), 300)) } }
-                @if self.chosen().is_none() && !version.is_empty() {
+                @if is_only_compared {
+                    p { strong { "There is no rebuild attestation about this " @if version.is_empty() { "package" } @else { "release" } "." } }
+                } @else if self.chosen().is_none() && !version.is_empty() {
                     p { strong { "There are no results about version " (version) "." } " These releases are known:" }
                 }
             }
             (advised.render())
-            (self.strip())
-            @if self.chosen().is_some() { (self.files()) } @else { (self.table()) }
-            @if self.truncated {
-                p class="quiet" { "This package has more files than this page reads. Some releases are missing." }
+            @if !is_only_compared {
+                (self.strip())
+                @if self.chosen().is_some() { (self.files()) } @else { (self.table()) }
+                @if self.truncated {
+                    p class="quiet" { "This package has more files than this page reads. Some releases are missing." }
+                }
             }
+            (comparisons.render())
             section aria-labelledby="affected" {
                 h2 id="affected" { "If this package is compromised" }
                 p { "Find everything that was built with it or from it:" }

@@ -121,11 +121,17 @@ impl Search {
         };
         for package in packages {
             // One release is looked at first, because a package can have thousands.
-            let release = release_of_file(package, name).map(|release| named(&release)).transpose()?;
-            let (files, truncated) = match release {
+            let release = release_of_file(package, name);
+            let (files, truncated) = match release.as_ref().map(&named).transpose()? {
                 Some((files, _)) if !files.is_empty() => (files, false),
                 _ => named(package)?,
             };
+            if let Some(release) = release.filter(|_| files.is_empty())
+                && is_compared(store, &release)?
+            {
+                self.packages.push(release);
+                continue;
+            }
             self.packages.extend(truncated.then(|| package.clone()));
             self.files.extend(files);
         }
@@ -137,7 +143,8 @@ impl Search {
         let mut other_versions = Vec::new();
         for package in packages {
             match (files_of(store, package)?.as_slice(), package.version()) {
-                ([], Some(_)) if !files_of(store, &package.without_version())?.is_empty() => other_versions.push(package.clone()),
+                ([], _) if is_compared(store, package)? => self.packages.push(package.clone()),
+                ([], Some(_)) if is_known(store, &package.without_version())? => other_versions.push(package.clone()),
                 ([], _) => {}
                 ([file], Some(_)) if self.files.contains(file) => {}
                 _ if self.packages.iter().any(|known| known != package && known.folded() == *package) => {}
@@ -184,7 +191,7 @@ impl Search {
     fn nearest(&self) -> Markup {
         html! {
             @if self.similar.is_empty() {
-                p { "A package or file appears here after a node has rebuilt it." }
+                p { "A package or file appears here after a node has compared or rebuilt it." }
             } @else {
                 h2 { "Similar names" }
                 (packages(&self.similar))
@@ -197,6 +204,14 @@ impl Search {
 /// Up to two files of a package or release.
 fn files_of(store: &Store, package: &Purl) -> Result<Vec<ArtifactId>, StoreError> {
     store.artifacts_of(package, 2, &Budget::of(LOOKS_MAX)).map(|(files, _)| files)
+}
+
+fn is_compared(store: &Store, package: &Purl) -> Result<bool, StoreError> {
+    Ok(!store.compared_releases_of(package, 1)?.is_empty())
+}
+
+fn is_known(store: &Store, package: &Purl) -> Result<bool, StoreError> {
+    Ok(!files_of(store, package)?.is_empty() || is_compared(store, package)?)
 }
 
 /// The packages that were typed and those with similar names, as far as they have files.

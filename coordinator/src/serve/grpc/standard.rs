@@ -17,7 +17,7 @@ use tonic_health::pb::health_server::{Health, HealthServer};
 use tonic_health::pb::{HealthCheckRequest, HealthCheckResponse};
 use tonic_reflection::server::Builder;
 
-use crate::rpc::coordinator_server::SERVICE_NAME;
+use crate::rpc::{comparisons_server, coordinator_server};
 use crate::serve::health::Problem;
 use crate::serve::site::App;
 
@@ -46,7 +46,8 @@ pub(super) fn reflection() -> Router {
     route(new.max_decoding_message_size(QUESTION_BYTES_MAX)).merge(route(old.max_decoding_message_size(QUESTION_BYTES_MAX)))
 }
 
-fn route<S>(service: S) -> Router
+/// Routes the methods of a service.
+pub(super) fn route<S>(service: S) -> Router
 where
     S: Service<axum::extract::Request, Error = Infallible, Response: IntoResponse, Future: Send>
         + NamedService
@@ -66,11 +67,13 @@ struct Condition {
 
 impl Condition {
     fn of(&self, service: &str) -> ServingStatus {
-        match service {
-            "" | SERVICE_NAME if Problem::ALL.into_iter().any(|problem| problem.is_in(&self.app)) => ServingStatus::NotServing,
-            "" | SERVICE_NAME => ServingStatus::Serving,
-            _ => ServingStatus::ServiceUnknown,
-        }
+        let is_offered = match service {
+            "" | coordinator_server::SERVICE_NAME => true,
+            comparisons_server::SERVICE_NAME => self.app.ingest.logs_comparisons(),
+            _ => return ServingStatus::ServiceUnknown,
+        };
+        let is_ready = !Problem::ALL.into_iter().any(|problem| problem.is_in(&self.app));
+        if is_offered && is_ready { ServingStatus::Serving } else { ServingStatus::NotServing }
     }
 }
 

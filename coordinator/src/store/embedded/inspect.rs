@@ -95,6 +95,7 @@ impl Inspection {
                         verdicts += 1;
                         self.check_verdict(leaf, &statement.predicate.verdict.artifact)?;
                     }
+                    Leaf::Comparison(_) => self.check_comparison(leaf, entry.as_bytes())?,
                     Leaf::Drill => self.check_drill(leaf)?,
                     Leaf::Declaration | Leaf::Outside => self.check_declaration(leaf, entry.as_bytes())?,
                     Leaf::Certificate(_) | Leaf::Policy(_) => {}
@@ -127,6 +128,11 @@ impl Inspection {
         let share = ShareRow::read(&value)?;
         let entering = Entering { leaf: index, certificate: row.certificate, kind: Kind::Result, node: position.node, bytes: bytes.len() };
         if share.has(index) || !share.before(index).take(entering) { Ok(true) } else { Err(wrong("it is not in its slot")) }
+    }
+
+    fn check_comparison(&self, index: u64, bytes: &[u8]) -> Result<(), StoreError> {
+        let row = self.index.get(&rows::comparison::logged(Digest::of(bytes)))?.unwrap_or_default();
+        if row == index.to_be_bytes() { Ok(()) } else { Err(wrong(index, "it is not among the comparisons")) }
     }
 
     fn check_drill(&self, index: u64) -> Result<(), StoreError> {

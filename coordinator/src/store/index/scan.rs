@@ -71,7 +71,7 @@ impl Scan {
 }
 
 /// The first key behind all keys that begin with `prefix`. The key of every row begins with an ASCII character.
-pub(super) fn behind(prefix: &[u8]) -> Vec<u8> {
+pub(in crate::store) fn behind(prefix: &[u8]) -> Vec<u8> {
     let Some(last) = prefix.iter().rposition(|byte| *byte != 0xff) else { return vec![0x80] };
     let mut end = prefix[..=last].to_vec();
     end[last] += 1;

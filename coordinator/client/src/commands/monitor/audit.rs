@@ -19,6 +19,7 @@ use quorate_proto::feed::EquivocationProof;
 use quorate_proto::network::POLICY_MAGIC;
 use quorate_proto::outside::OutsideResult;
 use quorate_proto::result::RebuildResult;
+use quorate_proto::source_comparison::ComparisonAttestation;
 use quorate_proto::statement::{Predicate as _, Statement, predicate_type};
 use quorate_proto::verified::FeedItem;
 use quorate_proto::witness_check::WitnessCheck;
@@ -93,6 +94,7 @@ enum EntryError {
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Counts {
     pub(super) results: u64,
+    pub(super) comparisons: u64,
     pub(super) verdicts: u64,
     pub(super) other_engines: u64,
     /// Part of `other_engines`: verdicts whose rules are newer than this program's, or unknown.
@@ -199,6 +201,11 @@ impl Audit {
             Content::NodeEntry(NodeEntry { certificate, entry, .. }) => {
                 self.feed_entry(leaf, bytes, certificate, entry.map_err(|error| error.to_string())?)
             }
+            Content::Comparison { verified, .. } => {
+                verified.map_err(|error| format!("a comparison that is not valid: {error}"))?;
+                self.counts.comparisons += 1;
+                Ok(())
+            }
             Content::Verdict(summary) => self.verdict(leaf, *summary.map_err(|error| error.to_string())?),
             Content::Other => Ok(self.other_entry(leaf, bytes)?),
         }
@@ -216,6 +223,8 @@ impl Audit {
         // An entry of a known node would not have come here.
         } else if [RebuildResult::TYPE, Commitment::TYPE, WitnessCheck::TYPE].contains(&kind.as_str()) {
             Err("a feed entry whose node has no certificate in the log before it".to_owned())
+        } else if kind == ComparisonAttestation::TYPE {
+            Err("a comparison whose node has no certificate in the log before it".to_owned())
         } else if kind == Drill::TYPE {
             self.drill(leaf, bytes)
         } else if Declaration::is_type(&kind) {

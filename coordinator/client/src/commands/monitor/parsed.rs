@@ -12,7 +12,8 @@ use quorate_proto::Digest;
 use quorate_proto::certificate::VerifiedCertificate;
 use quorate_proto::dsse::Envelope;
 use quorate_proto::entry::VerifiedEntry;
-use quorate_proto::statement::{Statement, StatementError};
+use quorate_proto::source_comparison::{ComparisonAttestation, VerifiedComparison};
+use quorate_proto::statement::{Predicate as _, Statement, StatementError, predicate_type};
 use quorate_proto::verified::RejectError;
 use quorate_tally::VerdictSummary;
 use quorate_tlog::bundle::ENTRY_BYTES_MAX;
@@ -36,6 +37,8 @@ pub(super) struct ParsedEntry<'e> {
 pub(super) enum Content {
     /// An entry signed by a known node, or an invalid one in its name.
     NodeEntry(NodeEntry),
+    /// A comparison attestation in the name of a known node. No verdict depends on it, so only its validity is kept.
+    Comparison { key_id: Digest, certificate: Arc<VerifiedCertificate>, verified: Result<(), RejectError> },
     /// A verdict of the coordinator.
     Verdict(Result<Box<VerdictSummary>, StatementError>),
     /// Anything else: a policy, certificate, declaration or drill, or an entry of an unknown node.
@@ -68,12 +71,22 @@ impl<'e> ParsedEntry<'e> {
     }
 }
 
+fn is_comparison(payload: &[u8]) -> bool {
+    // The search spares feed entries a second parse.
+    let has_name = std::str::from_utf8(payload).is_ok_and(|text| text.contains(ComparisonAttestation::TYPE));
+    has_name && predicate_type(payload).is_ok_and(|kind| kind == ComparisonAttestation::TYPE)
+}
+
 impl Content {
     /// Parses an entry. Signatures are verified with these certificates.
     pub(super) fn read(bytes: &[u8], certificates: &Certificates) -> Self {
         let Ok(envelope) = Envelope::parse(bytes, ENTRY_BYTES_MAX) else { return Self::Other };
         let key_id = Digest::from_hex(envelope.key_id()).ok();
         if let Some((key_id, certificate)) = key_id.and_then(|key_id| Some((key_id, certificates.get(&key_id)?))) {
+            if is_comparison(envelope.payload()) {
+                let verified = VerifiedComparison::verify(bytes, certificate).map(drop);
+                return Self::Comparison { key_id, certificate: Arc::clone(certificate), verified };
+            }
             match VerifiedEntry::verify_envelope(&envelope, certificate) {
                 // The signer is a known node, but this is not an entry of its feed.
                 Err(RejectError::Statement(StatementError::PredicateType { .. })) => {}
@@ -89,7 +102,7 @@ impl Content {
     /// Whether the result would be the same with these certificates.
     pub(super) fn stands_by(&self, certificates: &Certificates) -> bool {
         match self {
-            Self::NodeEntry(NodeEntry { key_id, certificate, .. }) => {
+            Self::NodeEntry(NodeEntry { key_id, certificate, .. }) | Self::Comparison { key_id, certificate, .. } => {
                 certificates.get(key_id).is_some_and(|in_force| Arc::ptr_eq(in_force, certificate))
             }
             Self::Verdict(_) => true,

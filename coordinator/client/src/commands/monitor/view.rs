@@ -34,6 +34,7 @@ pub(super) struct PassView {
     pub(super) size: u64,
     root: String,
     results: u64,
+    comparisons: u64,
     verdicts: u64,
     other_engines: u64,
     unknown_engines: u64,
@@ -131,6 +132,7 @@ impl PassView {
             size: checkpoint.size(),
             root: checkpoint.root().to_string(),
             results: 0,
+            comparisons: 0,
             verdicts: 0,
             other_engines: 0,
             unknown_engines: 0,
@@ -157,6 +159,7 @@ impl PassView {
 
     pub(super) fn count(&mut self, audit: &Audit) {
         self.results = audit.counts.results;
+        self.comparisons = audit.counts.comparisons;
         self.verdicts = audit.counts.verdicts;
         self.other_engines = audit.counts.other_engines;
         self.unknown_engines = audit.counts.unknown_engines;

@@ -132,12 +132,12 @@ fn what_a_newer_release_wrote_is_refused_and_stays() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("index");
     let embedded = with_rows(&path, 10);
-    embedded.register.database.insert(FORMAT_KEY, b"quorate-index/13").unwrap();
+    embedded.register.database.insert(FORMAT_KEY, b"quorate-index/14").unwrap();
     embedded.register.database.flush().unwrap();
     drop(embedded);
     for error in [EmbeddedIndex::open(&path).err(), EmbeddedIndex::open_as_it_is(&path).err()] {
         let Some(IndexError::Format { path: named, source }) = error else { panic!("{error:?}") };
-        assert!(named == path && ["quorate-index/13", "quorate-index/12"].iter().all(|part| source.to_string().contains(part)), "{source}");
+        assert!(named == path && ["quorate-index/14", "quorate-index/13"].iter().all(|part| source.to_string().contains(part)), "{source}");
     }
     assert!(fs::read_dir(folder.path()).unwrap().count() == 1 && path.join("rows-0").exists(), "nothing is moved aside");
 }

@@ -1,0 +1,71 @@
+//! The key `log.comparisons`, which says whether comparison attestations are logged.
+//!
+//! It is read beside [`Config`](super::Config), because other programs build a [`LogConfig`] from its fields.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use anyhow::Context as _;
+use serde::Deserialize;
+
+use super::LogConfig;
+use crate::store::Store;
+use crate::store::state::LOGS_COMPARISONS;
+
+/// The section `[log]` as it is written.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct LogSection {
+    origin: String,
+    key_file: PathBuf,
+    #[serde(default)]
+    mirrors: Vec<String>,
+    comparisons: Option<bool>,
+}
+
+#[derive(Deserialize)]
+struct File {
+    log: LogSection,
+}
+
+/// The value of `log.comparisons`, if the configuration has one.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct ComparisonsSetting(Option<bool>);
+
+impl From<LogSection> for LogConfig {
+    fn from(LogSection { origin, key_file, mirrors, .. }: LogSection) -> Self {
+        Self { origin, key_file, mirrors }
+    }
+}
+
+impl ComparisonsSetting {
+    /// Reads the key from a configuration file that [`Config::load`](super::Config::load) has accepted.
+    pub(crate) fn load(path: &Path) -> anyhow::Result<Self> {
+        let text = fs::read_to_string(path)?;
+        let file: File = toml::from_str(&text).map_err(|error| quorate_registries::secret::masking(&text, error))?;
+        Ok(Self(file.log.comparisons))
+    }
+
+    /// Decides whether comparisons are logged. Call it before the first entry of a new log is written.
+    ///
+    /// Earlier monitors report a comparison as a finding. So without the key, comparisons are logged only where no such monitor can be
+    /// at work: in a log that began with a release that knows them, or that already has one.
+    pub(crate) fn decide(self, store: &Store) -> anyhow::Result<bool> {
+        let state = store.state();
+        let marking = || format!("reading or writing `{}`", state.place(LOGS_COMPARISONS).display());
+        if store.log().published().head.size == 0 {
+            state.put(LOGS_COMPARISONS, b"").with_context(marking)?;
+        }
+        if let Some(is_on) = self.0 {
+            return Ok(is_on);
+        }
+        let is_on = state.get(LOGS_COMPARISONS).with_context(marking)?.is_some() || !store.compared_releases(None, 1)?.is_empty();
+        if !is_on {
+            tracing::warn!(
+                "source comparisons are not logged, because monitors of an earlier release may read this log and would report them: \
+                 upgrade every `quorate monitor`, then set `comparisons = true` under `[log]`"
+            );
+        }
+        Ok(is_on)
+    }
+}
