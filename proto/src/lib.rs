@@ -4,7 +4,8 @@
 //!
 //! - Identifiers: [`digest`], [`purl`], [`package_type`], [`version`], [`pattern`], [`artifact`], [`task`], [`key`], [`time`].
 //! - Signed statements: [`dsse`], [`statement`], and the predicates [`comparison`], [`result`], [`commitment`], [`provenance`],
-//!   [`account`], [`track_record`], [`build_witness`], [`witness_check`], [`certificate`], [`drill`] and [`declaration`].
+//!   [`account`], [`track_record`], [`build_witness`], [`witness_check`], [`certificate`], [`drill`], [`declaration`] and
+//!   [`source_comparison`].
 //! - Feeds: the chain ([`feed`]), verification of entries ([`verified`], [`entry`]), when a node reveals a result ([`hold`]), which
 //!   results of others it checks ([`claims`]), and the messages between peers ([`wire`]).
 //! - Rebuilders of other networks: their keys ([`rebuilder`]), and what they have signed ([`outside`]).
@@ -49,6 +50,7 @@ pub mod purl;
 pub mod rebuilder;
 pub mod result;
 mod reveal;
+pub mod source_comparison;
 pub mod statement;
 pub mod task;
 mod text;

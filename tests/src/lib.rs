@@ -6,6 +6,7 @@ pub mod accounts;
 pub mod ci;
 #[cfg(unix)]
 pub mod cluster;
+pub mod compared;
 pub mod example;
 pub mod images;
 mod patience;

@@ -138,7 +138,7 @@ impl SourceKind {
 }
 
 impl Source {
-    pub(super) fn check(&self) -> Result<(), String> {
+    pub(crate) fn check(&self) -> Result<(), String> {
         if let Some(id) = [&self.commit, &self.tree].into_iter().flatten().find(|id| !is_commit(id)) {
             return Err(format!("`{}` is not a git object id", id.chars().take(100).collect::<String>()));
         }

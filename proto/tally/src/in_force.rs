@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use quorate_proto::declaration::{Advisory, Declaration, Revocation, VerifiedDeclaration, Vouch};
+use quorate_proto::source_comparison::VerifiedComparison;
 use quorate_proto::verified::VerifiedStatement;
 use quorate_proto::{ArtifactId, ArtifactSlot, Digest, FileName, NodeId, OperatorId, Purl, SignerId, Timestamp};
 
@@ -130,6 +131,14 @@ impl<'c> InForce<'c> {
     /// Whether a node's key is revoked, from any position of its feed on.
     pub(crate) fn is_node_revoked(&self, operator: OperatorId, node: NodeId) -> bool {
         self.is_revoked(operator, node, u64::MAX)
+    }
+
+    /// Returns whether a comparison was retracted, or its node's key revoked. A comparison has no position in a feed, so a revocation from
+    /// any position excludes it.
+    pub(crate) fn excludes_comparison(&self, comparison: &VerifiedComparison) -> bool {
+        self.policy.is_retracted(comparison.digest())
+            || self.retractions.contains_key(&(comparison.digest(), comparison.operator().into()))
+            || self.is_node_revoked(comparison.operator(), comparison.node())
     }
 
     /// Whether a result was retracted or revoked.

@@ -9,5 +9,6 @@ mod door;
 mod drill;
 mod envelopes;
 mod outside;
+mod source_comparison;
 mod vectors;
 mod versions;

@@ -7,6 +7,7 @@ use quorate_proto::account::Conclusion;
 use quorate_proto::comparison::{Level, PassUse, Risk};
 use quorate_proto::outside::Agreement;
 use quorate_proto::result::{Assist, Outcome, SourceKind};
+use quorate_proto::source_comparison::VerifiedComparison;
 use quorate_proto::{PurlPattern, Timestamp};
 
 use super::file::{Accept, Allow, Consequence, PackageRule, PolicyFile};
@@ -106,6 +107,13 @@ impl Rules {
             ..5 => &[SourceKind::Git, SourceKind::SourceArchive, SourceKind::SourceDistribution],
             _ => &[SourceKind::Git, SourceKind::SourceArchive],
         }
+    }
+
+    /// Returns whether a comparison may count in a file's favour. It has the lowest grade, because no commitment precedes it.
+    pub(crate) fn accepts_comparison(&self, comparison: &VerifiedComparison, as_of: Option<Timestamp>) -> bool {
+        let is_recent = self.max_age_days.is_none_or(|days| as_of.is_some_and(|now| !is_older(comparison.signed_at(), days, now)));
+        let source = comparison.findings().source.as_ref().map_or(SourceKind::Git, |source| source.kind);
+        is_recent && self.grades.contains(&Grade::Follower) && self.allows_source(source)
     }
 
     /// Returns the conclusion of a result's account if it decides the ballot. `None`: the outcome decides.

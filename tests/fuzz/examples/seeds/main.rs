@@ -76,6 +76,7 @@ fn of_vector(room: &str, key: &str, name: &str, text: &str) -> Vec<(&'static str
         ("mesh", "hex") => vec![("proto_wire", HEXLOWER.decode(text.as_bytes()).unwrap_or_default())],
         ("mesh", "record") => vec![("mesh_peers", HEXLOWER.decode(text.as_bytes()).unwrap_or_default())],
         ("mesh", "book") => vec![("mesh_peers", plain)],
+        ("statement", "payload") if room == "statement-comparisons" => vec![("proto_comparison", plain)],
         ("statement" | "drill", "payload" | "envelope" | "certificate") => vec![("proto_statement", plain)],
         ("tally", "policy") => vec![("tally_policy", plain)],
         ("purl", _) => vec![("proto_identifiers", plain)],
