@@ -58,6 +58,10 @@ impl FeedStore for MeshStore {
         self.feeds.accept(items).await
     }
 
+    async fn accept_comparisons(&self, items: Vec<FeedItem>) -> Vec<Accepted> {
+        self.feeds.accept_comparisons(items).await
+    }
+
     async fn wanted_blobs(&self) -> Vec<Digest> {
         self.feeds.wanted_blobs().await
     }

@@ -4,16 +4,17 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use quorate_durable::{Access, Draft, Flush};
 use quorate_gossip::store::reason;
 use quorate_gossip::{Accepted, FeedStore, Mesh};
 use quorate_proto::feed::{EquivocationError, EquivocationProof, FeedHead};
 use quorate_proto::provenance::BLOB_BYTES_MAX;
+use quorate_proto::source_comparison::VerifiedComparison;
 use quorate_proto::verified::FeedItem;
 use quorate_proto::wire::{Beginning, BeginningWanted, Notice, Told};
-use quorate_proto::{Digest, NodeId, OperatorId};
+use quorate_proto::{Digest, NodeId, OperatorId, Timestamp};
 use quorate_tlog::views::{Hearing, ViewsError};
 use quorate_tlog::{ConsistencyProof, Hash, LogEquivocation, SignedNote, TreeHead, TreeView, VerifierKey, Views};
 
@@ -141,6 +142,17 @@ impl FeedStore for MeshStore {
 
     async fn accept(&self, items: Vec<FeedItem>) -> Vec<Accepted> {
         self.ingest.accept(items).await
+    }
+
+    async fn accept_comparisons(&self, items: Vec<FeedItem>) -> Vec<Accepted> {
+        if self.ingest.logs_comparisons() {
+            return self.ingest.accept_comparisons(items).await;
+        }
+        // Nodes that reach each other only through this coordinator still need it to forward their comparisons.
+        let enrolled = self.enrolled.clone();
+        let now = Timestamp::from(SystemTime::now());
+        let check = move |item: &FeedItem| Accepted::of_comparison(&VerifiedComparison::verify_item(item, &enrolled), now);
+        tokio::task::spawn_blocking(move || items.iter().map(check).collect()).await.unwrap_or_default()
     }
 
     async fn wanted_blobs(&self) -> Vec<Digest> {

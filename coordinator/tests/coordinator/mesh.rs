@@ -7,9 +7,11 @@ use std::time::{Duration, Instant};
 
 use quorate_gossip::{Accepted, FeedStore, Mesh, MeshConfig};
 use quorate_proto::feed::FeedHead;
+use quorate_proto::source_comparison::CodeStatus;
 use quorate_proto::verified::FeedItem;
 use quorate_proto::wire::{Beginning, BeginningWanted, Notice};
 use quorate_proto::{Digest, NodeId, SecretKey};
+use quorate_tests::{Member, SIGNED_AT, compared};
 use quorate_tlog::{Checkpoint, ConsistencyProof, Hash, SignedNote, TreeHead};
 
 use crate::fixture::{Network, artifact, identical};
@@ -188,4 +190,20 @@ async fn one_operator_and_a_stranger_do_not_confirm_a_copied_log_of_three_operat
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     running.stop();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_gossiped_comparison_reaches_the_log() {
+    let members = [Member::new(1), Member::new(2)];
+    let place = Place::new(&quorate_tests::policy(2, &members));
+    let mut running = place.start().await;
+    let mesh = join(206, &running.mesh[0], &Arc::new(Peer::default()));
+    let before = running.quiet().await.size;
+    let findings = compared::findings(CodeStatus::Checked);
+    mesh.publish_comparison(&compared::signed(&members[0], &quorate_tests::artifact("click", "8.1.8", b""), findings, SIGNED_AT));
+    let began = Instant::now();
+    while running.quiet().await.size != before + 2 {
+        assert!(began.elapsed() < PATIENCE, "the comparison is not logged");
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
 }

@@ -1,5 +1,6 @@
 //! The task that owns the swarm. It carries out the effects of the sync state machine, and answers requests of peers.
 
+mod comparisons;
 mod events;
 mod notices;
 mod peers;
@@ -37,6 +38,7 @@ use crate::snapshot::{MeshStatus, Snapshot};
 use crate::store::{FeedStore, WANTED_MAX};
 use crate::sync::{AskId, Effect, Event, Sync};
 use crate::topics::feed_topic;
+use comparisons::Comparisons;
 use notices::{CheckedNotice, Notices};
 use peers::PeerTable;
 use reach::Reachability;
@@ -98,6 +100,8 @@ pub(crate) struct Start {
     pub(crate) config: MeshConfig,
     pub(crate) counters: Counters,
     pub(crate) status: watch::Sender<MeshStatus>,
+    /// The frames of own comparisons.
+    pub(crate) comparisons: mpsc::Receiver<Vec<u8>>,
 }
 
 pub(crate) struct Actor<S> {
@@ -109,6 +113,7 @@ pub(crate) struct Actor<S> {
     peer_table: PeerTable,
     reachability: Reachability,
     notices: Notices,
+    comparisons: Comparisons,
     asks: HashMap<OutboundRequestId, (AskId, SyncRequest)>,
     frames: Limiter<PeerId>,
     requests: Limiter<PeerId>,
@@ -150,13 +155,14 @@ struct Channels {
 impl<S: FeedStore> Actor<S> {
     /// Creates the actor, and starts the task that passes items to the store.
     pub(crate) fn new(swarm: Swarm<Behaviour>, store: Arc<S>, start: Start) -> Self {
-        let Start { keypair, config, counters, status } = start;
+        let Start { keypair, config, counters, status, comparisons } = start;
         let (deliveries, waiting) = ingest::queues();
         let (outbox, judged) = ingest::verdicts();
         let (reply, replies) = mpsc::channel(REPLIES_MAX);
         let (snapshot, snapshots) = mpsc::channel(STORE_READS_MAX);
         let (checked, all_checked) = mpsc::channel(notices::CHECKED_MAX);
         tokio::spawn(ingest::run(Arc::clone(&store), waiting, outbox));
+        let comparisons = Comparisons::start(Arc::clone(&store), comparisons);
         Self {
             swarm,
             store,
@@ -164,6 +170,7 @@ impl<S: FeedStore> Actor<S> {
             peer_table: PeerTable::new(keypair, &config),
             reachability: Reachability::new(Circuits::new(config.reach)),
             notices: Notices::default(),
+            comparisons,
             dialer: Dialer::new(config.bootstrap),
             dials: HashMap::new(),
             asks: HashMap::new(),
@@ -204,6 +211,7 @@ impl<S: FeedStore> Actor<S> {
                 Some(reply) = self.channels.replies.recv() => self.on_reply(reply),
                 Some(snapshot) = self.channels.snapshots.recv() => self.on_store_read(snapshot),
                 Some(checked) = self.channels.all_checked.recv() => self.on_notice_checked(checked),
+                Some(checked) = self.comparisons.checked.recv() => self.on_comparison_checked(checked),
                 () = tokio::time::sleep_until(wake), if self.wake_at.is_some() => self.feed_machine(Event::Tick),
                 _ = housekeeping.tick() => self.maintain(),
             }
@@ -248,6 +256,7 @@ impl<S: FeedStore> Actor<S> {
         self.requests.forget_full(now);
         self.operators.forget_full(now);
         self.serving.forget_old(now);
+        self.maintain_comparisons();
         self.swarm.behaviour_mut().gate.sweep();
         if now.saturating_sub(self.store_read_at) >= READ_STORE_EVERY {
             self.read_store();

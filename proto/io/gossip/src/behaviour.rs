@@ -21,7 +21,7 @@ use crate::codec::SyncCodec;
 use crate::config::{MeshConfig, MeshError, Reach};
 use crate::counters::Counters;
 use crate::gate::Gate;
-use crate::topics::{OurTopics, feed_topic, message_id, notice_topic, subscriptions};
+use crate::topics::{OurTopics, comparison_topic, feed_topic, message_id, notice_topic, subscriptions};
 
 /// Bytes that gossipsub adds to a frame: topic and field headers.
 const FRAME_OVERHEAD_BYTES: usize = 1024;
@@ -183,6 +183,7 @@ fn gossip() -> Result<Gossip, MeshError> {
     gossip.with_peer_score(score_parameters(), PeerScoreThresholds::default()).map_err(refused)?;
     gossip.subscribe(&feed_topic()).map_err(|e| refused(e.to_string()))?;
     gossip.subscribe(&notice_topic()).map_err(|e| refused(e.to_string()))?;
+    gossip.subscribe(&comparison_topic()).map_err(|e| refused(e.to_string()))?;
     Ok(gossip)
 }
 
@@ -195,8 +196,10 @@ fn score_parameters() -> PeerScoreParams {
         invalid_message_deliveries_weight: -20.0,
         ..TopicScoreParams::default()
     };
+    // Comparisons earn no score. Otherwise peers that do not know their topic would lose their places in the mesh of the feed topic.
+    let comparisons = TopicScoreParams { time_in_mesh_weight: 0.0, first_message_deliveries_weight: 0.0, ..topic.clone() };
     PeerScoreParams {
-        topics: [(feed_topic().hash(), topic.clone()), (notice_topic().hash(), topic)].into(),
+        topics: [(feed_topic().hash(), topic.clone()), (notice_topic().hash(), topic), (comparison_topic().hash(), comparisons)].into(),
         // The application sets this part from the peer's penalty points, which include offences over feed sync.
         app_specific_weight: 1.0,
         // Many peers can share an address without any fault, for example behind one relay. `gate` limits addresses.

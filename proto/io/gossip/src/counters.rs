@@ -51,6 +51,8 @@ const JUDGED: [&str; 8] = ["new", "duplicate", "gap", "equivocation", "store-una
 #[derive(Clone, Debug)]
 pub struct Counters {
     counts: Arc<Mutex<BTreeMap<(Activity, &'static str), u64>>>,
+    /// Received comparisons by outcome.
+    comparisons: Arc<Mutex<BTreeMap<&'static str, u64>>>,
     traffic: Arc<Traffic>,
 }
 
@@ -65,7 +67,8 @@ impl Default for Counters {
     fn default() -> Self {
         let outcomes = || RejectError::NAMES.into_iter().chain(JUDGED);
         let judged = [Activity::Gossip, Activity::Sync].into_iter().flat_map(|place| outcomes().map(move |outcome| ((place, outcome), 0)));
-        Self { counts: Arc::new(Mutex::new(judged.collect())), traffic: Arc::default() }
+        let comparisons = Arc::new(Mutex::new(RejectError::NAMES.into_iter().chain(["new"]).map(|outcome| (outcome, 0)).collect()));
+        Self { counts: Arc::new(Mutex::new(judged.collect())), comparisons, traffic: Arc::default() }
     }
 }
 
@@ -96,7 +99,17 @@ impl Counters {
         self.snapshot().into_iter().filter(|((p, o), _)| *p == place && *o == outcome).map(|(_, n)| n).sum()
     }
 
-    /// Returns all counters.
+    /// Counts a received comparison.
+    pub(crate) fn count_comparison(&self, outcome: &'static str) {
+        *self.comparisons.lock().unwrap_or_else(PoisonError::into_inner).entry(outcome).or_default() += 1;
+    }
+
+    /// Returns the number of received comparisons with this outcome. In metrics their place is `comparison`.
+    pub fn comparisons(&self, outcome: &str) -> u64 {
+        self.comparisons.lock().unwrap_or_else(PoisonError::into_inner).get(outcome).copied().unwrap_or_default()
+    }
+
+    /// Returns the counters of all activities.
     pub fn snapshot(&self) -> BTreeMap<(Activity, &'static str), u64> {
         self.counts.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
@@ -107,8 +120,10 @@ impl Counters {
     /// `_total`, so their type is `unknown`.
     pub fn open_metrics(&self) -> String {
         let mut text = String::from("# HELP quorate_mesh_total What happened on the mesh.\n# TYPE quorate_mesh_total unknown\n");
-        for ((place, outcome), count) in self.snapshot() {
-            let _ = writeln!(text, "quorate_mesh_total{{place=\"{}\",outcome=\"{outcome}\"}} {count}", place.name());
+        let activities = self.snapshot().into_iter().map(|((place, outcome), count)| (place.name(), outcome, count));
+        let comparisons = self.comparisons.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        for (place, outcome, count) in activities.chain(comparisons.into_iter().map(|(outcome, count)| ("comparison", outcome, count))) {
+            let _ = writeln!(text, "quorate_mesh_total{{place=\"{place}\",outcome=\"{outcome}\"}} {count}");
         }
         text.push_str("# HELP quorate_mesh_sync_bytes_total Bytes of feed sync.\n# TYPE quorate_mesh_sync_bytes_total unknown\n");
         let (received, sent) = self.sync_bytes();
@@ -132,5 +147,7 @@ mod tests {
         assert_eq!(counters.get(Activity::Gossip, "unknown-operator"), 2);
         assert_eq!(counters.get(Activity::Sync, "unknown-operator"), 0);
         assert!(counters.open_metrics().contains("quorate_mesh_total{place=\"gossip\",outcome=\"unknown-operator\"} 2\n"));
+        counters.count_comparison("new");
+        assert!(counters.open_metrics().contains("quorate_mesh_total{place=\"comparison\",outcome=\"new\"} 1\n"));
     }
 }

@@ -149,7 +149,7 @@ fn is_verified(outcome: Accepted) -> bool {
 }
 
 /// Returns the operator in an item's certificate. The store must have verified the item before.
-fn operator_of(item: &FeedItem) -> Option<OperatorId> {
+pub(crate) fn operator_of(item: &FeedItem) -> Option<OperatorId> {
     let envelope = Envelope::parse(&item.certificate, CERTIFICATE_BYTES_MAX).ok()?;
     Some(Statement::<NodeCertificate>::parse(envelope.payload()).ok()?.predicate.operator)
 }

@@ -1,5 +1,5 @@
 //! The mesh exchanges feeds between peers: gossip brings new items fast, and feed sync fetches everything that gossip
-//! missed. Implements `docs/spec/mesh.md`.
+//! missed. It also gossips comparison attestations, which belong to no feed. Implements `docs/spec/mesh.md`.
 //!
 //! In scope:
 //! - [`Mesh`], the handle of the task that runs the libp2p swarm;
@@ -47,3 +47,4 @@ pub use libp2p::{Multiaddr, PeerId};
 pub use mesh::{Mesh, peer_id_of};
 pub use snapshot::Snapshot;
 pub use store::{Accepted, FeedStore};
+pub use topics::COMPARISON_TOPIC;

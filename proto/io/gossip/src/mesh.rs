@@ -21,6 +21,9 @@ use crate::store::FeedStore;
 /// Capacity of the queue of own items. If it is full, an item is not gossiped, and peers fetch it by feed sync.
 const COMMANDS_MAX: usize = 1024;
 
+/// Capacity of the queue of own comparisons, which are sent at a steady pace. If it is full, a comparison is not gossiped.
+const OWN_COMPARISONS_MAX: usize = 1024;
+
 /// Longest time that [`Mesh::listening`] waits for the operating system.
 const LISTEN_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -30,6 +33,7 @@ pub struct Mesh {
     peer_id: PeerId,
     addresses: usize,
     commands: mpsc::Sender<Command>,
+    comparisons: mpsc::Sender<Vec<u8>>,
     status: watch::Receiver<MeshStatus>,
     counters: Counters,
 }
@@ -53,10 +57,17 @@ impl Mesh {
             swarm.add_external_address(address.clone());
         }
         let (commands, inbox) = mpsc::channel(COMMANDS_MAX);
+        let (comparisons, own_comparisons) = mpsc::channel(OWN_COMPARISONS_MAX);
         let (status, watched) = watch::channel(MeshStatus::default());
-        let mesh =
-            Self { peer_id: *swarm.local_peer_id(), addresses: config.listen.len(), commands, status: watched, counters: counters.clone() };
-        let actor = Actor::new(swarm, store, Start { keypair, config, counters, status });
+        let mesh = Self {
+            peer_id: *swarm.local_peer_id(),
+            addresses: config.listen.len(),
+            commands,
+            comparisons,
+            status: watched,
+            counters: counters.clone(),
+        };
+        let actor = Actor::new(swarm, store, Start { keypair, config, counters, status, comparisons: own_comparisons });
         Ok((mesh, tokio::spawn(actor.run(inbox))))
     }
 
@@ -65,6 +76,13 @@ impl Mesh {
     pub fn publish(&self, item: &FeedItem) {
         if self.commands.try_send(Command::Publish(item.encode())).is_err() {
             self.counters.count(Activity::Publish, "not-gossiped");
+        }
+    }
+
+    /// Gossips a comparison attestation. Returns at once. Peers never fetch one that was lost, so the caller must also submit it.
+    pub fn publish_comparison(&self, item: &FeedItem) {
+        if self.comparisons.try_send(item.encode()).is_err() {
+            self.counters.count(Activity::Publish, "comparison-not-gossiped");
         }
     }
 

@@ -1,11 +1,19 @@
 //! The interface between the mesh and the storage of feeds.
 
 use std::future::{Future, ready};
+use std::time::Duration;
 
 use quorate_proto::feed::FeedHead;
-use quorate_proto::verified::FeedItem;
+use quorate_proto::source_comparison::VerifiedComparison;
+use quorate_proto::verified::{FeedItem, RejectError};
 use quorate_proto::wire::{Beginning, BeginningWanted, Notice, Told};
-use quorate_proto::{Digest, NodeId};
+use quorate_proto::{Digest, NodeId, Timestamp};
+
+/// The age above which a node does not forward a comparison. Otherwise anybody could replay the whole log, because nodes store none.
+const COMPARISON_AGE_MAX: Duration = Duration::from_mins(30);
+
+/// The reasons for a refusal that can apply to an item from an honest peer.
+const FAULTLESS: [&str; 6] = ["unknown-operator", reason::FORK, reason::FUTURE, reason::STALE, reason::OWN_FEED, reason::UNKNOWN_LOG];
 
 /// The result of storing an item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,6 +48,16 @@ pub enum Passing {
 }
 
 impl Accepted {
+    /// Returns the outcome of a comparison at a peer that only forwards it.
+    pub fn of_comparison(verified: &Result<VerifiedComparison, RejectError>, now: Timestamp) -> Self {
+        match verified {
+            Err(error) => Self::Rejected(error.name()),
+            Ok(comparison) if comparison.is_ahead_of(now) => Self::Rejected(reason::FUTURE),
+            Ok(comparison) if comparison.signed_at().plus(COMPARISON_AGE_MAX) < now => Self::Rejected(reason::STALE),
+            Ok(_) => Self::New,
+        }
+    }
+
     /// Returns what gossip does with the item:
     /// - Valid and new items are passed on, even if earlier entries are missing here.
     /// - Items that no honest peer passes on cause a penalty.
@@ -47,11 +65,8 @@ impl Accepted {
     pub fn passing(self) -> Passing {
         match self {
             Self::New | Self::Gap { .. } | Self::Equivocation => Passing::On,
-            Self::Duplicate
-            | Self::Unavailable
-            | Self::Rejected("unknown-operator" | reason::FORK | reason::FUTURE | reason::OWN_FEED | reason::UNKNOWN_LOG) => {
-                Passing::Ignored
-            }
+            Self::Duplicate | Self::Unavailable => Passing::Ignored,
+            Self::Rejected(reason) if FAULTLESS.contains(&reason) => Passing::Ignored,
             Self::Rejected(_) => Passing::Punished,
         }
     }
@@ -63,6 +78,8 @@ pub mod reason {
     pub const FORK: &str = "fork";
     /// The time of signing is in the future.
     pub const FUTURE: &str = "future";
+    /// The comparison was signed too long ago to be forwarded.
+    pub const STALE: &str = "stale";
     /// The entry belongs to the receiver's own feed, but the receiver does not have it.
     pub const OWN_FEED: &str = "own-feed";
     /// The notice is about a log that is not configured here.
@@ -95,6 +112,13 @@ pub trait FeedStore: Send + Sync + 'static {
 
     /// Stores a file if a stored result names it. The caller has checked its digest and size.
     fn put_blob(&self, bytes: Vec<u8>) -> impl Future<Output = ()> + Send;
+
+    /// Verifies comparison attestations, and returns one result for each, in the same order. Only [`Accepted::New`] ones are forwarded.
+    ///
+    /// By default, none is forwarded and no peer is penalised.
+    fn accept_comparisons(&self, items: Vec<FeedItem>) -> impl Future<Output = Vec<Accepted>> + Send {
+        ready(vec![Accepted::Unavailable; items.len()])
+    }
 
     /// Returns the notices for all peers: the newest checkpoints of logs, and proofs of equivocation. New ones are gossiped.
     fn notices(&self) -> impl Future<Output = Vec<Told>> + Send {

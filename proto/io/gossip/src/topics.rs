@@ -1,4 +1,4 @@
-//! The two gossip topics, and the ids of messages.
+//! The gossip topics, and the ids of messages.
 //!
 //! Gossipsub drops a message as a duplicate if it has seen the id before, even if that message was never checked. So the
 //! id includes the topic. Otherwise an attacker could send an item on the wrong topic first, and the real message would be
@@ -10,6 +10,11 @@ use libp2p::gossipsub::{DataTransform, IdentTopic, Message, MessageId, RawMessag
 use quorate_proto::Digest;
 use quorate_proto::wire::{FEED_TOPIC, NOTICE_TOPIC};
 
+/// The gossip topic of comparison attestations. Earlier releases do not subscribe to it, so no peer sends them a comparison.
+pub const COMPARISON_TOPIC: &str = "quorate/v1/comparison";
+
+const TOPICS: [&str; 3] = [FEED_TOPIC, NOTICE_TOPIC, COMPARISON_TOPIC];
+
 /// Returns the topic of feed items.
 pub(crate) fn feed_topic() -> IdentTopic {
     IdentTopic::new(FEED_TOPIC)
@@ -20,6 +25,11 @@ pub(crate) fn notice_topic() -> IdentTopic {
     IdentTopic::new(NOTICE_TOPIC)
 }
 
+/// Returns the topic of comparison attestations.
+pub(crate) fn comparison_topic() -> IdentTopic {
+    IdentTopic::new(COMPARISON_TOPIC)
+}
+
 /// Returns the id of a message: the SHA-256 of topic, a zero byte and data.
 pub(crate) fn message_id(message: &Message) -> MessageId {
     let named = [message.topic.as_str().as_bytes(), b"\0", &message.data].concat();
@@ -28,7 +38,7 @@ pub(crate) fn message_id(message: &Message) -> MessageId {
 
 /// Returns the filter that accepts only subscriptions to our topics.
 pub(crate) fn subscriptions() -> WhitelistSubscriptionFilter {
-    WhitelistSubscriptionFilter([feed_topic().hash(), notice_topic().hash()].into())
+    WhitelistSubscriptionFilter(TOPICS.map(TopicHash::from_raw).into())
 }
 
 /// Accepts only messages of our topics, and does not change them.
@@ -36,7 +46,7 @@ pub(crate) struct OurTopics;
 
 impl DataTransform for OurTopics {
     fn inbound_transform(&self, raw: RawMessage) -> io::Result<Message> {
-        if ![FEED_TOPIC, NOTICE_TOPIC].contains(&raw.topic.as_str()) {
+        if !TOPICS.contains(&raw.topic.as_str()) {
             return Err(io::Error::new(io::ErrorKind::InvalidData, "message has an unknown topic"));
         }
         Ok(Message { source: raw.source, data: raw.data, sequence_number: raw.sequence_number, topic: raw.topic })
@@ -58,7 +68,7 @@ mod tests {
 
     #[test]
     fn messages_of_other_topics_are_refused() {
-        for (topic, ours) in [(FEED_TOPIC, true), (NOTICE_TOPIC, true), ("quorate/v2/feed", false), ("", false)] {
+        for (topic, ours) in [(FEED_TOPIC, true), (NOTICE_TOPIC, true), (COMPARISON_TOPIC, true), ("quorate/v2/feed", false), ("", false)] {
             assert_eq!(OurTopics.inbound_transform(raw(topic)).is_ok(), ours, "{topic}");
         }
     }

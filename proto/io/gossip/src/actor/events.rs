@@ -19,7 +19,7 @@ use crate::penalty::Offence;
 use crate::snapshot::Clock;
 use crate::store::{Accepted, FeedStore, Passing, reason};
 use crate::sync::Event;
-use crate::topics::notice_topic;
+use crate::topics::{comparison_topic, notice_topic};
 
 type SyncEvent = request_response::Event<Vec<u8>, Vec<u8>>;
 
@@ -66,6 +66,8 @@ impl<S: FeedStore> Actor<S> {
             BehaviourEvent::Gossip(gossipsub::Event::Message { propagation_source, message_id, message }) => {
                 if message.topic == notice_topic().hash() {
                     self.on_notice_frame(propagation_source, message_id, &message.data);
+                } else if message.topic == comparison_topic().hash() {
+                    self.on_comparison_frame(propagation_source, message_id, &message.data);
                 } else {
                     self.on_frame(propagation_source, message_id, &message.data);
                 }
@@ -117,10 +119,9 @@ impl<S: FeedStore> Actor<S> {
             self.punish(source, Offence::OverRate);
             return self.decide(&id, source, "rate-limited", MessageAcceptance::Ignore);
         }
-        let item = match FeedItem::decode(frame) {
+        let item = match decode_frame(frame) {
             Ok(item) => item,
-            Err(WireError::TooLarge { .. }) => return self.decide(&id, source, "oversized", MessageAcceptance::Reject),
-            Err(_) => return self.decide(&id, source, "malformed-frame", MessageAcceptance::Reject),
+            Err(reason) => return self.decide(&id, source, reason, MessageAcceptance::Reject),
         };
         let priority = self.priorities.of(&source);
         if let Some(Delivery::Frame { id, .. }) = self.channels.deliveries.put(priority, Delivery::Frame { source, id, item }) {
@@ -232,6 +233,11 @@ fn incoming_failure(error: ListenError) -> &'static str {
         Ok(Refusal::Shut) => "address-refused",
         Err(_) => "incoming-failed",
     }
+}
+
+/// Reads a gossiped item. The error is the name of its counter.
+pub(super) fn decode_frame(frame: &[u8]) -> Result<FeedItem, &'static str> {
+    FeedItem::decode(frame).map_err(|error| if matches!(error, WireError::TooLarge { .. }) { "oversized" } else { "malformed-frame" })
 }
 
 /// Returns the name of an outcome for the counters.

@@ -2,13 +2,15 @@
 
 use std::collections::BTreeSet;
 
+use quorate_proto::account::Account;
 use quorate_proto::certificate::NodeCertificate;
 use quorate_proto::dsse::Envelope;
 use quorate_proto::feed::FeedHead;
 use quorate_proto::result::{Builder, Environment, EnvironmentClass, NotAttemptedReason, Outcome, RebuildResult, RegistryView};
+use quorate_proto::source_comparison::{CodeStatus, ComparedFiles, ComparisonFindings, ComparisonSigner};
 use quorate_proto::statement::{Statement, Subject};
 use quorate_proto::verified::FeedItem;
-use quorate_proto::{Digest, NodeId, OperatorId, SecretKey, Timestamp};
+use quorate_proto::{ArtifactId, ArtifactSlot, Digest, NodeId, OperatorId, SecretKey, Timestamp};
 
 /// Time of signing of all test items.
 pub(crate) const SIGNED_AT: i64 = 1_790_000_000;
@@ -77,6 +79,17 @@ impl Author {
         FeedItem { certificate: self.certificate.clone(), envelope: envelope.bytes().to_vec() }
     }
 
+    /// A comparison of the release with this number.
+    pub(crate) fn comparison(&self, number: u32, signed_at: i64) -> FeedItem {
+        let at = Timestamp::from_unix_seconds(signed_at);
+        let slot = ArtifactSlot { package: format!("pkg:pypi/sample@{number}").parse().unwrap(), file: "sample.whl".parse().unwrap() };
+        let findings = ComparisonFindings::new(registry(at), Account::default(), ComparedFiles::new(CodeStatus::Checked));
+        let builder = Builder { name: "test".to_owned(), version: "1".to_owned() };
+        let signer = ComparisonSigner::new(&self.key, self.operator(), &builder, at);
+        let envelope = signer.sign(&ArtifactId { slot, digest: Digest::of(b"artifact") }, findings);
+        FeedItem { certificate: self.certificate.clone(), envelope: envelope.bytes().to_vec() }
+    }
+
     /// The file that entry `sequence` names.
     pub(crate) fn blob(&self, sequence: u64) -> Vec<u8> {
         format!("provenance of {} {sequence} {}", self.node(), self.history).into_bytes()
@@ -97,6 +110,10 @@ pub(crate) fn enrolled(authors: &[Author]) -> BTreeSet<OperatorId> {
     authors.iter().map(Author::operator).collect()
 }
 
+fn registry(observed_at: Timestamp) -> RegistryView {
+    RegistryView { url: "https://registry.example/a".to_owned(), size_bytes: 1, index_checksum: None, published_at: None, observed_at }
+}
+
 pub(crate) fn statement(
     operator: OperatorId,
     feed: quorate_proto::feed::FeedPosition,
@@ -107,13 +124,7 @@ pub(crate) fn statement(
     let result = RebuildResult {
         package: format!("pkg:pypi/sample@{}", feed.sequence).parse().unwrap(),
         operator,
-        registry: RegistryView {
-            url: "https://registry.example/a".to_owned(),
-            size_bytes: 1,
-            index_checksum: None,
-            published_at: None,
-            observed_at: at,
-        },
+        registry: registry(at),
         source: None,
         outcome: Outcome::NotAttempted { reason: NotAttemptedReason::UnsupportedKind },
         account: None,

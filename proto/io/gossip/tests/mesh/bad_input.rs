@@ -120,7 +120,7 @@ pub(crate) async fn send(swarm: &mut Swarm<gossipsub::Behaviour>, frame: Vec<u8>
     send_on(FEED_TOPIC, swarm, frame, until).await;
 }
 
-async fn send_on(topic: &str, swarm: &mut Swarm<gossipsub::Behaviour>, frame: Vec<u8>, until: impl Fn() -> bool) {
+pub(crate) async fn send_on(topic: &str, swarm: &mut Swarm<gossipsub::Behaviour>, frame: Vec<u8>, until: impl Fn() -> bool) {
     swarm.behaviour_mut().publish(IdentTopic::new(topic), frame).unwrap();
     let wait = async {
         while !until() {

@@ -3,6 +3,7 @@
 
 mod author;
 mod bad_input;
+mod comparisons;
 mod economy;
 mod memory;
 mod neighbours;

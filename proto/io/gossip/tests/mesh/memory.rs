@@ -7,6 +7,7 @@ use quorate_gossip::store::reason;
 use quorate_gossip::{Accepted, FeedStore};
 use quorate_proto::entry::VerifiedEntry;
 use quorate_proto::feed::{EquivocationProof, FeedHead, FeedStep};
+use quorate_proto::source_comparison::VerifiedComparison;
 use quorate_proto::verified::FeedItem;
 use quorate_proto::wire::{FEED_ITEM_BYTES_MAX, Notice, Told};
 use quorate_proto::{Digest, NodeId, OperatorId, Timestamp};
@@ -18,6 +19,8 @@ pub(crate) struct MemoryStore {
     enrolled: BTreeSet<OperatorId>,
     state: Mutex<State>,
     book: Mutex<Option<Vec<u8>>>,
+    /// While a test holds this lock, the store does not answer about comparisons.
+    pub(crate) comparison_gate: tokio::sync::Mutex<()>,
 }
 
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
@@ -132,6 +135,12 @@ impl FeedStore for MemoryStore {
 
     async fn accept(&self, items: Vec<FeedItem>) -> Vec<Accepted> {
         items.iter().map(|item| self.take_in(item)).collect()
+    }
+
+    async fn accept_comparisons(&self, items: Vec<FeedItem>) -> Vec<Accepted> {
+        let _open = self.comparison_gate.lock().await;
+        let now = Timestamp::from_unix_seconds(SIGNED_AT);
+        items.iter().map(|item| Accepted::of_comparison(&VerifiedComparison::verify_item(item, &self.enrolled), now)).collect()
     }
 
     async fn wanted_blobs(&self) -> Vec<Digest> {

@@ -12,7 +12,7 @@ use crate::memory::MemoryStore;
 pub(crate) const QUIC: &str = "/ip4/127.0.0.1/udp/0/quic-v1";
 pub(crate) const TCP: &str = "/ip4/127.0.0.1/tcp/0";
 /// On a busy machine, a peer may learn an address only in the next exchange of peers, two minutes later.
-const PATIENCE: Duration = Duration::from_mins(3);
+pub(crate) const PATIENCE: Duration = Duration::from_mins(3);
 
 pub(crate) struct Peer {
     pub(crate) mesh: Mesh,
@@ -73,7 +73,7 @@ pub(crate) fn entries(store: &MemoryStore) -> u64 {
     store.held().iter().map(|(_, head)| head.next()).sum()
 }
 
-fn cast() -> (Vec<Author>, impl Fn() -> Arc<MemoryStore>) {
+pub(crate) fn cast() -> (Vec<Author>, impl Fn() -> Arc<MemoryStore>) {
     let authors: Vec<Author> = (1..=3).map(Author::new).collect();
     let enrolled = enrolled(&authors);
     (authors, move || Arc::new(MemoryStore::new(enrolled.clone())))
