@@ -34,7 +34,9 @@
 //! # Limits
 //!
 //! A successful seed says nothing about the next one. Attackers have the roles in [`roles`] and do not work together, except for the
-//! two trees of `views`. Proofs of two histories arrive within seconds after a connection was lost and made again, because peers ask
+//! two trees of `views` and the colluders of [`comparisons`].
+//!
+//! Proofs of two histories arrive within seconds after a connection was lost and made again, because peers ask
 //! each other when they connect. Connections that survive a short split ask every 30 s.
 //!
 //! # Reading order
@@ -44,8 +46,10 @@
 //! 3. The log: [`log`], [`witness`], [`cosigning`], [`coordinator`].
 //! 4. The [`task`]s, and the [`audit`] that detects cheaters.
 //! 5. The [`world`], the [`invariants`] and the scenarios ([`scenario`]).
+//! 6. Source [`comparisons`], which have a small world of their own.
 
 pub mod audit;
+pub mod comparisons;
 pub mod coordinator;
 pub mod cosigning;
 pub mod failed_runs;

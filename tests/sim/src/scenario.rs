@@ -14,6 +14,7 @@ mod views;
 use std::fmt;
 use std::str::FromStr;
 
+use crate::comparisons;
 use crate::invariants::BrokenPromise;
 use crate::measurements::Measurements;
 
@@ -34,7 +35,7 @@ pub enum Scenario {
     Joiner,
     /// A log asks its witnesses to cosign two trees.
     Views,
-    /// Two hundred tasks, with operators that cheat.
+    /// Two hundred tasks, with operators that cheat. Then source comparisons, with operators that collude.
     Parrots,
     /// Many more operators than the threshold share out releases. Some are down, and a quorum of others agrees with everything.
     Crews,
@@ -54,6 +55,14 @@ pub struct Report {
 /// The name of a scenario that does not exist.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnknownScenario(String);
+
+impl Report {
+    fn and(mut self, other: Self) -> Self {
+        self.broken.extend(other.broken);
+        self.measurements.merge(other.measurements);
+        self
+    }
+}
 
 impl Scenario {
     /// All scenarios.
@@ -110,7 +119,7 @@ impl Scenario {
             Self::Flood => flood::play(seed, nodes),
             Self::Joiner => joiner::play(seed, nodes),
             Self::Views => views::play(seed, nodes),
-            Self::Parrots => parrots::play(seed, nodes),
+            Self::Parrots => parrots::play(seed, nodes).and(comparisons::play(seed, 3, 2)),
             Self::Crews => crews::play(seed, nodes),
             Self::Growth => growth::play(seed, nodes),
         }

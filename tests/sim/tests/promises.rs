@@ -1,6 +1,7 @@
 //! Plays every scenario with a few seeds. `tests/run seeds` plays all the listed ones, and the program `quorate-sim` any number.
 //! `QUORATE_SEED` replaces the seeds by a single one.
 
+use quorate_sim::comparisons;
 use quorate_sim::failed_runs::{self, Run};
 use quorate_sim::scenario::Scenario;
 
@@ -83,4 +84,23 @@ fn a_crew_builds_others_step_in_and_a_dissent_calls_everybody() {
 #[test]
 fn no_verdict_is_lost_because_somebody_joined() {
     play_seeds(Scenario::Growth, 1..5, 8);
+}
+
+#[test]
+fn fewer_colluders_than_the_threshold_create_no_comparison_verdict() {
+    for (seed, threshold) in [(1, 2), (2, 3), (3, 4)] {
+        assert_eq!(comparisons::play(seed, threshold, threshold - 1).broken, [], "seed {seed}, threshold {threshold}");
+    }
+}
+
+#[test]
+fn colluders_at_the_threshold_break_the_promises_about_comparisons_and_no_rebuild_verdict() {
+    let broken: Vec<_> = comparisons::play(1, 2, 2).broken.iter().map(|broken| broken.promise).collect();
+    let expected = [
+        "colluders_create_no_comparison_verdict",
+        "colluders_make_no_file_older",
+        "colluders_establish_no_checksum",
+        "honest_operators_reach_their_comparison_verdict",
+    ];
+    assert_eq!(broken, expected);
 }
