@@ -9,6 +9,7 @@ pub mod invitations;
 pub mod invite;
 pub mod moving;
 pub mod policy;
+pub mod publisher;
 pub mod receiver;
 pub mod remove;
 pub mod setup;

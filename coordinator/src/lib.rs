@@ -14,7 +14,7 @@
 //! | `ingest` | verifies what comes in, and writes it in batches |
 //! | `verdicts` | tallies results, and logs the verdicts that have changed |
 //! | `config` | reads the configuration file and the keys |
-//! | `alerts`, `members`, `peers` | send webhooks and mail; let operators join; talk to the mesh and to witnesses |
+//! | `alerts`, `members`, `peers`, `publishers` | send webhooks and mail; let operators join; talk to the mesh and to witnesses; poll static files |
 //! | `serve` | answers HTTP and gRPC, and shows the dashboard |
 //! | `daemon` | starts all of these, and stops them |
 //! | `commands` | the other commands of the program |
@@ -45,6 +45,7 @@ pub mod alerts;
 pub mod members;
 #[doc(hidden)]
 pub mod peers;
+mod publishers;
 
 #[doc(hidden)]
 pub mod serve;

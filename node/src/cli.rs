@@ -13,6 +13,7 @@ use std::process::ExitCode;
 use clap::{CommandFactory as _, Parser, Subcommand, ValueEnum};
 use tracing_subscriber::EnvFilter;
 
+mod attest;
 mod audit;
 mod check;
 mod data_dir;
@@ -54,6 +55,9 @@ enum Command {
     Setup(setup::Args),
     /// Check the packages of lock files against their sources, on this machine
     Audit(audit::Args),
+    /// Publish signed rebuild results as static files, for other teams to trust
+    #[command(subcommand)]
+    Attest(attest::Command),
     /// Check before publishing whether nodes will verify a wheel, source distribution, npm tarball or crate
     ///
     /// Prints what to change if they will not. Signs nothing, uploads nothing and needs no token.
@@ -139,6 +143,7 @@ async fn dispatch(command: Command) -> anyhow::Result<ExitCode> {
     match command {
         Command::Setup(args) => setup::run(args).await,
         Command::Audit(args) => audit::run(args).await,
+        Command::Attest(command) => attest::run(command).await,
         Command::Check(args) => Box::pin(check::run(args)).await,
         Command::Rebuild(args) => rebuild::run(args).await,
         Command::Run(args) => run::run(args).await,
@@ -187,7 +192,7 @@ fn print(text: &str) -> io::Result<()> {
 fn start_logging(command: &Command) {
     let usual = match command {
         // News would tear their own lines apart.
-        Command::Audit(_) | Command::Setup(_) => "warn,rustls_platform_verifier=off",
+        Command::Attest(_) | Command::Audit(_) | Command::Setup(_) => "warn,rustls_platform_verifier=off",
         _ => "warn,libp2p_kad=error,libp2p_gossipsub=error,rustls_platform_verifier=off,quorate_node=info,quorate_gossip=info",
     };
     let chosen = std::env::var("RUST_LOG").ok().and_then(|filter| EnvFilter::try_new(with_engine(&filter)).ok());

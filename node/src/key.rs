@@ -74,9 +74,14 @@ pub fn load(path: &Path) -> Result<SecretKey, KeyFileError> {
         return Err(KeyFileError::Exposed { path: path.to_owned(), mode });
     }
     let text = fs::read_to_string(path).map_err(failed)?;
+    parse(&text).ok_or_else(|| KeyFileError::Malformed { path: path.to_owned() })
+}
+
+/// Reads the text of a key file.
+pub fn parse(text: &str) -> Option<SecretKey> {
     let seed = text.trim_end().strip_prefix(PREFIX).and_then(|hex| HEXLOWER.decode(hex.as_bytes()).ok());
     let seed: Option<[u8; 32]> = seed.and_then(|seed| seed.try_into().ok());
-    seed.map(|seed| SecretKey::from_seed(&seed)).ok_or_else(|| KeyFileError::Malformed { path: path.to_owned() })
+    seed.map(|seed| SecretKey::from_seed(&seed))
 }
 
 #[cfg(test)]

@@ -16,17 +16,13 @@ use super::json::envelope_text;
 use super::lists::limited;
 use super::logged::{Logged, log, refuse};
 use super::outside;
-use crate::ingest::door::{Refused, TOO_MANY, declaration};
+use crate::ingest::door::{check_signer_limit, declaration};
 use crate::serve::site::{ApiError, App, Parsed};
 use crate::store::Store;
 
 /// Number of declarations in an answer: by default, and at most.
 const LISTED_DEFAULT: usize = 50;
 const LISTED_MAX: usize = 500;
-
-/// Largest number of declarations that one signer can log. Each takes about 2 KiB of memory for good, so this bounds what a
-/// stolen key can do. A signer who needs more asks for a new key in the policy.
-const OF_A_SIGNER_MAX: usize = 16_384;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -66,12 +62,7 @@ pub(super) async fn declare(State(app): State<App>, body: Bytes) -> Result<Json<
     }
     let now = Timestamp::from(SystemTime::now());
     let declared = declaration(&body, &app.policy, now).map_err(|refused| refuse(&app, &refused))?;
-    let known = app.store().declarations();
-    // A repeated declaration is not logged again, so it does not count.
-    if known.leaf_of(&declared.digest()).is_none() && known.count_of(&declared.signer()) >= OF_A_SIGNER_MAX {
-        let detail = format!("the log has {OF_A_SIGNER_MAX} declarations of this key already: use another key of the policy");
-        return Err(refuse(&app, &Refused { name: TOO_MANY, detail }));
-    }
+    check_signer_limit(&declared, &app.store().declarations()).map_err(|refused| refuse(&app, &refused))?;
     log(&app, declared.digest(), declared.bytes()).await
 }
 

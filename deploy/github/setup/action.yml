@@ -9,6 +9,9 @@ inputs:
   sha256:
     description: SHA-256 of that file
     default: ""
+  cache:
+    description: Whether compiled programs are cached. Set it to `false` in a job with secrets, because other workflows can write to the cache
+    default: "true"
 
 outputs:
   sandbox:
@@ -30,7 +33,7 @@ runs:
 
     - name: Restore the compiled programs
       id: compiled
-      if: steps.find.outputs.key
+      if: steps.find.outputs.key && inputs.cache == 'true'
       uses: actions/cache/restore@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
       with:
         path: ${{ runner.temp }}/quorate/bin
@@ -42,7 +45,7 @@ runs:
       run: '"$GITHUB_ACTION_PATH/programs" compile quorate quorate-node'
 
     - name: Keep the compiled programs
-      if: steps.find.outputs.key && steps.compiled.outputs.cache-hit != 'true'
+      if: steps.find.outputs.key && inputs.cache == 'true' && steps.compiled.outputs.cache-hit != 'true'
       uses: actions/cache/save@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
       with:
         path: ${{ runner.temp }}/quorate/bin

@@ -31,9 +31,14 @@ impl Runner<'_> {
         Job { outputs, ..running.job }
     }
 
+    /// Returns a workflow as it is written.
+    pub fn parsed_workflow(&self, file: &str) -> Value {
+        parse(&self.read(file))
+    }
+
     /// Runs one job of a workflow. The test runs the jobs that it needs, and passes their outputs as [context](Self::context).
     pub fn workflow(&self, file: &str, name: &str) -> Job {
-        let workflow = parse(&self.read(file));
+        let workflow = self.parsed_workflow(file);
         let job = workflow["jobs"].get(name).unwrap_or_else(|| panic!("{file} has no job `{name}`"));
         let mut running = Running::new(self);
         let mut scope = running.scope();

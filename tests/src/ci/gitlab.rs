@@ -27,7 +27,7 @@ impl Runner<'_> {
     }
 
     /// Returns a template's job, with the inputs filled in.
-    fn included(&self, path: &str, name: &str, given: &[(&str, &str)]) -> Value {
+    pub fn included(&self, path: &str, name: &str, given: &[(&str, &str)]) -> Value {
         let template = self.read(path);
         let (header, jobs) = template.split_once("\n---\n").expect("a header");
         let inputs = inputs(&parse(header)["spec"]["inputs"], &values(given), str::to_owned);
@@ -36,11 +36,15 @@ impl Runner<'_> {
         described
     }
 
-    /// Evaluates `$NAME` or `$NAME == "TEXT"`. Any other condition panics, so that it is not misread.
+    /// Evaluates `$NAME`, `$NAME == "TEXT"` and `$NAME == $OTHER`, joined by `&&`. Any other condition panics, so that it is not misread.
     fn holds(&self, condition: &str) -> bool {
+        if let Some((left, right)) = condition.split_once(" && ") {
+            return self.holds(left) && self.holds(right);
+        }
         let variable = |word: &str| self.variables.get(word.strip_prefix('$').expect("a variable")).map_or("", String::as_str);
         match condition.split(' ').collect::<Vec<_>>().as_slice() {
             [name] => !variable(name).is_empty(),
+            [name, "==", other] if other.starts_with('$') => variable(name) == variable(other),
             [name, "==", quoted] => format!("\"{}\"", variable(name)) == *quoted,
             _ => panic!("the runner cannot evaluate `{condition}`"),
         }

@@ -30,7 +30,8 @@ pub struct Server {
 }
 
 impl Server {
-    pub(super) fn start() -> Self {
+    /// Starts a server that has no files.
+    pub fn start() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
         let server = Self { url, replies: Replies::default(), requests: Arc::default() };

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use quorate_lockfile::Entry;
 use quorate_lockfile::target::{Choice, Names};
-use quorate_proto::{Digest, Purl};
+use quorate_proto::{ArtifactId, Digest, Purl};
 use quorate_registries::cache::Cache;
 use quorate_scan::failure::Failures;
 use quorate_scan::findings::{Evidence, Findings};
@@ -26,6 +26,8 @@ pub(super) struct Audit {
     pub(super) allows_unverified: bool,
     pub(super) results: Results,
     pub(super) given: Given,
+    /// The files that need no rebuild, because the user has already published a result about them.
+    pub(super) published: Vec<ArtifactId>,
     pub(super) memo: Memo,
     pub(super) cache: Cache,
     /// The options that can change an answer, in any form.
@@ -56,7 +58,8 @@ impl Audit {
     /// Whether there is a lasting answer about each pinned file, or about the release if none is pinned.
     pub(super) fn has(&self, package: &Purl, pinned: &BTreeSet<Digest>) -> bool {
         let [own, due] = self.results.digests(package);
-        let settled = &own | &self.given.digests(package);
+        let mut settled = &own | &self.given.digests(package);
+        settled.extend(self.published.iter().filter(|artifact| artifact.slot.is_of(package)).map(|artifact| artifact.digest));
         if pinned.is_empty() { !settled.is_empty() && due.is_subset(&settled) } else { pinned.is_subset(&settled) }
     }
 

@@ -3,7 +3,7 @@
 //! Both keys are made at the first use. Verdicts follow from a policy in which this operator stands alone, so a colleague who
 //! has such a policy gets the same ones.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
@@ -17,6 +17,7 @@ use quorate_node::key;
 use quorate_proto::declaration::VerifiedDeclaration;
 use quorate_proto::entry::VerifiedEntry;
 use quorate_proto::result::{NotAttemptedReason, Outcome, RebuildResult, SourceKind};
+use quorate_proto::statement::{Statement, Subject};
 use quorate_proto::verified::{FeedItem, VerifiedStatement};
 use quorate_proto::{ArtifactId, Digest, OperatorId, Purl, SecretKey, Timestamp};
 use quorate_scan::advice::Advice;
@@ -219,6 +220,15 @@ impl Results {
         if is_told { conclusion } else { Conclusion { reason: parts.join("; "), ..conclusion } }
     }
 
+    /// The last result about each file of these packages, without its signature.
+    pub(super) fn latest(&self, packages: &BTreeSet<Purl>) -> Vec<Statement<RebuildResult>> {
+        let signed = self.signed();
+        let latest: BTreeMap<_, _> = signed.iter().map(|one| (one.statement.artifact(), one.statement.result())).collect();
+        let wanted = latest.into_iter().filter(|(artifact, _)| packages.iter().any(|package| artifact.slot.is_of(package)));
+        let subject = |artifact: &ArtifactId| Subject::new(artifact.slot.file.as_str(), artifact.digest);
+        wanted.map(|(artifact, result)| Statement::new(vec![subject(artifact)], result.clone())).collect()
+    }
+
     /// Writes the results about these packages as a file, and returns their number.
     pub(super) fn write(&self, path: &Path, packages: &BTreeSet<Purl>) -> anyhow::Result<usize> {
         let signed = self.signed();
@@ -244,7 +254,7 @@ impl Signed {
 }
 
 /// Whether a source may turn up that changes the result. For a result without an account, the repository may never have been asked.
-fn awaits_source(result: &RebuildResult) -> bool {
+pub(crate) fn awaits_source(result: &RebuildResult) -> bool {
     let is_from_upload = result.source.as_ref().is_some_and(|source| source.kind == SourceKind::SourceDistribution);
     match &result.account {
         Some(account) => account.awaits_commit(),
