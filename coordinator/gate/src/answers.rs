@@ -8,6 +8,7 @@ use quorate_proto::{Digest, Purl, Timestamp};
 use quorate_registries::cache::Cache;
 use quorate_tally::Policy;
 use quorate_tally::advisories::{Advisories, Notice};
+use quorate_tally::comparisons::ComparisonVerdict;
 use quorate_tally::cooldown::{CooldownIndex, KnownFiles};
 use serde::{Deserialize, Serialize};
 
@@ -49,6 +50,9 @@ struct Kept {
     /// Needs no version of its own: earlier gates ignore it, and without it each file gets its longest cooldown.
     #[serde(default)]
     cooldowns: CooldownIndex,
+    /// Needs no version either: without it, no file passes by its source comparisons.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    compared: Vec<ComparisonVerdict>,
 }
 
 impl Answers {
@@ -99,7 +103,9 @@ impl Answers {
         (now() <= kept.at.plus(STALE)).then(|| {
             tracing::warn!(%release, since = %kept.at, "nobody can be asked: the last answer decides");
             let known = if kept.version.is_some() { kept.known } else { kept.known.into_iter().map(Known::upgraded).collect() };
-            KnownFiles::new(known, kept.cooldowns)
+            let mut known = KnownFiles::new(known, kept.cooldowns);
+            known.compared = kept.compared;
+            known
         })
     }
 
@@ -110,7 +116,8 @@ impl Answers {
         }
         recent.insert(release.clone(), (Instant::now(), known.clone()));
         drop(recent);
-        let kept = Kept { version: Some(VERSION), at: now(), known: known.conclusions.clone(), cooldowns: known.cooldowns.clone() };
+        let KnownFiles { conclusions, cooldowns, compared, .. } = known.clone();
+        let kept = Kept { version: Some(VERSION), at: now(), known: conclusions, cooldowns, compared };
         let kept = serde_json::to_vec(&kept).expect("an answer is plain data");
         if let Err(error) = self.cache.put_own_derived(&name(self.basis, release), &[&kept]) {
             tracing::warn!(%error, "an answer could not be kept: check the disk");

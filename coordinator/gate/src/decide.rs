@@ -10,7 +10,7 @@ use quorate_tally::advisories::Notice;
 use quorate_tally::conclusion::Details;
 use quorate_tally::cooldown::KnownFiles;
 use quorate_tally::decision::{self, Ground, Question};
-use quorate_tally::passage::{Clause, FileAge, FileCase, Gap, Passage, Permission, Tolerance, decide_passage};
+use quorate_tally::passage::{Clause, ComparedCase, FileAge, FileCase, Gap, Passage, Permission, Tolerance, decide_passage};
 use quorate_tally::policy::{Disposition, GateMode, GateRules, Unknown};
 use serde::{Deserialize, Serialize};
 
@@ -89,7 +89,8 @@ impl Decision {
     pub(crate) fn of(by_policy: &decision::Decision, passage: &Passage, rules: &GateRules) -> Self {
         let mut action = Action::of(passage);
         // A verified file waits for its caveat, which another rebuild would only find again.
-        let would_rebuild_help = passage.clause == Clause::TooYoung && by_policy.disposition != Disposition::Met;
+        let would_rebuild_help =
+            matches!(passage.clause, Clause::TooYoung | Clause::Unchecked) && by_policy.disposition != Disposition::Met;
         if action == Action::Hold && would_rebuild_help && rules.unknown == Unknown::Rebuild {
             action = Action::Rebuild;
         }
@@ -158,8 +159,11 @@ pub(crate) fn decide_under(
     };
     let gap = known.is_err().then_some(Gap::NotLookedUp);
     let cooldown = known.ok().and_then(|known| known.cooldowns.of_question(offer.question(), &known.conclusions));
+    let compared =
+        known.ok().and_then(|known| ComparedCase::of(offer.question(), &by_policy, &known.conclusions, &known.compared, tolerance));
     let case = FileCase::of(&by_policy, offer.published.into()).with_gap(gap).in_package(&offer.package).with_cooldown(cooldown.as_ref());
-    Decision::of(&by_policy, &decide_passage(case, tolerance), rules)
+    let passage = decide_passage(case.with_comparisons(compared.as_ref()), tolerance);
+    Decision::of(&compared.map_or(by_policy, |compared| compared.decision), &passage, rules)
 }
 
 /// Decides about a file that only describes a release, such as a POM. `None`: nothing speaks against it, so it passes at any age.
@@ -176,7 +180,10 @@ pub(crate) fn refuse_description(
     let by_policy = decision::decide(offer.question(), advisories, &own);
     let cooldown = known.cooldowns.of_question(offer.question(), &own);
     let case = FileCase::of(&by_policy, offer.published.into()).in_package(&offer.package).with_cooldown(cooldown.as_ref());
-    let passage = decide_passage(case, tolerance);
+    let compared: Vec<_> = known.compared.iter().filter(|file| file.artifact.slot.file == offer.file).cloned().collect();
+    let compared = ComparedCase::of(offer.question(), &by_policy, &own, &compared, tolerance);
+    let passage = decide_passage(case.with_comparisons(compared.as_ref()), tolerance);
+    let by_policy = compared.map_or(by_policy, |compared| compared.decision);
     matches!(passage.clause, Clause::Violation | Clause::Departure | Clause::Held).then(|| Decision::of(&by_policy, &passage, rules))
 }
 

@@ -314,7 +314,7 @@ impl Gate {
         };
         let answers = questions.iter().map(|question| match offer.digest {
             _ if is_away => Either::Left(ready(Ok((self.answers.last(question).unwrap_or_default(), is_away)))),
-            Some(digest) => Either::Right(self.remembered(question, self.judge.bytes_with_cooldowns(digest))),
+            Some(digest) => Either::Right(self.remembered(question, self.judge.bytes_in_release(release, digest))),
             None => Either::Right(self.remembered(question, self.judge.release_with_cooldowns(question))),
         });
         for (mut other, _) in try_join_all(answers.collect::<Vec<_>>()).await? {
@@ -365,7 +365,11 @@ impl Gate {
             }
             Some(_) => true,
         };
-        let doubtful = |offer: &&Offer| states.get(&offer.package).is_some_and(|all| all.iter().any(|state| is_doubtful(offer, *state)));
+        // The list has only rebuilt files, so any other young file may have source comparisons.
+        let may_be_compared = |offer: &Offer| self.policy.accepts_comparisons() && offer.published.is_some_and(may_wait);
+        let doubtful = |offer: &&Offer| {
+            may_be_compared(offer) || states.get(&offer.package).is_some_and(|all| all.iter().any(|state| is_doubtful(offer, *state)))
+        };
         let releases: BTreeSet<Purl> = offers.iter().filter(doubtful).map(|offer| offer.package.clone()).collect();
         let judged = stream::iter(releases).map(|release| async move { (release.clone(), self.known(&release).await) });
         let judged: BTreeMap<Purl, Result<KnownFiles, Away>> = judged.buffer_unordered(AT_ONCE).collect().await;

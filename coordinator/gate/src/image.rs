@@ -12,10 +12,11 @@ use quorate_images::installed::Origin;
 use quorate_images::published::PublishedFile;
 use quorate_proto::{Digest, Purl};
 use quorate_tally::advisories::{Advisories, Notice, Scope};
+use quorate_tally::comparisons::ComparisonVerdict;
 use quorate_tally::conclusion::Details;
 use quorate_tally::cooldown::{CooldownIndex, KnownFiles};
 use quorate_tally::decision::{Decision, Ground, Question, decide};
-use quorate_tally::passage::{Clause, FileAge, FileCase, Gap, Passage, Tolerance, decide_passage};
+use quorate_tally::passage::{Clause, ComparedCase, FileAge, FileCase, Gap, Passage, Tolerance, decide_passage};
 use quorate_tally::{Disposition, Policy, State};
 
 use crate::decide::{without_evidence, without_verdicts};
@@ -58,6 +59,8 @@ pub struct ImageEvidence {
     pub listed_as: BTreeMap<Digest, Purl>,
     /// The facts that decide the cooldowns of all these files.
     cooldowns: CooldownIndex,
+    /// What source comparisons say about the release of each package, by the package's position.
+    compared: BTreeMap<usize, Vec<ComparisonVerdict>>,
 }
 
 /// The decisions about an image.
@@ -122,6 +125,7 @@ pub struct FileDecision<'c> {
 impl ImageEvidence {
     /// Adds the answer about the image's next package.
     pub fn add_package(&mut self, known: Result<KnownFiles, Away>) {
+        self.compared.insert(self.packages.len(), known.iter().flat_map(|known| known.compared.clone()).collect());
         let conclusions = known.map(|known| self.keep_cooldowns(known));
         self.packages.push(conclusions);
     }
@@ -208,7 +212,8 @@ pub fn decide_image<'c>(contents: &'c Contents, evidence: &ImageEvidence, rules:
     };
     for (number, package) in contents.packages.iter().enumerate() {
         let known = answer(evidence.packages.get(number), &unasked);
-        let part = rules.of_package(package, known, &evidence.cooldowns);
+        let compared = evidence.compared.get(&number).map_or(&[][..], Vec::as_slice);
+        let part = rules.of_package(package, known, &evidence.cooldowns, compared);
         match contents.declared.packages.get(&number).filter(|_| known.is_ok() && !part.speaks_against()) {
             Some(whose) => decisions.declared.push((package, *whose)),
             None => decisions.packages.push((package, part)),
@@ -353,7 +358,13 @@ impl<'a> ImageRules<'a> {
         version.is_none() || Purl::of("maven", name, version).is_ok_and(is_advised)
     }
 
-    fn of_package(self, package: &Package, known: Result<&[Known], &Away>, cooldowns: &CooldownIndex) -> PartDecision {
+    fn of_package(
+        self,
+        package: &Package,
+        known: Result<&[Known], &Away>,
+        cooldowns: &CooldownIndex,
+        compared: &[ComparisonVerdict],
+    ) -> PartDecision {
         let release = &package.package;
         let published = package.published.as_ref().ok();
         let question =
@@ -370,8 +381,9 @@ impl<'a> ImageRules<'a> {
         // The verdict may be the one on these bytes under another name.
         let cooldown = cooldowns.of_question(Question { file: None, ..question }, known.unwrap_or_default());
         let case = FileCase::of(&by_policy, age).with_gap(gap).in_package(release).with_cooldown(cooldown.as_ref());
-        let passage = decide_passage(case, self.tolerance);
-        PartDecision { package: Some(release.clone()), by_policy, passage }
+        let compared = ComparedCase::of(question, &by_policy, known.unwrap_or_default(), compared, self.tolerance);
+        let passage = decide_passage(case.with_comparisons(compared.as_ref()), self.tolerance);
+        PartDecision { package: Some(release.clone()), by_policy: compared.map_or(by_policy, |compared| compared.decision), passage }
     }
 
     /// Decides about a published file by its name. A verdict on its bytes under another name counts if it is the only one, or blocks.

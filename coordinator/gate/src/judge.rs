@@ -44,6 +44,7 @@ pub trait Judge: Send + Sync + 'static {
     }
 
     /// Answers as [`Self::release`] does, and adds the facts that decide cooldowns. Without them, each file gets its longest cooldown.
+    /// If the policy accepts source comparisons, it adds those too.
     fn release_with_cooldowns<'a>(&'a self, release: &'a Purl) -> BoxFuture<'a, Result<KnownFiles, Away>> {
         Box::pin(self.release(release).ok_into())
     }
@@ -51,6 +52,12 @@ pub trait Judge: Send + Sync + 'static {
     /// Answers as [`Self::bytes`] does, and adds the facts that decide cooldowns.
     fn bytes_with_cooldowns(&self, digest: Digest) -> BoxFuture<'_, Result<KnownFiles, Away>> {
         Box::pin(self.bytes(digest).ok_into())
+    }
+
+    /// Answers as [`Self::bytes_with_cooldowns`] does. If the policy accepts source comparisons, it adds those of `release` in each
+    /// registry that has these bytes.
+    fn bytes_in_release<'a>(&'a self, _release: &'a Purl, digest: Digest) -> BoxFuture<'a, Result<KnownFiles, Away>> {
+        self.bytes_with_cooldowns(digest)
     }
 
     /// What people should know about the answers, such as that they come from an old pack.

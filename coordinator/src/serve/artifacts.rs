@@ -17,7 +17,7 @@ use crate::store::{Budget, StoreError};
 use crate::verdicts::row::artifact_row;
 
 /// Largest number of artifacts in an answer about a package.
-const PACKAGE_ARTIFACTS_MAX: usize = 500;
+pub(super) const PACKAGE_ARTIFACTS_MAX: usize = 500;
 
 type Slot = Parsed<SlotQuery>;
 

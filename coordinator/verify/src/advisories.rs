@@ -1,10 +1,11 @@
-//! Reads the advisories in a coordinator's log. The whole list is fetched, so the coordinator learns nothing about the question.
+//! Reads the advisories and other declarations in a coordinator's log. The whole list is fetched, so the coordinator learns nothing about
+//! the question.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use quorate_proto::Digest;
-use quorate_proto::declaration::VerifiedDeclaration;
+use quorate_proto::declaration::{Declaration, VerifiedDeclaration};
 use quorate_tally::Policy;
 use quorate_tally::advisories::Advisories;
 use tokio::sync::Mutex;
@@ -22,7 +23,7 @@ pub(crate) struct LoggedAdvisories(Mutex<Reading>);
 struct Reading {
     /// Envelope digest of the newest declaration that was read.
     newest: Option<Digest>,
-    accepted: BTreeMap<Digest, VerifiedDeclaration>,
+    accepted: BTreeMap<Digest, Arc<VerifiedDeclaration>>,
     /// `None` before the first reading.
     in_force: Option<Arc<Advisories>>,
 }
@@ -49,6 +50,22 @@ impl LoggedAdvisories {
             None => reading.catch_up(server, policy).await,
         }
     }
+
+    /// Returns the wanted ones of the declarations that the policy accepts. Takes one small request if nothing new was declared.
+    pub(crate) async fn declarations(
+        &self,
+        server: &Server,
+        policy: &Policy,
+        is_wanted: impl Fn(&Declaration) -> bool,
+    ) -> Result<Vec<Arc<VerifiedDeclaration>>, ServerError> {
+        let newest = server.declaration_page(None, 1).await?.envelopes().next().map(Digest::of);
+        let mut reading = self.0.lock().await;
+        if reading.newest != newest {
+            reading.newest = reading.read_new(server, policy).await?;
+            reading.select_advisories(policy);
+        }
+        Ok(reading.accepted.values().filter(|declared| is_wanted(declared.declaration())).cloned().collect())
+    }
 }
 
 impl Reading {
@@ -56,7 +73,11 @@ impl Reading {
         if Advisories::can_be_signed(policy) {
             self.newest = self.read_new(server, policy).await?;
         }
-        Ok(Arc::clone(self.in_force.insert(Arc::new(Advisories::among(policy, self.accepted.values())))))
+        Ok(self.select_advisories(policy))
+    }
+
+    fn select_advisories(&mut self, policy: &Policy) -> Arc<Advisories> {
+        Arc::clone(self.in_force.insert(Arc::new(Advisories::among(policy, self.accepted.values().map(Arc::as_ref)))))
     }
 
     /// Reads back to the newest known declaration, and returns the newest one of the log.
@@ -71,7 +92,7 @@ impl Reading {
                     return Ok(newest);
                 }
                 let accepted = VerifiedDeclaration::verify(envelope).ok().filter(|declared| policy.hears(declared.declaration()));
-                self.accepted.extend(accepted.map(|declared| (digest, declared)));
+                self.accepted.extend(accepted.map(|declared| (digest, Arc::new(declared))));
             }
             let Some(next) = page.next else { return Ok(newest) };
             if before.is_some_and(|before| next >= before) {

@@ -41,12 +41,14 @@ pub mod evidence;
 pub mod feed_file;
 #[doc(hidden)]
 pub mod file;
+mod lookup;
 mod published;
 mod results;
 #[doc(hidden)]
 pub mod server;
 #[doc(hidden)]
 pub mod session;
+mod threads;
 #[doc(hidden)]
 pub mod trust;
 #[doc(hidden)]
@@ -54,10 +56,12 @@ pub mod trusted_log;
 mod verifier;
 
 pub use error::Error;
+pub use lookup::{Lookup, LookupAnswer};
 #[doc(hidden)]
 pub use quorate_lockfile::release;
 pub use quorate_proto::{ArtifactId, ArtifactSlot, Digest, Purl};
 pub use quorate_tally::decision::{Decision, Ground};
+pub use quorate_tally::file_comparisons::FileComparisons;
 pub use quorate_tally::{Disposition, Policy, State};
 #[doc(inline)]
 pub use server::Server;

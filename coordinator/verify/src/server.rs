@@ -4,6 +4,7 @@
 //! all content.
 
 pub mod http;
+pub(crate) mod lookup;
 
 use std::sync::Arc;
 use std::time::Duration;

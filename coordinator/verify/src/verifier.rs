@@ -1,29 +1,34 @@
 //! Answers questions about published files under one policy, from any source of evidence.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::SystemTime;
 
+use futures::{StreamExt as _, TryStreamExt as _, stream};
 use quorate_lockfile::release::Releases;
 use quorate_proto::bundle::Bundle;
+use quorate_proto::declaration::{Declaration, VerifiedDeclaration};
 use quorate_proto::result::RebuildResult;
 use quorate_proto::verified::VerifiedStatement;
 use quorate_proto::{ArtifactId, Digest, PackageType, Purl};
 use quorate_tally::advisories::Advisories;
 use quorate_tally::cooldown::{CooldownIndex, KnownFiles};
 use quorate_tally::decision::{Decision, Ground, Question, decide};
+use quorate_tally::file_comparisons::FileComparisons;
 use quorate_tally::pack::{Conclusion, PACK_BYTES_MAX};
 use quorate_tally::passage::{FileCase, Tolerance, decide_passage};
 use quorate_tally::{Pack, Policy, State};
 
-use crate::assess::{Assessment, Times, assess_bundle};
+use crate::assess::{Assessment, Subject, Times, assess, assess_bundle};
 use crate::error::Error;
 use crate::file::{read_bundle, read_file};
+use crate::lookup::{Listing, Lookup, LookupAnswer};
 use crate::published::spellings;
 use crate::results::Results;
 use crate::server::Server;
 use crate::session::Session;
+use crate::threads::on_thread;
 use crate::trust::Trust;
 
 /// Seconds after which users are told how old a pack is.
@@ -31,6 +36,9 @@ const PACK_IS_OLD: i64 = 24 * 60 * 60;
 
 /// Most files that a coordinator lists of one package.
 const LISTED_MAX: usize = 500;
+
+/// The most files whose rebuild attestations [`Verifier::look_up`] fetches at the same time.
+const FILES_AT_ONCE: usize = 16;
 
 /// A policy and a source of evidence.
 ///
@@ -44,7 +52,7 @@ pub struct Verifier {
 #[derive(Debug)]
 enum Source {
     Server(Session),
-    Pack(Pack),
+    Pack(Box<Pack>),
     Bundle(Bundle),
     Results(Results),
 }
@@ -60,7 +68,7 @@ impl Verifier {
     pub fn from_pack(trust: impl Into<Arc<Trust>>, path: impl AsRef<Path>) -> Result<Self, Error> {
         let (trust, path) = (trust.into(), path.as_ref());
         let pack = Pack::open(read_file(path, PACK_BYTES_MAX)?, &trust.policy).map_err(|source| Error::Pack(path.to_owned(), source))?;
-        Ok(Self { source: Source::Pack(pack), trust })
+        Ok(Self { source: Source::Pack(Box::new(pack)), trust })
     }
 
     /// Takes the evidence about one artifact from a file of `quorate bundle`.
@@ -183,7 +191,12 @@ impl Verifier {
             KnownFiles::new(vec![conclusion], cooldowns)
         };
         let known = match &self.source {
-            Source::Server(session) => of_assessment(session.at(now()).assess(artifact).await?),
+            Source::Server(session) => {
+                let times = now();
+                let gathered = session.gather(&artifact).await?;
+                let trust = Arc::clone(&self.trust);
+                on_thread(move || of_assessment(assess(&trust, Subject::Artifact(artifact), &gathered, times))).await
+            }
             Source::Bundle(bundle) if bundle.artifact == artifact => of_assessment(assess_bundle(&self.trust, bundle, now())),
             Source::Pack(pack) => pack.verdict_on(&artifact)?.zip(pack.cooldown_of(&artifact)?).map(|(file, facts)| of_facts(file, facts)),
             Source::Results(results) if results.files.contains(&artifact) => {
@@ -278,6 +291,76 @@ impl Verifier {
             Source::Pack(pack) => pack.files_of(package)?.into_iter().map(|file| (file.artifact, Some(file.state))).collect(),
             Source::Bundle(_) | Source::Results(_) => self.files_of(package).await?.into_iter().map(|file| (file, None)).collect(),
         })
+    }
+}
+
+/// Questions about many releases at once.
+impl Verifier {
+    /// Returns what the policy's operators have signed about each question, in their order: rebuilds and source comparisons.
+    ///
+    /// Requests to a coordinator are batched, and its answers are verified on all cores. A coordinator of an earlier version, a bundle
+    /// and files of results have no comparisons.
+    pub async fn look_up(&self, questions: &[Lookup]) -> Result<Vec<LookupAnswer>, Error> {
+        let listings = questions.iter().zip(self.listings(questions).await?);
+        let completed: Vec<_> = listings.map(|(question, listing)| self.completed(question, listing)).collect();
+        let listings: Vec<_> = stream::iter(completed).buffered(FILES_AT_ONCE).try_collect().await?;
+        // Several questions may name the same file, which is then assessed once.
+        let files: BTreeSet<_> = listings.iter().flat_map(|(rebuilt, _)| rebuilt).collect();
+        let assessed: Vec<_> = files.iter().map(|file| self.known_file((*file).clone())).collect();
+        let known: Vec<_> = stream::iter(assessed).buffered(FILES_AT_ONCE).try_collect().await?;
+        let known: BTreeMap<_, _> = files.into_iter().cloned().zip(known).collect();
+        let mut answers = Vec::new();
+        for (files, Listing { compared, rejected, .. }) in listings {
+            let mut rebuilt = KnownFiles::default();
+            for file in &files {
+                rebuilt.merge(known[file].clone());
+            }
+            answers.push(LookupAnswer { rebuilt, compared, rejected });
+        }
+        Ok(answers)
+    }
+
+    /// Returns only the source comparisons, for each of these releases. Qualifiers are ignored, so the files may be of any registry.
+    pub async fn comparisons_in_any_registry(&self, releases: &[Purl]) -> Result<Vec<Vec<FileComparisons>>, Error> {
+        let questions: Vec<_> = releases.iter().cloned().map(Lookup::Release).collect();
+        Ok(self.listings(&questions).await?.into_iter().map(|listing| listing.compared).collect())
+    }
+
+    /// Returns the signed approvals that the policy accepts. Those from a coordinator come with their retractions.
+    pub async fn vouches(&self) -> Result<Vec<Arc<VerifiedDeclaration>>, Error> {
+        let is_wanted =
+            |said: &Declaration| matches!(said, Declaration::Vouch(_) | Declaration::PackageVouch(_) | Declaration::Retraction(_));
+        Ok(match &self.source {
+            Source::Server(session) if self.policy().takes_vouches() => {
+                session.logged.declarations(&session.server, self.policy(), is_wanted).await?
+            }
+            Source::Pack(pack) => pack.vouches()?,
+            Source::Server(_) | Source::Bundle(_) | Source::Results(_) => Vec::new(),
+        })
+    }
+
+    async fn listings(&self, questions: &[Lookup]) -> Result<Vec<Listing>, Error> {
+        if let Source::Server(session) = &self.source {
+            return Ok(session.at(now()).listings(questions).await?);
+        }
+        let listing = |question: &Lookup| match (&self.source, question) {
+            (Source::Pack(pack), Lookup::Release(release)) => {
+                Ok(Listing { rebuilt: None, compared: pack.comparisons_in_any_registry(self.policy(), release)?, rejected: 0 })
+            }
+            _ => Ok(Listing::default()),
+        };
+        questions.iter().map(listing).collect()
+    }
+
+    /// Returns the rebuilt files and the comparisons that a question names.
+    async fn completed(&self, question: &Lookup, mut listing: Listing) -> Result<(Vec<ArtifactId>, Listing), Error> {
+        listing.compared.retain(|file| question.names(&file.verdict.artifact));
+        let rebuilt = match (listing.rebuilt.take(), question) {
+            (Some(files), _) => files,
+            (None, Lookup::Release(release)) => self.files_of(release).await?,
+            (None, Lookup::Digest(digest)) => self.files_with(*digest).await?,
+        };
+        Ok((rebuilt, listing))
     }
 }
 

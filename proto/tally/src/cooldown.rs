@@ -15,6 +15,7 @@ use serde::de::value::{Error as ValueError, StrDeserializer};
 use serde::de::{Error as _, IntoDeserializer as _};
 use serde::{Deserialize, Deserializer, Serialize};
 
+pub(crate) use facts::kinds_of;
 pub use facts::{CooldownIndex, KnownFiles};
 
 /// The default cooldown for unchecked changes and for weak risk signals. Most known hijacks were noticed within a day.
@@ -26,6 +27,12 @@ const UNITS: [(char, u64); 5] = [('s', 1), ('m', 60), ('h', 60 * 60), ('d', 24 *
 pub(crate) static NO_COOLDOWNS: Cooldowns = {
     let zero = Some(Span(Duration::ZERO));
     Cooldowns::new(CooldownTable { checked: zero, unchecked: zero, weak_signal: zero, strong_signal: zero }, SignalTable(BTreeMap::new()))
+};
+
+/// The cooldowns of a policy that sets none.
+pub(crate) static DEFAULT_COOLDOWNS: Cooldowns = {
+    let durations = CooldownTable { checked: None, unchecked: None, weak_signal: None, strong_signal: None };
+    Cooldowns::new(durations, SignalTable(BTreeMap::new()))
 };
 
 /// The tables `[cooldown]` and `[signals]`. The default value sets nothing, so that the default cooldowns apply.

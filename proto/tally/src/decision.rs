@@ -6,7 +6,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use quorate_proto::{Digest, FileName, Purl};
+use quorate_proto::{ArtifactId, Digest, FileName, Purl};
 
 use crate::advisories::Notice;
 use crate::conclusion::{Caveat, Conclusion, Details};
@@ -83,13 +83,7 @@ pub fn decide(question: Question<'_>, advisories: &[Notice], known: &[Conclusion
             // One operator may claim to have seen any file, so only a quorum says which bytes were published.
             let seen: BTreeSet<_> = named().filter(|file| file.state.is_seen()).map(|file| file.artifact.digest).collect();
             match seen.first().filter(|_| question.digest.is_some_and(|digest| !seen.contains(&digest))) {
-                Some(&published) => Decision {
-                    disposition: Disposition::Violated,
-                    ground: Ground::OtherBytes(published),
-                    reason: format!("not the published file: that is {published}"),
-                    details: Details::default(),
-                    only: Some(seen),
-                },
+                Some(&published) => Decision::other_bytes(published, seen),
                 None => Decision { only: Some(seen).filter(|seen| !seen.is_empty()), ..decision }.within_release(known),
             }
         }
@@ -112,13 +106,28 @@ impl Question<'_> {
         named.filter(move |file| self.digest.is_none_or(|digest| file.artifact.digest == digest))
     }
 
-    /// Where a release has one file, the network and the registry may name it differently.
     fn has_name_of(self, known: &Conclusion) -> bool {
-        self.package.is_some_and(Purl::has_one_file) || self.file == Some(&known.artifact.slot.file)
+        self.names(&known.artifact)
+    }
+
+    /// Where a release has one file, the network and the registry may name it differently.
+    pub(crate) fn names(self, file: &ArtifactId) -> bool {
+        self.package.is_some_and(Purl::has_one_file) || self.file == Some(&file.slot.file)
     }
 }
 
 impl Decision {
+    /// Returns the decision about a file under whose name a quorum got only other bytes. `published` is the first of `seen`.
+    pub(crate) fn other_bytes(published: Digest, seen: BTreeSet<Digest>) -> Self {
+        Self {
+            disposition: Disposition::Violated,
+            ground: Ground::OtherBytes(published),
+            reason: format!("not the published file: that is {published}"),
+            details: Details::default(),
+            only: Some(seen),
+        }
+    }
+
     /// Adds what speaks against the release: whoever changed one of its files could change the others, too. A departure
     /// accuses nobody, so it holds only its own file.
     fn within_release(mut self, known: &[Conclusion]) -> Self {

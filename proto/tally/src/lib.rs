@@ -13,6 +13,7 @@
 //! - Package vouches: what a person must [`review`] to clear a file, and the [`Proposal`] of such a vouch.
 //! - Results: the [`verdict`] ([`tally_as_of`]), the [`severity`] of a difference, the package's [`mod@history`], the SLSA
 //!   verification summary ([`summary`]), and an explanation ([`mod@explain`]).
+//! - The separate count of signed source [`comparisons`], which are never counted as rebuilds.
 //! - Conduct of operators: broken promises ([`mod@marks`]), drills ([`drills`]), and operators that only follow others
 //!   ([`record`]).
 //! - The consumer's [`decision`] about a file, from [`advisories`] and the [`conclusion`] of each verdict, and whether the file
@@ -30,6 +31,7 @@ mod attribute;
 pub mod ballot;
 mod circumstances;
 mod clearing;
+pub mod comparisons;
 pub mod conclusion;
 pub mod cooldown;
 mod count;
@@ -42,6 +44,7 @@ pub mod drills;
 mod earlier;
 mod engine;
 pub mod explain;
+pub mod file_comparisons;
 pub mod finding;
 mod flags;
 pub mod grade;

@@ -1,10 +1,15 @@
 //! Packs: one person's signed list of verdicts on many files, which answers without a server.
 //!
-//! A pack is text: a marker, an envelope with the digest of all that follows, and a line for each advisory, vouch and file. Files are
-//! sorted by package, so that a reader finds one by bisection and parses only what it needs. Implements `docs/spec/pack.md`.
+//! A pack is text: a marker, an envelope with the digest of all that follows, and a line for each advisory, vouch, source comparison and
+//! verdict. The last two are sorted by package, so that a reader finds a release by bisection and parses only what it needs. Implements
+//! `docs/spec/pack.md`.
+
+mod comparisons;
+mod section;
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, OnceLock};
+use std::ops::Range;
+use std::sync::Arc;
 
 use quorate_proto::declaration::VerifiedDeclaration;
 use quorate_proto::dsse::{DsseError, Envelope};
@@ -19,11 +24,14 @@ use crate::advisories::{Advisories, Notice, Scope};
 pub use crate::conclusion::Conclusion;
 use crate::conclusion::{Caveat, Details};
 use crate::cooldown::{CooldownFacts, CooldownIndex};
+use crate::file_comparisons::FileComparisons;
 use crate::policy::{Disposition, Policy};
 use crate::severity::Severity;
 use crate::state::State;
+use comparisons::PackedComparisons;
+use section::{Section, sorted_part};
 
-/// Largest pack, in bytes: about a million files.
+/// Largest pack, in bytes: about a million verdicts, or 100,000 source comparisons.
 pub const PACK_BYTES_MAX: usize = 256 << 20;
 
 /// Largest envelope of a pack, in bytes.
@@ -56,9 +64,6 @@ const VOUCH: &str = "vouch\t";
 
 /// An empty column.
 const NONE: &str = "-";
-
-/// Length of a digest at the beginning of a line, in hex.
-const DIGEST_CHARS: usize = 64;
 
 const DISPOSITIONS: [(Disposition, &str); 3] =
     [(Disposition::Met, "met"), (Disposition::Violated, "violated"), (Disposition::NotEnoughEvidence, "not-enough-evidence")];
@@ -123,14 +128,11 @@ pub struct Pack {
     version: u32,
     is_partial: bool,
     advisories: Arc<Advisories>,
-    /// Where the vouches begin.
-    vouches_start: usize,
     /// The whole file. To copy the lines out of it would take long.
     text: String,
-    /// Where the verdicts begin.
-    start: usize,
-    /// The first digits and the start of each line, sorted. Made for the first question about a digest.
-    by_digest: OnceLock<Vec<(u64, usize)>>,
+    vouches: Range<usize>,
+    comparisons: PackedComparisons,
+    verdicts: Section,
 }
 
 /// The reason why a pack is refused.
@@ -165,8 +167,8 @@ pub enum PackError {
     /// Signed by somebody whose packs do not count.
     #[error("the pack is signed by {0}, whom your policy does not list as a person with `may = [\"pack\"]`")]
     Signer(SignerId),
-    /// A line that is no verdict, although it was signed.
-    #[error("the pack has a line that is no verdict: `{0}`")]
+    /// A line that is no verdict or valid comparison, although it was signed.
+    #[error("the pack has a line that is no verdict or valid comparison: `{0}`")]
     Line(String),
 }
 
@@ -210,15 +212,26 @@ impl Pack {
         Self::sign_with_cooldowns(imprint, contents, &CooldownIndex::default(), key)
     }
 
-    /// Makes a pack, and returns the bytes of its file.
+    /// Makes a pack without source comparisons.
     pub fn sign_with_cooldowns(imprint: Imprint, contents: Contents<'_>, cooldowns: &CooldownIndex, key: &SecretKey) -> Vec<u8> {
+        Self::sign_with_comparisons(imprint, contents, cooldowns, &[], key)
+    }
+
+    /// Makes a pack, and returns the bytes of its file.
+    pub fn sign_with_comparisons(
+        imprint: Imprint,
+        contents: Contents<'_>,
+        cooldowns: &CooldownIndex,
+        compared: &[FileComparisons],
+        key: &SecretKey,
+    ) -> Vec<u8> {
         let Contents { advisories, vouches, verdicts, is_partial } = contents;
         // Outside of its strings, JSON takes a space for any white space.
         let vouches = vouches.iter().map(|vouch| format!("{VOUCH}{}\n", column(&String::from_utf8_lossy(vouch.bytes()))));
         let mut lines: Vec<String> = verdicts.iter().map(|verdict| verdict.to_line(&cooldowns.of_file(verdict))).collect();
-        lines.sort_unstable_by(|a, b| sorted_part(a).cmp(sorted_part(b)).then_with(|| a.cmp(b)));
-        lines.dedup();
-        let lines = advisories.signed().map(Notice::to_line).chain(vouches).chain(lines).collect::<String>();
+        section::sort(&mut lines);
+        let declared = advisories.signed().map(Notice::to_line).chain(vouches);
+        let lines: String = declared.chain(comparisons::to_lines(compared)).chain(lines).collect();
         let subject = Subject::new(if is_partial { SUBJECT_PARTIAL } else { SUBJECT }, Digest::of(lines.as_bytes()));
         let envelope = Envelope::sign(Statement::new(vec![subject], imprint).to_payload(), key);
         [FORMAT.marker().as_bytes(), b"\n", envelope.bytes(), b"\n", lines.as_bytes()].concat()
@@ -252,10 +265,11 @@ impl Pack {
         let text = String::from_utf8(bytes).map_err(|_| PackError::Line("not UTF-8".to_owned()))?;
         let advised: Vec<_> = text[start..].split_inclusive('\n').take_while(|line| version > 1 && line.starts_with(ADVISORY)).collect();
         let vouches_start = start + advised.iter().map(|line| line.len()).sum::<usize>();
-        let vouches = text[vouches_start..].split_inclusive('\n').take_while(|line| version > 1 && line.starts_with(VOUCH));
-        let start = vouches_start + vouches.map(str::len).sum::<usize>();
+        let vouches = vouches_start..if version > 1 { end_of_lines(&text, vouches_start, VOUCH) } else { vouches_start };
+        let (comparisons, verdicts_start) = PackedComparisons::find(&text, vouches.end);
+        let verdicts = Section::new(verdicts_start..text.len(), "");
         let advisories = Arc::new(advised.into_iter().map(Notice::parse).collect::<Result<_, _>>()?);
-        Ok(Self { imprint, version, is_partial, advisories, vouches_start, text, start, by_digest: OnceLock::new() })
+        Ok(Self { imprint, version, is_partial, advisories, text, vouches, comparisons, verdicts })
     }
 
     /// All advisories of the log that were in force when the pack was made. `None` for a pack of version 1, which lists none.
@@ -267,7 +281,7 @@ impl Pack {
     pub fn vouches(&self) -> Result<Vec<Arc<VerifiedDeclaration>>, PackError> {
         let verified =
             |line: &str| VerifiedDeclaration::verify(&line.as_bytes()[VOUCH.len()..]).map(Arc::new).map_err(|_| unreadable(line));
-        self.text[self.vouches_start..self.start].lines().map(verified).collect()
+        self.text[self.vouches.clone()].lines().map(verified).collect()
     }
 
     /// Whether it says that it lacks verdicts of its log. A pack of version 1 does not say.
@@ -282,13 +296,7 @@ impl Pack {
 
     /// The verdicts on the files of a release, or of all releases if `package` has no version.
     pub fn files_of(&self, package: &Purl) -> Result<Vec<Conclusion>, PackError> {
-        let mut name = package.to_string();
-        // Qualifiers are compared afterwards: a Debian package may be named without them.
-        name.truncate(name.find(['?', '#']).unwrap_or(name.len()));
-        if package.version().is_none() {
-            name.push('@');
-        }
-        let named = self.lines_from(&name).take_while(|line| sorted_part(line).starts_with(&name));
+        let named = self.verdicts.near(&self.text, package);
         let is_of = |verdict: &Result<Conclusion, _>| verdict.as_ref().map_or(true, |verdict| verdict.artifact.slot.is_of(package));
         named.map(|line| Conclusion::parse(line, self.version)).filter(is_of).collect()
     }
@@ -297,7 +305,7 @@ impl Pack {
     pub fn files_in_any_case(&self, release: &Purl) -> Result<Vec<Conclusion>, PackError> {
         const MODULES: &str = "pkg:golang/";
         let name = format!("{release}\t");
-        let modules = self.lines_from(MODULES).take_while(|line| sorted_part(line).starts_with(MODULES));
+        let modules = self.verdicts.starting_with(&self.text, MODULES.to_owned());
         let named = modules.filter(|line| sorted_part(line).get(..name.len()).is_some_and(|own| own.eq_ignore_ascii_case(&name)));
         named.map(|line| Conclusion::parse(line, self.version)).collect()
     }
@@ -322,52 +330,18 @@ impl Pack {
         let ArtifactId { slot: ArtifactSlot { package, file }, digest } = artifact;
         let name = format!("{package}\t{file}\t");
         let digest = digest.to_hex();
-        self.lines_from(&name).take_while(|line| sorted_part(line).starts_with(&name)).find(|line| line.starts_with(&digest))
+        self.verdicts.starting_with(&self.text, name).find(|line| line.starts_with(&digest))
     }
 
     /// The verdicts on the files with these bytes.
     pub fn files_with(&self, digest: Digest) -> Result<Vec<Conclusion>, PackError> {
-        let digest = digest.to_hex();
-        let lines = self.lines();
-        let all = self.by_digest.get_or_init(|| {
-            let ends = lines.match_indices('\n').map(|(end, _)| end + 1);
-            let starts = std::iter::once(0).chain(ends).filter(|start| *start < lines.len());
-            let mut all: Vec<_> = starts.map(|start| (first_digits(&lines[start..]), start)).collect();
-            all.sort_unstable();
-            all
-        });
-        let wanted = first_digits(&digest);
-        let alike = all[all.partition_point(|(digits, _)| *digits < wanted)..].iter().take_while(|(digits, _)| *digits == wanted);
-        let found = alike.filter_map(|(_, start)| lines[*start..].split('\n').next());
-        found.filter(|line| line.starts_with(&digest)).map(|line| Conclusion::parse(line, self.version)).collect()
-    }
-
-    fn lines(&self) -> &str {
-        &self.text[self.start..]
-    }
-
-    /// The lines from the first one on that does not belong before `name`.
-    fn lines_from<'p>(&'p self, name: &str) -> impl Iterator<Item = &'p str> + use<'p> {
-        let (lines, bytes) = (self.lines(), self.lines().as_bytes());
-        let (mut low, mut high) = (0, bytes.len());
-        while low < high {
-            let middle = low + (high - low) / 2;
-            let start = bytes[low..middle].iter().rposition(|byte| *byte == b'\n').map_or(low, |at| low + at + 1);
-            let end = bytes[middle..].iter().position(|byte| *byte == b'\n').map_or(bytes.len(), |at| middle + at + 1);
-            if sorted_part(&lines[start..end]) < name { low = end } else { high = start }
-        }
-        lines[low..].split_terminator('\n')
+        self.verdicts.with_digest(&self.text, digest).into_iter().map(|line| Conclusion::parse(line, self.version)).collect()
     }
 }
 
-/// The part of a line by which lines are sorted: package, file, and the rest.
-fn sorted_part(line: &str) -> &str {
-    line.get(DIGEST_CHARS + 1..).unwrap_or_default()
-}
-
-/// The first eight digits of a line as a number. Comparing these is much faster than comparing the lines, which are far apart.
-fn first_digits(line: &str) -> u64 {
-    line.as_bytes().first_chunk().map_or(0, |digits| u64::from_be_bytes(*digits))
+/// Returns the end of the lines that follow `start` and begin with `prefix`.
+fn end_of_lines(text: &str, start: usize, prefix: &str) -> usize {
+    start + text[start..].split_inclusive('\n').take_while(|line| line.starts_with(prefix)).map(str::len).sum::<usize>()
 }
 
 /// The columns of a verdict's line.

@@ -10,6 +10,7 @@
 //! A scan uses [`Tolerance::of_check`] with [`Tolerance::allowing_unverified`] and [`Tolerance::with_cooldowns`]. A file without findings
 //! then passes although nothing was rebuilt: at once if all its changes are checked, and otherwise after its cooldown.
 
+mod compared;
 mod waits;
 
 use std::time::Duration;
@@ -18,11 +19,12 @@ use quorate_proto::track_record::{DepartureKind, Weight};
 use quorate_proto::{Purl, Timestamp};
 
 use crate::conclusion::{Caveat, Conclusion, Details};
-use crate::cooldown::{CooldownFacts, Cooldowns, NO_COOLDOWNS};
+use crate::cooldown::{CooldownFacts, Cooldowns, DEFAULT_COOLDOWNS, NO_COOLDOWNS};
 use crate::decision::Decision;
 use crate::departure::Departed;
 use crate::policy::{Disposition, Exception, GateRules, Policy, Unknown};
 use crate::state::State;
+pub use compared::ComparedCase;
 use waits::Wait;
 
 /// The facts about one file.
@@ -35,6 +37,8 @@ pub struct FileCase<'a> {
     gap: Option<Gap>,
     package: Option<&'a Purl>,
     cooldown: Option<&'a CooldownFacts>,
+    /// Whether undisputed source comparisons let the file pass after its cooldown.
+    is_compared: bool,
 }
 
 /// The age of a file.
@@ -68,6 +72,7 @@ pub enum Gap {
 /// The settings of a caller: which files it accepts although they are not verified.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
+#[expect(clippy::struct_excessive_bools, reason = "the settings are independent of each other")]
 pub struct Tolerance<'a> {
     rules: &'a GateRules,
     now: Timestamp,
@@ -80,6 +85,8 @@ pub struct Tolerance<'a> {
     accepts_unexplained: bool,
     /// `--allow-unverified`.
     accepts_unverified: bool,
+    /// The policy's `comparisons.accept`.
+    accepts_comparisons: bool,
     /// The mildest caveat that [`Self::accepts_unknown`] does not excuse.
     holding_caveat: Caveat,
     /// The cooldowns for risk signals. Without them, every signal waits for `wait_days`.
@@ -148,6 +155,8 @@ pub enum Clause {
     Fresh,
     /// The cooldown of one of the file's unchecked changes has not ended.
     Unchecked,
+    /// The file is not verified, but a quorum has compared it with its source, and the policy accepts that.
+    Compared,
 }
 
 /// The effect of a file's age. The texts are remarks.
@@ -163,6 +172,8 @@ pub fn decide_passage(case: FileCase<'_>, tolerance: Tolerance<'_>) -> Passage {
         let remark = format!("an exception until {}: {}", day(exception.until), exception.reason);
         return Passage::new(Permission::Pass, Clause::Exception, Some(remark));
     }
+    let case = FileCase { is_compared: case.is_compared && case.gap.is_none(), ..case };
+    let tolerance = if case.is_compared { tolerance.for_compared_file() } else { tolerance };
     let usual = by_evidence(case, tolerance);
     if usual.permission == Permission::Block {
         return usual;
@@ -188,6 +199,9 @@ fn by_evidence(case: FileCase<'_>, tolerance: Tolerance<'_>) -> Passage {
     }
     if case.disposition == Disposition::Met && binding_caveat.is_none() && case.gap.is_none() {
         return Passage::new(Permission::Pass, Clause::Verified, None);
+    }
+    if case.is_compared {
+        return Passage::new(Permission::Pass, Clause::Compared, None);
     }
     let age_effect = match tolerance.role {
         CallerRole::Check => by_min_age(case, tolerance),
@@ -278,7 +292,7 @@ impl Details {
 impl<'a> FileCase<'a> {
     /// A file about which the policy says this.
     pub const fn new(disposition: Disposition, details: &'a Details, age: FileAge) -> Self {
-        Self { disposition, details, age, gap: None, package: None, cooldown: None }
+        Self { disposition, details, age, gap: None, package: None, cooldown: None, is_compared: false }
     }
 
     /// The file of a decision.
@@ -302,6 +316,14 @@ impl<'a> FileCase<'a> {
     #[must_use]
     pub const fn with_cooldown(self, cooldown: Option<&'a CooldownFacts>) -> Self {
         Self { cooldown, ..self }
+    }
+
+    /// Adds what source comparisons say about the file. Call it after [`Self::with_cooldown`], because it can replace those facts.
+    #[must_use]
+    pub fn with_comparisons(self, compared: Option<&'a ComparedCase>) -> Self {
+        let Some(ComparedCase { decision, accepted }) = compared else { return self };
+        let cooldown = accepted.as_ref().or(self.cooldown);
+        Self { disposition: decision.disposition, details: &decision.details, cooldown, is_compared: accepted.is_some(), ..self }
     }
 
     /// The time from which the wait of a notable or verified file counts.
@@ -342,6 +364,7 @@ impl<'a> Tolerance<'a> {
             accepts_unknown: false,
             accepts_unexplained: false,
             accepts_unverified: false,
+            accepts_comparisons: false,
             holding_caveat: Caveat::Accused,
             signal_cooldowns: None,
             change_cooldowns: None,
@@ -360,6 +383,7 @@ impl<'a> Tolerance<'a> {
             accepts_unknown,
             accepts_unexplained: true,
             accepts_unverified: false,
+            accepts_comparisons: false,
             holding_caveat: Caveat::Accused,
             signal_cooldowns: None,
             change_cooldowns: None,
@@ -398,14 +422,21 @@ impl<'a> Tolerance<'a> {
         Self { signal_cooldowns: Some(cooldowns), change_cooldowns: Some(cooldowns), ..self }
     }
 
-    /// Applies the tables `[cooldown]` and `[signals]` of a network's policy, if it has them.
+    /// Applies the tables `[cooldown]`, `[signals]` and `[comparisons]` of a network's policy, if it has them.
     ///
     /// The cooldowns for risk signals apply to every caller. Those for checked and unchecked changes apply only to the gate and to
-    /// admission, as `verified_wait_hours` and `wait_days` do.
+    /// admission, as `verified_wait_hours` and `wait_days` do. No other caller accepts source comparisons.
     #[must_use]
     pub fn with_cooldowns_of(self, policy: &'a Policy) -> Self {
         let cooldowns = policy.cooldown_tables();
-        Self { signal_cooldowns: cooldowns, change_cooldowns: cooldowns.filter(|_| self.role == CallerRole::Gate), ..self }
+        let is_gate = self.role == CallerRole::Gate;
+        let accepts_comparisons = is_gate && policy.accepts_comparisons();
+        Self { signal_cooldowns: cooldowns, change_cooldowns: cooldowns.filter(|_| is_gate), accepts_comparisons, ..self }
+    }
+
+    /// Returns the settings for a file that passes by its comparisons. If the policy sets no cooldowns, those of a scan apply.
+    fn for_compared_file(self) -> Self {
+        self.with_cooldowns(self.change_cooldowns.unwrap_or(&DEFAULT_COOLDOWNS))
     }
 
     /// Treats every cooldown as ended, for a caller that has already applied them with the files' facts. A trust downgrade still waits.
@@ -424,7 +455,8 @@ impl<'a> Tolerance<'a> {
 
     /// Returns the age at which every wait that has an end is over, whatever the file is.
     pub fn longest_wait(self) -> Duration {
-        let others = [self.rules.verified_wait(), self.unverified_cooldown(), Some(self.signal_cooldown(None)), Some(self.cooldown_min)];
+        let for_changes = if self.accepts_comparisons { self.for_compared_file() } else { self }.unverified_cooldown();
+        let others = [self.rules.verified_wait(), for_changes, Some(self.signal_cooldown(None)), Some(self.cooldown_min)];
         others.into_iter().flatten().fold(self.rules.wait(), Duration::max)
     }
 

@@ -266,6 +266,11 @@ impl Policy {
         self.cooldowns.clone()
     }
 
+    /// Returns whether the gate and admission let a file pass by its source comparisons while it has no verdict from rebuilds.
+    pub fn accepts_comparisons(&self) -> bool {
+        self.file.comparisons.is_some_and(|table| table.accept)
+    }
+
     pub(crate) const fn cooldown_tables(&self) -> Option<&Cooldowns> {
         self.cooldowns.as_ref()
     }

@@ -1,6 +1,7 @@
 //! `quorate explain`: shows what each operator found, what differs, and what is missing for a verdict.
 
 mod changes;
+mod comparisons;
 mod human;
 mod record;
 
@@ -26,6 +27,7 @@ use crate::output::exit::Exit;
 use crate::output::format::Format;
 use crate::output::view::{ArtifactView, ReportView, json_answer};
 use changes::{Diffs, SharedChange};
+use comparisons::ComparisonsView;
 use record::{SharedDeparture, SharedPeople};
 
 /// Greatest number of reports of differences that are fetched per artifact.
@@ -40,6 +42,15 @@ pub(crate) type Reports = BTreeMap<Digest, Vec<MemberDifference>>;
 pub(crate) struct Args {
     #[arg(value_name = "FILE|PURL|DIGEST", group = "about", help = TARGETS)]
     pub(crate) targets: Vec<Target>,
+}
+
+/// The JSON answer.
+#[derive(Debug, Serialize)]
+struct ExplainView<'a> {
+    #[serde(flatten)]
+    report: ReportView<'a, Explanation<'a>>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    comparisons: Vec<ComparisonsView<'a>>,
 }
 
 /// An assessment with the results behind it.
@@ -108,7 +119,8 @@ struct ReportFile {
 
 /// Fetches the evidence and the reports, and prints them.
 pub(crate) async fn run(session: &Session, targets: &[Target], format: Format, paint: Paint) -> anyhow::Result<Answer> {
-    let found = find_all(session, targets, None).await?;
+    let mut found = find_all(session, targets, None).await?;
+    let compared = comparisons::fetch(session, targets, &mut found).await?;
     let (mut reports, mut diffs) = (Reports::new(), Diffs::new());
     for assessment in &found.assessments {
         fetch_reports(session, assessment, &mut reports).await;
@@ -118,12 +130,14 @@ pub(crate) async fn run(session: &Session, targets: &[Target], format: Format, p
     let explanations: Vec<_> = assessments.map(|it| Explanation::of(session, it, &reports, &diffs)).collect();
     let exit = Exit::from(found.disposition());
     let stdout = match format {
-        Format::Human => explanations.iter().map(|explanation| human::text(explanation, paint)).collect::<Vec<_>>().join("\n"),
-        Format::Json => json_answer(
-            "explain",
-            exit,
-            &ReportView { policy: session.trust.policy.digest(), artifacts: explanations, notes: &found.notes },
-        ),
+        Format::Human => {
+            let texts = explanations.iter().map(|explanation| human::text(explanation, paint));
+            texts.chain(compared.iter().map(|file| comparisons::text(file, paint))).collect::<Vec<_>>().join("\n")
+        }
+        Format::Json => {
+            let report = ReportView { policy: session.trust.policy.digest(), artifacts: explanations, notes: &found.notes };
+            json_answer("explain", exit, &ExplainView { report, comparisons: compared.iter().map(ComparisonsView::from).collect() })
+        }
     };
     Ok(Answer { stdout, notes: found.notes, exit })
 }

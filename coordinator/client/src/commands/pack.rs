@@ -1,19 +1,20 @@
 //! `quorate pack`: signs the verdicts on many files, for use without a server.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use anyhow::{Context as _, ensure};
 use quorate_audit::write_file;
-use quorate_proto::{ArtifactId, SignerId};
+use quorate_lockfile::project::Item;
+use quorate_proto::{ArtifactId, Digest, Purl, SignerId};
 use quorate_report::text::{count, plain};
 use quorate_tally::cooldown::KnownFiles;
 use quorate_tally::pack::{Contents, Imprint, PACK_BYTES_MAX};
 use quorate_tally::{Disposition, Pack};
 use quorate_tlog::Checkpoint;
-use quorate_verify::Verifier;
 use quorate_verify::session::Session;
+use quorate_verify::{FileComparisons, Verifier};
 use serde::Serialize;
 
 use crate::commands::audit::Candidates;
@@ -29,6 +30,13 @@ use crate::output::view::json_answer;
 
 /// Greatest number of files in a pack.
 const FILES_MAX: usize = 1_000_000;
+
+/// The most releases whose source comparisons are fetched if no lock file is named. With three operators, they fill most of a pack.
+const COMPARED_RELEASES_MAX: usize = 20_000;
+
+/// The note about a pack that has no room for source comparisons.
+const TOO_MANY_COMPARISONS: &str =
+    "the source comparisons were left out, because there are too many for a pack of 256 MiB: make one pack for each project's lock files";
 
 /// `pack`.
 #[derive(Debug, clap::Args)]
@@ -52,6 +60,8 @@ struct PackView<'a> {
     size_bytes: usize,
     files: usize,
     violated: usize,
+    /// The number of files with source comparisons.
+    compared: usize,
     advisories: usize,
     #[serde(flatten)]
     imprint: Imprint,
@@ -69,12 +79,15 @@ pub(crate) async fn run(session: Session, args: &Args, format: Format) -> anyhow
     let imprint = imprint(&session, signer).await?;
     let mut notes = Vec::new();
     let verifier = Verifier::from_server(Arc::clone(&session.trust), session.server.clone());
-    let (artifacts, is_partial) = if args.files.is_empty() {
+    let (artifacts, is_partial, compared) = if args.files.is_empty() {
         let (artifacts, has_more) = session.with_verdict(FILES_MAX).await?;
         notes.extend(has_more.then(|| format!("only the newest {FILES_MAX} files are in the pack")));
-        (artifacts, has_more)
+        // A comparison must not let a file pass whose verdict was left out.
+        (artifacts, has_more, if has_more { None } else { all_comparisons(&session, &verifier).await? })
     } else {
-        (named(&verifier, &args.files, &mut notes).await?, true)
+        let project = quorate_projects::project(&args.files, &[])?;
+        notes.extend(project.unread());
+        (named(&verifier, &project.items).await?, true, Some(named_comparisons(&verifier, &project.items).await?))
     };
     let mut known = KnownFiles::default();
     for file in try_map(artifacts, async |artifact| Ok(verifier.known_files(vec![artifact]).await?)).await? {
@@ -86,7 +99,12 @@ pub(crate) async fn run(session: Session, args: &Args, format: Format) -> anyhow
     let vouches =
         if policy.takes_vouches() { declarations::vouches(&session.server, |said| policy.hears(said)).await? } else { Vec::new() };
     let contents = Contents { advisories: &advisories, vouches: &vouches, verdicts: &verdicts, is_partial };
-    let bytes = Pack::sign_with_cooldowns(Imprint { policy: policy.basis(), ..imprint.clone() }, contents, &cooldowns, &key);
+    let sign = |compared: &[FileComparisons]| {
+        Pack::sign_with_comparisons(Imprint { policy: policy.basis(), ..imprint.clone() }, contents, &cooldowns, compared, &key)
+    };
+    let fitting = compared.map(|compared| (sign(&compared), compared.len())).filter(|(bytes, _)| bytes.len() <= PACK_BYTES_MAX);
+    notes.extend(fitting.is_none().then(|| TOO_MANY_COMPARISONS.to_owned()));
+    let (bytes, compared) = fitting.unwrap_or_else(|| (sign(&[]), 0));
     let size = bytes.len();
     ensure!(size <= PACK_BYTES_MAX, "the pack would have {size} bytes, and no reader takes so many: name the lock files that you need");
     write_file(&args.output, &bytes)?;
@@ -95,6 +113,7 @@ pub(crate) async fn run(session: Session, args: &Args, format: Format) -> anyhow
         size_bytes: size,
         files: verdicts.len(),
         violated: verdicts.iter().filter(|verdict| verdict.disposition == Disposition::Violated).count(),
+        compared,
         advisories: advisories.signed().count(),
         imprint,
         notes: &notes,
@@ -123,12 +142,33 @@ async fn imprint(session: &Session, signer: SignerId) -> anyhow::Result<Imprint>
 }
 
 /// The known files of the packages that lock files name.
-async fn named(verifier: &Verifier, files: &[PathBuf], notes: &mut Vec<String>) -> anyhow::Result<Vec<ArtifactId>> {
-    let project = quorate_projects::project(files, &[])?;
-    notes.extend(project.unread());
-    let found = try_map(&project.items, async |item| Candidates::of(verifier, &item.entry).await).await?;
+async fn named(verifier: &Verifier, items: &[Item]) -> anyhow::Result<Vec<ArtifactId>> {
+    let found = try_map(items, async |item| Candidates::of(verifier, &item.entry).await).await?;
     let files: BTreeSet<ArtifactId> = found.into_iter().flat_map(|found| [found.meant, found.others].concat()).collect();
     Ok(files.into_iter().collect())
+}
+
+/// Returns the source comparisons of the releases that lock files name. Those from another registry count only for pinned bytes.
+async fn named_comparisons(verifier: &Verifier, items: &[Item]) -> anyhow::Result<Vec<FileComparisons>> {
+    let mut pinned: BTreeMap<Purl, BTreeSet<Digest>> = BTreeMap::new();
+    for Item { entry, .. } in items {
+        if let Some(release) = entry.purl.as_ref().filter(|purl| purl.version().is_some()) {
+            pinned.entry(release.clone()).or_default().extend(entry.sha256());
+        }
+    }
+    let answers = verifier.comparisons_in_any_registry(&pinned.keys().cloned().collect::<Vec<_>>()).await?;
+    let mut compared = Vec::new();
+    for ((release, digests), files) in pinned.iter().zip(answers) {
+        let is_meant = |file: &ArtifactId| file.slot.is_of(release) || digests.contains(&file.digest);
+        compared.extend(files.into_iter().filter(|file| is_meant(&file.verdict.artifact)));
+    }
+    Ok(compared)
+}
+
+/// Returns all source comparisons of the coordinator, or `None` if there are too many for a pack.
+async fn all_comparisons(session: &Session, verifier: &Verifier) -> anyhow::Result<Option<Vec<FileComparisons>>> {
+    let Some(releases) = session.server.compared_releases(COMPARED_RELEASES_MAX).await? else { return Ok(None) };
+    Ok(Some(verifier.comparisons_in_any_registry(&releases).await?.into_iter().flatten().collect()))
 }
 
 impl PackView<'_> {
@@ -136,6 +176,9 @@ impl PackView<'_> {
         let Imprint { signer, policy, log, log_size, .. } = &self.imprint;
         let mut text = format!("{}  {} ({} bytes)\n", plain(&self.written), count(self.files, "file"), self.size_bytes);
         line(&mut text, "violated", &self.violated.to_string());
+        if self.compared > 0 {
+            line(&mut text, "compared", &count(self.compared, "file"));
+        }
         line(&mut text, "advisories", &self.advisories.to_string());
         line(&mut text, "policy", &policy.to_string());
         line(&mut text, "log", &format!("{} at size {log_size}", plain(log)));

@@ -48,6 +48,7 @@ impl Admission {
             Arc::default()
         });
         let mut signed = BTreeSet::new();
+        let mut compared = 0;
         for contents in platforms {
             let contents = &mut contents.clone();
             signed.extend(apply_audits(contents, &pull.image, pull.registry(), &self.policy, &self.audits.cache).await);
@@ -58,6 +59,7 @@ impl Admission {
                 if decision.action == Action::Rebuild {
                     (self.rebuild)(&package.package);
                 }
+                compared += usize::from(part.passage.clause == Clause::Compared);
                 all.push(decision);
             }
             for (program, part) in &decisions.programs {
@@ -74,7 +76,8 @@ impl Admission {
             all.extend(decisions.image.map(|part| of_bytes(contents.digest, &part)));
         }
         let mut decision = worst_of(all, platforms);
-        decision.reason.extend(signed.iter().flat_map(|note| ["; ", note]));
+        let compared = (compared > 0 && decision.passes()).then(|| format!("{} only compared with the source", count(compared, "package")));
+        decision.reason.extend(compared.iter().chain(&signed).flat_map(|note| ["; ", note]));
         decision
     }
 

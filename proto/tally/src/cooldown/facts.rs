@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::CooldownFacts;
 use crate::ballot::Ballot;
+use crate::comparisons::ComparisonVerdict;
 use crate::conclusion::Conclusion;
 use crate::decision::Question;
 use crate::engine::Engine;
@@ -34,6 +35,8 @@ pub struct KnownFiles {
     pub conclusions: Vec<Conclusion>,
     /// Their cooldown facts. A file that is missing here gets the longest cooldown that its conclusion allows.
     pub cooldowns: CooldownIndex,
+    /// What source comparisons say about files of the same releases. Only the gate and admission look them up, if the policy says so.
+    pub compared: Vec<ComparisonVerdict>,
 }
 
 impl CooldownFacts {
@@ -78,7 +81,7 @@ impl CooldownFacts {
 }
 
 /// Returns the kinds of risk signal in a release history. [`DepartureKind::Unknown`] stands for those that no setting may shorten.
-fn kinds_of(record: &TrackRecord) -> impl Iterator<Item = DepartureKind> {
+pub(crate) fn kinds_of(record: &TrackRecord) -> impl Iterator<Item = DepartureKind> {
     // A trust downgrade that fewer than a quorum have found counts towards a notable verdict.
     let listed = record.departures.iter().map(|one| if one.weight == Weight::Downgraded { DepartureKind::Unknown } else { one.kind });
     let may_be_truncated = record.departures.len() >= DEPARTURES_LISTED_MAX;
@@ -152,13 +155,14 @@ impl From<CooldownIndex> for Vec<(ArtifactId, CooldownFacts)> {
 impl KnownFiles {
     /// Combines conclusions with their cooldown facts.
     pub const fn new(conclusions: Vec<Conclusion>, cooldowns: CooldownIndex) -> Self {
-        Self { conclusions, cooldowns }
+        Self { conclusions, cooldowns, compared: Vec::new() }
     }
 
     /// Adds the files of `other`.
     pub fn merge(&mut self, other: Self) {
         self.conclusions.extend(other.conclusions);
         self.cooldowns.merge(other.cooldowns);
+        self.compared.extend(other.compared);
     }
 }
 

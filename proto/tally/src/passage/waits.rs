@@ -28,8 +28,8 @@ impl Wait {
 /// Returns the waits of a file that have not ended yet.
 pub(super) fn running(case: FileCase<'_>, tolerance: Tolerance<'_>) -> impl Iterator<Item = Wait> {
     // The gate applies `wait_days` or its replacement to every other file, and lets `unknown` decide what happens until then.
-    let has_change_waits =
-        tolerance.role == CallerRole::Check || (case.disposition == Disposition::Met && case.age != FileAge::NotConsidered);
+    let has_evidence = case.disposition == Disposition::Met || case.is_compared;
+    let has_change_waits = tolerance.role == CallerRole::Check || (has_evidence && case.age != FileAge::NotConsidered);
     let for_changes =
         has_change_waits.then(|| [for_unchecked(case, tolerance), for_any_release(case, tolerance), for_verified(case, tolerance)]);
     let waits = for_changes.into_iter().flatten().chain([for_signals(case, tolerance)]).flatten();

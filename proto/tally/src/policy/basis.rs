@@ -10,8 +10,8 @@ use super::Policy;
 const CUTS_MAX: usize = 48;
 
 impl Policy {
-    /// The digest of the policy without `[gate]`, `[cooldown]`, `[signals]`, comments and layout. Implements `docs/spec/pack.md`, section
-    /// "The policy".
+    /// The digest of the policy without `[gate]`, `[cooldown]`, `[signals]`, `[comparisons]`, comments and layout. Implements
+    /// `docs/spec/pack.md`, section "The policy".
     pub fn basis(&self) -> Digest {
         basis_of(&self.text).expect("a policy is TOML")
     }
@@ -34,8 +34,8 @@ impl Policy {
 
 fn basis_of(text: &str) -> Option<Digest> {
     let mut table: toml::Table = toml::from_str(text).ok()?;
-    table.retain(|key, _| !matches!(key, "gate" | "cooldown" | "signals"));
-    // Version 7 adds only the cooldowns, so a policy keeps its packs when it is raised from version 6.
+    table.retain(|key, _| !matches!(key, "gate" | "cooldown" | "signals" | "comparisons"));
+    // Version 7 adds only such tables, so a policy keeps its packs when it is raised from version 6.
     if let Some(toml::Value::Integer(version @ 7)) = table.get_mut("version") {
         *version = 6;
     }

@@ -68,6 +68,7 @@ pub(super) struct PolicyFile {
     pub(super) gate: Option<GateRules>,
     cooldown: Option<CooldownTable>,
     signals: Option<SignalTable>,
+    pub(super) comparisons: Option<Comparisons>,
     pub(super) provenance: Option<Signers>,
 }
 
@@ -116,6 +117,14 @@ pub struct LogPolicy {
     pub key: String,
     /// A C2SP `tlog-policy` text with the witnesses that must have cosigned the checkpoint. Its `log` lines are ignored.
     pub witnesses: Option<String>,
+}
+
+/// The table `[comparisons]`.
+#[derive(Clone, Copy, Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub(super) struct Comparisons {
+    /// Whether the gate and admission let a file pass by its source comparisons.
+    pub(super) accept: bool,
 }
 
 /// What a state means for the consumer.
@@ -284,6 +293,7 @@ impl PolicyFile {
         let keys = [
             (self.cooldown.is_some(), "cooldown", 7),
             (self.signals.is_some(), "signals", 7),
+            (self.comparisons.is_some(), "comparisons", 7),
             (self.gate.as_ref().is_some_and(|gate| gate.verified_wait_hours.is_some()), "gate.verified_wait_hours", 6),
             (self.operator.iter().any(|operator| operator.since.is_some()), "operator.since", 6),
             (!self.join.is_empty(), "join", 6),

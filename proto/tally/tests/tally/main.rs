@@ -2,6 +2,8 @@
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 mod accounts;
+mod compared_files;
+mod comparison_count;
 mod cooldowns;
 mod crews;
 mod declarations;
