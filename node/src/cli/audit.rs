@@ -7,6 +7,7 @@ mod memo;
 mod passes;
 mod results;
 mod task;
+mod unpublished;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -27,6 +28,7 @@ use quorate_report::{Format, Report};
 use quorate_scan::advice::Advice;
 use quorate_scan::failure::Failures;
 use quorate_scan::findings::Findings;
+use quorate_scan::network::lookup::{LookupProgram, NetworkLookup};
 use quorate_scan::project::{Packages, Project, Start};
 use quorate_scan::{Extension, Invocation, Mode, Scan, ScanOptions};
 
@@ -35,6 +37,7 @@ use super::engine::EngineArgs;
 use known::{Audit, LastingResults};
 use memo::Memo;
 use results::Results;
+pub(super) use results::awaits_source;
 use task::Task;
 
 #[derive(clap::Args)]
@@ -52,6 +55,9 @@ pub(crate) struct Args {
     /// Runs as `quorate scan --rebuild`, which starts this program for its sandbox
     #[arg(long, hide = true, value_name = "WHICH", conflicts_with = "no_build")]
     for_scan: Option<Rebuilds>,
+    /// The program `quorate`, through which such a scan asks the coordinator in `QUORATE_SERVER`
+    #[arg(long, hide = true, value_name = "PROGRAM", requires = "for_scan")]
+    lookup_program: Option<LookupProgram>,
     /// Try again at once what could not be rebuilt in earlier runs, or came out different
     #[arg(long)]
     again: bool,
@@ -187,6 +193,10 @@ impl Args {
 }
 
 impl Extension for Args {
+    fn coordinator(&self) -> Option<&dyn NetworkLookup> {
+        self.lookup_program.as_ref().map(|program| program as &dyn NetworkLookup)
+    }
+
     fn earlier_results(&self, advice: &Advice) -> anyhow::Result<Option<Box<dyn Findings>>> {
         let Some(dir) = self.dir().ok().filter(|_| !self.again && self.for_scan.is_none()) else { return Ok(None) };
         let results = Results::read(&dir, advice).with_context(|| opening(&dir))?;
@@ -219,9 +229,10 @@ fn open(args: &Args, dir: &Path, config: &EngineConfig, project: Arc<Project>) -
     Ok(Audit {
         // With `--min-age`, the age decides about such packages.
         allows_unverified: args.for_scan.is_some() || (args.allow_unverified && args.options.audit.min_age.is_none()),
-        given: project.given(None)?,
+        given: project.given(None),
         project,
         results,
+        published: Vec::new(),
         memo: Memo::open(dir),
         cache,
         settings: format!("{} {} {config:?} {:?}", env!("CARGO_PKG_VERSION"), time_limit.as_secs(), args.engine.image_repositories()),
@@ -239,7 +250,8 @@ async fn work(args: &Args, config: &EngineConfig, audit: &Arc<Audit>, packages: 
     let (waiting, due): (Vec<_>, Vec<_>) = open.into_iter().partition(|task| !args.again && task.waits());
     let packed = settled.iter().filter(|task| given.contains(&task.package)).count();
     if packed > 0 {
-        eprintln!("note: the pack has verdicts on {packed} of {all} packages");
+        let source = if audit.project.advice.pack.is_some() { "the pack" } else { "the network" };
+        eprintln!("note: {source} has verdicts on {packed} of {all} packages");
     }
     if settled.len() > packed {
         eprintln!("note: {} of {all} packages have results from earlier runs; `--again` repeats failures", settled.len() - packed);

@@ -17,6 +17,18 @@ pub struct Assessment {
     /// A few words on why the code is unchecked, such as `compiled`.
     #[serde(skip)]
     pub unchecked_kind: Option<&'static str>,
+    /// The network or pack whose attestations have replaced a check on this machine.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub answered_by: Option<crate::AnsweredBy>,
+    /// The operators whose source comparisons hold the package, although this machine has not found what they have.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub flagged_by: Vec<String>,
+    /// The trusted publishers whose rebuilds verify the package. Empty if this machine has rebuilt it.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub rebuilt_by: Vec<String>,
+    /// What each trusted publisher attests about the package.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub publishers: Vec<crate::PublisherVote>,
     /// The risk signals, including those whose cooldown has ended.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub signals: Vec<Signal>,
@@ -210,6 +222,6 @@ impl Prose {
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
-const fn is_zero(count: &usize) -> bool {
+pub(crate) const fn is_zero(count: &usize) -> bool {
     *count == 0
 }

@@ -8,8 +8,10 @@
 mod assessment;
 mod baseline;
 mod image;
+mod network;
 #[doc(hidden)]
 pub mod page;
+mod publishers;
 mod report;
 mod review;
 mod row;
@@ -25,6 +27,10 @@ pub use assessment::{Assessment, CodeEvidence, FailedHost, FileReview, OsvCheck,
 pub use baseline::accept;
 #[doc(hidden)]
 pub use image::{FileCounts, ImagePackage, ImageSummary, Workload};
+#[doc(hidden)]
+pub use network::{AnsweredBy, AttestationKind, NetworkCheck, NetworkSource};
+#[doc(hidden)]
+pub use publishers::{PublisherCheck, PublisherResult, PublisherVote, TrustCheck};
 #[doc(hidden)]
 pub use report::{Checked, Format, Report, Since};
 #[doc(hidden)]

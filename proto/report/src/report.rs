@@ -18,6 +18,8 @@ use serde::Serialize;
 
 use crate::assessment::{Assessment, OsvCheck};
 use crate::image::ImageSummary;
+use crate::network::NetworkCheck;
+use crate::publishers::TrustCheck;
 use crate::row::{Outcome, Row};
 use crate::state::RowState;
 use crate::status::Status;
@@ -93,6 +95,12 @@ pub struct Report {
     /// Whether a scan has asked OSV for malware records.
     #[serde(skip_serializing_if = "Option::is_none")]
     osv: Option<OsvCheck>,
+    /// The network or pack that a scan has used.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    network: Option<NetworkCheck>,
+    /// The publishers that a scan trusts.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    trust: Option<TrustCheck>,
     /// Number of packages by state.
     totals: BTreeMap<String, usize>,
     #[serde(skip)]
@@ -197,6 +205,8 @@ impl Report {
             since: None,
             no_build: false,
             osv: None,
+            trust: None,
+            network: None,
             totals,
             packages,
             assessments: None,

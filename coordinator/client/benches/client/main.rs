@@ -1,8 +1,9 @@
 //! Measures how many bundles and log entries are checked per second of processor time, compared with verifying the
-//! signatures alone, and how long an audit with a pack, that of an image, and an admission take.
+//! signatures alone, and how long an audit with a pack, that of an image, an admission, and a scan with a network take.
 //!
 //! `cargo bench -p quorate-client` runs everything, and names select benchmarks. `--quick` only shows that everything
 //! works. `audit --million` audits a million entries and needs about two gigabytes in the folder for temporary files.
+//! `scan --programs=DIR` takes `quorate` and `quorate-coordinator` from that directory, and fails if the scan misses its goal.
 #![allow(
     dead_code,
     unused_imports,
@@ -37,10 +38,16 @@ mod trigger;
 mod audits;
 mod bundles;
 mod images;
+#[path = "../../tests/client/network.rs"]
+mod network;
 mod packs;
+mod scans;
 #[path = "../../tests/client/web.rs"]
 mod web;
+#[path = "../../tests/client/world.rs"]
+mod world;
 
+use std::path::Path;
 use std::time::Duration;
 
 use quorate_tests::Member;
@@ -68,6 +75,14 @@ fn main() {
         } else {
             150_000
         });
+    }
+    if chosen("scan") {
+        let named = arguments.iter().find_map(|argument| argument.strip_prefix("--programs=")).map(Path::new);
+        let programs = named.unwrap_or_else(|| Path::new(env!("CARGO_BIN_EXE_quorate")).parent().unwrap());
+        // Cargo runs a benchmark in the directory of its crate.
+        let programs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(programs);
+        let is_met = scans::run(&programs, if has("--quick") { 30 } else { 1_000 });
+        assert!(is_met || has("--quick"), "the scan misses its goal");
     }
 }
 

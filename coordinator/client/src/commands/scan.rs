@@ -1,16 +1,19 @@
-//! `quorate scan`: compares a project's packages with their source, on this machine. It needs no policy and no server.
+//! `quorate scan`: compares a project's packages with their source. It needs no policy and no server, but asks a configured coordinator first.
 
+mod lookup;
 mod rebuild;
 
 use std::path::PathBuf;
 
 use quorate_report::text::Paint;
-use quorate_scan::{Invocation, Mode, ScanOptions, SourceOptions};
+use quorate_scan::{Extension, Invocation, Mode, ScanOptions, SourceOptions};
 
+use crate::input::settings::MissingSetting;
 use crate::output::answer::Answer;
 use crate::output::exit::Exit;
 use crate::output::format::FormatName;
 use crate::output::logging;
+use lookup::ServerOptions;
 use rebuild::RebuildOptions;
 
 /// The first lines of `quorate scan --help`, which must fit on one screen together with the common options.
@@ -33,9 +36,10 @@ Exit codes:
 const COMMON: [&str; 6] = ["since", "rebuild", "exclude", "accept", "format", "report"];
 
 /// The headings of the other options. Any option that is not listed here belongs to the last heading.
-const HEADINGS: [(&str, &[&str]); 4] = [
+const HEADINGS: [(&str, &[&str]); 5] = [
     ("Selecting packages", &["platform", "python", "all_files", "mirror", "against"]),
-    ("Accepting findings", &["accept_holds", "baseline", "allow_unknown", "min_age", "no_config", "policy", "pack"]),
+    ("Accepting findings", &["accept_holds", "baseline", "allow_unknown", "min_age", "no_config"]),
+    ("Using a network", &["policy", "server", "no_server", "pack"]),
     ("Speed and cache", &["jobs", "time_limit", "cache_dir", "cache_limit", "refresh", "all_history"]),
     ("Registries and repositories", &[]),
 ];
@@ -52,9 +56,11 @@ pub(crate) struct Args {
     /// Report format: human, json, sarif, junit, markdown or csv
     #[arg(long, value_parser = FormatName::report_parser(), default_value = "human", hide_possible_values = true, hide_default_value = true)]
     format: FormatName,
-    /// Policy whose advisories and approvals count, if you have one
+    /// Policy whose operators, advisories and approvals count
     #[arg(long, value_name = "FILE")]
     policy: Option<PathBuf>,
+    #[command(flatten)]
+    server: ServerOptions,
     #[command(flatten)]
     sources: SourceOptions,
     #[command(flatten)]
@@ -65,9 +71,6 @@ pub(crate) struct Args {
     /// Accepted because `quorate-node audit` has it. A scan never requires a rebuild
     #[arg(long, hide = true)]
     allow_unverified: bool,
-    /// Hides the global option, because a scan asks no coordinator
-    #[arg(long, hide = true, alias = "coordinator")]
-    server: Option<String>,
 }
 
 /// Sorts the options of the command under their headings, and words the shared ones for a scan.
@@ -101,8 +104,12 @@ pub(crate) fn with_help(command: clap::Command) -> clap::Command {
 
 /// Runs the scan, and writes the files of `--report`. `command` is the definition of `quorate scan`, and `typed` what the user gave it.
 pub(crate) async fn run(args: &Args, command: &clap::Command, typed: &clap::ArgMatches, paint: Paint) -> anyhow::Result<Answer> {
+    let coordinator = args.server.coordinator();
+    if args.server.answer_lookup {
+        return coordinator.ok_or(MissingSetting::Server)?.answer_input().await;
+    }
     if let Some(which) = &args.rebuild {
-        return rebuild::hand_over(which, command, typed).map(|replaced| match replaced {});
+        return rebuild::hand_over(which, coordinator.as_ref(), command, typed).map(|replaced| match replaced {});
     }
     // `--no-build` asks for what happens anyway, and the CI templates pass it on.
     for option in rebuild::typed_options(command, typed).filter(|option| *option != "no-build") {
@@ -111,7 +118,8 @@ pub(crate) async fn run(args: &Args, command: &clap::Command, typed: &clap::ArgM
     logging::start("warn,rustls_platform_verifier=off");
     let format = args.format.of_audit()?;
     let invocation = Invocation { mode: Mode::Scan, options: &args.options, sources: &args.sources, policy: args.policy.as_ref(), format };
-    let Some(report) = quorate_scan::scan(invocation, &()).await? else {
+    let extension = coordinator.as_ref().map_or::<&dyn Extension, _>(&(), |coordinator| coordinator);
+    let Some(report) = quorate_scan::scan(invocation, extension).await? else {
         return Ok(Answer { stdout: String::new(), notes: Vec::new(), exit: Exit::Met });
     };
     args.options.audit.write_reports(&report)?;

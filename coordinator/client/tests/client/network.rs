@@ -11,6 +11,8 @@ use quorate_proto::entry::EntryStatement;
 use quorate_proto::feed::FeedPosition;
 use quorate_proto::invitation::{Invitation, Join};
 use quorate_proto::result::RESULT_ENVELOPE_BYTES_MAX;
+use quorate_proto::source_comparison::ComparisonAttestation;
+use quorate_proto::statement::Statement;
 use quorate_proto::verified::FeedItem;
 use quorate_tests::Member;
 use quorate_tests::PATIENCE;
@@ -53,16 +55,21 @@ impl Network {
 
     /// Starts a coordinator under this policy. The user has the same one.
     pub(crate) fn new(members: Vec<Member>, policy: &str) -> Self {
+        Self::with_program(&program(), members, policy)
+    }
+
+    /// Like [`Self::new`], with this `quorate-coordinator`.
+    pub(crate) fn with_program(program: &Path, members: Vec<Member>, policy: &str) -> Self {
         let world = World { members, ..World::new() };
         let data = world.home.path().join("coordinator");
-        let made = Command::new(program()).args(["init", "--origin", ORIGIN, "--dir"]).arg(&data).output().expect("runs");
+        let made = Command::new(program).args(["init", "--origin", ORIGIN, "--dir"]).arg(&data).output().expect("runs");
         assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
         world.file("policy.toml", policy.as_bytes());
         let log = format!("[log]\norigin = \"{ORIGIN}\"\nkey_file = \"coordinator/log.key\"\n");
         let text = format!("data_dir = \"coordinator\"\nlisten = \"127.0.0.1:0\"\npolicy = \"policy.toml\"\n{log}");
         let config = world.file("coordinator.toml", text.as_bytes());
         let said = std::fs::File::create(world.home.path().join("coordinator.log")).expect("made");
-        let mut command = Command::new(program());
+        let mut command = Command::new(program);
         command.args(["run", "--config"]).arg(config).stdin(Stdio::null()).stdout(Stdio::null()).stderr(said);
         let mut coordinator = command.spawn().expect("starts");
         let server = await_address(&data.join("ready.json"), &mut coordinator);
@@ -94,6 +101,32 @@ impl Network {
         while self.call::<_, api::EntryProofView>("/quorate.v1.Coordinator/ProveEntry", published.clone()).proof.is_empty() {
             assert!(began.elapsed() < PATIENCE, "accepted results are not published");
         }
+    }
+
+    /// Submits source comparisons, as nodes do. All must be accepted. Returns once the last one can be read with its log proof.
+    pub(crate) fn submit_comparisons(&mut self, items: &[FeedItem]) {
+        let request = api::SubmitRequest { items: items.iter().map(FeedItem::to_message).collect() };
+        let outcomes = self.call::<_, api::SubmitResponse>("/quorate.v1.Comparisons/Submit", request).outcomes;
+        assert!(outcomes.iter().all(|outcome| outcome.status() == api::submit_outcome::Status::Accepted), "{outcomes:?}");
+        let last = &items[items.len() - 1].envelope;
+        let envelope = Envelope::parse(last, RESULT_ENVELOPE_BYTES_MAX).expect("an envelope");
+        let package = Statement::<ComparisonAttestation>::parse(envelope.payload()).expect("a comparison").predicate.package;
+        let question = serde_json::json!({ "questions": [package], "proofs": true });
+        let is_last = |row: &serde_json::Value| row["envelope"].as_str().map(str::as_bytes) == Some(last) && row["proof"].is_string();
+        // Fails only if a provider is installed already.
+        let _ = rustls::crypto::ring::default_provider().install_default();
+        let http = reqwest::Client::builder().no_proxy().build().expect("a client");
+        let began = Instant::now();
+        self.runtime.block_on(async {
+            loop {
+                let response = http.post(format!("{}/api/v1/lookup", self.server)).json(&question).send().await.expect("answered");
+                let page: serde_json::Value = response.json().await.expect("JSON");
+                if page["answers"][0]["comparisons"].as_array().is_some_and(|rows| rows.iter().any(is_last)) {
+                    return;
+                }
+                assert!(began.elapsed() < PATIENCE, "accepted comparisons are not published: {page}");
+            }
+        });
     }
 
     /// Submits evidence that results name.

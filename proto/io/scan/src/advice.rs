@@ -17,9 +17,11 @@ use quorate_tally::{Pack, Policy};
 pub struct Advice {
     /// The policy.
     pub policy: Policy,
-    /// The signed advisories from the offline verdict database.
+    /// The file that the policy was read from. `None` if the user has no policy.
+    pub(crate) policy_file: Option<PathBuf>,
+    /// The signed advisories from the coordinator or the offline verdict database.
     pub advisories: Arc<Advisories>,
-    /// The signed approvals from the offline verdict database.
+    /// The signed approvals from the coordinator or the offline verdict database.
     pub vouches: Vec<Arc<VerifiedDeclaration>>,
     /// The offline verdict database, if the user passed `--pack`.
     pub pack: Option<Pack>,
@@ -27,22 +29,28 @@ pub struct Advice {
 
 impl Advice {
     /// Reads the policy and the offline verdict database. If the user has no policy file, a policy that trusts no operators is used.
-    pub(crate) fn load(policy: Option<&PathBuf>, pack: Option<&PathBuf>) -> anyhow::Result<Self> {
+    pub(crate) fn load(policy: Option<&PathBuf>, pack: Option<&PathBuf>, has_coordinator: bool) -> anyhow::Result<Self> {
         // Treat an empty variable as unset, because CI services set variables that have no value to the empty string.
         let named = || std::env::var_os("QUORATE_POLICY").filter(|path| !path.is_empty()).map(PathBuf::from);
         let usual = || Some(quorate_audit::user_folder("XDG_CONFIG_HOME", ".config")?.join("policy.toml")).filter(|path| path.exists());
         let Some(path) = policy.cloned().or_else(named).or_else(usual) else {
             anyhow::ensure!(pack.is_none(), "a pack needs the policy that it was made under: pass --policy FILE");
-            return Ok(Self { policy: Policy::without_operators(), advisories: Arc::default(), vouches: Vec::new(), pack: None });
+            return Ok(Self {
+                policy: Policy::without_operators(),
+                policy_file: None,
+                advisories: Arc::default(),
+                vouches: Vec::new(),
+                pack: None,
+            });
         };
         let policy = read(&path, POLICY_BYTES_MAX, |bytes| Ok(Policy::parse(&String::from_utf8(bytes)?)?))?;
         let pack = pack.map(|path| read(path, PACK_BYTES_MAX, |bytes| Ok(Pack::open(bytes, &policy)?))).transpose()?;
         let vouches = pack.as_ref().map(Pack::vouches).transpose().context("reading the vouches of the pack")?.unwrap_or_default();
         let signed = pack.as_ref().and_then(Pack::advisories);
-        if signed.is_none() && Advisories::can_be_signed(&policy) {
+        if signed.is_none() && (pack.is_some() || !has_coordinator) && Advisories::can_be_signed(&policy) {
             eprintln!("note: advisories in a log are not checked: make a pack with `quorate pack`, and pass it with --pack");
         }
-        Ok(Self { policy, advisories: signed.unwrap_or_default(), vouches, pack })
+        Ok(Self { policy, policy_file: Some(path), advisories: signed.unwrap_or_default(), vouches, pack })
     }
 
     /// Returns the repository moves that the user's reviewers have approved, as pairs of a package and its new repository URL.

@@ -18,6 +18,7 @@ use crate::malware::Malware;
 use crate::options::Invocation;
 use crate::progress::Progress;
 use crate::project::{Checked, Project, Start};
+use crate::publishers::Imported;
 use crate::workspace::{Extension, Workspace};
 use compared::{Compared, ComparedRelease};
 use task::Task;
@@ -45,7 +46,7 @@ impl Scan {
     pub async fn compare(invocation: Invocation<'_>, extension: &dyn Extension) -> anyhow::Result<Start<Self>> {
         let mut opened = None;
         let open_inspector = || Ok(opened.insert(Workspace::open(invocation.sources, extension)?).inspector.clone());
-        let mut project = match Project::select(invocation, open_inspector).await? {
+        let mut project = match Project::select_asking(invocation, extension.coordinator(), open_inspector).await? {
             Start::Accepted => return Ok(Start::Accepted),
             Start::Reported(report) => return Ok(Start::Reported(report)),
             Start::Selected(project) => *project,
@@ -55,7 +56,7 @@ impl Scan {
         inspector.accept_moves(project.advice.accepted_moves());
 
         let earlier = extension.earlier_results(&project.advice)?;
-        let given = Arc::new(project.given(earlier.as_deref())?);
+        let given = Arc::new(project.given(earlier.as_deref()));
         let facts = Arc::new(FactCache::open(cache, &project, invocation.sources)?);
         let mut compared = Compared { releases: BTreeMap::new(), given: Arc::clone(&given), facts: Arc::clone(&facts), earlier };
         // With `--since` and no `--platform`, check the packages of all platforms. A pull request can add a package that is installed only
@@ -73,10 +74,13 @@ impl Scan {
             package,
             entries,
         });
+        let tasks = Task::unattested(tasks.filter(|task| !task.has_verdicts()).collect(), invocation.options, &mut compared).await?;
         let tasks = Task::unsettled(tasks, &mut compared);
         let comparisons = compare_all(invocation, tasks, cache, &mut compared);
-        let (failures, malware) = tokio::try_join!(comparisons, Box::pin(Malware::of(invocation, project.packages())))?;
+        let import = Box::pin(Imported::of(&project.standards.trust, &project.advice, project.packages().into_keys().collect(), cache));
+        let (failures, malware, imported) = tokio::try_join!(comparisons, Box::pin(Malware::of(invocation, project.packages())), import)?;
         project.malware.get_or_init(|| malware);
+        project.imported.get_or_init(|| imported);
         Ok(Start::Selected(Box::new(Self { project, compared, failures, workspace })))
     }
 

@@ -16,6 +16,7 @@ use quorate_tally::policy::GateRules;
 use crate::findings::CheckedFile;
 use crate::options::{Invocation, Mode};
 use crate::settings::Settings;
+use crate::settings::trust::TrustSettings;
 
 /// The default cooldown of a strong risk signal. Shorter cooldowns do not settle a release earlier, so its signals are still reported.
 const SETTLED_AGE_MIN: Duration = Duration::from_hours(14 * 24);
@@ -25,6 +26,7 @@ pub(crate) struct Standards {
     pub(crate) mode: Mode,
     pub(crate) cooldowns: Cooldowns,
     pub(crate) private: PrivateScopes,
+    pub(crate) trust: TrustSettings,
     /// Whether the checkout's settings and commit dates count. `--no-config` is for a checkout that a pull request's author controls.
     pub(crate) trusts_checkout: bool,
     options: AuditOptions,
@@ -45,6 +47,7 @@ impl Standards {
         Ok(Self {
             mode: invocation.mode,
             private: settings.private.clone(),
+            trust: settings.trust.clone(),
             cooldowns: settings.cooldowns().or(policy.cooldowns().unwrap_or_default()),
             trusts_checkout,
             options,
@@ -106,19 +109,32 @@ impl Standards {
 
     /// Decides about one file by itself, to learn whether its changes are worth fetching.
     pub(crate) fn passage(&self, file: &CheckedFile, cache: &Cache) -> Passage {
+        self.passage_with(file, &self.facts(file, cache))
+    }
+
+    /// Decides about one file by itself, given the facts that decide its cooldown.
+    pub(crate) fn passage_with(&self, file: &CheckedFile, facts: &CooldownFacts) -> Passage {
         let tolerance = self.tolerance();
-        let facts = self.facts(file, cache);
         let conclusion = &file.conclusion;
         let case = FileCase::new(tolerance.disposition_of(conclusion), &conclusion.details, conclusion.published.into());
-        decide_passage(case.with_cooldown(Some(&facts)), tolerance)
+        decide_passage(case.with_cooldown(Some(facts)), tolerance)
     }
 
     pub(crate) fn strength(&self, signal: &Departure) -> SignalStrength {
         match signal.weight {
             Weight::Downgraded => SignalStrength::Downgrade,
-            Weight::Notable if self.cooldowns.for_signal(signal.kind, self.rules.wait()).is_zero() => SignalStrength::Warning,
-            Weight::Notable if signal.kind.is_weak() => SignalStrength::Weak,
-            Weight::Notable => SignalStrength::Strong,
+            Weight::Notable => self.strength_of_kind(signal.kind),
+        }
+    }
+
+    /// Returns the strength of a risk signal that is not a trust downgrade.
+    pub(crate) fn strength_of_kind(&self, kind: DepartureKind) -> SignalStrength {
+        if self.cooldowns.for_signal(kind, self.rules.wait()).is_zero() {
+            SignalStrength::Warning
+        } else if kind.is_weak() {
+            SignalStrength::Weak
+        } else {
+            SignalStrength::Strong
         }
     }
 }

@@ -70,7 +70,7 @@ pub struct Evidence {
 #[derive(Clone, Debug)]
 pub(crate) struct CheckedFile {
     pub(crate) conclusion: Conclusion,
-    /// `None` if the conclusion comes from an offline verdict database.
+    /// `None` if the conclusion comes from the attestations of others.
     pub(crate) evidence: Option<Evidence>,
     pub(crate) code: Option<Arc<CheckedCode>>,
 }

@@ -1,44 +1,33 @@
 //! Collects the verdicts that already exist before a scan starts, so that their files need not be checked again.
 //!
-//! The verdicts come from a team's offline verdict database (the *pack*) and, in a scan without builds, from earlier rebuilds on this
-//! machine.
+//! The verdicts come from a coordinator or a team's offline verdict database (the *pack*) and, in a scan without builds, from earlier
+//! rebuilds on this machine.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_lockfile::Entry;
 use quorate_proto::{Digest, Purl};
+use quorate_tally::Disposition;
 use quorate_tally::conclusion::{Caveat, Conclusion};
-use quorate_tally::pack::PackError;
-use quorate_tally::{Disposition, Pack};
 
 use crate::findings::Findings;
+use crate::network::Network;
 
 /// The conclusions that already exist for each release. Their files need no further check.
 #[derive(Default)]
 pub struct Given(BTreeMap<Purl, Vec<Conclusion>>);
 
 impl Given {
-    /// Looks up the existing conclusions for `packages`, both by release and by the digests that the dependency files pin.
+    /// Collects the existing conclusions for `packages`.
     ///
-    /// If both `pack` and `earlier` have a conclusion for a file, the one from `pack` is used, unless only `earlier` flags the file.
-    pub(crate) fn of(
-        packages: &BTreeMap<Purl, Vec<Entry>>,
-        pack: Option<&Pack>,
-        earlier: Option<&dyn Findings>,
-    ) -> Result<Self, PackError> {
+    /// If both `network` and `earlier` have a conclusion for a file, the one from `network` is used, unless only `earlier` flags the file.
+    pub(crate) fn of(packages: impl Iterator<Item = Purl>, network: &Network, earlier: Option<&dyn Findings>) -> Self {
         let mut given = BTreeMap::new();
-        for (package, entries) in packages {
-            let mut packed = pack.map(|pack| pack.files_of(package)).transpose()?.unwrap_or_default();
-            for digest in entries.iter().flat_map(Entry::sha256) {
-                if let Some(pack) = pack.filter(|_| packed.iter().all(|file| file.artifact.digest != digest)) {
-                    packed.extend(pack.files_with(digest)?);
-                }
-            }
-            packed.retain(is_decisive);
-            let own = earlier.map(|results| results.conclusions(package)).unwrap_or_default();
-            given.insert(package.clone(), merged(&packed, own));
+        for package in packages {
+            let own = earlier.map(|results| results.conclusions(&package)).unwrap_or_default();
+            let all = merged(network.conclusions(&package), own);
+            given.insert(package, all);
         }
-        Ok(Self(given))
+        Self(given)
     }
 
     /// Returns the digests of the release's files that already have a verdict.
@@ -56,9 +45,9 @@ impl Given {
     }
 }
 
-/// Returns whether a conclusion from the offline verdict database can replace a local check: enough operators have examined the file, or
-/// the conclusion flags it.
-fn is_decisive(file: &Conclusion) -> bool {
+/// Returns whether a conclusion from the network can replace a local check: enough operators have examined the file, or the conclusion
+/// flags it.
+pub(crate) fn is_decisive(file: &Conclusion) -> bool {
     file.state.is_seen() || is_against(file)
 }
 

@@ -2,15 +2,15 @@
 //!
 //! A scan needs no key, no server and no sandbox. [`scan`] runs these steps:
 //!
-//! 1. [`project`] reads the dependency files, and selects the packages to check.
+//! 1. [`project`] reads the dependency files, and selects the packages to check. [`network`] adds what a coordinator or a pack knows.
 //! 2. [`check`] has `quorate-inspect` compare each package with its repository and its earlier releases. Meanwhile, `malware` asks OSV.
-//!    [`facts`] stores the comparisons of settled packages for later scans.
+//!    [`facts`] stores the comparisons of settled packages for later scans. `publishers` downloads what trusted publishers attest.
 //! 3. `quorate_tally::local` turns each comparison into a conclusion, and applies the user's approvals.
 //! 4. `upgrades` finds which files are unchecked, since when, and what has changed since the version that the project had pinned.
 //! 5. `rows` applies advisories and the cooldowns of `quorate.toml`, and `assessment` explains each decision to the reviewer.
 //!
 //! An audit with rebuilds replaces steps 2 and 3 with its own [`Findings`](findings::Findings), and shares the others. [`diff`] is
-//! the code behind `quorate diff`.
+//! the code behind `quorate diff`, and [`trust`] that behind `quorate trust`.
 //!
 //! This crate is internal: see "Libraries" in `CONTRIBUTING.md`.
 #![cfg_attr(doc, doc(hidden))]
@@ -30,13 +30,17 @@ pub mod findings;
 pub mod given;
 mod malware;
 mod named;
+pub mod network;
 pub mod options;
 mod pins;
 pub mod progress;
 pub mod project;
+pub mod public;
+mod publishers;
 mod review;
 mod rows;
 mod settings;
+pub mod trust;
 mod upgrades;
 mod workspace;
 

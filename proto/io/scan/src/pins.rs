@@ -42,10 +42,15 @@ pub(crate) fn compare(entries: &[Entry], facts: &FileFacts) -> PinMatch {
     if sums.peek().is_some() {
         return PinMatch::of(sums.all(|sum| facts.account.sum == Some(sum)));
     }
+    compare_file(entries, facts.artifact.digest, &facts.checksums)
+}
+
+/// Compares the hashes in `entries` with a file that has this SHA-256 and these other `checksums`. The sums of Go modules are ignored.
+pub(crate) fn compare_file(entries: &[Entry], digest: Digest, checksums: &BTreeSet<String>) -> PinMatch {
     let of_entry = |entry: &Entry| match entry.sha256() {
-        _ if has_only_others(entry) => PinMatch::of(are_among(entry, &facts.checksums)),
+        _ if has_only_others(entry) => PinMatch::of(are_among(entry, checksums)),
         pinned if pinned.is_empty() => PinMatch::Unpinned,
-        pinned => PinMatch::of(pinned.contains(&facts.artifact.digest)),
+        pinned => PinMatch::of(pinned.contains(&digest)),
     };
     entries.iter().map(of_entry).max().unwrap_or(PinMatch::Unpinned)
 }
@@ -58,15 +63,22 @@ pub(crate) fn matching(entries: &[Entry], published: Digest, cache: &Cache) -> B
     pinned.into_iter().filter(|pinned| is_kept(pinned, &path) == Some(true)).collect()
 }
 
-/// Returns whether the published file matches every checksum in `entry`. The file is not read if it is `known` to match them.
+/// Returns whether the published file matches every checksum in `entry`. The file is not read if its `known` checksums tell.
 ///
-/// Returns `None` if the file is not in the cache or a checksum cannot be evaluated.
+/// Returns `None` if the file is needed but not in the cache, or if a checksum cannot be evaluated.
 pub(crate) fn are_kept(entry: &Entry, published: Digest, known: Option<&BTreeSet<String>>, cache: &Cache) -> Option<bool> {
-    if known.is_some_and(|known| are_among(entry, known)) {
-        return Some(true);
+    if let Some(answer) = known.and_then(|known| by_checksums(entry, known)) {
+        return Some(answer);
     }
     let path = cache.get(published)?;
     entry.digests.iter().try_fold(true, |so_far, pinned| Some(is_kept(pinned.as_str(), &path)? && so_far))
+}
+
+/// Returns whether a file with these `known` checksums matches every checksum in `entry`, or `None` if they lack an algorithm for that.
+pub(crate) fn by_checksums(entry: &Entry, known: &BTreeSet<String>) -> Option<bool> {
+    let algorithms: BTreeSet<_> = known.iter().filter_map(|checksum| checksum.split(':').next()).collect();
+    let is_comparable = |pinned: &str| pinned.split(':').next().is_some_and(|algorithm| algorithms.contains(algorithm));
+    entry.digests.iter().all(|pinned| is_comparable(pinned.as_str())).then(|| are_among(entry, known))
 }
 
 fn are_among(entry: &Entry, checksums: &BTreeSet<String>) -> bool {

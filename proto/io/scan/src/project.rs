@@ -14,13 +14,14 @@ use quorate_proto::ArtifactId;
 use quorate_proto::{Digest, Purl};
 use quorate_registries::cache::Cache;
 use quorate_report::text::{count, visible};
-use quorate_report::{Facts, Outcome, Report, Row};
+use quorate_report::{Facts, NetworkSource, Outcome, Report, Row};
 use quorate_tally::Policy;
 use quorate_tally::conclusion::Conclusion;
+use quorate_tally::cooldown::CooldownFacts;
 
 use crate::accepted::{self, Accepted};
 use crate::advice::Advice;
-use crate::assessment::Assessor;
+use crate::assessment::{Assessor, publishers};
 use crate::code::CheckedCode;
 use crate::cooldown::Standards;
 use crate::failure::Failures;
@@ -28,7 +29,10 @@ use crate::findings::CheckedFile;
 use crate::findings::Findings;
 use crate::given::Given;
 use crate::malware::Malware;
+use crate::network::Network;
+use crate::network::lookup::NetworkLookup;
 use crate::options::Invocation;
+use crate::publishers::Imported;
 use crate::rows::{Decided, Rows};
 use crate::settings::{Settings, withheld};
 use crate::upgrades::{self, Rebuilt, Upgrade};
@@ -60,10 +64,14 @@ pub struct Project {
     pub(crate) accepted: Accepted,
     /// The findings that the `--since` revision had accepted. `None` without that option.
     pub(crate) accepted_before: Option<Accepted>,
-    /// The npm releases whose checksum in the lock file has changed since the `--since` revision, while their version has not.
-    pub(crate) repinned: BTreeSet<Purl>,
+    /// What the user's coordinator or pack knows about the packages.
+    pub(crate) network: Network,
+    /// The npm releases whose checksum in the lock file must be compared with the published file, even if that file has a verdict.
+    pub(crate) doubtful_pins: BTreeSet<Purl>,
     /// What OSV has said. It is set once the source comparisons have ended.
     pub(crate) malware: OnceLock<Malware>,
+    /// What the trusted publishers attest. It is set at the same time.
+    pub(crate) imported: OnceLock<Imported>,
     /// For each element of `items`, the versions that its package had at the `--since` revision.
     before: Vec<Vec<String>>,
     /// For each changed release, the version that it replaces.
@@ -87,6 +95,15 @@ pub struct Checked<'a> {
 impl Project {
     /// Reads the dependency files and the user's settings. `inspector` is only called to find the newest version of a named package.
     pub async fn select(invocation: Invocation<'_>, inspector: impl FnOnce() -> anyhow::Result<Inspector>) -> anyhow::Result<Start<Self>> {
+        Self::select_asking(invocation, None, inspector).await
+    }
+
+    /// Like [`Self::select`], and asks the `coordinator` about the selected packages.
+    pub(crate) async fn select_asking(
+        invocation: Invocation<'_>,
+        coordinator: Option<&dyn NetworkLookup>,
+        inspector: impl FnOnce() -> anyhow::Result<Inspector>,
+    ) -> anyhow::Result<Start<Self>> {
         invocation.sources.make_interactive()?;
         if !invocation.options.accept.is_empty() {
             Accepted::read(None)?.add(&invocation.options.accept)?;
@@ -120,16 +137,21 @@ impl Project {
             Standards::read(invocation, &Policy::without_operators())?;
             return Ok(Start::Reported(Box::new(comparison.mark(Report::of_empty_scan()))));
         }
-        Ok(Start::Selected(Box::new(Self::of(invocation, items, comparison).await?)))
+        Ok(Start::Selected(Box::new(Self::of(invocation, coordinator, items, comparison).await?)))
     }
 
-    async fn of(invocation: Invocation<'_>, mut items: Vec<Item>, comparison: Comparison) -> anyhow::Result<Self> {
+    async fn of(
+        invocation: Invocation<'_>,
+        coordinator: Option<&dyn NetworkLookup>,
+        mut items: Vec<Item>,
+        comparison: Comparison,
+    ) -> anyhow::Result<Self> {
         let Invocation { options, sources, policy, .. } = invocation;
         let before: Vec<_> = items.iter().map(|item| comparison.before(item)).collect();
         let accepted = Accepted::read(None)?;
         // If the earlier list cannot be read, all acceptances are reported as new.
         let accepted_before = options.audit.since.as_deref().map(|revision| Accepted::read(Some(revision)).unwrap_or_default());
-        let advice = Advice::load(policy, options.pack.as_ref())?;
+        let mut advice = Advice::load(policy, options.pack.as_ref(), coordinator.is_some())?;
         let standards = Standards::read(invocation, &advice.policy)?;
         let mirrors = [sources.registry_urls(), quorate_registries::mirrors::for_items(&items).await].concat();
         let mut private = standards.private.clone();
@@ -143,10 +165,9 @@ impl Project {
         let mut notes = Vec::new();
         let target = options.audit.target(sources.target_python().as_deref(), &items, &mut notes)?;
         tell(&notes);
-        let is_repinned = |(item, before): &(&Item, &Vec<String>)| {
-            pins::has_only_others(&item.entry) && item.entry.version.iter().any(|version| before.contains(version))
-        };
-        let repinned = items.iter().zip(&before).filter(is_repinned).filter_map(|(item, _)| item.entry.purl.clone()).collect();
+        let network = Network::ask(by_package(items.iter()), &mut advice, coordinator).await?;
+        let doubtful = items.iter().zip(&before).filter(|(item, before)| has_doubtful_pin(&item.entry, before, &network));
+        let doubtful_pins = doubtful.filter_map(|(item, _)| item.entry.purl.clone()).collect();
         let replaced = |(item, before): (&Item, &Vec<String>)| {
             let package = item.entry.purl.clone()?;
             review::replaced_version(&package, before).map(|version| (package, version))
@@ -159,8 +180,10 @@ impl Project {
             standards,
             accepted,
             accepted_before,
-            repinned,
+            network,
+            doubtful_pins,
             malware: OnceLock::new(),
+            imported: OnceLock::new(),
             before,
             pinned,
             comparison,
@@ -207,9 +230,18 @@ impl Project {
         by_package(self.items.iter().filter(is_open))
     }
 
-    /// Looks up the existing verdicts in the user's offline verdict database and in `earlier`, the results of rebuilds on this machine.
-    pub fn given(&self, earlier: Option<&dyn Findings>) -> anyhow::Result<Given> {
-        Given::of(&self.packages(), self.advice.pack.as_ref(), earlier).context("reading the pack")
+    /// Collects the existing verdicts of the user's coordinator or pack, and those in `earlier`, the results of rebuilds on this machine.
+    pub fn given(&self, earlier: Option<&dyn Findings>) -> Given {
+        Given::of(self.packages().into_keys(), &self.network, earlier)
+    }
+
+    /// Returns the facts that decide a file's cooldown. If its conclusion comes from the network, so do the kinds of its risk signals.
+    pub(crate) fn cooldown_facts(&self, package: &Purl, file: &CheckedFile, cache: &Cache) -> CooldownFacts {
+        let mut facts = self.standards.facts(file, cache);
+        if let Some(signals) = self.network.signals_of(package, &file.conclusion).filter(|_| file.evidence.is_none()) {
+            facts.signals = signals;
+        }
+        facts
     }
 
     /// Splits the files of a package into those that the target platform installs and those that it does not.
@@ -222,10 +254,10 @@ impl Project {
         self.facts(known).choice(entry, &self.target, names)
     }
 
-    /// Returns whether a release must be downloaded although it has a verdict: its checksum in the lock file has changed, and the cache
-    /// does not have the file to verify the new checksum against.
+    /// Returns whether a release must be downloaded although it has a verdict: its checksum in the lock file is in doubt, and the
+    /// cache does not have the file to verify the checksum against.
     pub fn lacks_bytes(&self, package: &Purl, known: &[Conclusion], cache: &Cache) -> bool {
-        self.repinned.contains(package) && known.iter().any(|file| cache.get(file.artifact.digest).is_none())
+        self.doubtful_pins.contains(package) && known.iter().any(|file| cache.get(file.artifact.digest).is_none())
     }
 
     /// Builds the report. `inspector` is only called if the report needs the changes in a rebuilt package, or the commits of an upgrade.
@@ -268,10 +300,15 @@ impl Project {
             accepted_before: self.accepted_before.as_ref(),
             baseline: invocation.options.audit.baseline.as_deref(),
         };
-        let assessments: Vec<_> = decided.iter().zip(&finished).map(|(decided, row)| assessor.assess(decided, row)).collect();
+        let assess = |(decided, row)| {
+            let assessment = self.network.describe(assessor.assess(decided, row), decided, &self.standards);
+            publishers::describe(assessment, decided)
+        };
+        let assessments: Vec<_> = decided.iter().zip(&finished).map(assess).collect();
         let report = Report::of_scan(finished.into_iter().zip(assessments).collect(), self.standards.tolerance(), policy);
+        let report = report.with_trust(self.imported.get().and_then(|imported| imported.check.clone()));
         let osv = self.malware.get().and_then(|malware| malware.check.clone());
-        Ok(self.comparison.mark(report.for_target(&self.target).with_osv(osv)))
+        Ok(self.comparison.mark(report.for_target(&self.target).with_osv(osv).with_network(self.network.check.clone())))
     }
 
     pub(crate) fn rows<'a>(&'a self, checked: Checked<'a>) -> Rows<'a> {
@@ -306,6 +343,22 @@ impl Project {
     fn facts<'a>(&'a self, known: &'a [Conclusion]) -> Facts<'a> {
         Facts { policy: &self.advice.policy, advisories: &self.advice.advisories, known }
     }
+}
+
+/// Returns whether only the published file can show that an npm entry pins the bytes that have a verdict. `before` are the package's
+/// versions at the `--since` revision.
+///
+/// A pack is meant to work offline, so with one this applies only to a checksum that has changed while its version has not.
+fn has_doubtful_pin(entry: &Entry, before: &[String], network: &Network) -> bool {
+    let Some(package) = entry.purl.as_ref().filter(|_| pins::has_only_others(entry)) else { return false };
+    let is_repinned = entry.version.iter().any(|version| before.contains(version));
+    let files = network.conclusions(package);
+    if files.is_empty() {
+        return is_repinned;
+    }
+    let is_attested =
+        |file: &Conclusion| network.checksums(package, file.artifact.digest).and_then(|known| pins::by_checksums(entry, known)).is_some();
+    (is_repinned || network.source() == Some(NetworkSource::Network)) && !files.iter().all(is_attested)
 }
 
 /// Groups the entries by release, so that each release is checked only once, even if several dependency files name it.

@@ -25,8 +25,10 @@ use crate::code::CheckedCode;
 use crate::failure::{Cause, Failure, Failures};
 use crate::findings::CheckedFile;
 use crate::findings::Findings;
+use crate::network::rows::Flag;
 use crate::options::Mode;
 use crate::project::Project;
+use crate::publishers::ImportEffect;
 
 /// The words before the published file's digest in the reason of a row whose pinned hash is wrong.
 pub(crate) const OTHER_BYTES: &str = "not the published file: that is ";
@@ -62,6 +64,10 @@ pub(crate) struct Decided {
     pub(crate) acceptance: Option<Acceptance>,
     /// The IDs of OSV's malware records about the release.
     pub(crate) malware: Vec<String>,
+    /// A quorum's finding that holds the package, although this machine has not found it.
+    pub(crate) flag: Option<Flag>,
+    /// What the attestations of trusted publishers have changed.
+    pub(crate) imported: ImportEffect,
     /// Whether the project changes the package with a patch, which no check examines.
     pub(crate) is_patched: bool,
     /// Whether the package's check has failed with an error that already says what to do.
@@ -79,21 +85,24 @@ impl Rows<'_> {
     /// Decides whether a package passes, is held or fails.
     pub(crate) fn decide(&self, item: &Item) -> Decided {
         let Item { entry, .. } = item;
-        let known = entry.purl.as_ref().map(|package| self.conclusions(package)).unwrap_or_default();
+        let mut known = entry.purl.as_ref().map(|package| self.conclusions(package)).unwrap_or_default();
+        let imported = self.project.imported.get().map(|imported| imported.apply(entry, &mut known)).unwrap_or_default();
         let choice = self.project.choice(entry, self.findings);
         let row = self.row_of_evidence(item, &known, &choice);
 
         let is_outside = Row::outside(&item.file, entry).is_some();
-        let files = if is_outside { Vec::new() } else { self.covered_files(entry, &known, &choice) };
+        let files = if is_outside { Vec::new() } else { imported.with_signals(self.covered_files(entry, &known, &choice)) };
         let digests = files.iter().map(|file| file.conclusion.artifact.digest).collect();
         let row = if is_outside { row } else { self.with_failure(self.with_pins(row, item, &digests), item) };
+        let (row, flag) = if is_outside { (row, None) } else { self.project.network.with_flag(row, entry, &files, &choice) };
         let malware = self.project.malware_records(item);
         let row = with_malware(self.with_privacy(row, entry, &digests), &malware);
 
         let age = self.age(entry, &files, Facts { known: &known, ..self.facts }.published(entry, &choice));
         let standards = &self.project.standards;
         let decide = |cooldown: Option<&CooldownFacts>| row.passage(standards.tolerance(), age, cooldown);
-        let mut cooldown = files.iter().map(|file| self.cooldown_facts(file)).reduce(CooldownFacts::and);
+        let facts_of = |file| Some(imported.cooldown(file, self.project.cooldown_facts(entry.purl.as_ref()?, file, self.cache)));
+        let mut cooldown = files.iter().filter_map(facts_of).reduce(CooldownFacts::and);
         if standards.trusts_checkout && decide(cooldown.as_ref()).is_some_and(|passage| passage.passes_from.is_some()) {
             cooldown = cooldown.map(|facts| self.since_first_pin(facts, item));
         }
@@ -102,7 +111,7 @@ impl Rows<'_> {
         let finding = row.reason.clone();
         let row = passage.iter().fold(row, Row::showing);
         Decided {
-            acceptance: Acceptance::of(&row, entry, &digests),
+            acceptance: Acceptance::of(&row, entry, &digests).filter(|_| !imported.lacks_comparison),
             row,
             files,
             has_other_files: entry.has_several_files(),
@@ -111,6 +120,8 @@ impl Rows<'_> {
             finding,
             cooldown,
             malware,
+            flag,
+            imported,
             is_patched: entry.patched,
             has_remedy: entry.purl.as_ref().and_then(|package| self.failures.get(package)).is_some_and(Failure::has_remedy),
         }
@@ -182,17 +193,6 @@ impl Rows<'_> {
         published.max(times.filter(|_| is_listed).and_then(|times| times.into_iter().max())).into()
     }
 
-    /// Returns the facts that decide a file's cooldown. If the file's verdict comes from a pack, so do the kinds of its risk signals.
-    fn cooldown_facts(&self, file: &CheckedFile) -> CooldownFacts {
-        let mut facts = self.project.standards.facts(file, self.cache);
-        let pack = self.project.advice.pack.as_ref().filter(|_| file.evidence.is_none());
-        // Without the pack's facts, a signal is of an unknown kind and has the longest cooldown.
-        if let Some(packed) = pack.and_then(|pack| pack.cooldown_of(&file.conclusion.artifact).ok().flatten()) {
-            facts.signals = packed.signals;
-        }
-        facts
-    }
-
     /// Starts a Go module's cooldown no later than the project's first commit that pinned its hash. Go's proxies state no upload time.
     fn since_first_pin(&self, mut facts: CooldownFacts, item: &Item) -> CooldownFacts {
         let first_pin =
@@ -227,17 +227,18 @@ impl Rows<'_> {
 
     /// Blocks an npm package if the checksum in its lock file does not match the file that the registry publishes.
     ///
-    /// The package also fails if its checksum has changed and could not be compared with the published file. Both replace every finding
+    /// The package also fails if its checksum is in doubt and could not be compared with the published file. Both replace every finding
     /// that can be accepted, because a review of the published file says nothing about the bytes that the lock file pins.
     fn with_pins(&self, row: Row, Item { entry, .. }: &Item, files: &BTreeSet<Digest>) -> Row {
         let is_compared =
             pins::has_only_others(entry) && matches!(row.kind(), Some(RowState::Verdict(state)) if state != State::Compromised);
         let Some(published) = files.first().filter(|_| is_compared) else { return row };
-        let known = entry.purl.as_ref().and_then(|package| self.findings.checksums(package, *published));
-        match pins::are_kept(entry, *published, known, self.cache) {
+        let Some(package) = &entry.purl else { return row };
+        let own = self.findings.checksums(package, *published);
+        match pins::are_kept(entry, *published, own.or_else(|| self.project.network.checksums(package, *published)), self.cache) {
             Some(false) => row.restated(RowState::OtherBytes, Outcome::Violated, format!("{OTHER_BYTES}{published}")),
-            None if entry.purl.as_ref().is_some_and(|package| self.project.repinned.contains(package)) => {
-                let reason = "its checksum has changed, and the published file could not be compared with it".to_owned();
+            None if self.project.doubtful_pins.contains(package) => {
+                let reason = "the published file could not be compared with the checksum in the lock file".to_owned();
                 let outcome = row.outcome.max(Outcome::NotEnoughEvidence);
                 row.restated(RowState::NotLookedAt, outcome, reason)
             }

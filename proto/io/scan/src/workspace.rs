@@ -8,10 +8,17 @@ use tempfile::TempDir;
 
 use crate::advice::Advice;
 use crate::findings::Findings;
+use crate::network::lookup::NetworkLookup;
 use crate::options::SourceOptions;
 
-/// Hooks through which a program extends a scan. `quorate-node` uses them to supply data that only a machine with a build sandbox has.
+/// Hooks through which a program extends a scan. `quorate` uses them to ask a coordinator, and `quorate-node` to supply data that only a
+/// machine with a build sandbox has.
 pub trait Extension {
+    /// Returns the means to ask the user's coordinator, if one is configured.
+    fn coordinator(&self) -> Option<&dyn NetworkLookup> {
+        None
+    }
+
     /// Returns the results of earlier rebuilds on this machine. The scan skips packages that already have such a result.
     fn earlier_results(&self, _advice: &Advice) -> anyhow::Result<Option<Box<dyn Findings>>> {
         Ok(None)

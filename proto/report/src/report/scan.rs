@@ -4,6 +4,7 @@
 
 mod hosts;
 mod markdown;
+mod network;
 mod summary;
 mod terminal;
 
@@ -59,6 +60,12 @@ impl Report {
     #[must_use]
     pub fn with_osv(self, osv: Option<OsvCheck>) -> Self {
         Self { osv, ..self }
+    }
+
+    /// Says which publishers the scan trusts, and whether their files could be used.
+    #[must_use]
+    pub fn with_trust(self, trust: Option<crate::TrustCheck>) -> Self {
+        Self { trust, ..self }
     }
 
     /// Returns the packages of a scan, ordered by their decision.

@@ -5,7 +5,10 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 use std::process::Command;
 
+use anyhow::Context as _;
 use clap::parser::ValueSource;
+
+use super::lookup::{Coordinator, SERVER_VARIABLE};
 
 /// The heading of [`RebuildOptions`] in the help.
 pub(super) const HEADING: &str = "With --rebuild";
@@ -13,7 +16,7 @@ pub(super) const HEADING: &str = "With --rebuild";
 const PROGRAM: &str = "quorate-node";
 
 /// The options of `quorate scan` that `quorate-node audit` does not get.
-const NOT_FORWARDED: [&str; 3] = ["rebuild", "server", "allow_unverified"];
+const NOT_FORWARDED: [&str; 4] = ["rebuild", "server", "no_server", "allow_unverified"];
 
 /// The options that only matter for rebuilds. `quorate-node` checks their values.
 #[derive(Debug, clap::Args)]
@@ -61,13 +64,23 @@ pub(super) struct RebuildOptions {
 /// Replaces this process with `quorate-node audit`. `scan` is the definition of the command, and `typed` is what the user gave it.
 ///
 /// `which` is the value of `--rebuild`.
-pub(super) fn hand_over(which: &str, scan: &clap::Command, typed: &clap::ArgMatches) -> anyhow::Result<Infallible> {
+pub(super) fn hand_over(
+    which: &str,
+    coordinator: Option<&Coordinator>,
+    scan: &clap::Command,
+    typed: &clap::ArgMatches,
+) -> anyhow::Result<Infallible> {
     anyhow::ensure!(
         cfg!(target_os = "linux"),
         "--rebuild needs Linux, because packages are built in a Linux sandbox. Scan without --rebuild here, or run it in CI"
     );
     let mut command = Command::new(program());
-    command.args(["audit", "--for-scan", which]).args(arguments(scan, typed));
+    command.args(["audit", "--for-scan", which]);
+    if let Some(coordinator) = coordinator {
+        let own = std::env::current_exe().context("finding this program, through which the coordinator is asked")?;
+        command.arg("--lookup-program").arg(own).env(SERVER_VARIABLE, &coordinator.url);
+    }
+    command.args(arguments(scan, typed));
     match replace_process(command) {
         error if error.kind() == std::io::ErrorKind::NotFound => anyhow::bail!(
             "--rebuild needs `{PROGRAM}`, which is not installed. Install it with `cargo install --locked --path node` in a clone of \

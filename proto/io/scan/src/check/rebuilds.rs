@@ -18,6 +18,7 @@ use crate::failure::Failures;
 use crate::findings::{CheckedFile, Evidence, Findings};
 use crate::options::Invocation;
 use crate::project::{Checked, Packages};
+use crate::publishers::Objection;
 use crate::rows::Decided;
 
 /// The results of source comparisons, and of the rebuilds that followed for some packages.
@@ -60,14 +61,19 @@ impl Scan {
 /// Returns whether a rebuild could clear a package that does not pass, or could find a payload in the unchecked changes of an upgrade.
 fn could_be_settled(decided: &Decided, is_of_change: bool) -> bool {
     let is_stopped = decided.row.outcome >= Outcome::NotEnoughEvidence;
+    // What a quorum of trusted publishers has rebuilt is settled, for or against the package.
+    let is_open = |file: &&CheckedFile| {
+        decided.imported.objection() != Some(Objection::Quorum) && !decided.imported.verified.contains(&file.conclusion.artifact.digest)
+    };
     let could_settle = |file: &CheckedFile| {
         // Any other outcome means that the comparison is final: the package needs no build, or has no source to build.
-        let awaits_build = file.evidence.as_ref().is_some_and(|evidence| matches!(evidence.outcome, Built::NotAttempted { .. }));
+        // A file that has code but no evidence was compared by the operators of a network.
+        let awaits_build = file.evidence.as_ref().map_or(file.code.is_some(), |own| matches!(own.outcome, Built::NotAttempted { .. }));
         let has_unchecked_changes = file.code.as_ref().is_none_or(|code| code.has_unchecked_changes());
         let is_downgraded = file.conclusion.details.departure == Some(Weight::Downgraded);
         awaits_build && (is_downgraded || (has_unchecked_changes && (is_stopped || is_of_change)))
     };
-    decided.files.iter().any(could_settle)
+    decided.files.iter().filter(is_open).any(could_settle)
 }
 
 impl Combined<'_> {

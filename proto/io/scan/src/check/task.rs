@@ -1,5 +1,6 @@
 //! Runs the source comparison for the files of one release, and derives a conclusion for each file.
 
+mod attested;
 mod reuse;
 
 use std::collections::BTreeSet;
@@ -45,8 +46,8 @@ pub(super) struct Task {
 impl Task {
     /// Returns whether the task can be skipped, because every file that would be installed already has a verdict.
     ///
-    /// Such a verdict comes from the offline verdict database or from an earlier rebuild.
-    fn has_verdicts(&self) -> bool {
+    /// Such a verdict comes from a coordinator, from the offline verdict database or from an earlier rebuild.
+    pub(super) fn has_verdicts(&self) -> bool {
         let known = self.given.with(&self.package, Vec::new());
         self.is_given(&self.installed(&Names::default()))
             && !files::may_have_unpinned(&self.entries)
@@ -65,7 +66,7 @@ impl Task {
     }
 
     async fn compare_files(&self, release: &mut ComparedRelease) -> anyhow::Result<()> {
-        let stored = self.facts.recall(&self.package, now());
+        let stored = self.stored_facts();
         for file in self.choose_files(&mut release.names).await? {
             if let Some((checked, facts)) = self.recall_file(&stored, &file, &release.names).await {
                 release.add(checked, facts);

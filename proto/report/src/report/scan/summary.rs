@@ -44,6 +44,7 @@ impl<'a> Summary<'a> {
         let past_signals = passed().filter(|package| self.report.since.is_some() && package.label().is_none());
         let past_signals: Vec<_> = past_signals.filter(|package| !package.assessment.signals.is_empty()).collect();
 
+        details.extend(self.rebuilt_by_publishers(&with_evidence(Some(CodeEvidence::Rebuilt))));
         details.extend(self.naming("passed with unchecked code", &with_evidence(Some(CodeEvidence::Unchecked))));
         details.extend(self.naming("passed with unexplained code", &with_evidence(Some(CodeEvidence::Unexplained))));
         details.extend(self.naming("passed by a signed approval", &with_evidence(Some(CodeEvidence::Approved))));
@@ -54,6 +55,8 @@ impl<'a> Summary<'a> {
             let Some(remark) = package.row.review.as_ref().and_then(|review| review.unchecked.as_ref()) else { continue };
             details.push(Prose::new("Not checked for ").quoting(package.name_at_version()).then(format!(": {remark}.")));
         }
+        details.extend(self.report.network_summary());
+        details.extend(self.report.trust.iter().flat_map(crate::TrustCheck::warnings));
         details.extend(self.malware_check());
         details.extend(self.naming("skipped as private, without any check", &self.private()));
         details.extend(self.skipped());
@@ -103,7 +106,10 @@ impl<'a> Summary<'a> {
             self.with(Decision::Pass).filter(|package| !package.row.is_accepted && package.assessment.evidence == Some(evidence)).count()
         };
         let rebuilt = number(CodeEvidence::Rebuilt);
-        let by_rebuild = if rebuilt > 0 { format!(" ({rebuilt} rebuilt)") } else { String::new() };
+        let by_publishers =
+            self.with(Decision::Pass).filter(|package| !package.row.is_accepted && !package.assessment.rebuilt_by.is_empty());
+        let here = rebuilt - by_publishers.count();
+        let by_rebuild = if here > 0 { format!(" ({here} rebuilt)") } else { String::new() };
         match rebuilt + number(CodeEvidence::Checked) {
             0 => None,
             1 => Some(Prose::new(format!("Of those that passed, 1 matches its source{by_rebuild}."))),
@@ -111,10 +117,24 @@ impl<'a> Summary<'a> {
         }
     }
 
+    /// Returns one sentence for each set of publishers that has verified some of the `rebuilt` packages.
+    fn rebuilt_by_publishers(&self, rebuilt: &[Scanned<'_>]) -> Vec<Prose> {
+        let sets: BTreeSet<_> = rebuilt.iter().map(|package| &package.assessment.rebuilt_by).filter(|names| !names.is_empty()).collect();
+        let sentence = |names: &Vec<String>| {
+            let packages: Vec<_> = rebuilt.iter().copied().filter(|package| package.assessment.rebuilt_by == *names).collect();
+            self.list(Prose::new(format!("{} rebuilt by ", packages.len())).listing(names).then(", not on this machine: "), &packages)
+        };
+        sets.into_iter().filter_map(sentence).collect()
+    }
+
     /// Returns a sentence such as `2 passed with unchecked code: acorn@8.15.0, ruff@0.9.0 (compiled).`
     fn naming(&self, predicate: &str, packages: &[Scanned<'_>]) -> Option<Prose> {
+        self.list(Prose::new(format!("{} {predicate}: ", packages.len())), packages)
+    }
+
+    /// Completes `text` with the names of `packages`. Returns `None` if there are none.
+    fn list(&self, mut text: Prose, packages: &[Scanned<'_>]) -> Option<Prose> {
         let named_max = if self.report.since.is_some() { packages.len() } else { NAMED_MAX };
-        let mut text = Prose::new(format!("{} {predicate}: ", packages.len()));
         for (place, package) in packages.iter().take(named_max).enumerate() {
             let kind = package.assessment.unchecked_kind.map(|kind| format!(" ({kind})")).unwrap_or_default();
             text = text.then(if place == 0 { "" } else { ", " }).quoting(package.name_at_version()).then(kind);

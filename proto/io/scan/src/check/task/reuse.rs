@@ -20,9 +20,9 @@ use crate::pins::{self, PinMatch};
 
 impl Task {
     /// Returns the `tasks` that must ask a registry or a git host. Adds the results of the others to `compared`.
-    pub(in crate::check) fn unsettled(tasks: impl Iterator<Item = Self>, compared: &mut Compared) -> Vec<Self> {
+    pub(in crate::check) fn unsettled(tasks: Vec<Self>, compared: &mut Compared) -> Vec<Self> {
         let mut unsettled = Vec::new();
-        for task in tasks.filter(|task| !task.has_verdicts()) {
+        for task in tasks {
             if let Some(release) = task.recall_release() {
                 compared.releases.insert(task.package, release);
             } else {
@@ -32,9 +32,14 @@ impl Task {
         unsettled
     }
 
+    /// Returns the stored facts about the release. There are none if an operator has flagged it, because it may have found something new.
+    pub(super) fn stored_facts(&self) -> ReleaseFacts {
+        if self.project.network.has_objection(&self.package) { ReleaseFacts::default() } else { self.facts.recall(&self.package, now()) }
+    }
+
     /// Returns the release's result from stored facts alone, if the dependency files pin every file that would be installed.
     fn recall_release(&self) -> Option<ComparedRelease> {
-        let stored = self.facts.recall(&self.package, now());
+        let stored = self.stored_facts();
         let mut release = ComparedRelease::new(self.package.clone());
         let chosen = if let Some(chosen) = files::without_index(&self.package, &self.entries).ok()? {
             chosen
