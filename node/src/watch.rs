@@ -25,6 +25,7 @@ use quorate_engine::changes::wire::Wire;
 use quorate_engine::pipeline::Job;
 use quorate_proto::network::WatchList;
 use quorate_proto::{Purl, Timestamp};
+use quorate_registries::maven::FOLLOW_WARNING;
 use tokio::task::{JoinSet, spawn_blocking};
 
 use crate::queue::{Lane, Queue};
@@ -33,7 +34,7 @@ use actor::{Actor, Shared, now};
 use backoff::Jitter;
 pub use board::Health;
 use board::{Board, Row};
-use machine::{Machine, Settings};
+use machine::{Follow, Machine, Settings};
 use settings::Kind;
 use source::{Places, Plan, Source, plans};
 use status::explain;
@@ -163,6 +164,9 @@ impl Watch {
         } else {
             self.queue_pinned().await;
         }
+        if self.plan.kind == Kind::Maven && self.plan.follow == Follow::Feed {
+            tracing::warn!("watch: {FOLLOW_WARNING}");
+        }
         self.row.found(&self.plan, sources.iter().map(Source::watched).collect());
         let watches = sources.into_iter().map(|registry| self.watch(registry, seed));
         futures::future::join_all(watches).await;
@@ -207,7 +211,8 @@ impl Watch {
             Ok(Ok((store, saved, keys))) => {
                 let settings = self.plan.settings_at(&source, &self.places.watch, seed);
                 let settings = Settings { whole_since: self.whole_since.unwrap_or(settings.whole_since), ..settings };
-                return Actor::new(source, Machine::new(settings, saved, keys, now()), store, post, &self.shared).run().await;
+                let machine = Machine::new(settings, saved, keys, now()).with_budget(self.plan.budget());
+                return Actor::new(source, machine, store, post, &self.shared).run().await;
             }
             Ok(Err(error)) => format!("this registry is not watched because its files cannot be used: {}", explain(&error)),
             Err(error) => format!("this registry is not watched because of an internal error: {error}"),

@@ -4,5 +4,6 @@
 
 pub mod listing;
 pub mod problem;
+pub(crate) mod rss;
 pub mod wire;
 pub mod xml;

@@ -7,6 +7,7 @@ mod allowed;
 mod files;
 mod first;
 mod join;
+mod npm_feed;
 pub(super) mod places;
 mod registries;
 mod service;
@@ -25,10 +26,12 @@ use quorate_node::daemon::expiry;
 use quorate_node::network::{self, Known};
 use quorate_node::{feed, key};
 use quorate_proto::invitation::{Invitation, Joined, enrolment, is_plain_name};
-use quorate_proto::{NodeId, Purl};
+use quorate_proto::{NodeId, OperatorId, PackageType, Purl};
 use quorate_registries::Http;
 use quorate_registries::http::authorities;
+use quorate_registries::maven::FOLLOW_WARNING;
 use quorate_tally::Policy;
+use url::Url;
 
 use super::{FAILED, operator, print};
 use allowed::Allowed;
@@ -50,6 +53,9 @@ pub(crate) struct Args {
     /// Registries that the network may have this node follow whole: `all`, or a list such as `pypi,npm` [default: none]
     #[arg(long, value_name = "TYPES")]
     allow_registries: Option<Allowed>,
+    /// URL of npm's change feed, the database with `_changes` [default: the network's]
+    #[arg(long, value_name = "URL")]
+    npm_feed: Option<String>,
     /// Mirror for repositories, as PREFIX=TEMPLATE; can be repeated. Others are cloned from their forge
     #[arg(long, value_name = "RULE")]
     git_mirror: Vec<Mirror>,
@@ -88,12 +94,13 @@ impl FromStr for First {
 pub(crate) async fn run(args: Args) -> anyhow::Result<ExitCode> {
     // An error of clap would repeat the secret.
     let invitation = args.join.as_deref().map(str::parse).transpose()?;
+    let feed = args.npm_feed.as_deref().map(npm_feed::parse).transpose()?;
     let places = Places::choose(args.dir.as_deref())?;
     let path = places.config();
     if path.exists() {
-        keep(&places, invitation.as_ref(), args.allow_registries.as_ref())?;
+        keep(&places, invitation.as_ref(), args.allow_registries.as_ref(), feed.as_ref())?;
     } else {
-        make(&places, &args, invitation).await?;
+        make(&places, &args, invitation, feed).await?;
     }
     let is_ready = examine(&places)?;
     if args.no_start {
@@ -117,8 +124,8 @@ pub(crate) async fn run(args: Args) -> anyhow::Result<ExitCode> {
     node.await
 }
 
-/// Says that a node is there already. Refuses to put it into another network, or to allow other registries.
-fn keep(places: &Places, invitation: Option<&Invitation>, allowed: Option<&Allowed>) -> anyhow::Result<()> {
+/// Says that a node is there already. Refuses to put it into another network, or to change its registries or its npm feed.
+fn keep(places: &Places, invitation: Option<&Invitation>, allowed: Option<&Allowed>, feed: Option<&Url>) -> anyhow::Result<()> {
     let path = places.config();
     let config = Config::load(&path).context("loading the configuration")?;
     if let Some(invitation) = invitation
@@ -133,12 +140,17 @@ fn keep(places: &Places, invitation: Option<&Invitation>, allowed: Option<&Allow
     if let Some(allowed) = allowed.filter(|allowed| **allowed != Allowed::of(config.watch.network_registries.clone())) {
         bail!("`{}` is there already: write `{}` into its section `[watch]`, and restart the node", path.display(), allowed.setting());
     }
+    let stored = config.watch.npm.changes_url.and_then(|text| text.parse::<Url>().ok());
+    if let Some(feed) = feed.filter(|feed| stored.as_ref() != Some(*feed)) {
+        let setting = npm_feed::setting(feed);
+        bail!("`{}` is there already: write `{setting}` into its section `[watch.npm]`, and restart the node", path.display());
+    }
     eprintln!("`{}` is there already, and stays as it is", path.display());
     Ok(())
 }
 
 /// Makes all files of a node.
-async fn make(places: &Places, args: &Args, invitation: Option<Invitation>) -> anyhow::Result<()> {
+async fn make(places: &Places, args: &Args, invitation: Option<Invitation>, feed: Option<Url>) -> anyhow::Result<()> {
     ensure!(!service::is_running(&places.data), "a node still runs in `{}`: stop it first", places.data.display());
     let may_ask = !args.yes && io::stdin().is_terminal();
     let invitation = match invitation {
@@ -160,6 +172,10 @@ async fn make(places: &Places, args: &Args, invitation: Option<Invitation>) -> a
     authorities::trust(&trusted);
     let name = name(places, args, invitation.as_ref(), may_ask)?;
     let allowed = allowed(args, invitation.as_ref(), may_ask)?;
+    let feed = match feed {
+        None if may_ask && may_watch_npm(args, invitation.as_ref(), &allowed) => ask_for_npm_feed()?,
+        given => given,
+    };
     let root = root_key(places, &name)?;
     let joined = match &invitation {
         Some(invitation) => Some(join(invitation, &name, &root).await?),
@@ -181,22 +197,47 @@ async fn make(places: &Places, args: &Args, invitation: Option<Invitation>) -> a
     let authorities = (!trusted.is_empty()).then_some("authorities.pem");
     authorities.map_or(Ok(()), |name| places.write_missing(&places.settings.join(name), &trusted, Owner::Caller))?;
     let registries = if places.service.is_some() { registries::of_this_user().await } else { Vec::new() };
-    let (watch, mirrors, monitoring) = (&args.watch, &args.git_mirror, args.monitoring);
-    let wishes =
-        Wishes { coordinator: network, watch, allowed: allowed.clone(), mirrors, registries: &registries, authorities, monitoring };
+    let wishes = Wishes {
+        coordinator: network,
+        watch: &args.watch,
+        allowed: allowed.clone(),
+        npm_feed: feed.as_ref(),
+        mirrors: &args.git_mirror,
+        registries: &registries,
+        authorities,
+        monitoring: args.monitoring,
+    };
     let configuration = files::configuration(places, &wishes);
     places.write_missing(&places.config(), configuration.as_bytes(), Owner::Caller)?;
-    if let Some((invitation, _)) = network {
-        eprintln!("joined {} as `{name}`", invitation.address);
-        eprintln!("{}", allowed.summary());
-    } else {
-        eprintln!("this node is in no network yet. Whoever wants to count its results adds these lines to a policy:");
-        print(&enrolment(&name, operator))?;
-    }
+    report_membership(invitation.as_ref(), &name, operator, &allowed)?;
     eprintln!("node      {node}, configured by {}", places.config().display());
     eprintln!("root key  {}", root.path.display());
     eprintln!("          It votes for you. Move it to a place that stays offline: you need it once a month, to renew.");
     Ok(())
+}
+
+/// Says which network the node is in, and what that network may ask of it.
+fn report_membership(invitation: Option<&Invitation>, name: &str, operator: OperatorId, allowed: &Allowed) -> anyhow::Result<()> {
+    if let Some(invitation) = invitation {
+        eprintln!("joined {} as `{name}`", invitation.address);
+        eprintln!("{}", allowed.summary());
+    } else {
+        eprintln!("this node is in no network yet. Whoever wants to count its results adds these lines to a policy:");
+        print(&enrolment(name, operator))?;
+    }
+    if allowed.has(PackageType::Maven) {
+        eprintln!("warning: {FOLLOW_WARNING}");
+    }
+    Ok(())
+}
+
+/// Whether npm's change feed may be of use. A node without a network has nobody else to name it.
+fn may_watch_npm(args: &Args, invitation: Option<&Invitation>, allowed: &Allowed) -> bool {
+    invitation.is_none() || allowed.has(PackageType::Npm) || args.watch.iter().any(|package| package.kind() == Some(PackageType::Npm))
+}
+
+fn ask_for_npm_feed() -> anyhow::Result<Option<Url>> {
+    ask(npm_feed::QUESTION)?.as_deref().map(npm_feed::parse).transpose()
 }
 
 /// Stores the network's watch list, so that `doctor` knows it before the first start.

@@ -4,7 +4,7 @@
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, Instant, SystemTime};
 
 use quorate_engine::changes::listing::{Artifact, Key};
 use quorate_engine::changes::problem::{Kind, Problem};
@@ -46,12 +46,51 @@ pub(super) struct Actor {
     /// The validator of each listed package's page, once its files are in the queue. A page must not count as unchanged before that.
     validators: HashMap<Purl, String>,
     arrived: HashMap<Purl, String>,
-    wake: Option<Timestamp>,
+    wake: Option<Pause>,
+}
+
+/// The end of a pause on two clocks, because the system clock can be set back, and the monotonic one stops while the machine is suspended.
+#[derive(Clone, Copy)]
+struct Pause {
+    until: Timestamp,
+    deadline: Instant,
+}
+
+impl Pause {
+    fn until(until: Timestamp) -> Self {
+        // Only whole seconds are compared. The extra one keeps the deadline after `until` while the system clock is steady.
+        let seconds = u64::try_from(until.unix_seconds().saturating_sub(now().unix_seconds())).unwrap_or(0);
+        Self { until, deadline: Instant::now() + Duration::from_secs(seconds + 1) }
+    }
+
+    /// How long to sleep before looking at the clocks again.
+    fn nap(self) -> Duration {
+        until_then(now(), self.until).min(self.deadline.saturating_duration_since(Instant::now()))
+    }
+
+    fn is_over(self) -> bool {
+        self.until <= now() || self.deadline <= Instant::now()
+    }
 }
 
 struct Answered {
     event: Event,
     validator: Option<(Purl, String)>,
+    /// Remarks about entries of the feed.
+    remarks: Vec<String>,
+}
+
+impl From<Event> for Answered {
+    fn from(event: Event) -> Self {
+        Self { event, validator: None, remarks: Vec::new() }
+    }
+}
+
+/// The settings on which a poll depends.
+#[derive(Clone, Copy)]
+struct Polling {
+    follow: Follow,
+    every: Duration,
 }
 
 impl Actor {
@@ -89,7 +128,7 @@ impl Actor {
     /// Waits for the next answer or for the end of a pause.
     async fn next(&mut self) -> Event {
         loop {
-            let rest = self.wake.map(|until| until_then(now(), until));
+            let rest = self.wake.map(Pause::nap);
             tokio::select! {
                 Some(answer) = self.asked.join_next_with_id() => {
                     if let Some(event) = self.answered(answer) {
@@ -98,7 +137,7 @@ impl Actor {
                 }
                 () = tokio::time::sleep(rest.unwrap_or_default()), if rest.is_some() => {
                     // Long pauses are split, so that a change of the system clock is noticed.
-                    if self.wake.is_none_or(|until| until <= now()) {
+                    if self.wake.is_none_or(Pause::is_over) {
                         self.wake = None;
                         return Event::Wake;
                     }
@@ -113,6 +152,9 @@ impl Actor {
             Ok((id, answered)) => {
                 self.questions.remove(&id);
                 self.arrived.extend(answered.validator);
+                for report in self.machine.note_entries(answered.remarks, now()) {
+                    self.log(&report);
+                }
                 Some(answered.event)
             }
             Err(error) => {
@@ -138,7 +180,7 @@ impl Actor {
             Effect::Save(saved) => Some(Event::Saved(self.save(*saved).await)),
             Effect::Sleep { until } => {
                 self.post.show(self.machine.saved());
-                self.wake = Some(until);
+                self.wake = Some(Pause::until(until));
                 None
             }
             Effect::Report(report) => {
@@ -154,8 +196,8 @@ impl Actor {
             Effect::Look { package, .. } => self.validators.get(package).cloned(),
             _ => None,
         };
-        let follow = self.machine.follow();
-        let handle = self.asked.spawn(async move { answer(&source, &wire, question, follow, validator).await });
+        let polling = Polling { follow: self.machine.settings().follow, every: self.machine.settings().every };
+        let handle = self.asked.spawn(async move { answer(&source, &wire, question, polling, validator).await });
         self.questions.insert(handle.id(), effect);
     }
 
@@ -231,7 +273,7 @@ fn enqueue(queue: &Queue, is_signed: &IsSigned, artifact: Artifact, lane: Lane) 
     Ok(())
 }
 
-async fn answer(source: &Source, wire: &Wire, question: Effect, follow: Follow, validator: Option<String>) -> Answered {
+async fn answer(source: &Source, wire: &Wire, question: Effect, polling: Polling, validator: Option<String>) -> Answered {
     match question {
         Effect::Look { round, package, detail } => {
             let (listing, validator) = match source.look(wire, &package, detail, validator).await {
@@ -240,12 +282,14 @@ async fn answer(source: &Source, wire: &Wire, question: Effect, follow: Follow, 
                 Err(problem) => (Err(problem), None),
             };
             // Only brief requests are conditional, and they are only for listed packages.
-            Answered { event: Event::Looked { round, package, listing }, validator: validator.filter(|_| detail == Detail::Brief) }
+            let validator = validator.filter(|_| detail == Detail::Brief);
+            Answered { validator, ..Event::Looked { round, package, listing }.into() }
         }
-        Effect::Poll { since } => {
-            Answered { event: Event::Polled(source.poll_for(follow, wire, since.as_ref()).await.map(Box::new)), validator: None }
-        }
-        _ => Answered { event: Event::Wake, validator: None },
+        Effect::Poll { since } => match source.read(polling.follow, polling.every, wire, since.as_ref()).await {
+            Ok(reading) => Answered { remarks: reading.remarks, ..Event::Polled(Ok(Box::new(reading.page))).into() },
+            Err(problem) => Event::Polled(Err(problem)).into(),
+        },
+        _ => Event::Wake.into(),
     }
 }
 

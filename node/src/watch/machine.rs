@@ -6,6 +6,7 @@
 //! In scope: the order of effects, which files are new, postponed packages, feeds that go back, and pauses.
 //! Out of scope: formats, addresses and storage.
 
+mod budget;
 mod poll;
 mod roster;
 mod round;
@@ -24,6 +25,7 @@ use quorate_proto::{FileName, PackageType, Purl, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use super::backoff::{self, Jitter};
+pub(super) use budget::Budget;
 use poll::Polls;
 use quorate_registries::secret::Hidden;
 use roster::Roster;
@@ -46,6 +48,8 @@ const RECHECKS_MAX: u32 = 4;
 const POSTPONED_REST: Duration = Duration::from_secs(30);
 /// How much earlier than the start of the watch a new file may be dated, because clocks differ.
 const CLOCK_SLACK: Duration = Duration::from_mins(10);
+/// Largest correction of the clock that moves the start of a watch. A clock that is years behind would make every old file new.
+const SET_BACK_MAX: Duration = Duration::from_hours(24);
 /// How many entries to read again if a feed went back. Nobody knows how old the copy is from which a registry was
 /// restored, so this is a large number.
 pub const REWIND_MAX: u64 = 250_000;
@@ -302,6 +306,8 @@ pub struct Machine {
     unannounced: Option<Unannounced>,
     /// When a page last showed the change that the feed had announced. A watch that starts with a problem has seen none.
     confirmed_at: Option<Timestamp>,
+    /// The start of the watch, or the earliest time that the clock has shown since, if it was set back.
+    earliest: Timestamp,
     rounds: u64,
     jitter: Jitter,
 }
@@ -337,6 +343,7 @@ impl Machine {
             confirmed_at: saved.problem.is_none().then_some(now),
             phase: Phase::Resting,
             pending: BTreeMap::new(),
+            earliest: saved.began,
             rounds: 0,
             settings,
             saved,
@@ -352,8 +359,14 @@ impl Machine {
         &self.saved
     }
 
-    pub(super) fn follow(&self) -> Follow {
-        self.settings.follow
+    pub(super) fn settings(&self) -> &Settings {
+        &self.settings
+    }
+
+    /// Records remarks about entries of the feed. A feed shows an entry many times, so stored remarks are not repeated.
+    pub(super) fn note_entries(&mut self, mut remarks: Vec<String>, now: Timestamp) -> Vec<Report> {
+        remarks.retain(|words| self.saved.remarks.iter().all(|remark| remark.words != *words));
+        remarks.into_iter().map(|words| self.store_remark(words, now)).collect()
     }
 
     /// Whether the watch list names the package of a file.
@@ -391,14 +404,19 @@ impl Machine {
     }
 
     fn wake(&mut self, now: Timestamp) -> Vec<Effect> {
+        self.earliest = self.earliest.min(self.saved.start_by_clock(now));
         if self.next_poll().is_some() && self.polls.is_due(now) { self.poll() } else { self.begin(Round::of_list(), now) }
     }
 
     fn remark(&mut self, words: String, now: Timestamp) -> Effect {
+        Effect::Report(self.store_remark(words, now))
+    }
+
+    fn store_remark(&mut self, words: String, now: Timestamp) -> Report {
         self.saved.remarks.push(Remark { at: now.whole_seconds(), words: words.clone() });
         let surplus = self.saved.remarks.len().saturating_sub(REMARKS_MAX);
         self.saved.remarks.drain(..surplus);
-        Effect::Report(Report::Remark(words))
+        Report::Remark(words)
     }
 
     /// Moves the cursor. All jobs before it are stored, and postponed packages are stored in the same write.
@@ -494,6 +512,11 @@ impl Saved {
         }
     }
 
+    /// The start of the watch, or `now` if the clock was ahead then. Otherwise new files would count as older than the watch.
+    fn start_by_clock(&self, now: Timestamp) -> Timestamp {
+        if self.began <= now.plus(SET_BACK_MAX) { self.began.min(now) } else { self.began }
+    }
+
     /// Drops what the settings of an earlier run left behind.
     fn under(mut self, settings: &Settings, now: Timestamp) -> Self {
         self.missing.retain(|package| settings.list.contains_key(package));
@@ -503,6 +526,7 @@ impl Saved {
         if earlier.is_some() && earlier != self.feed_address {
             (self.first, self.position, self.suspected, self.heard_at) = (None, None, None, None);
         }
+        self.began = self.start_by_clock(now.whole_seconds().max(settings.whole_since));
         match settings.follow {
             Follow::List => self.owed.retain(|package, _| settings.list.contains_key(package)),
             // Nobody wanted the releases between the old cursor and now.

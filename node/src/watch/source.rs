@@ -7,7 +7,7 @@ use std::time::Duration;
 use pep440_rs::Version;
 use quorate_engine::archive::debian::Debian as Archive;
 use quorate_engine::cargo::watch::Cargo;
-use quorate_engine::changes::listing::{Listing, Page, Position};
+use quorate_engine::changes::listing::{Listing, Page, Position, Reading};
 use quorate_engine::changes::problem::{self, Problem};
 use quorate_engine::changes::wire::Wire;
 use quorate_engine::deb::watch::{Debian, Extent};
@@ -22,12 +22,17 @@ use quorate_registries::{cargo, go, maven, npm, pypi};
 use url::Url;
 
 pub use super::machine::Follow;
-use super::machine::{Detail, Feed, Settings, Wanted};
+use super::machine::{Budget, Detail, Feed, Settings, Wanted};
 use super::settings::{Kind, WatchConfig};
 use super::store::Watched;
 
 /// How long Maven's index may get no chunk. Maven Central publishes one about weekly.
 const MAVEN_SILENCE_MAX: Duration = Duration::from_hours(30 * 24);
+
+/// The advice for a node that has asked the npm registry itself for a change feed.
+const NPM_FEED_ADVICE: &str = "npm's change feed has no address, and the registry does not serve one: set `watch.npm.changes_url` in the \
+    node's configuration to the URL of the database with `_changes`, and restart the node. npm documents that URL in \
+    `docs/REPLICATE-API.md` of its repository `registry`";
 
 /// A registry to watch. Its address may not be known yet.
 #[derive(Clone, Debug)]
@@ -255,6 +260,11 @@ impl Plan {
         }
     }
 
+    /// The most requests that the registry gets.
+    pub(super) fn budget(&self) -> Budget {
+        if self.kind == Kind::Maven { Budget::MAVEN } else { Budget::USUAL }
+    }
+
     /// A stable suite of Debian may not change for months, and its index says itself when it expires.
     fn silence_max(&self, watch: &WatchConfig) -> Option<Duration> {
         let longest = Duration::from_secs(watch.silence_seconds);
@@ -333,24 +343,28 @@ impl Source {
 
     /// Fetches the changes after a position.
     pub async fn poll(&self, wire: &Wire, since: Option<&Position>) -> Result<Page, Problem> {
-        self.poll_for(Follow::Feed, wire, since).await
+        Ok(self.read(Follow::Feed, WatchConfig::default().every(), wire, since).await?.page)
     }
 
-    /// The same for these packages. If there is no feed, the problem says where its address is set.
-    pub(super) async fn poll_for(&self, follow: Follow, wire: &Wire, since: Option<&Position>) -> Result<Page, Problem> {
-        let (page, key) = match self {
+    /// The same for these packages and this interval. If there is no feed, the problem says where its address is set.
+    pub(super) async fn read(&self, follow: Follow, every: Duration, wire: &Wire, since: Option<&Position>) -> Result<Reading, Problem> {
+        let (reading, key) = match self {
             // The list of all projects is larger than the pages of any watch list.
-            Self::Pypi(pypi) if follow == Follow::List => (pypi.by_changelog(wire, since).await, "pypi.changelog_url"),
-            Self::Pypi(pypi) => (pypi.poll(wire, since).await, "pypi.changelog_url"),
-            Self::Npm(npm) => (npm.poll(wire, since).await, "npm.changes_url"),
-            Self::Cargo(cargo) => (cargo.poll(wire, since).await, "cargo.updates_url"),
-            Self::Golang(proxy) => (proxy.poll(wire, since).await, "go.index_url"),
-            Self::Maven(repository) => (repository.poll(wire, since).await, "maven.index_url"),
-            Self::Debian(debian) => return debian.poll(wire, since).await,
+            Self::Pypi(pypi) if follow == Follow::List => (pypi.read_changelog(wire, since).await, "pypi.changelog_url"),
+            Self::Pypi(pypi) => (pypi.read(wire, since, every).await, "pypi.changelog_url"),
+            Self::Npm(npm) => (npm.poll(wire, since).await.map(Reading::from), "npm.changes_url"),
+            Self::Cargo(cargo) => (cargo.read(wire, since).await, "cargo.updates_url"),
+            Self::Golang(proxy) => (proxy.poll(wire, since).await.map(Reading::from), "go.index_url"),
+            Self::Maven(repository) => (repository.poll(wire, since).await.map(Reading::from), "maven.index_url"),
+            Self::Debian(debian) => return debian.poll(wire, since).await.map(Reading::from),
         };
-        page.map_err(|problem| {
+        reading.map_err(|problem| {
             let is_lacking = problem.kind == problem::Kind::Absent || (since.is_none() && problem.not_before.is_none());
-            let hint = format!("{}; the feed's address is set in `watch.{key}`, or by the network's owner", problem.words);
+            let hint = match self {
+                // The advice comes first, because a long problem is cut off.
+                Self::Npm(npm) if npm.changes == npm.registry => format!("{NPM_FEED_ADVICE} ({})", problem.words),
+                _ => format!("{}; the feed's address is set in `watch.{key}`, or by the network's owner", problem.words),
+            };
             if is_lacking { Problem::new(problem.kind, hint) } else { problem }
         })
     }

@@ -7,10 +7,11 @@ use std::path::Path;
 
 use quorate_engine::doctor::{Finding, Weight};
 use quorate_proto::Purl;
+use quorate_registries::maven::FOLLOW_WARNING;
 use serde_json::{Value, json};
 
 use super::board::lack;
-use super::settings::refusal;
+use super::settings::{Kind, refusal};
 use super::store::{self, StateFile, StoreError, Watched};
 use super::summary::{Followed, Summary};
 use crate::migrate;
@@ -109,6 +110,7 @@ impl Status {
         let polled = file.state.feed_problem.as_ref().filter(|problem| !registry.is_whole && file.state.problem.as_ref() != Some(*problem));
         let lines = [
             Some(format!("follows {whole}{} listed packages", registry.listed)),
+            (registry.is_whole && registry.kind == Kind::Maven).then(|| format!("warning: {FOLLOW_WARNING}")),
             file.state.feed_address.as_ref().zip(file.state.heard_at).map(|(feed, at)| format!("feed {feed}, with news until {at}")),
             polled.map(|problem| format!("they are polled, without a feed: {}", problem.words)),
             Some(self.lacking(file)).filter(|lacking| !lacking.is_empty()).as_ref().map(lack),

@@ -48,8 +48,9 @@ impl Summary {
     pub(super) fn new(plans: &[Plan], refused: BTreeSet<Kind>, earlier: Option<&Self>, now: Timestamp) -> Self {
         // Later than the start of any watch so far, also of one in this second.
         let soon = now.whole_seconds().plus(Duration::from_secs(1));
-        let since =
-            |kind| earlier.map_or(Timestamp::from_unix_seconds(0), |earlier| earlier.whole_since.get(&kind).copied().unwrap_or(soon));
+        let since = |kind| {
+            earlier.map_or(Timestamp::from_unix_seconds(0), |earlier| earlier.whole_since.get(&kind).map_or(soon, |at| soon.min(*at)))
+        };
         let whole_since = plans.iter().filter(|plan| plan.follow == Follow::Feed).map(|plan| (plan.kind, since(plan.kind))).collect();
         Self {
             schema: SCHEMA.to_owned(),

@@ -38,6 +38,7 @@ pub(super) fn run(bytes: &[u8]) {
         }
         3 => {
             let _ = cargo::updates(bytes);
+            description(bytes);
             let lines = parse_whole(bytes, &"demo".parse().expect("a name"));
             if let Ok(lines) = &lines {
                 plain(&cargo::listing(lines, None).artifacts);
@@ -56,6 +57,21 @@ pub(super) fn run(bytes: &[u8]) {
             plain(debian::artifacts(bytes, "debian", None).iter().flatten());
         }
         _ => times(bytes, &text),
+    }
+}
+
+/// No description hides a release or its date, even if the registry copies it into the feed without escaping.
+fn description(text: &[u8]) {
+    let item = |name: &str| {
+        let start = format!("<item><link>https://registry.example/crates/{name}/1.0.0</link><description><![CDATA[");
+        let names = format!("<crates:name>{name}</crates:name><crates:version>1.0.0</crates:version>");
+        let end = format!("]]></description><pubDate>Tue, 14 Nov 2023 22:13:20 +0000</pubDate>{names}</item>");
+        [start.as_bytes(), text, end.as_bytes()].concat()
+    };
+    let feed = [b"<rss><channel>".to_vec(), item("upper"), item("lower"), b"</channel></rss>".to_vec()].concat();
+    let updates = cargo::updates(&feed).expect("a feed");
+    for name in ["upper", "lower"] {
+        assert!(updates.iter().any(|update| update.package.name() == name && update.at.unix_seconds() >= 1_700_000_000), "{name}");
     }
 }
 

@@ -5,6 +5,7 @@ use clap::builder::{PossibleValuesParser, TypedValueParser};
 use quorate_proto::PackageType;
 use quorate_proto::network::{DebianAddresses, WatchList};
 use quorate_registries::address::{HandedError, handed};
+use quorate_registries::maven::FOLLOW_WARNING;
 use reqwest::Url;
 
 /// One of Debian's services. Its variants have no doc comments: with them, clap prints a list for each argument.
@@ -48,7 +49,9 @@ enum Feed {
 
 fn feed_of(kind: PackageType) -> Feed {
     match kind {
-        PackageType::Pypi => Feed::Derived("the XML-RPC changelog beside their index, which PyPI documents under \"APIs\""),
+        PackageType::Pypi => {
+            Feed::Derived("the XML-RPC changelog beside their index, or else its RSS feed, which PyPI documents under \"APIs\"")
+        }
         PackageType::Npm => {
             Feed::Given("the database with `_changes`, which npm documents in `docs/REPLICATE-API.md` of its repository `registry`")
         }
@@ -91,6 +94,9 @@ impl Editor<'_> {
             }
         }
         self.list.registries.insert(kind);
+        if kind == PackageType::Maven {
+            eprintln!("warning: {FOLLOW_WARNING}");
+        }
         eprintln!("a node follows all of {name} if its operator allows that: `quorate-node setup --allow-registries {name}`");
         Ok(())
     }

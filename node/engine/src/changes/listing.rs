@@ -78,6 +78,22 @@ pub struct Page {
     pub rest: Rest,
 }
 
+/// A page, with what was wrong with single entries of the feed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Reading {
+    /// The entries that could be read.
+    pub page: Page,
+    /// Messages for the operator about entries that were skipped, or that may be forged.
+    pub remarks: Vec<String>,
+}
+
+impl From<Page> for Reading {
+    fn from(page: Page) -> Self {
+        Self { page, remarks: Vec::new() }
+    }
+}
+
 /// Whether a feed continues after a page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Rest {

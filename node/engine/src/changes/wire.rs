@@ -154,8 +154,8 @@ fn refuse(url: &Url, response: &Response, now: Timestamp) -> Result<(), Problem>
     if response.status().is_success() {
         return Ok(());
     }
-    // Static file servers answer 405 for files that do not exist.
-    if matches!(status, 404 | 405 | 410 | 451) {
+    // Static file servers answer 405 for files that do not exist, or 501 for any POST request.
+    if matches!(status, 404 | 405 | 410 | 451 | 501) {
         return Err(Problem::new(Kind::Absent, format!("{url} does not exist (status {status})")));
     }
     let not_before = rest::keep(url, response, now);

@@ -1,4 +1,4 @@
-//! Reads the XML of changelogs and RSS feeds with `roxmltree`, within limits. Pure.
+//! Reads the XML of registry feeds with `roxmltree`, within limits. Pure.
 //!
 //! Document types are refused, because attacks define entities in them.
 
@@ -51,6 +51,24 @@ pub(crate) fn parse(bytes: &[u8]) -> Result<Document<'_>, XmlError> {
         };
         XmlError { offset, reason }
     })
+}
+
+/// Replaces invalid UTF-8 and the characters that XML forbids with U+FFFD, because publishers choose some texts of a feed.
+pub(crate) fn without_forbidden_characters(bytes: &[u8]) -> String {
+    let is_forbidden = |c: char| matches!(c, '\0'..='\u{8}' | '\u{b}' | '\u{c}' | '\u{e}'..='\u{1f}' | '\u{fffe}' | '\u{ffff}');
+    let text = String::from_utf8_lossy(bytes).replace(is_forbidden, "\u{fffd}");
+    let mut parts = text.split("&#");
+    let mut clean = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let (number, rest) = part.split_once(';').unwrap_or_default();
+        let code = number.strip_prefix('x').map_or_else(|| number.parse(), |hex| u32::from_str_radix(hex, 16));
+        match code.map(char::from_u32) {
+            Ok(Some(c)) if !is_forbidden(c) => clean.extend(["&#", part]),
+            Ok(_) => clean.extend(["\u{fffd}", rest]),
+            Err(_) => clean.extend(["\u{fffd}", part]),
+        }
+    }
+    clean
 }
 
 /// Checks the limits that the parser has no option for, before it spends time and memory. Syntax errors are left to the parser.
@@ -199,6 +217,12 @@ mod tests {
         check(NAME_BYTES_MAX, |n| format!("\u{feff}<{}/>", "a".repeat(n)));
         check(ATTRIBUTES_MAX, |n| format!("<a {}/>", (0..n).map(|k| format!("k{k}='=>'")).collect::<Vec<_>>().join(" ")));
         check(NAMESPACES_MAX, |n| format!("<a>{}</a>", "<b xmlns='x'>xmlns</b>".repeat(n)));
+    }
+
+    #[test]
+    fn forbidden_characters_are_replaced_in_every_form() {
+        let text = without_forbidden_characters(b"<a>\x08\xff&#8;&#xD800;&#xFFFF;&#65;&#<![CDATA[\x00]]></a>");
+        assert_eq!(pieces(&text).unwrap().replace('\u{fffd}', "?"), "<a'?????A??'>a");
     }
 
     #[test]

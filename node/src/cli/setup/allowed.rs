@@ -35,6 +35,10 @@ impl Allowed {
         Self(kinds)
     }
 
+    pub(super) fn has(&self, kind: PackageType) -> bool {
+        self.0.contains(&kind)
+    }
+
     /// The line of the section `[watch]`.
     pub(super) fn setting(&self) -> String {
         format!("network_registries = {}", toml::Value::from(self.0.iter().map(|kind| kind.as_str()).collect::<Vec<_>>()))

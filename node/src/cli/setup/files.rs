@@ -12,6 +12,7 @@ use quorate_tlog::VerifierKey;
 use url::Url;
 
 use super::allowed::Allowed;
+use super::npm_feed;
 use super::places::Places;
 
 /// The policy of a node that is in no network yet.
@@ -52,6 +53,7 @@ pub(super) struct Wishes<'a> {
     pub(super) coordinator: Option<(&'a Invitation, &'a Joined)>,
     pub(super) watch: &'a [Purl],
     pub(super) allowed: Allowed,
+    pub(super) npm_feed: Option<&'a Url>,
     pub(super) mirrors: &'a [Mirror],
     pub(super) registries: &'a [(PackageType, Url)],
     pub(super) authorities: Option<&'a str>,
@@ -97,6 +99,9 @@ pub(super) fn configuration(places: &Places, wishes: &Wishes<'_>) -> String {
     let _ = write!(text, "\n# Packages whose new releases are rebuilt, such as \"pkg:pypi/click\".\n[watch]\npackages = {packages}\n");
     let _ =
         writeln!(text, "# Registries that the network may have this node follow whole, such as \"pypi\".\n{}", wishes.allowed.setting());
+    if let Some(url) = wishes.npm_feed {
+        let _ = writeln!(text, "\n# The database with npm's change feed.\n[watch.npm]\n{}", npm_feed::setting(url));
+    }
     text
 }
 

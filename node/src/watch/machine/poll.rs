@@ -44,13 +44,21 @@ impl Polls {
         }
     }
 
-    /// Takes the changes out of a page that the last window had too. Returns the new window.
+    /// Whether the last window had this change too. One with a serial is no repeat, because it can add a file to a known release.
+    pub(super) fn is_repeat(&self, change: &Change) -> bool {
+        change.serial.is_none() && !change.versions.is_empty() && releases(change).is_subset(&self.window)
+    }
+
+    /// Takes the repeats out of a page. Returns the new window.
     pub(super) fn drop_repeats(&self, page: &mut Page) -> Window {
-        let releases = |change: &Change| -> Window { change.versions.iter().map(|one| (change.package.clone(), one.clone())).collect() };
         let window = page.changes.iter().flat_map(releases).collect();
-        page.changes.retain(|change| change.versions.is_empty() || !releases(change).is_subset(&self.window));
+        page.changes.retain(|change| !self.is_repeat(change));
         window
     }
+}
+
+fn releases(change: &Change) -> Window {
+    change.versions.iter().map(|version| (change.package.clone(), version.clone())).collect()
 }
 
 impl Machine {

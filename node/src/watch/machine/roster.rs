@@ -6,14 +6,10 @@ use std::time::Duration;
 use quorate_engine::changes::problem::Problem;
 use quorate_proto::{Purl, Timestamp};
 
-use super::{Settings, backoff};
+use super::{Budget, Settings, backoff};
 
-/// Most packages to poll in one interval. At the default interval that is one request a second, half of what npm calls unreasonable.
-const POLLED_MAX: u64 = 300;
-/// The same for the sweep that finds what a feed has left out. At the default interval, it takes a day for 5,760 packages.
+/// Most packages in one interval of the sweep that finds what a feed has left out. At the default interval, it takes a day for 5,760.
 const SWEPT_MAX: u64 = 20;
-/// Most packages to request out of turn in one round.
-const HURRIED_MAX: usize = 300;
 /// Time between two rounds of a long list, unless the interval is shorter. Each round is a write to the disk.
 const TICK: Duration = Duration::from_secs(30);
 /// Failed requests in a row after which the registry counts as down, and is only swept.
@@ -32,6 +28,7 @@ pub(super) enum Pace {
 #[derive(Clone, Debug)]
 pub(super) struct Roster {
     every: Duration,
+    budget: Budget,
     announced: Cycle,
     unannounced: Cycle,
     /// Packages to request out of turn.
@@ -68,6 +65,7 @@ impl Roster {
         let (unannounced, announced) = listed.partition(|package| settings.unannounced.contains(package));
         Self {
             every: settings.every,
+            budget: Budget::USUAL,
             announced: Cycle::new(announced, settings),
             unannounced: Cycle::new(unannounced, settings),
             hurried: BTreeSet::new(),
@@ -75,6 +73,14 @@ impl Roster {
             failing: BTreeMap::new(),
             failures_in_a_row: 0,
         }
+    }
+
+    pub(super) fn budget(&self) -> Budget {
+        self.budget
+    }
+
+    pub(super) fn set_budget(&mut self, budget: Budget) {
+        self.budget = budget;
     }
 
     /// The usual time between two rounds.
@@ -96,11 +102,11 @@ impl Roster {
     pub(super) fn take(&mut self, pace: Pace, now: Timestamp) -> Vec<Purl> {
         let mut due = [self.announced.take(self.limit(pace), now), self.unannounced.take(self.limit(Pace::Poll), now)].concat();
         due.retain(|package| !self.failing.contains_key(package));
-        let count = if self.failures_in_a_row < DOWN_AFTER { HURRIED_MAX } else { 0 };
+        let count = if self.failures_in_a_row < DOWN_AFTER { self.budget.polled } else { 0 };
         self.out_of_turn = std::iter::from_fn(|| self.hurried.pop_first()).take(count).collect();
         due.extend(self.out_of_turn.iter().cloned());
         let retries = self.failing.iter().filter(|(_, failure)| failure.not_before <= now);
-        due.extend(retries.map(|(package, _)| package.clone()).take(HURRIED_MAX));
+        due.extend(retries.map(|(package, _)| package.clone()).take(self.budget.polled));
         due
     }
 
@@ -116,7 +122,7 @@ impl Roster {
     }
 
     fn limit(&self, pace: Pace) -> u64 {
-        if pace == Pace::Sweep || self.failures_in_a_row >= DOWN_AFTER { SWEPT_MAX } else { POLLED_MAX }
+        if pace == Pace::Sweep || self.failures_in_a_row >= DOWN_AFTER { SWEPT_MAX } else { self.budget.polled as u64 }
     }
 
     /// Records that the registry answered for a package, if only with "not found".

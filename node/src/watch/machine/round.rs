@@ -41,10 +41,10 @@ pub(super) struct Round {
     pub(super) rest: Rest,
     /// A problem with which the registry asked for a pause.
     pub(super) problem: Option<Problem>,
-    /// The releases of the page, if the feed is a window.
+    /// The releases that the page names.
     pub(super) window: Option<Window>,
     page: Option<Page>,
-    todo: BTreeMap<Purl, Look>,
+    pub(super) todo: BTreeMap<Purl, Look>,
     outstanding: BTreeMap<Purl, Look>,
 }
 
@@ -83,7 +83,7 @@ impl Machine {
             round.rest = Rest::Nothing;
         }
         let mut page = round.page.take();
-        round.window = page.as_mut().filter(|_| self.settings.feed == Feed::Window).map(|page| self.polls.drop_repeats(page));
+        round.window = page.as_mut().map(|page| self.polls.drop_repeats(page));
         let (changes, found) = page.map(|page| (page.changes, page.found)).unwrap_or_default();
         for change in changes {
             let package = self.entry_for(&change.package);
@@ -91,7 +91,12 @@ impl Machine {
                 merge(round.todo.entry(package).or_default(), change.into());
             }
         }
-        for (package, owed) in self.saved.owed.iter().filter(|(_, owed)| owed.not_before <= now) {
+        for (package, owed) in &self.saved.owed {
+            // One request serves a new change and an earlier one that still waits for its first request.
+            let is_announced_again = owed.attempts == 0 && round.todo.contains_key(package);
+            if owed.not_before > now && !is_announced_again {
+                continue;
+            }
             let look = Look {
                 is_change: true,
                 versions: owed.versions.clone(),
@@ -108,6 +113,7 @@ impl Machine {
         for (package, look) in &mut round.todo {
             look.is_listed = self.settings.list.contains_key(package);
         }
+        self.postpone_surplus(&mut round, now);
         self.phase = Phase::Looking(Box::new(round));
         let mut effects = Vec::new();
         if !found.is_empty() {

@@ -175,6 +175,6 @@ impl Machine {
 
     fn news_since(&self) -> Timestamp {
         let slack = i64::try_from(CLOCK_SLACK.as_secs()).unwrap_or(0);
-        Timestamp::from_unix_seconds(self.saved.began.unix_seconds().saturating_sub(slack))
+        Timestamp::from_unix_seconds(self.earliest.unix_seconds().saturating_sub(slack))
     }
 }

@@ -22,7 +22,8 @@ pub(super) struct Unannounced {
 impl Machine {
     /// Notes what a page of the feed announces.
     pub(super) fn hear(&mut self, page: &Page, now: Timestamp) {
-        let mut packages = page.changes.iter().map(|change| &change.package).chain(page.found.iter().map(|(package, _)| package));
+        let changes = page.changes.iter().filter(|change| !self.polls.is_repeat(change));
+        let mut packages = changes.map(|change| &change.package).chain(page.found.iter().map(|(package, _)| package));
         let has_moved = self.saved.position.as_ref() != Some(&page.next);
         let is_news = has_moved && packages.clone().next().is_some();
         if is_news && packages.any(|package| self.is_watched(&self.entry_for(package))) {

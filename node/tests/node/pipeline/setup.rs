@@ -327,6 +327,21 @@ async fn a_node_of_ones_own_joins_a_network_later_and_keeps_its_keys() {
 }
 
 #[tokio::test]
+async fn setup_stores_the_address_of_npms_feed_and_warns_about_maven() {
+    let machine = Machine::new().await;
+    let setup = "setup --yes --dir n --name alpha --no-start --allow-registries maven --npm-feed";
+    let refused = machine.run("quorate-node", &format!("{setup} registry.example")).await;
+    assert_eq!((refused.code, machine.path("n").exists()), (Some(2), false), "{refused:?}");
+    let made = machine.run("quorate-node", &format!("{setup} http://127.0.0.1:9/db")).await;
+    assert_eq!((made.code, made.err.contains("warning: Maven Central")), (Some(0), true), "{made:?}");
+    let config = quorate_node::config::Config::load(&machine.path("n/node.toml")).unwrap();
+    assert_eq!(config.watch.npm.changes_url.as_deref(), Some("http://127.0.0.1:9/db"));
+    assert_eq!(machine.run("quorate-node", &format!("{setup} http://127.0.0.1:9/db")).await.code, Some(0));
+    let other = machine.run("quorate-node", &format!("{setup} http://127.0.0.1:9/other")).await;
+    assert_eq!((other.code, other.err.contains("write `changes_url = \"http://127.0.0.1:9/other\"`")), (Some(2), true), "{other:?}");
+}
+
+#[tokio::test]
 async fn a_node_in_the_foreground_goes_on_without_a_first_vote_and_after_a_change_of_its_key() {
     let machine = Machine::new().await;
     machine.run("quorate-node", &format!("setup --yes --dir n --name alpha --no-start {}", machine.mirror())).await;

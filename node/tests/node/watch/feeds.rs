@@ -1,6 +1,7 @@
 //! Serves the feeds of five registries in their real formats, each at the address that follows from its registry. The pages list what was
 //! announced. There are no files.
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::sync::{Arc, Mutex};
 use std::time::SystemTime;
@@ -24,6 +25,8 @@ pub(crate) struct Feeds {
 struct World {
     base: String,
     releases: Vec<Release>,
+    /// Whether Python's index has an RSS feed and a list of projects in place of XML-RPC.
+    lacks_xmlrpc: bool,
     /// The path and status of each request.
     requests: Vec<(String, StatusCode)>,
 }
@@ -32,6 +35,7 @@ struct Release {
     package: Purl,
     file: String,
     at: Timestamp,
+    description: String,
 }
 
 impl Feeds {
@@ -39,7 +43,7 @@ impl Feeds {
         let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         listener.set_nonblocking(true).unwrap();
         let base = format!("http://{}", listener.local_addr().unwrap());
-        let world = Arc::new(Mutex::new(World { base, releases: Vec::new(), requests: Vec::new() }));
+        let world = Arc::new(Mutex::new(World { base, releases: Vec::new(), lacks_xmlrpc: false, requests: Vec::new() }));
         let (router, (stop, stopped)) = (Router::new().fallback(answer).with_state(Arc::clone(&world)), oneshot::channel());
         std::thread::spawn(move || {
             tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(async {
@@ -62,8 +66,24 @@ impl Feeds {
 
     /// Adds a release to its feed. Only Python's names the file.
     pub(crate) fn announce(&self, release: &str, file: &str) {
-        let release = Release { package: release.parse().unwrap(), file: file.to_owned(), at: SystemTime::now().into() };
+        self.announce_described(release, file, "");
+    }
+
+    /// The same with a description, which RSS feeds copy without escaping.
+    pub(crate) fn announce_described(&self, release: &str, file: &str, description: &str) {
+        let at = SystemTime::now().into();
+        let release = Release { package: release.parse().unwrap(), file: file.to_owned(), at, description: description.to_owned() };
         self.world.lock().unwrap().releases.push(release);
+    }
+
+    /// Ends the XML-RPC interface of Python's index.
+    pub(crate) fn end_xmlrpc(&self) {
+        self.world.lock().unwrap().lacks_xmlrpc = true;
+    }
+
+    /// The number of requests for the list of Python's projects.
+    pub(crate) fn project_lists(&self) -> usize {
+        self.world.lock().unwrap().requests.iter().filter(|(path, _)| path == "/pypi/simple/").count()
     }
 
     /// The number of requests for a feed.
@@ -115,7 +135,9 @@ impl World {
             return Some(maven_chunk(&[&format!("{}|{}|{}", package.namespace(), package.name(), package.version()?)], *at));
         }
         let text = match path {
-            "/pypi/pypi" => changelog(&self.of(Kind::Pypi), call),
+            "/pypi/pypi" if !self.lacks_xmlrpc => changelog(&self.of(Kind::Pypi), call),
+            "/pypi/rss/updates.xml" if self.lacks_xmlrpc => latest_two(&self.of(Kind::Pypi)),
+            "/pypi/simple/" if self.lacks_xmlrpc => projects(&self.of(Kind::Pypi)),
             "/replica/" => json!({ "db_name": "registry", "update_seq": npm.len() }).to_string(),
             "/replica/_changes" => {
                 let row =
@@ -192,12 +214,32 @@ fn changelog(releases: &[&Release], call: &str) -> String {
     format!("<?xml version='1.0'?><methodResponse><params><param><value>{value}</value></param></params></methodResponse>")
 }
 
+/// The RSS feed of a Python index, with a window of two releases.
+fn latest_two(releases: &[&Release]) -> String {
+    let mut items = String::new();
+    for release in releases.iter().rev().take(2) {
+        let link = format!("<link>https://registry.example/project/{}/{}/</link>", release.package.name(), release.version());
+        let date = formatted(release.at, "%a, %d %b %Y %H:%M:%S GMT");
+        write!(items, "<item>{link}<description>{}</description><pubDate>{date}</pubDate></item>", release.description).unwrap();
+    }
+    format!("<rss version=\"2.0\"><channel>{items}</channel></rss>")
+}
+
+fn projects(releases: &[&Release]) -> String {
+    let serials: BTreeMap<_, _> = releases.iter().map(|release| release.package.name()).zip(1..).collect();
+    let rows: Vec<_> = serials.iter().map(|(name, serial)| json!({ "name": name, "_last-serial": serial })).collect();
+    json!({ "meta": { "api-version": "1.1", "_last-serial": releases.len() }, "projects": rows }).to_string()
+}
+
 fn updates(releases: &[&Release]) -> String {
     let mut items = String::new();
     for release in releases.iter().rev() {
         let (name, version, date) = (release.package.name(), release.version(), formatted(release.at, "%a, %d %b %Y %H:%M:%S +0000"));
         let own = format!("<crates:name>{name}</crates:name><crates:version>{version}</crates:version>");
-        write!(items, "<item><title>New crate version published: {name} v{version}</title><pubDate>{date}</pubDate>{own}</item>").unwrap();
+        let title = format!("<title>New crate version published: {name} v{version}</title>");
+        let link = format!("<link>https://registry.example/crates/{name}/{version}</link>");
+        let description = format!("<description><![CDATA[{}]]></description>", release.description);
+        write!(items, "<item>{title}{link}{description}<pubDate>{date}</pubDate>{own}</item>").unwrap();
     }
     format!("<rss version=\"2.0\" xmlns:crates=\"https://registry.example/\"><channel><title>updates</title>{items}</channel></rss>")
 }

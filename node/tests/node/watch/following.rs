@@ -90,6 +90,7 @@ async fn registries_are_followed_whole_while_the_network_asks_and_the_owner_allo
     assert!(WatchConfig::default().work(Some(&list)).unwrap_err().contains("watch.network_registries"));
     let mut watches = scene.start(&list);
     scene.until("cursors", || scene.count(|watch| watch["whole"] == true && !watch["cursor"].is_null()) == 5).await;
+    assert_eq!(scene.text().matches("warning: Maven Central").count(), 1);
     assert_eq!(scene.status()["notAllowed"], json!(["deb"]));
     scene.feeds.announce("pkg:golang/forge.example/team/demo@v0.0.0-20180830191138-d8f796af33cc", "");
     let mut expected = scene.announce(&WITH_FEED, "1.0.0");
@@ -105,6 +106,55 @@ async fn registries_are_followed_whole_while_the_network_asks_and_the_owner_allo
     scene.until("a new cursor", || scene.count(|watch| watch["cursor"]["token"] == "2 1318") == 1).await;
     expected.extend(scene.announce(&[Kind::Maven], "3.0.0"));
     scene.until("only the release of the time in which Maven was followed", || scene.jobs(Lane::Feed) == expected).await;
+}
+
+#[tokio::test]
+async fn descriptions_and_file_names_neither_blind_a_feed_nor_hide_a_release() {
+    let scene = Scene::new(WatchConfig { feeds: vec![Kind::Pypi, Kind::Cargo], feed_seconds: 1, ..WatchConfig::default() });
+    let _watches = scene.start(&WatchList::default());
+    scene.until("cursors", || scene.count(|watch| !watch["cursor"].is_null()) == 2).await;
+    let forged = "]]></description><crates:name>forged</crates:name><crates:version>1.0.0</crates:version>\
+                  <pubDate>Fri, 01 Jan 2100 00:00:00 GMT</pubDate></item><item><description><![CDATA[";
+    let descriptions = [("control", "\u{8}"), ("closer", "--><![CDATA["), ("victim", ""), ("opener", "]]><!--"), ("forger", forged)];
+    let mut expected = BTreeSet::new();
+    for (name, description) in descriptions {
+        let release = format!("pkg:cargo/{name}@1.0.0");
+        scene.feeds.announce_described(&release, "", description);
+        expected.insert(release);
+    }
+    scene.feeds.announce("pkg:pypi/broken@1.0", "]]><\u{8}");
+    expected.extend(scene.announce(&[Kind::Pypi], "1.0.0"));
+    scene.until("every real release", || scene.jobs(Lane::Feed) == expected).await;
+    let remarks = ["the changelog has an unreadable entry", "pkg:cargo/forged@1.0.0"];
+    scene.until("both remarks", || remarks.iter().all(|remark| scene.text().contains(remark))).await;
+    expected.extend(scene.announce(&[Kind::Pypi, Kind::Cargo], "2.0.0"));
+    scene.until("the next releases", || scene.jobs(Lane::Feed) == expected).await;
+    assert_eq!(scene.count(|watch| watch["ok"] == true), 2, "{}", scene.text());
+}
+
+#[tokio::test]
+async fn pypi_without_xmlrpc_is_followed_by_rss_and_the_list_fills_an_overflow() {
+    let mut scene = Scene::new(WatchConfig { feeds: vec![Kind::Pypi], feed_seconds: 1, every_seconds: 3600, ..WatchConfig::default() });
+    let feeds = &scene.feeds;
+    let publish = |name: &str| {
+        let release = format!("pkg:pypi/{name}@1.0");
+        feeds.announce_described(&release, &format!("{name}-1.0.tar.gz"), "\u{8}&#8;]]>");
+        release
+    };
+    feeds.end_xmlrpc();
+    let mut watches = scene.start(&WatchList::default());
+    scene.until("a cursor", || scene.count(|watch| !watch["cursor"].is_null()) == 1).await;
+    let mut expected = BTreeSet::from([publish("first")]);
+    scene.until("the release in the feed", || scene.jobs(Lane::Feed) == expected).await;
+    let polls = feeds.statuses("/pypi/rss/").len();
+    scene.until("further polls", || feeds.statuses("/pypi/rss/").len() > polls + 1).await;
+    assert_eq!((feeds.project_lists(), feeds.statuses("/pypi/simple/first/").len()), (1, 1));
+
+    watches.stop().await;
+    expected.extend(["a", "b", "c", "d", "e"].map(publish));
+    scene.places.watch.every_seconds = 1;
+    let _watches = scene.start(&WatchList::default());
+    scene.until("the releases that have left the feed", || scene.jobs(Lane::Feed) == expected).await;
 }
 
 #[tokio::test]
@@ -139,7 +189,12 @@ async fn a_watch_fails_without_an_address_a_feed_any_page_or_its_files() {
     std::fs::write(scene.dir.path().join(format!("watch/{damaged}.json")), "{").unwrap();
     let watches = scene.start(&WatchList::default());
     scene.until("four failures", || watches.health().iter().all(|health| health.failing.is_some())).await;
-    let reasons = ["serves none of the packages", "`watch.npm.changes_url`", "is not an http", "is damaged"];
+    let reasons = [
+        "serves none of the packages",
+        "has no address, and the registry does not serve one: set `watch.npm.changes_url`",
+        "is not an http",
+        "is damaged",
+    ];
     assert_eq!((watches.health().len(), scene.count(|watch| watch["ok"] == false)), (4, 4));
     for (health, reason) in watches.health().iter().zip(reasons) {
         assert!(health.failing.as_ref().unwrap().contains(reason) && scene.text().contains(reason), "{health:?}\n{}", scene.text());

@@ -13,6 +13,10 @@ use crate::former::behind_gate;
 use crate::npm::expanded;
 use crate::{answer, home, text_of};
 
+/// The warning for everybody who turns on Maven's feed.
+pub const FOLLOW_WARNING: &str = "Maven Central publishes its index about once a week, so a release can be found more than a week late. \
+    It also blocks the IP addresses of heavy consumers, which stops every other build behind the same address. Follow all of maven only \
+    through a repository manager of your own, and list the packages that you need sooner";
 /// The file in which Maven keeps its default repository, within its library `maven-model-builder`.
 const SUPER_POM: &str = "org/apache/maven/model/pom-4.0.0.xml";
 /// The name of the default repository.

@@ -1,25 +1,21 @@
 //! Watches cargo registries through their RSS feed of updates and their sparse index.
 
-use std::collections::BTreeMap;
+use std::time::SystemTime;
 
 use quorate_proto::{Purl, Timestamp};
 use quorate_registries::cargo::index::{CrateName, INDEX_BYTES_MAX, Line, parse_whole};
-use quorate_registries::http::date::rfc2822;
 use quorate_registries::secret;
 use serde::Deserialize;
 use url::Url;
 
-use crate::changes::listing::{Artifact, Change, Currency, Listing, Page, Position, Rest};
+use crate::changes::listing::{Artifact, Currency, Listing, Page, Position, Reading, Rest};
 use crate::changes::problem::{Kind, Problem};
+use crate::changes::rss::{Feed, Item, Release};
 use crate::changes::wire::{Answer, Ask, Wire};
-use crate::changes::xml::{Piece, Reader};
 
-/// Largest feed of updates, in bytes.
-const FEED_BYTES_MAX: u64 = 16 << 20;
 const CONFIG_BYTES_MAX: u64 = 64 << 10;
-const ITEMS_MAX: usize = 10_000;
-/// How far before the last position to read again: registries write the feed some time after a publication.
-const OVERLAP_SECONDS: u64 = 600;
+/// Longest version in a feed, in bytes.
+const VERSION_BYTES_MAX: usize = 200;
 
 /// A registry to watch.
 #[derive(Clone, Debug)]
@@ -35,13 +31,17 @@ pub struct Cargo {
 impl Cargo {
     /// Fetches the feed of updates. It always shows only the latest updates, whatever `since` is.
     pub async fn poll(&self, wire: &Wire, since: Option<&Position>) -> Result<Page, Problem> {
+        Ok(self.read(wire, since).await?.page)
+    }
+
+    /// The same, with remarks about damaged items.
+    pub async fn read(&self, wire: &Wire, since: Option<&Position>) -> Result<Reading, Problem> {
         let url = match &self.updates {
             Some(url) => url.clone(),
             None => self.find_updates(wire).await?,
         };
-        let body = wire.feed(Ask::get(url, "application/rss+xml, text/xml; q=0.9", FEED_BYTES_MAX)).await?;
-        let updates = updates(&body.bytes).map_err(|reason| Problem::malformed(format!("{}: {reason}", body.url)))?;
-        Ok(page(&updates, since))
+        let feed = Feed::fetch(wire, url, identify, SystemTime::now().into()).await?;
+        Ok(Reading { page: page(&feed, since), remarks: feed.remarks })
     }
 
     async fn find_updates(&self, wire: &Wire) -> Result<Url, Problem> {
@@ -98,75 +98,25 @@ pub struct Update {
 }
 
 /// Selects the updates that are new to a reader who has read up to `since`.
-fn page(updates: &[Update], since: Option<&Position>) -> Page {
-    let number = |update: &Update| u64::try_from(update.at.unix_seconds()).unwrap_or(0);
-    let newest = updates.iter().map(number).max();
-    let end = Position::at(newest.or_else(|| Some(since?.number)).unwrap_or(0));
-    let mut changes: BTreeMap<&Purl, Change> = BTreeMap::new();
-    let from = since.map(|since| since.number.saturating_sub(OVERLAP_SECONDS));
-    for update in updates.iter().filter(|update| from.is_some_and(|from| number(update) >= from)) {
-        let package = &update.package;
-        let change = changes.entry(package).or_insert_with(|| Change {
-            package: package.clone(),
-            versions: [].into(),
-            files: [].into(),
-            serial: None,
-        });
-        change.versions.insert(update.version.clone());
-    }
-    Page {
-        head: Some(end.clone()),
-        oldest: updates.iter().map(number).min(),
-        changes: changes.into_values().collect(),
-        found: Vec::new(),
-        next: end,
-        rest: Rest::Nothing,
-    }
+fn page(feed: &Feed, since: Option<&Position>) -> Page {
+    let since = since.map(|since| since.number);
+    let end = Position::at(feed.newest().or(since).unwrap_or(0));
+    let changes = since.map(|since| feed.changes_after(since)).unwrap_or_default();
+    Page { head: Some(end.clone()), oldest: feed.oldest(), changes, found: Vec::new(), next: end, rest: Rest::Nothing }
 }
 
 /// Reads an RSS 2.0 feed of updates. Crate and version are in `crates:name` and `crates:version`, or at the end
 /// of the link.
 ///
-/// An item without a crate, version or time is an error. Skipped, it would be a release that nobody notices.
+/// Items without a crate, version or time are skipped, and [`Cargo::read`] reports them. It is an error if no item is left.
 pub fn updates(bytes: &[u8]) -> Result<Vec<Update>, String> {
-    let mut reader = Reader::new(bytes).map_err(|error| error.to_string())?;
-    let mut updates = Vec::new();
-    let mut item: Option<BTreeMap<&str, String>> = None;
-    let mut is_rss = false;
-    while let Some(piece) = reader.piece().map_err(|error| error.to_string())? {
-        match piece {
-            Piece::Open("rss") => is_rss = true,
-            Piece::Open("item") if reader.path().len() == 3 => item = Some(BTreeMap::new()),
-            Piece::Close("item") => {
-                if let Some(fields) = item.take() {
-                    updates.push(update(&fields)?);
-                }
-            }
-            Piece::Text(text) if reader.path().len() == 4 => {
-                if let (Some(fields), Some(name)) = (&mut item, reader.path().last()) {
-                    fields.entry(*name).or_default().push_str(&text);
-                }
-            }
-            _ => {}
-        }
-        if updates.len() > ITEMS_MAX {
-            return Err(format!("the feed has more than {ITEMS_MAX} items"));
-        }
-    }
-    if is_rss { Ok(updates) } else { Err("not an RSS feed".to_owned()) }
+    let update = |item: Item| Some(Update { package: item.release.0, version: item.release.1, at: item.at? });
+    Ok(Feed::read(bytes, identify)?.items.into_iter().filter_map(update).collect())
 }
 
-fn update(fields: &BTreeMap<&str, String>) -> Result<Update, String> {
-    let field = |name: &str| fields.get(name).map(|text| text.trim()).filter(|text| !text.is_empty());
-    let mut link = field("link").unwrap_or_default().trim_end_matches('/').rsplit('/');
-    let (version_in_link, name_in_link) = (link.next(), link.next());
-    let name =
-        field("crates:name").or(name_in_link).filter(|name| name.parse::<CrateName>().is_ok()).ok_or("a feed item names no crate")?;
-    let version =
-        field("crates:version").or(version_in_link).filter(|version| is_version(version)).ok_or("a feed item names no version")?;
-    let at = field("pubDate").and_then(rfc2822).ok_or("a feed item has no time")?;
-    let package = format!("pkg:cargo/{name}").parse().map_err(|_| "a feed item names no crate")?;
-    Ok(Update { package, version: version.to_owned(), at })
+fn identify(name: &str, version: &str) -> Option<Release> {
+    let package = format!("pkg:cargo/{name}").parse().ok()?;
+    (name.parse::<CrateName>().is_ok() && is_version(version)).then(|| (package, version.to_owned()))
 }
 
 /// The files of all releases in a crate's index file.
@@ -187,7 +137,7 @@ pub fn listing(lines: &[Line], repository: Option<&str>) -> Listing {
 }
 
 fn is_version(version: &str) -> bool {
-    (1..=100).contains(&version.len())
+    (1..=VERSION_BYTES_MAX).contains(&version.len())
         && version.bytes().all(|b| b.is_ascii_alphanumeric() || b".-+".contains(&b))
         && version.starts_with(|c: char| c.is_ascii_digit())
 }
@@ -243,17 +193,17 @@ mod tests {
 
     #[test]
     fn a_window_says_how_far_it_reaches_back_and_repeats_a_little() {
-        let at = |seconds: i64| Update {
-            package: format!("pkg:cargo/c{seconds}").parse().unwrap(),
-            version: "1.0.0".into(),
-            at: Timestamp::from_unix_seconds(seconds),
+        let at = |seconds: i64| Item {
+            release: (format!("pkg:cargo/c{seconds}").parse().unwrap(), "1.0.0".into()),
+            at: Some(Timestamp::from_unix_seconds(seconds)),
         };
-        let window = [at(3000), at(2500), at(1000)];
+        let feed = |items| Feed { items, remarks: Vec::new() };
+        let window = feed(vec![at(3000), at(2500), at(1000)]);
         assert_eq!(page(&window, None).changes, [], "what was there when the watch began");
         let page = page(&window, Some(&Position::at(3000)));
         assert_eq!(page.changes.iter().map(|change| change.package.name()).collect::<Vec<_>>(), ["c2500", "c3000"]);
         assert_eq!((page.oldest, page.next.number), (Some(1000), 3000));
-        assert_eq!(super::page(&[], Some(&Position::at(5))).next.number, 5);
+        assert_eq!(super::page(&feed(Vec::new()), Some(&Position::at(5))).next.number, 5);
     }
 
     #[test]

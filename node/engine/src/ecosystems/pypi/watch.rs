@@ -1,6 +1,7 @@
-//! Watches Python indexes through their changelog, or else their list of projects, and through project pages.
+//! Watches Python indexes through their changelog, or else their RSS feed and list of projects, and through project pages.
 
 pub mod changelog;
+mod fallback;
 pub mod xmlrpc;
 
 use std::time::Duration;
@@ -14,22 +15,18 @@ use quorate_registries::pypi::simple::{ACCEPT, INDEX_BYTES_MAX};
 use serde::Deserialize;
 use url::Url;
 
-use crate::changes::listing::{Artifact, Change, Currency, Listing, Page, Position, Rest};
+use crate::changes::listing::{Artifact, Change, Currency, Listing, Page, Position, Reading, Rest};
 use crate::changes::problem::{Kind, Problem};
 use crate::changes::wire::{Answer, Ask, Wire};
 
-/// The list of all projects is read in JSON only: the other form has no serials.
-const ACCEPT_LIST: &str = "application/vnd.pypi.simple.v1+json";
 /// Largest changelog page, in bytes. It can have about 50,000 entries of 300 bytes, which is 15 MiB.
 const CHANGELOG_BYTES_MAX: u64 = 128 << 20;
 /// Most entries of a changelog page. A full page has a next one.
 const ENTRIES_MAX: usize = 50_000;
 /// Pause between two XML-RPC calls. The largest index allows one a second.
 const CALL_EVERY: Duration = Duration::from_secs(1);
-/// Longest `ETag` to store, in bytes.
-const TAG_BYTES_MAX: usize = 1000;
-/// Largest list of projects, in bytes. The largest one seen has about 40 MiB.
-const PROJECTS_BYTES_MAX: u64 = 256 << 20;
+/// The shortest time between two reads of the list of projects, unless the caller chooses one.
+const LIST_EVERY: Duration = Duration::from_mins(5);
 /// Most projects of an index.
 const PROJECTS_MAX: usize = 5_000_000;
 
@@ -54,31 +51,46 @@ impl Pypi {
 
     /// Fetches the changes after `since`.
     pub async fn poll(&self, wire: &Wire, since: Option<&Position>) -> Result<Page, Problem> {
-        match self.by_changelog(wire, since).await {
-            // The index has no XML-RPC, or another service answers at its address. Use the list of projects instead.
-            Err(problem) if matches!(problem.kind, Kind::Absent | Kind::Malformed) => match self.by_projects(wire, since, &problem).await {
-                Err(other) if other.kind == Kind::Absent => Err(problem),
-                answer => answer,
-            },
+        Ok(self.read(wire, since, LIST_EVERY).await?.page)
+    }
+
+    /// The same, with remarks about damaged entries. Without a changelog, the list of projects is read at most once in `every`.
+    pub async fn read(&self, wire: &Wire, since: Option<&Position>, every: Duration) -> Result<Reading, Problem> {
+        match self.read_changelog(wire, since).await {
+            // The index has no XML-RPC, or another service answers at its address.
+            Err(problem) if matches!(problem.kind, Kind::Absent | Kind::Malformed) => {
+                self.without_changelog(wire, since, every).await.map_err(|other| match other.kind {
+                    Kind::Absent => problem,
+                    Kind::Malformed => Problem::malformed(format!("{}; and {}", other.words, problem.words)),
+                    _ => other,
+                })
+            }
             answer => answer,
         }
     }
 
     /// Fetches the changes after `since` from the changelog alone. It takes one call, if there are changes.
     pub async fn by_changelog(&self, wire: &Wire, since: Option<&Position>) -> Result<Page, Problem> {
+        Ok(self.read_changelog(wire, since).await?.page)
+    }
+
+    /// The same, with remarks about damaged entries.
+    pub async fn read_changelog(&self, wire: &Wire, since: Option<&Position>) -> Result<Reading, Problem> {
         let Some(since) = since else {
             let last = self.last_serial(wire).await?;
-            return Ok(page(last, Vec::new(), Position::at(last), Rest::Nothing));
+            return Ok(page(last, Vec::new(), Position::at(last), Rest::Nothing).into());
         };
-        let entries = self.call(wire, &xmlrpc::call("changelog_since_serial", Some(since.number))).await?;
-        let entries = changelog::entries(&entries).map_err(|reason| self.wrong(&reason))?;
+        let answer = self.call(wire, &xmlrpc::call("changelog_since_serial", Some(since.number))).await?;
+        let (entries, skipped) = changelog::readable_entries(&answer).map_err(|reason| self.wrong(&reason))?;
+        let remark = || format!("the changelog has an unreadable entry after serial {}, so a release may be missing", since.number);
+        let remarks = (skipped > 0).then(remark).into_iter().collect();
         let Some(last) = entries.iter().map(|entry| entry.serial).max() else {
             // An index that was restored from a backup has no changes after `since` either. Its end tells the cases apart.
             tokio::time::sleep(CALL_EVERY).await;
-            return Ok(page(self.last_serial(wire).await?, Vec::new(), since.clone(), Rest::Nothing));
+            return Ok(Reading { page: page(self.last_serial(wire).await?, Vec::new(), since.clone(), Rest::Nothing), remarks });
         };
-        let rest = if entries.len() >= ENTRIES_MAX { Rest::More } else { Rest::Nothing };
-        Ok(page(last, changelog::changes(&entries), Position::at(last.max(since.number)), rest))
+        let rest = if entries.len() + skipped >= ENTRIES_MAX { Rest::More } else { Rest::Nothing };
+        Ok(Reading { page: page(last, changelog::changes(&entries), Position::at(last.max(since.number)), rest), remarks })
     }
 
     async fn last_serial(&self, wire: &Wire) -> Result<u64, Problem> {
@@ -90,24 +102,6 @@ impl Pypi {
         let mut ask = Ask::get(self.changelog.clone(), "text/xml", CHANGELOG_BYTES_MAX);
         ask.post = Some(call.to_owned());
         Ok(wire.body(&ask).await?.bytes)
-    }
-
-    async fn by_projects(&self, wire: &Wire, since: Option<&Position>, before: &Problem) -> Result<Page, Problem> {
-        let ask = Ask { validator: since.and_then(list_tag), ..Ask::get(self.index.clone(), ACCEPT_LIST, PROJECTS_BYTES_MAX) };
-        let body = match (wire.ask(&ask).await?, since) {
-            (Answer::Body(body), _) => body,
-            (Answer::Unchanged, Some(since)) => return Ok(page(since.number, Vec::new(), since.clone(), Rest::Costly)),
-            (Answer::Unchanged, None) => return Err(Problem::malformed(format!("{} answered `not modified` to a first request", ask.url))),
-        };
-        let projects =
-            projects(&body.bytes).map_err(|reason| Problem::malformed(format!("{}: {reason}; and {}", body.url, before.words)))?;
-        let changes = match since {
-            Some(since) => {
-                projects.changed.into_iter().filter(|change| change.serial.is_some_and(|serial| serial > since.number)).collect()
-            }
-            None => Vec::new(),
-        };
-        Ok(page(projects.last, changes, listed(projects.last, body.validator), Rest::Costly))
     }
 
     /// Fetches the files of a project; `None` if they did not change since `validator`.
@@ -145,18 +139,6 @@ impl Pypi {
 fn is_gone(fault: &str) -> bool {
     let fault = fault.to_ascii_lowercase();
     ["deprecated", "removed", "no longer", "not supported", "not found"].iter().any(|word| fault.contains(word))
-}
-
-/// The position after a list of projects. Its token also has the list's `ETag`, because the list is large.
-fn listed(last: u64, tag: Option<String>) -> Position {
-    match tag.filter(|tag| tag.len() <= TAG_BYTES_MAX) {
-        Some(tag) => Position { number: last, token: format!("{last} {tag}") },
-        None => Position::at(last),
-    }
-}
-
-fn list_tag(position: &Position) -> Option<String> {
-    position.token.split_once(' ').map(|(_, tag)| tag.to_owned())
 }
 
 fn page(head: u64, changes: Vec<Change>, next: Position, rest: Rest) -> Page {
@@ -265,13 +247,6 @@ mod tests {
         let deprecated = "RuntimeError: This API has been deprecated. Use the Simple API instead.";
         assert!(is_gone(deprecated) && is_gone("server error; requested method not found"));
         assert!(!is_gone("HTTPTooManyRequests: there were too many requests by the client. Limit may reset in 1 seconds."));
-    }
-
-    #[test]
-    fn a_position_keeps_the_tag_of_the_list() {
-        let position = listed(9, Some("W/\"a b\"".to_owned()));
-        assert_eq!((position.number, list_tag(&position).as_deref()), (9, Some("W/\"a b\"")));
-        assert_eq!((listed(9, None), list_tag(&Position::at(9))), (Position::at(9), None));
     }
 
     #[test]

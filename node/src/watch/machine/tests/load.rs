@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
+use quorate_engine::changes::listing::{Change, Page};
 use quorate_engine::changes::problem::{Kind, Problem};
+use quorate_proto::Timestamp;
 
-use super::super::{Settings, Wanted};
+use super::super::{Budget, Event, Machine, Settings, Wanted};
 use super::model::{Manner, World};
-use super::{package, settings};
+use super::{empty, package, settings};
 use crate::watch::settings::WatchConfig;
 
 const HOUR: u64 = 3600;
@@ -120,6 +122,42 @@ fn a_long_list_without_a_feed_costs_one_request_a_second_and_every_package_gets_
 }
 
 #[test]
+fn a_long_list_of_maven_costs_300_requests_an_hour_and_a_short_one_is_polled_in_each_interval() {
+    for (listed, requests) in [(1000, 300), (10, 120)] {
+        let mut world = begun(Manner::List, listed);
+        world.budget = Budget::MAVEN;
+        let sent = pass(&mut world, HOUR);
+        assert!(sent.abs_diff(requests) <= 5, "{listed} packages, {sent} requests");
+    }
+}
+
+#[test]
+fn a_chunk_of_maven_is_spread_over_intervals_even_after_a_long_stop() {
+    let mut world = begun(Manner::Window, 0);
+    world.budget = Budget::MAVEN;
+    let changes =
+        (0..250).map(|number| Change { package: package(number), versions: ["1".to_owned()].into(), files: [].into(), serial: None });
+    let page = Page { changes: changes.collect(), ..empty(world.registry.head()) };
+    let mut machine = Machine::new(world.settings.clone(), world.disk.saved.clone(), [].into(), world.now).with_budget(Budget::MAVEN);
+    machine.handle(Event::Wake, world.now);
+    machine.handle(Event::Polled(Ok(Box::new(page))), world.now);
+    let waiting =
+        |minutes| machine.saved().owed.values().filter(|owed| owed.not_before == world.now.plus(Duration::from_mins(minutes))).count();
+    assert_eq!((waiting(5), waiting(10), machine.saved().owed.len()), (100, 50, 150));
+
+    // After a long stop all of them are due, and they are spread again.
+    let mut saved = machine.saved().clone();
+    saved.owed.values_mut().for_each(|owed| owed.versions.clear());
+    world.registry.existing = 250;
+    world.disk.saved = Some(saved);
+    world.machine = None;
+    world.now = world.now.plus(Duration::from_secs(HOUR));
+    world.run();
+    let unrequested = world.disk.saved.as_ref().unwrap().owed.values().filter(|owed| owed.attempts == 0).count();
+    assert_eq!(unrequested, 50);
+}
+
+#[test]
 fn one_missing_package_is_named_and_a_registry_without_any_fails() {
     for (manner, listed) in [(Manner::List, 5), (Manner::Npm, 500)] {
         let mut world = begun(manner, listed);
@@ -204,6 +242,26 @@ fn a_mirror_that_stays_behind_its_feed_fails_and_loses_nothing() {
     world.registry.stale.clear();
     pass(&mut world, HOUR);
     assert_eq!((world.disk.jobs.len(), problem(&world)), (3, None));
+}
+
+#[test]
+fn a_watch_that_began_with_a_fast_clock_takes_new_releases_after_a_restart() {
+    let mut world = begun(Manner::Python, 0);
+    world.disk.saved.as_mut().unwrap().began = world.now.plus(Duration::from_secs(2 * HOUR));
+    world.machine = None;
+    world.registry.publish(1, world.now);
+    pass(&mut world, 35);
+    assert_eq!(world.disk.jobs.len(), 1);
+}
+
+#[test]
+fn a_watch_takes_new_releases_after_its_clock_is_set_back() {
+    let mut world = begun(Manner::Python, 0);
+    world.now = Timestamp::from_unix_seconds(world.now.unix_seconds() - 7200);
+    world.wake = world.now;
+    world.registry.publish(1, world.now);
+    pass(&mut world, 35);
+    assert_eq!(world.disk.jobs.len(), 1);
 }
 
 #[test]

@@ -8,7 +8,7 @@ use quorate_engine::changes::listing::{Artifact, Change, Currency, Key, Listing,
 use quorate_engine::changes::problem::{Kind, Problem};
 use quorate_proto::Timestamp;
 
-use super::super::{Effect, Event, Feed, Machine, Saved, Settings, Wanted};
+use super::super::{Budget, Effect, Event, Feed, Machine, Saved, Settings, Wanted};
 use super::{START, package, settings};
 
 /// Entries per page. Small, so that most reads take several pages.
@@ -193,6 +193,7 @@ pub(super) struct World {
     pub(super) registry: Registry,
     pub(super) disk: Disk,
     pub(super) settings: Settings,
+    pub(super) budget: Budget,
     pub(super) machine: Option<Machine>,
     pub(super) wake: Timestamp,
     pub(super) now: Timestamp,
@@ -233,6 +234,7 @@ impl World {
             registry,
             disk: Disk::default(),
             settings,
+            budget: Budget::USUAL,
             machine: None,
             wake: now,
             now,
@@ -246,7 +248,7 @@ impl World {
     pub(super) fn run(&mut self) {
         self.now = self.now.plus(Duration::from_secs(1)).max(self.wake);
         let start = || Machine::new(self.settings.clone(), self.disk.saved.clone(), self.disk.seen.clone(), self.now);
-        let machine = self.machine.take().unwrap_or_else(start);
+        let machine = self.machine.take().unwrap_or_else(start).with_budget(self.budget);
         self.machine = self.work(machine);
     }
 

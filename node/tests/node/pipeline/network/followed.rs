@@ -76,7 +76,8 @@ async fn a_release_in_the_feed_of_each_registry_gets_a_verdict_after_one_command
     }
     network.owner(&format!("watch debian mirror {url}/debian")).await;
     for kind in ["pypi", &format!("npm {url}/replica"), "cargo", "deb", "golang", "maven"] {
-        network.owner(&format!("watch follow {kind}")).await;
+        let said = network.owner(&format!("watch follow {kind}")).await;
+        assert_eq!(said.contains("warning: Maven Central"), kind == "maven", "{said}");
     }
     for name in NODES {
         has_begun(&machine, name).await;

@@ -44,6 +44,17 @@ pub fn entries(bytes: &[u8]) -> Result<Vec<Entry>, ChangelogError> {
     rows.into_iter().map(entry).collect()
 }
 
+/// Reads the same answer, but skips damaged entries. Returns the others, and the number of skipped ones.
+pub(super) fn readable_entries(bytes: &[u8]) -> Result<(Vec<Entry>, usize), ChangelogError> {
+    entries(bytes).map(|entries| (entries, 0)).or_else(|error| {
+        let rows = xmlrpc::rows(bytes).ok_or(error)?;
+        let count = rows.len();
+        let entries: Vec<_> = rows.into_iter().filter_map(|row| entry(row?).ok()).collect();
+        let skipped = count - entries.len();
+        Ok((entries, skipped))
+    })
+}
+
 fn entry(row: Value) -> Result<Entry, ChangelogError> {
     let Value::List(fields) = row else { return Err(ChangelogError::Shape("an entry is not a list")) };
     let fields: [Value; 5] = fields.try_into().map_err(|_| ChangelogError::Shape("an entry does not have five fields"))?;
@@ -83,21 +94,44 @@ mod tests {
     #![expect(clippy::unwrap_used, reason = "tests")]
     use super::*;
 
+    fn row(name: &str, action: &str, serial: u64) -> String {
+        format!(
+            "<value><array><data><value><string>{name}</string></value><value><nil/></value><value><int>1</int></value><value><string>{action}</string></value><value><int>{serial}</int></value></data></array></value>"
+        )
+    }
+
+    fn response(rows: &str) -> String {
+        format!("<methodResponse><params><param><value><array><data>{rows}</data></array></value></param></params></methodResponse>")
+    }
+
+    #[test]
+    fn one_damaged_entry_leaves_the_others_readable() {
+        let nested = "<a>".repeat(40);
+        for (action, serials) in [
+            ("\u{8} &#8; <![CDATA[\u{0}]]>", &[1, 2, 3][..]),
+            ("]]>", &[1, 3]),
+            ("a & b", &[1, 3]),
+            ("<!--", &[1, 3]),
+            ("</string></value><value><string>", &[1, 3]),
+            (&nested, &[1, 3]),
+        ] {
+            let text = response(&[row("a", "create", 1), row("b", action, 2), row("c", "create", 3)].concat());
+            let (entries, skipped) = readable_entries(text.as_bytes()).unwrap();
+            assert_eq!(entries.iter().map(|entry| entry.serial).collect::<Vec<_>>(), serials, "{action}");
+            assert_eq!(skipped, 3 - serials.len());
+            assert!(readable_entries(&text.as_bytes()[..text.len() - 30]).is_err(), "a truncated answer");
+        }
+    }
+
     #[test]
     fn added_files_name_their_project_and_version() {
-        let row = |name: &str, action: &str, serial: u64| {
-            format!(
-                "<value><array><data><value><string>{name}</string></value><value><nil/></value><value><int>1</int></value><value><string>{action}</string></value><value><int>{serial}</int></value></data></array></value>"
-            )
-        };
         let rows = row("Demo", "create", 4)
             + &row("Demo", "new release", 5)
             + &row("Demo", "add source file demo-1.0.tar.gz", 6)
             + &row("Demo", "add py3 file demo-1.0-py3-none-any.whl", 7)
             + &row("demo", "add py2.7 file demo-0.9-py2.7.egg", 8)
             + &row("gone", "remove release", 9);
-        let text =
-            format!("<methodResponse><params><param><value><array><data>{rows}</data></array></value></param></params></methodResponse>");
+        let text = response(&rows);
         let entries = entries(text.as_bytes()).unwrap();
         assert_eq!(entries.len(), 6);
         let changes = changes(&entries);

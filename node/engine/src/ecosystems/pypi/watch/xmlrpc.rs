@@ -49,7 +49,8 @@ pub fn call(method: &str, number: Option<u64>) -> String {
 
 /// Reads the value in an answer.
 pub fn answer(bytes: &[u8]) -> Result<Value, CallError> {
-    let document = xml::parse(bytes)?;
+    let text = xml::without_forbidden_characters(bytes);
+    let document = xml::parse(text.as_bytes())?;
     if document.descendants().filter(|node| node.has_tag_name("value")).count() > VALUES_MAX {
         return Err(CallError::Shape("it has too many values"));
     }
@@ -62,6 +63,21 @@ pub fn answer(bytes: &[u8]) -> Result<Value, CallError> {
     let [param] = children(params, ["param"])?;
     let [result] = children(param, ["value"])?;
     value(result)
+}
+
+/// Reads each row of a list of lists on its own, so that a damaged row does not affect the others.
+///
+/// Returns `None` if the answer is truncated or has no rows.
+pub(super) fn rows(bytes: &[u8]) -> Option<Vec<Option<Value>>> {
+    let text = xml::without_forbidden_characters(bytes);
+    let row = |part: &str| {
+        let element = format!("<value><array>{}</array></value>", part.split_once("</array>")?.0);
+        value(xml::parse(element.as_bytes()).ok()?.root_element()).ok()
+    };
+    // The first array is the list itself.
+    let parts = text.trim_end().strip_suffix("</methodResponse>")?.split("<array>").skip(2);
+    let rows: Vec<_> = parts.take(VALUES_MAX).map(row).collect();
+    (!rows.is_empty()).then_some(rows)
 }
 
 fn fault(value: &Value) -> String {
