@@ -35,7 +35,10 @@ Examples:
 
 /// The groups in which `quorate --help` lists the commands.
 const GROUPS: [(&str, &[&str]); 3] = [
-    ("Check", &["scan", "diff", "cache", "verify", "explain", "audit", "compare", "bundle", "pack", "gate", "admission", "policy"]),
+    (
+        "Check",
+        &["scan", "diff", "trust", "cache", "verify", "explain", "audit", "compare", "bundle", "pack", "gate", "admission", "policy"],
+    ),
     ("Respond", &["watch", "affected", "what-if", "incident", "order", "advise", "vouch", "declare", "import"]),
     ("Audit the log", &["history", "monitor", "mirror"]),
 ];
@@ -76,7 +79,7 @@ impl Cli {
         parse(Self::command()).unwrap_or_else(|error| match parse(Self::without_environment()) {
             // `--help` and `--version` come here as well.
             _ if !error.use_stderr() => error.exit(),
-            Ok(cli) if matches!(cli.command, Command::Scan(_) | Command::Diff(_) | Command::Cache(_)) => cli,
+            Ok(cli) if matches!(cli.command, Command::Scan(_) | Command::Diff(_) | Command::Trust(_) | Command::Cache(_)) => cli,
             Ok(_) => error.exit(),
             Err(clearer) => clearer.exit(),
         })
@@ -110,6 +113,8 @@ pub(crate) enum Command {
     Scan(Box<commands::scan::Args>),
     /// Show what changed between two releases, and where each change comes from
     Diff(Box<commands::diff::Args>),
+    /// Let `scan` use the rebuilds that other teams publish
+    Trust(Box<commands::trust::Args>),
     /// Show or clear the cache of `scan` and `diff`
     Cache(commands::cache::Args),
     /// Check whether a file or package meets your policy

@@ -22,6 +22,7 @@ pub(crate) mod order;
 pub(crate) mod pack;
 pub(crate) mod policy;
 pub(crate) mod scan;
+pub(crate) mod trust;
 pub(crate) mod verify;
 pub(crate) mod vouch;
 pub(crate) mod watch;

@@ -33,7 +33,7 @@ use crate::commands::what_if::{self, Alternatives};
 use crate::commands::{admission, gate};
 use crate::commands::{
     advise, affected, audit, bundle, cache, compare, declare, diff, explain, history, import, incident, mirror, monitor, order, pack, scan,
-    verify, vouch, watch,
+    trust, verify, vouch, watch,
 };
 use crate::hint::hint;
 use crate::input::settings::{self, current_policy, usual_policy};
@@ -78,6 +78,7 @@ async fn dispatch(setup: &Setup<'_>) -> anyhow::Result<Answer> {
     match &cli.command {
         Command::Scan(args) => Box::pin(scan::run(args, &Cli::scan_command(), &cli.typed, paint)).await,
         Command::Diff(args) => Box::pin(diff::run(args, cli.format, paint)).await,
+        Command::Trust(args) => Box::pin(trust::run(args, format?)).await,
         Command::Cache(args) => cache::run(args, format?),
         Command::Verify(args) => {
             let (format, (trust, found)) = (format?, setup.find(args).await?);

@@ -16,6 +16,7 @@ mod private_scopes;
 mod reviews;
 mod settled;
 mod systems;
+mod trust;
 mod unchecked;
 mod wheels;
 

@@ -3,6 +3,7 @@
 mod action;
 mod gitlab;
 mod hook;
+mod trust;
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;

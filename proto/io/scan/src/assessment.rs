@@ -1,6 +1,7 @@
 //! Turns the decision about a package into what a reviewer reads: the evidence, the reasons, the code and the next step.
 
 mod files;
+pub(crate) mod publishers;
 mod sentences;
 
 use std::path::Path;

@@ -2,6 +2,7 @@
 //!
 //! With `--since`, the settings come from the base revision, so that a pull request cannot loosen its own check.
 
+pub(crate) mod trust;
 pub(crate) mod withheld;
 
 use std::io::ErrorKind;
@@ -15,9 +16,10 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 use crate::options::ScanOptions;
+use trust::TrustSettings;
 
 /// The name of the settings file. It is read from the current directory.
-const FILE: &str = "quorate.toml";
+pub(crate) const FILE: &str = "quorate.toml";
 
 /// The contents of `quorate.toml`. Unknown keys are errors, because a misspelt setting would otherwise have no effect.
 #[derive(Debug, Default, PartialEq, Eq, Deserialize)]
@@ -26,6 +28,7 @@ pub(crate) struct Settings {
     cooldown: CooldownTable,
     signals: SignalTable,
     pub(crate) private: PrivateScopes,
+    pub(crate) trust: TrustSettings,
 }
 
 impl Settings {
@@ -62,7 +65,7 @@ impl Settings {
     }
 }
 
-fn parse<T: DeserializeOwned>(text: &str) -> anyhow::Result<T> {
+pub(crate) fn parse<T: DeserializeOwned>(text: &str) -> anyhow::Result<T> {
     toml::from_str(text).map_err(|error| {
         let line = error.span().map_or(0, |span| text[..span.start].matches('\n').count()) + 1;
         let has_single_brackets = text.lines().nth(line - 1).is_some_and(|line| line.trim_start().starts_with("[private]"));

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use super::summary::Summary;
 use super::terminal::LINE_CHARS_MAX;
 use super::{Decision, Scanned, hosts};
-use crate::assessment::{CodeEvidence, FileReview};
+use crate::assessment::{CodeEvidence, FileReview, Prose};
 use crate::report::Report;
 use crate::report::markdown::{FOLDED_MAX, SECTIONS_MAX, block, cell, commits};
 use crate::text::{count, source_line, visible, word};
@@ -103,6 +103,8 @@ fn result(package: Scanned<'_>) -> String {
         Some(CodeEvidence::Unexplained) => "has unexplained code",
         None => "not checked",
     };
+    let publishers = &package.assessment.rebuilt_by;
+    let evidence = if publishers.is_empty() { Prose::new(evidence) } else { Prose::new("rebuilt by ").listing(publishers) }.for_markdown();
     let accepted = if package.row.is_accepted { ", accepted" } else { "" };
     format!("{}: {evidence}{accepted}", package.label().unwrap_or("PASS"))
 }

@@ -1,0 +1,63 @@
+//! Imports the attestations of the publishers that a project trusts.
+//!
+//! [`download`] gets each publisher's whole file, so no publisher learns a package's name. [`count`] tallies the attestations, and
+//! [`effect`] combines the answer with the scan's own. The rules are in `docs/spec/decision.md`, section "Trusted publishers".
+
+mod count;
+mod download;
+mod effect;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use anyhow::Context as _;
+use quorate_proto::{ArtifactId, Purl};
+use quorate_registries::cache::Cache;
+use quorate_report::TrustCheck;
+
+use crate::advice::Advice;
+use crate::settings::trust::TrustSettings;
+use count::{Attestation, Counter};
+pub(crate) use count::{AttestedFile, Objection};
+pub(crate) use effect::ImportEffect;
+
+/// What the trusted publishers attest about a project's packages.
+#[derive(Default)]
+pub(crate) struct Imported {
+    releases: BTreeMap<Purl, Vec<Arc<AttestedFile>>>,
+    /// What the report says about the publishers. `None` if the project trusts none.
+    pub(crate) check: Option<TrustCheck>,
+}
+
+impl Imported {
+    /// Downloads the files of all publishers concurrently, and counts their attestations about `packages`.
+    ///
+    /// A publisher whose file cannot be used is reported, and does not fail the scan.
+    pub(crate) async fn of(trust: &TrustSettings, advice: &Advice, packages: Vec<Purl>, cache: &Cache) -> anyhow::Result<Self> {
+        if trust.publishers().is_empty() {
+            return Ok(Self::default());
+        }
+        let tasks = trust.publishers().iter().map(|publisher| tokio::spawn(download::of(publisher.clone(), cache.clone())));
+        let downloads = futures::future::try_join_all(tasks).await.context("reading the publishers' files")?;
+
+        // Releases are selected by name, because a lock file and a registry can spell one version differently.
+        let names: BTreeSet<_> = packages.iter().map(Purl::name).collect();
+        let mut by_file: BTreeMap<&ArtifactId, Vec<Attestation<'_>>> = BTreeMap::new();
+        for download in &downloads {
+            let statements = download.publication.iter().flat_map(quorate_publishers::Publication::results);
+            for statement in statements.filter(|statement| names.contains(&statement.artifact().slot.package.name())) {
+                let attestation = Attestation { statement, is_current: download.check.problem.is_none() };
+                by_file.entry(statement.artifact()).or_default().push(attestation);
+            }
+        }
+        let mut check = trust.check();
+        let policy = trust.policy().context("making the policy of the trusted publishers")?.with_vouches_of(&advice.policy);
+        let counter = Counter { policy: &policy, vouches: &advice.vouches, can_reach_quorum: check.shortfall().is_none() };
+        let mut releases: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for (artifact, attestations) in by_file {
+            releases.entry(artifact.slot.package.clone()).or_default().push(Arc::new(counter.count(artifact, &attestations)));
+        }
+        check.publishers = downloads.into_iter().map(|download| download.check).collect();
+        Ok(Self { releases, check: Some(check) })
+    }
+}

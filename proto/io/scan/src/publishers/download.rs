@@ -1,0 +1,51 @@
+//! Downloads a publisher's file, and remembers the last good one.
+//!
+//! The remembered file exposes a host that serves an older one. It also keeps the publisher's findings in force while the host fails.
+//! It is stored in the cache's memory, which neither the size limit nor `quorate cache clear` removes.
+
+use quorate_proto::Digest;
+use quorate_publishers::Publication;
+use quorate_registries::cache::Cache;
+use quorate_registries::cache::memory::MemoryFolder;
+use quorate_report::PublisherCheck;
+use tokio::task::spawn_blocking;
+
+use crate::cooldown::now;
+use crate::settings::trust::Publisher;
+
+/// The result of asking one publisher.
+pub(super) struct Download {
+    /// The current file or, if `check` has a problem, the last good one.
+    pub(super) publication: Option<Publication>,
+    pub(super) check: PublisherCheck,
+}
+
+pub(super) async fn of(publisher: Publisher, cache: Cache) -> Download {
+    let Publisher { name, url, key, .. } = publisher;
+    let file_name = format!("publisher-{}", Digest::of(format!("{key} {url}").as_bytes()).to_hex());
+    let memory = MemoryFolder::open_in_cache(&cache);
+    let bytes = memory.as_ref().ok().and_then(|memory| memory.read(&file_name).ok().flatten());
+    // A damaged file counts as missing.
+    let mut publication = spawn_blocking(move || Publication::verify(&bytes?, key, None, now()).ok()).await.ok().flatten();
+
+    let mut check = PublisherCheck::default();
+    check.status = "read";
+    let seen = publication.as_ref().map(Publication::signed_at);
+    match quorate_publishers::fetch_if_newer(&url, key, seen, now()).await {
+        Ok(None) => {}
+        Ok(Some(newer)) => {
+            if let Err(error) = memory.and_then(|memory| memory.write(&file_name, &newer.bytes())) {
+                eprintln!("note: the file of the publisher {name} cannot be stored, so a later scan may accept an older one: {error}");
+            }
+            publication = Some(newer);
+        }
+        Err(error) => {
+            check.status = error.name();
+            check.problem = Some(error.to_string());
+        }
+    }
+    check.name = name;
+    check.url = url.to_string();
+    check.signed_at = publication.as_ref().map(Publication::signed_at);
+    Download { publication, check }
+}
