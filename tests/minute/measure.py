@@ -7,19 +7,15 @@ The nodes come from `setup --join`, and have default settings but for the machin
 
 from __future__ import annotations
 
-import json
 import os
 import signal
-import socket
-import subprocess
 import sys
 import tempfile
 import time
-import urllib.request
-from collections.abc import Callable
 from contextlib import ExitStack
 from pathlib import Path
 
+from network import Network, report, wait
 from world import DAY, World, manifest
 
 NODES = ("alpha", "bravo", "charlie")
@@ -29,90 +25,14 @@ LISTED = 5_000
 # Stale pages are fetched again within this time, so it covers all requests for one change.
 RECHECK_SECONDS = 90
 QUIET_SECONDS = 180
-PATIENCE_SECONDS = 900
 # npm's terms call five million requests a month unreasonable.
 MONTHLY_REQUESTS_MAX = 5_000_000 // 10
 CODE = {"index.js": "module.exports = 1;\n"}
 
 
-def wait(what: str, is_done: Callable[[], object]) -> None:
-    until = time.monotonic() + PATIENCE_SECONDS
-    while time.monotonic() < until:
-        try:
-            if is_done():
-                return
-        except OSError:
-            pass
-        time.sleep(0.5)
-    sys.exit(f"gave up waiting for {what}")
-
-
-def free_port() -> int:
-    with socket.create_server(("127.0.0.1", 0)) as server:
-        return int(server.getsockname()[1])
-
-
-class Network:
-    def __init__(self, programs: Path, folder: Path, world: World, running: ExitStack) -> None:
-        self.programs, self.folder, self.world, self.running = programs, folder, world, running
-        listen = f"127.0.0.1:{free_port()}"
-        self.url = f"http://{listen}"
-        self.owner("setup", "--address", self.url, "--listen", listen, "--mesh-listen", f"127.0.0.1:{free_port()}", "--no-start")
-        self.append("coordinator.toml", f'[[alerts.webhook]]\nname = "team"\nurl = "{world.url}/webhook"\nonly = {{ early = true }}')
-        self.start("coordinator", "quorate-coordinator", "run", "--config", "coordinator.toml")
-        wait("the coordinator", lambda: self.get("healthz"))
-        for node in NODES:
-            invitation = self.owner("invite", "--name", node).split()[-1]
-            options = ["--dir", node, "--first", "none", "--yes", "--git-mirror", f"https://github.com/={world.url}/{node}/git/{{name}}"]
-            self.run(node, "quorate-node", "setup", "--join", invitation, "--no-start", *options)
-            self.append(f"{node}/node.toml", '[build]\ntoolchains = "machine"')
-            self.start(node, "quorate-node", "run", "--config", f"{node}/node.toml")
-
-    def variables(self, name: str) -> dict[str, str]:
-        registry = f"{self.world.url}/{name}/npm/"
-        offline = {"QUORATE_GIT_DIRECT": "never", "QUORATE_OSV": "off"}
-        return {"PATH": os.environ["PATH"], "HOME": str(self.folder / name), **offline, "npm_config_registry": registry}
-
-    def run(self, name: str, program: str, *words: str) -> str:
-        command = [str(self.programs / program), *words]
-        ended = subprocess.run(command, cwd=self.folder, env=self.variables(name), capture_output=True, text=True, check=False)
-        if ended.returncode != 0:
-            sys.exit(f"`{program} {words[0]}` failed: {ended.stderr}")
-        return ended.stdout
-
-    def start(self, name: str, program: str, *words: str) -> None:
-        with (self.folder / f"{name}.log").open("w") as log:
-            child = subprocess.Popen([self.programs / program, *words], cwd=self.folder, env=self.variables(name), stdout=log, stderr=log)
-        self.running.enter_context(child)
-        self.running.callback(child.terminate)
-
-    def owner(self, *words: str) -> str:
-        return self.run("coordinator", "quorate-coordinator", *words, "--config", "coordinator.toml")
-
-    def append(self, path: str, text: str) -> None:
-        with (self.folder / path).open("a") as file:
-            file.write(f"\n{text}\n")
-
-    def get(self, path: str) -> str:
-        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"{self.url}/{path}", timeout=10) as answer:
-            return str(answer.read().decode())
-
-    def is_confirmed(self, release: str) -> bool:
-        files = json.loads(self.get(f"api/v1/packages?purl=pkg:npm/{release}"))["artifacts"]
-        return any(file.get("state") in ("reproduced", "equivalent") for file in files)
-
-    def jobs(self, node: str, state: str) -> int:
-        return len(self.run(node, "quorate-node", "queue", "--dir", f"{node}/data", "--state", state, "--format", "json").splitlines())
-
-
 def release(world: World, name: str, version: str, days: int) -> None:
     world.tag(name, version, manifest(name, version) | CODE, days)
     world.upload(name, version, manifest(name, version) | CODE, days)
-
-
-def report(what: str, figure: float, limit: int) -> bool:
-    print(f"{figure:10,.0f}  {what}; goal: at most {limit:,}{'' if figure <= limit else ', MISSED'}", flush=True)
-    return figure <= limit
 
 
 def next_release(network: Network, world: World) -> bool:
@@ -183,6 +103,8 @@ def main() -> int:
             for version, days in (("1.0.0", 90), ("1.1.0", 60), ("1.2.0", 30)):
                 release(world, name, version, days)
         network = Network(Path(sys.argv[1]).resolve(), folder, world, running)
+        for node in NODES:
+            network.join(node)
         network.owner("watch", "add", *(f"pkg:npm/{name}" for name in names))
         wait("the first verdicts", lambda: all(network.is_confirmed(f"{name}@1.2.0") for name in names))
         wait("idle nodes", lambda: not any(network.jobs(node, state) for node in NODES for state in ("ready", "building")))

@@ -48,7 +48,7 @@ def manifest(name: str, version: str, **fields: Any) -> Files:
 
 def tarball(files: Files) -> bytes:
     out = io.BytesIO()
-    with tarfile.open(fileobj=out, mode="w:gz") as tar:
+    with tarfile.open(fileobj=out, mode="w:gz", compresslevel=6) as tar:
         for path, text in files.items():
             info = tarfile.TarInfo(f"package/{path}")
             info.size = len(text.encode())
@@ -61,9 +61,10 @@ class World(ThreadingHTTPServer):
 
     request_queue_size = 128
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, latency_seconds: float = 0) -> None:
         super().__init__(("127.0.0.1", 0), Handler)
         self.folder, self.url = folder, f"http://127.0.0.1:{self.server_port}"
+        self.latency_seconds = latency_seconds
         self.uploads: dict[str, list[Upload]] = {}
         self.changes: list[dict[str, Any]] = []
         self.requests: list[Request] = []
@@ -85,8 +86,11 @@ class World(ThreadingHTTPServer):
             subprocess.run([*git, *words], cwd=folder, env=variables, check=True)
 
     def upload(self, name: str, version: str, files: Files, days: int) -> None:
+        self.publish(name, Upload(version, time.time() - days * DAY, tarball(files)))
+
+    def publish(self, name: str, upload: Upload) -> None:
         uploads = self.uploads.setdefault(name, [])
-        uploads.append(Upload(version, time.time() - days * DAY, tarball(files)))
+        uploads.append(upload)
         self.changes.append({"seq": len(self.changes) + 1, "id": name, "changes": [{"rev": f"{len(uploads)}-0"}]})
 
     def packument(self, node: str, name: str) -> dict[str, Any]:
@@ -114,6 +118,7 @@ class Handler(BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         address = urlsplit(self.path)
         _, node, service, path = address.path.split("/", 3)
+        time.sleep(self.server.latency_seconds)
         if service == "git":
             self.forge(node, path, address.query)
         else:
