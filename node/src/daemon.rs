@@ -47,6 +47,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, MissedTickBehavior};
 
 use crate::blob::{BlobError, BlobStore};
+use crate::comparisons::{Journal, Limits};
 use crate::config::{Config, ConfigError};
 use crate::farm::Farm;
 use crate::farm::link::Welcome;
@@ -58,6 +59,7 @@ use crate::key::KeyFileError;
 use crate::logs::Logs;
 use crate::mesh::{self, MeshStore};
 use crate::queue::{self, Counts, Lane, Queue, QueueError};
+use crate::submit::comparisons::ComparisonSubmitter;
 use crate::submit::logged::{Log, Logged, Subject};
 use crate::submit::standing::Standing;
 use crate::submit::{Submitter, link};
@@ -77,7 +79,7 @@ use orders::Orders;
 use outage::Outage;
 pub use safety::FirstSignature;
 use sight::Sight;
-use work::{Shared, Work};
+use work::{Comparing, Parts, Shared, Work};
 
 /// How often the queue is looked at. A new job waits at most this long.
 const QUEUE_EVERY: Duration = Duration::from_millis(150);
@@ -273,8 +275,8 @@ impl Daemon {
         moves.set_debian(membership.debian());
         let (jobs, results) = (queue.run(config.queue.postgres.as_ref(), work::now())?, Results::default());
         let workers = serve_workers(&config, &farm, &moves)?;
-        let (kept, engines) = (Kept::open(&config.data_dir)?, engines(&config)?);
-        let shared = Shared { feeds: feeds.clone(), jobs, farm, mesh: mesh.clone(), signed, kept, results: results.clone(), engines };
+        let parts = open_work_parts(&config)?;
+        let shared = Shared { feeds: feeds.clone(), jobs, farm, mesh: mesh.clone(), signed, results: results.clone(), parts };
         let mut work = Work::new(shared, identity, config.commit.terms(&membership.members), moves);
         work.set_share(membership.share(&config));
         let watches = membership.begin_work(&config, &queue, &feeds)?;
@@ -511,10 +513,11 @@ type Heard = (Option<watch::Receiver<Logged>>, watch::Receiver<Option<Standing>>
 
 /// Starts to submit own entries, and to ask about them.
 fn start_submitter(config: &Config, feeds: &Feeds, signed: &Arc<Notify>, subject: Option<Subject>) -> Result<Option<Heard>, DaemonError> {
-    let Some(address) = &config.coordinator.submit else { return Ok(None) };
-    let plain = tonic::transport::Endpoint::new(address.clone()).map_err(DaemonError::Submit)?;
-    let address = link::to(address, plain).map_err(WatchError::Client)?;
-    let submitter = Submitter::new(feeds.clone(), address, config.data_dir.join("submitted"), Arc::clone(signed));
+    if config.coordinator.submit.is_none() || subject.is_none() {
+        tokio::spawn(crate::submit::logged::warn_without_log(feeds.clone()));
+    }
+    let Some(link) = coordinator_link(config)? else { return Ok(None) };
+    let submitter = Submitter::new(feeds.clone(), link, config.data_dir.join("submitted"), Arc::clone(signed));
     let standing = submitter.standing();
     let sought = subject.map(|subject| submitter.seeker(subject, config.data_dir.join("logged")));
     tokio::spawn(submitter.run());
@@ -523,4 +526,20 @@ fn start_submitter(config: &Config, feeds: &Feeds, signed: &Arc<Notify>, subject
         shown
     });
     Ok(Some((logged, standing)))
+}
+
+fn coordinator_link(config: &Config) -> Result<Option<link::Link>, DaemonError> {
+    let Some(address) = &config.coordinator.submit else { return Ok(None) };
+    let plain = tonic::transport::Endpoint::new(address.clone()).map_err(DaemonError::Submit)?;
+    Ok(Some(link::to(address, plain).map_err(WatchError::Client)?))
+}
+
+/// Opens what only the work on jobs uses, and starts to submit the journal of comparisons.
+fn open_work_parts(config: &Config) -> Result<Parts, DaemonError> {
+    let (journal, rankings) = Journal::open(&config.data_dir.join("comparisons"), Limits::DEFAULT).map_err(QueueError::from)?;
+    let signed = Arc::new(Notify::new());
+    if let Some(link) = coordinator_link(config)? {
+        tokio::spawn(ComparisonSubmitter::new(journal.clone(), link, Arc::clone(&signed)).run());
+    }
+    Ok(Parts { kept: Kept::open(&config.data_dir)?, engines: engines(config)?, comparing: Comparing::new(journal, rankings, signed) })
 }

@@ -18,10 +18,13 @@ use std::time::{Duration, Instant};
 
 use quorate_engine::account::memory::{Origin, Precedent};
 use quorate_engine::finding::Finding;
+use quorate_engine::pipeline::ComparisonDetails;
 use quorate_engine::pipeline::Job;
+use quorate_proto::ArtifactId;
 use quorate_proto::Purl;
 use quorate_proto::attested::Signers;
 use quorate_proto::network::DebianAddresses;
+use quorate_proto::source_comparison::ComparisonFindings;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Notify, watch};
 
@@ -95,6 +98,8 @@ pub(crate) struct Delivery {
     pub(crate) outcome: Result<Finding, Failure>,
     /// The release to remember from now on. Empty for the node's own builds, which write its memory themselves.
     pub(crate) remembered: Remembered,
+    /// What the node needs besides the finding to sign a source comparison. A build has none.
+    pub(crate) comparison: Option<ComparisonDetails>,
 }
 
 /// The jobs that are out for building. Cheap to clone.
@@ -125,7 +130,13 @@ impl Task {
 impl Delivery {
     /// An outcome with nothing to remember.
     pub(crate) fn of(outcome: Result<Finding, Failure>) -> Self {
-        Self { outcome, remembered: Remembered::default() }
+        Self { outcome, remembered: Remembered::default(), comparison: None }
+    }
+
+    /// Returns the compared file and the findings of its comparison attestation, if there are any.
+    pub(crate) fn compared(&self) -> Option<(ArtifactId, ComparisonFindings)> {
+        let finding = self.outcome.as_ref().ok()?;
+        Some((finding.artifact(), self.comparison.as_ref()?.findings(finding)?))
     }
 }
 

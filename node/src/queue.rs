@@ -9,7 +9,7 @@
 //!
 //! A job is done when the own feed has a result for the same bytes that its build examined. Then its files are removed. The
 //! running node sees the queue as [`Jobs`]: a [`Backlog`] keeps the order of these files, and a [`Table`] moves them into PostgreSQL.
-//! [`Triage`] lets new releases pass that order.
+//! [`Triage`] has new releases compared first, and `order` ranks their builds.
 
 mod backlog;
 mod failures;
@@ -17,6 +17,7 @@ mod jobs;
 mod line;
 mod lock;
 mod news;
+mod order;
 mod revisit;
 mod table;
 mod triage;
@@ -46,6 +47,7 @@ pub use jobs::{Completed, Jobs};
 pub use line::Lane;
 use line::{Line, Ticket};
 use lock::Unlocking;
+pub(crate) use order::{BuildNeed, BuildOrder, FEED_JOBS_MAX, Ranking};
 pub use revisit::Sourceless;
 pub use table::Table;
 pub use triage::{Arrival, Triage};
@@ -56,7 +58,7 @@ const STAGED: Format = Format { name: "quorate-staged", version: 1 };
 
 /// Identifies a job: the SHA-256 of its package URL, a line feed, and its file name, which may be empty. Then a line feed and each
 /// thing that was ordered about the build: its name, `=` and its value, or only the value if it is a release to go without.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct JobId(Digest);
 
 /// The folder of jobs.
@@ -209,6 +211,11 @@ impl Pending {
     /// What it waits for, if it is the share of other operators.
     pub fn standby(&self) -> Option<Standby> {
         self.retry.as_ref()?.standby
+    }
+
+    /// Returns when the job was added, or when its latest pause ends. A job is compared once in each turn, because its source may change.
+    pub(crate) fn turn(&self) -> Timestamp {
+        self.retry.as_ref().map_or(self.added, |retry| retry.not_before)
     }
 
     /// Whether adding it again ends its pause.

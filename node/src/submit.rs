@@ -26,6 +26,7 @@ use link::Link;
 use logged::Seeker;
 use standing::Standing;
 
+pub(crate) mod comparisons;
 pub(crate) mod link;
 pub mod logged;
 pub(crate) mod standing;
@@ -130,8 +131,9 @@ impl Submitter {
     /// Submits the next batch and the files that it names. Returns the number of accepted entries.
     async fn hand_in(&mut self) -> Result<usize, SubmitError> {
         let (feeds, from) = (self.feeds.clone(), self.next);
-        let items = tokio::task::spawn_blocking(move || feeds.own_items(from, BATCH_BYTES_MAX)).await;
-        let mut items = items.map_err(|_| SubmitError::Answer)??;
+        let items = tokio::task::spawn_blocking(move || feeds.own_items_since(from, BATCH_BYTES_MAX)).await;
+        let (from, mut items) = items.map_err(|_| SubmitError::Answer)??;
+        self.next = from;
         items.truncate(BATCH_ITEMS_MAX);
         if items.is_empty() {
             return Ok(0);
@@ -158,6 +160,14 @@ impl Submitter {
         let durable = |outcome: &&api::SubmitOutcome| matches!(outcome.status(), Status::Accepted | Status::Duplicate);
         let taken = outcomes.iter().take_while(durable).count();
         match outcomes.get(taken) {
+            Some(outcome) if taken == 0 && outcome.status() == Status::Gap && outcome.expected_sequence < self.feeds.own_first() => {
+                let reason = format!(
+                    "the coordinator lacks the entries from {} on, and this node has removed the first of them because the transparency \
+                     log had them: restore the coordinator from a newer backup, or give this node a new key",
+                    outcome.expected_sequence
+                );
+                Err(SubmitError::Rejected { sequence: self.next, reason })
+            }
             // The coordinator has lost entries that it acknowledged. Continue with the first one that it lacks.
             Some(outcome) if taken == 0 && outcome.status() == Status::Gap && outcome.expected_sequence < self.next => {
                 self.next = outcome.expected_sequence;

@@ -39,6 +39,7 @@ const EDGES: &[(&str, &[&str])] = &[
     (
         "quorate-fuzz",
         &[
+            "quorate-publishers",
             "quorate-proto",
             "quorate-lockfile",
             "quorate-normalize",
@@ -50,6 +51,7 @@ const EDGES: &[(&str, &[&str])] = &[
         ],
     ),
     ("quorate-provenance", &["quorate-proto"]),
+    ("quorate-publishers", &["quorate-proto"]),
     ("quorate-registries", &["quorate-proto", "quorate-durable", "quorate-lockfile", "quorate-provenance"]),
     ("quorate-images", &["quorate-proto", "quorate-lockfile", "quorate-registries"]),
     ("quorate-projects", &["quorate-proto", "quorate-lockfile"]),
@@ -71,6 +73,7 @@ const EDGES: &[(&str, &[&str])] = &[
     (
         "quorate-scan",
         &[
+            "quorate-publishers",
             "quorate-proto",
             "quorate-audit",
             "quorate-inspect",
@@ -98,6 +101,7 @@ const EDGES: &[(&str, &[&str])] = &[
     (
         "quorate-node",
         &[
+            "quorate-publishers",
             "quorate-audit",
             "quorate-engine",
             "quorate-inspect",
@@ -122,6 +126,7 @@ const EDGES: &[(&str, &[&str])] = &[
     (
         "quorate-coordinator",
         &[
+            "quorate-publishers",
             "quorate-lockfile",
             "quorate-projects",
             "quorate-registries",
@@ -156,6 +161,7 @@ const EDGES: &[(&str, &[&str])] = &[
     (
         "quorate-client",
         &[
+            "quorate-publishers",
             "quorate-audit",
             "quorate-durable",
             "quorate-proto",
@@ -204,6 +210,7 @@ const NODE_LAYERS: &[&[&str]] = &[
     &["stored"],
     &["attest", "blob", "intermediates", "key", "logs", "migrate"],
     &["feed", "queue", "witness"],
+    &["comparisons"],
     &["farm", "network", "submit", "watch"],
     &["config", "mesh"],
     &["daemon"],
@@ -217,7 +224,7 @@ const COORDINATOR_LAYERS: &[&[&str]] = &[
     &["ingest"],
     &["verdicts"],
     &["config"],
-    &["alerts", "members", "peers"],
+    &["alerts", "members", "peers", "publishers"],
     &["serve"],
     &["daemon"],
     &["commands"],
@@ -457,6 +464,7 @@ const MOVES: &[(&str, usize)] = &[
     ("node/engine/src/ecosystems/pypi/fetch/environment.rs", 1),
     ("node/engine/src/sandbox/removal.rs", 1),
     ("node/engine/src/toolchain.rs", 2),
+    ("node/src/comparisons.rs", 2),
     ("node/src/daemon/disk.rs", 1),
     ("node/src/feed.rs", 1),
     ("node/src/feed/holds.rs", 1),

@@ -5,6 +5,7 @@
 
 mod attested;
 mod bounds;
+mod compared;
 mod defined;
 mod fallback;
 mod form;
@@ -27,6 +28,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
 
+pub use compared::ComparisonDetails;
 use futures::future::BoxFuture;
 use quorate_inspect::definition::{DefinitionError, Definitions, Settings};
 pub use quorate_inspect::git::Forges;

@@ -2,28 +2,29 @@
 
 use std::collections::HashMap;
 
+use futures::TryFutureExt as _;
 use quorate_engine::ecosystem::ListError;
 use quorate_engine::finding::Finding;
 use quorate_engine::pipeline::time_limit::OutOfTime;
-use quorate_engine::pipeline::{Disposition, Engine, RebuildError, Silent};
+use quorate_engine::pipeline::{ComparisonDetails, Disposition, Engine, RebuildError, Silent};
 use quorate_engine::release::ChoiceError;
 use quorate_proto::result::Outcome;
 use tokio::task::{self, JoinError, JoinSet};
 use tokio::time::timeout;
 
 use super::disk;
-use crate::farm::{Assignment, Stage};
+use crate::farm::{Assignment, Delivery, Stage};
 use crate::queue::Failure;
 
 /// The running builds.
 #[derive(Default)]
 pub(super) struct Builds {
-    tasks: JoinSet<Result<Finding, Failure>>,
+    tasks: JoinSet<Delivery>,
     fences: HashMap<task::Id, u64>,
 }
 
 impl Builds {
-    pub(super) fn begin(&mut self, fence: u64, build: impl Future<Output = Result<Finding, Failure>> + Send + 'static) {
+    pub(super) fn begin(&mut self, fence: u64, build: impl Future<Output = Delivery> + Send + 'static) {
         self.fences.insert(self.tasks.spawn(build).id(), fence);
     }
 
@@ -33,10 +34,10 @@ impl Builds {
 
     /// Waits for the next build to end. Returns `None` if none is running. A build that panicked counts as a temporary failure,
     /// so that its job is tried again and not lost.
-    pub(super) async fn next(&mut self) -> Option<(u64, Result<Finding, Failure>)> {
+    pub(super) async fn next(&mut self) -> Option<(u64, Delivery)> {
         let (task, outcome) = match self.tasks.join_next_with_id().await? {
             Ok((task, outcome)) => (task, outcome),
-            Err(error) => (error.id(), Err(Failure::Temporary(describe(error)))),
+            Err(error) => (error.id(), Delivery::of(Err(Failure::Temporary(describe(error))))),
         };
         Some((self.fences.remove(&task)?, outcome))
     }
@@ -56,8 +57,20 @@ fn describe(error: JoinError) -> String {
     }
 }
 
-/// Accounts for a job, or builds it.
-pub(super) async fn examine(engine: &Engine, assignment: &Assignment, stage: Stage, cache_bytes_max: u64) -> Result<Finding, Failure> {
+/// Compares a job's file with its source, or builds it.
+pub(super) async fn examine(engine: &Engine, assignment: &Assignment, stage: Stage, cache_bytes_max: u64) -> Delivery {
+    match run(engine, assignment, stage, cache_bytes_max).await {
+        Ok((finding, comparison)) => Delivery { comparison, ..Delivery::of(about_a_file(finding)) },
+        Err(failure) => Delivery::of(Err(failure)),
+    }
+}
+
+async fn run(
+    engine: &Engine,
+    assignment: &Assignment,
+    stage: Stage,
+    cache_bytes_max: u64,
+) -> Result<(Finding, Option<ComparisonDetails>), Failure> {
     if let Err(error) = engine.accept_signers(&assignment.signers) {
         tracing::warn!(%error, "the policy's `[provenance]` is not used");
     }
@@ -65,17 +78,16 @@ pub(super) async fn examine(engine: &Engine, assignment: &Assignment, stage: Sta
     let in_use = disk::enter(cache, stage).await.map_err(|error| Failure::Temporary(format!("cannot use the cache: {error}")))?;
     let limit = engine.job_time_limit();
     let finding = match stage {
-        Stage::Account => timeout(limit, engine.account(&assignment.job)).await,
-        Stage::Build => timeout(limit, engine.rebuild(&assignment.job, &Silent)).await,
+        Stage::Account => timeout(limit, engine.compare(&assignment.job)).await,
+        Stage::Build => timeout(limit, engine.rebuild(&assignment.job, &Silent).map_ok(|finding| (finding, None))).await,
     };
     drop(in_use);
-    // Measuring takes longer than most accounts, and they run only beside builds.
-    if stage == Stage::Build {
+    if stage == Stage::Build || disk::is_measuring_due() {
         tokio::spawn(disk::keep(cache.clone(), cache_bytes_max));
     }
     // Another try would take as long.
     let finding = finding.map_err(|_| Failure::Final(format!("{}: raise `limits.wall_seconds`", OutOfTime(limit))))?;
-    finding.map_err(failure).and_then(about_a_file)
+    finding.map_err(failure)
 }
 
 /// Passes on only findings about a file that the node has got. A registry may list a file some time before or after it serves
@@ -129,7 +141,8 @@ mod tests {
         let mut builds = Builds::default();
         builds.begin(1, async { panic!("an archive of {} parts", 0) });
         builds.begin(2, std::future::pending());
-        assert!(matches!(builds.next().await, Some((1, Err(Failure::Temporary(reason)))) if reason.contains("an archive of 0 parts")));
+        let ended = builds.next().await.map(|(fence, delivery)| (fence, delivery.outcome));
+        assert!(matches!(ended, Some((1, Err(Failure::Temporary(reason)))) if reason.contains("an archive of 0 parts")));
         assert_eq!(builds.count(), 1);
     }
 }

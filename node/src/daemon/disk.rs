@@ -1,7 +1,8 @@
 //! Keeps the disk in order: removes the folders of killed builds, and keeps the cache and the feeds of others below their limits.
 //!
 //! No build may lose a file that it uses. So every build locks the cache together with the others, and files are removed only
-//! while no build runs. The size is measured after each build. If it is above the limit, no further build begins: the running
+//! while no build runs. The size is measured after each build, and after every hundredth comparison.
+//! If it is above the limit, no further build begins: the running
 //! ones end, and then files are removed. Accounts go on meanwhile, because they must not wait for a build.
 
 use std::io;
@@ -28,6 +29,10 @@ const TRY_EVERY: Duration = Duration::from_secs(1);
 
 /// The builds of this process that have locked the cache.
 static BUILDS: AtomicUsize = AtomicUsize::new(0);
+/// The comparisons that this process has made.
+static COMPARISONS: AtomicUsize = AtomicUsize::new(0);
+/// The number of comparisons after which the cache is measured, even if nothing is built.
+const COMPARISONS_PER_MEASURING: usize = 100;
 
 /// Protects the cache from removal, until it is dropped.
 pub(super) struct InUse {
@@ -80,6 +85,11 @@ pub(super) async fn limit_others(feeds: Feeds, bytes_max: u64) {
         };
         tokio::time::sleep(pause).await;
     }
+}
+
+/// Returns whether the cache should be measured after a comparison. Measuring takes longer than most comparisons, so that is rare.
+pub(super) fn is_measuring_due() -> bool {
+    COMPARISONS.fetch_add(1, Ordering::Relaxed) % COMPARISONS_PER_MEASURING == COMPARISONS_PER_MEASURING - 1
 }
 
 /// Removes what exceeds the limit of the cache, as soon as no build runs.

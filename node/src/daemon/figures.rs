@@ -5,6 +5,7 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use quorate_proto::Timestamp;
+use quorate_tally::comparisons::ComparisonAnswer;
 
 use super::health::{Free, Problem, Signing, problems};
 use super::sight::Sight;
@@ -33,6 +34,9 @@ pub(super) struct Results {
     signed: ByLabel<Counter>,
     queue_errors: Counter,
     postponed: Counter,
+    comparisons: ByLabel<Counter>,
+    given_up: Counter,
+    journal_bytes: Gauge,
 }
 
 /// The state of the node at one moment.
@@ -53,13 +57,36 @@ impl Default for Results {
         for outcome in OUTCOMES {
             drop(counters.get_or_create(&[("outcome", outcome)]));
         }
-        Self { signed: counters, queue_errors: Counter::default(), postponed: Counter::default() }
+        let comparisons = ByLabel::<Counter>::default();
+        for answer in [ComparisonAnswer::Checked, ComparisonAnswer::Unchecked, ComparisonAnswer::Flagged] {
+            drop(comparisons.get_or_create(&[("answer", answer.name())]));
+        }
+        Self {
+            signed: counters,
+            queue_errors: Counter::default(),
+            postponed: Counter::default(),
+            comparisons,
+            given_up: Counter::default(),
+            journal_bytes: Gauge::default(),
+        }
     }
 }
 
 impl Results {
     pub(super) fn queue_failed(&self) {
         self.queue_errors.inc();
+    }
+
+    pub(super) fn count_comparison(&self, answer: &'static str) {
+        self.comparisons.get_or_create(&[("answer", answer)]).inc();
+    }
+
+    pub(super) fn build_given_up(&self) {
+        self.given_up.inc();
+    }
+
+    pub(super) fn journal_has(&self, size_bytes: u64) {
+        self.journal_bytes.set(size_bytes.try_into().unwrap_or(i64::MAX));
     }
 
     pub(super) fn job_postponed(&self) {
@@ -81,6 +108,9 @@ impl Seen {
 
         let mut registry = Registry::with_prefix("quorate_node");
         registry.register("results", "Signed results, by outcome", results.signed.clone());
+        registry.register("comparisons", "Signed source comparisons, by answer", results.comparisons.clone());
+        registry.register("comparison_journal_bytes", "Size of the journal of signed comparisons", results.journal_bytes.clone());
+        registry.register("given_up_builds", "Builds that were given up because the queue was full", results.given_up.clone());
         registry.register("queue_errors", "Times that the database of the queue has failed", results.queue_errors.clone());
         registry.register(
             "postponed_jobs",

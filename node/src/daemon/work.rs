@@ -2,6 +2,7 @@
 
 mod building;
 mod checks;
+mod comparing;
 mod standby;
 
 use std::collections::{HashMap, VecDeque};
@@ -34,6 +35,7 @@ use crate::farm::{self, Farm};
 use crate::feed::{Due, FeedError, Feeds, Grounds, Promised, Step, Word};
 use crate::intermediates::Kept;
 use crate::queue::{Counts, JobId, Jobs, Sourceless, Triage};
+pub(super) use comparing::Comparing;
 
 /// Pause between two log lines about a reason why nothing is signed.
 pub(super) const WARN_EVERY: Duration = Duration::from_mins(1);
@@ -46,17 +48,24 @@ pub(super) struct Shared {
     pub(super) mesh: Mesh,
     /// Notified about new entries of the own feed.
     pub(super) signed: Arc<Notify>,
-    /// Intermediate files of own builds.
-    pub(super) kept: Kept,
     /// Counts the signed results.
     pub(super) results: Results,
+    pub(super) parts: Parts,
+}
+
+/// Parts that only the work on jobs uses.
+pub(super) struct Parts {
+    /// Intermediate files of own builds.
+    pub(super) kept: Kept,
     pub(super) engines: Engines,
+    pub(super) comparing: Comparing,
 }
 
 pub(super) struct Work {
     feeds: Feeds,
     jobs: Box<dyn Jobs>,
     triage: Triage,
+    comparing: Comparing,
     farm: Farm,
     /// The jobs that are out for an account or a build.
     claims: HashMap<JobId, building::Out>,
@@ -85,11 +94,14 @@ pub(super) struct Work {
 
 impl Work {
     pub(super) fn new(shared: Shared, identity: Identity, terms: Option<Terms>, moves: Arc<Moves>) -> Self {
-        let Shared { feeds, jobs, farm, mesh, signed, kept, results, engines } = shared;
+        let Shared { feeds, jobs, farm, mesh, signed, results, parts: Parts { kept, engines, comparing } } = shared;
+        let mut triage = Triage::default();
+        comparing.order.flagged().for_each(|job| triage.hurry(job));
         Self {
             feeds,
             jobs,
-            triage: Triage::default(),
+            triage,
+            comparing,
             farm,
             claims: HashMap::new(),
             ended: VecDeque::new(),
@@ -141,11 +153,13 @@ impl Work {
         self.jobs.refresh(now())?;
         self.take_in(config)?;
         if may_sign {
+            self.sign_comparisons().await?;
             for (added, id) in self.jobs.built()? {
                 self.sign(id, added).await?;
             }
         }
         self.call_disputed().await?;
+        self.limit_queue()?;
         self.hand_out(config).await
     }
 

@@ -19,6 +19,7 @@ use super::builds::{Builds, examine, failure};
 use super::disk;
 use super::engines::{Engines, Recipe};
 use super::work::WARN_EVERY;
+use crate::farm::link::Extras;
 use crate::farm::link::{JoinLine, Link, LinkError};
 use crate::farm::{ACCOUNTS_MAX, Delivery, Places, Remembered, Report, Stage, Task};
 use crate::queue::Failure;
@@ -141,13 +142,14 @@ impl Slot {
     async fn work(&self, builds: &mut Builds, fence: u64, task: Task) -> Result<bool, LinkError> {
         let (stage, package) = (self.stage, task.job().package.clone());
         tracing::info!(%package, "{stage} begins");
-        let Delivery { outcome, remembered: Remembered { precedent, origin } } = self.examine(builds, fence, task).await;
+        let Delivery { outcome, remembered: Remembered { precedent, origin }, comparison } = self.examine(builds, fence, task).await;
         match &outcome {
             Ok(finding) => tracing::info!(artifact = %finding.file, outcome = finding.outcome.class(), "{stage} ended"),
             Err(failure) => tracing::warn!(%package, reason = failure.reason(), "{stage} gave no finding"),
         }
         let report = Report { outcome, precedent };
-        patiently(|| async { self.link.clone().hand_in_with(fence, Some(&report), origin.as_ref()).await }).await?;
+        let extras = Extras { origin: origin.as_ref(), comparison: comparison.as_ref() };
+        patiently(|| async { self.link.clone().hand_in_with(fence, Some(&report), extras).await }).await?;
         Ok(stage == Stage::Build && matches!(report.outcome, Err(Failure::Temporary(_))))
     }
 
@@ -160,12 +162,13 @@ impl Slot {
         let (engine, stage, cache_bytes_max) = (Arc::clone(&engine), self.stage, self.cache_bytes_max);
         builds.begin(fence, async move {
             engine.accept_moves(task.assignment.moves.clone());
-            let replaced = places(&engine, task.job()).replace(&task.remembered());
-            replaced.map_err(|error| Failure::Temporary(format!("cannot use the cache: {error}")))?;
+            if let Err(error) = places(&engine, task.job()).replace(&task.remembered()) {
+                return Delivery::of(Err(Failure::Temporary(format!("cannot use the cache: {error}"))));
+            }
             examine(&engine, &task.assignment, stage, cache_bytes_max).await
         });
-        let (_, outcome) = builds.next().await.expect("a build has begun");
-        Delivery { outcome, remembered: memory.read().unwrap_or_default() }
+        let (_, delivery) = builds.next().await.expect("a build has begun");
+        Delivery { remembered: memory.read().unwrap_or_default(), ..delivery }
     }
 
     /// Renews a lease, until the node says that it has ended.

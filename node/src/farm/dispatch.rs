@@ -1,10 +1,14 @@
 //! Decides who builds which job, and how often. A machine without I/O: the caller brings the time.
 
+mod comparisons;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use comparisons::FirstComparison;
 use quorate_engine::finding::Finding;
+use quorate_engine::pipeline::ComparisonDetails;
 use quorate_engine::pipeline::Job;
 use quorate_proto::Purl;
 use serde::{Deserialize, Serialize};
@@ -47,7 +51,7 @@ pub(crate) struct Settled {
     pub(crate) id: JobId,
     pub(crate) job: Job,
     pub(crate) builder: Option<Builder>,
-    /// Whether an account has left the job undecided. Then the delivery is not signed, and the job waits for its build.
+    /// Whether an account has left the job undecided. Then only its comparison is signed, and the job waits for its build.
     pub(crate) is_undecided: bool,
     /// Its `remembered` is empty unless the node may believe it.
     pub(crate) delivery: Delivery,
@@ -107,6 +111,8 @@ struct Case {
     /// Whether it is built again even without an accusation.
     is_checked: bool,
     opinions: Vec<Opinion>,
+    /// A worker's source comparison that waits for a second builder.
+    first_comparison: Option<FirstComparison>,
     /// Builders that have failed at it.
     failed: BTreeSet<Builder>,
     lost: usize,
@@ -119,6 +125,7 @@ struct Opinion {
     builder: Builder,
     finding: Finding,
     remembered: Remembered,
+    comparison: Option<ComparisonDetails>,
 }
 
 #[derive(Debug)]
@@ -139,7 +146,8 @@ struct Worker {
 impl Case {
     fn is_for(&self, builder: &Builder) -> bool {
         let has_file = *builder == Builder::Own || self.task.job().artifact_path.is_none();
-        has_file && !self.failed.contains(builder) && self.opinions.iter().all(|opinion| opinion.builder != *builder)
+        let has_compared = self.first_comparison.as_ref().is_some_and(|first| first.builder == *builder);
+        has_file && !has_compared && !self.failed.contains(builder) && self.opinions.iter().all(|opinion| opinion.builder != *builder)
     }
 
     /// Whether it fits a place for accounts or for builds. A build can confirm an account too.
@@ -179,7 +187,17 @@ impl Dispatch {
 
     pub(super) fn offer(&mut self, Offer { id, task, stage, is_checked }: Offer, now: Instant) {
         let task = Arc::new(task);
-        self.open.push(Case { id, task, stage, is_checked, opinions: Vec::new(), failed: BTreeSet::new(), lost: 0, hopeful_at: now });
+        self.open.push(Case {
+            id,
+            task,
+            stage,
+            is_checked,
+            opinions: Vec::new(),
+            first_comparison: None,
+            failed: BTreeSet::new(),
+            lost: 0,
+            hopeful_at: now,
+        });
     }
 
     /// Gives a job to a builder. Second builds come first, because an alert may wait for them.
@@ -210,21 +228,23 @@ impl Dispatch {
         let mut case = Case { hopeful_at: now, ..case };
         match delivery {
             None => self.open.push(case),
-            Some(Delivery { outcome: Ok(finding), .. }) if stage == Stage::Account && finding.lacks_build() => {
+            Some(delivery) if stage == Stage::Account && delivery.outcome.as_ref().is_ok_and(Finding::lacks_build) => {
                 if case.opinions.is_empty() {
-                    self.end(&case, Ok(finding));
+                    self.take_comparison(case, builder, delivery, now);
                 } else {
                     self.open.push(Case { stage: Stage::Build, ..case });
                 }
             }
-            Some(Delivery { outcome: Ok(finding), remembered }) if *builder == Builder::Own || belongs(&finding, case.task.job()) => {
+            Some(Delivery { outcome: Ok(finding), remembered, comparison })
+                if *builder == Builder::Own || belongs(&finding, case.task.job()) =>
+            {
                 if let Some(worker) = self.worker(builder) {
                     worker.activity.findings += 1;
                 }
                 if case.opinions.is_empty() && accuses_unbuilt(&finding) {
                     case.stage = Stage::Account;
                 }
-                case.opinions.push(Opinion { builder: builder.clone(), finding, remembered });
+                case.opinions.push(Opinion { builder: builder.clone(), finding, remembered, comparison });
                 self.judge(case, now);
             }
             Some(Delivery { outcome: Err(failure), .. }) if case.opinions.is_empty() => {
@@ -232,7 +252,7 @@ impl Dispatch {
                     Builder::Own => failure,
                     Builder::Worker(name) => of_worker(name, &failure),
                 };
-                self.end(&case, Err(failure));
+                self.end(&case, Delivery::of(Err(failure)));
             }
             Some(Delivery { outcome, .. }) => {
                 let package = case.task.job().package.clone();
@@ -353,20 +373,21 @@ impl Dispatch {
                 format!("{UNCONFIRMED}: {found}, and {why}; add a worker, or let the node build")
             }
         };
-        self.end(&case, Err(Failure::Temporary(reason)));
+        self.end(&case, Delivery::of(Err(Failure::Temporary(reason))));
     }
 
     fn sign(&mut self, mut case: Case, at: usize) {
         let may_remember = case.may_remember(&case.opinions[at]);
-        let Opinion { builder, finding, remembered } = case.opinions.swap_remove(at);
-        let delivery = Delivery { outcome: Ok(finding), remembered: if may_remember { remembered } else { Remembered::default() } };
+        let Opinion { builder, finding, remembered, comparison } = case.opinions.swap_remove(at);
+        let delivery =
+            Delivery { outcome: Ok(finding), remembered: if may_remember { remembered } else { Remembered::default() }, comparison };
         self.settled.push(Settled { id: case.id, job: case.task.job().clone(), builder: Some(builder), is_undecided: false, delivery });
     }
 
-    /// Settles a job with nothing to sign.
-    fn end(&mut self, case: &Case, outcome: Result<Finding, Failure>) {
-        let is_undecided = outcome.is_ok() || (case.stage == Stage::Account && case.opinions.is_empty());
-        let (job, delivery) = (case.task.job().clone(), Delivery::of(outcome));
+    /// Settles a job without a rebuild attestation to sign.
+    fn end(&mut self, case: &Case, delivery: Delivery) {
+        let is_undecided = delivery.outcome.is_ok() || (case.stage == Stage::Account && case.opinions.is_empty());
+        let job = case.task.job().clone();
         self.settled.push(Settled { id: case.id, job, builder: None, is_undecided, delivery });
     }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use data_encoding::{BASE64, BASE64URL_NOPAD};
 use quorate_engine::account::memory::Origin;
+use quorate_engine::pipeline::ComparisonDetails;
 use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity};
 use tonic::{Code, Status};
 
@@ -63,6 +64,14 @@ pub enum LinkError {
 /// A connection to the node. It is made again when it breaks. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Link(FarmClient<Channel>);
+
+/// What a worker hands in besides its [`Report`].
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Extras<'a> {
+    /// The release to remember of a release file or image.
+    pub(crate) origin: Option<&'a Origin>,
+    pub(crate) comparison: Option<&'a ComparisonDetails>,
+}
 
 impl Credentials {
     pub(super) fn authority(&self) -> Certificate {
@@ -157,19 +166,21 @@ impl Link {
 
     /// Ends a lease. Without a report the job is given back.
     pub async fn hand_in(&mut self, fence: u64, report: Option<&Report>) -> Result<(), LinkError> {
-        self.hand_in_with(fence, report, None).await
+        self.hand_in_with(fence, report, Extras::default()).await
     }
 
-    /// The same, with the release to remember of a release file or image.
-    pub(crate) async fn hand_in_with(&mut self, fence: u64, report: Option<&Report>, origin: Option<&Origin>) -> Result<(), LinkError> {
-        let origin = encode_origin(origin);
+    /// The same, with the parts of a delivery that a [`Report`] lacks.
+    pub(crate) async fn hand_in_with(&mut self, fence: u64, report: Option<&Report>, extras: Extras<'_>) -> Result<(), LinkError> {
+        let origin = encode_origin(extras.origin);
+        let comparison = extras.comparison.map(|details| serde_json::to_vec(details).expect("texts and numbers always serialise"));
+        let comparison = comparison.unwrap_or_default();
         let encode = |report: &Report| serde_json::to_vec(report).expect("a report holds nothing that JSON cannot say");
         let mut report = report.map(encode).unwrap_or_default();
-        if report.len() + origin.len() > MESSAGE_BYTES_MAX - 64 {
+        if report.len() + origin.len() + comparison.len() > MESSAGE_BYTES_MAX - 64 {
             let reason = format!("the finding has {} bytes, and the limit is {MESSAGE_BYTES_MAX}", report.len());
             report = encode(&Report { outcome: Err(crate::queue::Failure::Final(reason)), precedent: None });
         }
-        self.0.hand_in(HandInRequest { fence, report, origin }).await?;
+        self.0.hand_in(HandInRequest { fence, report, origin, comparison }).await?;
         Ok(())
     }
 }

@@ -162,8 +162,9 @@ impl farm_server::Farm for Service {
 
     async fn hand_in(&self, request: Request<HandInRequest>) -> Result<Response<HandInResponse>, Status> {
         let builder = Builder::Worker(self.caller(&request).await?);
-        let HandInRequest { fence, report, origin } = request.into_inner();
-        let read = spawn_blocking(move || (!report.is_empty()).then(|| read_delivery(&report, &origin)).transpose()).await;
+        let request = request.into_inner();
+        let fence = request.fence;
+        let read = spawn_blocking(move || (!request.report.is_empty()).then(|| read_delivery(&request)).transpose()).await;
         let unreadable =
             |error| Status::invalid_argument(format!("a finding cannot be read ({error}): install the same release as the node"));
         let delivery = read.map_err(|error| Status::internal(error.to_string()))?.map_err(unreadable)?;
@@ -171,9 +172,10 @@ impl farm_server::Farm for Service {
     }
 }
 
-fn read_delivery(report: &[u8], origin: &[u8]) -> serde_json::Result<Delivery> {
-    let Report { outcome, precedent } = serde_json::from_slice(report)?;
-    Ok(Delivery { outcome, remembered: Remembered { precedent, origin: decode_origin(origin)? } })
+fn read_delivery(request: &HandInRequest) -> serde_json::Result<Delivery> {
+    let Report { outcome, precedent } = serde_json::from_slice(&request.report)?;
+    let comparison = (!request.comparison.is_empty()).then(|| serde_json::from_slice(&request.comparison)).transpose()?;
+    Ok(Delivery { outcome, remembered: Remembered { precedent, origin: decode_origin(&request.origin)? }, comparison })
 }
 
 fn too_late() -> Status {

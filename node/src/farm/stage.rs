@@ -4,8 +4,8 @@ use quorate_engine::finding::Finding;
 use quorate_proto::result::Outcome;
 use quorate_proto::track_record::TrackRecord;
 
-/// Accounts that a machine makes at the same time, beside its builds. One slow repository then holds up no other release.
-pub(crate) const ACCOUNTS_MAX: usize = 2;
+/// Accounts that a machine makes at the same time, beside its builds. Each spends most of its time waiting for a registry or a git host.
+pub(crate) const ACCOUNTS_MAX: usize = 4;
 
 /// How far a job is examined.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -4,7 +4,7 @@
 //! round reads all of it: what waits since before the start is read in parts, while builds go on already, and new files are noticed.
 
 use std::collections::hash_map::Entry;
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -44,6 +44,10 @@ pub struct Backlog {
     building: HashMap<JobId, Timestamp>,
     built: HashMap<JobId, Timestamp>,
     rejected: HashSet<JobId>,
+    /// The resting jobs from change feeds, with the end of their pause.
+    resting_from_feeds: HashMap<JobId, Timestamp>,
+    /// The rejected jobs from change feeds, by the time when each was added.
+    rejected_from_feeds: BTreeSet<(Timestamp, JobId)>,
 }
 
 /// How many jobs there are.
@@ -76,6 +80,8 @@ impl Backlog {
             building: HashMap::new(),
             built: HashMap::new(),
             rejected: HashSet::new(),
+            resting_from_feeds: HashMap::new(),
+            rejected_from_feeds: BTreeSet::new(),
         };
         backlog.read_on(now)?;
         Ok(backlog)
@@ -85,6 +91,7 @@ impl Backlog {
     pub fn refresh(&mut self, now: Timestamp) -> Result<(), QueueError> {
         while let Some(first) = self.resting.first_entry().filter(|first| first.key().0 <= now) {
             let ((_, id), _) = first.remove_entry();
+            self.resting_from_feeds.remove(&id);
             self.place(&self.queue.path(id, "job"), now)?;
         }
         match self.news.as_mut().map(News::read) {
@@ -115,7 +122,7 @@ impl Backlog {
             Some("job") => self.place(path, now)?,
             Some("staged" | "retry") if !has_job() => remove(path)?,
             Some("rejected") if has_job() => remove(path)?,
-            Some("rejected") => self.rejected.extend(Queue::rejection(path)?.map(|job| job.id)),
+            Some("rejected") => Queue::rejection(path)?.into_iter().for_each(|job| self.note_rejected(&job)),
             _ => {}
         }
         Ok(())
@@ -132,6 +139,7 @@ impl Backlog {
         if let Some(until) = self.idle.remove(&id) {
             self.resting.remove(&(until, id));
         }
+        self.resting_from_feeds.remove(&id);
         if job.standby().is_some() {
             let jobs = self.standby.entry(Release::of(&job.job.package)).or_default();
             jobs.extend((!jobs.contains(&id)).then_some(id));
@@ -139,6 +147,7 @@ impl Backlog {
         match job.state {
             State::Resting { until } => {
                 self.resting.insert((until, id), added);
+                self.resting_from_feeds.extend((job.lane == Lane::Feed).then_some((id, until)));
                 self.idle.extend((job.awaits_source() || job.standby().is_some()).then_some((id, until)));
             }
             State::Staged => drop(self.built.insert(id, added)),
@@ -259,10 +268,15 @@ impl Backlog {
     }
 
     fn fail(&mut self, id: JobId, failure: &Failure, now: Timestamp) -> Result<Option<Timestamp>, QueueError> {
+        let job = self.queue.job(&self.queue.path(id, "job"), now)?;
         let until = self.queue.fail(id, failure, now)?;
-        match until {
-            Some(until) => self.rest(id, until, now),
-            None => self.give_up(id),
+        match (until, job) {
+            (Some(until), job) => {
+                self.rest(id, until, now);
+                self.resting_from_feeds.extend(job.filter(|job| job.lane == Lane::Feed).map(|_| (id, until)));
+            }
+            (None, Some(job)) => self.give_up(&job),
+            (None, None) => drop(self.leave(id)),
         }
         Ok(until)
     }
@@ -294,9 +308,20 @@ impl Backlog {
         self.resting.insert((until, id), added);
     }
 
-    fn give_up(&mut self, id: JobId) {
-        self.leave(id);
-        self.rejected.insert(id);
+    /// Takes a job out of every list, whether it was being built or was waiting.
+    fn give_up(&mut self, job: &Pending) {
+        self.leave(job.id);
+        self.line.remove(job.ticket());
+        self.resting.remove(&(job.turn(), job.id));
+        self.resting_from_feeds.remove(&job.id);
+        self.idle.remove(&job.id);
+        self.unlist(Release::of(&job.job.package), job.id);
+        self.note_rejected(job);
+    }
+
+    fn note_rejected(&mut self, job: &Pending) {
+        self.rejected.insert(job.id);
+        self.rejected_from_feeds.extend((job.lane == Lane::Feed).then_some((job.added, job.id)));
     }
 
     fn leave(&mut self, id: JobId) -> Option<Timestamp> {
@@ -401,112 +426,23 @@ impl Jobs for Backlog {
     fn counts(&mut self) -> Result<Counts, QueueError> {
         Ok(Self::counts(self))
     }
+
+    fn waiting_from_feeds(&mut self) -> Result<Vec<(Timestamp, JobId)>, QueueError> {
+        let resting = self.resting_from_feeds.iter().filter_map(|(id, until)| Some((*self.resting.get(&(*until, *id))?, *id)));
+        Ok(self.line.jobs_of(Lane::Feed).chain(resting).collect())
+    }
+
+    fn forget_rejected_from_feeds(&mut self, count_max: usize) -> Result<(), QueueError> {
+        while self.rejected_from_feeds.len() > count_max
+            && let Some((_, id)) = self.rejected_from_feeds.pop_first()
+        {
+            if self.rejected.remove(&id) {
+                remove(&self.queue.path(id, "rejected"))?;
+            }
+        }
+        Ok(())
+    }
 }
 
 #[cfg(test)]
-mod tests {
-    #![expect(clippy::unwrap_used, reason = "tests")]
-    use super::*;
-    use crate::queue::Enqueued;
-
-    fn job(package: &str) -> Job {
-        Job::of(package.parse().unwrap())
-    }
-
-    fn at(seconds: i64) -> Timestamp {
-        Timestamp::from_unix_seconds(seconds)
-    }
-
-    fn number(backlog: &Backlog, state: &str) -> usize {
-        backlog.counts().states.iter().find(|(name, _)| *name == state).unwrap().1
-    }
-
-    fn next(backlog: &mut Backlog) -> Option<String> {
-        backlog.claim_next(at(100_000)).unwrap().map(|(_, job)| job.package.to_string())
-    }
-
-    #[test]
-    fn jobs_from_before_and_after_the_start_are_built_once_and_people_come_first() {
-        let dir = tempfile::tempdir().unwrap();
-        let queue = Queue::open(dir.path()).unwrap();
-        queue.enqueue(&job("pkg:pypi/a@1"), Lane::Feed).unwrap();
-        queue.enqueue(&job("pkg:pypi/b@1"), Lane::Feed).unwrap();
-        let mut backlog = Backlog::open(queue.clone(), at(0)).unwrap();
-        queue.enqueue(&job("pkg:pypi/c@1"), Lane::Watched).unwrap();
-        assert_eq!(queue.enqueue(&job("pkg:pypi/b@1"), Lane::Asked).unwrap().1, Enqueued::Already);
-        backlog.refresh(at(0)).unwrap();
-        let ready = backlog.counts().ready.into_iter().filter(|(_, count)| *count > 0);
-        assert_eq!(ready.collect::<Vec<_>>(), [(["asked", "pypi"], 1), (["watched", "pypi"], 1), (["feed", "pypi"], 1)]);
-        let order: Vec<_> = std::iter::from_fn(|| next(&mut backlog)).collect();
-        assert_eq!(order, ["pkg:pypi/b@1", "pkg:pypi/c@1", "pkg:pypi/a@1"]);
-        backlog.refresh(at(0)).unwrap();
-        assert_eq!((next(&mut backlog), number(&backlog, "building")), (None, 3));
-    }
-
-    #[test]
-    fn a_job_that_failed_comes_back_after_its_pause_and_one_that_was_given_up_when_it_is_added_again() {
-        let dir = tempfile::tempdir().unwrap();
-        let queue = Queue::open(dir.path()).unwrap();
-        let (id, _) = queue.enqueue(&job("pkg:pypi/a@1"), Lane::Asked).unwrap();
-        let mut backlog = Backlog::open(queue.clone(), at(0)).unwrap();
-        drop(backlog.claim_next(at(100_000)).unwrap());
-        let until = backlog.postpone(id, "registry".to_owned(), at(1000)).unwrap();
-        backlog.refresh(at(1001)).unwrap();
-        assert_eq!((next(&mut backlog), number(&backlog, "waiting")), (None, 1));
-        backlog.refresh(until).unwrap();
-        drop(backlog.claim_next(at(100_000)).unwrap().unwrap());
-        backlog.reject(id, "no digest".to_owned(), until).unwrap();
-        assert_eq!((number(&backlog, "rejected"), number(&backlog, "building")), (1, 0));
-        queue.enqueue(&job("pkg:pypi/a@1"), Lane::Asked).unwrap();
-        backlog.refresh(until).unwrap();
-        assert_eq!((number(&backlog, "rejected"), next(&mut backlog).as_deref()), (0, Some("pkg:pypi/a@1")));
-    }
-
-    #[test]
-    fn a_job_that_fails_again_and_again_does_not_hold_up_new_ones() {
-        let dir = tempfile::tempdir().unwrap();
-        let queue = Queue::open(dir.path()).unwrap();
-        let (failing, _) = queue.enqueue(&job("pkg:pypi/failing@1"), Lane::Asked).unwrap();
-        queue.postpone(failing, "registry".to_owned(), Timestamp::from(std::time::SystemTime::now())).unwrap();
-        queue.enqueue(&job("pkg:pypi/new@1"), Lane::Asked).unwrap();
-        let later = Timestamp::from(std::time::SystemTime::now()).plus(Duration::from_hours(1));
-        let mut backlog = Backlog::open(queue, later).unwrap();
-        let order = [(); 2].map(|()| backlog.claim_next(later).unwrap().unwrap().1.package.to_string());
-        assert_eq!(order, ["pkg:pypi/new@1", "pkg:pypi/failing@1"]);
-    }
-
-    #[test]
-    fn a_job_stands_by_over_a_restart_until_a_dissent_or_a_person_calls_it() {
-        let dir = tempfile::tempdir().unwrap();
-        let queue = Queue::open(dir.path()).unwrap();
-        let [disputed, asked] = ["pkg:pypi/a@1", "pkg:pypi/b@1"].map(job);
-        let mut backlog = Backlog::open(queue.clone(), at(0)).unwrap();
-        for job in [&disputed, &asked] {
-            queue.enqueue(job, Lane::Watched).unwrap();
-            backlog.refresh(at(0)).unwrap();
-            let (claim, _) = backlog.claim_next(at(0)).unwrap().unwrap();
-            backlog.stand_by(claim, Standby::Dissent, at(200_000), at(0)).unwrap();
-            assert_eq!(queue.enqueue(job, Lane::Watched).unwrap().1, Enqueued::Already);
-        }
-        let mut backlog = Backlog::open(queue.clone(), at(0)).unwrap();
-        assert_eq!((next(&mut backlog), number(&backlog, "waiting"), backlog.counts().oldest), (None, 2, None));
-        backlog.call(Release::of(&disputed.package), at(0)).unwrap();
-        assert_eq!([next(&mut backlog), next(&mut backlog)], [Some("pkg:pypi/a@1".to_owned()), None]);
-        queue.enqueue(&asked, Lane::Asked).unwrap();
-        backlog.refresh(at(0)).unwrap();
-        assert_eq!((next(&mut backlog).as_deref(), backlog.standing_by().len(), number(&backlog, "waiting")), (Some("pkg:pypi/b@1"), 0, 0));
-    }
-
-    #[test]
-    fn without_notices_the_folder_is_read_again() {
-        let dir = tempfile::tempdir().unwrap();
-        let queue = Queue::open(dir.path()).unwrap();
-        let mut backlog = Backlog { news: None, ..Backlog::open(queue.clone(), at(0)).unwrap() };
-        queue.enqueue(&job("pkg:pypi/a@1"), Lane::Asked).unwrap();
-        backlog.refresh(at(0)).unwrap();
-        assert_eq!(next(&mut backlog), None);
-        backlog.opened = Instant::now().checked_sub(AGAIN_EVERY).unwrap();
-        backlog.refresh(at(0)).unwrap();
-        assert_eq!(next(&mut backlog).as_deref(), Some("pkg:pypi/a@1"));
-    }
-}
+mod tests;

@@ -53,6 +53,16 @@ pub trait Jobs: Send + Sync {
 
     /// Counts the jobs.
     fn counts(&mut self) -> Result<Counts, QueueError>;
+
+    /// Lists the jobs from the change feeds of whole registries that are ready or paused, each with the time since which it waits.
+    fn waiting_from_feeds(&mut self) -> Result<Vec<(Timestamp, JobId)>, QueueError> {
+        Ok(Vec::new())
+    }
+
+    /// Forgets the jobs from change feeds that were given up, except for the latest `count_max`.
+    fn forget_rejected_from_feeds(&mut self, _count_max: usize) -> Result<(), QueueError> {
+        Ok(())
+    }
 }
 
 /// What became of a job after its build.

@@ -96,6 +96,11 @@ impl Line {
         sets.filter_map(BTreeSet::first).map(|(since, _)| *since).min()
     }
 
+    /// The jobs of a lane, each with the time since which it could be built.
+    pub(super) fn jobs_of(&self, lane: Lane) -> impl Iterator<Item = (Timestamp, JobId)> {
+        self.lanes[lane as usize].waiting.values().flatten().copied()
+    }
+
     /// The number of jobs in a lane, for packages of a type from [`kind_of`].
     pub(super) fn count(&self, lane: Lane, kind: &str) -> usize {
         self.lanes[lane as usize].waiting.get(kind).map_or(0, BTreeSet::len)

@@ -283,6 +283,19 @@ impl Jobs for Table {
         self.counted = Some((counts.clone(), began + began.elapsed() * COUNTING_SHARE));
         Ok(counts)
     }
+
+    fn waiting_from_feeds(&mut self) -> Result<Vec<(Timestamp, JobId)>, QueueError> {
+        let statement = "select added, id from quorate_jobs where lane = $1 and state in ('ready', 'waiting')";
+        let rows = self.database.query(statement, &[&(Lane::Feed as i16)])?;
+        Ok(rows.iter().filter_map(|row| Some((row.get::<_, SystemTime>(0).into(), id_of(row)?))).collect())
+    }
+
+    fn forget_rejected_from_feeds(&mut self, count_max: usize) -> Result<(), QueueError> {
+        let statement =
+            format!("select id from quorate_jobs where lane = $1 and state = 'rejected' order by added desc offset {count_max}");
+        let rows = self.database.query(&statement, &[&(Lane::Feed as i16)])?;
+        rows.iter().filter_map(id_of).try_for_each(|id| self.finish(id))
+    }
 }
 
 impl JobId {

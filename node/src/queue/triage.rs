@@ -1,7 +1,7 @@
 //! Decides which waiting jobs are accounted for before their turn, and which builds go to the front. Pure.
 //!
 //! An account needs no build, and is enough to accuse most hijacked releases. Nothing here is stored: after a restart the jobs arrive
-//! again. A job that is left out loses nothing but time, because its build begins with the same account.
+//! again. A job that is left out loses nothing but time, because it arrives again when a builder is free for it.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -24,6 +24,8 @@ const FIRST_PAUSE: Duration = Duration::from_secs(15);
 /// A job that has become ready, and deserves an account before its turn. The most urgent one is the least.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Arrival {
+    /// Whether no builder is waiting for the comparison.
+    can_wait: bool,
     is_older: bool,
     lane: Lane,
     /// When there was last something new to find: the upload, or the time of another search for the source.
@@ -52,8 +54,15 @@ impl Arrival {
         let released_at = job.released_at.or(is_wanted.then_some(job.added))?.min(job.added);
         let age = between(released_at, now);
         let is_older = age >= NEW || (job.released_at.is_none() && search.is_none());
-        let arrival = Self { is_older, lane: job.lane, since: Reverse(search.unwrap_or(released_at)), id: job.id, released_at };
+        let arrival =
+            Self { can_wait: true, is_older, lane: job.lane, since: Reverse(search.unwrap_or(released_at)), id: job.id, released_at };
         (job.job.way.is_usual() && age < AGE_MAX).then_some(arrival)
+    }
+
+    /// Returns the arrival of a job whose build could begin now, if it had been compared.
+    pub(crate) fn awaited(job: &Pending) -> Self {
+        let released_at = job.released_at.unwrap_or(job.added).min(job.added);
+        Self { can_wait: false, is_older: true, lane: job.lane, since: Reverse(job.added), id: job.id, released_at }
     }
 
     /// The job.
@@ -75,10 +84,24 @@ impl Triage {
         }
     }
 
-    /// Takes out the job whose account is next. An older release waits until no account runs, so that a new one finds a free place.
+    /// Takes out the job whose account is next.
+    ///
+    /// An older release of a listed package waits until no account runs, so that a new one finds a free place. One from a change feed does
+    /// not, because the node must catch up with the registry.
     pub fn next_account(&mut self) -> Option<Arrival> {
-        self.waiting.first().filter(|first| !first.is_older || self.running.is_empty())?;
+        let yields = |job: &Arrival| job.can_wait && job.is_older && job.lane != Lane::Feed;
+        self.waiting.first().filter(|first| !yields(first) || self.running.is_empty())?;
         self.waiting.pop_first()
+    }
+
+    /// Returns whether any job waits for its account.
+    pub(crate) fn has_waiting(&self) -> bool {
+        !self.waiting.is_empty()
+    }
+
+    /// Returns whether any account is running.
+    pub(crate) fn has_running(&self) -> bool {
+        !self.running.is_empty()
     }
 
     /// Notes that an account has begun.

@@ -3,6 +3,7 @@
 
 mod again;
 mod attacks;
+mod attest;
 mod audit;
 mod bad_input;
 mod control;

@@ -1,14 +1,15 @@
 //! Hands jobs out to the node itself and to its workers, and stores what comes back.
 //!
-//! A free builder takes the next job, and begins with its account. Accounts have places of their own for the jobs that would have to wait.
+//! A package is compared with its source before it is built, in a place that no build occupies. Builds then run in this order: flagged
+//! releases, requested and listed packages, releases with unchecked changes, and the other releases from change feeds.
 
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_engine::account::memory::{Memory, OriginMemory};
-use quorate_engine::finding::Finding;
 use quorate_engine::pipeline::Job;
+use quorate_proto::Timestamp;
 use quorate_proto::account::Account;
 use quorate_registries::cache::Cache;
 use quorate_registries::cache::memory::MemoryFolder;
@@ -18,8 +19,8 @@ use super::{Work, now};
 use crate::config::Config;
 use crate::daemon::DaemonError;
 use crate::daemon::builds::{Builds, examine, failure};
-use crate::farm::{ACCOUNTS_MAX, Assignment, Builder, Delivery, Places, Remembered, Settled, Stage, Task, is_suspicious};
-use crate::queue::{Claim, Completed, Failure, JobId, Pending};
+use crate::farm::{ACCOUNTS_MAX, Assignment, Builder, Delivery, Places, Remembered, Settled, Stage, Task};
+use crate::queue::{Arrival, BuildNeed, Claim, Completed, Failure, Lane, Pending};
 
 /// How long one round takes jobs from the queue. Thousands in a row may be the share of others.
 const CLAIMING_MAX: Duration = Duration::from_millis(100);
@@ -29,17 +30,19 @@ pub(super) struct Out {
     claim: Claim,
     /// Whether its last finding is signed, and a commit could change that.
     awaited_source: bool,
+    /// The job's turn if it is out for a comparison, and `None` if it is out for a build.
+    compared_in: Option<Timestamp>,
 }
 
 impl Work {
     /// Resolves when a build has ended, or a worker waits for a job.
     pub(in crate::daemon) async fn progress(&mut self) {
         tokio::select! {
-            Some((fence, outcome)) = self.builds.next() => {
-                self.farm.hand_in(&Builder::Own, fence, Some(Delivery::of(outcome)));
+            Some((fence, delivery)) = self.builds.next() => {
+                self.farm.hand_in(&Builder::Own, fence, Some(delivery));
             }
-            Some((fence, outcome)) = self.accounts.next() => {
-                self.farm.hand_in(&Builder::Own, fence, Some(Delivery::of(outcome)));
+            Some((fence, delivery)) = self.accounts.next() => {
+                self.farm.hand_in(&Builder::Own, fence, Some(delivery));
             }
             () = self.farm.wanted() => {}
         }
@@ -71,15 +74,18 @@ impl Work {
     async fn offer_account(&mut self, config: &Config) -> Result<bool, DaemonError> {
         let Some(arrival) = self.triage.next_account() else { return Ok(false) };
         let claimed = self.jobs.claim_early(arrival.id(), now()).inspect_err(|_| self.triage.add(vec![arrival], now()))?;
-        if let Some((claim, job)) = claimed
-            && self.offer(claim, &job, Stage::Account, config).await?
+        let Some((claim, job)) = claimed else { return Ok(true) };
+        if self.comparing.order.is_compared(&job) {
+            self.jobs.give_back(&claim, now())?;
+        } else if let Some(claim) = self.unless_shared(claim, &job).await?
+            && self.offer(claim, &job, Stage::Account, config)
         {
             self.triage.begin(arrival);
         }
         Ok(true)
     }
 
-    /// Returns false if no job waits for a build.
+    /// Returns false if no build can begin now.
     async fn offer_build(&mut self, config: &Config) -> Result<bool, DaemonError> {
         let urgent = self.triage.next_build();
         let claimed = match urgent {
@@ -87,16 +93,47 @@ impl Work {
             None => self.jobs.claim(now())?,
         };
         let Some((claim, job)) = claimed else { return Ok(urgent.is_some()) };
-        self.offer(claim, &job, Stage::Build, config).await?;
+        if urgent.is_some() || job.lane != Lane::Feed {
+            return self.offer_once_compared(claim, &job, config).await;
+        }
+        if self.triage.has_waiting() && self.can_compare(config) {
+            self.jobs.give_back(&claim, now())?;
+            return Ok(false);
+        }
+        if !self.comparing.order.is_preferred(&job)
+            && let Some(preferred) = self.comparing.order.next_preferred()
+        {
+            self.jobs.give_back(&claim, now())?;
+            drop(claim);
+            let Some((claim, job)) = self.jobs.claim_early(preferred, now())? else { return Ok(true) };
+            return self.offer_once_compared(claim, &job, config).await;
+        }
+        self.offer_once_compared(claim, &job, config).await
+    }
+
+    /// Offers a job for its build, or has it compared first. Returns false in the second case.
+    async fn offer_once_compared(&mut self, claim: Claim, job: &Pending, config: &Config) -> Result<bool, DaemonError> {
+        let Some(claim) = self.unless_shared(claim, job).await? else { return Ok(true) };
+        if self.comparing.order.awaits_comparison(job) && self.can_compare(config) {
+            self.jobs.give_back(&claim, now())?;
+            self.triage.add(vec![Arrival::awaited(job)], now());
+            return Ok(false);
+        }
+        self.offer(claim, job, Stage::Build, config);
         Ok(true)
     }
 
-    /// Returns whether the job is out now. It may be the share of other operators.
-    async fn offer(&mut self, claim: Claim, job: &Pending, stage: Stage, config: &Config) -> Result<bool, DaemonError> {
-        let Some(claim) = self.unless_shared(claim, job).await? else { return Ok(false) };
+    /// Returns whether the node or one of its workers makes comparisons. Otherwise no build may wait for one.
+    fn can_compare(&self, config: &Config) -> bool {
+        config.build.jobs > 0 || self.triage.has_running() || self.farm.wants_job(Stage::Account)
+    }
+
+    /// Returns whether the job is out now.
+    fn offer(&mut self, claim: Claim, job: &Pending, stage: Stage, config: &Config) -> bool {
+        let out = Out { claim, awaited_source: job.awaits_source(), compared_in: (stage == Stage::Account).then(|| job.turn()) };
         // A restart of the database may have undone a claim whose build still runs.
-        if self.claims.insert(job.id, Out { claim, awaited_source: job.awaits_source() }).is_some() {
-            return Ok(false);
+        if self.claims.insert(job.id, out).is_some() {
+            return false;
         }
         match with_memory(config, &job.job, |places: &Places<'_>| places.read()) {
             Ok(Remembered { precedent, origin }) => {
@@ -110,7 +147,7 @@ impl Work {
                 self.ended.push_back(Settled { id: job.id, job: job.job.clone(), builder: None, is_undecided: false, delivery });
             }
         }
-        Ok(true)
+        true
     }
 
     /// A node that builds nothing makes no accounts either, so that its key stays away from published files.
@@ -135,7 +172,10 @@ impl Work {
             let (engines, moves, cache_bytes_max) = (Arc::clone(&self.engines), Arc::clone(&self.moves), config.build.cache_bytes_max);
             tracing::info!(package = %task.job().package, job = %id, "{stage} begins");
             self.running(stage).begin(fence, async move {
-                let engine = engines.with(&task.assignment.debian).await.map_err(failure)?;
+                let engine = match engines.with(&task.assignment.debian).await {
+                    Ok(engine) => engine,
+                    Err(error) => return Delivery::of(Err(failure(error))),
+                };
                 engine.accept_moves(moves.current().await);
                 examine(&engine, &task.assignment, stage, cache_bytes_max).await
             });
@@ -146,8 +186,9 @@ impl Work {
     pub(super) fn take_in(&mut self, config: &Config) -> Result<(), DaemonError> {
         self.ended.extend(self.farm.settled());
         while let Some(settled) = self.ended.pop_front() {
-            let stored =
-                if settled.is_undecided { self.give_back(settled.id, &settled.delivery.outcome) } else { self.store(&settled, config) };
+            let turn = self.claims.get(&settled.id).and_then(|out| out.compared_in);
+            let need = turn.map(|turn| self.comparing.take(settled.id, turn, &settled.delivery));
+            let stored = if settled.is_undecided { self.give_back(&settled, need) } else { self.store(&settled, config) };
             if stored.is_err() {
                 self.ended.push_front(settled);
                 return stored;
@@ -159,13 +200,15 @@ impl Work {
     }
 
     /// Leaves a job to its build. A failed account does not count as a failure of the job, because a build has further sources.
-    fn give_back(&mut self, id: JobId, outcome: &Result<Finding, Failure>) -> Result<(), DaemonError> {
-        let Some(Out { claim, awaited_source }) = self.claims.get(&id) else { return Ok(()) };
+    fn give_back(&mut self, settled: &Settled, need: Option<BuildNeed>) -> Result<(), DaemonError> {
+        let id = settled.id;
+        let Some(Out { claim, awaited_source, .. }) = self.claims.get(&id) else { return Ok(()) };
         self.jobs.give_back(claim, now())?;
-        match outcome {
+        match &settled.delivery.outcome {
             Ok(finding) => {
                 let has_commit = |account: &Account| account.commit.is_some() && !account.awaits_commit();
-                let is_urgent = if *awaited_source { finding.account.as_deref().is_some_and(has_commit) } else { is_suspicious(finding) };
+                let is_urgent =
+                    if *awaited_source { finding.account.as_deref().is_some_and(has_commit) } else { need == Some(BuildNeed::Flagged) };
                 tracing::info!(artifact = %finding.file, job = %id, is_urgent, "account ended: only a build can tell");
                 if is_urgent {
                     self.triage.hurry(id);
@@ -181,7 +224,7 @@ impl Work {
 
     /// Stores a finding, or postpones or rejects a job without one.
     fn store(&mut self, settled: &Settled, config: &Config) -> Result<(), DaemonError> {
-        let Settled { id, job, builder, delivery: Delivery { outcome, remembered }, .. } = settled;
+        let Settled { id, job, builder, delivery: Delivery { outcome, remembered, .. }, .. } = settled;
         let completed = self.claims.get(id).map(|out| self.jobs.complete(&out.claim, outcome.as_ref(), now())).transpose()?;
         match (outcome, completed.unwrap_or(Completed::TooLate)) {
             (_, Completed::TooLate) => tracing::warn!(job = %id, "the queue has taken the job back, so it is built again"),

@@ -9,6 +9,7 @@ use quorate_proto::attested::Signers;
 use quorate_proto::network::DebianAddresses;
 use quorate_proto::order::way::BuildOverrides;
 use quorate_proto::result::{DifferenceList, NotAttemptedReason, Outcome, Phase, RebuiltFile};
+use quorate_proto::source_comparison::{CodeStatus, ComparedFiles};
 use serde_json::json;
 
 use super::*;
@@ -247,7 +248,7 @@ impl Played {
     /// Hands in a finding that reproduces the file, with a release to remember.
     fn reproduce(&mut self, name: &str, release: &str) {
         let fence = self.lease(name).unwrap_or_else(|| panic!("no build for {name}"));
-        let delivery = Delivery { outcome: Ok(finding(&job("p"), "same")), remembered: remembered(release) };
+        let delivery = Delivery { outcome: Ok(finding(&job("p"), "same")), remembered: remembered(release), comparison: None };
         assert!(self.dispatch.hand_in(&builder(name), fence, Some(delivery), self.now));
     }
 
@@ -327,5 +328,42 @@ fn an_account_is_signed_only_if_it_needs_no_build_and_confirms_an_accusation_bes
         }
         let [settled] = played.dispatch.take_settled().try_into().unwrap();
         assert_eq!((settled.is_undecided, played.alone().len()), (is_undecided, 0));
+    }
+}
+
+/// Returns a delivery with a comparison that still lacks its build.
+fn comparison(status: CodeStatus) -> Delivery {
+    let outcome = Outcome::NotAttempted { reason: NotAttemptedReason::UnsupportedKind };
+    let finding = Finding { outcome, account: Some(Box::default()), ..finding(&job("p"), "same") };
+    Delivery { comparison: Some(ComparisonDetails::new(ComparedFiles::new(status))), ..Delivery::of(Ok(finding)) }
+}
+
+#[test]
+fn one_worker_cannot_make_the_node_sign_a_flag_or_a_comparison_that_is_checked() {
+    use CodeStatus::{Checked, Unexplained};
+    let cases: [(_, &[_], _); 6] = [
+        (false, &[("a", Checked)], Some(Checked)),
+        (false, &[("a", Unexplained), ("b", Unexplained)], Some(Unexplained)),
+        (false, &[("a", Unexplained), ("b", Checked)], None),
+        (true, &[("a", Checked), ("b", Checked)], Some(Checked)),
+        (true, &[("a", Checked), ("b", Unexplained)], None),
+        (true, &[("a", Checked), ("own", Unexplained)], Some(Unexplained)),
+    ];
+    for (is_checked, comparisons, expected) in cases {
+        let now = Instant::now();
+        let mut dispatch = Dispatch::new(LEASE, true, 0);
+        let job = job("p");
+        let id = JobId::of(&job);
+        let assignment =
+            Assignment { job, moves: Vec::new(), precedent: None, signers: Signers::default(), debian: DebianAddresses::default() };
+        dispatch.offer(Offer { id, task: Task { assignment, origin: None }, stage: Stage::Account, is_checked }, now);
+        for (name, status) in comparisons {
+            let (fence, ..) = dispatch.lease(&builder(name), Stage::Account, now).unwrap();
+            assert!(dispatch.hand_in(&builder(name), fence, Some(comparison(*status)), now));
+            assert!(dispatch.lease(&builder(name), Stage::Account, now).is_none(), "nobody confirms itself");
+        }
+        let [settled] = dispatch.take_settled().try_into().unwrap();
+        assert!(settled.is_undecided);
+        assert_eq!(settled.delivery.compared().map(|(_, findings)| findings.files.status), expected, "{comparisons:?}");
     }
 }

@@ -1,6 +1,7 @@
 //! A network after people have joined: members, work and alerts, with the commands of the manual.
 
 mod catching_up;
+mod compared;
 mod followed;
 mod images;
 mod minute;

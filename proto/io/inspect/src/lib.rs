@@ -14,6 +14,8 @@
 //!
 //! This crate is internal: see "Libraries" in `CONTRIBUTING.md`.
 #![cfg_attr(doc, doc(hidden))]
+// Proving that the future of an inspection is `Send` takes more steps than the default allows.
+#![recursion_limit = "256"]
 
 #[cfg(target_os = "linux")]
 pub mod checkout;

@@ -69,18 +69,12 @@ impl Integrity {
     pub fn verify(&self, mut reader: impl Read) -> io::Result<Option<&'static str>> {
         let (mut sha512, mut sha384, mut sha256) = (Sha512::new(), Sha384::new(), Sha256::new());
         let mut sha1 = digest::Context::new(&digest::SHA1_FOR_LEGACY_USE_ONLY);
-        let mut chunk = vec![0; 128 << 10];
-        loop {
-            let count = reader.read(&mut chunk)?;
-            if count == 0 {
-                break;
-            }
-            let bytes = &chunk[..count];
+        read_in_chunks(&mut reader, |bytes| {
             self.sha512.is_some().then(|| sha512.update(bytes));
             self.sha384.is_some().then(|| sha384.update(bytes));
             self.sha256.is_some().then(|| sha256.update(bytes));
             self.sha1.is_some().then(|| sha1.update(bytes));
-        }
+        })?;
         let differs = |promised: &Option<Vec<u8>>, got: &[u8]| promised.as_ref().is_some_and(|promised| promised != got);
         let broken = [
             ("sha512", differs(&self.sha512, &sha512.finalize())),
@@ -91,9 +85,30 @@ impl Integrity {
         Ok(broken.into_iter().find(|(_, broken)| *broken).map(|(algorithm, _)| algorithm))
     }
 
+    /// Returns the checksums that npm's lock files pin, each as its algorithm, a colon and hex digits.
+    pub fn lock_file_checksums(mut reader: impl Read) -> io::Result<[String; 2]> {
+        let mut sha512 = Sha512::new();
+        let mut sha1 = digest::Context::new(&digest::SHA1_FOR_LEGACY_USE_ONLY);
+        read_in_chunks(&mut reader, |bytes| {
+            sha512.update(bytes);
+            sha1.update(bytes);
+        })?;
+        Ok([format!("sha512:{}", HEXLOWER.encode(&sha512.finalize())), format!("sha1:{}", HEXLOWER.encode(sha1.finish().as_ref()))])
+    }
+
     fn strongest(&self) -> Option<(&'static str, &[u8])> {
         let all = [("sha512", &self.sha512), ("sha384", &self.sha384), ("sha256", &self.sha256), ("sha1", &self.sha1)];
         all.into_iter().find_map(|(algorithm, bytes)| Some((algorithm, bytes.as_deref()?)))
+    }
+}
+
+fn read_in_chunks(reader: &mut impl Read, mut take: impl FnMut(&[u8])) -> io::Result<()> {
+    let mut chunk = vec![0; 128 << 10];
+    loop {
+        match reader.read(&mut chunk)? {
+            0 => return Ok(()),
+            count => take(&chunk[..count]),
+        }
     }
 }
 

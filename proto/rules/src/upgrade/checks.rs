@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_proto::account::{Account, Change};
 use quorate_proto::comparison::{Difference, DifferenceClass};
 use quorate_proto::result::{DifferenceList, Outcome, Source, SourceKind};
+use quorate_proto::source_comparison::{CodeStatus, ComparedFiles};
 use quorate_proto::track_record::Weight;
 
 use super::{FileOrigin, FileStatus, manifests};
@@ -19,6 +20,8 @@ pub struct FileChecks {
     others: FileOrigin,
     /// The files with another origin, by their full name in the archive.
     listed: BTreeMap<String, FileCheck>,
+    /// The paths of the files that the commit contains, by their full name in the archive.
+    committed_paths: BTreeMap<String, String>,
 }
 
 /// What is known about one file.
@@ -61,15 +64,18 @@ impl FileChecks {
     pub fn of(evidence: &Evidence<'_>, origins: &FileOrigins, commit: Option<&str>) -> Self {
         let checker = Checker { evidence, origins, commit, inert: evidence.inert_files() };
         let mut listed = BTreeMap::new();
+        let mut committed_paths = BTreeMap::new();
         for (place, file) in evidence.published.members.iter().enumerate() {
             let check = checker.check(place, file);
             // An archive can have several files with one name, and installers differ in which of them they keep.
             let is_worse = listed.get(&file.packed.name).is_none_or(|known: &FileCheck| known.origin.status() < check.origin.status());
-            if check.origin != FileOrigin::Commit && is_worse {
+            if check.origin == FileOrigin::Commit {
+                committed_paths.insert(file.packed.name.clone(), check.path);
+            } else if is_worse {
                 listed.insert(file.packed.name.clone(), check);
             }
         }
-        Self { others: FileOrigin::Commit, listed }
+        Self { others: FileOrigin::Commit, listed, committed_paths }
     }
 
     /// Checks the files of a Go module, given how it compares with the zip file that was made from its commit.
@@ -89,7 +95,7 @@ impl FileChecks {
                 FileCheck { origin: FileOrigin::Edited, committed: committed.map(|file| file.content().to_vec()), ..FileCheck::default() },
             )
         };
-        Self { others: FileOrigin::Commit, listed: differing.into_iter().map(check).collect() }
+        Self { others: FileOrigin::Commit, listed: differing.into_iter().map(check).collect(), ..Self::default() }
     }
 
     /// Applies the final result: files that a rebuild produced become checked, and those that count against the release unexplained.
@@ -126,6 +132,20 @@ impl FileChecks {
         self.listed.values().map(|check| check.origin).fold(self.others, FileOrigin::max)
     }
 
+    /// Lists the package's code files by their status, for a comparison attestation.
+    pub fn compared_files(&self) -> ComparedFiles {
+        let mut files = ComparedFiles::new(code_status(self.others).unwrap_or(CodeStatus::Checked));
+        for (name, check) in &self.listed {
+            if let Some(status) = code_status(check.origin) {
+                files.add(if check.path.is_empty() { name } else { &check.path }, status);
+            }
+        }
+        for (_, path) in self.committed_paths.iter().filter(|(name, _)| !self.listed.contains_key(*name)) {
+            files.add(path, CodeStatus::Checked);
+        }
+        files
+    }
+
     /// Returns the origin of a file of the package.
     pub fn origin_of(&self, file: &PackageFile) -> FileOrigin {
         self.listed.get(&file.packed.name).map_or(self.others, |check| check.origin)
@@ -144,6 +164,15 @@ impl FileChecks {
     /// Returns the keys of the settings in which the manifest `file` differs from the commit.
     pub(super) fn differing_settings(&self, file: &PackageFile) -> impl Iterator<Item = &String> {
         self.listed.get(&file.packed.name).into_iter().flat_map(|check| &check.differing_settings)
+    }
+}
+
+const fn code_status(origin: FileOrigin) -> Option<CodeStatus> {
+    match origin.status() {
+        FileStatus::NotCode => None,
+        FileStatus::Checked => Some(CodeStatus::Checked),
+        FileStatus::Unchecked => Some(CodeStatus::Unchecked),
+        FileStatus::Unexplained => Some(CodeStatus::Unexplained),
     }
 }
 

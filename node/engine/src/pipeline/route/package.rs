@@ -24,10 +24,12 @@ use quorate_rules::judge::case::{Case, End, Heaviest, RebuildFacts, Signals, Une
 use quorate_rules::judge::{Fallback, Need, Ruling, Withheld};
 use quorate_rules::origins::FileOrigins;
 use quorate_rules::report::draft::AccountDraft;
+use quorate_rules::upgrade::checks::FileChecks;
 
 use super::{Route, Routed, conclude, facts_of};
 use crate::ecosystem::{Equipment, PackageEcosystem};
 use crate::finding::Finding;
+use crate::pipeline::compared::offer_checks;
 use crate::pipeline::fallback::{Sources, Target};
 use crate::pipeline::record::Record;
 use crate::pipeline::{Engine, Job, RebuildError, Step};
@@ -162,6 +164,7 @@ impl<E: PackageEcosystem> Route for PackageRoute<'_, E> {
             awaits_rebuild,
         };
         let draft = self.comparison.account(ruled).await?;
+        offer_checks(|| self.comparison.with_evidence(None, |evidence| FileChecks::of(evidence, &self.origins, draft.commit.as_deref())));
         // A commit or tag that was missing may have been pushed by the time of the rebuild, so such a comparison is not kept.
         if awaits_rebuild && self.comparison.is_tagged() && !ruling.conclusion.accuses() {
             self.engine.comparisons.keep(self.target.release, self.comparison);

@@ -10,7 +10,7 @@ use super::super::release::{git, repository};
 use super::*;
 
 /// A backend that waits until its file `blocked` is removed.
-const BLOCKED: &str = "import os, shutil, time
+pub(super) const BLOCKED: &str = "import os, shutil, time
 def build_wheel(out, *_):
     open(out + '/blocked', 'w').close()
     while os.path.exists(out + '/blocked'):
@@ -19,7 +19,7 @@ def build_wheel(out, *_):
     return 'slow-1.0-py3-none-any.whl'
 ";
 
-async fn blocked_file(machine: &Machine) -> Option<String> {
+pub(super) async fn blocked_file(machine: &Machine) -> Option<String> {
     let found = Command::new("find").arg(machine.path("alpha/data/work")).args(["-name", "blocked"]).output().await.unwrap();
     String::from_utf8(found.stdout).unwrap().lines().next().map(str::to_owned)
 }

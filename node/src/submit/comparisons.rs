@@ -1,0 +1,150 @@
+//! Submits the journal of comparison attestations to the coordinator, and removes old segments once the log has them.
+//!
+//! A segment is submitted a second time just before it is removed, because the coordinator may have been restored from a backup since.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use quorate_durable as durable;
+use quorate_proto::api::SubmitRequest;
+use quorate_proto::api::submit_outcome::Status;
+use quorate_proto::verified::FeedItem;
+use tokio::sync::Notify;
+use tokio::task::spawn_blocking;
+
+use super::client::comparisons_client::ComparisonsClient;
+use super::link::Link;
+use super::{IDLE, PAUSE_MAX, PAUSE_MIN};
+use crate::comparisons::{Batch, Cursor, Journal};
+
+/// The task that submits comparisons.
+pub(crate) struct ComparisonSubmitter {
+    journal: Journal,
+    client: ComparisonsClient<Link>,
+    signed: Arc<Notify>,
+    /// The first attestation that has not been submitted yet.
+    next: Cursor,
+}
+
+/// Why an attempt failed. The task tries again after each of these errors.
+#[derive(Debug, thiserror::Error)]
+enum AttemptError {
+    #[error("the coordinator does not log source comparisons: upgrade it, or ask its operator to switch them on")]
+    NotOffered,
+    #[error("the coordinator does not answer: {}", .0.message())]
+    Rpc(Box<tonic::Status>),
+    #[error("the coordinator refuses them: {0}")]
+    Refused(String),
+    #[error("the coordinator's answer does not match the request")]
+    Answer,
+    #[error("the journal cannot be used: {0}")]
+    Journal(#[from] std::io::Error),
+}
+
+/// The coordinator's answer to a batch.
+struct Answer {
+    logged: usize,
+    /// The reason for the first attestation that was refused.
+    refusal: Option<String>,
+}
+
+impl ComparisonSubmitter {
+    /// `signed` is notified of new attestations.
+    pub(crate) fn new(journal: Journal, link: Link, signed: Arc<Notify>) -> Self {
+        // The file is only a hint. Without it everything is submitted again, and the coordinator answers `duplicate`.
+        let segment = std::fs::read_to_string(hint_of(&journal)).ok().and_then(|text| text.trim_end().parse().ok());
+        let next = Cursor { segment: journal.known_segment(segment), offset: 0 };
+        Self { journal, client: ComparisonsClient::new(link), signed, next }
+    }
+
+    /// Submits until it is dropped. An error is logged once, and not at every attempt.
+    pub(crate) async fn run(mut self) {
+        let mut pause = PAUSE_MIN;
+        let mut complaint = None;
+        loop {
+            match self.catch_up().await {
+                Ok(()) => {
+                    if complaint.take().is_some() {
+                        tracing::info!("the coordinator has all comparisons again");
+                    }
+                    pause = PAUSE_MIN;
+                    let _idle = tokio::time::timeout(IDLE, self.signed.notified()).await;
+                }
+                Err(error) => {
+                    let text = error.to_string();
+                    if complaint.as_ref() != Some(&text) {
+                        tracing::warn!("comparisons wait in the node's journal, because {text}");
+                    }
+                    complaint = Some(text);
+                    tokio::time::sleep(pause).await;
+                    pause = (pause * 2).min(PAUSE_MAX);
+                }
+            }
+        }
+    }
+
+    async fn catch_up(&mut self) -> Result<(), AttemptError> {
+        while let Some(batch) = self.read(self.next).await? {
+            match self.submit(&batch.items).await? {
+                // The operator may not be enrolled yet, or the node's clock may be ahead.
+                Answer { logged: 0, refusal: Some(reason) } if self.read(batch.end).await?.is_none() => {
+                    return Err(AttemptError::Refused(reason));
+                }
+                Answer { refusal: Some(reason), .. } => {
+                    tracing::warn!(reason, "the coordinator refuses a comparison, which the node keeps");
+                }
+                Answer { refusal: None, .. } => {}
+            }
+            if batch.end.segment > self.next.segment {
+                let hint = hint_of(&self.journal);
+                blocking(move || durable::replace(&hint, format!("{}\n", batch.end.segment).as_bytes())).await?;
+            }
+            self.next = batch.end;
+        }
+        while let Some(segment) = self.journal.surplus() {
+            self.retire(segment).await?;
+        }
+        Ok(())
+    }
+
+    /// Removes a segment if the log has all of its attestations, and otherwise sets it aside.
+    async fn retire(&mut self, segment: u64) -> Result<(), AttemptError> {
+        let batch = self.read(Cursor { segment, offset: 0 }).await?.filter(|batch| batch.end.segment == segment);
+        let answer = self.submit(&batch.map(|batch| batch.items).unwrap_or_default()).await?;
+        let journal = self.journal.clone();
+        let Some(reason) = answer.refusal else { return blocking(move || journal.remove(segment)).await };
+        tracing::warn!(reason, segment, "the coordinator still refuses a comparison, so its segment is kept with the extension `.refused`");
+        blocking(move || journal.set_aside(segment)).await
+    }
+
+    async fn submit(&mut self, items: &[FeedItem]) -> Result<Answer, AttemptError> {
+        if items.is_empty() {
+            return Ok(Answer { logged: 0, refusal: None });
+        }
+        let request = SubmitRequest { items: items.iter().map(FeedItem::to_message).collect() };
+        let outcomes = match self.client.submit(request).await {
+            Ok(response) => response.into_inner().outcomes,
+            Err(status) if status.code() == tonic::Code::Unimplemented => return Err(AttemptError::NotOffered),
+            Err(status) => return Err(AttemptError::Rpc(Box::new(status))),
+        };
+        if outcomes.len() != items.len() {
+            return Err(AttemptError::Answer);
+        }
+        let (logged, refused): (Vec<_>, Vec<_>) =
+            outcomes.into_iter().partition(|outcome| matches!(outcome.status(), Status::Accepted | Status::Duplicate));
+        Ok(Answer { logged: logged.len(), refusal: refused.into_iter().next().map(|outcome| outcome.reason) })
+    }
+
+    async fn read(&self, cursor: Cursor) -> Result<Option<Batch>, AttemptError> {
+        let journal = self.journal.clone();
+        blocking(move || journal.read(cursor)).await
+    }
+}
+
+fn hint_of(journal: &Journal) -> PathBuf {
+    journal.dir().join("submitted")
+}
+
+async fn blocking<T: Send + 'static>(work: impl FnOnce() -> std::io::Result<T> + Send + 'static) -> Result<T, AttemptError> {
+    Ok(spawn_blocking(work).await.map_err(std::io::Error::from)??)
+}

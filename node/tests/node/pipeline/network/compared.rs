@@ -1,0 +1,110 @@
+//! Nodes sign source comparisons before they build, rank their builds by them, and keep them until the log has them.
+
+use quorate_node::pipeline::Job;
+use quorate_node::queue::{Lane, Queue};
+use quorate_proto::Timestamp;
+
+use super::super::history::{PURE, ago, committed, source, wheel};
+use super::super::index::Answer;
+use super::super::release::{git, repository};
+use super::minute::{BLOCKED, blocked_file};
+use super::*;
+
+/// The build of `slow` blocks. All releases of `demo` have a tag: 1.1 and 1.4 match it, 1.2 has changed a generated file, and 1.3 has a
+/// module that its tag lacks.
+async fn machine() -> Machine {
+    let folder = tempfile::tempdir().unwrap();
+    let mut index = Index::new(Vec::new());
+    let slow = wheel_of("slow", "1.0", CODE);
+    repository(&folder.path().join("slow"), BLOCKED, &slow);
+    let manifest = std::fs::read_to_string(folder.path().join("slow/pyproject.toml")).unwrap().replace("demo", "slow");
+    committed(&folder.path().join("slow"), &[("pyproject.toml", manifest.as_str()), ("slow/__init__.py", CODE)], 30);
+    git(&folder.path().join("slow"), &["tag", "--force", "v1.0"]);
+    index.add("slow-1.0-py3-none-any.whl", &ago(29), Answer::Bytes(slow));
+    let releases: [(_, _, &[_]); 5] = [
+        ("1.0", 29, &[("demo/tables.py", "TABLE = 1\n")]),
+        ("1.1", 0, &[]),
+        ("1.2", 0, &[("demo/tables.py", "TABLE = 2\n")]),
+        ("1.3", 0, &[("demo/__main__.py", "print('not reviewed')\n")]),
+        ("1.4", 0, &[]),
+    ];
+    for (version, days, added) in releases {
+        committed(&folder.path().join("demo"), &source("example", version, &[]), days + 1);
+        git(&folder.path().join("demo"), &["tag", &format!("v{version}")]);
+        index.add(&format!("demo-{version}-{PURE}.whl"), &ago(days), Answer::Bytes(wheel("example", version, added)));
+    }
+    Machine::with(folder, index.start().await)
+}
+
+fn enqueue(machine: &Machine, node: &str, release: &str, lane: Lane) {
+    let queue = Queue::open(&machine.path(&format!("{node}/data"))).unwrap();
+    let job = Job::of(format!("pkg:pypi/{release}").parse().unwrap());
+    queue.enqueue_released(&job, lane, Some(Timestamp::from(std::time::SystemTime::now()))).unwrap();
+}
+
+/// Waits until a node has logged `message` about `count` releases, and returns those lines.
+async fn lines_about(machine: &Machine, message: &str, count: usize) -> Vec<String> {
+    let look = async || {
+        let log = read(machine, "alpha.log");
+        let lines: Vec<_> = log.lines().filter(|line| line.contains(message)).map(str::to_owned).collect();
+        (lines.len() >= count).then_some(lines)
+    };
+    until(machine, message, look).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn everything_is_compared_first_and_the_order_of_builds_survives_a_restart() {
+    let machine = machine().await;
+    machine.run("quorate-node", &format!("setup --yes --dir alpha --name alpha --no-start {}", machine.mirror())).await;
+    enqueue(&machine, "alpha", "slow@1.0", Lane::Asked);
+    let node = Ending(start(&machine, "quorate-node", "alpha", "run --config alpha/node.toml"));
+    until(&machine, "no build", async || blocked_file(&machine).await).await;
+    for (release, lane) in [("demo@1.1", Lane::Feed), ("demo@1.2", Lane::Feed), ("demo@1.4", Lane::Watched), ("demo@1.3", Lane::Feed)] {
+        enqueue(&machine, "alpha", release, lane);
+    }
+    let signed = lines_about(&machine, "comparison signed", 5).await;
+    for (release, answer) in [("demo@1.1", "checked"), ("demo@1.2", "unchecked"), ("demo@1.3", "flagged")] {
+        assert!(signed.iter().any(|line| line.contains(&format!("{release} answer=\"{answer}\""))), "{signed:#?}");
+    }
+    assert_eq!(machine.run("quorate-node", "feed --dir alpha/data").await.out, "", "a comparison is no rebuild attestation");
+    drop(node);
+
+    let slow = Job::of("pkg:pypi/slow@1.0".parse().unwrap());
+    Queue::open(&machine.path("alpha/data")).unwrap().finish(quorate_node::queue::JobId::of(&slow)).unwrap();
+    let _node = Ending(start(&machine, "quorate-node", "alpha", "run --config alpha/node.toml"));
+    let builds = lines_about(&machine, "build begins", 4).await;
+    for (line, release) in builds.iter().zip(["demo@1.3", "demo@1.4", "demo@1.2", "demo@1.1"]) {
+        assert!(line.contains(release), "{builds:#?}");
+    }
+    assert!(!read(&machine, "alpha.log").contains("comparison signed"), "the journal has them already");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn comparisons_outlast_an_outage_of_the_coordinator_and_then_replace_git_in_a_scan() {
+    let machine = machine().await;
+    let (coordinator, address) = machine.coordinator_under(|policy| policy).await;
+    let network = Network { machine: &machine, address, client: reqwest::Client::builder().no_proxy().build().unwrap() };
+    ready(&machine, "c").await;
+    let join = machine.invitation().await;
+    machine.run("quorate-node", &format!("setup --yes --first none --dir alpha --name alpha --no-start {join} {}", machine.mirror())).await;
+    let node = Ending(start(&machine, "quorate-node", "alpha", "run --config alpha/node.toml"));
+    enqueue(&machine, "alpha", "demo@1.0", Lane::Asked);
+    logged(&machine, "alpha", "result signed").await;
+    drop(Ending(coordinator));
+
+    // The blocked build keeps the node from rebuilding anything else.
+    enqueue(&machine, "alpha", "slow@1.0", Lane::Asked);
+    until(&machine, "no build", async || blocked_file(&machine).await).await;
+    enqueue(&machine, "alpha", "demo@1.1", Lane::Feed);
+    logged(&machine, "alpha", "demo@1.1 answer=\"checked\"").await;
+    logged(&machine, "alpha", "comparisons wait in the node's journal").await;
+    drop(node);
+
+    let _coordinator = Ending(start(&machine, "quorate-coordinator", "c", "run --config c/coordinator.toml"));
+    let _node = Ending(start(&machine, "quorate-node", "alpha", "run --config alpha/node.toml"));
+    until(&machine, "no policy", async || (network.consumer("policy init").await.0 == Some(0)).then_some(())).await;
+    // No mirror rule is given, so only the network can tell that the release matches its tag.
+    let scan = async || Some(network.consumer("scan pypi:demo@1.1 --format json").await).filter(|(code, _)| *code == Some(0));
+    let (_, report) = until(&machine, "the scan does not pass", scan).await;
+    assert!(report.contains("\"checked\"") && !report.contains("\"rebuilt\""), "{report}");
+}
