@@ -193,6 +193,11 @@ impl Farm {
         fits
     }
 
+    /// Takes back a job that the node itself is building. Returns false if the build must go on.
+    pub(crate) fn withdraw(&self, fence: u64) -> bool {
+        self.dispatch().withdraw(fence)
+    }
+
     /// Takes out the jobs that need no further build.
     pub(crate) fn settled(&self) -> Vec<Settled> {
         self.dispatch().take_settled()

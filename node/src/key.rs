@@ -79,7 +79,7 @@ pub fn load(path: &Path) -> Result<SecretKey, KeyFileError> {
 
 /// Reads the text of a key file.
 pub fn parse(text: &str) -> Option<SecretKey> {
-    let seed = text.trim_end().strip_prefix(PREFIX).and_then(|hex| HEXLOWER.decode(hex.as_bytes()).ok());
+    let seed = text.trim_start_matches('\u{feff}').trim().strip_prefix(PREFIX).and_then(|hex| HEXLOWER.decode(hex.as_bytes()).ok());
     let seed: Option<[u8; 32]> = seed.and_then(|seed| seed.try_into().ok());
     seed.map(|seed| SecretKey::from_seed(&seed))
 }

@@ -9,7 +9,7 @@ use quorate_engine::pipeline::time_limit::OutOfTime;
 use quorate_engine::pipeline::{ComparisonDetails, Disposition, Engine, RebuildError, Silent};
 use quorate_engine::release::ChoiceError;
 use quorate_proto::result::Outcome;
-use tokio::task::{self, JoinError, JoinSet};
+use tokio::task::{self, AbortHandle, JoinError, JoinSet};
 use tokio::time::timeout;
 
 use super::disk;
@@ -20,12 +20,20 @@ use crate::queue::Failure;
 #[derive(Default)]
 pub(super) struct Builds {
     tasks: JoinSet<Delivery>,
-    fences: HashMap<task::Id, u64>,
+    fences: HashMap<task::Id, (u64, AbortHandle)>,
 }
 
 impl Builds {
     pub(super) fn begin(&mut self, fence: u64, build: impl Future<Output = Delivery> + Send + 'static) {
-        self.fences.insert(self.tasks.spawn(build).id(), fence);
+        let task = self.tasks.spawn(build);
+        self.fences.insert(task.id(), (fence, task));
+    }
+
+    /// Stops one build. It keeps its place until [`Self::next`] has returned it.
+    pub(super) fn abort(&self, fence: u64) {
+        for (_, task) in self.fences.values().filter(|(own, _)| *own == fence) {
+            task.abort();
+        }
     }
 
     pub(super) fn count(&self) -> usize {
@@ -39,7 +47,7 @@ impl Builds {
             Ok((task, outcome)) => (task, outcome),
             Err(error) => (error.id(), Delivery::of(Err(Failure::Temporary(describe(error))))),
         };
-        Some((self.fences.remove(&task)?, outcome))
+        Some((self.fences.remove(&task)?.0, outcome))
     }
 
     pub(super) async fn stop(mut self) {

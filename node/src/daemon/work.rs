@@ -34,7 +34,7 @@ use crate::config::Config;
 use crate::farm::{self, Farm};
 use crate::feed::{Due, FeedError, Feeds, Grounds, Promised, Step, Word};
 use crate::intermediates::Kept;
-use crate::queue::{Counts, JobId, Jobs, Sourceless, Triage};
+use crate::queue::{Claim, Counts, JobId, Jobs, Sourceless, Triage};
 pub(super) use comparing::Comparing;
 
 /// Pause between two log lines about a reason why nothing is signed.
@@ -69,6 +69,8 @@ pub(super) struct Work {
     farm: Farm,
     /// The jobs that are out for an account or a build.
     claims: HashMap<JobId, building::Out>,
+    /// The jobs that this round has claimed for a build, and gives back because they must be compared first.
+    passed_over: Vec<Claim>,
     /// Outcomes that the queue has not stored yet.
     ended: VecDeque<farm::Settled>,
     mesh: Mesh,
@@ -104,6 +106,7 @@ impl Work {
             comparing,
             farm,
             claims: HashMap::new(),
+            passed_over: Vec::new(),
             ended: VecDeque::new(),
             mesh,
             identity,

@@ -266,6 +266,12 @@ impl Dispatch {
         true
     }
 
+    /// Ends one of the node's own leases and forgets its job, unless other builders have already worked on it.
+    pub(super) fn withdraw(&mut self, fence: u64) -> bool {
+        let is_alone = self.leases.get(&fence).is_some_and(|lease| lease.builder == Builder::Own && lease.case.opinions.is_empty());
+        is_alone && self.leases.remove(&fence).is_some()
+    }
+
     fn judge(&mut self, case: Case, now: Instant) {
         if let Some(only) = case.sufficient_opinion() {
             // A new repository is worth a second build. Without another builder the finding is signed, and nothing is remembered.

@@ -93,6 +93,11 @@ impl BuildOrder {
         self.need_of(job) > Some(BuildNeed::Optional)
     }
 
+    /// Returns the outcome of a job's latest comparison.
+    pub(crate) fn latest(&self, job: JobId) -> Option<Ranking> {
+        self.rankings.get(&job).copied()
+    }
+
     /// Returns the jobs that were flagged, the oldest first. Most of them are done.
     pub(crate) fn flagged(&self) -> impl Iterator<Item = JobId> {
         self.remembered.iter().copied().filter(|job| self.rankings.get(job).is_some_and(|ranking| ranking.need == BuildNeed::Flagged))

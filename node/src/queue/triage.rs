@@ -47,7 +47,7 @@ pub struct Triage {
 impl Arrival {
     /// Returns `None` for an ordered build, and for a release that is not known to be young. Accounts for a whole backlog would use up
     /// the patience of forges, which new releases need.
-    pub(super) fn of(job: &Pending, now: Timestamp) -> Option<Self> {
+    pub(crate) fn of(job: &Pending, now: Timestamp) -> Option<Self> {
         let search = job.retry.as_ref().filter(|_| job.awaits_source()).map(|retry| retry.not_before);
         let is_wanted = search.is_some() || job.lane == Lane::Asked;
         // A registry's clock may be ahead.

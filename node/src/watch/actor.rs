@@ -2,7 +2,7 @@
 //!
 //! There is one task per registry. It makes no decisions. The machine sets the order of writes: jobs, keys, cursor.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
@@ -113,6 +113,7 @@ impl Actor {
 
     /// Runs until the task is dropped.
     pub(super) async fn run(mut self) {
+        self.forget_old_keys();
         self.post.show(self.machine.saved());
         let mut events = VecDeque::from([Event::Wake]);
         loop {
@@ -210,15 +211,26 @@ impl Actor {
         let lane = |artifact: &Artifact| if self.machine.lists(artifact) { Lane::Watched } else { Lane::Feed };
         // Where the registry has no times, a new file was released a moment ago.
         let released_at = |artifact: &Artifact| artifact.published_at.or_else(|| (!self.machine.is_backlog(artifact)).then(now));
+        let is_passing = |artifact: &&Artifact| lane(artifact) == Lane::Feed && artifact.published_at.is_some();
+        let passing: HashSet<_> = artifacts.iter().filter(is_passing).map(Artifact::key).collect();
+        let (passing, lasting): (Vec<_>, Vec<_>) = remember.into_iter().partition(|key| passing.contains(key));
         let dated = |artifact: Artifact| (lane(&artifact), Artifact { published_at: released_at(&artifact), ..artifact });
         let artifacts: Vec<_> = artifacts.into_iter().map(dated).collect();
         self.write(move |store| {
             for (lane, artifact) in artifacts {
                 enqueue(&queue, &is_signed, artifact, lane)?;
             }
-            store.remember(&remember).map_err(|error| disk(&error))
+            store.remember(&lasting).and_then(|()| store.remember_for_now(&passing, now())).map_err(|error| disk(&error))
         })
-        .await
+        .await?;
+        self.forget_old_keys();
+        Ok(())
+    }
+
+    fn forget_old_keys(&mut self) {
+        if let Some((keys, horizon)) = self.store.as_mut().map(Store::take_forgotten) {
+            self.machine.forget(&keys, horizon);
+        }
     }
 
     async fn save(&mut self, saved: Saved) -> Result<(), Problem> {

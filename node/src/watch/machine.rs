@@ -308,6 +308,8 @@ pub struct Machine {
     confirmed_at: Option<Timestamp>,
     /// The start of the watch, or the earliest time that the clock has shown since, if it was set back.
     earliest: Timestamp,
+    /// Files from the change feed that were uploaded before this time have been handled, and may have no key any more.
+    horizon: Option<Timestamp>,
     rounds: u64,
     jitter: Jitter,
 }
@@ -344,6 +346,7 @@ impl Machine {
             phase: Phase::Resting,
             pending: BTreeMap::new(),
             earliest: saved.began,
+            horizon: None,
             rounds: 0,
             settings,
             saved,

@@ -1,18 +1,22 @@
 //! Stores the cursor of a watch, and the keys of what the watch has handled. `docs/spec/watching.md`, section 5.
 
+mod keys;
+
 use std::collections::HashSet;
-use std::fs::{self, File, OpenOptions};
-use std::io::{self, Write as _};
+use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
 
 use quorate_durable as durable;
-use quorate_engine::changes::listing::{KEY_BYTES, Key};
+use quorate_engine::changes::listing::Key;
+use quorate_proto::Timestamp;
 use quorate_proto::format::{Format, FormatError};
 use quorate_registries::secret::redacted;
 use serde::{Deserialize, Serialize};
 
 use super::machine::Saved;
 use crate::stored::StoredError;
+use keys::{KeyFile, RecentKeys};
 
 /// The newest version of the two files of a watch. The member `schema` names it.
 const FORMAT: Format = Format { name: "quorate-watch", version: 1 };
@@ -47,9 +51,10 @@ pub struct StateFile {
 pub struct Store {
     watched: Watched,
     state: PathBuf,
-    seen: PathBuf,
-    file: File,
-    length: u64,
+    seen: KeyFile,
+    recent: RecentKeys,
+    /// The keys that were removed from the disk, and that the watch still has in memory.
+    forgotten: Vec<Key>,
 }
 
 /// Why the files of a watch cannot be used.
@@ -119,27 +124,27 @@ impl Store {
             Err(StoreError::Io { source, .. }) if source.kind() == io::ErrorKind::NotFound => None,
             Err(error) => return Err(error),
         };
-        let (file, keys) = open_seen(&seen).map_err(failed(&seen))?;
+        let (seen, keys) = KeyFile::open(&seen).map_err(failed(&seen))?;
+        let (recent, recent_keys) = RecentKeys::open(&dir.join(watched.file_stem())).map_err(failed(&dir))?;
         durable::sync_dir(&dir).map_err(failed(&dir))?;
-        let length = (keys.len() * KEY_BYTES) as u64;
-        Ok((Self { watched, state, seen, file, length }, saved, keys.into_iter().collect()))
+        Ok((Self { watched, state, seen, recent, forgotten: Vec::new() }, saved, keys.into_iter().chain(recent_keys).collect()))
     }
 
     /// Stores keys durably. A failed write is undone by the next call.
     pub fn remember(&mut self, keys: &[Key]) -> Result<(), StoreError> {
-        if keys.is_empty() {
-            return Ok(());
-        }
-        let bytes: Vec<u8> = keys.iter().flat_map(|key| *key.as_bytes()).collect();
-        let written = self.file.set_len(self.length).and_then(|()| self.file.write_all(&bytes)).and_then(|()| self.file.sync_data());
-        match written {
-            Ok(()) => {
-                self.length += bytes.len() as u64;
-                Ok(())
-            }
-            // The next call first cuts the file to its last good length.
-            Err(source) => Err(StoreError::Io { path: self.seen.clone(), source }),
-        }
+        self.seen.append(keys).map_err(|source| StoreError::Io { path: self.seen.path().to_owned(), source })
+    }
+
+    /// Stores the keys of files that have an upload time and come from a change feed. They are kept for a week or more.
+    pub(super) fn remember_for_now(&mut self, keys: &[Key], now: Timestamp) -> Result<(), StoreError> {
+        let forgotten = self.recent.append(keys, now);
+        self.forgotten.extend(forgotten.map_err(|source| StoreError::Io { path: durable::parent(&self.state).to_owned(), source })?);
+        Ok(())
+    }
+
+    /// Takes out the keys that were forgotten since the last call, with the upload time before which all such files have been handled.
+    pub(super) fn take_forgotten(&mut self) -> (Vec<Key>, Option<Timestamp>) {
+        (std::mem::take(&mut self.forgotten), self.recent.horizon())
     }
 
     /// Stores the cursor durably.
@@ -213,23 +218,11 @@ pub(super) fn folder(data_dir: &Path) -> PathBuf {
     data_dir.join("watch")
 }
 
-/// Opens the file of keys. An incomplete key at the end is cut off.
-fn open_seen(path: &Path) -> io::Result<(File, Vec<Key>)> {
-    let file = OpenOptions::new().create(true).append(true).read(true).open(path)?;
-    let mut bytes = fs::read(path)?;
-    let whole = bytes.len() - bytes.len() % KEY_BYTES;
-    if whole < bytes.len() {
-        bytes.truncate(whole);
-        file.set_len(whole as u64)?;
-        file.sync_data()?;
-    }
-    let (keys, _) = bytes.as_chunks::<KEY_BYTES>();
-    Ok((file, keys.iter().map(|bytes| Key::from_bytes(*bytes)).collect()))
-}
-
 #[cfg(test)]
 mod tests {
     #![expect(clippy::unwrap_used, reason = "tests")]
+    use quorate_engine::changes::listing::KEY_BYTES;
+
     use super::*;
     use quorate_proto::Timestamp;
 

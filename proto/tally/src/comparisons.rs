@@ -12,12 +12,14 @@ use quorate_proto::track_record::DepartureKind;
 use quorate_proto::{ArtifactId, Digest, NodeId, OperatorId, Timestamp};
 use serde::{Deserialize, Serialize};
 
+use crate::conclusion::Conclusion;
 use crate::cooldown::kinds_of;
 use crate::engine::Engine;
 use crate::groups::Side;
 use crate::in_force::InForce;
-use crate::policy::Policy;
+use crate::policy::{Disposition, Policy};
 use crate::quorum::Quorum;
+use crate::state::State;
 
 /// What the source comparisons of a policy's operators say about one published file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -124,6 +126,17 @@ impl ComparisonVerdict {
     /// Returns the answer of a quorum that found nothing against the file. Returns `None` if even one operator has flagged the file.
     pub fn undisputed(&self) -> Option<ComparisonAnswer> {
         self.state.filter(|_| self.objections().next().is_none())
+    }
+
+    /// Returns whether these comparisons say more than `rebuilt`, a conclusion from rebuilds.
+    ///
+    /// They do if no operator has flagged the file, while the rebuilds have neither verified it nor found anything. Otherwise a file that
+    /// has passed would be held as soon as some nodes fail to build it.
+    pub fn supersedes(&self, rebuilt: &Conclusion) -> bool {
+        let has_failed = matches!(rebuilt.state, State::Unverified | State::Unbuildable);
+        let has_finding =
+            rebuilt.disposition == Disposition::Violated || rebuilt.details.caveat.is_some() || rebuilt.details.departure.is_some();
+        self.artifact == rebuilt.artifact && self.undisputed().is_some() && has_failed && !has_finding
     }
 }
 

@@ -32,7 +32,7 @@ pub(crate) struct Args {
     url: Option<FolderUrl>,
     /// The publisher's public key. Get it from the team, and not only from that URL
     #[arg(long, requires = "url")]
-    key: Option<OperatorId>,
+    key: Option<String>,
     /// Name to show in reports [default: the URL's host]
     #[arg(long, requires = "url")]
     name: Option<String>,
@@ -67,7 +67,7 @@ pub(crate) async fn run(args: &Args, format: Format) -> anyhow::Result<Answer> {
         file.remove(name)?;
         let _ = writeln!(changes, "Removed {name}.");
     }
-    if let Some((url, key)) = args.url.clone().zip(args.key) {
+    if let Some((url, key)) = args.url.clone().zip(args.key.as_deref().map(public_key).transpose()?) {
         let publisher = Publisher::new(args.name.clone(), url, key, args.group.clone());
         file.add(&publisher)?;
         let publication = trust::check(&publisher).await?;
@@ -86,6 +86,12 @@ pub(crate) async fn run(args: &Args, format: Format) -> anyhow::Result<Answer> {
         Format::Human => changes + &listing(file.trust()),
     };
     Ok(Answer { stdout, notes: Vec::new(), exit: Exit::Met })
+}
+
+/// Parses the value of `--key`. The error does not repeat the value, because people confuse the public key with the secret one.
+fn public_key(text: &str) -> anyhow::Result<OperatorId> {
+    anyhow::ensure!(!text.contains("-seed:"), "--key is a secret key, which must stay with its owner: pass the public key, `ed25519:…`");
+    text.trim().parse().map_err(|_| anyhow::anyhow!("--key is not a valid public key, which is `ed25519:` and 64 hex digits"))
 }
 
 fn listing(settings: &TrustSettings) -> String {

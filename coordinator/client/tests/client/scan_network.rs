@@ -138,7 +138,7 @@ fn known_packages_need_neither_git_nor_the_registry() {
         assert_eq!(report["network"], json!({ "source": "network", "answered": 3 }));
         for format in ["--format=human", "--format=markdown"] {
             let (code, text, notes) = setup.scan(&[format]);
-            assert!(text.contains("Answered by the network: 3 packages (1 by rebuilds, 2 by source comparisons)."), "{text}");
+            assert!(text.contains("Answered by the network: 3 packages (1 by verdicts of rebuilders, 2 by source comparisons)."), "{text}");
             assert!(code == Some(0) && text.contains("1 passed with unchecked code") && !notes.contains("network"), "{text}{notes}");
         }
         assert_eq!(setup.world.server.request_count(), requests);

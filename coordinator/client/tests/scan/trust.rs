@@ -8,7 +8,7 @@ use quorate_proto::statement::{Statement, Subject};
 use quorate_proto::track_record::{Departure, DepartureKind, Weight};
 use quorate_proto::{ArtifactId, ArtifactSlot, Digest, Timestamp};
 use quorate_publishers::{FILE_BYTES_MAX, FILE_NAME, Findings, publish};
-use quorate_tests::accounts::{account, departing};
+use quorate_tests::accounts::{account, departing, no_source};
 use quorate_tests::project::{Lock, Reply, World};
 use quorate_tests::releases::git;
 use quorate_tests::{Member, different, failed, identical};
@@ -164,6 +164,8 @@ fn a_quorum_ends_the_hold_of_the_very_same_bytes() {
     let other = ArtifactId { digest: Digest::of(b"other bytes"), ..project.artifact.clone() };
     project.publish("initech", vec![statement(&other, identical(&other), None)]);
     assert_eq!(project.status(), "hold");
+
+    assert!(project.screen(&[]).contains("Too few trusted publishers have rebuilt it so far: acme."));
 
     project.matches(&["umbrella"]);
     let package = project.package();
@@ -321,6 +323,7 @@ fn a_bad_file_verifies_nothing_and_the_scan_says_so() {
         (Reply::Bytes(of_another_key), "forged"),
         (Reply::Bytes(vec![b'a'; FILE_BYTES_MAX + 1]), "oversized"),
         (Reply::Bytes(older), "older"),
+        (Reply::Bytes(current[..current.len() - 10].to_vec()), "forged"),
     ];
     for (reply, expected) in table {
         project.serve("acme", reply);
@@ -344,6 +347,33 @@ fn a_host_cannot_take_back_a_finding_but_its_publisher_can() {
     assert!(screen.starts_with("FAIL") && screen.contains("The findings in its last good file still count."), "{screen}");
     project.matches(&["acme", "initech"]);
     assert_eq!(project.status(), "pass");
+}
+
+#[test]
+fn a_missing_commit_stops_counting_once_this_machine_has_found_it() {
+    let mut project = Project::with_bundle(30);
+    for publisher in ["acme", "initech"] {
+        project.attest(publisher, no_source(), Some(account(Conclusion::NoCommit, &[])));
+    }
+    assert_eq!(project.status(), "pass");
+    std::fs::rename(project.world.path("forge"), project.world.path("deleted")).unwrap();
+    let empty_cache = format!("--cache-dir={}", project.world.path("empty").display());
+    assert_eq!(project.report(&[&empty_cache])["packages"][0]["status"], "fail");
+}
+
+#[test]
+fn a_secret_key_is_not_repeated_and_unused_settings_are_named() {
+    let project = Project::with_bundle(30);
+    let secret = "ab".repeat(32);
+    let (code, _, notes) = quorate(&project.world, &["trust", &project.url("other"), "--key", &format!("ed25519-seed:{secret}")]);
+    assert!(code == Some(2) && notes.contains("is a secret key") && !notes.contains(&secret), "{notes}");
+
+    std::fs::create_dir(project.world.path("project/inner")).unwrap();
+    for name in ["quorate.toml", "package-lock.json"] {
+        std::fs::rename(project.world.path(&format!("project/{name}")), project.world.path(&format!("project/inner/{name}"))).unwrap();
+    }
+    let (_, _, notes) = scan(&project.world, &["inner"]);
+    assert!(notes.contains("quorate.toml` are not used"), "{notes}");
 }
 
 #[test]

@@ -90,6 +90,8 @@ async fn rebuild(args: &BuildArgs, project: Project, deadline: Option<Instant>) 
     let mut registries = Registries::new(&args.public_registry, args.audit.sources());
     let mut findings = Findings::new(Vec::new());
     findings.drop_runs = drop_runs;
+    findings.withdrawn = previous.iter().flat_map(published::results_to_withdraw).collect();
+    findings.continues = previous.is_some();
     for result in results {
         findings.results.extend(registries.publishable(result).await);
     }

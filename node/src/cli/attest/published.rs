@@ -7,8 +7,8 @@ use quorate_node::feed::Word;
 use quorate_proto::result::RebuildResult;
 use quorate_proto::statement::Statement;
 use quorate_proto::verified::VerifiedStatement;
-use quorate_proto::{ArtifactId, NodeId, Purl, Timestamp};
-use quorate_publishers::{KEPT_FOR, Publication, Run};
+use quorate_proto::{ArtifactId, Digest, NodeId, Purl, Timestamp};
+use quorate_publishers::{KEPT_FOR, Publication, Run, is_finding};
 use quorate_registries::private;
 
 use crate::cli::audit::awaits_source;
@@ -25,18 +25,25 @@ pub(super) type Kept<'p> = BTreeMap<&'p ArtifactId, &'p VerifiedStatement>;
 /// few nodes of an operator for each file, and every new rebuild takes one of those places.
 pub(super) fn runs_to_drop(previous: &Publication, used: &BTreeSet<Purl>, now: Timestamp) -> Vec<NodeId> {
     let current: BTreeSet<_> = previous.results().map(VerifiedStatement::digest).collect();
-    let is_private = |package: &Purl| package.kind().is_some_and(|kind| private::is_declared(kind, &package.path()));
     let is_obsolete = |run: &Run| {
         let standing: Vec<_> = run.results().filter(|result| current.contains(&result.digest())).collect();
         // A team stops using a package that it has flagged, but its readers still need the warning.
-        let has_finding =
-            standing.iter().any(|result| result.result().account.as_ref().is_some_and(|account| account.conclusion.accuses()));
+        let has_finding = standing.iter().any(|result| is_finding(result.result()));
         let is_old = run.results().all(|result| result.signed_at().plus(KEPT_FOR) < now);
         let is_used = |result: &&VerifiedStatement| used.iter().any(|package| result.artifact().slot.is_of(package));
         is_old && !has_finding && !standing.iter().any(is_used)
     };
     let is_dropped = |run: &&Run| run.results().any(|result| is_private(&result.result().package)) || is_obsolete(run);
     previous.runs().iter().filter(is_dropped).map(Run::node).collect()
+}
+
+/// Returns the envelope digests of the published results about packages that are now private.
+pub(super) fn results_to_withdraw(previous: &Publication) -> impl Iterator<Item = Digest> {
+    previous.results().filter(|result| is_private(&result.result().package)).map(VerifiedStatement::digest)
+}
+
+fn is_private(package: &Purl) -> bool {
+    package.kind().is_some_and(|kind| private::is_declared(kind, &package.path()))
 }
 
 pub(super) fn kept_results<'p>(previous: Option<&'p Publication>, dropped: &BTreeSet<NodeId>) -> Kept<'p> {
@@ -61,10 +68,10 @@ pub(super) fn is_news(finding: &Statement<RebuildResult>, kept: &Kept<'_>) -> bo
 #[cfg(test)]
 #[expect(clippy::unwrap_used, reason = "tests")]
 mod tests {
+    use quorate_proto::SecretKey;
     use quorate_proto::account::Conclusion;
     use quorate_proto::result::Outcome;
     use quorate_proto::statement::Subject;
-    use quorate_proto::{Digest, SecretKey};
     use quorate_publishers::{Findings, publish};
     use quorate_tests::accounts::{account, no_source};
     use quorate_tests::{Member, SIGNED_AT, artifact, different, failed, identical};

@@ -37,7 +37,7 @@ pub(super) async fn run(args: &SignArgs) -> anyhow::Result<()> {
     let operator = root.operator_id();
     let mut findings = read_findings(&args.findings).with_context(|| format!("reading `{}`", args.findings.display()))?;
     let now = Timestamp::from(SystemTime::now());
-    let previous = previous_file(&args.url, operator, now).await?;
+    let previous = previous_file(&args.url, operator, &findings, now).await?;
     let kept = published::kept_results(previous.as_ref(), &findings.drop_runs);
     findings.results.retain(|result| published::is_news(result, &kept));
     let new = findings.results.len();
@@ -60,7 +60,7 @@ fn root_key(file: Option<&Path>) -> anyhow::Result<SecretKey> {
     }
     let text = std::env::var(KEY_VARIABLE).unwrap_or_default();
     ensure!(!text.is_empty(), "there is no key: pass --key FILE, or set {KEY_VARIABLE}. `quorate-node operator init` makes a key");
-    key::parse(text.trim_start()).with_context(|| format!("{KEY_VARIABLE} must have the text of the key file from `operator init`"))
+    key::parse(&text).with_context(|| format!("{KEY_VARIABLE} must have the text of the key file from `operator init`"))
 }
 
 fn read_findings(path: &Path) -> anyhow::Result<Findings> {
@@ -71,15 +71,19 @@ fn read_findings(path: &Path) -> anyhow::Result<Findings> {
     Findings::parse(&bytes).map_err(|error| anyhow!(visible(&with_causes(&error).chars().take(300).collect::<String>())))
 }
 
-/// Returns the published file, or `None` if this key has published none. An outage is an error, because the new file would lose all
-/// earlier results.
-async fn previous_file(url: &FolderUrl, key: OperatorId, now: Timestamp) -> anyhow::Result<Option<Publication>> {
+/// Returns the published file, or `None` on the first run. Any other problem is an error, because the new file would lose all earlier
+/// results, and with them the findings that readers rely on.
+async fn previous_file(url: &FolderUrl, key: OperatorId, findings: &Findings, now: Timestamp) -> anyhow::Result<Option<Publication>> {
+    let refusal = format!("nothing was signed, because the results at {url} would be lost");
     match fetch(url, key, None, now).await {
         Ok(previous) => Ok(Some(previous)),
-        Err(error @ (ReadError::Missing { .. } | ReadError::Forged(_) | ReadError::Oversized)) => {
-            eprintln!("warning: no earlier results are kept, which is expected on the first run with a key: at {url}, {error}");
+        Err(error @ (ReadError::Missing { .. } | ReadError::OtherContent)) if !findings.continues => {
+            eprintln!("warning: no earlier results are kept, which is expected only on the first run: at {url}, {error}");
             Ok(None)
         }
-        Err(error) => Err(error).with_context(|| format!("nothing was signed, because the results at {url} would be lost")),
+        Err(error @ (ReadError::Forged(_) | ReadError::Oversized)) => {
+            Err(error).context(format!("{refusal}. Check the key. To start over, remove the file from the host and run both jobs again"))
+        }
+        Err(error) => Err(error).context(refusal),
     }
 }

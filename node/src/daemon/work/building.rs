@@ -25,6 +25,9 @@ use crate::queue::{Arrival, BuildNeed, Claim, Completed, Failure, Lane, Pending}
 /// How long one round takes jobs from the queue. Thousands in a row may be the share of others.
 const CLAIMING_MAX: Duration = Duration::from_millis(100);
 
+/// The most jobs that one round passes over in search of a build.
+const PASSED_OVER_MAX: usize = 64;
+
 /// A job that is out for an account or a build.
 pub(super) struct Out {
     claim: Claim,
@@ -32,6 +35,10 @@ pub(super) struct Out {
     awaited_source: bool,
     /// The job's turn if it is out for a comparison, and `None` if it is out for a build.
     compared_in: Option<Timestamp>,
+    /// Whether its build gives way to an urgent one: nobody has asked for it, and nothing speaks against the release.
+    can_give_way: bool,
+    /// The fence of its lease, while the node itself builds it.
+    own_build: Option<u64>,
 }
 
 impl Work {
@@ -65,6 +72,9 @@ impl Work {
                 if !goes_on {
                     break;
                 }
+            }
+            while let Some(claim) = self.passed_over.pop() {
+                self.jobs.give_back(&claim, now())?;
             }
         }
         Ok(())
@@ -111,16 +121,18 @@ impl Work {
         self.offer_once_compared(claim, &job, config).await
     }
 
-    /// Offers a job for its build, or has it compared first. Returns false in the second case.
+    /// Offers a job for its build, or has it compared first. Returns false if the builder should wait for that.
     async fn offer_once_compared(&mut self, claim: Claim, job: &Pending, config: &Config) -> Result<bool, DaemonError> {
         let Some(claim) = self.unless_shared(claim, job).await? else { return Ok(true) };
-        if self.comparing.order.awaits_comparison(job) && self.can_compare(config) {
-            self.jobs.give_back(&claim, now())?;
-            self.triage.add(vec![Arrival::awaited(job)], now());
-            return Ok(false);
+        if !self.comparing.order.awaits_comparison(job) || !self.can_compare(config) {
+            self.offer(claim, job, Stage::Build, config);
+            return Ok(true);
         }
-        self.offer(claim, job, Stage::Build, config);
-        Ok(true)
+        // A search for a missing source rarely leads to a build, so the builder does not wait for it.
+        let search = Arrival::of(job, now()).filter(|_| job.awaits_source());
+        self.triage.add(vec![search.unwrap_or_else(|| Arrival::awaited(job))], now());
+        self.passed_over.push(claim);
+        Ok(search.is_some() && self.passed_over.len() < PASSED_OVER_MAX)
     }
 
     /// Returns whether the node or one of its workers makes comparisons. Otherwise no build may wait for one.
@@ -130,7 +142,14 @@ impl Work {
 
     /// Returns whether the job is out now.
     fn offer(&mut self, claim: Claim, job: &Pending, stage: Stage, config: &Config) -> bool {
-        let out = Out { claim, awaited_source: job.awaits_source(), compared_in: (stage == Stage::Account).then(|| job.turn()) };
+        let is_flagged = self.comparing.order.latest(job.id).is_some_and(|ranking| ranking.need == BuildNeed::Flagged);
+        let out = Out {
+            claim,
+            awaited_source: job.awaits_source(),
+            compared_in: (stage == Stage::Account).then(|| job.turn()),
+            can_give_way: job.lane == Lane::Feed && !is_flagged && !job.awaits_source(),
+            own_build: None,
+        };
         // A restart of the database may have undone a claim whose build still runs.
         if self.claims.insert(job.id, out).is_some() {
             return false;
@@ -171,6 +190,9 @@ impl Work {
         {
             let (engines, moves, cache_bytes_max) = (Arc::clone(&self.engines), Arc::clone(&self.moves), config.build.cache_bytes_max);
             tracing::info!(package = %task.job().package, job = %id, "{stage} begins");
+            if let Some(out) = self.claims.get_mut(&id).filter(|_| stage == Stage::Build) {
+                out.own_build = Some(fence);
+            }
             self.running(stage).begin(fence, async move {
                 let engine = match engines.with(&task.assignment.debian).await {
                     Ok(engine) => engine,
@@ -188,7 +210,7 @@ impl Work {
         while let Some(settled) = self.ended.pop_front() {
             let turn = self.claims.get(&settled.id).and_then(|out| out.compared_in);
             let need = turn.map(|turn| self.comparing.take(settled.id, turn, &settled.delivery));
-            let stored = if settled.is_undecided { self.give_back(&settled, need) } else { self.store(&settled, config) };
+            let stored = if settled.is_undecided { self.give_back(&settled, need, config) } else { self.store(&settled, config) };
             if stored.is_err() {
                 self.ended.push_front(settled);
                 return stored;
@@ -200,7 +222,7 @@ impl Work {
     }
 
     /// Leaves a job to its build. A failed account does not count as a failure of the job, because a build has further sources.
-    fn give_back(&mut self, settled: &Settled, need: Option<BuildNeed>) -> Result<(), DaemonError> {
+    fn give_back(&mut self, settled: &Settled, need: Option<BuildNeed>, config: &Config) -> Result<(), DaemonError> {
         let id = settled.id;
         let Some(Out { claim, awaited_source, .. }) = self.claims.get(&id) else { return Ok(()) };
         self.jobs.give_back(claim, now())?;
@@ -212,12 +234,32 @@ impl Work {
                 tracing::info!(artifact = %finding.file, job = %id, is_urgent, "account ended: only a build can tell");
                 if is_urgent {
                     self.triage.hurry(id);
+                    self.make_room(config)?;
                 }
             }
             Err(failure) => {
                 tracing::info!(job = %id, reason = failure.reason(), "account gave no finding; the job keeps its place");
                 self.triage.fail(id, now());
             }
+        }
+        Ok(())
+    }
+
+    /// Stops the newest build that can give way, if an urgent one has no place. An alert or its withdrawal may depend on the urgent one,
+    /// and a node that follows a whole registry is never idle.
+    fn make_room(&mut self, config: &Config) -> Result<(), DaemonError> {
+        if self.has_room(Stage::Build, config) || self.farm.wants_job(Stage::Build) {
+            return Ok(());
+        }
+        let builds = self.claims.iter().filter(|(_, out)| out.can_give_way).filter_map(|(id, out)| Some((out.own_build?, *id)));
+        let Some((fence, id)) = builds.max().filter(|(fence, _)| self.farm.withdraw(*fence)) else { return Ok(()) };
+        tracing::info!(job = %id, "a build gives way to an urgent one, and is repeated later");
+        self.builds.abort(fence);
+        if let Some(ranking) = self.comparing.order.latest(id) {
+            self.comparing.order.note(ranking);
+        }
+        if let Some(out) = self.claims.remove(&id) {
+            self.jobs.give_back(&out.claim, now())?;
         }
         Ok(())
     }

@@ -6,7 +6,7 @@
 //! - Files that a feed names itself: those of watched packages.
 //! - Whole indexes: files that appeared after the first read.
 //!
-//! Processed files have a key and are never new again.
+//! Processed files are never new again: they have a key, or were uploaded before the oldest key that is kept.
 
 use std::collections::HashSet;
 
@@ -101,6 +101,14 @@ impl Machine {
         all
     }
 
+    /// Forgets the keys of files from the change feed. All of those files were uploaded before `horizon`.
+    pub(in crate::watch) fn forget(&mut self, keys: &[Key], horizon: Option<Timestamp>) {
+        for key in keys {
+            self.seen.remove(key);
+        }
+        self.horizon = horizon;
+    }
+
     /// Whether every new release of a package is wanted.
     fn is_open(&self, package: &Purl) -> bool {
         self.settings.follow == Follow::Feed || self.settings.list.get(package) == Some(&Wanted::Every)
@@ -167,7 +175,7 @@ impl Machine {
 
     fn by_feed(&self, look: &Look, artifact: &Artifact) -> bool {
         match artifact.published_at {
-            Some(at) => at >= self.news_since(),
+            Some(at) => at >= self.news_since() && self.horizon.is_none_or(|horizon| at >= horizon),
             None if look.versions.is_empty() => artifact.currency == Currency::Current,
             None => artifact.package.version().is_some_and(|version| look.versions.contains(version)),
         }

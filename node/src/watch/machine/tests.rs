@@ -312,3 +312,18 @@ fn a_feed_announces_a_listed_crate_in_any_case_of_its_name() {
         machine.handle(Event::Polled(Ok(Box::new(Page { changes: vec![change("Inflector"), change("other")], ..empty(1) }))), at(0));
     assert!(matches!(&effects[..], [Effect::Look { package, detail: Detail::Full, .. }] if package.name() == "inflector"), "{effects:?}");
 }
+
+#[test]
+fn a_file_whose_key_was_forgotten_is_not_new_again() {
+    let mut listing = releases(&["1", "2", "3"]);
+    for (artifact, uploaded) in listing.artifacts.iter_mut().zip([100, 2000, 3000]) {
+        artifact.published_at = Some(at(uploaded));
+    }
+    let keys: Vec<_> = listing.artifacts[..2].iter().map(Artifact::key).collect();
+    let mut machine = Machine::new(settings(Feed::Serial, BTreeMap::new()), None, keys.iter().copied().collect(), at(0));
+    machine.forget(&keys[..1], Some(at(1000)));
+    machine.handle(Event::Wake, at(3000));
+    let change = Change { package: "pkg:npm/a".parse().unwrap(), versions: BTreeSet::new(), files: BTreeSet::new(), serial: None };
+    let effects = machine.handle(Event::Polled(Ok(Box::new(Page { changes: vec![change], ..empty(6) }))), at(3000));
+    assert_eq!(queued(&looked(&mut machine, &effects, Ok(Some(listing)), at(3000))), ["3"]);
+}

@@ -157,6 +157,11 @@ async fn nothing_is_signed_from_bad_findings_or_during_an_outage_and_the_build_r
     assert!(refusal(team.gitlab(&team.runner(), "quorate-attest-sign", "")).contains("there is no key"));
     team.host.set(FILE_NAME, Reply::Status(503));
     assert!(refusal(team.sign()).contains("would be lost"));
+    team.host.set(FILE_NAME, Reply::Bytes(b"quorate-publication/1\ndamaged\n".to_vec()));
+    assert!(refusal(team.sign()).contains("To start over"));
+    team.host.set(FILE_NAME, Reply::Status(404));
+    fs::write(&findings, r#"{"format":"quorate-findings/1","results":[],"continues":true}"#).unwrap();
+    assert!(refusal(team.sign()).contains("would be lost"));
     assert!(refusal(team.gitlab(&team.runner().variable(KEY, "x"), "quorate-attest-build", "")).contains("must not have the key"));
 }
 

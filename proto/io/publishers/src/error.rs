@@ -24,6 +24,9 @@ pub enum ReadError {
     /// The file is not what the publisher's key has signed.
     #[error("`{FILE_NAME}` is forged or damaged: {0}")]
     Forged(String),
+    /// The host serves something else at the file's URL, such as a sign-in page.
+    #[error("`{FILE_NAME}` is not a file of attestations; the host may be serving a web page in its place")]
+    OtherContent,
     /// A later release wrote the file.
     #[error("`{FILE_NAME}` cannot be read: {0}")]
     NewerFormat(FormatError),
@@ -50,7 +53,7 @@ impl ReadError {
             Self::Missing { .. } => "missing",
             Self::Unreachable(_) => "unreachable",
             Self::Oversized => "oversized",
-            Self::Forged(_) => "forged",
+            Self::Forged(_) | Self::OtherContent => "forged",
             Self::NewerFormat(_) => "newer-format",
             Self::Future { .. } => "future",
             Self::Older { .. } => "older",

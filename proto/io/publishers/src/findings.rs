@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use quorate_proto::Digest;
 use quorate_proto::NodeId;
 use quorate_proto::format::Format;
 use quorate_proto::result::RebuildResult;
@@ -23,12 +24,18 @@ pub struct Findings {
     /// The node keys of the earlier runs that the new file leaves out.
     #[serde(default)]
     pub drop_runs: BTreeSet<NodeId>,
+    /// The envelope digests of the earlier results about private packages. Any other finding of a dropped run is signed again.
+    #[serde(default)]
+    pub withdrawn: BTreeSet<Digest>,
+    /// Whether the job has read a published file, and so has left out the results that it contains.
+    #[serde(default)]
+    pub continues: bool,
 }
 
 impl Findings {
     /// Returns findings that keep all earlier runs.
     pub fn new(results: Vec<Statement<RebuildResult>>) -> Self {
-        Self { format: FORMAT.marker(), results, drop_runs: BTreeSet::new() }
+        Self { format: FORMAT.marker(), results, drop_runs: BTreeSet::new(), withdrawn: BTreeSet::new(), continues: false }
     }
 
     /// Reads findings. They are untrusted, because a package may have escaped from the sandbox of the job that wrote them.

@@ -16,6 +16,7 @@ pub(crate) const HEADER_BYTES_MAX: usize = 2048;
 
 /// The name of the header's subject, which is everything after the second line.
 const SUBJECT: &str = "entries";
+const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -52,7 +53,7 @@ pub(crate) struct Header {
     pub(crate) signed_at: Timestamp,
     /// The digest of the entries.
     pub(crate) entries: Digest,
-    /// The position of the first entry in the file.
+    /// The position of the first entry in the file [as it was written](as_written).
     pub(crate) end: usize,
 }
 
@@ -66,11 +67,11 @@ impl Header {
 
     /// Verifies the header of a file. The first [`HEADER_BYTES_MAX`] bytes are enough for that.
     pub(crate) fn verify(file: &[u8], expected: Expected) -> Result<Self, ReadError> {
-        let start = &file[..file.len().min(HEADER_BYTES_MAX)];
+        let start = &as_written(file[..file.len().min(HEADER_BYTES_MAX)].to_vec())[..];
         match FORMAT.read_first_line(start) {
             Ok(Some(_)) => {}
             Err(newer @ FormatError::Newer { .. }) => return Err(ReadError::NewerFormat(newer)),
-            _ => return Err(ReadError::forged("it is not a file of attestations")),
+            _ => return Err(ReadError::OtherContent),
         }
         let malformed = || ReadError::forged("its header is malformed");
         let lines: Vec<_> = start.splitn(3, |byte| *byte == b'\n').collect();
@@ -89,4 +90,13 @@ impl Header {
         }
         Ok(Self { operator, signed_at, entries: statement.subject[0].digest.sha256, end: marker.len() + header.len() + 2 })
     }
+}
+
+/// Removes a byte order mark and carriage returns, which git or a host may have added. A publisher never writes either.
+pub(crate) fn as_written(mut file: Vec<u8>) -> Vec<u8> {
+    if file.starts_with(BYTE_ORDER_MARK) {
+        file.drain(..BYTE_ORDER_MARK.len());
+    }
+    file.retain(|byte| *byte != b'\r');
+    file
 }

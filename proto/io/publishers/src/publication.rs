@@ -10,6 +10,7 @@ use quorate_proto::{Digest, NodeId, OperatorId, Timestamp};
 
 use crate::FILE_BYTES_MAX;
 use crate::error::ReadError;
+use crate::header::as_written;
 use crate::header::{Expected, Header};
 
 pub(crate) const CERTIFICATE: &[u8] = b"certificate ";
@@ -39,10 +40,16 @@ impl Publication {
         Self::read(bytes.to_vec(), Expected { key: Some(key), seen, now })
     }
 
+    /// Returns the time of a file, after verifying only its header.
+    pub fn time_of(bytes: &[u8], key: OperatorId, now: Timestamp) -> Result<Timestamp, ReadError> {
+        Ok(Header::verify(bytes, Expected { key: Some(key), seen: None, now })?.signed_at)
+    }
+
     pub(crate) fn read(bytes: Vec<u8>, expected: Expected) -> Result<Self, ReadError> {
         if bytes.len() > FILE_BYTES_MAX {
             return Err(ReadError::Oversized);
         }
+        let bytes = as_written(bytes);
         let header = Header::verify(&bytes, expected)?;
         let entries = &bytes[header.end..];
         if Digest::of(entries) != header.entries {

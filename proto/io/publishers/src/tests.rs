@@ -6,6 +6,7 @@ use std::net::{TcpListener, TcpStream};
 
 use quorate_proto::result::{Outcome, RebuildResult};
 use quorate_proto::statement::{Statement, Subject};
+use quorate_proto::verified::VerifiedStatement;
 use quorate_proto::{ArtifactId, Digest, OperatorId, SecretKey, Timestamp};
 use quorate_tests::{Member, SIGNED_AT, artifact, different, identical};
 
@@ -218,4 +219,22 @@ async fn each_failure_of_a_host_has_its_own_error() {
     ] {
         assert_eq!(fetch(&url, key(), None, day(1)).await.err(), Some(expected));
     }
+}
+
+#[test]
+fn a_finding_outlasts_its_run_unless_its_package_is_withdrawn() {
+    let mut findings = matching(&["honest"]);
+    findings.results.extend(["private", "tampered"].map(|name| finding(&file(name), different("rebuilt", "index.js"))));
+    let first = run(findings, None, 0);
+    let mut dropping = matching(&[]);
+    dropping.drop_runs.insert(first.runs()[0].node());
+    dropping.withdrawn.extend(first.results().filter(|result| *result.artifact() == file("private")).map(VerifiedStatement::digest));
+    assert_eq!(outcomes(&run(dropping, Some(first), 1)), [("tampered", "different")]);
+}
+
+#[test]
+fn a_byte_order_mark_and_other_line_ends_change_nothing() {
+    let written = run(matching(&["a", "b"]), None, 0).bytes();
+    let saved = format!("\u{feff}{}", String::from_utf8(written.clone()).unwrap().replace('\n', "\r\n"));
+    assert_eq!(Publication::verify(saved.as_bytes(), key(), None, day(0)).unwrap().bytes(), written);
 }

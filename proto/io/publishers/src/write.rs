@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use quorate_proto::account::Conclusion;
 use quorate_proto::certificate::NodeCertificate;
 use quorate_proto::commitment::answer_digest;
 use quorate_proto::declaration::{Declaration, Retraction, VerifiedDeclaration};
@@ -13,6 +14,9 @@ use quorate_proto::dsse::Envelope;
 use quorate_proto::feed::FeedHead;
 use quorate_proto::result::{Outcome, RESULT_ENVELOPE_BYTES_MAX, RebuildResult};
 use quorate_proto::statement::Statement;
+use quorate_proto::statement::Subject;
+use quorate_proto::track_record::Weight;
+use quorate_proto::verified::VerifiedStatement;
 use quorate_proto::{Digest, OperatorId, SecretKey, Timestamp};
 
 use crate::error::WriteError;
@@ -39,24 +43,56 @@ pub fn publish(
     // Readers order files by this time, so it must grow even if the clock does not.
     let after_previous = previous.as_ref().map(|previous| previous.signed_at().plus(Duration::from_secs(1)));
     let signed_at = now.whole_seconds().max(after_previous.unwrap_or(now.whole_seconds()));
-    let mut carried = Vec::new();
-    let mut retractions = Vec::new();
-    if let Some(previous) = previous {
-        let kept: Vec<_> = previous.runs().iter().filter(|run| !findings.drop_runs.contains(&run.node())).collect();
-        carried = kept.iter().map(|run| run.lines()).collect();
-        retractions = retraction_lines(&findings, &previous, &kept, root, signed_at);
-    }
-    let newest = [sign_run(findings.results, root, node, signed_at)?, retractions].concat();
-    // The next runs rebuild what they still need of the runs that do not fit.
-    let mut size = HEADER_BYTES_MAX + newest.len() + carried.iter().map(Vec::len).sum::<usize>();
-    carried.retain(|run| {
-        let fits = size <= FILE_BYTES_MAX;
-        size -= if fits { 0 } else { run.len() };
-        fits
-    });
-    let entries = [carried.concat(), newest].concat();
+    let entries = match previous {
+        Some(previous) => continued(&findings, &previous, Signer { root, node, now: signed_at })?,
+        None => sign_run(findings.results, root, node, signed_at)?,
+    };
     let file = [Header::sign(&entries, root, signed_at), entries].concat();
     Publication::read(file, Expected { key: Some(root.operator_id()), seen: None, now: signed_at }).map_err(WriteError::Unreadable)
+}
+
+/// Returns whether a result speaks against its release. A publisher keeps such a result even if it no longer uses the package.
+pub fn is_finding(result: &RebuildResult) -> bool {
+    let differs = matches!(result.outcome, Outcome::Different { .. });
+    result.account.as_deref().map_or(differs, |account| {
+        let is_held = account.conclusion == Conclusion::TooDifferent || account.departure() == Some(Weight::Downgraded);
+        account.conclusion.accuses() || is_held || (differs && account.conclusion.admits_a_match())
+    })
+}
+
+/// The keys and the time of a run.
+#[derive(Clone, Copy)]
+struct Signer<'a> {
+    root: &'a SecretKey,
+    node: &'a SecretKey,
+    now: Timestamp,
+}
+
+/// Returns the entries of the file after `previous`: the earlier runs that stay, and then the new run.
+///
+/// A finding whose run is left out moves into the new run, so that it ends only by a correction or a withdrawal.
+fn continued(findings: &Findings, previous: &Publication, signer: Signer<'_>) -> Result<Vec<u8>, WriteError> {
+    let Signer { root, node, now } = signer;
+    let kept: Vec<_> = previous.runs().iter().filter(|run| !findings.drop_runs.contains(&run.node())).collect();
+    let retractions = retraction_lines(findings, previous, &kept, root, now);
+    let replaced: BTreeSet<_> = findings.results.iter().map(Statement::<RebuildResult>::artifact).collect();
+    let is_standing = |result: &&VerifiedStatement| !replaced.contains(result.artifact()) && !findings.withdrawn.contains(&result.digest());
+    let standing: Vec<_> = previous.results().filter(|result| is_finding(result.result())).filter(is_standing).collect();
+    let new_run = |carried: &[&Run]| {
+        let homeless = standing.iter().filter(|result| carried.iter().all(|run| run.node() != result.node()));
+        let again = homeless.map(|result| {
+            Statement::new(vec![Subject::new(result.artifact().slot.file.as_str(), result.artifact().digest)], result.result().clone())
+        });
+        sign_run(findings.results.iter().cloned().chain(again).collect(), root, node, now)
+    };
+    // The oldest runs make room if the file is too large. The next runs rebuild what they still need of those.
+    let mut size = HEADER_BYTES_MAX + new_run(&[])?.len() + retractions.len();
+    let fits = |run: &&&Run| {
+        size += run.lines().len();
+        size <= FILE_BYTES_MAX
+    };
+    let carried = &kept[kept.len() - kept.iter().rev().take_while(fits).count()..];
+    Ok([carried.iter().flat_map(|run| run.lines()).collect(), new_run(carried)?, retractions].concat())
 }
 
 /// Returns the lines of a new run, or nothing if there are no results.

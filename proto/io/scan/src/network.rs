@@ -91,7 +91,7 @@ impl Network {
     }
 
     fn insert(&mut self, package: Purl, mut known: KnownRelease) {
-        known.conclusions.retain(is_decisive);
+        known.conclusions.retain(|file| is_decisive(file) && !known.comparisons.iter().any(|compared| compared.supersedes(file)));
         self.releases.insert(package, known);
     }
 

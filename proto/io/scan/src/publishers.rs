@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use anyhow::Context as _;
+use quorate_proto::account::Account;
 use quorate_proto::{ArtifactId, Purl};
 use quorate_registries::cache::Cache;
 use quorate_report::TrustCheck;
@@ -24,9 +25,16 @@ pub(crate) use effect::ImportEffect;
 /// What the trusted publishers attest about a project's packages.
 #[derive(Default)]
 pub(crate) struct Imported {
-    releases: BTreeMap<Purl, Vec<Arc<AttestedFile>>>,
+    releases: BTreeMap<Purl, Vec<Counts>>,
     /// What the report says about the publishers. `None` if the project trusts none.
     pub(crate) check: Option<TrustCheck>,
+}
+
+/// The counts of the attestations about one published file.
+struct Counts {
+    all: Arc<AttestedFile>,
+    /// The count without the results that lacked the release's commit or tag. It applies once this machine has found both.
+    since_the_push: Arc<AttestedFile>,
 }
 
 impl Imported {
@@ -54,8 +62,13 @@ impl Imported {
         let policy = trust.policy().context("making the policy of the trusted publishers")?.with_vouches_of(&advice.policy);
         let counter = Counter { policy: &policy, vouches: &advice.vouches, can_reach_quorum: check.shortfall().is_none() };
         let mut releases: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        for (artifact, attestations) in by_file {
-            releases.entry(artifact.slot.package.clone()).or_default().push(Arc::new(counter.count(artifact, &attestations)));
+        for (artifact, mut attestations) in by_file {
+            let all = Arc::new(counter.count(artifact, &attestations));
+            let count = attestations.len();
+            attestations.retain(|one| !one.statement.result().account.as_deref().is_some_and(Account::awaits_commit));
+            let since_the_push =
+                if attestations.len() == count { Arc::clone(&all) } else { Arc::new(counter.count(artifact, &attestations)) };
+            releases.entry(artifact.slot.package.clone()).or_default().push(Counts { all, since_the_push });
         }
         check.publishers = downloads.into_iter().map(|download| download.check).collect();
         Ok(Self { releases, check: Some(check) })

@@ -86,7 +86,7 @@ impl Rows<'_> {
     pub(crate) fn decide(&self, item: &Item) -> Decided {
         let Item { entry, .. } = item;
         let mut known = entry.purl.as_ref().map(|package| self.conclusions(package)).unwrap_or_default();
-        let imported = self.project.imported.get().map(|imported| imported.apply(entry, &mut known)).unwrap_or_default();
+        let imported = self.project.imported.get().map(|imported| imported.apply(entry, &mut known, self.findings)).unwrap_or_default();
         let choice = self.project.choice(entry, self.findings);
         let row = self.row_of_evidence(item, &known, &choice);
 

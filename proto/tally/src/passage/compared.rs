@@ -37,12 +37,16 @@ impl ComparedCase {
         compared: &[ComparisonVerdict],
         tolerance: Tolerance<'_>,
     ) -> Option<Self> {
+        let (superseded, verdicts): (Vec<_>, Vec<_>) =
+            known.iter().filter(|file| file.state.is_seen()).partition(|file| compared.iter().any(|one| one.supersedes(file)));
+        let names_any = |files: &[&Conclusion]| files.iter().any(|file| question.names(&file.artifact));
+        let is_superseded = names_any(&superseded) && !names_any(&verdicts);
         // `only` is set if a quorum of rebuilders has seen any bytes under the file's name.
-        let has_verdict = decision.ground.state().is_some_and(State::is_seen) || decision.only.is_some();
+        let has_verdict = (decision.ground.state().is_some_and(State::is_seen) || decision.only.is_some()) && !is_superseded;
         if !tolerance.accepts_comparisons || decision.disposition != Disposition::NotEnoughEvidence || has_verdict {
             return None;
         }
-        let is_rebuilt = |file: &ComparisonVerdict| known.iter().any(|one| one.artifact == file.artifact && one.state.is_seen());
+        let is_rebuilt = |file: &ComparisonVerdict| verdicts.iter().any(|one| one.artifact == file.artifact);
         let open: Vec<_> = compared.iter().filter(|file| !is_rebuilt(file)).collect();
         let flagged = open.iter().find(|file| file.objections().next().is_some());
         if let Some(file) = flagged.filter(|_| decision.details.caveat < Some(Caveat::Accused)) {

@@ -180,13 +180,28 @@ fn comparisons_count_only_in_the_gate_and_only_if_the_policy_says_so() {
 }
 
 #[test]
+fn undisputed_comparisons_outlast_a_rebuild_that_has_merely_failed() {
+    let failed = rebuilt(wheel(), State::Unbuildable, None);
+    let with_signal = Conclusion { details: Details { departure: Some(Weight::Notable), ..Details::default() }, ..failed.clone() };
+    let verdict = |statuses: &[CodeStatus]| of_statuses(&wheel(), statuses).remove(0).verdict;
+    assert!(verdict(&[Checked, Checked]).supersedes(&failed));
+    assert!(!verdict(&[Checked, Checked]).supersedes(&with_signal));
+    assert!(!verdict(&[Checked, Checked]).supersedes(&rebuilt(sdist(), State::Unbuildable, None)));
+    assert!(verdict(&[Checked, Unchecked]).supersedes(&failed));
+    assert!(!verdict(&[Checked]).supersedes(&failed));
+    assert!(!verdict(&[Checked, Checked, Unexplained]).supersedes(&failed));
+}
+
+#[test]
 fn rebuilds_and_advisories_go_before_comparisons() {
     for (file, state, caveat, hours) in [
         (wheel(), State::Pending, None, Some(0)),
         (wheel(), State::Pending, Some(Caveat::Accused), None),
         (wheel(), State::Pending, Some(Caveat::TooDifferent), None),
         (wheel(), State::Pending, Some(Caveat::OffBranch), WAIT_DAYS),
-        (wheel(), State::Unbuildable, None, WAIT_DAYS),
+        (wheel(), State::Unbuildable, None, Some(0)),
+        (wheel(), State::Unverified, None, Some(0)),
+        (wheel(), State::Unverified, Some(Caveat::TooDifferent), None),
         (wheel(), State::Suspect, None, None),
         (artifact("click", "8.1", b"other bytes"), State::Reproduced, None, None),
         (sdist(), State::Suspect, None, None),

@@ -87,10 +87,10 @@ fn add_findings(text: &mut String, findings: &ComparisonFindings, version: &str)
     if account.conclusion.accuses() {
         line(text, "  finding", &plain(&account.headline(version)));
     }
-    for (label, list) in [("  unexplained", &files.unexplained), ("  unchecked", &files.unchecked)] {
+    for (status, list) in [("unexplained", &files.unexplained), ("unchecked", &files.unchecked)] {
         let paths: Vec<_> = list.paths.iter().take(PATHS_SHOWN_MAX).map(|path| plain(path)).collect();
         if !list.is_empty() {
-            line(text, label, &format!("{} in all, such as {}", list.count, paths.join(", ")));
+            line(text, "  files", &format!("{} {status}, such as {}", list.count, paths.join(", ")));
         }
     }
     for signal in account.track_record.iter().flat_map(TrackRecord::clauses) {

@@ -108,3 +108,19 @@ async fn comparisons_outlast_an_outage_of_the_coordinator_and_then_replace_git_i
     let (_, report) = until(&machine, "the scan does not pass", scan).await;
     assert!(report.contains("\"checked\"") && !report.contains("\"rebuilt\""), "{report}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_build_that_nobody_asked_for_gives_way_to_a_flagged_release_and_is_repeated() {
+    let machine = machine().await;
+    machine.run("quorate-node", &format!("setup --yes --dir alpha --name alpha --no-start {}", machine.mirror())).await;
+    enqueue(&machine, "alpha", "slow@1.0", Lane::Feed);
+    let _node = Ending(start(&machine, "quorate-node", "alpha", "run --config alpha/node.toml"));
+    until(&machine, "no build", async || blocked_file(&machine).await).await;
+    enqueue(&machine, "alpha", "demo@1.3", Lane::Feed);
+    let builds = lines_about(&machine, "build begins", 3).await;
+    for (line, release) in builds.iter().zip(["slow@1.0", "demo@1.3", "slow@1.0"]) {
+        assert!(line.contains(release), "{builds:#?}");
+    }
+    let log = read(&machine, "alpha.log");
+    assert!(log.contains("build ended artifact=demo-1.3") && !log.contains("will be tried again"), "{log}");
+}

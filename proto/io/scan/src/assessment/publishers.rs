@@ -18,6 +18,12 @@ pub(crate) fn describe(mut assessment: Assessment, decided: &Decided) -> Assessm
         assessment.rebuilt_by.sort();
         assessment.rebuilt_by.dedup();
     }
+    if assessment.evidence == Some(CodeEvidence::Unchecked) && effect.objection().is_none() && !assessment.explanation.is_empty() {
+        let matching: Vec<_> = effect.files.iter().flat_map(|file| file.publishers_with(PublisherResult::Match)).collect();
+        if !matching.is_empty() {
+            assessment.explanation.push(Prose::new("Too few trusted publishers have rebuilt it so far: ").listing(&matching).then("."));
+        }
+    }
     // A package that passes, or whose finding was accepted earlier, has no explanation.
     let Some(objection) = effect.objection().filter(|_| !assessment.explanation.is_empty()) else { return assessment };
     let is_verdict = matches!(decided.row.kind(), Some(RowState::Verdict(state)) if state != State::Compromised);

@@ -26,24 +26,28 @@ pub(super) async fn of(publisher: Publisher, cache: Cache) -> Download {
     let memory = MemoryFolder::open_in_cache(&cache);
     let bytes = memory.as_ref().ok().and_then(|memory| memory.read(&file_name).ok().flatten());
     // A damaged file counts as missing.
-    let mut publication = spawn_blocking(move || Publication::verify(&bytes?, key, None, now()).ok()).await.ok().flatten();
+    let seen = bytes.as_deref().and_then(|bytes| Publication::time_of(bytes, key, now()).ok());
 
     let mut check = PublisherCheck::default();
     check.status = "read";
-    let seen = publication.as_ref().map(Publication::signed_at);
-    match quorate_publishers::fetch_if_newer(&url, key, seen, now()).await {
-        Ok(None) => {}
-        Ok(Some(newer)) => {
-            if let Err(error) = memory.and_then(|memory| memory.write(&file_name, &newer.bytes())) {
+    let publication = match quorate_publishers::fetch(&url, key, seen, now()).await {
+        Ok(current) => {
+            let current_bytes = current.bytes();
+            if bytes.as_ref() != Some(&current_bytes)
+                && let Err(error) = memory.and_then(|memory| memory.write(&file_name, &current_bytes))
+            {
                 eprintln!("note: the file of the publisher {name} cannot be stored, so a later scan may accept an older one: {error}");
             }
-            publication = Some(newer);
+            Some(current)
         }
         Err(error) => {
+            // Formats such as SARIF have no place for this.
+            eprintln!("note: the publisher {name} verifies nothing: {error}");
             check.status = error.name();
             check.problem = Some(error.to_string());
+            spawn_blocking(move || Publication::verify(&bytes?, key, None, now()).ok()).await.ok().flatten()
         }
-    }
+    };
     check.name = name;
     check.url = url.to_string();
     check.signed_at = publication.as_ref().map(Publication::signed_at);

@@ -16,6 +16,7 @@ use quorate_tally::{Disposition, State};
 
 use super::{AttestedFile, Imported, Objection};
 use crate::findings::CheckedFile;
+use crate::findings::Findings;
 use crate::public::is_public;
 
 /// What the publishers' attestations have changed about one package.
@@ -33,9 +34,15 @@ pub(crate) struct ImportEffect {
 
 impl Imported {
     /// Applies the attestations about the package of `entry` to `known`, the scan's conclusions about the files of its release.
-    pub(crate) fn apply(&self, entry: &Entry, known: &mut Vec<Conclusion>) -> ImportEffect {
+    pub(crate) fn apply(&self, entry: &Entry, known: &mut Vec<Conclusion>, findings: &dyn Findings) -> ImportEffect {
         let spellings: BTreeSet<_> = entry.purl.iter().chain(known.iter().map(|file| &file.artifact.slot.package)).collect();
         let attested = spellings.into_iter().filter_map(|package| self.releases.get(package)).flatten();
+        // Maintainers often push the tag after the upload, and a publisher looks again only in its next run.
+        let has_commit = |digest: Digest| {
+            let account = entry.purl.as_ref().and_then(|package| findings.evidence(package, digest)?.account);
+            account.is_some_and(|account| account.commit.is_some() && !account.awaits_commit() && !account.conclusion.accuses())
+        };
+        let attested = attested.map(|counts| if has_commit(counts.all.digest()) { &counts.since_the_push } else { &counts.all });
         // A private package has nothing in common with the public one of the same name, unless the bytes are the same.
         let applies = |file: &&Arc<AttestedFile>| {
             known.iter().any(|own| own.artifact.digest == file.digest()) || (file.objection.is_some() && is_public(entry))

@@ -28,6 +28,11 @@ pub(crate) fn add<'p>(scopes: &mut PrivateScopes, paths: impl IntoIterator<Item 
                 notes.push(format!("the settings in `{file}` do not apply, because the file must be named `{FILE}`"));
             }
             let text = read_file(directory.join(&name), None)?;
+            if name == FILE && text.contains("publisher") && Path::new(".").canonicalize().is_ok_and(|current| current != directory) {
+                notes.push(format!(
+                    "the publishers in `{file}` are not used, because a scan reads only the settings of the current directory"
+                ));
+            }
             // A mistake in a file that does not apply matters only if it may hide a private name.
             if text.contains("private") {
                 let tables: Tables = parse(&text).with_context(|| format!("reading the private packages in `{file}`"))?;

@@ -36,10 +36,10 @@ impl Report {
         sentences
     }
 
-    /// Returns a remark such as ` (2 by rebuilds, 8 by source comparisons)`.
+    /// Returns a remark such as ` (2 by verdicts of rebuilders, 8 by source comparisons)`.
     fn by_kind(&self) -> String {
         let mut parts = Vec::new();
-        for (kind, words) in [(AttestationKind::Rebuild, "rebuilds"), (AttestationKind::Comparison, "source comparisons")] {
+        for (kind, words) in [(AttestationKind::Rebuild, "verdicts of rebuilders"), (AttestationKind::Comparison, "source comparisons")] {
             let number = self.answers().filter(|own| *own == kind).count();
             parts.extend((number > 0).then(|| format!("{number} by {words}")));
         }
