@@ -350,12 +350,29 @@ fn a_host_cannot_take_back_a_finding_but_its_publisher_can() {
 }
 
 #[test]
-fn a_missing_commit_stops_counting_once_this_machine_has_found_it() {
+fn a_finding_outlasts_a_publisher_that_starts_over() {
+    let mut project = Project::with_bundle(30);
+    project.mismatches(&["acme"]);
+    assert_eq!(project.status(), "hold");
+    for _ in 0..2 {
+        project.publish("acme", Vec::new());
+        assert_eq!(project.status(), "hold");
+    }
+    project.matches(&["acme"]);
+    assert_eq!(project.status(), "pass");
+    project.publish("acme", Vec::new());
+    assert_eq!(project.status(), "pass");
+}
+
+#[test]
+fn a_late_tag_ends_a_finding_only_if_it_confirms_all_of_the_code() {
+    let mut plain = Project::of(World::upgraded(Lock::Npm).0, "alpha", "1.2.0");
     let mut project = Project::with_bundle(30);
     for publisher in ["acme", "initech"] {
+        plain.attest(publisher, no_source(), Some(account(Conclusion::NoCommit, &[])));
         project.attest(publisher, no_source(), Some(account(Conclusion::NoCommit, &[])));
     }
-    assert_eq!(project.status(), "pass");
+    assert_eq!([plain.status(), project.status()], ["pass", "hold"]);
     std::fs::rename(project.world.path("forge"), project.world.path("deleted")).unwrap();
     let empty_cache = format!("--cache-dir={}", project.world.path("empty").display());
     assert_eq!(project.report(&[&empty_cache])["packages"][0]["status"], "fail");

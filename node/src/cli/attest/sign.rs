@@ -82,7 +82,7 @@ async fn previous_file(url: &FolderUrl, key: OperatorId, findings: &Findings, no
             Ok(None)
         }
         Err(error @ (ReadError::Forged(_) | ReadError::Oversized)) => {
-            Err(error).context(format!("{refusal}. Check the key. To start over, remove the file from the host and run both jobs again"))
+            Err(error).context(format!("{refusal}. Check the key, or restore the file. To start over, remove it and run both jobs again"))
         }
         Err(error) => Err(error).context(refusal),
     }

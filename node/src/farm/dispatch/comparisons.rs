@@ -42,16 +42,13 @@ impl Dispatch {
     /// Returns whether the second comparison may be signed. If two workers disagree, neither is believed.
     fn confirm(&mut self, case: &Case, first: &FirstComparison, builder: &Builder, gist: Digest) -> bool {
         let is_own = *builder == Builder::Own;
-        let check = if first.gist == gist {
-            "agreed"
-        } else if is_own {
-            self.dispute(&first.builder, Some(&case.task.job().package));
-            "outvoted"
-        } else {
-            tracing::warn!(package = %case.task.job().package, first = %first.builder, second = %builder, "two comparisons differ, so neither is signed");
-            "unconfirmed"
-        };
-        *self.figures.checks.entry(check).or_default() += 1;
+        let package = &case.task.job().package;
+        if first.gist != gist {
+            tracing::warn!(%package, first = %first.builder, second = %builder, "two comparisons of one file differ");
+            if is_own {
+                self.dispute(&first.builder, Some(package));
+            }
+        }
         first.gist == gist || is_own
     }
 }

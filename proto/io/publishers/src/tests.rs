@@ -74,12 +74,12 @@ fn the_time_of_a_file_grows_even_if_the_clock_does_not() {
 
 #[test]
 fn a_corrected_result_is_retracted_for_as_long_as_it_is_in_the_file() {
-    let first = run(matching(&["a", "b"]), None, 0);
-    let wrong = first.results().next().unwrap().clone();
     let mut findings = matching(&["b"]);
     findings.results.push(finding(&file("a"), different("clean", "extra.py")));
-    let second = run(findings, Some(first), 1);
-    assert_eq!(outcomes(&second), [("a", "different"), ("b", "identical")]);
+    let first = run(findings, None, 0);
+    let wrong = first.results().next().unwrap().clone();
+    let second = run(matching(&["a", "b"]), Some(first), 1);
+    assert_eq!(outcomes(&second), [("a", "identical"), ("b", "identical")]);
     assert!(matches!(second.retractions(), [only] if only.silences(&wrong)));
 
     let dropping = |previous: Publication, number| {

@@ -5,6 +5,7 @@
 
 mod count;
 mod download;
+mod earlier;
 mod effect;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,8 +34,15 @@ pub(crate) struct Imported {
 /// The counts of the attestations about one published file.
 struct Counts {
     all: Arc<AttestedFile>,
-    /// The count without the results that lacked the release's commit or tag. It applies once this machine has found both.
-    since_the_push: Arc<AttestedFile>,
+    /// The counts that apply once this machine has found the commit or tag that some results lacked. `None` if none lacked one.
+    since_the_push: Option<SinceThePush>,
+}
+
+struct SinceThePush {
+    /// The count without the results that lacked the commit or tag.
+    without: Arc<AttestedFile>,
+    /// The count in which those results can hold the package, but cannot fail it.
+    holding: Arc<AttestedFile>,
 }
 
 impl Imported {
@@ -53,9 +61,10 @@ impl Imported {
         let mut by_file: BTreeMap<&ArtifactId, Vec<Attestation<'_>>> = BTreeMap::new();
         for download in &downloads {
             let statements = download.publication.iter().flat_map(quorate_publishers::Publication::results);
-            for statement in statements.filter(|statement| names.contains(&statement.artifact().slot.package.name())) {
-                let attestation = Attestation { statement, is_current: download.check.problem.is_none() };
-                by_file.entry(statement.artifact()).or_default().push(attestation);
+            let current = statements.map(|statement| Attestation { statement, is_current: download.check.problem.is_none() });
+            let lost = download.lost_findings.iter().map(|statement| Attestation { statement, is_current: false });
+            for attestation in current.chain(lost).filter(|one| names.contains(&one.statement.artifact().slot.package.name())) {
+                by_file.entry(attestation.statement.artifact()).or_default().push(attestation);
             }
         }
         let mut check = trust.check();
@@ -64,10 +73,12 @@ impl Imported {
         let mut releases: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for (artifact, mut attestations) in by_file {
             let all = Arc::new(counter.count(artifact, &attestations));
-            let count = attestations.len();
-            attestations.retain(|one| !one.statement.result().account.as_deref().is_some_and(Account::awaits_commit));
-            let since_the_push =
-                if attestations.len() == count { Arc::clone(&all) } else { Arc::new(counter.count(artifact, &attestations)) };
+            let lacks_commit = |one: &Attestation<'_>| one.statement.result().account.as_deref().is_some_and(Account::awaits_commit);
+            let since_the_push = attestations.iter().any(lacks_commit).then(|| {
+                let holding = Arc::new(Counter { can_reach_quorum: false, ..counter }.count(artifact, &attestations));
+                attestations.retain(|one| !lacks_commit(one));
+                SinceThePush { without: Arc::new(counter.count(artifact, &attestations)), holding }
+            });
             releases.entry(artifact.slot.package.clone()).or_default().push(Counts { all, since_the_push });
         }
         check.publishers = downloads.into_iter().map(|download| download.check).collect();

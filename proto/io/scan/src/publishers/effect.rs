@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use quorate_inspect::inspector::changes::FileStatus;
 use quorate_lockfile::Entry;
 use quorate_proto::Digest;
 use quorate_proto::track_record::{Departure, TrackRecord};
@@ -14,6 +15,7 @@ use quorate_tally::conclusion::{Caveat, Conclusion, Details};
 use quorate_tally::cooldown::CooldownFacts;
 use quorate_tally::{Disposition, State};
 
+use super::Counts;
 use super::{AttestedFile, Imported, Objection};
 use crate::findings::CheckedFile;
 use crate::findings::Findings;
@@ -37,12 +39,7 @@ impl Imported {
     pub(crate) fn apply(&self, entry: &Entry, known: &mut Vec<Conclusion>, findings: &dyn Findings) -> ImportEffect {
         let spellings: BTreeSet<_> = entry.purl.iter().chain(known.iter().map(|file| &file.artifact.slot.package)).collect();
         let attested = spellings.into_iter().filter_map(|package| self.releases.get(package)).flatten();
-        // Maintainers often push the tag after the upload, and a publisher looks again only in its next run.
-        let has_commit = |digest: Digest| {
-            let account = entry.purl.as_ref().and_then(|package| findings.evidence(package, digest)?.account);
-            account.is_some_and(|account| account.commit.is_some() && !account.awaits_commit() && !account.conclusion.accuses())
-        };
-        let attested = attested.map(|counts| if has_commit(counts.all.digest()) { &counts.since_the_push } else { &counts.all });
+        let attested = attested.map(|counts| counts.applying(entry, findings));
         // A private package has nothing in common with the public one of the same name, unless the bytes are the same.
         let applies = |file: &&Arc<AttestedFile>| {
             known.iter().any(|own| own.artifact.digest == file.digest()) || (file.objection.is_some() && is_public(entry))
@@ -78,6 +75,22 @@ impl Imported {
             own.details.departure = own.details.departure.max(weight);
         }
         effect
+    }
+}
+
+impl Counts {
+    /// Chooses the count that applies. Maintainers often push the tag after the upload, and a publisher looks again only in its next run.
+    ///
+    /// A late tag says nothing about generated code, so such a package stays on hold until the publishers have rebuilt it.
+    fn applying(&self, entry: &Entry, findings: &dyn Findings) -> &Arc<AttestedFile> {
+        let (Some(pushed), Some(package)) = (&self.since_the_push, &entry.purl) else { return &self.all };
+        let digest = self.all.digest();
+        let account = findings.evidence(package, digest).and_then(|evidence| evidence.account);
+        if !account.is_some_and(|account| account.commit.is_some() && !account.awaits_commit() && !account.conclusion.accuses()) {
+            return &self.all;
+        }
+        let is_checked = findings.code(package, digest).is_some_and(|code| code.worst.status() < FileStatus::Unchecked);
+        if is_checked || pushed.without.is_verified || pushed.without.objection.is_some() { &pushed.without } else { &pushed.holding }
     }
 }
 
