@@ -50,10 +50,10 @@ class Network:
         self.start("coordinator", "quorate-coordinator", "run", "--config", "coordinator.toml")
         wait("the coordinator", lambda: self.get("healthz"))
 
-    def join(self, node: str) -> subprocess.Popen[bytes]:
+    def join(self, node: str, *more_options: str) -> subprocess.Popen[bytes]:
         invitation = self.owner("invite", "--name", node).split()[-1]
         options = ["--dir", node, "--first", "none", "--yes", "--git-mirror", f"https://github.com/={self.world.url}/{node}/git/{{name}}"]
-        self.run(node, "quorate-node", "setup", "--join", invitation, "--no-start", *options)
+        self.run(node, "quorate-node", "setup", "--join", invitation, "--no-start", *options, *more_options)
         self.append(f"{node}/node.toml", '[build]\ntoolchains = "machine"')
         return self.start(node, "quorate-node", "run", "--config", f"{node}/node.toml")
 

@@ -142,8 +142,8 @@ def peak_memory_mib(node: subprocess.Popen[bytes]) -> float:
 
 
 def measure(network: Network, world: World, packages: list[Package], seconds: float) -> bool:
-    node = network.join(NODE)
-    network.owner("watch", "follow", "npm")
+    node = network.join(NODE, "--allow-registries", "npm")
+    network.owner("watch", "follow", "npm", f"{world.url}/{NODE}/npm/")
     wait("the first polls of the feed", lambda: sum(one.package == "_changes" for one in world.requests) >= 2)
     uploads = threading.Thread(target=upload_evenly, args=(world, packages, seconds), daemon=True)
     began = time.monotonic()
