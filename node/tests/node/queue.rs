@@ -13,7 +13,7 @@ use quorate_tally::crew::{Release, Standby};
 use quorate_tests::pooler::PgBouncer;
 use quorate_tests::services::Postgres;
 
-const SUITE: [fn(Run); 6] = [order, out_of_turn, failures, findings, standing_by, counts];
+const SUITE: [fn(Run); 7] = [order, out_of_turn, failures, findings, standing_by, counts, giving_up];
 
 /// A queue with its running node, and a clock.
 struct Run {
@@ -189,6 +189,22 @@ fn standing_by(mut run: Run) {
     let _claims = [run.claim().unwrap(), run.claim().unwrap()];
     assert_eq!(run.jobs.call(None, run.now).unwrap(), 1);
     assert!(run.claim().is_some());
+}
+
+fn giving_up(mut run: Run) {
+    run.add("pypi/paused", Lane::Feed);
+    run.end(Err(&Failure::Temporary("registry".to_owned())));
+    run.add("pypi/ready", Lane::Feed);
+    run.add("pypi/listed", Lane::Watched);
+    let mut waiting = run.jobs.waiting_from_feeds().unwrap();
+    waiting.sort();
+    assert_eq!(waiting.len(), 2);
+    for (_, id) in waiting {
+        run.jobs.reject(id, "the queue is full".to_owned(), run.now).unwrap();
+    }
+    assert_eq!(run.jobs.waiting_from_feeds().unwrap(), []);
+    run.jobs.forget_rejected_from_feeds(1).unwrap();
+    assert_eq!(run.listed(), "listed ready, ready rejected");
 }
 
 fn counts(mut run: Run) {
