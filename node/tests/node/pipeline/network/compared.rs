@@ -6,8 +6,8 @@ use quorate_proto::Timestamp;
 
 use super::super::history::{PURE, ago, committed, source, wheel};
 use super::super::index::Answer;
-use super::super::release::{git, repository};
-use super::minute::{BLOCKED, blocked_file};
+use super::super::release::git;
+use super::minute::{add_slow, blocked_file};
 use super::*;
 
 /// The build of `slow` blocks. All releases of `demo` have a tag: 1.1 and 1.4 match it, 1.2 has changed a generated file, and 1.3 has a
@@ -15,12 +15,7 @@ use super::*;
 async fn machine() -> Machine {
     let folder = tempfile::tempdir().unwrap();
     let mut index = Index::new(Vec::new());
-    let slow = wheel_of("slow", "1.0", CODE);
-    repository(&folder.path().join("slow"), BLOCKED, &slow);
-    let manifest = std::fs::read_to_string(folder.path().join("slow/pyproject.toml")).unwrap().replace("demo", "slow");
-    committed(&folder.path().join("slow"), &[("pyproject.toml", manifest.as_str()), ("slow/__init__.py", CODE)], 30);
-    git(&folder.path().join("slow"), &["tag", "--force", "v1.0"]);
-    index.add("slow-1.0-py3-none-any.whl", &ago(29), Answer::Bytes(slow));
+    add_slow(folder.path(), &mut index);
     let releases: [(_, _, &[_]); 5] = [
         ("1.0", 29, &[("demo/tables.py", "TABLE = 1\n")]),
         ("1.1", 0, &[]),

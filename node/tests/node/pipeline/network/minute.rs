@@ -1,5 +1,7 @@
 //! The first minute of a release, on a node whose only build is blocked.
 
+use std::path::Path;
+
 use quorate_node::pipeline::Job;
 use quorate_node::queue::{Lane, Queue};
 use quorate_proto::Timestamp;
@@ -10,7 +12,7 @@ use super::super::release::{git, repository};
 use super::*;
 
 /// A backend that waits until its file `blocked` is removed.
-pub(super) const BLOCKED: &str = "import os, shutil, time
+const BLOCKED: &str = "import os, shutil, time
 def build_wheel(out, *_):
     open(out + '/blocked', 'w').close()
     while os.path.exists(out + '/blocked'):
@@ -18,6 +20,16 @@ def build_wheel(out, *_):
     shutil.copy('payload.bin', out + '/slow-1.0-py3-none-any.whl')
     return 'slow-1.0-py3-none-any.whl'
 ";
+
+/// Publishes `slow` 1.0, whose build is [blocked](BLOCKED).
+pub(super) fn add_slow(forge: &Path, index: &mut Index) {
+    let slow = wheel_of("slow", "1.0", CODE);
+    repository(&forge.join("slow"), BLOCKED, &slow);
+    let manifest = std::fs::read_to_string(forge.join("slow/pyproject.toml")).unwrap().replace("demo", "slow");
+    committed(&forge.join("slow"), &[("pyproject.toml", manifest.as_str()), ("slow/__init__.py", CODE)], 30);
+    git(&forge.join("slow"), &["tag", "--force", "v1.0"]);
+    index.add("slow-1.0-py3-none-any.whl", &ago(29), Answer::Bytes(slow));
+}
 
 pub(super) async fn blocked_file(machine: &Machine) -> Option<String> {
     let found = Command::new("find").arg(machine.path("alpha/data/work")).args(["-name", "blocked"]).output().await.unwrap();
@@ -28,12 +40,7 @@ pub(super) async fn blocked_file(machine: &Machine) -> Option<String> {
 /// of 1.2 lacks a module too, which only its build could make.
 async fn machine() -> Machine {
     let (folder, mut index) = (tempfile::tempdir().unwrap(), Index::new(Vec::new()));
-    let slow = wheel_of("slow", "1.0", CODE);
-    repository(&folder.path().join("slow"), BLOCKED, &slow);
-    let manifest = std::fs::read_to_string(folder.path().join("slow/pyproject.toml")).unwrap().replace("demo", "slow");
-    committed(&folder.path().join("slow"), &[("pyproject.toml", manifest.as_str()), ("slow/__init__.py", CODE)], 30);
-    git(&folder.path().join("slow"), &["tag", "--force", "v1.0"]);
-    index.add("slow-1.0-py3-none-any.whl", &ago(29), Answer::Bytes(slow));
+    add_slow(folder.path(), &mut index);
     for (version, days) in [("1.0", 30), ("1.2", 1)] {
         committed(&folder.path().join("demo"), &source("example", version, &[]), days);
         git(&folder.path().join("demo"), &["tag", &format!("v{version}")]);
