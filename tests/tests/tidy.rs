@@ -430,7 +430,7 @@ fn the_source_comparison_and_the_engine_know_no_peers_keys_or_feeds() {
     for used in reached(&graph(), "quorate-engine") {
         assert!(!["libp2p", "tonic", "quorate-gossip"].iter().any(|banned| used.starts_with(banned)), "the engine reaches {used}");
     }
-    for path in ["node/engine/src", "proto/rules/src", "proto/io/inspect/src", "proto/io/scan/src"].into_iter().flat_map(sources) {
+    for path in ["node/engine/src", "proto/scan/rules/src", "proto/scan/compare/src", "proto/scan/run/src"].into_iter().flat_map(sources) {
         let text = fs::read_to_string(&path).unwrap();
         for banned in ["SecretKey", "SigningKey", "feed::", "FeedPosition", "FeedHead", "FeedItem"] {
             assert!(!text.contains(banned), "{} names {banned}", path.display());
@@ -440,12 +440,12 @@ fn the_source_comparison_and_the_engine_know_no_peers_keys_or_feeds() {
 
 #[test]
 fn risk_signals_are_made_in_one_module() {
-    let folders = ["proto/rules/src", "proto/io/inspect/src", "proto/io/scan/src", "node/engine/src"];
+    let folders = ["proto/scan/rules/src", "proto/scan/compare/src", "proto/scan/run/src", "node/engine/src"];
     let makes_signals = |path: &PathBuf| code_of(&fs::read_to_string(path).unwrap()).contains("Departure::new(");
     let makers: Vec<_> = folders.into_iter().flat_map(sources).filter(makes_signals).collect();
     assert!(!makers.is_empty());
     for path in makers {
-        assert!(path.with_extension("").starts_with(root().join("proto/rules/src/signals")), "{} makes a risk signal", path.display());
+        assert!(path.with_extension("").starts_with(root().join("proto/scan/rules/src/signals")), "{} makes a risk signal", path.display());
     }
 }
 
@@ -473,9 +473,9 @@ const MOVES: &[(&str, usize)] = &[
     ("node/src/queue.rs", 1),
     ("node/src/queue/table/copies.rs", 2),
     ("node/src/watch/store.rs", 1),
-    ("proto/io/registries/src/cache/limit.rs", 1),
+    ("proto/scan/registries/src/cache/limit.rs", 1),
     // No rename: links a finished file of the cache into the data folder.
-    ("proto/io/registries/src/cache/memory.rs", 1),
+    ("proto/scan/registries/src/cache/memory.rs", 1),
 ];
 
 #[test]
@@ -489,7 +489,7 @@ fn one_routine_writes_files_atomically() {
             .iter()
             .map(|call| code.matches(call).count())
             .sum();
-        if count > 0 && name.contains("/src/") && !name.contains("tests") && !name.starts_with("proto/io/durable/") {
+        if count > 0 && name.contains("/src/") && !name.contains("tests") && !name.starts_with("proto/support/durable/") {
             found.insert(name, count);
         }
     }

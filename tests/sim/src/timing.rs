@@ -4,10 +4,10 @@
 
 use std::time::Duration;
 
-/// Time limit of a sync request (`proto/io/gossip/src/behaviour.rs`).
+/// Time limit of a sync request (`proto/support/gossip/src/behaviour.rs`).
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Largest size of the entries in a sync answer (`proto/io/gossip/src/actor/serve.rs`).
+/// Largest size of the entries in a sync answer (`proto/support/gossip/src/actor/serve.rs`).
 pub const ENTRIES_BYTES_MAX: usize = 1 << 20;
 
 /// Pause before a round of checks (`QUEUE_EVERY` in `node/src/daemon.rs`).
@@ -52,8 +52,8 @@ mod tests {
     #[test]
     fn the_time_limits_are_those_of_the_daemons() {
         let lines = [
-            ("proto/io/gossip/src/behaviour.rs", "REQUEST_TIMEOUT: Duration = Duration::from_secs(20);"),
-            ("proto/io/gossip/src/actor/serve.rs", "ENTRIES_BYTES_MAX: usize = 1 << 20;"),
+            ("proto/support/gossip/src/behaviour.rs", "REQUEST_TIMEOUT: Duration = Duration::from_secs(20);"),
+            ("proto/support/gossip/src/actor/serve.rs", "ENTRIES_BYTES_MAX: usize = 1 << 20;"),
             ("node/src/daemon.rs", "QUEUE_EVERY: Duration = Duration::from_millis(150);"),
             ("node/src/daemon/work/checks.rs", "CHECKS_A_ROUND: usize = 16;"),
             ("coordinator/src/ingest/writing.rs", "GROUP_MAX: Duration = Duration::from_millis(50);"),

@@ -49,7 +49,7 @@ fn rust_program(list: &str) -> Vec<u8> {
 }
 
 fn rpm_database(name: &str) -> Vec<u8> {
-    made_by(&format!("tar -xzOf in {name}"), include_bytes!("../../../../proto/io/images/tests/data/rpm.tar.gz"))
+    made_by(&format!("tar -xzOf in {name}"), include_bytes!("../../../../proto/scan/images/tests/data/rpm.tar.gz"))
 }
 
 fn against(list: &str, path: &str, bytes: &[u8]) -> Ran {

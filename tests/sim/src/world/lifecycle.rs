@@ -16,7 +16,7 @@ use crate::task::Method;
 use crate::timing::CONNECTION_DEAD_AFTER;
 use crate::witness::StoredWitness;
 
-/// Shortest pause between two attempts to connect (`proto/io/gossip/src/dial.rs`).
+/// Shortest pause between two attempts to connect (`proto/support/gossip/src/dial.rs`).
 const DIAL_MIN: Duration = Duration::from_millis(500);
 /// Longest pause between two attempts to connect.
 const DIAL_MAX: Duration = Duration::from_secs(30);

@@ -1,7 +1,7 @@
 //! Gossip and feed sync.
 //!
 //! Gossip sends each new item to all connected nodes. The checks, rate limits and rules for passing on are the real ones. Feed sync is
-//! the real code, and its answers follow `proto/io/gossip/src/actor/serve.rs`.
+//! the real code, and its answers follow `proto/support/gossip/src/actor/serve.rs`.
 
 use std::rc::Rc;
 use std::time::Duration;

@@ -1,6 +1,6 @@
 //! Notices: proofs that a node or a log has two histories, and checkpoints of the log.
 //!
-//! The real code of `quorate_tlog::views` compares checkpoints. Sending and passing on follow `proto/io/gossip/src/actor/notices.rs` and
+//! The real code of `quorate_tlog::views` compares checkpoints. Sending and passing on follow `proto/support/gossip/src/actor/notices.rs` and
 //! `node/src/logs.rs`.
 
 use std::rc::Rc;
