@@ -54,6 +54,30 @@ jobs:
       - name: Test the command
         run: cargo test --locked -p quorate-client --test scan
 
+  # Runs every step, including those that CI leaves out for lack of time.
+  checks:
+    runs-on: ubuntu-24.04
+    # The steps install Debian's packages, and need root for namespaces and sandboxes.
+    container:
+      image: rust:1-bookworm
+      options: --privileged --shm-size 8g
+    permissions:
+      contents: read
+    steps:
+      - uses: actions/checkout@fbc6f3992d24b796d5a048ff273f7fcc4a7b6c09 # v5.1.0
+        with:
+          persist-credentials: false
+
+      - name: Install the toolchain of rust-toolchain.toml
+        run: rustup toolchain install
+
+      - name: Run every step
+        env:
+          QUORATE_STRICT_SKIPS: "1"
+        run: |
+          git config --global --add safe.directory "$PWD"
+          tests/run all
+
   advisories:
     runs-on: ubuntu-24.04
     permissions:
@@ -181,7 +205,7 @@ jobs:
 
   # A job of its own, so that no build script of a dependency runs beside the token that can write.
   publish:
-    needs: [tests, advisories, workflows, packages]
+    needs: [tests, checks, advisories, workflows, packages]
     runs-on: ubuntu-24.04
     permissions:
       contents: write
