@@ -10,7 +10,7 @@ use crate::attested::Attested;
 use crate::module_sum::SumEntry;
 use crate::result::{Outcome, Source, SourceKind};
 use crate::track_record::{TrackRecord, Weight};
-use crate::{Digest, ModuleSum};
+use crate::{Digest, ModuleSum, Purl};
 
 /// How many changes an account lists. The [`Report`] in the evidence has more.
 pub const CHANGES_LISTED_MAX: usize = 24;
@@ -308,6 +308,26 @@ impl Account {
     /// Verdicts have this text, so another wording needs new rules of the tally.
     pub fn headline_with(&self, version: &str, outcome: &Outcome, source: Option<&Source>) -> String {
         let Some(record) = &self.track_record else { return self.headline(version) };
+        self.headline_of(version, outcome, source, &record.clauses())
+    }
+
+    /// Returns the [headline](Self::headline_with) for people who read about `package`. Unlike signed text, its words may change.
+    pub fn headline_about(&self, package: &Purl, outcome: &Outcome, source: Option<&Source>) -> String {
+        let version = package.version().unwrap_or_default();
+        let clauses = self.track_record.as_ref().map(|record| record.clauses_about(package));
+        let was_built = matches!(outcome, Outcome::Different { .. } | Outcome::BuildFailed { .. } | Outcome::SandboxViolation { .. });
+        // The signed conclusion `not-rebuilt` also stands for a build that has not verified the file.
+        let is_unverified_build = was_built && self.plain_conclusion() == Conclusion::NotRebuilt && self.compiled == 0;
+        let unverified = || format!("{version} is not verified");
+        match clauses {
+            None if is_unverified_build => self.with_changes(unverified(), Change::label),
+            None => self.headline(version),
+            Some(clauses) if is_unverified_build => self.with_clauses(unverified(), "and", &clauses),
+            Some(clauses) => self.headline_of(version, outcome, source, &clauses),
+        }
+    }
+
+    fn headline_of(&self, version: &str, outcome: &Outcome, source: Option<&Source>, clauses: &[String]) -> String {
         let conclusion = self.plain_conclusion();
         let is_rebuilt = outcome.reproduces() && conclusion.admits_a_match();
         let standing = match (conclusion, outcome) {
@@ -315,15 +335,18 @@ impl Account {
             (Conclusion::NoObjection, Outcome::Different { .. }) => format!("{version} differs from its rebuild"),
             (Conclusion::NoObjection, Outcome::BuildFailed { .. }) => format!("{version} could not be built"),
             (Conclusion::NoObjection, _) => format!("{version} is not verified"),
-            (Conclusion::TooDifferent, _) if record.weight() == Some(Weight::Downgraded) => format!("{version} is not verified"),
+            (Conclusion::TooDifferent, _) if self.departure() == Some(Weight::Downgraded) => format!("{version} is not verified"),
             _ => self.standing(version, conclusion),
         };
-        let clauses = record.clauses();
+        self.with_clauses(standing, if is_rebuilt { "but" } else { "and" }, clauses)
+    }
+
+    fn with_clauses(&self, standing: String, conjunction: &str, clauses: &[String]) -> String {
         if clauses.is_empty() {
             return self.with_changes(standing, Change::label_with_folders);
         }
-        let first = format!("{standing}, {} {}", if is_rebuilt { "but" } else { "and" }, clauses.join("; "));
-        if conclusion.accuses() { self.with_changes(first, Change::label_with_folders) } else { first }
+        let first = format!("{standing}, {conjunction} {}", clauses.join("; "));
+        if self.plain_conclusion().accuses() { self.with_changes(first, Change::label_with_folders) } else { first }
     }
 
     /// Says in one or two sentences what is new about the release `version`, as `quorate-tally/12` does: without the track record.

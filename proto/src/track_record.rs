@@ -6,6 +6,7 @@ use std::cmp::Reverse;
 
 use serde::{Deserialize, Serialize};
 
+use crate::Purl;
 use crate::account::Conclusion;
 
 /// How many departures a track record lists.
@@ -200,18 +201,28 @@ impl TrackRecord {
 
     /// Says what is new, with one clause for each kind of departure. Empty if the release is as usual.
     pub fn clauses(&self) -> Vec<String> {
-        let kinds = self.departures.chunk_by(|a, b| (a.weight, a.kind) == (b.weight, b.kind));
-        kinds.map(clause).collect()
+        self.by_kind().map(|departures| clause(departures, None)).collect()
+    }
+
+    /// Returns the [clauses](Self::clauses) for people who read about `package`. Signed text describes every moved tag as that of a Go module.
+    pub fn clauses_about(&self, package: &Purl) -> Vec<String> {
+        self.by_kind().map(|departures| clause(departures, Some(package))).collect()
+    }
+
+    fn by_kind(&self) -> impl Iterator<Item = &[Departure]> {
+        self.departures.chunk_by(|a, b| (a.weight, a.kind) == (b.weight, b.kind))
     }
 }
 
-/// Describes departures of one kind.
-fn clause(departures: &[Departure]) -> String {
+/// Describes departures of one kind. Without a `package`, the words are those of signed verdicts.
+fn clause(departures: &[Departure], package: Option<&Purl>) -> String {
     let first = &departures[0];
     let subjects: Vec<_> = departures.iter().filter_map(|departure| departure.subject.as_deref()).collect();
     let mut text = first.kind.meaning().to_owned();
     if !subjects.is_empty() {
-        text = format!("{text}: {}", subjects[..subjects.len().min(SUBJECTS_NAMED_MAX)].join(", "));
+        let named = subjects[..subjects.len().min(SUBJECTS_NAMED_MAX)].join(", ");
+        let is_tag_of_action = first.kind == DepartureKind::MovedTag && package.is_some_and(Purl::is_action);
+        text = if is_tag_of_action { format!("the tag {named}") } else { format!("{text}: {named}") };
     }
     if subjects.len() > SUBJECTS_NAMED_MAX {
         text += " and more";
@@ -232,7 +243,12 @@ impl Departure {
 
     /// Says what is new, as a clause. Publishers wrote parts of the text.
     pub fn clause(&self) -> String {
-        clause(std::slice::from_ref(self))
+        clause(std::slice::from_ref(self), None)
+    }
+
+    /// Returns the [clause](Self::clause) for people who read about `package`.
+    pub fn clause_about(&self, package: &Purl) -> String {
+        clause(std::slice::from_ref(self), Some(package))
     }
 
     /// Names the member, field, dependency, branch or person.
@@ -316,6 +332,15 @@ impl DepartureKind {
             Self::ChangedInstallFile => "a file that runs at installation has changed, and no commit contains it",
             Self::DependencyScript => "it has a new dependency with an install script",
             Self::Unknown => "it departs from earlier releases in a way that only a newer Quorate knows",
+        }
+    }
+
+    /// Returns the [meaning](Self::meaning) for screens. Signed verdicts contain the meanings, which call a file a member.
+    pub const fn description(self) -> &'static str {
+        match self {
+            Self::ConstantMember => "a file that never changed has changed, although its sources have not",
+            Self::NewlyGenerated => "its commit generates new files",
+            _ => self.meaning(),
         }
     }
 

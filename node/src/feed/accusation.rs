@@ -1,7 +1,6 @@
 //! Says in one line why a result speaks against a file, for the node's own operator. Pure.
 
 use quorate_proto::account::Account;
-use quorate_proto::action::reworded;
 use quorate_proto::result::{Outcome, Source};
 use quorate_proto::track_record::Weight;
 use quorate_proto::{Purl, is_hidden};
@@ -28,7 +27,7 @@ impl Grounds<'_> {
         let headline = match self.account {
             Some(account) if account.conclusion.accuses() => account.headline_with(version, self.outcome, self.source),
             Some(account) if self.package.is_action() && account.departure() == Some(Weight::Downgraded) => {
-                reworded(self.package, &account.headline_with(version, self.outcome, self.source))
+                account.headline_about(self.package, self.outcome, self.source)
             }
             account if differs && account.is_none_or(|account| account.conclusion.admits_a_match()) => {
                 format!("{version} differs from its rebuild")

@@ -100,11 +100,26 @@ impl Assessor<'_> {
     /// What a result's account says is new, as a verdict states it.
     pub(crate) fn headline(&self, result: ResultView<'_>) -> Option<String> {
         let version = result.artifact.slot.package.version().unwrap_or_default();
+        self.worded_headline(result, |account| {
+            if self.in_force.engine >= Engine::V13 {
+                account.headline_with(version, result.outcome, result.source)
+            } else {
+                account.headline(version)
+            }
+        })
+    }
+
+    /// The same in the words for screens.
+    pub(crate) fn headline_for_people(&self, result: ResultView<'_>) -> Option<String> {
+        self.worded_headline(result, |account| account.headline_about(&result.artifact.slot.package, result.outcome, result.source))
+    }
+
+    fn worded_headline(&self, result: ResultView<'_>, words: impl FnOnce(&Account) -> String) -> Option<String> {
+        let version = result.artifact.slot.package.version().unwrap_or_default();
         let account = self.in_force.engine.read_account(result.account?);
         let headline = match self.accepted_move(result).and_then(|terms| terms.repository) {
             Some(address) => format!("{version} names the accepted repository {address}, and awaits a rebuild from there"),
-            None if self.in_force.engine >= Engine::V13 => account.headline_with(version, result.outcome, result.source),
-            None => account.headline(version),
+            None => words(&account),
         };
         Some(headline.chars().take(HEADLINE_CHARS_MAX).collect())
     }

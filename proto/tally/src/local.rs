@@ -113,7 +113,7 @@ fn approvals(assessor: Assessor<'_>, result: ResultView<'_>) -> Vec<String> {
 
 /// Explains why the file has its state. The text includes names that the publisher chose, so the caller must make it safe to print.
 fn reason(assessor: Assessor<'_>, result: ResultView<'_>, state: State, approvals: &[String]) -> String {
-    let headline = assessor.headline(result).unwrap_or_default();
+    let headline = assessor.headline_for_people(result).unwrap_or_default();
     let grace_end = grace_from_upload(result.published_at, result.finished_at, assessor.rules.grace);
     let is_in_grace = result.account.is_some_and(has_grace_time) && grace_end.is_some_and(|end| result.finished_at < end);
     let accuses = result.account.is_some_and(|account| account.conclusion.accuses());

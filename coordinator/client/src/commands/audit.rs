@@ -10,25 +10,28 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use anyhow::Context as _;
-use quorate_audit::{AuditOptions, Installed, Selection};
+use futures::future::LocalBoxFuture;
+use quorate_audit::{AuditOptions, Installed};
 use quorate_lockfile::project::{self, Item, Project};
 use quorate_lockfile::target::Names;
 use quorate_lockfile::{Entry, Reading};
 use quorate_registries::platform;
-use quorate_report::text::{Paint, json_line};
-use quorate_report::{Report, Row, RowState};
-use quorate_scan::against::against_lists;
-use quorate_scan::options::ActionSources;
+use quorate_report::text::{Paint, json_line, visible};
+use quorate_report::{Report, RowState};
+use quorate_scan::collect::verdicts::{VerdictSource, Verdicts};
+use quorate_scan::select::VerdictAudit;
+use quorate_scan::select::against::against_lists;
+use quorate_scan::select::project::Project as SelectedProject;
+use quorate_scan::settings::sources::ActionSources;
+use quorate_scan::{Extension, Invocation, Mode, ScanOptions};
 use quorate_tally::advisories::Scope;
-use quorate_tally::passage::{FileAge, Tolerance};
 use quorate_verify::Verifier;
 
-use crate::output::answer::Answer;
+use crate::output::answer::{Answer, say};
 use crate::output::exit::Exit;
 use crate::output::format::FormatName;
 use crate::output::progress::try_map;
 pub(crate) use check::Candidates;
-use check::CheckedPackage;
 
 /// The long help of the paths.
 const PATH_HELP: &str = "\
@@ -146,61 +149,58 @@ pub(crate) async fn run(verifier: &Verifier, args: &Args, format: FormatName, pa
         args.source.is_empty() && args.own.is_empty() && args.base.is_empty(),
         "`--source`, `--own` and `--base` are about images: pass `--image REF`, or `-` for Kubernetes objects"
     );
-    let Selection { mut items, mut notes, comparison, .. } = args.options.read(installed_items(args)?)?;
-    let rules = verifier.policy().gate();
-    let tolerance = args.options.tolerance(&rules).with_cooldowns_of(verifier.policy());
-    if items.is_empty() {
-        let report = comparison.mark(Report::under(Vec::new(), tolerance, verifier.policy().digest()));
-        return Ok(Answer { stdout: report.render(format, paint), exit: conclude(args, &report)?, notes });
-    }
-    take_mirrors(&mut items).await;
-    let resolved = quorate_scan::actions::resolve(items, &args.sources.with_defaults()).await?;
-    let items = resolved.items.as_slice();
-    notes.extend(verifier.notes());
-    let advisories = verifier.advisories().await?;
-    let has_no_digest: Vec<_> = items.iter().map(|item| item.entry.sha256().is_empty()).collect();
-    let target = args.options.target(args.python.as_deref(), items, &mut notes)?;
-    let names = names(args, items).await?;
-    let may_ask = args.ask_index.is_none() && !args.options.all_files;
-    let lacks_names: Vec<_> = items.iter().map(|item| item.entry.lacks_names()).collect();
-    let judge = check::Checker { verifier, advisories: &advisories, target: &target };
-    let checked = try_map(items.iter().zip(&names), async |(item, names)| judge.check(item, names).await).await?;
-    let checked = if args.options.min_age.is_some() { times::completed(items, checked, &mut notes).await? } else { checked };
-    let completed = |item, checked: CheckedPackage| CheckedPackage { row: resolved.complete(item, checked.row, true), ..checked };
-    let mut rows: Vec<_> = items.iter().zip(checked).map(|(item, checked)| decided(item, completed(item, checked), tolerance)).collect();
-    for (row, item) in rows.iter_mut().zip(items) {
-        row.before = comparison.before(item);
-    }
-    if may_ask && rows.iter().zip(lacks_names).any(|(row, lacks_names)| lacks_names && row.is(RowState::Partly)) {
-        notes.push("a hash that nobody knows may be the file that is installed: pass --ask-index to learn its name".to_owned());
-    }
-    let unchecked = rows.iter().zip(has_no_digest).filter(|(row, has_none)| *has_none && row.is(RowState::Unknown)).count();
-    let in_policy = verifier.policy().all_advisories().iter().any(|advisory| advisory.digest.is_some());
-    if unchecked > 0 && (in_policy || advisories.signed().any(|notice| matches!(notice.scope, Scope::Digest(_)))) {
-        notes.push(format!(
-            "advisories that name a digest were not checked for {unchecked} of the packages, whose SHA-256 is not known: \
-             `quorate-node audit` and the gate check the bytes"
-        ));
-    }
-    args.options.apply_baseline(&mut rows)?;
-    let report = comparison.mark(Report::under(rows, tolerance, verifier.policy().digest()).for_target(&target));
-    Ok(Answer { stdout: report.render(format, paint), exit: conclude(args, &report)?, notes })
+    let options = ScanOptions::of_audit(args.options.clone());
+    let invocation = Invocation { mode: Mode::Verdicts, options: &options, sources: &args.sources.with_defaults(), policy: None, format };
+    let report = quorate_scan::scan(invocation, &Network { verifier, args }).await?.context("the audit has made no report")?;
+    Ok(Answer { stdout: report.render(format, paint), exit: conclude(args, &report)?, notes: Vec::new() })
 }
 
-/// Decides about a package by its age and its cooldown. One that comes from no registry has no age.
-fn decided(item: &Item, CheckedPackage { row, published, cooldown }: CheckedPackage, tolerance: Tolerance<'_>) -> Row {
-    let age = if Row::outside(&item.file, &item.entry).is_some() { FileAge::NotConsidered } else { published.into() };
-    match row.passage(tolerance, age, cooldown.as_ref()) {
-        Some(passage) => row.showing(&passage),
-        None => row,
+/// The verdicts of the user's coordinator, pack or files of results.
+struct Network<'a> {
+    verifier: &'a Verifier,
+    args: &'a Args,
+}
+
+impl Extension for Network<'_> {
+    fn verdicts(&self) -> Option<&dyn VerdictSource> {
+        Some(self)
     }
 }
 
-/// Lets the registries of this machine's clients count as the public ones.
-async fn take_mirrors(items: &mut [Item]) {
-    let mirrors = quorate_registries::mirrors::for_items(items).await;
-    for item in items {
-        item.entry.take_as_public(&mirrors);
+impl VerdictSource for Network<'_> {
+    fn audit(&self) -> anyhow::Result<VerdictAudit<'_>> {
+        Ok(VerdictAudit { installed: installed_items(self.args)?, python: self.args.python.as_deref(), policy: self.verifier.policy() })
+    }
+
+    fn look_up<'a>(&'a self, project: &'a SelectedProject) -> LocalBoxFuture<'a, anyhow::Result<Vec<Verdicts>>> {
+        Box::pin(async move {
+            let Self { verifier, args } = *self;
+            let items = project.items.as_slice();
+            let mut notes = verifier.notes();
+            let advisories = verifier.advisories().await?;
+            let names = names(args, items).await?;
+            let judge = check::Checker { verifier, advisories: &advisories, target: &project.target };
+            let found = try_map(items.iter().zip(&names), async |(item, names)| judge.check(item, names).await).await?;
+            let found = if args.options.min_age.is_some() { times::completed(items, found, &mut notes).await? } else { found };
+
+            let in_state =
+                |state| items.iter().zip(&found).filter(move |(_, one)| one.result.state() == state).map(|(item, _)| &item.entry);
+            if args.ask_index.is_none() && !args.options.all_files && in_state(RowState::Partly).any(Entry::lacks_names) {
+                notes.push("a hash that nobody knows may be the file that is installed: pass --ask-index to learn its name".to_owned());
+            }
+            let unchecked = in_state(RowState::Unknown).filter(|entry| entry.sha256().is_empty()).count();
+            let in_policy = verifier.policy().all_advisories().iter().any(|advisory| advisory.digest.is_some());
+            if unchecked > 0 && (in_policy || advisories.signed().any(|notice| matches!(notice.scope, Scope::Digest(_)))) {
+                notes.push(format!(
+                    "advisories that name a digest were not checked for {unchecked} of the packages, whose SHA-256 is not known: \
+                     `quorate-node audit` and the gate check the bytes"
+                ));
+            }
+            for note in notes {
+                say(&format!("note: {}", visible(&note)));
+            }
+            Ok(found)
+        })
     }
 }
 

@@ -8,7 +8,7 @@ use anyhow::Context as _;
 use quorate_registries::cache::Cache;
 use quorate_registries::cache::limit::ContentKind;
 use quorate_report::text::visible;
-use quorate_scan::options::cache::{CacheLimit, cache_dir};
+use quorate_scan::settings::cache::{CacheLimit, cache_dir};
 use serde::Serialize;
 
 use super::compare::words::size;

@@ -6,15 +6,16 @@ mod rebuild;
 use std::path::PathBuf;
 
 use quorate_report::text::Paint;
-use quorate_scan::{Extension, Invocation, Mode, ScanOptions, SourceOptions};
+use quorate_scan::collect::network::lookup::NetworkLookup;
+use quorate_scan::collect::rebuilds::Rebuilder;
+use quorate_scan::{Extension, Invocation, Mode, Rebuilds, ScanOptions, SourceOptions};
 
-use crate::input::settings::MissingSetting;
 use crate::output::answer::Answer;
 use crate::output::exit::Exit;
 use crate::output::format::FormatName;
 use crate::output::logging;
-use lookup::ServerOptions;
-use rebuild::RebuildOptions;
+use lookup::{Coordinator, ServerOptions};
+use rebuild::{Node, RebuildOptions};
 
 /// The first lines of `quorate scan --help`, which must fit on one screen together with the common options.
 const ABOUT: &str = "\
@@ -73,6 +74,22 @@ pub(crate) struct Args {
     allow_unverified: bool,
 }
 
+/// The other programs that a scan asks.
+struct Services {
+    coordinator: Option<Coordinator>,
+    node: Option<Node>,
+}
+
+impl Extension for Services {
+    fn coordinator(&self) -> Option<&dyn NetworkLookup> {
+        self.coordinator.as_ref().map(|coordinator| coordinator as &dyn NetworkLookup)
+    }
+
+    fn rebuilder(&self) -> Option<(&dyn Rebuilder, Rebuilds)> {
+        self.node.as_ref().map(|node| (node as &dyn Rebuilder, node.which))
+    }
+}
+
 /// Sorts the options of the command under their headings, and words the shared ones for a scan.
 pub(crate) fn with_help(command: clap::Command) -> clap::Command {
     let command = command
@@ -108,22 +125,17 @@ pub(crate) fn with_help(command: clap::Command) -> clap::Command {
 
 /// Runs the scan, and writes the files of `--report`. `command` is the definition of `quorate scan`, and `typed` what the user gave it.
 pub(crate) async fn run(args: &Args, command: &clap::Command, typed: &clap::ArgMatches, paint: Paint) -> anyhow::Result<Answer> {
-    let coordinator = args.server.coordinator();
-    if args.server.answer_lookup {
-        return coordinator.ok_or(MissingSetting::Server)?.answer_input().await;
-    }
-    if let Some(which) = &args.rebuild {
-        return rebuild::hand_over(which, coordinator.as_ref(), command, typed).map(|replaced| match replaced {});
-    }
-    // `--no-build` asks for what happens anyway, and the CI templates pass it on.
-    for option in rebuild::typed_options(command, typed).filter(|option| *option != "no-build") {
-        eprintln!("note: --{option} has no effect without --rebuild");
+    let node = args.rebuild.as_deref().map(|which| Node::find(which, &args.options.audit.files, command, typed)).transpose()?;
+    if node.is_none() {
+        // `--no-build` asks for what happens anyway, and the CI templates pass it on.
+        for option in rebuild::typed_options(command, typed).filter(|option| *option != "no-build") {
+            eprintln!("note: --{option} has no effect without --rebuild");
+        }
     }
     logging::start("warn,rustls_platform_verifier=off");
     let format = args.format.of_audit()?;
     let invocation = Invocation { mode: Mode::Scan, options: &args.options, sources: &args.sources, policy: args.policy.as_ref(), format };
-    let extension = coordinator.as_ref().map_or::<&dyn Extension, _>(&(), |coordinator| coordinator);
-    let Some(report) = quorate_scan::scan(invocation, extension).await? else {
+    let Some(report) = quorate_scan::scan(invocation, &Services { coordinator: args.server.coordinator(), node }).await? else {
         return Ok(Answer { stdout: String::new(), notes: Vec::new(), exit: Exit::Met });
     };
     args.options.audit.write_reports(&report)?;

@@ -7,7 +7,7 @@ use anyhow::Context as _;
 use quorate_proto::Timestamp;
 use quorate_publishers::{Findings, FolderUrl, fetch_with_own_key};
 use quorate_report::text::{count, visible};
-use quorate_scan::project::Project;
+use quorate_scan::collect::known::KnownProject;
 use tokio::time::Instant;
 use url::Url;
 
@@ -23,8 +23,8 @@ const REPORT_OPTIONS: [&str; 15] = [
     "allow_unknown",
     "allow_unverified",
     "baseline",
-    "for_scan",
     "format",
+    "listed_files",
     "min_age",
     "no_build",
     "pack",
@@ -58,7 +58,7 @@ pub(crate) struct BuildArgs {
 pub(super) async fn run(args: &BuildArgs) -> anyhow::Result<()> {
     let deadline = args.stop_after.map(|seconds| Instant::now() + Duration::from_secs(seconds.into()));
     let mut findings = match args.audit.select().await? {
-        Some(project) => Box::pin(rebuild(args, project, deadline)).await?,
+        Some(known) => Box::pin(rebuild(args, known, deadline)).await?,
         None => Findings::new(Vec::new()),
     };
     let removed = findings.shorten_to_fit();
@@ -72,9 +72,9 @@ pub(super) async fn run(args: &BuildArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn rebuild(args: &BuildArgs, project: Project, deadline: Option<Instant>) -> anyhow::Result<Findings> {
+async fn rebuild(args: &BuildArgs, known: KnownProject, deadline: Option<Instant>) -> anyhow::Result<Findings> {
     let now = Timestamp::from(SystemTime::now());
-    let packages = privacy::public_packages(project.packages()).await;
+    let packages = privacy::public_packages(known.project.packages()).await;
     // The file only decides what is rebuilt and what is dropped. Its host could do as much harm by deleting it, so any key will do.
     let previous = match &args.url {
         Some(url) => fetch_with_own_key(url, now).await.inspect_err(|error| eprintln!("note: all packages are rebuilt: {error}")).ok(),
@@ -84,7 +84,7 @@ async fn rebuild(args: &BuildArgs, project: Project, deadline: Option<Instant>) 
     let kept = published::kept_results(previous.as_ref(), &drop_runs);
     let lasting = kept.values().filter(|result| published::is_lasting(result.result(), args.audit.repeats_failures(), now));
     let lasting = lasting.map(|result| result.artifact().clone()).collect();
-    let mut results = args.audit.rebuild_unpublished(project, &packages, lasting, deadline).await?;
+    let mut results = args.audit.rebuild_unpublished(known, &packages, lasting, deadline).await?;
     results.retain(|result| published::is_news(result, &kept));
 
     let mut registries = Registries::new(&args.public_registry, args.audit.sources());

@@ -10,7 +10,7 @@ use quorate_proto::statement::Statement;
 use quorate_proto::{PackageType, Purl};
 use quorate_registries::{address, pypi, secret};
 use quorate_scan::SourceOptions;
-use quorate_scan::project::Packages;
+use quorate_scan::select::project::Packages;
 use url::Url;
 
 /// Replaces each text that may describe the publisher's machines.
@@ -19,7 +19,7 @@ const WITHHELD: &str = "not published";
 /// Returns the releases that no dependency file and no setting takes from a place other than the public registry.
 pub(super) async fn public_packages(mut packages: Packages) -> BTreeSet<Purl> {
     packages.retain(|_, entries| entries.iter().all(|entry| entry.other_index().or(entry.other_host()).is_none()));
-    quorate_scan::public::public_releases(packages).await.into_iter().collect()
+    quorate_scan::select::public::public_releases(packages).await.into_iter().collect()
 }
 
 /// Knows which registries serve only public packages.

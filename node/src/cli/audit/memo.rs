@@ -10,7 +10,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use quorate_lockfile::target::Names;
 use quorate_proto::{Digest, Purl, Timestamp};
-use quorate_scan::failure::Failure;
+use quorate_scan::work::failure::Failure;
 use serde::{Deserialize, Serialize};
 
 /// The wait after the first try. Each further one is twice as long.

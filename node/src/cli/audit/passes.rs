@@ -7,17 +7,17 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use quorate_engine::pipeline::Engine;
-use quorate_scan::concurrent::Runner;
-use quorate_scan::failure::{Failures, prepare_retry};
-use quorate_scan::progress::Progress;
-use quorate_scan::{Invocation, Mode};
+use quorate_scan::work::failure::{Failures, prepare_retry};
+use quorate_scan::work::progress::Progress;
+use quorate_scan::work::runner::Runner;
 
+use super::Args;
 use super::first::{self, Sighting};
 use super::task::Task;
 
 /// Works on the tasks, and returns those that got no result.
-pub(super) async fn run(tasks: Vec<Task>, engine: &Arc<Engine>, invocation: Invocation<'_>) -> anyhow::Result<Failures> {
-    let options = invocation.options;
+pub(super) async fn run(tasks: Vec<Task>, engine: &Arc<Engine>, args: &Args) -> anyhow::Result<Failures> {
+    let options = &args.options;
     let (began, all) = (Instant::now(), tasks.len());
     let jobs = options.jobs();
     let mut runner = Runner::default();
@@ -34,7 +34,8 @@ pub(super) async fn run(tasks: Vec<Task>, engine: &Arc<Engine>, invocation: Invo
         })
         .await?;
     drop(progress);
-    if invocation.mode != Mode::Scan {
+    // A scan has compared the packages already.
+    if !args.listed_files {
         eprint!("{}", first::answer(accounted.iter().map(|task| (&task.sighting, &task.package)).collect(), began.elapsed()));
     }
 

@@ -22,9 +22,10 @@ use quorate_proto::statement::{Statement, Subject};
 use quorate_proto::verified::{FeedItem, VerifiedStatement};
 use quorate_proto::{ArtifactId, Digest, OperatorId, Purl, SecretKey, Timestamp};
 use quorate_registries::cache::Cache;
-use quorate_scan::advice::Advice;
-use quorate_scan::findings::{Evidence, inconclusive_because};
-use quorate_scan::flagged;
+use quorate_report::text::sentence;
+use quorate_scan::collect::findings::{CheckedFile, Evidence, inconclusive_because};
+use quorate_scan::collect::flagged;
+use quorate_scan::settings::advice::Advice;
 use quorate_tally::conclusion::Conclusion;
 use quorate_tally::{Circumstances, Policy, State, tally_as_of};
 
@@ -178,9 +179,18 @@ impl Results {
         self.artifacts(package).into_iter().map(|artifact| self.conclusion(&artifact)).collect()
     }
 
+    /// The same with the evidence behind each conclusion.
+    pub(super) fn files(&self, package: &Purl) -> Vec<CheckedFile> {
+        self.artifacts(package).iter().map(|artifact| self.file(package, artifact)).collect()
+    }
+
     /// The same for the files whose result is not due to be repeated.
-    pub(super) fn lasting_conclusions(&self, package: &Purl) -> Vec<Conclusion> {
-        self.settled(package).map(|artifact| self.conclusion(&artifact)).collect()
+    pub(super) fn lasting_files(&self, package: &Purl) -> Vec<CheckedFile> {
+        self.settled(package).map(|artifact| self.file(package, &artifact)).collect()
+    }
+
+    fn file(&self, package: &Purl, artifact: &ArtifactId) -> CheckedFile {
+        CheckedFile::new(self.conclusion(artifact), self.evidence(package, artifact.digest))
     }
 
     /// The last result about a file of the release.
@@ -190,7 +200,7 @@ impl Results {
     }
 
     /// The same with its evidence files. One that cannot be read is left out.
-    pub(super) fn evidence(&self, package: &Purl, digest: Digest) -> Option<Evidence> {
+    fn evidence(&self, package: &Purl, digest: Digest) -> Option<Evidence> {
         let result = self.last(package, digest)?;
         let blob = |digest: Option<Digest>| self.blobs.get(digest?).ok().flatten();
         let differences = if let Outcome::Different { differences, .. } = &result.outcome { blob(differences.report) } else { None };
@@ -220,13 +230,12 @@ impl Results {
         // With one operator, its finding says more than the numbers.
         let last = own.iter().rfind(|statement| statement.artifact() == artifact).map(|statement| statement.result());
         let unaccused = last.filter(|result| result.account.as_ref().is_none_or(|account| !account.conclusion.accuses()));
-        // The signed conclusion `not-rebuilt` also stands for a build that has not verified the file.
-        let was_built = last.is_some_and(|result| {
-            matches!(result.outcome, Outcome::Different { .. } | Outcome::BuildFailed { .. } | Outcome::SandboxViolation { .. })
+        // The signed headline for `not-rebuilt` is wrong about a build that has not verified the file.
+        let not_rebuilt = last.and_then(|result| {
+            let account = result.account.as_ref().filter(|account| account.plain_conclusion() == account::Conclusion::NotRebuilt)?;
+            Some(sentence(&account.headline_about(&artifact.slot.package, &result.outcome, result.source.as_ref())))
         });
-        let reword =
-            |text: String| if was_built { text.replace(account::Conclusion::NotRebuilt.meaning(), "is not verified") } else { text };
-        let headline = verdict.headline().map(reword);
+        let headline = verdict.headline().map(|signed| not_rebuilt.unwrap_or(signed));
         let cause = unaccused.and_then(inconclusive_because).map(|cause| format!("that is not a failure, because {cause}"));
         let telling = unaccused.filter(|result| headline.is_none() || !matches!(result.outcome, Outcome::NotAttempted { .. }));
         let missing = unaccused.into_iter().flat_map(|result| &result.assists).find(|assist| assist.name == MISSING_IMAGE);

@@ -8,28 +8,31 @@ use quorate_engine::pipeline::time_limit::within;
 use quorate_engine::pipeline::{self, Step};
 use quorate_engine::pipeline::{Disposition, Engine, Job, RebuildError};
 use quorate_lockfile::Entry;
+use quorate_lockfile::target::Choice;
 use quorate_node::attest::Finding;
 use quorate_proto::account::{Account, Conclusion};
 use quorate_proto::result::Outcome;
 use quorate_proto::track_record::Weight;
 use quorate_proto::{Digest, Purl, Timestamp};
-use quorate_report::{Facts, Row, Substitute};
-use quorate_scan::failure::{Failure, out_of_time};
-use quorate_scan::files;
-use quorate_scan::findings::Findings as _;
-use quorate_scan::progress::Line;
+use quorate_report::{Facts, PackageResult, Substitute};
+use quorate_scan::collect::known::KnownProject;
+use quorate_scan::collect::rebuilds::WantedRelease;
+use quorate_scan::select::files::{self, ChosenFile};
+use quorate_scan::select::project::Packages;
+use quorate_scan::work::failure::{Failure, out_of_time};
+use quorate_scan::work::progress::Line;
 use quorate_tally::advisories::Advisories;
 
 use super::first::Sighting;
-use super::known::Audit;
 use super::memo::Try;
+use super::shared::Audit;
 use crate::cli::rebuild::word;
 
 /// One package, however many files name it.
 pub(super) struct Task {
     audit: Arc<Audit>,
     pub(super) package: Purl,
-    entries: Vec<Entry>,
+    wanted: Wanted,
     /// The files that wait for a build.
     builds: Vec<Job>,
     /// The gravest of the files' accounts.
@@ -43,6 +46,14 @@ pub(super) struct Task {
     failure: Option<anyhow::Error>,
 }
 
+/// The files of a package that need a result.
+enum Wanted {
+    /// Those that the target installs for these entries of the project's dependency files.
+    Installed(Arc<KnownProject>, Vec<Entry>),
+    /// Those that a scan has chosen.
+    Listed(WantedRelease),
+}
+
 /// Shows the steps of a rebuild in the line of its package.
 struct StepLine(Line);
 
@@ -53,16 +64,38 @@ impl pipeline::Progress for StepLine {
 }
 
 impl Task {
-    pub(super) fn new(audit: Arc<Audit>, package: Purl, entries: Vec<Entry>) -> Self {
+    /// Makes one task for each of a project's `packages`.
+    pub(super) fn of_project(audit: &Arc<Audit>, known: &Arc<KnownProject>, packages: Packages) -> Vec<Self> {
+        packages
+            .into_iter()
+            .map(|(package, entries)| Self::new(Arc::clone(audit), package, Wanted::Installed(Arc::clone(known), entries)))
+            .collect()
+    }
+
+    pub(super) fn of_list(audit: &Arc<Audit>, release: WantedRelease) -> Self {
+        Self::new(Arc::clone(audit), release.package.clone(), Wanted::Listed(release))
+    }
+
+    fn new(audit: Arc<Audit>, package: Purl, wanted: Wanted) -> Self {
         let (builds, words, sighting) = (Vec::new(), BTreeSet::new(), Sighting::Stored);
-        Self { audit, package, entries, builds, sighting, weight: (false, 0), spent: Duration::ZERO, published: None, words, failure: None }
+        Self { audit, package, wanted, builds, sighting, weight: (false, 0), spent: Duration::ZERO, published: None, words, failure: None }
     }
 
     /// Whether each installed file has a lasting result.
     pub(super) fn is_settled(&self) -> bool {
-        let may_have_more = files::may_have_unpinned(&self.entries);
-        let is_known = self.audit.has(&self.package, &self.installed()) && !self.audit.lacks_bytes(&self.package);
-        is_known && (!may_have_more || self.audit.memo.is_listed(&self.package, now()))
+        let needs_registry = match &self.wanted {
+            Wanted::Listed(release) => release.lacks_bytes,
+            Wanted::Installed(known, entries) => {
+                let may_have_more = files::may_have_unpinned(entries) && !self.audit.memo.is_listed(&self.package, now());
+                may_have_more || known.lacks_bytes(&self.package, &self.conclusions(known), &self.audit.cache)
+            }
+        };
+        !needs_registry && self.has(&self.installed())
+    }
+
+    /// Whether a pack or a network has a verdict on any file of the package.
+    pub(super) fn has_verdicts(&self) -> bool {
+        !self.given().is_empty()
     }
 
     /// Whether the same try was made a short while ago.
@@ -121,13 +154,13 @@ impl Task {
 
     /// The job for a pinned source distribution without a result, if the installed wheel is unverified as usual.
     fn substitute(&self) -> Option<Job> {
-        let audit = Some(&self.audit).filter(|audit| !audit.allows_unverified)?;
-        let known = audit.conclusions(&self.package);
-        let facts = Facts { policy: audit.results.policy(), advisories: &Advisories::default(), known: &known };
-        let name = self.entries.iter().filter(|entry| self.failure.is_none() && entry.has_several_files()).find_map(|entry| {
-            let row = Row::of_choice("", entry, facts, &self.audit.choice(entry));
-            let is_wanted = row.is_unverified_as_usual();
-            let open = row.other_files.into_iter().filter(|file| is_wanted && !audit.has(&self.package, &[file.digest].into()));
+        // A scan passes such a wheel, so it needs no substitute.
+        let Wanted::Installed(known, entries) = &self.wanted else { return None };
+        let audit = Some(&self.audit).filter(|audit| !audit.allows_unverified && self.failure.is_none())?;
+        let facts = Facts { policy: audit.results.policy(), advisories: &Advisories::default(), known: &self.conclusions(known) };
+        let name = entries.iter().filter(|entry| entry.has_several_files()).find_map(|entry| {
+            let result = Some(facts.weigh("", entry, &self.choice(known, entry))).filter(PackageResult::is_merely_unverified)?;
+            let open = result.other_files.into_iter().filter(|file| !self.has(&[file.digest].into()));
             open.filter_map(|file| file.name).find(|name| Substitute::can_be(name))
         })?;
         Some(Job { file: Some(name.parse().ok()?), ..Job::of(self.package.clone()) })
@@ -142,7 +175,7 @@ impl Task {
 
     /// Runs both passes again, for the files that still have no result.
     pub(super) async fn retry(self, engine: Arc<Engine>, line: Line) -> Self {
-        let task = Self { words: self.words, published: self.published, ..Self::new(self.audit, self.package, self.entries) };
+        let task = Self { words: self.words, published: self.published, ..Self::new(self.audit, self.package, self.wanted) };
         task.accounted(&engine).await.build(engine, line).await
     }
 
@@ -189,14 +222,23 @@ impl Task {
 
     /// One job for each installed file without a lasting result.
     async fn jobs(&self, engine: &Engine) -> anyhow::Result<Vec<Job>> {
-        let chosen = if let Some(chosen) = files::without_index(&self.package, &self.entries)? {
-            chosen
-        } else {
-            let listed = engine.python_files(&self.package).await?;
-            self.audit.memo.listed(&self.package, listed.iter().map(|(name, digest)| (*digest, name.to_string())).collect(), now());
-            files::among_listed(listed, &self.entries, &self.installed(), |digests| self.audit.has(&self.package, digests))?
+        let chosen = match &self.wanted {
+            Wanted::Listed(release) => {
+                let open = release.files.iter().filter(|(_, digest)| digest.is_none_or(|digest| !self.has(&[digest].into())));
+                open.map(|(name, _)| name.clone()).collect()
+            }
+            Wanted::Installed(_, entries) => match files::without_index(&self.package, entries)? {
+                Some(chosen) => chosen,
+                None => self.listed_by_index(entries, engine).await?,
+            },
         };
         Ok(chosen.into_iter().map(|file| Job { file, ..Job::of(self.package.clone()) }).collect())
+    }
+
+    async fn listed_by_index(&self, entries: &[Entry], engine: &Engine) -> anyhow::Result<Vec<ChosenFile>> {
+        let listed = engine.python_files(&self.package).await?;
+        self.audit.memo.listed(&self.package, listed.iter().map(|(name, digest)| (*digest, name.to_string())).collect(), now());
+        Ok(files::among_listed(listed, entries, &self.installed(), |digests| self.has(digests))?)
     }
 
     fn sign(&mut self, finding: Finding) -> anyhow::Result<()> {
@@ -210,12 +252,45 @@ impl Task {
 
     /// The digests of the files to judge. Empty if the release has one file, and that is not pinned by SHA-256.
     fn installed(&self) -> BTreeSet<Digest> {
-        files::installed(&self.entries, |entry| self.audit.choice(entry))
+        match &self.wanted {
+            Wanted::Listed(release) => release.installed.clone(),
+            Wanted::Installed(known, entries) => files::installed(entries, |entry| self.choice(known, entry)),
+        }
+    }
+
+    /// The files that have a verdict from others.
+    fn given(&self) -> BTreeSet<Digest> {
+        match &self.wanted {
+            Wanted::Listed(release) => release.given.clone(),
+            Wanted::Installed(known, _) => known.given_digests(&self.package),
+        }
+    }
+
+    /// Whether there is a lasting answer about each `pinned` file, or about the release if none is pinned.
+    fn has(&self, pinned: &BTreeSet<Digest>) -> bool {
+        let [own, due] = self.audit.results.digests(&self.package);
+        let mut settled = &own | &self.given();
+        settled.extend(self.audit.published.iter().filter(|artifact| artifact.slot.is_of(&self.package)).map(|artifact| artifact.digest));
+        if pinned.is_empty() { !settled.is_empty() && due.is_subset(&settled) } else { pinned.is_subset(&settled) }
+    }
+
+    fn conclusions(&self, known: &KnownProject) -> Vec<quorate_tally::conclusion::Conclusion> {
+        known.conclusions(&self.package, self.audit.results.conclusions(&self.package))
+    }
+
+    /// Divides the package's files into those that the target installs and the others.
+    fn choice(&self, known: &KnownProject, entry: &Entry) -> Choice {
+        known.project.choice(entry, &self.conclusions(known), &self.audit.memo.names(&self.package))
     }
 
     fn settings(&self) -> Digest {
-        let pinned: Vec<_> = self.entries.iter().map(Entry::sha256).collect();
-        Digest::of(format!("{} {:?} {pinned:?}", self.audit.settings, self.audit.project.target.name()).as_bytes())
+        let wanted = match &self.wanted {
+            Wanted::Listed(release) => format!("{:?} {:?}", release.files, release.installed),
+            Wanted::Installed(known, entries) => {
+                format!("{:?} {:?}", known.project.target.name(), entries.iter().map(Entry::sha256).collect::<Vec<_>>())
+            }
+        };
+        Digest::of(format!("{} {wanted}", self.audit.settings).as_bytes())
     }
 }
 

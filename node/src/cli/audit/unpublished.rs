@@ -1,5 +1,6 @@
 //! The audit behind `quorate-node attest build`: it rebuilds what a publisher has not published yet, and makes no report.
 
+use std::cell::OnceCell;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -8,11 +9,12 @@ use quorate_proto::statement::Statement;
 use quorate_proto::{ArtifactId, Purl};
 use quorate_report::text::count;
 use quorate_scan::SourceOptions;
-use quorate_scan::project::{Project, Start};
+use quorate_scan::collect::known::KnownProject;
 use tokio::time::{Instant, timeout_at};
 
-use super::known::Audit;
-use super::{Args, open, work};
+use super::shared::Audit;
+use super::task::Task;
+use super::{Args, Sandbox, open, work};
 
 impl Args {
     pub(crate) const fn sources(&self) -> &SourceOptions {
@@ -24,31 +26,26 @@ impl Args {
     }
 
     /// Reads the project. Returns `None` if it has no packages.
-    pub(crate) async fn select(&self) -> anyhow::Result<Option<Project>> {
-        Ok(match Project::select(self.invocation(), || self.inspector()).await? {
-            Start::Selected(project) => Some(*project),
-            Start::Accepted | Start::Reported(_) => None,
-        })
+    pub(crate) async fn select(&self) -> anyhow::Result<Option<KnownProject>> {
+        quorate_scan::select_project(self.invocation(), &Sandbox { args: self, ended: OnceCell::new() }).await
     }
 
     /// Rebuilds the files of the `public` packages that are not `published`, until the `deadline`. Returns the latest result about each.
     pub(crate) async fn rebuild_unpublished(
         &self,
-        project: Project,
+        known: KnownProject,
         public: &BTreeSet<Purl>,
         published: Vec<ArtifactId>,
         deadline: Option<Instant>,
     ) -> anyhow::Result<Vec<Statement<RebuildResult>>> {
-        let dir = self.dir()?;
-        let config = self.config(&dir);
-        let audit = Arc::new(Audit { published, ..open(self, &dir, &config, Arc::new(project))? });
-        let mut packages = audit.project.packages_to_check(&*audit);
+        let audit = Arc::new(Audit { published, ..open(self, &known.project.advice)? });
+        let mut packages = known.packages_to_check(known.given(), |_| true);
         packages.retain(|package, _| public.contains(package));
-        let private = audit.project.packages().len() - public.len();
+        let private = known.project.packages().len() - public.len();
         if private > 0 {
             eprintln!("note: left out {} that may be private", count(private, "package"));
         }
-        let work = Box::pin(work(self, &config, &audit, packages));
+        let work = Box::pin(work(self, &audit, Task::of_project(&audit, &Arc::new(known), packages)));
         let ended = match deadline {
             Some(deadline) => timeout_at(deadline, work).await.ok(),
             None => Some(work.await),

@@ -9,7 +9,7 @@ use quorate_lockfile::Target;
 use quorate_lockfile::project::Item;
 use quorate_lockfile::target::{Machine, Platform, Wish};
 use quorate_report::text::Paint;
-use quorate_report::{Format, Report, Row, accept};
+use quorate_report::{Baseline, Format, Report, Row};
 use quorate_tally::passage::Tolerance;
 use quorate_tally::policy::GateRules;
 
@@ -94,10 +94,15 @@ impl AuditOptions {
 
     /// Accepts the rows that the report of `--baseline` already had.
     pub fn apply_baseline(&self, rows: &mut [Row]) -> anyhow::Result<()> {
-        let Some(path) = &self.baseline else { return Ok(()) };
+        self.read_baseline().map(|baseline| baseline.apply(rows))
+    }
+
+    /// Reads the report of `--baseline`. Without that option, the baseline accepts nothing.
+    pub fn read_baseline(&self) -> anyhow::Result<Baseline> {
+        let Some(path) = &self.baseline else { return Ok(Baseline::default()) };
         let reading = || format!("reading `{}`", path.display());
         let text = text_of(&std::fs::read(path).with_context(reading)?).context("it is not a text").with_context(reading)?;
-        accept(rows, &text).with_context(reading)
+        Baseline::parse(&text).with_context(reading)
     }
 
     /// Writes the files of `--report`.

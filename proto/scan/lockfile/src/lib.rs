@@ -24,6 +24,7 @@ mod installation;
 mod maven;
 mod met;
 mod npm;
+mod origin;
 pub mod patches;
 mod private;
 pub mod project;
@@ -43,6 +44,7 @@ pub use format::Format;
 pub use go::{lists_indirect_modules as go_lists_indirect_modules, standard_library as go_standard_library};
 pub use installation::Installation;
 pub use npm::{Pin, lock::pins as npm_pins, pnpm::pins as pnpm_pins, yarn::pins as yarn_pins};
+pub use origin::Origin;
 pub use private::{Privacy, PrivateScopes};
 pub use target::Target;
 

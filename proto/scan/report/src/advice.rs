@@ -18,12 +18,18 @@ pub const REPORT_TO_REGISTRY: &str = "Report the release to the registry, so tha
 /// The first step for a release that a risk signal holds.
 pub const REVIEW_FIRST: &str = "Do not install it until somebody has reviewed what is new.";
 
-/// The name of a decision that the tally has made, ordered from the best to the worst.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+/// The decision about a release, ordered from the best to the worst.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
+#[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum Decision {
+    /// The package is not installed, is a directory of the project, or is in a private scope that the settings skip.
+    Skipped,
     /// The release may be installed.
     Pass,
+    /// The release could not be checked.
+    #[default]
+    Error,
     /// The release has to wait for a review, for its cooldown or for more evidence.
     Hold,
     /// The release must not be installed.
@@ -44,7 +50,9 @@ impl Decision {
     /// Returns the word for a terminal, such as `PASS`.
     pub const fn label(self) -> &'static str {
         match self {
+            Self::Skipped => "SKIP",
             Self::Pass => "PASS",
+            Self::Error => "ERROR",
             Self::Hold => "HOLD",
             Self::Fail => "FAIL",
         }
@@ -53,7 +61,9 @@ impl Decision {
     /// Returns the word for a page or an alert, such as `Pass`.
     pub const fn word(self) -> &'static str {
         match self {
+            Self::Skipped => "Skipped",
             Self::Pass => "Pass",
+            Self::Error => "Error",
             Self::Hold => "Hold",
             Self::Fail => "Fail",
         }
@@ -62,7 +72,9 @@ impl Decision {
     /// Returns the word for programs, such as `pass`.
     pub const fn name(self) -> &'static str {
         match self {
+            Self::Skipped => "skipped",
             Self::Pass => "pass",
+            Self::Error => "error",
             Self::Hold => "hold",
             Self::Fail => "fail",
         }
@@ -71,10 +83,16 @@ impl Decision {
     /// Returns the colour of the word. Only a pass is green.
     pub const fn tone(self) -> Tone {
         match self {
+            Self::Skipped => Tone::Faint,
             Self::Pass => Tone::Good,
             Self::Hold => Tone::Unsure,
-            Self::Fail => Tone::Bad,
+            Self::Error | Self::Fail => Tone::Bad,
         }
+    }
+
+    /// Returns whether the decision makes a scan or an audit exit with another code than 0.
+    pub fn stops(self) -> bool {
+        self > Self::Pass
     }
 }
 

@@ -1,9 +1,10 @@
 //! What a scan says about one package, in addition to its [`Row`](crate::Row): the evidence, the explanation and the code to review.
 
-use quorate_proto::Timestamp;
 use quorate_proto::track_record::DepartureKind;
+use quorate_proto::{Purl, Timestamp};
 use serde::Serialize;
 
+use crate::advice::Decision;
 use crate::text::{code_span, sentence};
 
 /// A scan's assessment of one package.
@@ -11,6 +12,11 @@ use crate::text::{code_span, sentence};
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct Assessment {
+    /// The decision. It agrees with the exit code.
+    pub status: Decision,
+    /// The release, if the dependency file names one.
+    #[serde(skip)]
+    pub package: Option<Purl>,
     /// How far the package's code has been checked. `None` if the package was not inspected.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub evidence: Option<CodeEvidence>,

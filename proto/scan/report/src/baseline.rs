@@ -2,7 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_lockfile::{Entry, without_secrets};
 use quorate_proto::Digest;
+use quorate_proto::track_record::Weight;
+use quorate_tally::conclusion::Caveat;
 use serde::Deserialize;
 use serde::de::Error as _;
 
@@ -10,9 +13,23 @@ use crate::report::SCHEMA_VERSION;
 use crate::row::{Outcome, Row};
 use crate::state::RowState;
 
-/// What an earlier report had, as far as it matters here.
+/// The findings of an earlier report, each with its doubted files. The default value accepts nothing.
+#[derive(Debug, Default)]
+pub struct Baseline(BTreeMap<Finding, BTreeSet<Digest>>);
+
+/// What must be the same in two reports.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Finding {
+    package: String,
+    state: String,
+    /// The sentence that names the URL or host of a package whose bytes nobody compared. Reports have no other member for that.
+    location: Option<String>,
+    caveat: Option<Caveat>,
+    departure: Option<Weight>,
+}
+
 #[derive(Deserialize)]
-struct Baseline {
+struct EarlierReport {
     packages: Vec<Row>,
 }
 
@@ -22,35 +39,66 @@ struct Versioned {
     schema_version: Option<u32>,
 }
 
-/// Accepts what an earlier report already had: the same package in the same state, with the same doubted files, and from the same address if it has one. What was
-/// good then is not accepted when it is no longer, and what was not read or looked at never is.
-pub fn accept(rows: &mut [Row], earlier: &str) -> Result<(), serde_json::Error> {
-    if let Some(version) = serde_json::from_str::<Versioned>(earlier)?.schema_version.filter(|version| *version > SCHEMA_VERSION) {
-        let advice = "use a newer release of Quorate, or write the baseline again";
-        return Err(serde_json::Error::custom(format!("its `schemaVersion` is {version}, and only {SCHEMA_VERSION} is known: {advice}")));
+impl Baseline {
+    /// Reads the JSON of an earlier report.
+    pub fn parse(earlier: &str) -> Result<Self, serde_json::Error> {
+        if let Some(version) = serde_json::from_str::<Versioned>(earlier)?.schema_version.filter(|version| *version > SCHEMA_VERSION) {
+            let advice = "use a newer release of Quorate, or write the baseline again";
+            return Err(serde_json::Error::custom(format!(
+                "its `schemaVersion` is {version}, and only {SCHEMA_VERSION} is known: {advice}"
+            )));
+        }
+        let mut baseline = Self::default();
+        for row in serde_json::from_str::<EarlierReport>(earlier)?.packages.iter().filter(|row| row.outcome != Outcome::Met) {
+            baseline.0.entry(Finding::of(row)).or_default().extend(&row.digests);
+        }
+        Ok(baseline)
     }
-    let earlier: Baseline = serde_json::from_str(earlier)?;
-    let mut known: BTreeMap<_, BTreeSet<Digest>> = BTreeMap::new();
-    for row in earlier.packages.iter().filter(|row| row.outcome != Outcome::Met) {
-        known.entry(row.identity()).or_default().extend(&row.digests);
-    }
-    for row in rows.iter_mut().filter(|row| row.outcome > Outcome::Ignored && !row.is(RowState::NotRead) && !row.is(RowState::NotLookedAt))
-    {
+
+    /// Returns whether the earlier report had the same finding, with the same doubted files. What was not read or checked never counts.
+    pub fn has(&self, row: &Row) -> bool {
+        let can_be_accepted = row.outcome > Outcome::Ignored && !row.is(RowState::NotRead) && !row.is(RowState::NotLookedAt);
         // Reports of earlier releases name no digests.
-        if known.get(&row.identity()).is_some_and(|digests| digests.is_empty() || row.digests.is_subset(digests)) {
-            row.is_accepted = row.outcome == Outcome::Violated || row.is_held || !row.details.may_pass_as_unknown();
+        can_be_accepted && self.0.get(&Finding::of(row)).is_some_and(|digests| digests.is_empty() || row.digests.is_subset(digests))
+    }
+
+    /// Accepts those of `rows` that the earlier report had.
+    pub fn apply(&self, rows: &mut [Row]) {
+        for row in rows.iter_mut().filter(|row| self.has(row)) {
+            row.is_accepted = row.outcome.is_finding(row.is_held, &row.details);
             row.outcome = Outcome::Ignored;
         }
     }
-    Ok(())
+}
+
+impl Finding {
+    fn of(row: &Row) -> Self {
+        let location = match row.kind() {
+            Some(RowState::Git | RowState::Url | RowState::OtherHost) => Some(without_secrets(&row.reason)),
+            // The reason of a changed file has its digest, and then where it runs.
+            Some(RowState::Changed) => row.reason.split(';').next().map(str::to_owned),
+            _ => None,
+        };
+        // Earlier reports have passwords, and qualifiers that only describe a package.
+        let purl = row.package.parse().ok().and_then(|purl| Entry { purl: Some(purl), ..Entry::default() }.respelt().purl);
+        Self {
+            package: purl.map_or_else(|| without_secrets(&row.package), |purl| purl.folded().to_string()),
+            state: row.state.clone(),
+            location,
+            caveat: row.details.caveat.filter(|_| !row.details.may_pass_as_unknown()),
+            departure: row.details.departure,
+        }
+    }
+}
+
+/// Accepts those of `rows` that the JSON report `earlier` had.
+pub fn accept(rows: &mut [Row], earlier: &str) -> Result<(), serde_json::Error> {
+    Baseline::parse(earlier).map(|baseline| baseline.apply(rows))
 }
 
 #[cfg(test)]
 mod tests {
     #![expect(clippy::unwrap_used, reason = "tests")]
-    use quorate_lockfile::Entry;
-    use quorate_proto::track_record::Weight;
-
     use super::*;
     use crate::text::Paint;
     use crate::{Format, Report};

@@ -151,13 +151,18 @@ impl Report {
         Self::accepting(packages, tolerance.after_cooldowns(), policy)
     }
 
+    /// Makes a report under the policy with this digest, from the row and the decision of each package.
+    pub fn of_decisions(packages: Vec<(Row, Decision)>, policy: Digest) -> Self {
+        Self { policy: Some(policy), ..Self::of(packages.into_iter().map(|(row, decision)| (row, decision.stops())).collect()) }
+    }
+
     fn accepting(packages: Vec<Row>, tolerance: Tolerance<'_>, policy: Digest) -> Self {
         // The rows show the effect of age already. Only the packages that lack evidence may still be accepted as unknown.
         let is_accepted = |row: &Row| {
             let passage = row.passage(tolerance, FileAge::NotConsidered, None);
             !row.is_held && passage.is_some_and(|passage| passage.permission == Permission::Pass)
         };
-        Self { policy: Some(policy), ..Self::of(packages, is_accepted) }
+        Self { policy: Some(policy), ..Self::of_rows(packages, is_accepted) }
     }
 
     /// Makes a report as [`under`](Self::under) does, with `--allow-unknown` as the only option.
@@ -170,24 +175,30 @@ impl Report {
 
     /// Makes the report of an audit that had no package to judge.
     pub fn of_nothing() -> Self {
-        Self::of(Vec::new(), |_| false)
+        Self::of(Vec::new())
     }
 
     /// Makes the report of a comparison with a list.
     pub fn against_list(findings: Vec<Row>, checked: Checked) -> Self {
-        Self { checked: Some(checked), ..Self::of(findings, |_| false) }
+        Self { checked: Some(checked), ..Self::of_rows(findings, |_| false) }
     }
 
     /// `is_accepted` says whether a row without enough evidence passes.
-    fn of(mut packages: Vec<Row>, is_accepted: impl Fn(&Row) -> bool) -> Self {
-        packages.sort_by(by_urgency);
+    fn of_rows(packages: Vec<Row>, is_accepted: impl Fn(&Row) -> bool) -> Self {
+        let fails = |row: &Row| row.outcome == Outcome::Violated || (row.outcome == Outcome::NotEnoughEvidence && !is_accepted(row));
+        let failing: Vec<_> = packages.iter().map(fails).collect();
+        Self::of(packages.into_iter().zip(failing).collect())
+    }
+
+    /// Each row comes with whether it makes the command fail.
+    fn of(mut rows: Vec<(Row, bool)>) -> Self {
+        rows.sort_by(|one, other| by_urgency(&one.0, &other.0));
+        let (packages, failing): (Vec<_>, Vec<_>) = rows.into_iter().unzip();
         let mut totals = BTreeMap::new();
         for package in &packages {
             *totals.entry(package.state.clone()).or_default() += 1;
         }
         let worst = packages.first().map_or(Outcome::Met, |worst| worst.outcome);
-        let fails = |row: &Row| row.outcome == Outcome::Violated || (row.outcome == Outcome::NotEnoughEvidence && !is_accepted(row));
-        let failing: Vec<_> = packages.iter().map(fails).collect();
         let is_allowed = worst == Outcome::NotEnoughEvidence && !failing.contains(&true);
         let outcome = if is_allowed { Outcome::Ignored } else { worst };
         // A finding matters more than a file that could not be read.

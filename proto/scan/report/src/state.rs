@@ -1,6 +1,7 @@
 //! The states of a row. A report stores them as text; everything that decides uses this enum.
 
 use quorate_tally::State;
+use quorate_tally::conclusion::Details;
 use quorate_tally::decision::Ground;
 use quorate_tally::passage::Gap;
 
@@ -122,7 +123,7 @@ impl RowState {
     }
 
     /// The check that the audit could not make.
-    pub(crate) const fn gap(self) -> Option<Gap> {
+    pub const fn gap(self) -> Option<Gap> {
         match self {
             Self::OtherHost => Some(Gap::OtherHost),
             Self::NotRead | Self::NotLookedAt => Some(Gap::NotRead),
@@ -143,7 +144,12 @@ impl RowState {
     }
 
     /// Whether it is a verdict that shows a lack of evidence, and says nothing against the file.
-    pub(crate) fn is_undecided(self) -> bool {
+    pub fn is_undecided(self) -> bool {
         matches!(self, Self::Verdict(state) if state.is_undecided())
+    }
+
+    /// Whether operators could not verify a package with these `details`, and nothing else is wrong with it.
+    pub(crate) fn is_merely_unverified(self, details: &Details) -> bool {
+        matches!(self, Self::Verdict(State::Unverified | State::Unbuildable)) && details.caveat.is_none() && details.departure.is_none()
     }
 }

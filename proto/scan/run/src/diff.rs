@@ -13,13 +13,14 @@ use quorate_proto::result::Outcome;
 use quorate_proto::version::Versions;
 use quorate_report::text::{Paint, sentence};
 
-use crate::cooldown::now;
-use crate::findings::Evidence;
-use crate::named::Named;
-use crate::options::SourceOptions;
-use crate::settings::Settings;
-use crate::workspace::Workspace;
-use crate::{files, named, upgrades};
+use crate::clock::now;
+use crate::collect::findings::Evidence;
+use crate::collect::upgrades;
+use crate::select::files;
+use crate::select::named::{self, Named};
+use crate::settings::file::Settings;
+use crate::settings::sources::SourceOptions;
+use crate::work::workspace::Workspace;
 use render::Page;
 
 /// The arguments of `quorate diff`.
@@ -48,7 +49,7 @@ pub struct DiffOptions {
 /// Compares two releases, and returns the text for a terminal.
 pub async fn diff(options: &DiffOptions, sources: &SourceOptions, paint: Paint) -> anyhow::Result<String> {
     sources.make_interactive()?;
-    let workspace = Workspace::open(sources, &())?;
+    let workspace = Workspace::open(sources)?;
     let _in_use = workspace.cache.lock_for_use().context("locking the cache")?;
     let inspector = &workspace.inspector;
     let (old, new) = options.old_and_new()?;
@@ -81,7 +82,7 @@ pub async fn diff(options: &DiffOptions, sources: &SourceOptions, paint: Paint) 
         diffs_max: if options.summary { 0 } else { usize::MAX },
     };
     let changes =
-        crate::upgrades::changes(inspector, &inspection, query).await?.with_context(|| format!("{package} is too large to be compared"))?;
+        upgrades::changes(inspector, &inspection, query).await?.with_context(|| format!("{package} is too large to be compared"))?;
     if let Some(old) = old {
         let order = |base: &String| package.version_order().and_then(|order| order.compare(base, old));
         let is_found = changes.base.as_ref().is_some_and(|base| base == old || order(base).is_some_and(std::cmp::Ordering::is_eq));

@@ -1,54 +1,29 @@
-//! Scans the packages of a project: the code behind `quorate scan` and `quorate-node audit`.
+//! The pipeline behind `quorate scan`, `quorate audit` and `quorate-node audit`.
 //!
-//! A scan needs no key, no server and no sandbox. [`scan`] runs these steps:
+//! [`scan`] runs four stages, which only pass data forward:
 //!
-//! 1. [`project`] reads the dependency files, and selects the packages to check. [`actions`] resolves GitHub Actions to commits, and
-//!    adds what they use. [`network`] adds what a coordinator or a pack knows.
-//! 2. [`check`] has `quorate-inspect` compare each package with its repository and its earlier releases. Meanwhile, `malware` asks OSV.
-//!    [`facts`] stores the comparisons of settled packages for later scans. `publishers` downloads what trusted publishers attest.
-//! 3. `quorate_tally::local` turns each comparison into a conclusion, and applies the user's approvals. [`flagged`] adds
-//!    the findings of earlier rebuilds.
-//! 4. `upgrades` finds which files are unchecked, since when, and what has changed since the version that the project had pinned.
-//! 5. `rows` applies advisories and the cooldowns of `quorate.toml`, and `assessment` explains each decision to the reviewer.
+//! 1. [`select`] reads the dependency files, resolves GitHub Actions to commits, and chooses the packages to check.
+//! 2. [`collect`] gathers the evidence: verdicts of a network, source comparisons, rebuilds, publishers' attestations and malware records.
+//! 3. `decide` chooses pass, hold, fail or error for each package. It does no I/O.
+//! 4. `print` turns each decision into what a reviewer reads.
 //!
-//! An audit with rebuilds replaces steps 2 and 3 with its own [`Findings`](findings::Findings), and shares the others. [`diff`] is
-//! the code behind `quorate diff`, and [`trust`] that behind `quorate trust`.
+//! All stages use [`settings`], and the first two use [`work`] to handle many packages at once. [`diff`] is the code behind
+//! `quorate diff`, and [`trust`] that behind `quorate trust`.
 //!
 //! This crate is internal: see "Libraries" in `CONTRIBUTING.md`.
 #![cfg_attr(doc, doc(hidden))]
 
-mod accepted;
-pub mod actions;
-pub mod advice;
-pub mod against;
-mod assessment;
-pub mod check;
-pub mod code;
-pub mod concurrent;
-mod cooldown;
+mod clock;
+pub mod collect;
+mod decide;
 pub mod diff;
-pub mod facts;
-pub mod failure;
-pub mod files;
-pub mod findings;
-pub mod flagged;
-pub mod given;
-mod malware;
-mod named;
-pub mod network;
-pub mod options;
-mod pins;
-pub mod progress;
-pub mod project;
-pub mod public;
-mod publishers;
-mod review;
-mod rows;
-mod settings;
+mod print;
+mod run;
+pub mod select;
+pub mod settings;
 pub mod trust;
-mod upgrades;
-mod workspace;
+pub mod work;
 
-pub use check::{Scan, scan};
-pub use options::{Invocation, Mode, ScanOptions, SourceOptions};
-pub use workspace::Extension;
+pub use run::{Extension, Rebuilds, scan, select_project};
+pub use settings::options::{Invocation, Mode, ScanOptions};
+pub use settings::sources::SourceOptions;

@@ -11,9 +11,9 @@ use anyhow::Context as _;
 use quorate_publishers::Publication;
 use toml_edit::{Document, Item, Table};
 
-use crate::cooldown::now;
+use crate::clock::now;
+use crate::settings::file::{self, FILE, Settings};
 pub use crate::settings::trust::{Publisher, TrustSettings};
-use crate::settings::{self, FILE, Settings};
 
 const UTF_8_MARK: &[u8] = b"\xEF\xBB\xBF";
 const UTF_16_LE_MARK: &[u8] = b"\xFF\xFE";
@@ -49,7 +49,7 @@ impl SettingsFile {
         // Decoding turns all line endings into line feeds, but an edit must keep CRLF. In UTF-16, a zero stands between the two bytes.
         let has_crlf = bytes.windows(2).any(|pair| pair == b"\r\n") || bytes.windows(3).any(|units| units == b"\r\0\n");
         let text = if has_crlf { text.replace('\n', "\r\n") } else { text };
-        Ok(Self { mark, trust: settings::parse::<Settings>(&text)?.trust, text })
+        Ok(Self { mark, trust: file::parse::<Settings>(&text)?.trust, text })
     }
 
     /// Returns the table `[trust]`.
@@ -129,7 +129,7 @@ impl SettingsFile {
     fn replace(&mut self, part: Range<usize>, lines: &str) -> anyhow::Result<()> {
         let mut text = self.text.clone();
         text.replace_range(part, &lines.replace('\n', if self.text.contains("\r\n") { "\r\n" } else { "\n" }));
-        self.trust = settings::parse::<Settings>(&text).with_context(edit_by_hand)?.trust;
+        self.trust = file::parse::<Settings>(&text).with_context(edit_by_hand)?.trust;
         self.text = text;
         Ok(())
     }

@@ -7,12 +7,12 @@ use quorate_lockfile::actions::ActionUse;
 use quorate_lockfile::project::Item;
 use quorate_lockfile::target::Names;
 use quorate_lockfile::{Entry, Target};
-use quorate_proto::track_record::Weight;
-use quorate_proto::{ArtifactId, ArtifactSlot, Timestamp};
-use quorate_report::{Facts, Outcome, Row};
+use quorate_proto::{ArtifactId, ArtifactSlot};
+use quorate_report::{Facts, Outcome, Reason};
+use quorate_scan::collect::verdicts::Verdicts;
 use quorate_tally::advisories::Advisories;
 use quorate_tally::conclusion::Conclusion;
-use quorate_tally::cooldown::{CooldownFacts, KnownFiles};
+use quorate_tally::cooldown::KnownFiles;
 use quorate_verify::Verifier;
 
 /// Digests of one package that are looked up at the same time.
@@ -51,38 +51,29 @@ pub(super) struct Checker<'a> {
     pub(super) target: &'a Target,
 }
 
-/// The row of a package, with the facts that decide how long it waits.
-pub(super) struct CheckedPackage {
-    pub(super) row: Row,
-    /// When it was published, if the lock file or an operator knows.
-    pub(super) published: Option<Timestamp>,
-    /// The cooldown facts of the files that may be installed.
-    pub(super) cooldown: Option<CooldownFacts>,
-}
-
 impl Checker<'_> {
     /// Checks a package. `names` are the file names that its index lists.
-    pub(super) async fn check(&self, Item { file, entry }: &Item, names: &Names) -> anyhow::Result<CheckedPackage> {
+    pub(super) async fn check(&self, Item { file, entry }: &Item, names: &Names) -> anyhow::Result<Verdicts> {
         if let Some(release) = entry.purl.as_ref().filter(|purl| entry.may_lack_case() && purl.version().is_some()) {
             let mut all = Vec::new();
             for spelling in self.verifier.spellings(release).await? {
                 all.push(self.of_entry(file, &Entry { purl: Some(spelling), ..entry.clone() }, names).await?);
             }
-            if let Some(worst) = all.into_iter().max_by_key(|checked| checked.row.outcome) {
+            if let Some(worst) = all.into_iter().max_by_key(|checked| checked.result.outcome()) {
                 return Ok(worst);
             }
         }
         let checked = self.of_entry(file, entry, names).await?;
         let Some(addressed) = entry.addressed().filter(|_| entry.sha256().is_empty()) else { return Ok(checked) };
-        Ok(CheckedPackage { row: checked.row.or_addressed(self.of_entry(file, &addressed, names).await?.row), ..checked })
+        Ok(Verdicts { result: checked.result.or_addressed(entry, self.of_entry(file, &addressed, names).await?.result), ..checked })
     }
 
-    async fn of_entry(&self, file: &str, entry: &Entry, names: &Names) -> anyhow::Result<CheckedPackage> {
+    async fn of_entry(&self, file: &str, entry: &Entry, names: &Names) -> anyhow::Result<Verdicts> {
         let Self { verifier, advisories, target } = *self;
         let unknown = Facts { policy: verifier.policy(), advisories, known: &[] };
-        if Row::outside(file, entry).is_some() {
-            let row = Row::of_choice(file, entry, unknown, &unknown.choice(entry, target, names));
-            return Ok(CheckedPackage { row, published: None, cooldown: None });
+        if Reason::outside(entry).is_some() {
+            let result = unknown.weigh(file, entry, &unknown.choice(entry, target, names));
+            return Ok(Verdicts { result, published: None, cooldown: None, has_other_commit: false });
         }
         let Candidates { meant, others } = Candidates::of(verifier, entry).await?;
         let KnownFiles { conclusions: mut known, cooldowns, .. } = verifier.known_files(meant).await?;
@@ -90,18 +81,13 @@ impl Checker<'_> {
         let choice = facts.choice(entry, target, names);
         let published = facts.published(entry, &choice);
         let cooldown = cooldowns.of_files(known.iter().filter(|file| !choice.apart.contains_key(&file.artifact.digest)));
-        let mut row = Row::of_choice(file, entry, facts, &choice);
+        let mut result = facts.weigh(file, entry, &choice);
         // The other files of the release matter only where the evidence about these does not decide.
-        if row.outcome == Outcome::NotEnoughEvidence && !others.is_empty() {
+        if result.outcome() == Outcome::NotEnoughEvidence && !others.is_empty() {
             known.extend(verifier.known_files(others).await?.conclusions);
-            row = Row::of_choice(file, entry, Facts { known: &known, ..unknown }, &choice);
+            result = Facts { known: &known, ..unknown }.weigh(file, entry, &choice);
         }
-        if row.outcome == Outcome::NotEnoughEvidence && has_moved(entry, &known) {
-            row.details.departure = Some(Weight::Downgraded);
-            row.digests.extend(entry.sha256());
-            "the operators checked another commit under this version, so its tag has moved".clone_into(&mut row.reason);
-        }
-        Ok(CheckedPackage { row, published, cooldown })
+        Ok(Verdicts { result, published, cooldown, has_other_commit: has_moved(entry, &known) })
     }
 }
 

@@ -1,17 +1,11 @@
 //! Asks the user's coordinator about the packages of a scan, and verifies its evidence.
 
-use anyhow::Context as _;
 use futures::future::LocalBoxFuture;
-use quorate_report::text::json_line;
-use quorate_scan::Extension;
-use quorate_scan::network::lookup::{KnownRelease, NetworkAnswer, NetworkLookup, NetworkQuery};
+use quorate_scan::collect::network::lookup::{KnownRelease, NetworkAnswer, NetworkLookup, NetworkQuery};
 use quorate_verify::{Lookup, Server, Trust, Verifier};
 
-use crate::output::answer::Answer;
-use crate::output::exit::Exit;
-
 /// The variable that names the coordinator.
-pub(super) const SERVER_VARIABLE: &str = "QUORATE_SERVER";
+const SERVER_VARIABLE: &str = "QUORATE_SERVER";
 
 /// The options that say which coordinator a scan asks.
 #[derive(Debug, clap::Args)]
@@ -23,14 +17,11 @@ pub(super) struct ServerOptions {
     /// Ask no coordinator, even if one is configured
     #[arg(long)]
     no_server: bool,
-    /// Answers a query of the `quorate-node` that runs a scan with `--rebuild`
-    #[arg(long, hide = true)]
-    pub(super) answer_lookup: bool,
 }
 
 /// The coordinator that the user has configured.
 pub(super) struct Coordinator {
-    pub(super) url: String,
+    url: String,
 }
 
 impl ServerOptions {
@@ -43,12 +34,6 @@ impl ServerOptions {
 }
 
 impl Coordinator {
-    /// Answers the query on standard input, for the `quorate-node` that runs a scan with `--rebuild`.
-    pub(super) async fn answer_input(&self) -> anyhow::Result<Answer> {
-        let query = serde_json::from_reader(std::io::stdin().lock()).context("reading the query")?;
-        Ok(Answer { stdout: json_line(&self.look_up(&query).await), notes: Vec::new(), exit: Exit::Met })
-    }
-
     /// Fills in `answer`. The advisories come first, so that they count even if a later request fails.
     async fn fill(&self, answer: &mut NetworkAnswer, query: &NetworkQuery) -> anyhow::Result<()> {
         let verifier = Verifier::from_server(Trust::load(&query.policy)?, Server::at(&self.url)?);
@@ -72,11 +57,5 @@ impl NetworkLookup for Coordinator {
             }
             answer
         })
-    }
-}
-
-impl Extension for Coordinator {
-    fn coordinator(&self) -> Option<&dyn NetworkLookup> {
-        Some(self)
     }
 }

@@ -1,22 +1,25 @@
-//! `quorate scan --rebuild`: hands the scan over to `quorate-node audit`, which has the sandbox.
+//! `quorate scan --rebuild`: asks `quorate-node`, which has the sandbox, to rebuild a list of files.
 
-use std::convert::Infallible;
 use std::ffi::OsString;
 use std::path::PathBuf;
-use std::process::Command;
+use std::process::Stdio;
 
 use anyhow::Context as _;
+use clap::Args as _;
 use clap::parser::ValueSource;
-
-use super::lookup::{Coordinator, SERVER_VARIABLE};
+use futures::future::LocalBoxFuture;
+use quorate_report::text::json_line;
+use quorate_scan::collect::rebuilds::{RebuildList, RebuildRequest, Rebuilder, Rebuilt};
+use quorate_scan::{Rebuilds, SourceOptions};
+use tokio::io::AsyncWriteExt as _;
 
 /// The heading of [`RebuildOptions`] in the help.
 pub(super) const HEADING: &str = "With --rebuild";
 
 const PROGRAM: &str = "quorate-node";
 
-/// The options of `quorate scan` that `quorate-node audit` does not get.
-const NOT_FORWARDED: [&str; 4] = ["rebuild", "server", "no_server", "allow_unverified"];
+/// The options that `quorate-node` gets besides [`RebuildOptions`] and [`SourceOptions`].
+const ALSO_FORWARDED: [&str; 3] = ["jobs", "time_limit", "all_history"];
 
 /// The options that only matter for rebuilds. `quorate-node` checks their values.
 #[derive(Debug, clap::Args)]
@@ -61,75 +64,97 @@ pub(super) struct RebuildOptions {
     buildinfo_url: Option<String>,
 }
 
-/// Replaces this process with `quorate-node audit`. `scan` is the definition of the command, and `typed` is what the user gave it.
-///
-/// `which` is the value of `--rebuild`.
-pub(super) fn hand_over(
-    which: &str,
-    coordinator: Option<&Coordinator>,
-    scan: &clap::Command,
-    typed: &clap::ArgMatches,
-) -> anyhow::Result<Infallible> {
-    anyhow::ensure!(
-        cfg!(target_os = "linux"),
-        "--rebuild needs Linux, because packages are built in a Linux sandbox. Scan without --rebuild here, or run it in CI"
-    );
-    let mut command = Command::new(program());
-    command.args(["audit", "--for-scan", which]);
-    if let Some(coordinator) = coordinator {
-        let own = std::env::current_exe().context("finding this program, through which the coordinator is asked")?;
-        command.arg("--lookup-program").arg(own).env(SERVER_VARIABLE, &coordinator.url);
+/// The program that rebuilds packages for a scan.
+pub(super) struct Node {
+    pub(super) which: Rebuilds,
+    program: PathBuf,
+    /// The user's options for builds, registries and repositories.
+    options: Vec<OsString>,
+    /// The dependency files that the user has named.
+    paths: Vec<PathBuf>,
+    /// Whether the user has asked for the file of `--results`, which is written even if nothing is built.
+    writes_results: bool,
+}
+
+impl Node {
+    /// Finds `quorate-node`. `which` is the value of `--rebuild`, `scan` the definition of the command, and `typed` what the user gave it.
+    pub(super) fn find(which: &str, paths: &[PathBuf], scan: &clap::Command, typed: &clap::ArgMatches) -> anyhow::Result<Self> {
+        anyhow::ensure!(
+            cfg!(target_os = "linux"),
+            "--rebuild needs Linux, because packages are built in a Linux sandbox. Scan without --rebuild here, or run it in CI"
+        );
+        let program = program().with_context(|| {
+            format!(
+                "--rebuild needs `{PROGRAM}`, which is not installed. Install it with `cargo install --locked --path node` in a clone of \
+                 Quorate's repository, or scan without --rebuild"
+            )
+        })?;
+        Ok(Self {
+            which: if which == "all" { Rebuilds::All } else { Rebuilds::Needed },
+            program,
+            options: forwarded_options(scan, typed),
+            paths: paths.to_vec(),
+            writes_results: typed.contains_id("results"),
+        })
     }
-    command.args(arguments(scan, typed));
-    match replace_process(command) {
-        error if error.kind() == std::io::ErrorKind::NotFound => anyhow::bail!(
-            "--rebuild needs `{PROGRAM}`, which is not installed. Install it with `cargo install --locked --path node` in a clone of \
-             Quorate's repository, or scan without --rebuild"
-        ),
-        error => Err(anyhow::Error::from(error).context(format!("starting `{PROGRAM}`"))),
+
+    /// Sends the list on standard input, and reads the results from standard output. The node prints its progress and its errors itself.
+    async fn run(&self, list: &RebuildList) -> anyhow::Result<Rebuilt> {
+        let mut command = tokio::process::Command::new(&self.program);
+        command.args(["audit", "--listed-files"]).args(&self.options).stdin(Stdio::piped()).stdout(Stdio::piped());
+        let mut child = command.spawn().with_context(|| format!("starting `{PROGRAM}`"))?;
+        // The pipe stays open until the node has ended. The node stops its builds if the pipe closes, so it never outlives a killed scan.
+        let mut input = child.stdin.take().context("it has no standard input")?;
+        // A node that has refused its options closes the pipe, and its exit code then reports the failure.
+        let _ = input.write_all(json_line(list).as_bytes()).await;
+        let output = child.wait_with_output().await?;
+        anyhow::ensure!(output.status.success(), "the scan has no result, because `{PROGRAM}` did not finish its rebuilds");
+        serde_json::from_slice(&output.stdout)
+            .with_context(|| format!("reading the answer of `{PROGRAM}`, which must be of the same release"))
+    }
+}
+
+impl Rebuilder for Node {
+    fn rebuild<'a>(&'a self, request: RebuildRequest<'a>) -> LocalBoxFuture<'a, anyhow::Result<Option<Rebuilt>>> {
+        Box::pin(async move {
+            if request.wanted.is_empty() && !self.writes_results {
+                return Ok(None);
+            }
+            self.run(&request.to_list(&self.paths)).await.map(Some)
+        })
     }
 }
 
 /// The names of the [`RebuildOptions`] that the user has typed.
 pub(super) fn typed_options<'a>(scan: &'a clap::Command, typed: &'a clap::ArgMatches) -> impl Iterator<Item = &'a str> {
-    let is_typed = |option: &&clap::Arg| typed.value_source(option.get_id().as_str()) == Some(ValueSource::CommandLine);
-    scan.get_arguments().filter(|option| option.get_help_heading() == Some(HEADING)).filter(is_typed).filter_map(clap::Arg::get_long)
+    typed_arguments(scan, typed).filter(|option| option.get_help_heading() == Some(HEADING)).filter_map(clap::Arg::get_long)
 }
 
-/// Prefers the program beside this one, because that belongs to the same release. Otherwise it is looked up in `PATH`.
-fn program() -> PathBuf {
+fn typed_arguments<'a>(scan: &'a clap::Command, typed: &'a clap::ArgMatches) -> impl Iterator<Item = &'a clap::Arg> {
+    scan.get_arguments().filter(|option| typed.value_source(option.get_id().as_str()) == Some(ValueSource::CommandLine))
+}
+
+/// Prefers the program beside this one, because that belongs to the same release. A relative entry of `PATH` could lead into the project.
+fn program() -> Option<PathBuf> {
     let beside = std::env::current_exe().ok().map(|own| own.with_file_name(PROGRAM));
-    beside.filter(|path| path.is_file()).unwrap_or_else(|| PROGRAM.into())
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    let in_path = std::env::split_paths(&path).filter(|directory| directory.is_absolute()).map(|directory| directory.join(PROGRAM));
+    beside.into_iter().chain(in_path).find(|path| path.is_file())
 }
 
-/// Writes out again the options and targets that the user typed.
-fn arguments(scan: &clap::Command, typed: &clap::ArgMatches) -> Vec<OsString> {
+/// Writes out again the options that the user typed, and that a build depends on.
+fn forwarded_options(scan: &clap::Command, typed: &clap::ArgMatches) -> Vec<OsString> {
+    let shared = RebuildOptions::augment_args(SourceOptions::augment_args(clap::Command::new(PROGRAM)));
+    let is_forwarded = |id: &str| ALSO_FORWARDED.contains(&id) || shared.get_arguments().any(|own| own.get_id() == id);
     let mut options = Vec::new();
-    let mut targets = vec![OsString::from("--")];
-    for argument in scan.get_arguments() {
-        let id = argument.get_id().as_str();
-        if NOT_FORWARDED.contains(&id) || typed.value_source(id) != Some(ValueSource::CommandLine) {
-            continue;
-        }
-        let values = typed.get_raw(id).into_iter().flatten();
-        match argument.get_long() {
-            None => targets.extend(values.map(OsString::from)),
-            Some(name) if argument.get_action().takes_values() => {
-                options.extend(values.map(|value| [format!("--{name}=").as_ref(), value].into_iter().collect::<OsString>()));
-            }
-            Some(name) => options.push(format!("--{name}").into()),
+    for argument in typed_arguments(scan, typed).filter(|argument| is_forwarded(argument.get_id().as_str())) {
+        let name = argument.get_long().unwrap_or_default();
+        if argument.get_action().takes_values() {
+            let values = typed.get_raw(argument.get_id().as_str()).into_iter().flatten();
+            options.extend(values.map(|value| [format!("--{name}=").as_ref(), value].into_iter().collect::<OsString>()));
+        } else {
+            options.push(format!("--{name}").into());
         }
     }
-    [options, targets].concat()
-}
-
-/// Returns only if the program cannot be started. Replacing the process lets signals and the exit code pass through unchanged.
-#[cfg(unix)]
-fn replace_process(mut command: Command) -> std::io::Error {
-    std::os::unix::process::CommandExt::exec(&mut command)
-}
-
-#[cfg(not(unix))]
-fn replace_process(_: Command) -> std::io::Error {
-    std::io::ErrorKind::Unsupported.into()
+    options
 }

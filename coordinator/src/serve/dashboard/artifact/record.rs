@@ -2,7 +2,6 @@
 
 use maud::{Markup, html};
 use quorate_proto::Purl;
-use quorate_proto::action::reworded;
 use quorate_proto::track_record::{DEPARTURES_LISTED_MAX, PEOPLE_LISTED_MAX, Person, TrackRecord, Weight};
 
 use crate::serve::dashboard::words;
@@ -21,7 +20,7 @@ pub(super) fn render(record: &TrackRecord, package: &Purl) -> Markup {
                         @for departure in record.departures.iter().take(DEPARTURES_LISTED_MAX) {
                             li class="member" { p {
                                 span class={ "kind" @if departure.weight == Weight::Downgraded { " code" } } { (words::signal(departure.weight)) }
-                                span class="break" { (words::plain(&reworded(package, &departure.clause()), LINE_CHARS_MAX)) }
+                                span class="break" { (words::plain(&departure.clause_about(package), LINE_CHARS_MAX)) }
                             } }
                         }
                     }

@@ -9,12 +9,14 @@ mod network;
 mod summary;
 mod terminal;
 
+use std::cmp::Reverse;
+
 use quorate_proto::action::CommitId;
 use quorate_proto::{Digest, Purl};
-use quorate_tally::passage::Tolerance;
 use serde::Serialize;
 
 use super::{Report, by_urgency};
+use crate::advice::Decision;
 use crate::assessment::{Assessment, OsvCheck, Prose, SignalStrength};
 use crate::row::{Outcome, Row};
 use crate::state::RowState;
@@ -23,23 +25,12 @@ use crate::text::{count, short_commit};
 /// The most unexplained files of one package that are named.
 const NAMED_FILES_MAX: usize = 200;
 
-/// The decision about a package, the most urgent first. It agrees with the exit code.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub(super) enum Decision {
-    Fail,
-    Hold,
-    Error,
-    Pass,
-    /// The package is not installed, is a directory of the project, or is in a private scope that the settings skip.
-    Skipped,
-}
-
-/// One package of a scan. Its JSON has the members of all three parts.
+/// One package of a scan. Its JSON has the members of the row and of the assessment.
 #[derive(Clone, Copy, Serialize)]
 pub(super) struct Scanned<'a> {
     #[serde(flatten)]
     row: &'a Row,
+    #[serde(skip)]
     status: Decision,
     #[serde(flatten)]
     assessment: &'a Assessment,
@@ -49,11 +40,11 @@ pub(super) struct Scanned<'a> {
 }
 
 impl Report {
-    /// Makes the report of a scan. The rows have been put [under](Row::under) the same `tolerance`.
-    pub fn of_scan(mut packages: Vec<(Row, Assessment)>, tolerance: Tolerance<'_>, policy: Digest) -> Self {
+    /// Makes the report of a scan under the policy with this digest.
+    pub fn of_scan(mut packages: Vec<(Row, Assessment)>, policy: Digest) -> Self {
         packages.sort_by(|one, other| by_urgency(&one.0, &other.0));
-        let (rows, assessments) = packages.into_iter().unzip();
-        Self { assessments: Some(assessments), ..Self::under(rows, tolerance, policy) }
+        let (rows, assessments) = packages.into_iter().map(|(row, assessment)| ((row, assessment.status), assessment)).unzip();
+        Self { assessments: Some(assessments), ..Self::of_decisions(rows, policy) }
     }
 
     /// Makes the report of a scan that had no package to check.
@@ -75,21 +66,11 @@ impl Report {
 
     /// Returns the packages of a scan, ordered by their decision.
     pub(super) fn scanned(&self) -> Vec<Scanned<'_>> {
-        let packages = self.packages.iter().zip(&self.failing).zip(self.assessments.iter().flatten());
+        let packages = self.packages.iter().zip(self.assessments.iter().flatten());
         let mut scanned: Vec<_> =
-            packages.map(|((row, fails), assessment)| Scanned { row, status: decision(row, *fails), assessment, places: &[] }).collect();
-        scanned.sort_by_key(|package| package.status);
+            packages.map(|(row, assessment)| Scanned { row, status: assessment.status, assessment, places: &[] }).collect();
+        scanned.sort_by_key(|package| Reverse(package.status));
         scanned
-    }
-}
-
-fn decision(row: &Row, fails: bool) -> Decision {
-    match row.kind() {
-        _ if row.outcome == Outcome::Violated => Decision::Fail,
-        Some(RowState::NotLookedAt | RowState::NotRead | RowState::Unknown) if fails => Decision::Error,
-        _ if fails => Decision::Hold,
-        Some(RowState::NotInstalled | RowState::Path | RowState::Private) => Decision::Skipped,
-        _ => Decision::Pass,
     }
 }
 
@@ -98,9 +79,7 @@ impl Scanned<'_> {
     fn label(self) -> Option<&'static str> {
         let has_warning = self.assessment.signals.iter().any(|signal| signal.strength == SignalStrength::Warning);
         match self.status {
-            Decision::Fail => Some("FAIL"),
-            Decision::Hold => Some("HOLD"),
-            Decision::Error => Some("ERROR"),
+            Decision::Fail | Decision::Hold | Decision::Error => Some(self.status.label()),
             Decision::Pass if self.assessment.newly_accepted_in.is_some() => Some("PASS"),
             Decision::Pass if has_warning || self.row.outcome == Outcome::NotEnoughEvidence => Some("WARN"),
             Decision::Pass | Decision::Skipped => None,
@@ -147,7 +126,7 @@ impl Scanned<'_> {
     }
 
     fn purl(self) -> Option<Purl> {
-        self.row.package.parse().ok()
+        self.assessment.package.clone()
     }
 
     /// Returns the sentence that marks a finding which the scanned change accepts itself.
@@ -174,6 +153,6 @@ impl Scanned<'_> {
     }
 
     fn accept_command(self) -> Option<String> {
-        self.row.review.as_ref()?.accept.clone().filter(|_| self.status < Decision::Pass)
+        self.row.review.as_ref()?.accept.clone().filter(|_| self.status.stops())
     }
 }

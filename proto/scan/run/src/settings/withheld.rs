@@ -9,7 +9,7 @@ use anyhow::Context as _;
 use quorate_lockfile::PrivateScopes;
 use serde::Deserialize;
 
-use super::{FILE, parse, read_file};
+use super::file::{FILE, parse, read_file};
 
 /// The part of a settings file that counts even if the file does not apply.
 #[derive(Deserialize)]

@@ -83,7 +83,7 @@ impl<'a> Summary<'a> {
                     .then(format!(" To accept the {holds} that would expire anyway, run the same command with "))
                     .quoting("--accept-holds")
             }
-            Some(last) if self.packages.iter().filter(|package| package.status < Decision::Pass).count() == expiring.len() => {
+            Some(last) if self.packages.iter().filter(|package| package.status.stops()).count() == expiring.len() => {
                 failed.then(format!(" Scan again after {}.", day_and_minute(*last)))
             }
             _ => failed,

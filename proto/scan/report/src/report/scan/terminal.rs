@@ -1,5 +1,6 @@
 //! Lays out a scan's report for a terminal.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
@@ -23,16 +24,16 @@ impl Report {
         let (failed_hosts, entries) = hosts::split(&packages);
         let mut text = String::new();
         // An outage or a project without lock files gives hundreds of equal entries. Entries with code to review are never left out.
-        let mut plain_entries: BTreeMap<(Decision, &str, &str), usize> = BTreeMap::new();
+        let mut plain_entries: BTreeMap<(Reverse<Decision>, &str, &str), usize> = BTreeMap::new();
         for (package, label) in entries.iter().filter_map(|package| Some((*package, package.label()?))) {
             let is_finding = package.status == Decision::Fail || package.row.is_held || !package.assessment.files.is_empty();
-            let earlier = plain_entries.entry((package.status, label, &package.row.state)).or_default();
+            let earlier = plain_entries.entry((Reverse(package.status), label, &package.row.state)).or_default();
             *earlier += usize::from(!is_finding);
             if is_finding || *earlier <= SHOWN_MAX {
                 text += &entry(package, label, paint);
             }
         }
-        for ((decision, label, state), number) in plain_entries.into_iter().filter(|(_, number)| *number > SHOWN_MAX) {
+        for ((Reverse(decision), label, state), number) in plain_entries.into_iter().filter(|(_, number)| *number > SHOWN_MAX) {
             let more = count(number - SHOWN_MAX, "more package");
             let _ = writeln!(text, "{}{more} in the state `{state}`, which `--format csv` lists\n", labelled(decision, label, paint));
         }

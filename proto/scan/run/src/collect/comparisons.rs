@@ -1,0 +1,62 @@
+//! Checks packages by source comparison, without building them and without running any of their code.
+
+mod task;
+
+use std::sync::Arc;
+
+use anyhow::Context as _;
+
+use super::fact_cache::FactCache;
+use super::findings::{CheckedRelease, Findings};
+use super::known::KnownProject;
+use crate::select::project::Packages;
+use crate::settings::options::ScanOptions;
+use crate::work::failure::require_git;
+use crate::work::progress::Progress;
+use crate::work::runner::Runner;
+use crate::work::workspace::Workspace;
+use task::Task;
+
+/// Returns the results for those of `packages` that have no verdict yet. They come from the comparisons of a network's operators, from
+/// stored facts, or else from an inspection.
+pub(super) async fn compare(
+    packages: Packages,
+    known: &Arc<KnownProject>,
+    facts: &Arc<FactCache>,
+    workspace: &Workspace,
+    options: &ScanOptions,
+) -> anyhow::Result<Findings> {
+    let tasks = packages.into_iter().map(|(package, entries)| Task {
+        known: Arc::clone(known),
+        facts: Arc::clone(facts),
+        inspector: workspace.inspector.clone(),
+        cache: workspace.cache.clone(),
+        package,
+        entries,
+    });
+    let mut findings = Findings::new();
+    let tasks = Task::unattested(tasks.filter(|task| !task.has_verdicts()).collect(), options, &mut findings).await?;
+    let tasks = Task::unsettled(tasks, &mut findings);
+    if tasks.is_empty() {
+        return Ok(findings);
+    }
+    require_git().await?;
+    let _in_use = workspace.cache.lock_for_use().context("locking the cache")?;
+    let start = |task: Task, progress: &Progress| {
+        let line = progress.line(&task.package);
+        task.run(options.time_limit(), line)
+    };
+    let ended = |task: &Task, release: CheckedRelease| {
+        let first = findings.entry(task.package.clone()).or_default();
+        // A second try that fails earlier must not hide a finding of the first one.
+        if release.failure.is_some() && first.files.len() > release.files.len() {
+            first.failure = release.failure;
+        } else {
+            *first = release;
+        }
+        first.failure.clone()
+    };
+    let at_once = options.comparisons_at_once();
+    Runner::default().overtaking(at_once.saturating_mul(2)).each_with_retry(tasks, at_once, start, ended).await?;
+    Ok(findings)
+}

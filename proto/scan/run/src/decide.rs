@@ -1,0 +1,243 @@
+//! The third stage: decides whether a package passes, is held, fails or could not be checked. It does no I/O.
+//!
+//! [`decide`] is the only function that makes this choice. It takes four steps:
+//!
+//! 1. It starts from the verdicts on the package's files. A source comparison with a finding, or with a risk signal, is such a verdict.
+//! 2. It adds the reasons that [`RULES`] find in the other facts.
+//! 3. It asks `quorate_tally::passage::decide_passage` whether the package must wait. That function holds a risk signal or unchecked
+//!    changes until their cooldown ends, and a trust downgrade at any age. The gate asks it too, so both agree.
+//! 4. It lets the package pass if somebody has accepted exactly this finding.
+//!
+//! SPEC decision: The order of precedence.
+
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeSet;
+
+use quorate_lockfile::{Origin, Privacy};
+use quorate_proto::track_record::Weight;
+use quorate_proto::{PackageType, Timestamp};
+use quorate_report::advice::Decision;
+use quorate_report::{AcceptedBy, Baseline, Outcome, PackageResult, Reason, RowState};
+use quorate_tally::conclusion::Caveat;
+use quorate_tally::passage::{Clause, FileCase, Passage, Tolerance, decide_passage};
+
+use crate::collect::action_clock;
+use crate::collect::findings::CheckedFile;
+use crate::collect::package::{PackageFacts, PinnedChecksum};
+use crate::select::actions::Problem;
+use crate::settings::accepted::{Acceptance, Accepted};
+use crate::settings::options::Mode;
+use crate::work::failure::{Cause, Failure};
+
+/// A rule returns a further reason, given the facts and the result so far.
+type Rule = fn(&PackageFacts<'_>, &PackageResult, &Criteria<'_>) -> Option<Reason>;
+
+/// The rules in their order of precedence, the weakest first. A later reason names the package's state, but the gravest outcome stays.
+const RULES: [Rule; 10] = [
+    local_archive,
+    other_commit_under_tag,
+    pinned_checksum,
+    failed_check,
+    flag_of_operators,
+    unresolved_reference,
+    privacy,
+    missing_privacy_setting,
+    malware,
+    reference_problems,
+];
+
+/// The user's settings, as far as they decide about a package.
+#[derive(Clone, Copy)]
+pub(crate) struct Criteria<'a> {
+    pub(crate) mode: Mode,
+    /// Whether `--since` was given.
+    pub(crate) is_of_change: bool,
+    /// The cooldowns, and the options that let packages pass without a verification.
+    pub(crate) tolerance: Tolerance<'a>,
+    pub(crate) accepted: &'a Accepted,
+    pub(crate) baseline: &'a Baseline,
+}
+
+/// The decision about a package, with its reasons.
+pub(crate) struct Decided<'a> {
+    pub(crate) facts: &'a PackageFacts<'a>,
+    pub(crate) decision: Decision,
+    pub(crate) result: PackageResult,
+    /// The line of `.quorate-accepted` that accepts the finding, or would. `None` if a review cannot clear it.
+    pub(crate) acceptance: Option<Acceptance>,
+}
+
+/// Decides about a package.
+pub(crate) fn decide<'a>(facts: &'a PackageFacts<'a>, criteria: &Criteria<'_>) -> Decided<'a> {
+    let mut result = uncheckable_step(facts, criteria).unwrap_or_else(|| facts.verdicts.clone());
+    for rule in RULES {
+        if let Some(reason) = rule(facts, &result, criteria) {
+            add(&mut result, reason, facts);
+        }
+    }
+
+    result.passage = result.outcome().disposition().map(|disposition| {
+        let case = FileCase::new(disposition, &result.details, facts.age).with_gap(result.state().gap());
+        decide_passage(case.with_cooldown(facts.cooldown.as_ref()), criteria.tolerance)
+    });
+
+    let mut reviewed: BTreeSet<_> = facts.files.iter().map(CheckedFile::digest).collect();
+    // An acceptance and a baseline must name an action's commit, because the same version tag can lead to another one.
+    let is_stopped = criteria.mode != Mode::Verdicts && result.outcome() >= Outcome::NotEnoughEvidence;
+    if let Some(commit) = action_clock::digest(facts.entry()).filter(|_| is_stopped) {
+        result.digests.insert(commit);
+        reviewed.extend(facts.problems.iter().map(Problem::digest).chain([commit]));
+    }
+    let acceptance = Acceptance::of(&result, facts.entry(), &reviewed).filter(|_| !facts.imported.lacks_comparison);
+    if acceptance.as_ref().is_some_and(|line| criteria.accepted.has(line)) {
+        result.accepted_by = Some(AcceptedBy::Review);
+    } else if facts.malware.is_empty() && criteria.baseline.has(&result.row(&facts.item.file, facts.entry())) {
+        result.accepted_by = Some(AcceptedBy::Baseline);
+    }
+
+    let is_excused = result.accepted_by.is_some() || result.passage.as_ref().is_some_and(Passage::passes_as_unknown);
+    let decision = match (result.outcome(), result.state()) {
+        (Outcome::Violated, _) if !is_excused => Decision::Fail,
+        (Outcome::NotEnoughEvidence, RowState::NotLookedAt | RowState::NotRead | RowState::Unknown) if !is_excused => Decision::Error,
+        (Outcome::NotEnoughEvidence, _) if !is_excused => Decision::Hold,
+        (_, RowState::NotInstalled | RowState::Path | RowState::Private) => Decision::Skipped,
+        _ => Decision::Pass,
+    };
+    Decided { facts, decision, result, acceptance }
+}
+
+impl Decided<'_> {
+    /// Returns when the package's hold ends by itself.
+    pub(crate) fn hold_ends(&self) -> Option<Timestamp> {
+        self.result.passage.as_ref()?.passes_from
+    }
+
+    /// Returns the rule of `decide_passage` that has applied. `None` if the package is skipped.
+    pub(crate) fn clause(&self) -> Option<Clause> {
+        self.result.passage.as_ref().map(|passage| passage.clause)
+    }
+}
+
+/// Adds a reason, with the caveat or the trust downgrade that keeps age and options from excusing it.
+fn add(result: &mut PackageResult, reason: Reason, facts: &PackageFacts<'_>) {
+    match &reason {
+        Reason::FlaggedByOperators { .. } => {
+            result.details.caveat = result.details.caveat.max(Some(Caveat::Accused));
+            result.digests.extend(facts.flag.iter().flat_map(|flag| &flag.files));
+        }
+        Reason::OtherCommitUnderTag | Reason::Reference(_) if !result.is_compromised() => {
+            result.digests.extend(facts.entry().sha256());
+            if !reason.is_fork_commit() {
+                result.details.departure = Some(Weight::Downgraded);
+            }
+        }
+        _ => {}
+    }
+    result.add(reason);
+}
+
+/// Returns the result for a container image or a local action in a workflow, which has no files with verdicts.
+fn uncheckable_step(facts: &PackageFacts<'_>, criteria: &Criteria<'_>) -> Option<PackageResult> {
+    let action = facts.entry().action().filter(|action| action.reference().is_none() && criteria.mode != Mode::Verdicts)?;
+    let explanation = action.unchecked_reason().unwrap_or("is a container image, and the contents of images are not checked").to_owned();
+    Some(PackageResult::new(facts.entry(), Reason::UncheckableStep { explanation, must_be_verified: criteria.mode == Mode::StrictAudit }))
+}
+
+/// Unlike a local directory, a local archive cannot be reviewed in a diff.
+fn local_archive(facts: &PackageFacts<'_>, result: &PackageResult, criteria: &Criteria<'_>) -> Option<Reason> {
+    let Origin::LocalArchive { path: Some(path), .. } = facts.entry().origin() else { return None };
+    let holds_archives = match criteria.mode {
+        Mode::Scan | Mode::Audit => true,
+        Mode::StrictAudit => criteria.is_of_change,
+        Mode::Verdicts => false,
+    };
+    (holds_archives && result.state() == RowState::Path).then(|| Reason::LocalArchive(path.to_owned()))
+}
+
+fn other_commit_under_tag(facts: &PackageFacts<'_>, result: &PackageResult, _: &Criteria<'_>) -> Option<Reason> {
+    (facts.has_other_commit && result.outcome() == Outcome::NotEnoughEvidence).then_some(Reason::OtherCommitUnderTag)
+}
+
+/// Replaces every finding that can be accepted, because a review of the published file says nothing about the bytes that are pinned.
+fn pinned_checksum(facts: &PackageFacts<'_>, result: &PackageResult, _: &Criteria<'_>) -> Option<Reason> {
+    match facts.checksum {
+        _ if !matches!(result.state(), RowState::Verdict(_)) || result.is_compromised() => None,
+        PinnedChecksum::Undisputed => None,
+        PinnedChecksum::Wrong(published) => Some(Reason::WrongHash(published)),
+        PinnedChecksum::NotCompared => Some(Reason::HashNotCompared),
+    }
+}
+
+/// Says why a package lacks evidence, if the latest attempt to check it has failed.
+fn failed_check(facts: &PackageFacts<'_>, result: &PackageResult, _: &Criteria<'_>) -> Option<Reason> {
+    let Failure { text: error, is_outage, cause, .. } = facts.failure.clone().filter(|_| result.outcome() == Outcome::NotEnoughEvidence)?;
+    Some(if result.state() != RowState::Unknown || result.details.caveat.is_some() {
+        Reason::LastTryFailed { error, is_outage }
+    } else if cause == Cause::Unlisted && facts.entry().privacy().is_none() {
+        Reason::NotInRegistry(error)
+    } else {
+        Reason::CheckFailed { error, is_outage }
+    })
+}
+
+/// An attacker could otherwise pass a flagged release by making its repository unreadable.
+fn flag_of_operators(facts: &PackageFacts<'_>, result: &PackageResult, _: &Criteria<'_>) -> Option<Reason> {
+    let flag = facts.flag.as_ref().filter(|_| !is_settled(result))?;
+    Some(Reason::FlaggedByOperators { operators: flag.operators.clone(), has_own_result: !facts.files.is_empty() })
+}
+
+/// A verdict on an action's commit says nothing about a reference that could not be resolved, or about what the action uses.
+fn unresolved_reference(facts: &PackageFacts<'_>, result: &PackageResult, _: &Criteria<'_>) -> Option<Reason> {
+    let failure = facts.unresolved.as_ref().filter(|_| result.outcome() != Outcome::Violated)?;
+    Some(Reason::CheckFailed { error: failure.text.clone(), is_outage: failure.is_outage })
+}
+
+/// Skips or holds a package that was not looked up because its name is private, or may be.
+fn privacy(facts: &PackageFacts<'_>, result: &PackageResult, criteria: &Criteria<'_>) -> Option<Reason> {
+    let entry = facts.entry();
+    if criteria.mode == Mode::Verdicts {
+        return (facts.is_action() && entry.privacy().is_some() && result.outcome() != Outcome::Violated).then_some(Reason::PrivateAction);
+    }
+    // A repository or an archive is held wherever it comes from.
+    match entry.privacy().filter(|_| !matches!(result.state(), RowState::Git | RowState::Url)) {
+        _ if is_settled(result) => None,
+        None | Some(Privacy::Scanned) => {
+            // A result from a pack counts for a package that was not looked up only if the entry pins that file's SHA-256.
+            let is_pinned = facts.files.iter().any(|file| entry.sha256().contains(&file.digest()));
+            let host = entry.private_host().filter(|_| !is_pinned && result.state() != RowState::OtherHost)?;
+            Some(Reason::MayBePrivate(host.to_owned()))
+        }
+        Some(Privacy::Withheld { reason }) => Some(Reason::Withheld(reason.clone())),
+        Some(Privacy::Misplaced { source, registry }) => {
+            Some(Reason::DependencyConfusion { source: source.clone(), registry: registry.clone() })
+        }
+        // Exit code 0 of a strict audit means that everything is verified.
+        Some(_) if criteria.mode == Mode::StrictAudit => Some(Reason::PrivateNotVerified),
+        Some(_) => Some(Reason::Private),
+    }
+}
+
+/// Tells the user how to end the hold of a package from an unknown registry.
+fn missing_privacy_setting(facts: &PackageFacts<'_>, result: &PackageResult, criteria: &Criteria<'_>) -> Option<Reason> {
+    let entry = facts.entry();
+    let is_undeclared = criteria.mode != Mode::Verdicts && entry.privacy().is_none_or(|privacy| *privacy == Privacy::Scanned);
+    let is_python = entry.purl.as_ref().is_some_and(|package| package.kind() == Some(PackageType::Pypi));
+    let reason = Reason::NeedsPrivacySetting { can_pin_hashes: is_python && !entry.may_be_private() };
+    (is_undeclared && result.state() == RowState::OtherHost).then_some(reason)
+}
+
+/// Known malware fails whatever else is known about it, and nothing accepts it. The registry has often removed such a release already.
+fn malware(facts: &PackageFacts<'_>, _: &PackageResult, _: &Criteria<'_>) -> Option<Reason> {
+    (!facts.malware.is_empty()).then(|| Reason::Malware(facts.malware.clone()))
+}
+
+fn reference_problems(facts: &PackageFacts<'_>, _: &PackageResult, _: &Criteria<'_>) -> Option<Reason> {
+    (!facts.problems.is_empty()).then(|| Reason::Reference(facts.problems.iter().map(|problem| problem.finding.clone()).collect()))
+}
+
+/// Returns whether the package fails or is skipped already.
+fn is_settled(result: &PackageResult) -> bool {
+    matches!(result.outcome(), Outcome::Violated | Outcome::Ignored)
+}

@@ -1,0 +1,138 @@
+//! The sentences that say what to do about a package that fails or is held.
+
+use quorate_proto::account::Account;
+use quorate_proto::result::{NotAttemptedReason, Outcome as Built};
+use quorate_proto::track_record::Weight;
+use quorate_report::advice::{CHECK_AFFECTED, DO_NOT_INSTALL, REPORT_TO_REGISTRY, REVIEW_FIRST, ROTATE_CREDENTIALS, for_shell};
+use quorate_report::text::day_and_minute;
+use quorate_report::{Outcome, Prose, RowState};
+use quorate_tally::State;
+use quorate_tally::conclusion::Caveat;
+use quorate_tally::passage::{Clause, Passage};
+
+use crate::collect::findings::{CheckedFile, Evidence, Method};
+use crate::decide::Decided;
+use crate::work::failure::Failure;
+
+/// Says what to do about a finding, and when its hold ends. `since` is the revision that `--since` names.
+pub(super) fn advice(decided: &Decided<'_>, file: Option<&CheckedFile>, since: Option<&str>) -> Vec<Prose> {
+    let clause = decided.clause();
+    let is_failure = decided.result.outcome() == Outcome::Violated;
+    let mut steps = if is_failure { of_failure(decided, clause) } else { Vec::from_iter(of_hold(decided, file).map(Prose::new)) };
+    if file.and_then(|file| file.evidence.as_ref()).is_some_and(|evidence| evidence.method == Method::RememberedRebuild) {
+        steps.push(rescan("An earlier rebuild on this machine found this. To repeat the rebuild", "--rebuild --again", since));
+    }
+    if !is_failure && clause == Some(Clause::Unchecked) && file.is_some_and(could_be_rebuilt) {
+        steps.push(rescan("To check the files now", "--rebuild", since));
+    }
+    steps.extend(decided.result.instead.iter().map(|instead| Prose::default().quoting(instead.advice())));
+    steps
+}
+
+/// Says how to scan the same packages again with more `options`.
+fn rescan(purpose: &str, options: &str, since: Option<&str>) -> Prose {
+    match since {
+        Some(revision) => Prose::new(format!("{purpose}: ")).quoting(format!("quorate scan {options} --since={}", for_shell(revision))),
+        None => Prose::new(format!("{purpose}, run the same command with ")).quoting(options),
+    }
+}
+
+fn of_failure(decided: &Decided<'_>, clause: Option<Clause>) -> Vec<Prose> {
+    let state = decided.result.state();
+    let record = decided.facts.malware.first();
+    if record.is_none() && clause == Some(Clause::TooYoung) {
+        return vec![Prose::new("Wait until the release is as old as --min-age requires.")];
+    }
+    let (avoid, rotate, report) = if decided.facts.is_action() {
+        (
+            "Do not run it.",
+            "If it has run, rotate the secrets that those workflows could read.",
+            "Report it to its maintainers and to GitHub.",
+        )
+    } else {
+        (DO_NOT_INSTALL, ROTATE_CREDENTIALS, REPORT_TO_REGISTRY)
+    };
+    let mut steps = vec![Prose::new(avoid)];
+    if record.is_some() || matches!(state, RowState::Verdict(State::Suspect | State::Compromised)) {
+        // `quorate affected` needs a network, whereas this search works in every project.
+        let search = format!(
+            "echo {} > affected.txt && quorate scan --against affected.txt",
+            for_shell(&decided.result.name(decided.facts.entry()))
+        );
+        steps.push(Prose::new(format!("{CHECK_AFFECTED} ")).quoting(search));
+        steps.push(Prose::new(rotate));
+        steps.push(match record {
+            Some(record) => Prose::new("Details: ").quoting(format!("https://osv.dev/vulnerability/{record}")),
+            None => Prose::new(report),
+        });
+    } else if state == RowState::OtherBytes {
+        steps.push(Prose::new("Find out where the lock file's hash came from, and regenerate the entry from the registry."));
+    }
+    steps
+}
+
+fn of_hold(decided: &Decided<'_>, file: Option<&CheckedFile>) -> Option<String> {
+    let words = match decided.result.state() {
+        _ if decided.result.passage.as_ref().is_some_and(Passage::passes_as_unknown) => "It passes only because of --allow-unknown.",
+        RowState::NotLookedAt if decided.facts.any_failure().is_some_and(Failure::has_remedy) => {
+            "Nothing is known about it, so it cannot be accepted."
+        }
+        RowState::NotLookedAt => "Nothing is known about it, so no option passes it. Scan again.",
+        RowState::Unpinned => "Pin its version in a lock file, or skip the file with --exclude.",
+        RowState::NotRead => "Correct it, or skip the file with --exclude.",
+        RowState::Unknown | RowState::Partly => return None,
+        _ => return Some(format!("{} {}", review_first(decided), end_of_hold(decided, file))),
+    };
+    Some(words.to_owned())
+}
+
+/// Returns the first advice about a held package.
+pub(super) fn review_first(decided: &Decided<'_>) -> &'static str {
+    if decided.facts.is_action() { "Do not run it until somebody has reviewed what is new." } else { REVIEW_FIRST }
+}
+
+fn end_of_hold(decided: &Decided<'_>, file: Option<&CheckedFile>) -> String {
+    if let Some(end) = decided.hold_ends() {
+        return format!("The hold ends on {}.", day_and_minute(end));
+    }
+    let details = &decided.result.details;
+    let account = file.and_then(CheckedFile::account);
+    let is_downgrade = details.departure == Some(Weight::Downgraded);
+    let words = match decided.result.state() {
+        _ if account.is_some_and(Account::awaits_commit) => "The hold lasts until its commit or tag appears, or until somebody accepts it.",
+        _ if decided.facts.imported.objection().is_some() && !is_downgrade => {
+            "The hold ends by itself if the publishers' next rebuilds match. Otherwise it lasts until somebody accepts it."
+        }
+        _ if details.caveat == Some(Caveat::Accused) && account.is_none() => {
+            "The hold ends by itself if a late commit or tag explains the release. Otherwise it lasts until somebody accepts it."
+        }
+        // The verdict of a network does not say whether the commit is all that is missing.
+        _ if is_downgrade && account.is_none() => {
+            "This is a trust downgrade, so the hold lasts until its missing commit appears, or until somebody accepts it."
+        }
+        _ if is_downgrade => "This is a trust downgrade, so the hold lasts until somebody accepts it.",
+        RowState::Verdict(State::Pending) => "The hold lasts until enough operators have rebuilt it, or until somebody accepts it.",
+        RowState::Verdict(_) if details.caveat < Some(Caveat::TooDifferent) => {
+            "The hold lasts until a rebuild verifies it, or until somebody accepts it."
+        }
+        _ => "The hold lasts until somebody accepts it.",
+    };
+    words.to_owned()
+}
+
+fn could_be_rebuilt(file: &CheckedFile) -> bool {
+    let is_unbuilt = |evidence: &Evidence| evidence.outcome == Built::NotAttempted { reason: NotAttemptedReason::UnsupportedKind };
+    let has_recipe = file.code.as_ref().is_none_or(|code| !code.has_generated_manifest && code.action_doubt.is_none());
+    has_recipe && file.evidence.as_ref().is_some_and(is_unbuilt) && file.account().is_some_and(|account| account.commit.is_some())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_hint_to_rebuild_covers_the_same_packages() {
+        assert_eq!(rescan("Now", "--rebuild", Some("HEAD~1")).for_terminal(), "Now: quorate scan --rebuild --since='HEAD~1'");
+        assert_eq!(rescan("Now", "--rebuild", None).for_terminal(), "Now, run the same command with --rebuild");
+    }
+}

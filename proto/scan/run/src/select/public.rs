@@ -1,0 +1,25 @@
+//! Decides which of a project's releases may be named to a service that is not their registry.
+
+use quorate_lockfile::Entry;
+use quorate_proto::{PackageType, Purl};
+use quorate_registries::{go, npm};
+
+use super::project::Packages;
+
+pub(crate) fn is_public(entry: &Entry) -> bool {
+    entry.privacy().is_none() && !entry.may_be_private()
+}
+
+/// Returns the releases that neither the project nor this machine's npm or Go settings take for private.
+pub async fn public_releases(packages: Packages) -> Vec<Purl> {
+    let has_modules = packages.keys().any(|package| package.kind() == Some(PackageType::Golang));
+    let go_settings = if has_modules { go::Settings::of_this_machine().await } else { go::Settings::default() };
+    let is_public_here = |package: &Purl| match package.kind() {
+        _ if package.qualifier("repository_url").is_some() => false,
+        Some(PackageType::Golang) => !go_settings.is_private(&package.path()),
+        Some(PackageType::Npm) => !npm::SCOPES.contains_key(package.namespace().trim_start_matches('@')),
+        Some(PackageType::Pypi | PackageType::Cargo | PackageType::Maven | PackageType::Deb) | None => true,
+    };
+    let public = packages.into_iter().filter(|(package, entries)| is_public_here(package) && entries.iter().any(is_public));
+    public.map(|(package, _)| package).collect()
+}

@@ -1,0 +1,116 @@
+//! Combines the user's options and settings into the standards that a package must meet. It decides nothing itself.
+
+use std::time::Duration;
+
+use quorate_audit::AuditOptions;
+use quorate_lockfile::PrivateScopes;
+use quorate_lockfile::project::Item;
+use quorate_proto::Timestamp;
+use quorate_proto::track_record::{Departure, DepartureKind, Weight};
+use quorate_report::SignalStrength;
+use quorate_tally::Policy;
+use quorate_tally::cooldown::Cooldowns;
+use quorate_tally::passage::Tolerance;
+use quorate_tally::policy::GateRules;
+
+use super::options::{Invocation, Mode};
+use super::trust::TrustSettings;
+use crate::clock::{age, now};
+
+/// The default cooldown of a strong risk signal. Shorter cooldowns do not settle a release earlier, so its signals are still reported.
+const SETTLED_AGE_MIN: Duration = Duration::from_hours(14 * 24);
+
+/// Everything in the user's options and settings that decides whether a package passes.
+pub(crate) struct Standards {
+    pub(crate) mode: Mode,
+    pub(crate) cooldowns: Cooldowns,
+    pub(crate) private: PrivateScopes,
+    pub(crate) trust: TrustSettings,
+    /// Whether the checkout's settings and commit dates count. `--no-config` is for a checkout that a pull request's author controls.
+    trusts_checkout: bool,
+    options: AuditOptions,
+    policy: Policy,
+    rules: GateRules,
+    /// The `--min-age` of `quorate scan`.
+    cooldown_min: Duration,
+    /// Whether `--all-history` was given.
+    reads_all_history: bool,
+}
+
+impl Standards {
+    /// Reads `quorate.toml`, and completes it with the tables of the user's policy.
+    pub(crate) fn read(invocation: Invocation<'_>, policy: &Policy) -> anyhow::Result<Self> {
+        let mut options = invocation.options.audit.clone();
+        let trusts_checkout = !invocation.options.no_config;
+        let settings = invocation.options.settings()?;
+        let min_age = options.min_age.take_if(|_| invocation.mode == Mode::Scan);
+        Ok(Self {
+            mode: invocation.mode,
+            private: settings.private.clone(),
+            trust: settings.trust.clone(),
+            cooldowns: settings.cooldowns().or(policy.cooldowns().unwrap_or_default()),
+            trusts_checkout,
+            options,
+            policy: policy.clone(),
+            rules: policy.gate(),
+            reads_all_history: invocation.options.all_history,
+            cooldown_min: min_age.map_or(Duration::ZERO, |min_age| age(min_age.since(now()))),
+        })
+    }
+
+    /// Returns the revision that `--since` names.
+    pub(crate) fn since(&self) -> Option<&str> {
+        self.options.since.as_deref()
+    }
+
+    /// Returns the age at which a release is settled: no cooldown and no minimum age holds it any longer.
+    pub(crate) fn longest_cooldown(&self) -> Duration {
+        let min_age = self.options.min_age.map_or(Duration::ZERO, |min_age| age(min_age.since(now())));
+        self.tolerance().longest_wait().max(min_age).max(SETTLED_AGE_MIN)
+    }
+
+    /// Returns the upload time before which a release is settled, or `None` if every release must be inspected in full.
+    ///
+    /// An audit inspects in full, because scripts read the risk signals in its report, also those whose cooldown is over.
+    pub(crate) fn settled_before(&self) -> Option<Timestamp> {
+        if self.reads_all_history || self.mode != Mode::Scan {
+            return None;
+        }
+        let seconds = i64::try_from(self.longest_cooldown().as_secs()).ok()?;
+        Some(Timestamp::from_unix_seconds(now().unix_seconds().saturating_sub(seconds).max(0)))
+    }
+
+    pub(crate) fn tolerance(&self) -> Tolerance<'_> {
+        let tolerance = self.options.tolerance(&self.rules);
+        let with_cooldowns = tolerance.with_cooldowns(&self.cooldowns).with_cooldown_min(self.cooldown_min);
+        match self.mode {
+            Mode::Scan => with_cooldowns.allowing_unverified().holding_too_different(),
+            Mode::Audit => with_cooldowns.allowing_unverified(),
+            Mode::StrictAudit => with_cooldowns,
+            Mode::Verdicts => tolerance.with_cooldowns_of(&self.policy),
+        }
+    }
+
+    /// Returns the date of the project's first commit in which the file of `item` contains `text`, unless those dates do not count.
+    pub(crate) fn first_pinned(&self, item: &Item, text: &str) -> Option<Timestamp> {
+        self.trusts_checkout.then(|| quorate_projects::first_pinned(item.file.as_ref(), text, self.since()))?.map(Timestamp::from)
+    }
+
+    pub(crate) fn strength(&self, signal: &Departure) -> SignalStrength {
+        match signal.weight {
+            Weight::Downgraded => SignalStrength::Downgrade,
+            Weight::Notable => self.strength_of_kind(signal.kind),
+        }
+    }
+
+    /// Returns the strength of a risk signal that is not a trust downgrade.
+    pub(crate) fn strength_of_kind(&self, kind: DepartureKind) -> SignalStrength {
+        if self.cooldowns.for_signal(kind, self.rules.wait()).is_zero() {
+            SignalStrength::Warning
+        } else if kind.is_weak() {
+            SignalStrength::Weak
+        } else {
+            SignalStrength::Strong
+        }
+    }
+}

@@ -1,0 +1,130 @@
+//! Works on several packages at once, until all are done or the user presses Ctrl-C.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use anyhow::Context as _;
+use futures::FutureExt as _;
+use futures::future::BoxFuture;
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+
+use super::failure::{Failure, prepare_retry};
+use super::progress::Progress;
+
+/// How long a comparison runs before it counts as slow.
+const SLOW_AFTER: Duration = Duration::from_secs(10);
+/// How often the runner looks for tasks that have become slow.
+const SLOW_CHECK: Duration = Duration::from_secs(1);
+
+/// Runs batches of tasks concurrently. Use a single runner for a whole command, so that a Ctrl-C between two batches is not lost.
+pub struct Runner {
+    interrupt: BoxFuture<'static, std::io::Result<()>>,
+    /// The number of slow tasks that do not count towards the limit.
+    slow_max: usize,
+    slow_after: Duration,
+}
+
+impl Default for Runner {
+    fn default() -> Self {
+        Self { interrupt: tokio::signal::ctrl_c().boxed(), slow_max: 0, slow_after: SLOW_AFTER }
+    }
+}
+
+impl Runner {
+    /// Lets up to `slow_max` slow tasks run in addition to the others, so that packages that wait for one large repository block no others.
+    #[must_use]
+    pub fn overtaking(self, slow_max: usize) -> Self {
+        Self { slow_max, ..self }
+    }
+
+    /// Runs `tasks` as [`Self::each`] does. A task that fails because of an outage is tried once more, after all others.
+    ///
+    /// `ended` gets the result of every try, and returns the failure in it, if there is one.
+    pub(crate) async fn each_with_retry<T: Clone + Send + 'static, F: Future<Output: Send + 'static> + Send + 'static>(
+        &mut self,
+        mut tasks: Vec<T>,
+        at_once: usize,
+        start: impl Fn(T, &Progress) -> F,
+        mut ended: impl FnMut(&T, F::Output) -> Option<Failure>,
+    ) -> anyhow::Result<()> {
+        let progress = Progress::begin(tasks.len(), 0);
+        for is_last_try in [false, true] {
+            let mut retried = Vec::new();
+            let running = tasks.into_iter().map(|task| start(task.clone(), &progress).map(|output| (task, output)));
+            self.each(running, at_once, |(task, output)| match ended(&task, output) {
+                Some(failure) if !is_last_try && failure.is_worth_retrying() => retried.push((task, failure)),
+                _ => progress.accounted(None),
+            })
+            .await?;
+            // In reverse order, so that packages which were never requested come before those that made a host look broken.
+            let causes: Vec<_>;
+            (tasks, causes) = retried.into_iter().rev().unzip();
+            prepare_retry(&causes, &progress).await;
+        }
+        Ok(())
+    }
+
+    /// Runs `tasks` in order, at most `at_once` at a time, and passes each result to `ended`. Fails if the user presses Ctrl-C.
+    pub async fn each<T: Send + 'static>(
+        &mut self,
+        mut tasks: impl Iterator<Item = impl Future<Output = T> + Send + 'static>,
+        at_once: usize,
+        mut ended: impl FnMut(T),
+    ) -> anyhow::Result<()> {
+        let mut running = JoinSet::new();
+        let mut started: HashMap<_, Instant> = HashMap::new();
+        loop {
+            let slow = started.values().filter(|start| start.elapsed() >= self.slow_after).count().min(self.slow_max);
+            for task in tasks.by_ref().take(at_once.saturating_add(slow).saturating_sub(running.len())) {
+                started.insert(running.spawn(task).id(), Instant::now());
+            }
+            let result = tokio::select! {
+                biased;
+                interrupt = &mut self.interrupt => {
+                    interrupt.context("waiting for signals")?;
+                    running.shutdown().await;
+                    anyhow::bail!("stopped: run the same command again to go on");
+                }
+                result = running.join_next_with_id() => result,
+                () = tokio::time::sleep(SLOW_CHECK) => continue,
+            };
+            let Some(result) = result else { return Ok(()) };
+            let (id, result) = result.context("the work on a package crashed")?;
+            started.remove(&id);
+            ended(result);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![expect(clippy::unwrap_used, reason = "tests")]
+    use std::sync::Arc;
+
+    use tokio::sync::Notify;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_task_overtakes_slow_ones_only_if_that_is_allowed() {
+        for (slow_max, expected) in [(0, ["slow", "quick"]), (1, ["quick", "slow"])] {
+            let last_has_started = Arc::new(Notify::new());
+            let started = Arc::clone(&last_has_started);
+            let slow = async move {
+                // Without a free place for the other task, this one ends by its time limit.
+                let _ = tokio::time::timeout(Duration::from_millis(if slow_max == 0 { 200 } else { 60_000 }), started.notified()).await;
+                tokio::task::yield_now().await;
+                "slow"
+            };
+            let quick = async move {
+                last_has_started.notify_one();
+                "quick"
+            };
+            let mut runner = Runner { slow_after: Duration::ZERO, ..Runner::default().overtaking(slow_max) };
+            let mut order = Vec::new();
+            runner.each([slow.boxed(), quick.boxed()].into_iter(), 1, |label| order.push(label)).await.unwrap();
+            assert_eq!(order, expected);
+        }
+    }
+}
