@@ -336,6 +336,17 @@ pub fn tool(name: &str, version: &str, digest: Option<Digest>) -> Tool {
     Tool { name: name.to_owned(), version: version.to_owned(), digest }
 }
 
+/// Names tools with their versions, as in `node 22.1.0, npm 10.7.0`.
+pub(crate) fn tools_in_words(tools: &[Tool]) -> String {
+    tools.iter().map(|tool| format!("{} {}", tool.name, tool.version)).collect::<Vec<_>>().join(", ")
+}
+
+/// Returns the members of a `json!` object, as parameters for the provenance.
+pub(crate) fn object(literal: Value) -> Map<String, Value> {
+    let Value::Object(members) = literal else { unreachable!("an object literal") };
+    members
+}
+
 /// The assist for a build that used another toolchain version than the wanted one.
 pub const NEAREST_TOOLCHAIN: &str = "nearest-toolchain";
 

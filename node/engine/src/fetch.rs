@@ -7,7 +7,8 @@ use quorate_proto::result::Phase;
 
 use crate::build_dir::{BuildDir, BuildError, Failure};
 use crate::environment::Surroundings;
-use crate::proxy::{FetchedFile, describe};
+use crate::proxy::{FetchedFile, Proxy, Served, blame_or, describe};
+use crate::sandbox::Finished;
 
 /// Everything that a build gets besides its source.
 #[derive(Clone, Debug, Default)]
@@ -20,6 +21,15 @@ pub struct Inputs {
     pub violations: Vec<String>,
     /// The system in which the build runs. `None` for the machine's own tools.
     pub surroundings: Option<Surroundings>,
+}
+
+impl Inputs {
+    /// Collects what `proxy` has served to a command. If the command failed and a registry did too, the error is the registry's.
+    pub(crate) fn served(proxy: &Proxy, build_dir: &BuildDir, phase: Phase, finished: &Finished) -> Result<Self, BuildError> {
+        let Served { files, unfiltered, failures, .. } = proxy.served();
+        let violations = build_dir.check(phase, finished).map_err(|failure| blame_or(failure, failures.values()))?;
+        Ok(Self { files, unfiltered: unfiltered.into_iter().collect(), violations, surroundings: None })
+    }
 }
 
 /// Makes the source tree a git checkout, for builds that ask git.

@@ -47,11 +47,11 @@ pub struct Before {
     untouched: HashMap<PathBuf, Stamp>,
 }
 
-/// Properties of a file that change with its content. A build can set the other times of a file, but not `ctime`.
+/// Properties of a file that change with its content or mode. A build can set the other times of a file, but not `ctime`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Stamp {
+pub(crate) struct Stamp {
     inode: u64,
-    size_bytes: u64,
+    pub(crate) size_bytes: u64,
     changed: (i64, i64),
 }
 
@@ -166,7 +166,7 @@ fn files(workspace: &Path) -> Result<Vec<(PathBuf, Stamp)>, Unrecorded> {
 }
 
 impl Stamp {
-    fn of(data: &fs::Metadata) -> Self {
+    pub(crate) fn of(data: &fs::Metadata) -> Self {
         Self { inode: data.ino(), size_bytes: data.size(), changed: (data.ctime(), data.ctime_nsec()) }
     }
 }

@@ -49,7 +49,7 @@ use quorate_registries::{Http, RegistryError};
 use tokio::sync::OnceCell;
 use url::Url;
 
-use crate::build_dir::BuildError;
+use crate::build_dir::{BuildError, Failure};
 use crate::debian_archive::address::ArchiveSettings;
 use crate::debian_archive::debian::Debian;
 use crate::ecosystem::{Context, ListError, ToolchainUse};
@@ -290,6 +290,15 @@ impl RebuildError {
             Self::Resolve(error) => error.is_contradiction(),
             Self::Build(error) => matches!(error, BuildError::Contradiction(_)),
             _ => false,
+        }
+    }
+
+    /// Returns the failure of a build, which is a fact about the release. Every other error of a build says nothing about it.
+    fn unless_failure(error: BuildError) -> Result<Failure, Self> {
+        match error {
+            BuildError::Failed(failure) => Ok(failure),
+            BuildError::Sandbox(error) => Err(error.into()),
+            error => Err(Self::Build(error)),
         }
     }
 

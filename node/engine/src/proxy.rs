@@ -29,6 +29,7 @@ use tokio::task::JoinHandle;
 use url::Url;
 
 use crate::build_dir::{BuildError, Failure, clip};
+use crate::sandbox::Network;
 
 /// Largest file that a build may fetch.
 pub const FILE_BYTES_MAX: u64 = 1 << 30;
@@ -170,6 +171,11 @@ impl Proxy {
     /// The socket's path.
     pub fn socket(&self) -> &Path {
         &self.socket
+    }
+
+    /// The network of a command that reaches this proxy on `port`, and nothing else.
+    pub(crate) fn network(&self, port: u16) -> Network {
+        Network::Proxy { socket: self.socket.clone(), port }
     }
 
     /// The files, requests and failures so far.

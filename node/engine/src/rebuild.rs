@@ -31,6 +31,13 @@ pub struct Built {
     pub assists: Vec<Assist>,
 }
 
+impl Built {
+    /// Describes a file that the node has made outside of a sandbox.
+    pub(crate) fn by_node(name: FileName, digest: Digest, size_bytes: u64) -> Self {
+        Self { name, digest, size_bytes, violations: Vec::new(), assists: Vec::new() }
+    }
+}
+
 /// Runs blocking work in a thread for it.
 pub async fn blocking<T: Send + 'static>(work: impl FnOnce() -> Result<T, BuildError> + Send + 'static) -> Result<T, BuildError> {
     tokio::task::spawn_blocking(work).await.map_err(io::Error::other)?

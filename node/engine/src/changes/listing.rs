@@ -88,6 +88,13 @@ pub struct Reading {
     pub remarks: Vec<String>,
 }
 
+impl Page {
+    /// The last page of a feed that ends at `end`, without any changes.
+    pub(crate) fn ending_at(end: Position) -> Self {
+        Self { head: Some(end.clone()), oldest: None, changes: Vec::new(), found: Vec::new(), next: end, rest: Rest::Nothing }
+    }
+}
+
 impl From<Page> for Reading {
     fn from(page: Page) -> Self {
         Self { page, remarks: Vec::new() }

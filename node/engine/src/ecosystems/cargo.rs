@@ -29,12 +29,12 @@ use quorate_registries::cache::Currency;
 use quorate_registries::cargo::index::{Line, Registry};
 use quorate_registries::{Download, RegistryError};
 use release::{Facts, Published};
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::sync::OnceCell;
 
 use crate::build_dir::{BuildDir, BuildError, Failure};
 use crate::ecosystem::PackageEcosystem;
-use crate::ecosystem::{Context, Described, Ecosystem, Given, ListError, Listed, Tried, refuse_environment};
+use crate::ecosystem::{Context, Described, Ecosystem, Given, ListError, Listed, Tried, object, refuse_environment};
 use crate::fetch::Inputs;
 use crate::rebuild::Built;
 use plan::{Attempt, Basis, BuildPlan, Checkout, Choice, IndexKind};
@@ -186,7 +186,7 @@ impl Ecosystem for Crates {
     }
 
     fn describe(&self, plan: &BuildPlan) -> Described {
-        let parameters = json!({
+        let parameters = object(json!({
             "cargo": plan.cargo.version.to_string(),
             "cargoOrigin": plan.cargo.provenance.as_ref().map_or("installed", |provenance| words(provenance.how)),
             "cargoProvenance": plan.cargo.provenance,
@@ -194,8 +194,7 @@ impl Ecosystem for Crates {
             "lock": if plan.lock.is_some() { "published" } else { "own" },
             "index": if plan.index == IndexKind::Sparse { "sparse" } else { "git" },
             "registryCutoff": plan.cutoff,
-        });
-        let Value::Object(parameters) = parameters else { unreachable!("an object literal") };
+        }));
         Described {
             words: format!("cargo {}", plan.cargo.version),
             parameters,

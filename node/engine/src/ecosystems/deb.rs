@@ -26,14 +26,14 @@ use quorate_registries::address::AddressError;
 use quorate_registries::cache::Currency;
 use quorate_registries::{Download, RegistryError};
 use quorate_rules::report::draft::AccountDraft;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::build_dir::{BuildDir, BuildError, Failure};
 use crate::debian_archive::address::{self, Family};
 use crate::debian_archive::index::{self, Binary, SourcePackage};
 use crate::debian_archive::snapshot::{OF_THE_PAST, Wanted};
 use crate::debian_archive::{OF_THE_HOUR, Suite};
-use crate::ecosystem::{Context, Described, Ecosystem, Given, ListError, Listed, Tried};
+use crate::ecosystem::{Context, Described, Ecosystem, Given, ListError, Listed, Tried, object};
 use crate::fetch::Inputs;
 use crate::rebuild::Built;
 use plan::{Attempt, BuildPlan, Parts, Versions};
@@ -293,7 +293,7 @@ impl Ecosystem for Deb {
     }
 
     fn describe(&self, plan: &BuildPlan) -> Described {
-        let parameters = json!({
+        let parameters = object(json!({
             "source": plan.source.source,
             "sourceVersion": plan.source.version,
             "build": plan.build,
@@ -302,8 +302,7 @@ impl Ecosystem for Deb {
             "sourceDateEpoch": "debian/changelog",
             "buildinfo": plan.buildinfo.as_ref().map(|buildinfo| buildinfo.digest),
             "binaryOnlyChangelog": plan.binary_only.as_ref().map(|entry| &entry.text),
-        });
-        let Value::Object(parameters) = parameters else { unreachable!("an object literal") };
+        }));
         let words = plan.source.requires.values().map(|text| text.replace('\n', " ")).collect::<Vec<_>>().join(", ");
         Described {
             words: words.chars().take(200).collect(),

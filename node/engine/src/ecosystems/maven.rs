@@ -128,7 +128,7 @@ impl Ecosystem for Maven {
         match plan {
             Plan::Pom { text, .. } => {
                 let (digest, _) = self.context.cache.put(text)?;
-                Ok(Built { name: release.file.clone(), digest, size_bytes: text.len() as u64, violations: Vec::new(), assists: Vec::new() })
+                Ok(Built::by_node(release.file.clone(), digest, text.len() as u64))
             }
             Plan::Build(plan) => build::rebuild(&self.context, release, build_dir, plan).await,
         }

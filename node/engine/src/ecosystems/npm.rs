@@ -40,12 +40,14 @@ use quorate_registries::attestation::Attestation;
 use quorate_registries::cache::digest_of;
 use quorate_registries::{Download, RegistryError};
 use release::{Archive, Facts, Published};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::build_dir::shelf::{Origin, Shelf};
 use crate::build_dir::{BuildDir, BuildError, Failure, SOURCE};
 use crate::ecosystem::PackageEcosystem;
-use crate::ecosystem::{Context, Described, Ecosystem, Given, ListError, Listed, ToolchainUse, Tried, refuse_environment};
+use crate::ecosystem::{
+    Context, Described, Ecosystem, Given, ListError, Listed, ToolchainUse, Tried, object, refuse_environment, tools_in_words,
+};
 use crate::ecosystems::cargo::WorkflowCargo;
 use crate::ecosystems::go_programs::WorkflowGo;
 use crate::fetch::{Inputs, check_out};
@@ -327,11 +329,10 @@ impl Ecosystem for Npm {
         };
         let packing = tools_of(&bench.pack, work.packer != Packer::Npm);
         let building = tools_of(&bench.build, work.install.as_ref().is_some_and(|install| install.manager.is_some()));
-        let [packed_with, built_with] = [&packing, &building]
-            .map(|tools| tools.iter().map(|tool| format!("{} {}", tool.name, tool.version)).collect::<Vec<_>>().join(", "));
+        let [packed_with, built_with] = [&packing, &building].map(|tools| tools_in_words(tools));
         let workflow = work.recipe.iter().map(|recipe| recipe.file.display().to_string());
         let steps: Vec<_> = workflow.chain(work.steps.iter().map(ToString::to_string)).collect();
-        let parameters = json!({
+        let parameters = object(json!({
             "packedWith": packed_with,
             "builtWith": built_with,
             "scripts": steps,
@@ -340,8 +341,7 @@ impl Ecosystem for Npm {
             "registryCutoff": work.cutoff,
             "version": work.version,
             "zlib": zlib.map(Zlib::name),
-        });
-        let Value::Object(parameters) = parameters else { unreachable!("an object literal") };
+        }));
         let mut tools = packing.clone();
         tools.extend(bench.build.tools.iter().chain(&building).filter(|_| work.is_built()).cloned());
         tools.extend(actions.iter().map(Located::tool).chain(go.iter().map(|go| go.tool().clone())));

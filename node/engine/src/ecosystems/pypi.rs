@@ -34,13 +34,13 @@ use quorate_registries::pypi::simple::PublishedFile;
 use quorate_registries::{Download, RegistryError};
 use registry::Registry;
 use release::Facts;
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::sync::OnceCell;
 
 use crate::build_dir::{BuildDir, BuildError, Failure};
 use crate::ecosystem::Equipment;
 use crate::ecosystem::PackageEcosystem;
-use crate::ecosystem::{Context, Described, Ecosystem, Given, ListError, Listed, Tried, assist, tool};
+use crate::ecosystem::{Context, Described, Ecosystem, Given, ListError, Listed, Tried, assist, object, tool};
 use crate::environment::{EnvironmentError, ImageRepository, Python};
 use crate::fetch::Inputs;
 use crate::rebuild::Built;
@@ -287,7 +287,7 @@ impl Ecosystem for Pypi {
     }
 
     fn describe(&self, plan: &BuildPlan) -> Described {
-        let parameters = json!({
+        let mut parameters = object(json!({
             "backend": plan.build.backend,
             "requires": plan.build.requires,
             "constraints": plan.constraints,
@@ -297,8 +297,7 @@ impl Ecosystem for Pypi {
             "registryCutoff": plan.cutoff,
             "settings": plan.settings,
             "variables": plan.variables,
-        });
-        let Value::Object(mut parameters) = parameters else { unreachable!("an object literal") };
+        }));
         if !plan.scripts.is_empty() {
             let scripts = plan.scripts.iter().map(|script| json!({ "folder": script.folder.to_string_lossy(), "run": script.text }));
             parameters.insert("commands".to_owned(), scripts.collect());

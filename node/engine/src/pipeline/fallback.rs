@@ -9,10 +9,13 @@
 mod futile;
 
 use std::fmt::Display;
+use std::io;
+use std::path::Path;
 
 use quorate_inspect::rebuilt;
 use quorate_inspect::release::Release;
 use quorate_inspect::source::{Candidate, LaidOut, ResolveError, SourceTier};
+use quorate_inspect::tarball::is_ours;
 use quorate_proto::Digest;
 use quorate_proto::build_witness::Intermediates;
 use quorate_proto::comparison::Anomaly;
@@ -226,7 +229,7 @@ impl Engine {
         target: &Target<'_, E>,
         record: &mut Record,
     ) -> Result<Trial, RebuildError> {
-        let mut trial = Trial::of(setup.candidate, setup.laid_out);
+        let mut trial = Trial::in_folder(setup.candidate, &setup.laid_out.folder);
         match self.make(&mut trial, setup, target, record).await {
             Ok(Made::File(built, before)) => {
                 target.progress.step(Step::Compare, built.name.as_str());
@@ -240,9 +243,7 @@ impl Engine {
                 Ok(trial.compared(built, compared))
             }
             Ok(Made::Repetition(earlier)) => Ok(earlier.clone()),
-            Err(BuildError::Failed(failure)) => Ok(trial.failed(failure)),
-            Err(BuildError::Sandbox(error)) => Err(error.into()),
-            Err(error) => Err(RebuildError::Build(error)),
+            Err(error) => Ok(trial.failed(RebuildError::unless_failure(error)?)),
         }
     }
 
@@ -283,7 +284,27 @@ impl Engine {
         Ok(Made::File(built?, before))
     }
 
-    pub(super) async fn compared<F>(&self, release: &Release<F>, built: &Built) -> Result<rebuilt::Comparison, RebuildError> {
+    /// Ends a trial with a file that the node itself packs, on another thread. `activity` names that work in an error of this machine.
+    pub(super) async fn packed<F>(
+        &self,
+        trial: Trial,
+        release: &Release<F>,
+        activity: &str,
+        pack: impl FnOnce() -> io::Result<Vec<u8>> + Send + 'static,
+    ) -> Result<Trial, RebuildError> {
+        let (cache, name) = (self.cache().clone(), release.file.clone());
+        let store = move || pack().and_then(|bytes| Ok(Built::by_node(name, cache.put(&bytes)?.0, bytes.len() as u64)));
+        match tokio::task::spawn_blocking(store).await.map_err(io::Error::other).flatten() {
+            Ok(built) => {
+                let compared = self.compared(release, &built).await?;
+                Ok(trial.compared(built, compared))
+            }
+            Err(error) if is_ours(&error) => Err(RebuildError::disk(activity)(error)),
+            Err(error) => Ok(trial.failed(Failure::found(Phase::Build, format!("cannot pack the members again: {error}")))),
+        }
+    }
+
+    async fn compared<F>(&self, release: &Release<F>, built: &Built) -> Result<rebuilt::Comparison, RebuildError> {
         Ok(rebuilt::compare_cached(self.cache(), &release.with_facts(()), built.digest).await?)
     }
 }
@@ -298,7 +319,7 @@ pub(super) async fn lay_out<E: Ecosystem>(
     let time = candidate.lay_out(&tree).await?;
     if candidate.source.kind == SourceKind::Git {
         let (tree, path, name) = (tree.clone(), release.path.clone(), release.file.clone());
-        tokio::task::spawn_blocking(move || large_files::fill(&tree, &path, name.as_str())).await.map_err(std::io::Error::other)??;
+        tokio::task::spawn_blocking(move || large_files::fill(&tree, &path, name.as_str())).await.map_err(io::Error::other)??;
     }
     let (folder, manifest) = ecosystem.find(release, candidate, &tree)?;
     Ok(LaidOut { folder, manifest, time })
@@ -313,13 +334,16 @@ impl<E: Ecosystem> Setup<'_, E> {
 }
 
 impl Trial {
-    pub(super) fn of<M>(candidate: &Candidate, laid_out: &LaidOut<M>) -> Self {
-        let lacks = candidate.lacks.iter().map(|lack| Assist {
-            name: INCOMPLETE_SOURCE.to_owned(),
-            value: lack.to_string(),
-            reason: "the commit references it but does not contain it, so the build ran without it".to_owned(),
-        });
-        let directory = Some(laid_out.folder.to_string_lossy().into_owned()).filter(|folder| !folder.is_empty());
+    /// Begins an attempt with the package in the candidate's own folder.
+    pub(super) fn of(candidate: &Candidate) -> Self {
+        Self::in_folder(candidate, candidate.directory.as_deref().unwrap_or(Path::new("")))
+    }
+
+    /// Begins an attempt with the package in `folder` of the candidate.
+    pub(super) fn in_folder(candidate: &Candidate, folder: &Path) -> Self {
+        let reason = "the commit references it but does not contain it, so the build ran without it";
+        let lacks = candidate.lacks.iter().map(|lack| assist(INCOMPLETE_SOURCE, &lack.to_string(), reason));
+        let directory = Some(folder.to_string_lossy().into_owned()).filter(|folder| !folder.is_empty());
         Self {
             source: Source { directory, ..candidate.source.clone() },
             fetched_from: candidate.fetched_from.clone(),
@@ -540,10 +564,9 @@ mod tests {
             violations: Vec::new(),
             assists: Vec::new(),
         });
-        let laid_out = LaidOut { folder: PathBuf::new(), manifest: (), time: None };
         let material = quorate_inspect::source::Material::Archive { path: PathBuf::new(), name: String::new() };
         let candidate = Candidate { source, material, time: None, fetched_from: None, directory: None, lacks: Vec::new() };
-        Trial { built, outcome, ..Trial::of(&candidate, &laid_out) }
+        Trial { built, outcome, ..Trial::of(&candidate) }
     }
 
     #[test]

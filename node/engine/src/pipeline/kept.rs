@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 use std::time::Instant;
 
 use quorate_inspect::Inspector;
@@ -14,6 +14,7 @@ use quorate_inspect::release::Release;
 use quorate_proto::Digest;
 
 use super::Engine;
+use crate::build_dir::shelf::locked;
 
 /// The maximum memory for all comparisons that wait, in bytes. Any further release is compared again.
 const KEPT_BYTES_MAX: usize = 256 << 20;
@@ -46,7 +47,7 @@ impl KeptComparisons {
     pub(super) fn keep<F>(&self, release: &Release<F>, comparison: SourceComparison) {
         let comparison = comparison.shrunk();
         let size_bytes = comparison.size_bytes();
-        let mut waiting = self.waiting();
+        let mut waiting = locked(&self.waiting);
         if size_bytes + waiting.values().map(|one| one.size_bytes).sum::<usize>() <= self.bytes_max {
             waiting.insert(key(release), Waiting { comparison, sightings: Sightings::of_job(), since: Instant::now(), size_bytes });
         }
@@ -54,12 +55,8 @@ impl KeptComparisons {
 
     /// Takes a release's comparison, unless it is too old or a copy of a repository was replaced. Call this as part of the rebuild's job.
     pub(super) fn take<F>(&self, release: &Release<F>) -> Option<SourceComparison> {
-        let Waiting { comparison, sightings, since, .. } = self.waiting().remove(&key(release))?;
+        let Waiting { comparison, sightings, since, .. } = locked(&self.waiting).remove(&key(release))?;
         (since.elapsed() < Inspector::LISTING_LIFETIME && sightings.adopt()).then_some(comparison)
-    }
-
-    fn waiting(&self) -> MutexGuard<'_, BTreeMap<Digest, Waiting>> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -13,6 +13,7 @@ use serde_json::{Map, Value, json};
 
 use super::bounds::bounded;
 use super::fallback::Trial;
+use crate::ecosystem::object;
 use crate::environment::Surroundings;
 use crate::finding::{Finding, FoundProvenance, builder};
 use crate::rebuild::Built;
@@ -144,13 +145,6 @@ fn internal(trial: &Trial, built: &Built, attempts: &[Value]) -> Map<String, Val
     parameters.insert("rebuiltName".to_owned(), json!(built.name));
     parameters.insert("attempts".to_owned(), json!(attempts));
     parameters
-}
-
-fn object(value: Value) -> Map<String, Value> {
-    match value {
-        Value::Object(map) => map,
-        _ => Map::new(),
-    }
 }
 
 fn dependencies(trial: &Trial, surroundings: &Surroundings) -> Vec<ResourceDescriptor> {

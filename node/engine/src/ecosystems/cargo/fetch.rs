@@ -19,9 +19,9 @@ use crate::ecosystems::cargo::lock;
 use crate::ecosystems::cargo::plan::{BuildPlan, Checkout, IndexKind};
 use crate::ecosystems::cargo::proxy::TimeMachine;
 use crate::fetch::Inputs;
-use crate::proxy::{Proxy, Served, blame_or};
+use crate::proxy::{Proxy, Served};
 use crate::rebuild::blocking;
-use crate::sandbox::{Mode, Network};
+use crate::sandbox::Mode;
 
 /// The proxy's port inside the sandbox.
 pub const PORT: u16 = 3141;
@@ -165,8 +165,7 @@ async fn check_lock_alone(build_dir: &BuildDir, plan: &BuildPlan, proxy: &Proxy)
 
 /// Runs a command that can reach the proxy. Returns the violations of the sandbox.
 async fn run_online(build_dir: &BuildDir, plan: &BuildPlan, argv: Vec<String>, proxy: &Proxy) -> Result<Vec<String>, BuildError> {
-    let network = Network::Proxy { socket: proxy.socket().to_owned(), port: PORT };
+    let network = proxy.network(PORT);
     let task = Task { argv, variables: variables(plan), network, folders: plan.cargo.folders.clone(), tools: Mode::ReadWrite };
-    let finished = build_dir.run(task).await?;
-    build_dir.check(Phase::Fetch, &finished).map_err(|failure| blame_or(failure, proxy.served().failures.values()))
+    Ok(Inputs::served(proxy, build_dir, Phase::Fetch, &build_dir.run(task).await?)?.violations)
 }

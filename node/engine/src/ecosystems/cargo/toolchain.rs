@@ -13,13 +13,13 @@ use std::io::Read;
 use std::path::PathBuf;
 use std::sync::Mutex;
 
-use quorate_proto::Digest;
 use quorate_proto::result::Tool;
 use semver::Version;
 use tokio::sync::OnceCell;
 
 use crate::build_dir::BuildError;
-use crate::ecosystem::{Context, ToolchainUse};
+use crate::build_dir::shelf::locked;
+use crate::ecosystem::{Context, ToolchainUse, tool};
 use crate::toolchain::download::DownloadError;
 use crate::toolchain::{How, Kind, Provenance, Toolchain, ToolchainCache};
 pub use former::Building;
@@ -137,7 +137,7 @@ impl Cargos {
         }
         let Some(waits) = self.context.toolchain_wait else {
             // `take_lacked` gives these versions to a caller that has time to download them.
-            *self.missing().entry(minor).or_default() += 1;
+            *locked(&self.missing).entry(minor).or_default() += 1;
             return Err(ToolchainError::NotAtHand { minor });
         };
         let brought = tokio::time::timeout(waits, self.download(minor)).await;
@@ -147,14 +147,10 @@ impl Cargos {
 
     /// Minor versions that were missing since the last call, the most wanted first.
     pub fn take_lacked(&self) -> Vec<u64> {
-        let missing = std::mem::take(&mut *self.missing());
+        let missing = std::mem::take(&mut *locked(&self.missing));
         let mut minors: Vec<_> = missing.into_iter().collect();
         minors.sort_by_key(|(_, times)| std::cmp::Reverse(*times));
         minors.into_iter().map(|(minor, _)| minor).collect()
-    }
-
-    fn missing(&self) -> std::sync::MutexGuard<'_, BTreeMap<u64, u64>> {
-        self.missing.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
     }
 
     /// Downloads a version into the cache, unless it is there.
@@ -208,16 +204,12 @@ fn cached(toolchain: &Toolchain, rust: &Installed) -> Result<Cargo, ToolchainErr
     let malformed = |error: semver::Error| ToolchainError::Disk(std::io::Error::other(error));
     Ok(Cargo {
         version: Version::parse(&toolchain.version).map_err(malformed)?,
-        tools: vec![tool("cargo", &toolchain.version, digest_of_file(&program)?.0), rust.rustc()?],
+        tools: vec![tool("cargo", &toolchain.version, Some(digest_of_file(&program)?.0)), rust.rustc()?],
         folders: [toolchain.folder.clone()].into_iter().chain(rust.folders()).collect(),
         path: vec![bin, rust.sysroot.join("bin")],
         program,
         provenance: Some(toolchain.provenance.clone()),
     })
-}
-
-fn tool(name: &str, version: &str, digest: Digest) -> Tool {
-    Tool { name: name.to_owned(), version: version.to_owned(), digest: Some(digest) }
 }
 
 /// Stores a cargo program in the cache.

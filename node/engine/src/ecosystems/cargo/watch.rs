@@ -8,7 +8,7 @@ use quorate_registries::secret;
 use serde::Deserialize;
 use url::Url;
 
-use crate::changes::listing::{Artifact, Currency, Listing, Page, Position, Reading, Rest};
+use crate::changes::listing::{Artifact, Currency, Listing, Page, Position, Reading};
 use crate::changes::problem::{Kind, Problem};
 use crate::changes::rss::{Feed, Item, Release};
 use crate::changes::wire::{Answer, Ask, Wire};
@@ -102,7 +102,7 @@ fn page(feed: &Feed, since: Option<&Position>) -> Page {
     let since = since.map(|since| since.number);
     let end = Position::at(feed.newest().or(since).unwrap_or(0));
     let changes = since.map(|since| feed.changes_after(since)).unwrap_or_default();
-    Page { head: Some(end.clone()), oldest: feed.oldest(), changes, found: Vec::new(), next: end, rest: Rest::Nothing }
+    Page { oldest: feed.oldest(), changes, ..Page::ending_at(end) }
 }
 
 /// Reads an RSS 2.0 feed of updates. Crate and version are in `crates:name` and `crates:version`, or at the end

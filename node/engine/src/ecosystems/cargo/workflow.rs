@@ -15,8 +15,8 @@ use super::toolchain::{Cargo, installed};
 use crate::build_dir::{BuildDir, BuildError, TOOLS, Task, write_program};
 use crate::ecosystem::Context;
 use crate::fetch::Inputs;
-use crate::proxy::{Proxy, blame_or, describe};
-use crate::sandbox::{Mode, Network};
+use crate::proxy::{Proxy, describe};
+use crate::sandbox::Mode;
 
 /// Downloads the crates of each given folder that has a manifest.
 const FETCH: &str = r#"for folder; do [ ! -f "$folder/Cargo.toml" ] || (cd "$folder" && /build/tools/bin/cargo fetch) || exit; done"#;
@@ -69,13 +69,10 @@ impl WorkflowCargo {
         let task = Task {
             argv: ["/bin/sh", "-c", FETCH, "sh", ".", &Path::new(".").join(folder).to_string_lossy()].map(str::to_owned).into(),
             variables: BTreeMap::from([("QUORATE_CARGO_OFFLINE".to_owned(), "false".to_owned())]),
-            network: Network::Proxy { socket: proxy.socket().to_owned(), port: PORT },
+            network: proxy.network(PORT),
             folders: self.folders(),
             tools: Mode::ReadWrite,
         };
-        let finished = build_dir.run(task).await?;
-        let served = proxy.served();
-        let violations = build_dir.check(Phase::Fetch, &finished).map_err(|failure| blame_or(failure, served.failures.values()))?;
-        Ok(Inputs { files: served.files, violations, ..Inputs::default() })
+        Inputs::served(&proxy, build_dir, Phase::Fetch, &build_dir.run(task).await?)
     }
 }

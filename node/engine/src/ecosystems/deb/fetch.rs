@@ -139,9 +139,8 @@ async fn choose(
     proxy: &Proxy,
     seen: &mut Vec<String>,
 ) -> Result<(), BuildError> {
-    let network = || Network::Proxy { socket: proxy.socket().to_owned(), port: PORT };
-    step(build_dir, place, Phase::Fetch, &["apt-get", "--quiet", "update"].map(str::to_owned), network(), seen).await?;
-    step(build_dir, place, Phase::Fetch, &requirements(plan), network(), seen).await
+    step(build_dir, place, Phase::Fetch, &["apt-get", "--quiet", "update"].map(str::to_owned), proxy.network(PORT), seen).await?;
+    step(build_dir, place, Phase::Fetch, &requirements(plan), proxy.network(PORT), seen).await
 }
 
 /// The apt command that downloads the requirements: exact versions if there is a `.buildinfo`, else the build

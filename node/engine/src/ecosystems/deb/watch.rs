@@ -12,7 +12,7 @@ use quorate_proto::{Digest, Purl, Timestamp};
 use tokio::task::spawn_blocking;
 use url::Url;
 
-use crate::changes::listing::{Artifact, Currency, Listing, Page, Position, Rest};
+use crate::changes::listing::{Artifact, Currency, Listing, Page, Position};
 use crate::changes::problem::{Kind, Problem};
 use crate::changes::wire::{Ask, Wire};
 use crate::debian_archive::index::{self, Binary};
@@ -69,7 +69,7 @@ impl Debian {
         // An older release file needs no reading: the watch machine refuses it because of its date.
         let is_known = since.is_some_and(|since| since.token == next.token || since.number > next.number);
         let found = if is_known { Vec::new() } else { self.packages(wire, &release).await? };
-        Ok(Page { head: Some(next.clone()), oldest: None, changes: Vec::new(), found, next, rest: Rest::Nothing })
+        Ok(Page { found, ..Page::ending_at(next) })
     }
 
     async fn packages(&self, wire: &Wire, release: &ReleaseFile) -> Result<Vec<(Purl, Listing)>, Problem> {

@@ -19,7 +19,7 @@ use url::Url;
 use crate::build_dir::{BuildDir, BuildError, Task};
 use crate::ecosystem::Context;
 use crate::fetch::Inputs;
-use crate::proxy::{FetchedFile, Proxy, Recorder, ServeError, blame_or, describe};
+use crate::proxy::{FetchedFile, Proxy, Recorder, ServeError, describe};
 use crate::sandbox::Network;
 
 /// The proxy's port inside the sandbox.
@@ -44,10 +44,8 @@ pub(super) async fn fetch(
     let upstream = upstream(context, root).await;
     let upstream = upstream.map_err(|error| format!("{}; name a module proxy with `--registry go=URL`", describe(&error)));
     let proxy = Proxy::start(|recorder| routes(upstream, context.http.clone(), recorder))?;
-    let finished = build_dir.run(task(Network::Proxy { socket: proxy.socket().to_owned(), port: PORT })).await?;
-    let served = proxy.served();
-    let violations = build_dir.check(Phase::Fetch, &finished).map_err(|failure| blame_or(failure, served.failures.values()))?;
-    Ok(Inputs { files: served.files, violations, ..Inputs::default() })
+    let finished = build_dir.run(task(proxy.network(PORT))).await?;
+    Inputs::served(&proxy, build_dir, Phase::Fetch, &finished)
 }
 
 /// The configured proxy, else that of this machine's Go, else the default of the Go in `root`.

@@ -16,7 +16,7 @@ use super::{Facts, Listing, Part};
 use crate::build_dir::{BuildDir, BuildError, Failure, OUT, SOURCE, TOOLS, Task};
 use crate::ecosystem::{Context, NEAREST_TOOLCHAIN, assist};
 use crate::fetch::{Inputs, check_out};
-use crate::proxy::{FetchedFile, Proxy, Served, blame_or, describe};
+use crate::proxy::{FetchedFile, Proxy, describe};
 use crate::rebuild::{Built, blocking, store};
 use crate::sandbox::{Mode, Network};
 
@@ -49,13 +49,11 @@ pub(super) async fn fetch(context: &Context, listing: &Listing, build_dir: &Buil
     std::fs::write(build_dir.tools().join("settings.xml"), format!("<settings><mirrors>{mirror}</mirrors></settings>"))?;
     build_dir.hand_over()?;
     let proxy = Proxy::start(|recorder| proxy::routes(listing.repository.clone(), &listing.release, recorder))?;
-    let network = Network::Proxy { socket: proxy.socket().to_owned(), port: PORT };
-    let finished = build_dir.run(task(plan, command(plan, REHEARSAL, 1, &[]), network)).await?;
-    let Served { mut files, unfiltered, failures, .. } = proxy.served();
-    let violations = build_dir.check(Phase::Fetch, &finished).map_err(|failure| blame_or(failure, failures.values()))?;
+    let finished = build_dir.run(task(plan, command(plan, REHEARSAL, 1, &[]), proxy.network(PORT))).await?;
+    let mut inputs = Inputs::served(&proxy, build_dir, Phase::Fetch, &finished)?;
     // The key puts it first among the tools of a result.
-    files.insert(String::new(), maven);
-    Ok(Inputs { files, unfiltered: unfiltered.into_iter().collect(), violations, surroundings: None })
+    inputs.files.insert(String::new(), maven);
+    Ok(inputs)
 }
 
 /// Builds without a network.

@@ -16,7 +16,7 @@ use quorate_proto::Digest;
 use quorate_proto::result::{Assist, Phase};
 use quorate_rules::contents::file_kinds::extension;
 use semver::Version;
-use serde_json::{Map, json};
+use serde_json::json;
 
 use super::fetch::{self, Peers};
 use super::plan::installer;
@@ -27,7 +27,7 @@ use super::rebuild::bench::Bench;
 use super::source::{LOCK_BYTES_MAX, Project};
 use super::{Npm, variables_of_commit};
 use crate::build_dir::{BuildDir, BuildError, Failure};
-use crate::ecosystem::{Described, ToolchainUse};
+use crate::ecosystem::{Described, ToolchainUse, object, tools_in_words};
 use crate::fetch::Inputs;
 use crate::proxy::describe;
 use crate::rebuild::blocking;
@@ -196,12 +196,7 @@ async fn lay_out(root: &Path, request: &BundleRequest<'_>) -> Result<(), BuildEr
 
 fn described(bench: &Bench, folder: &Path, scripts: &[&str]) -> Described {
     let tools: Vec<_> = bench.build.tools.iter().chain(bench.other.iter().map(|other| &other.tool)).cloned().collect();
-    let built_with = tools.iter().map(|tool| format!("{} {}", tool.name, tool.version)).collect::<Vec<_>>().join(", ");
-    let parameters = [("builtWith", json!(built_with)), ("project", json!(folder.to_string_lossy())), ("scripts", json!(scripts))];
-    Described {
-        words: format!("{built_with}; {}", scripts.join(", ")),
-        parameters: parameters.into_iter().map(|(name, value)| (name.to_owned(), value)).collect::<Map<_, _>>(),
-        tools,
-        ..Described::default()
-    }
+    let built_with = tools_in_words(&tools);
+    let parameters = object(json!({ "builtWith": built_with, "project": folder.to_string_lossy(), "scripts": scripts }));
+    Described { words: format!("{built_with}; {}", scripts.join(", ")), parameters, tools, ..Described::default() }
 }

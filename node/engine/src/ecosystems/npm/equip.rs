@@ -1,7 +1,6 @@
 //! Gets the tools for one attempt: node, npm, and the project's own package manager.
 
 use std::io;
-use std::sync::PoisonError;
 
 use quorate_inspect::definition::Field;
 use quorate_inspect::release::Release;
@@ -21,8 +20,9 @@ use super::rebuild::replay;
 use super::release::Facts;
 use super::source::Project;
 use super::toolchain::{Source, ToolchainError, entry_point, is_native, tool};
+use crate::build_dir::shelf::locked;
 use crate::build_dir::{BuildError, Failure};
-use crate::ecosystem::{NEAREST_TOOLCHAIN, ToolchainUse, assist};
+use crate::ecosystem::{NEAREST_TOOLCHAIN, ToolchainUse, assist, tools_in_words};
 use crate::ecosystems::cargo::WorkflowCargo;
 use crate::ecosystems::go_programs::WorkflowGo;
 use crate::toolchain::{Kind, Toolchain};
@@ -53,8 +53,7 @@ pub(super) async fn cargo(project: &Project, work: &Work, bench: &mut Bench, ass
     }
     let cargo = WorkflowCargo::get(project.publication.as_ref().and_then(|publication| publication.tool(Tool::Rust))).await?;
     bench.build.folders.extend(cargo.folders());
-    let versions: Vec<_> = cargo.tools().iter().map(|tool| format!("{} {}", tool.name, tool.version)).collect();
-    assists.push(assist("workflow-cargo", &versions.join(", "), "the build starts cargo, and this node has these versions"));
+    assists.push(assist("workflow-cargo", &tools_in_words(cargo.tools()), "the build starts cargo, and this node has these versions"));
     Some(cargo)
 }
 
@@ -79,8 +78,7 @@ impl Npm {
 
     /// Finds the zlib line that compressed the published file: compresses its content again with each line.
     async fn zlib(&self, release: &Release<Facts>, basis: &Basis, source: &Source) -> Result<Option<Zlib>, BuildError> {
-        let known = || self.replayed.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(zlib) = known().get(&release.digest).copied() {
+        if let Some(zlib) = locked(&self.replayed).get(&release.digest).copied() {
             return Ok(zlib);
         }
         let mut found = None;
@@ -96,7 +94,7 @@ impl Npm {
                 }
             }
         }
-        known().insert(release.digest, found);
+        locked(&self.replayed).insert(release.digest, found);
         Ok(found)
     }
 
@@ -184,7 +182,7 @@ impl Npm {
 /// Returns this machine's own node and npm, and the assist that names them.
 async fn machine_bench() -> Result<(Bench, Assist), BuildError> {
     let own = machine().await?;
-    let words = own.tools.iter().map(|tool| format!("{} {}", tool.name, tool.version)).collect::<Vec<_>>().join(", ");
+    let words = tools_in_words(&own.tools);
     Ok((Bench::new(own.clone(), own), assist(NEAREST_TOOLCHAIN, &words, "only the node and npm of this machine are allowed")))
 }
 

@@ -18,8 +18,8 @@ use crate::ecosystems::npm::plan::{Install, InstalledBy, Work, inside};
 use crate::ecosystems::npm::proxy::{PORT, TimeMachine};
 use crate::ecosystems::npm::rebuild::bench::{Bench, Equipment};
 use crate::fetch::Inputs;
-use crate::proxy::{Proxy, blame_or};
-use crate::sandbox::{Exit, Mode, Network};
+use crate::proxy::Proxy;
+use crate::sandbox::{Exit, Mode};
 
 /// The folder for copies of the files in [`Work::kept`], below the tools folder.
 pub const KEPT: &str = "kept";
@@ -152,11 +152,10 @@ pub(super) async fn install_with(
         write_program(&build_dir.tools().join("bin").join(own.manager.name()), &own::wrapper(own))?;
     }
     let proxy = Proxy::start(|recorder| machine.routes(recorder))?;
-    let network = Network::Proxy { socket: proxy.socket().to_owned(), port: PORT };
     let mut lacking = Vec::new();
     let finished = loop {
         let argv = own.map_or_else(|| command(bench, install, peers), |own| own::command(own, install, &lacking));
-        let finished = build_dir.run(bench.task(&bench.build, argv, network.clone(), Mode::ReadWrite)).await?;
+        let finished = build_dir.run(bench.task(&bench.build, argv, proxy.network(PORT), Mode::ReadWrite)).await?;
         // A registry that fails must not look like one that lacks a version.
         let may_go_on = finished.exit == Exit::Code(1) && violations(&finished).is_empty() && proxy.served().failures.is_empty();
         match own::lacking_in(install, &finished.log_tail).filter(|one| may_go_on && !lacking.contains(one)) {
@@ -164,10 +163,8 @@ pub(super) async fn install_with(
             _ => break finished,
         }
     };
-    let served = proxy.served();
-    let violations = build_dir.check(Phase::Fetch, &finished).map_err(|failure| blame_or(failure, served.failures.values()))?;
-    let unfiltered = if machine_sees_time(install) { served.unfiltered.into_iter().collect() } else { Vec::new() };
-    Ok(Inputs { files: served.files, unfiltered, violations, surroundings: None })
+    let inputs = Inputs::served(&proxy, build_dir, Phase::Fetch, &finished)?;
+    Ok(if machine_sees_time(install) { inputs } else { Inputs { unfiltered: Vec::new(), ..inputs } })
 }
 
 /// Whether the registry's publication times affect the result. With a lock file of the installing tool they do not.

@@ -107,8 +107,7 @@ pub(super) fn project_in(tree: &Path, folder: &Path, manifest_text: Vec<u8>) -> 
     project.is_pnpm_workspace = String::from_utf8_lossy(&listing).lines().any(|line| line.starts_with("packages:"));
     project.publication = publication(tree, folder);
     if project.root != folder {
-        let bytes = tree::read(tree, project.root.join("package.json"), MANIFEST_BYTES_MAX)?;
-        project.workspace = bytes.map(|bytes| release_manifest(&bytes));
+        project.workspace = manifest_in(tree, &project.root)?;
         project.is_lerna = is_lerna(tree, &project)?;
         project.licences = licences(tree, &project.root)?;
         project.siblings = siblings::needed(tree, &project.root, folder, &project.manifest)?;
@@ -118,10 +117,15 @@ pub(super) fn project_in(tree: &Path, folder: &Path, manifest_text: Vec<u8>) -> 
 
 /// Reads the package in a folder that a search has chosen. Its manifest may have another version, which the release process replaces.
 pub fn chosen(tree: &Path, name: &PackageName, wanted: &Version, folder: &str) -> Result<(PathBuf, Project), ResolveError> {
-    let manifest = release_manifest(&tree::read(tree, Path::new(folder).join("package.json"), MANIFEST_BYTES_MAX)?.unwrap_or_default());
+    let manifest = manifest_in(tree, Path::new(folder))?.unwrap_or_default();
     let stated = word(&manifest["version"]).and_then(version).unwrap_or_else(|| wanted.clone());
     let (folder, project) = find(tree, name, &stated, Some(folder))?;
     Ok((folder, Project { is_placeholder: project.is_placeholder || stated != *wanted, ..project }))
+}
+
+/// Reads the `package.json` in a folder of the tree, if there is one.
+fn manifest_in(tree: &Path, folder: &Path) -> Result<Option<Value>, ResolveError> {
+    Ok(tree::read(tree, folder.join("package.json"), MANIFEST_BYTES_MAX)?.map(|bytes| release_manifest(&bytes)))
 }
 
 /// The likeliest job that publishes the package in `folder`. A job that publishes the folder of another package does not count.
@@ -158,7 +162,7 @@ fn lock_above(tree: &Path, folder: &Path) -> Result<(Option<Lock>, PathBuf), Res
 
 /// The lock file of a folder. Of several, the one of the package manager that the manifest names.
 fn lock_in(tree: &Path, folder: &Path) -> Result<Option<Lock>, ResolveError> {
-    let manifest = release_manifest(&tree::read(tree, folder.join("package.json"), MANIFEST_BYTES_MAX)?.unwrap_or_default());
+    let manifest = manifest_in(tree, folder)?.unwrap_or_default();
     let mut kinds = LockKind::ALL;
     kinds.sort_by_key(|kind| declared_in(&manifest).is_none_or(|(name, _)| name == "npm" || !kind.file().starts_with(name)));
     for kind in kinds {
@@ -173,10 +177,7 @@ fn lock_in(tree: &Path, folder: &Path) -> Result<Option<Lock>, ResolveError> {
 /// package has no development dependencies, the nearest folder above that has some.
 fn workspace_root(tree: &Path, folder: &Path) -> Result<Option<PathBuf>, ResolveError> {
     let requires = |manifest: &Value| manifest["devDependencies"].as_object().is_some_and(|required| !required.is_empty());
-    let read = |above: &Path| -> Result<Value, ResolveError> {
-        let bytes = tree::read(tree, above.join("package.json"), MANIFEST_BYTES_MAX)?;
-        Ok(bytes.map(|bytes| release_manifest(&bytes)).unwrap_or_default())
-    };
+    let read = |above: &Path| manifest_in(tree, above).map(Option::unwrap_or_default);
     let mut builder = None;
     for above in folder.ancestors().skip(1) {
         let manifest = read(above)?;

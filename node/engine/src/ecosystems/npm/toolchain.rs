@@ -109,7 +109,7 @@ pub fn is_native(toolchain: &Toolchain) -> bool {
 
 /// Describes a toolchain for a result.
 pub fn tool(toolchain: &Toolchain) -> Tool {
-    Tool { name: toolchain.kind.name().to_owned(), version: toolchain.version.clone(), digest: Some(toolchain.provenance.digest) }
+    toolchain.tool()
 }
 
 fn unpacked(

@@ -8,7 +8,7 @@ use std::sync::{Arc, OnceLock};
 
 use quorate_proto::result::{Assist, Outcome, Phase};
 
-use super::plan::attempts::{self, Offers};
+use super::plan::attempts::Offers;
 use super::plan::{Attempt, Effort};
 use super::run::Search;
 use crate::ecosystem::{Tried, UNFINISHED_SCRIPTS, assist};
@@ -89,7 +89,7 @@ fn plain(Tried { attempt, outcome, cause, is_toolless }: Tried<Turn>) -> Tried<A
 
 /// The attempt with the fewest differences, if none matched and it has skipped scripts. A script named `test` may also build.
 fn closest_with_skipped_scripts(tried: &[Tried<Turn>]) -> Option<Attempt> {
-    if tried.iter().any(|tried| attempts::is_match(&tried.outcome)) {
+    if tried.iter().any(|tried| tried.outcome.reproduces()) {
         return None;
     }
     let differing = tried.iter().filter_map(|tried| match &tried.outcome {

@@ -40,17 +40,7 @@ pub struct Npm {
 impl Npm {
     /// Fetches the changes after `since`. Without `since`, only finds the end of the feed.
     pub async fn poll(&self, wire: &Wire, since: Option<&Position>) -> Result<Page, Problem> {
-        let Some(since) = since else {
-            let head = self.end(wire).await?;
-            return Ok(Page {
-                head: Some(head.clone()),
-                oldest: None,
-                changes: Vec::new(),
-                found: Vec::new(),
-                next: head,
-                rest: Rest::Nothing,
-            });
-        };
+        let Some(since) = since else { return self.end(wire).await.map(Page::ending_at) };
         let mut url = self.join("_changes")?;
         url.query_pairs_mut().append_pair("since", &since.token).append_pair("limit", &ROWS.to_string());
         let body = wire.body(&Ask::get(url, ACCEPT_FULL, CHANGES_BYTES_MAX)).await?;
@@ -61,14 +51,8 @@ impl Npm {
         let next = if is_full { changes.last_row.unwrap_or(changes.last) } else { changes.last };
         // An empty page can also mean that the feed was reset and now ends before `since`. The head tells the cases apart.
         let head = if changes.rows == 0 { self.head(wire).await.ok() } else { None };
-        Ok(Page {
-            head,
-            oldest: None,
-            changes: changes.changes,
-            found: Vec::new(),
-            next,
-            rest: if is_full { Rest::More } else { Rest::Nothing },
-        })
+        let rest = if is_full { Rest::More } else { Rest::Nothing };
+        Ok(Page { head, changes: changes.changes, rest, ..Page::ending_at(next) })
     }
 
     /// Whether the feed is about a package. A scope with its own registry has other packages than the feed's of the same name.

@@ -19,9 +19,9 @@ use crate::build_dir::{BuildDir, BuildError, BuildRoot, Failure, SOURCE, Task};
 use crate::ecosystem::{Context, Described, assist, tool};
 use crate::ecosystems::npm::proxy::PORT;
 use crate::fetch::Inputs;
-use crate::proxy::{FetchedFile, Proxy, blame_or};
+use crate::proxy::{FetchedFile, Proxy};
 use crate::rebuild::blocking;
-use crate::sandbox::{Mode, Network, Root, find_in_path};
+use crate::sandbox::{Mode, Root, find_in_path};
 
 const BUILD: &str = include_str!("build.sh");
 const NAMES: [&str; 2] = ["Containerfile", "Dockerfile"];
@@ -156,24 +156,18 @@ impl Builder {
             first.into_iter().chain(plan.bases.iter().map(|(name, _)| name.clone())).chain(["--".to_owned()]).chain(options).collect();
         let folders = self.path.ancestors().nth(2).filter(|prefix| !prefix.starts_with("/usr") && prefix.join("conda-meta").is_dir());
         let folders = folders.or((!self.path.starts_with("/usr")).then_some(&self.path)).map(Path::to_owned).into_iter().collect();
-        let network = Network::Proxy { socket: proxy.socket().to_owned(), port: PORT };
-        let task = Task { argv, variables: BTreeMap::new(), network, folders, tools: Mode::ReadOnly };
+        let task = Task { argv, variables: BTreeMap::new(), network: proxy.network(PORT), folders, tools: Mode::ReadOnly };
         let finished = build_dir.run_in(task, &BuildRoot { root: Root::Builder, source: SOURCE.into() }).await?;
-        let served = proxy.served();
-        let seen = build_dir.check(Phase::Build, &finished).map_err(|failure| blame_or(failure, served.failures.values()))?;
-        let built = store_image(build_dir, context, seen.clone()).await?;
+        let mut inputs = Inputs::served(&proxy, build_dir, Phase::Build, &finished)?;
+        let built = store_image(build_dir, context, inputs.violations.clone()).await?;
         let failed = |error| unusable("the built image", &error);
         let image = Image::open(&Location::File { path: built, tag: None }, &Wanted::default(), &context.cache)
             .await
             .map_err(failed)?
             .swap_remove(0);
         let tree = Tree::of(&image, Limits::default()).await.map_err(failed)?;
-        let files = served
-            .files
-            .into_iter()
-            .chain(plan.bases.iter().filter_map(|(name, image)| Some((name.clone(), fetched(name, image)?))))
-            .collect();
-        Ok((image, tree, Inputs { files, unfiltered: served.unfiltered.into_iter().collect(), violations: seen, surroundings: None }))
+        inputs.files.extend(plan.bases.iter().filter_map(|(name, image)| Some((name.clone(), fetched(name, image)?))));
+        Ok((image, tree, inputs))
     }
 }
 

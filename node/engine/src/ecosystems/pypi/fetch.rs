@@ -225,7 +225,7 @@ async fn pip(
     }
     argv.push("--".to_owned());
     argv.extend(requirements.iter().cloned());
-    let network = Network::Proxy { socket: proxy.socket().to_owned(), port: PORT };
+    let network = proxy.network(PORT);
     let task = Task { argv, variables: python_variables(), network, folders: plan.python.folders.clone(), tools: Mode::ReadWrite };
     Ok(build_dir.check(Phase::Fetch, &build_dir.run(task).await?))
 }

@@ -10,7 +10,6 @@ use std::sync::Arc;
 use quorate_inspect::Inspection;
 use quorate_inspect::inspector::action::{ActionComparison, ActionRelease};
 use quorate_inspect::release::Release;
-use quorate_inspect::source::LaidOut;
 use quorate_lockfile::actions::{MANIFEST_NAMES, UseTarget};
 use quorate_proto::action::BUILD_TYPE;
 use quorate_proto::order::way::BuildOverrides;
@@ -22,7 +21,7 @@ use quorate_rules::judge::{Need, Ruling};
 use quorate_rules::report::draft::AccountDraft;
 
 use super::{Route, conclude, facts_of};
-use crate::build_dir::{BuildError, Failure};
+use crate::build_dir::Failure;
 use crate::ecosystems::npm::bundle::{Bundle, BundleRequest};
 use crate::finding::Finding;
 use crate::pipeline::compared::offer_checks;
@@ -138,9 +137,7 @@ impl Engine {
         };
         match built {
             Ok(bundle) => Ok(Ok(Rebuilt { comparison: BundleComparison::of(release, &bundle).await?, bundle })),
-            Err(BuildError::Failed(failure)) => Ok(Err(failure)),
-            Err(BuildError::Sandbox(error)) => Err(error.into()),
-            Err(error) => Err(RebuildError::Build(error)),
+            Err(error) => RebuildError::unless_failure(error).map(Err),
         }
     }
 }
@@ -167,18 +164,12 @@ fn subject_of(compared: &ActionComparison) -> Release<()> {
 }
 
 fn trial_of(release: &ActionRelease) -> Trial {
-    Trial::of(&release.candidate, &LaidOut { folder: release.name.path().into(), manifest: (), time: None })
+    Trial::in_folder(&release.candidate, release.name.path().as_ref())
 }
 
 /// Adds the outcome of a comparison to a trial.
 fn with_outcome(trial: Trial, subject: &Release<()>, outcome: Outcome) -> Trial {
-    let built = outcome.rebuilt().map(|rebuilt| Built {
-        name: subject.file.clone(),
-        digest: rebuilt.digest,
-        size_bytes: rebuilt.size_bytes,
-        violations: Vec::new(),
-        assists: Vec::new(),
-    });
+    let built = outcome.rebuilt().map(|rebuilt| Built::by_node(subject.file.clone(), rebuilt.digest, rebuilt.size_bytes));
     Trial { built, outcome, ..trial }
 }
 

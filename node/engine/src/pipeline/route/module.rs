@@ -1,7 +1,7 @@
 //! The route of a Go module. Its inspection is complete without a build, so this only puts it into the form of a finding.
 
 use quorate_inspect::inspector::module::{ModuleInspection, RebuiltZip};
-use quorate_inspect::source::{LaidOut, SourceTier};
+use quorate_inspect::source::SourceTier;
 
 use super::{Routed, withhold};
 use crate::ecosystem::assist;
@@ -24,10 +24,9 @@ impl Routed for Modules {
             None => record.unbuilt(release, inspection.outcome.clone()),
             Some(RebuiltZip { commit, digest, size_bytes, comparison }) => {
                 let reason = "members that equal the commit's files keep their published deflate streams: only Go compresses as Go does";
-                let assists = vec![assist("compressed-streams", "as published", reason)];
-                let built = Built { name: release.file.clone(), digest, size_bytes, violations: Vec::new(), assists };
-                let laid_out = LaidOut { folder: commit.directory.clone().unwrap_or_default(), manifest: (), time: None };
-                record.finding_of(release, Trial::of(&commit, &laid_out).compared(built, comparison), &[], now())
+                let mut built = Built::by_node(release.file.clone(), digest, size_bytes);
+                built.assists.push(assist("compressed-streams", "as published", reason));
+                record.finding_of(release, Trial::of(&commit).compared(built, comparison), &[], now())
             }
         };
         if finding.outcome != inspection.outcome {

@@ -31,7 +31,7 @@ impl Installed {
         let program = self.sysroot.join("bin/cargo");
         Ok(Cargo {
             version: self.version.clone(),
-            tools: vec![tool("cargo", &self.version.to_string(), digest_of_file(&program)?.0), self.rustc()?],
+            tools: vec![tool("cargo", &self.version.to_string(), Some(digest_of_file(&program)?.0)), self.rustc()?],
             folders: self.folders(),
             path: vec![self.sysroot.join("bin")],
             program,
@@ -46,7 +46,7 @@ impl Installed {
 
     /// Name, version and digest of its compiler.
     pub fn rustc(&self) -> Result<Tool, ToolchainError> {
-        Ok(tool("rustc", &self.rustc_version, digest_of_file(&self.sysroot.join("bin/rustc"))?.0))
+        Ok(tool("rustc", &self.rustc_version, Some(digest_of_file(&self.sysroot.join("bin/rustc"))?.0)))
     }
 }
 

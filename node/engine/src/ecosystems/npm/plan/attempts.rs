@@ -154,7 +154,7 @@ pub fn next_attempt(tried: &[Tried<Attempt>], facts: &Facts, material: &Material
             let is_other = matches!(last.outcome, Outcome::Different { .. } | Outcome::BuildFailed { .. });
             is_other.then_some(Attempt::Package(FIRST))
         }
-        Attempt::Workflow(_) if is_match(&last.outcome) => None,
+        Attempt::Workflow(_) if last.outcome.reproduces() => None,
         Attempt::Package(_) | Attempt::StandIn | Attempt::Workflow(_) => {
             let last = last_by_scripts(tried)?;
             next_setup(last.attempt.setup()?, last, facts, toolchains).map(Attempt::Package)
@@ -168,7 +168,7 @@ pub fn next_attempt(tried: &[Tried<Attempt>], facts: &Facts, material: &Material
 /// package manager, unless that made the right files.
 pub fn offered(tried: &[Tried<Attempt>], offers: Offers) -> Option<Attempt> {
     let last = last_by_scripts(tried).filter(|last| last.cause != Some(Cause::Stopped))?;
-    if tried.iter().any(|tried| is_match(&tried.outcome)) {
+    if tried.iter().any(|tried| tried.outcome.reproduces()) {
         return None;
     }
     let is_installed = match &last.outcome {
@@ -208,10 +208,6 @@ fn lacks_foreign_program(outcome: &Outcome) -> bool {
 
 fn last_by_scripts(tried: &[Tried<Attempt>]) -> Option<&Tried<Attempt>> {
     tried.iter().rev().find(|tried| matches!(tried.attempt, Attempt::Package(_) | Attempt::StandIn))
-}
-
-pub(in crate::ecosystems::npm) fn is_match(outcome: &Outcome) -> bool {
-    matches!(outcome, Outcome::Identical { .. } | Outcome::Equivalent { .. })
 }
 
 fn next_setup(last: Setup, tried: &Tried<Attempt>, facts: &Facts, toolchains: ToolchainUse) -> Option<Setup> {

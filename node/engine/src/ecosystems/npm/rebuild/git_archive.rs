@@ -5,11 +5,11 @@ use quorate_inspect::git::repository::remote::Depth;
 use quorate_inspect::source::{Candidate, Material};
 use quorate_proto::FileName;
 use quorate_registries::cache::Cache;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::ended;
 use crate::build_dir::{BuildDir, BuildError, OUT, SOURCE, Task};
-use crate::ecosystem::{Described, assist};
+use crate::ecosystem::{Described, assist, object};
 use crate::ecosystems::npm::release::Archive;
 use crate::fetch::{Inputs, check_out};
 use crate::rebuild::{Built, store};
@@ -40,8 +40,7 @@ impl GitArchive {
 
     /// Describes the plan for the provenance.
     pub fn describe(&self) -> Described {
-        let parameters = json!({ "packedWith": "git archive", "prefix": format!("{}/", self.top), "scripts": [] });
-        let Value::Object(parameters) = parameters else { unreachable!("an object literal") };
+        let parameters = object(json!({ "packedWith": "git archive", "prefix": format!("{}/", self.top), "scripts": [] }));
         let reason = "the published file has the header that `git archive` writes";
         let assists = vec![assist("packer", "git archive", reason)];
         Described { words: "git archive".to_owned(), parameters, assists, ..Described::default() }

@@ -13,6 +13,7 @@ use quorate_inspect::checkout::tree;
 use quorate_proto::Digest;
 use sha2::{Digest as _, Sha256};
 
+use crate::intermediates::Stamp;
 use crate::sandbox::remove_tree;
 
 const SOURCE: &str = "src";
@@ -36,14 +37,6 @@ enum Entry {
     Folder,
     File(Stamp),
     Link(Stamp),
-}
-
-/// Properties that change with the content or the mode. A build cannot set `ctime`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Stamp {
-    inode: u64,
-    size_bytes: u64,
-    changed: (i64, i64),
 }
 
 /// The uppermost entries that an installation has added, such as each `node_modules`.
@@ -139,7 +132,7 @@ impl Listing {
 
 impl Entry {
     fn of(data: &Metadata) -> io::Result<Self> {
-        let stamp = Stamp { inode: data.ino(), size_bytes: data.size(), changed: (data.ctime(), data.ctime_nsec()) };
+        let stamp = Stamp::of(data);
         match data.file_type() {
             kind if kind.is_dir() => Ok(Self::Folder),
             kind if kind.is_file() => Ok(Self::File(stamp)),

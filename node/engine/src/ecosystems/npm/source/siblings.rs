@@ -3,13 +3,11 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use quorate_inspect::checkout::tree;
 use quorate_inspect::source::ResolveError;
 use quorate_registries::npm::packument::word;
 use serde_json::Value;
 
-use super::{MANIFEST_BYTES_MAX, folders};
-use crate::ecosystems::npm::release::manifest as release_manifest;
+use super::{folders, manifest_in};
 
 /// A package of the same workspace.
 #[derive(Clone, Debug, PartialEq)]
@@ -24,8 +22,7 @@ pub struct Sibling {
 pub fn needed(tree: &Path, root: &Path, folder: &Path, manifest: &Value) -> Result<Vec<Sibling>, ResolveError> {
     let mut known = BTreeMap::new();
     for inner in folders(&tree.join(root)).into_iter().skip(1).map(|inner| root.join(inner)).filter(|inner| inner != folder) {
-        let Some(bytes) = tree::read(tree, inner.join("package.json"), MANIFEST_BYTES_MAX)? else { continue };
-        let manifest = release_manifest(&bytes);
+        let Some(manifest) = manifest_in(tree, &inner)? else { continue };
         if let Some(name) = word(&manifest["name"]).map(str::to_owned) {
             // Test data deeper in the tree may use the same name.
             known.entry(name).or_insert(Sibling { folder: inner, manifest });

@@ -8,7 +8,7 @@ use quorate_inspect::comparison::SourceComparison;
 use quorate_inspect::comparison::account::ControlResult;
 use quorate_inspect::comparison::read_contents;
 use quorate_inspect::registry::PackageRegistry as _;
-use quorate_inspect::source::{Candidate, LaidOut, Material, ResolveError};
+use quorate_inspect::source::{Candidate, Material, ResolveError};
 use quorate_proto::PackageType;
 use quorate_proto::account::Effect;
 use quorate_proto::result::{NotAttemptedReason, Outcome, Phase};
@@ -20,7 +20,7 @@ use quorate_rules::judge::source_status::CommitMatch;
 use quorate_rules::origins::{Evidence, FileOrigins};
 
 use super::PackageRoute;
-use crate::build_dir::{BuildError, Failure};
+use crate::build_dir::Failure;
 use crate::ecosystem::PackageEcosystem;
 use crate::ecosystems::go_programs::binary::BuildInfo;
 use crate::ecosystems::go_programs::{Compiled, Request};
@@ -84,7 +84,7 @@ impl<E: PackageEcosystem> PackageRoute<'_, E> {
         let compiled = engine.compile(&Request { candidate, version: &comparison.published.version, programs: &programs }).await?;
         record.lap("build");
         let trial = match compiled {
-            Err(failure) => failed(candidate, failure),
+            Err(failure) => Trial::of(candidate).failed(failure),
             Ok(compiled) if compiled.is_identical() => {
                 let packed = if has_packer { engine.packed_by_ecosystem(target, candidate, &compiled, record).await? } else { None };
                 match packed.filter(|trial| trial.built.is_some() || !is_explained) {
@@ -136,7 +136,7 @@ impl<E: PackageEcosystem> PackageRoute<'_, E> {
             let paths = programs.paths().join(", ");
             let summary =
                 format!("Go gives other bytes for {paths}, and no earlier release shows that the node builds it in the right way");
-            Trial { described: compiled.described.clone(), ..failed(candidate, Failure::found(Phase::Build, summary)) }
+            Trial { described: compiled.described.clone(), ..Trial::of(candidate).failed(Failure::found(Phase::Build, summary)) }
         };
         Ok(record.finding_of(self.target.release, trial, &[], now()))
     }
@@ -167,9 +167,7 @@ impl Engine {
         }
         match Box::pin(self.go_caches.compile(&self.context, &build_dir, request)).await {
             Ok(compiled) => Ok(Ok(compiled)),
-            Err(BuildError::Failed(failure)) => Ok(Err(failure)),
-            Err(BuildError::Sandbox(error)) => Err(error.into()),
-            Err(error) => Err(RebuildError::Build(error)),
+            Err(error) => RebuildError::unless_failure(error).map(Err),
         }
     }
 }
@@ -220,9 +218,4 @@ async fn names_another_commit(candidate: &Candidate, programs: &[(&PackageFile, 
     let others: Vec<_> =
         named.filter(|name| name.len() == commit.len() && name != commit && name.bytes().all(|c| c.is_ascii_hexdigit())).collect();
     Ok(!others.is_empty() && repository.sizes(&others).await?.iter().any(Option::is_some))
-}
-
-fn failed(candidate: &Candidate, failure: Failure) -> Trial {
-    let laid_out = LaidOut { folder: candidate.directory.clone().unwrap_or_default(), manifest: (), time: None };
-    Trial::of(candidate, &laid_out).failed(failure)
 }

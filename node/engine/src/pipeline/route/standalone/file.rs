@@ -6,11 +6,10 @@ use std::path::Path;
 use quorate_inspect::definition::Field;
 use quorate_inspect::git::address::repository;
 use quorate_inspect::release::{ARTIFACT_BYTES_MAX, Release};
-use quorate_inspect::source::{Candidate, LaidOut, Material, ResolveError};
-use quorate_inspect::tarball::is_ours;
+use quorate_inspect::source::{Candidate, Material, ResolveError};
 use quorate_proto::FileName;
 use quorate_proto::account::{Change, Effect};
-use quorate_proto::result::{NotAttemptedReason, Outcome, Phase, RegistryView};
+use quorate_proto::result::{NotAttemptedReason, Outcome, RegistryView};
 use quorate_provenance::DOCUMENT_BYTES_MAX;
 use quorate_registries::cache::{Currency, digest_of_file};
 use quorate_registries::{Download, RegistryError, address};
@@ -18,7 +17,6 @@ use quorate_rules::judge::case::{End, Heaviest, Weighing};
 use url::Url;
 
 use super::{Made, Published, StandaloneRoute, plain};
-use crate::build_dir::Failure;
 use crate::ecosystem::assist;
 use crate::ecosystems::go_programs::pack::Contents;
 use crate::ecosystems::go_programs::{Compiled, Request};
@@ -28,7 +26,6 @@ use crate::pipeline::fallback::Trial;
 use crate::pipeline::record::Record;
 use crate::pipeline::route::package::programs::{PROGRAMS_MAX, with_go};
 use crate::pipeline::{Engine, Job, RebuildError, Step, now, subject_digests};
-use crate::rebuild::Built;
 
 impl Engine {
     pub(super) async fn published_file(&self, job: &Job) -> Result<Published, RebuildError> {
@@ -107,7 +104,7 @@ impl StandaloneRoute<'_> {
         };
         record.lap("build");
 
-        let trial = Trial::of(candidate, &LaidOut { folder: folder.trim_end_matches('/').into(), manifest: (), time: None });
+        let trial = Trial::in_folder(candidate, folder.trim_end_matches('/').as_ref());
         let trial = match compiled {
             Ok(compiled) => {
                 self.add_programs(&file, &compiled, &mut comparison)?;
@@ -180,22 +177,9 @@ impl StandaloneRoute<'_> {
         }
         let path = self.release.path.clone();
         let source = source.to_owned();
-        let cache = self.engine.cache().clone();
-        let packed = tokio::task::spawn_blocking(move || {
-            let bytes = if is_archive {
-                pack(&path, name.as_str(), &contents, &source)?
-            } else {
-                contents.into_values().next().unwrap_or_default()
-            };
-            Ok(Built { name, digest: cache.put(&bytes)?.0, size_bytes: bytes.len() as u64, violations: Vec::new(), assists: Vec::new() })
-        });
-        match packed.await.map_err(io::Error::other).flatten() {
-            Ok(built) => {
-                let compared = self.engine.compared(self.release, &built).await?;
-                Ok(trial.compared(built, compared))
-            }
-            Err(error) if is_ours(&error) => Err(RebuildError::disk("packing the release file")(error)),
-            Err(error) => Ok(trial.failed(Failure::found(Phase::Build, format!("cannot pack the members again: {error}")))),
-        }
+        let whole = move || {
+            if is_archive { pack(&path, name.as_str(), &contents, &source) } else { Ok(contents.into_values().next().unwrap_or_default()) }
+        };
+        self.engine.packed(trial, self.release, "packing the release file", whole).await
     }
 }

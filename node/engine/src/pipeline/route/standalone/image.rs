@@ -5,7 +5,7 @@ use quorate_images::{Image, Location, Registry, Tree, Wanted, architecture, own_
 use quorate_inspect::definition::Field;
 use quorate_inspect::rebuilt::Comparison;
 use quorate_inspect::release::Release;
-use quorate_inspect::source::{Candidate, LaidOut};
+use quorate_inspect::source::Candidate;
 use quorate_proto::Timestamp;
 use quorate_proto::account::Report;
 use quorate_proto::result::{NotAttemptedReason, Outcome, RegistryView};
@@ -97,8 +97,8 @@ impl StandaloneRoute<'_> {
         }
         let builder =
             Builder::find().await.ok_or_else(|| RebuildError::Lacking("this machine builds no images: install `buildah`".to_owned()))?;
-        let folder = release.settings.get(&Field::Directory).cloned().unwrap_or_default().into();
-        let mut trial = Trial::of(candidate, &LaidOut { folder, manifest: (), time: None });
+        let folder = release.settings.get(&Field::Directory).map_or("", String::as_str);
+        let mut trial = Trial::in_folder(candidate, folder.as_ref());
         let published = Listing::of(image, Tree::of(image, Limits::default()).await?);
         let created = image.config["created"].as_str().and_then(|text| text.parse::<Timestamp>().ok()).map(Timestamp::unix_seconds);
         let epoch = created.or(candidate.time).unwrap_or_default().max(0);
@@ -154,7 +154,7 @@ impl StandaloneRoute<'_> {
         let stored = self.engine.cache().put(build.rebuilt.text().as_bytes());
         let (digest, _) = stored.map_err(RebuildError::disk("storing the listing of the image"))?;
         let size_bytes = outcome.rebuilt().map_or(0, |rebuilt| rebuilt.size_bytes);
-        let listing = Built { name: self.release.file.clone(), digest, size_bytes, violations: Vec::new(), assists: Vec::new() };
+        let listing = Built::by_node(self.release.file.clone(), digest, size_bytes);
         let trial = build.trial.clone().compared(listing, Comparison { outcome, anomalies: Vec::new(), report: None });
         record.lap("build");
         let weighing = heaviest.map(|heaviest| Weighing {
@@ -169,10 +169,7 @@ impl StandaloneRoute<'_> {
     /// A failure of the build is a fact of the case. Any other error says nothing about the image.
     fn failed(&self, trial: Trial, error: BuildError, record: &mut Record) -> Result<Made, RebuildError> {
         record.lap("build");
-        match error {
-            BuildError::Failed(failure) => Ok(Made::of(record.finding_of(self.release, trial.failed(failure), &[], now()))),
-            BuildError::Sandbox(error) => Err(error.into()),
-            error => Err(RebuildError::Build(error)),
-        }
+        let trial = trial.failed(RebuildError::unless_failure(error)?);
+        Ok(Made::of(record.finding_of(self.release, trial, &[], now())))
     }
 }

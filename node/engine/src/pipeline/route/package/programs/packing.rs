@@ -9,18 +9,15 @@ use quorate_inspect::checkout::tree;
 use quorate_inspect::release::Release;
 use quorate_inspect::source::{Candidate, LaidOut};
 use quorate_inspect::tarball::is_ours;
-use quorate_proto::result::Phase;
 use quorate_registries::cache::Cache;
 use quorate_rules::contents::{Contents, REGISTRY_ENTRY};
 
-use crate::build_dir::Failure;
 use crate::ecosystem::{PackageEcosystem, Tried, assist};
 use crate::ecosystems::go_programs::pack;
 use crate::ecosystems::go_programs::{Compiled, Program};
 use crate::pipeline::fallback::{Setup, Target, Trial};
 use crate::pipeline::record::Record;
 use crate::pipeline::{Engine, RebuildError, rank};
-use crate::rebuild::Built;
 
 impl Engine {
     /// Puts the programs into the package's folder, and builds as for any other release. `None` if no attempt could begin.
@@ -72,24 +69,12 @@ impl Engine {
             };
             contents.insert(member.packed.name.clone(), content);
         }
-        let (path, cache, name) = (release.path.clone(), self.cache().clone(), release.file.clone());
-        let pack = if published.has_top_folder { pack::tarball } else { pack::wheel };
-        let packed = tokio::task::spawn_blocking(move || {
-            let bytes = pack(&path, &contents)?;
-            Ok(Built { name, digest: cache.put(&bytes)?.0, size_bytes: bytes.len() as u64, violations: Vec::new(), assists: Vec::new() })
-        });
-        let laid_out = LaidOut { folder: candidate.directory.clone().unwrap_or_default(), manifest: (), time: None };
-        let mut trial = with_go(Trial::of(candidate, &laid_out), compiled);
+        let mut trial = with_go(Trial::of(candidate), compiled);
         let reason = "the repository does not pack this file, so the node packed the programs with the members that the commit explains";
         trial.assists.push(assist("packed-by-node", release.file.as_str(), reason));
-        match packed.await.map_err(io::Error::other).flatten() {
-            Ok(built) => {
-                let compared = self.compared(release, &built).await?;
-                Ok(trial.compared(built, compared))
-            }
-            Err(error) if is_ours(&error) => Err(RebuildError::disk("packing the compiled programs")(error)),
-            Err(error) => Ok(trial.failed(Failure::found(Phase::Build, format!("cannot pack the members again: {error}")))),
-        }
+        let path = release.path.clone();
+        let pack = if published.has_top_folder { pack::tarball } else { pack::wheel };
+        self.packed(trial, release, "packing the compiled programs", move || pack(&path, &contents)).await
     }
 }
 
