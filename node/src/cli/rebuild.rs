@@ -15,7 +15,7 @@ use anyhow::Context as _;
 use quorate_engine::finding::Finding;
 use quorate_engine::pipeline::time_limit::within;
 use quorate_engine::pipeline::{Disposition, Engine, Job, Progress, RebuildError, Step};
-use quorate_lockfile::release::TypedAction;
+use quorate_lockfile::selector::parse_selector;
 use quorate_proto::account::{Account, Conclusion};
 use quorate_proto::build_witness::Salt;
 use quorate_proto::order::way::BuildOverrides;
@@ -142,12 +142,9 @@ pub(super) const fn word(step: Step) -> &'static str {
 
 /// Reads a package URL, or an action with its reference. An action's directory becomes the qualifier that chooses a file.
 fn release(text: &str) -> anyhow::Result<Purl> {
-    let action = TypedAction::parse(text).filter(|_| !text.contains("file_name=")).transpose()?;
-    let Some(action) = action else { return Ok(text.parse()?) };
-    let reference = action.reference().context("an action needs a tag, branch or commit, such as `@v4`")?;
-    let package = action.name.release(reference)?;
-    let file = action.name.file_name().as_str().replace('+', "%2B").replace(' ', "%20");
-    Ok(if action.name.path().is_empty() { package } else { format!("{package}?file_name={file}").parse()? })
+    let package = parse_selector(text)?;
+    anyhow::ensure!(!package.is_action() || package.version().is_some(), "an action needs a tag, branch or commit, such as `@v4`");
+    Ok(package)
 }
 
 async fn job(args: &Args, engine: &Engine, provenance: &[Vec<u8>]) -> anyhow::Result<Job> {
