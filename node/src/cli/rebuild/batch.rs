@@ -4,7 +4,7 @@ use std::io::IsTerminal as _;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
 use anyhow::Context as _;
@@ -17,7 +17,7 @@ use quorate_engine::resolve::git::{MirrorEnd, mirror};
 use quorate_proto::{Digest, PackageType};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use tokio::task::JoinHandle;
+use tokio::task::JoinSet;
 
 use super::super::Format;
 use super::{print, table, view};
@@ -49,19 +49,24 @@ pub(super) struct Entry {
 /// The results so far, in the file and in memory.
 struct Results {
     path: PathBuf,
-    rows: Mutex<Vec<Value>>,
+    rows: Vec<Value>,
 }
 
 pub(super) async fn run(engine: Arc<Engine>, list: &Path, out: &Path, options: Options, format: Format) -> anyhow::Result<ExitCode> {
     let text = std::fs::read(list).and_then(quorate_lockfile::decode_file).with_context(|| format!("reading {}", list.display()))?;
     let entries: Vec<Entry> = serde_json::from_str(&text).with_context(|| format!("reading {} as a list of artifacts", list.display()))?;
-    let results = Results::open(out)?;
+    let mut results = Results::open(out)?;
     let left: Vec<_> = entries.iter().filter(|entry| !results.has(entry)).collect();
     let bar = bar(entries.len(), entries.len() - left.len());
     let usual = || std::thread::available_parallelism().map_or(1, NonZeroUsize::get) + 1;
     let jobs = options.jobs.map_or_else(usual, NonZeroUsize::get);
-    let batch = Batch { engine, results: &results, bar: &bar, jobs, time_limit: options.time_limit };
-    batch.build(left).await.with_context(|| format!("writing {}", out.display()))?;
+    let begin = |entry: &Entry| spawn_row(Arc::clone(&engine), entry.clone(), options.time_limit, bar.clone());
+    let mut running = stream::iter(left).map(begin).buffer_unordered(jobs);
+    while let Some(row) = running.next().await {
+        print_line(&bar, &table::line(&row, SystemTime::now().into()));
+        results.put(row).with_context(|| format!("writing {}", out.display()))?;
+        bar.inc(1);
+    }
     bar.finish_and_clear();
     let rows = results.of(&entries);
     let now = SystemTime::now().into();
@@ -72,56 +77,22 @@ pub(super) async fn run(engine: Arc<Engine>, list: &Path, out: &Path, options: O
     Ok(ExitCode::from(table::exit_code(&rows)))
 }
 
-/// A list while it is built.
-struct Batch<'a> {
-    engine: Arc<Engine>,
-    results: &'a Results,
-    bar: &'a ProgressBar,
-    jobs: usize,
-    time_limit: Duration,
-}
-
-impl Batch<'_> {
-    async fn build(&self, entries: Vec<&Entry>) -> anyhow::Result<()> {
-        let begin = |entry: &Entry| spawn_row(Arc::clone(&self.engine), entry.clone(), self.time_limit, self.bar.clone());
-        let mut running = stream::iter(entries).map(begin).buffer_unordered(self.jobs);
-        while let Some(row) = running.next().await {
-            self.print_line(&table::line(&row, SystemTime::now().into()));
-            self.results.put(row)?;
-            self.bar.inc(1);
-        }
-        Ok(())
-    }
-
-    fn print_line(&self, line: &str) {
-        if self.bar.is_hidden() {
-            eprintln!("{line}");
-        } else {
-            self.bar.println(line);
-        }
+fn print_line(bar: &ProgressBar, line: &str) {
+    if bar.is_hidden() {
+        eprintln!("{line}");
+    } else {
+        bar.println(line);
     }
 }
 
 /// Starts a task for each artifact. In a common task, one busy rebuild would stop all others.
 async fn spawn_row(engine: Arc<Engine>, entry: Entry, time_limit: Duration, bar: ProgressBar) -> Value {
-    let task = {
-        let entry = entry.clone();
-        tokio::spawn(async move { row(engine, &entry, time_limit, &bar).await })
-    };
-    // Dropping a `JoinHandle` does not stop its task, so `Aborting` does.
-    let mut task = Aborting(task);
-    match (&mut task.0).await {
-        Ok(row) => row,
-        Err(error) => named(failed(&entry, "error", &format!("the rebuild crashed: {error}"), true), &entry),
-    }
-}
-
-struct Aborting(JoinHandle<Value>);
-
-impl Drop for Aborting {
-    fn drop(&mut self) {
-        self.0.abort();
-    }
+    // Unlike a `JoinHandle`, a `JoinSet` stops its task when it is dropped.
+    let mut task = JoinSet::new();
+    let own = entry.clone();
+    task.spawn(async move { row(engine, &own, time_limit, &bar).await });
+    let ended = task.join_next().await.expect("the set has one task");
+    ended.unwrap_or_else(|error| named(failed(&entry, "error", &format!("the rebuild crashed: {error}"), true), &entry))
 }
 
 async fn row(engine: Arc<Engine>, entry: &Entry, time_limit: Duration, bar: &ProgressBar) -> Value {
@@ -198,32 +169,26 @@ impl Results {
             Err(error) => return Err(error).with_context(|| format!("reading {}", path.display())),
         };
         let rows = rows.into_iter().filter(|row| row["isPassing"] != true).collect();
-        Ok(Self { path: path.to_owned(), rows: Mutex::new(rows) })
-    }
-
-    fn rows(&self) -> std::sync::MutexGuard<'_, Vec<Value>> {
-        self.rows.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
+        Ok(Self { path: path.to_owned(), rows })
     }
 
     fn has(&self, entry: &Entry) -> bool {
-        self.rows().iter().any(|row| entry.is(row))
+        self.rows.iter().any(|row| entry.is(row))
     }
 
     /// Adds a result, or replaces an earlier one of the same artifact. Writes a new file and renames it, so that a killed run
     /// leaves a complete one.
-    fn put(&self, row: Value) -> anyhow::Result<()> {
-        let mut rows = self.rows();
+    fn put(&mut self, row: Value) -> anyhow::Result<()> {
         let is_same = |old: &Value| ["ecosystem", "name", "version", "artifact"].iter().all(|key| old[key] == row[key]);
-        rows.retain(|old| !is_same(old));
-        rows.push(row);
-        let draft = Draft::new(parent(&self.path), Access::Private)?.write(&serde_json::to_vec_pretty(&*rows)?)?;
+        self.rows.retain(|old| !is_same(old));
+        self.rows.push(row);
+        let draft = Draft::new(parent(&self.path), Access::Private)?.write(&serde_json::to_vec_pretty(&self.rows)?)?;
         Ok(draft.replace(&self.path, Flush::Content)?)
     }
 
     /// The results for a list, in its order.
     fn of(&self, entries: &[Entry]) -> Vec<Value> {
-        let rows = self.rows();
-        entries.iter().filter_map(|entry| rows.iter().find(|row| entry.is(row)).cloned()).collect()
+        entries.iter().filter_map(|entry| self.rows.iter().find(|row| entry.is(row)).cloned()).collect()
     }
 }
 
@@ -277,7 +242,7 @@ mod tests {
         let path = folder.path().join("results.json");
         let [done, lost, new] = ["done", "lost", "new"].map(|name| entry("npm", name, "1", &format!("{name}-1.tgz")));
         let row = |entry: &Entry, passing: bool| json!({ "ecosystem": entry.ecosystem, "name": entry.name, "version": entry.version, "artifact": entry.artifact, "isPassing": passing });
-        let results = Results::open(&path).unwrap();
+        let mut results = Results::open(&path).unwrap();
         results.put(row(&done, false)).unwrap();
         results.put(row(&lost, true)).unwrap();
         let results = Results::open(&path).unwrap();
