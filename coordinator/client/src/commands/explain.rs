@@ -20,6 +20,7 @@ use quorate_verify::assess::Assessment;
 use quorate_verify::assess::Times;
 use quorate_verify::session::Session;
 use quorate_verify::trust::Trust;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::input::target::{TARGETS, Target, find_all};
@@ -35,7 +36,7 @@ use record::{SharedDeparture, SharedPeople};
 const REPORTS_MAX: usize = 8;
 
 /// Reports of differences by digest.
-pub(crate) type Reports = BTreeMap<Digest, Vec<MemberDifference>>;
+type Reports = BTreeMap<Digest, ReportFile>;
 
 /// `explain`.
 #[derive(Debug, clap::Args)]
@@ -122,11 +123,7 @@ struct ReportFile {
 pub(crate) async fn run(session: &Session, targets: &[Target], format: Format, paint: Paint) -> anyhow::Result<Answer> {
     let mut found = find_all(session, targets, None).await?;
     let compared = comparisons::fetch(session, targets, &mut found).await?;
-    let (mut reports, mut diffs) = (Reports::new(), Diffs::new());
-    for assessment in &found.assessments {
-        fetch_reports(session, assessment, &mut reports).await;
-        changes::fetch(session, assessment, &mut diffs).await;
-    }
+    let (reports, diffs) = fetch_details(session, &found.assessments).await;
     let assessments = found.assessments.iter();
     let mut explanations: Vec<_> = assessments.map(|it| Explanation::of(session, it, &reports, &diffs)).collect();
     let exit = Exit::from(found.disposition());
@@ -152,9 +149,7 @@ pub(crate) fn proposal(trust: &Trust, times: Times, assessment: &Assessment) -> 
 
 /// The verdict on a file with its departures, changes and differences, as text.
 pub(crate) async fn findings(session: &Session, assessment: &Assessment, paint: Paint) -> String {
-    let (mut reports, mut diffs) = (Reports::new(), Diffs::new());
-    fetch_reports(session, assessment, &mut reports).await;
-    changes::fetch(session, assessment, &mut diffs).await;
+    let (reports, diffs) = fetch_details(session, std::slice::from_ref(assessment)).await;
     human::findings(&Explanation::of(session, assessment, &reports, &diffs), paint)
 }
 
@@ -165,17 +160,28 @@ fn entries(session: &Session, assessment: &Assessment) -> Vec<Entry> {
     quorate_tally::explain(policy, &assessment.verdict.artifact, evidence.statements(), circumstances).entries
 }
 
-/// Fetches reports of differences. They add details only, so errors are ignored.
-async fn fetch_reports(session: &Session, assessment: &Assessment, reports: &mut Reports) {
-    let named: BTreeSet<_> = voting(assessment).filter_map(|(_, statement)| report_of(statement)).collect();
-    for digest in named.into_iter().take(REPORTS_MAX) {
-        let bytes = session.server.blob(&digest).await.ok().flatten().unwrap_or_default();
-        // A damaged report is treated like a missing one. Its digest was signed, so the operator has published it like
-        // that.
-        if let Ok(report) = serde_json::from_slice::<ReportFile>(&bytes) {
-            reports.insert(digest, report.differences);
+/// Fetches the reports that the results name. They add details only, so errors are ignored.
+async fn fetch_reports<R: DeserializeOwned>(
+    session: &Session,
+    assessments: &[Assessment],
+    named_by: fn(&VerifiedStatement) -> Option<Digest>,
+) -> BTreeMap<Digest, R> {
+    let mut reports = BTreeMap::new();
+    for assessment in assessments {
+        let named: BTreeSet<_> = voting(assessment).filter_map(|(_, statement)| named_by(statement)).collect();
+        for digest in named.into_iter().take(REPORTS_MAX) {
+            let bytes = session.server.blob(&digest).await.ok().flatten().unwrap_or_default();
+            // A damaged report is treated like a missing one. Its digest was signed, so the operator has published it like that.
+            reports.extend(serde_json::from_slice(&bytes).map(|report| (digest, report)));
         }
     }
+    reports
+}
+
+/// Fetches the reports of differences, and those of the source comparisons.
+async fn fetch_details(session: &Session, assessments: &[Assessment]) -> (Reports, Diffs) {
+    let reports = fetch_reports(session, assessments, report_of).await;
+    (reports, fetch_reports(session, assessments, |statement| statement.result().account.as_ref()?.report).await)
 }
 
 fn report_of(statement: &VerifiedStatement) -> Option<Digest> {
@@ -227,7 +233,7 @@ fn differences(assessment: &Assessment, reports: &Reports) -> Vec<SharedDifferen
         let Outcome::Different { differences: list, .. } = &statement.result().outcome else { continue };
         let report = list.report.and_then(|digest| reports.get(&digest));
         let listed = list.members.iter().map(|difference| (difference, None));
-        let reported = report.into_iter().flatten().map(|entry| (&entry.difference, entry.detail.as_ref()));
+        let reported = report.into_iter().flat_map(|report| &report.differences).map(|entry| (&entry.difference, entry.detail.as_ref()));
         for (difference, detail) in listed.chain(reported) {
             let entry = shared.entry((difference.executable, difference.clone())).or_insert_with(|| SharedDifference::of(difference));
             entry.operators.insert(vote.name.clone());

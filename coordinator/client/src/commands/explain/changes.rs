@@ -5,10 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_proto::Digest;
 use quorate_proto::account::{Change, Report};
 use quorate_verify::assess::Assessment;
-use quorate_verify::session::Session;
 use serde::Serialize;
 
-use super::{REPORTS_MAX, voting};
+use super::voting;
 
 /// Reports of accounts by digest.
 pub(super) type Diffs = BTreeMap<Digest, Report>;
@@ -21,15 +20,6 @@ pub(super) struct SharedChange<'a> {
     pub(super) operators: BTreeSet<&'a str>,
     /// A unified diff of the member, in which injected lines begin with `+`.
     pub(super) diff: Option<&'a str>,
-}
-
-/// Fetches the reports of the accounts. They add details only, so errors are ignored.
-pub(super) async fn fetch(session: &Session, assessment: &Assessment, diffs: &mut Diffs) {
-    let named: BTreeSet<_> = voting(assessment).filter_map(|(_, statement)| statement.result().account.as_ref()?.report).collect();
-    for digest in named.into_iter().take(REPORTS_MAX) {
-        let bytes = session.server.blob(&digest).await.ok().flatten().unwrap_or_default();
-        diffs.extend(serde_json::from_slice(&bytes).map(|report| (digest, report)));
-    }
 }
 
 /// Merges equal changes. Those that most operators found come first, so that one operator cannot crowd them out; then the gravest.
