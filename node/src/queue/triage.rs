@@ -109,6 +109,11 @@ impl Triage {
         !self.running.is_empty()
     }
 
+    /// Counts the running comparisons of requested and listed packages for which a builder is waiting.
+    pub(crate) fn awaited_count(&self) -> usize {
+        self.running.values().filter(|job| !job.can_wait && job.lane != Lane::Feed).count()
+    }
+
     /// Notes that an account has begun.
     pub fn begin(&mut self, arrival: Arrival) {
         self.running.insert(arrival.id, arrival);
@@ -182,6 +187,21 @@ mod tests {
         let mut triage = triage(&backlog.chain(expected.iter().rev().cloned()).collect::<Vec<_>>());
         let order: Vec<_> = std::iter::from_fn(|| triage.next_account()).map(Arrival::id).collect();
         assert_eq!(order, expected.map(|job| job.id));
+    }
+
+    #[test]
+    fn a_builder_waits_for_the_comparison_of_its_listed_package_until_that_ends_or_fails() {
+        let mut triage = Triage::default();
+        triage.begin(Arrival::of(&job("early", Lane::Watched, Some(0)), at(0)).unwrap());
+        let [asked, listed, feed] = [("asked", Lane::Asked), ("listed", Lane::Watched), ("feed", Lane::Feed)]
+            .map(|(name, lane)| Arrival::awaited(&job(name, lane, None)));
+        for arrival in [asked, listed, feed] {
+            triage.begin(arrival);
+        }
+        assert_eq!(triage.awaited_count(), 2);
+        triage.end(asked.id);
+        triage.fail(listed.id, at(1));
+        assert_eq!(triage.awaited_count(), 0);
     }
 
     #[test]

@@ -107,7 +107,7 @@ impl Work {
         if urgent.is_some() || job.lane != Lane::Feed {
             return self.offer_once_compared(claim, &job, config).await;
         }
-        if self.triage.has_waiting() && self.can_compare(config) {
+        if (self.triage.has_waiting() && self.can_compare(config)) || self.are_free_places_kept(config) {
             self.jobs.give_back(&claim, now())?;
             return Ok(false);
         }
@@ -134,6 +134,12 @@ impl Work {
         self.triage.add(vec![search.unwrap_or_else(|| Arrival::awaited(job))], now());
         self.passed_over.push(claim);
         Ok(search.is_some() && self.passed_over.len() < PASSED_OVER_MAX)
+    }
+
+    /// Returns whether every free place is kept for a requested or listed package. Such a job is out of the line while it is compared,
+    /// so a job from a change feed would overtake it. Each keeps only one place, because a comparison can take long.
+    fn are_free_places_kept(&self, config: &Config) -> bool {
+        self.builds.count() + self.triage.awaited_count() >= config.build.jobs && !self.farm.wants_job(Stage::Build)
     }
 
     /// Returns whether the node or one of its workers makes comparisons. Otherwise no build may wait for one.
