@@ -4,17 +4,16 @@
 //! Linux, and the source comparison, which runs on every platform, never uses it.
 
 pub mod python_manifest;
-pub mod tree;
 pub mod unpack;
 
 use std::path::Path;
 
-use crate::git::Submodule;
-use crate::git::repository::GitError;
-use crate::git::repository::adopt::Head;
-use crate::git::repository::remote::Depth;
-use crate::source::{Candidate, Material, ResolveError};
+use crate::repository::GitError;
+use crate::repository::adopt::Head;
+use crate::repository::remote::Depth;
+use crate::source::{Candidate, Material, ResolveError, Submodule};
 use crate::tarball::UNPACKED_BYTES_MAX;
+pub use crate::tree;
 
 impl Candidate {
     /// Writes the files of this source (a commit, an archive or a list of files) to the empty directory `into`.

@@ -3,8 +3,8 @@
 use quorate_proto::Purl;
 use quorate_registries::RegistryError;
 
-use crate::git::repository::GitError;
 use crate::registry::ListError;
+use crate::repository::GitError;
 use crate::source::ResolveError;
 
 /// Why a release could not be inspected.

@@ -6,7 +6,7 @@
 //! An inspection passes through the modules in this order:
 //!
 //! 1. [`registry`] finds and downloads the package, and lists its other releases.
-//! 2. [`git`] searches the repository for the release's commit.
+//! 2. [`git`] searches the repository for the release's commit. It runs git through [`repository`], and returns a [`source`].
 //! 3. [`comparison`] compares the package with that commit and with earlier releases.
 //! 4. [`inspector`] asks `quorate-rules` for the conclusion, and returns an [`Inspection`].
 //!
@@ -32,9 +32,12 @@ pub mod rebuilt;
 pub mod recent;
 pub mod registry;
 pub mod release;
+pub mod repository;
 pub mod services;
 pub mod source;
 pub mod tarball;
+#[cfg(target_os = "linux")]
+pub mod tree;
 
 pub use error::InspectError;
 pub use inspection::Inspection;

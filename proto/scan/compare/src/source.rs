@@ -5,6 +5,8 @@
 //!
 //! Cheap checks (right package, right version) come before any build. The rebuild attestation records *how* the source was found.
 
+pub mod miss;
+
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
@@ -14,9 +16,7 @@ use quorate_registries::RegistryError;
 use quorate_rules::git::attributes::Checkouts;
 use quorate_rules::origins::commit_files::{CommitListing, CommitReader};
 
-use crate::git::Submodule;
-use crate::git::repository::{GitError, Repository};
-use crate::registry::pypi::manifest::ManifestError;
+use crate::repository::{GitError, Repository};
 use crate::tarball::{self, UnpackError};
 
 /// The maximum size of a source archive, in bytes.
@@ -138,6 +138,17 @@ pub enum Material {
     Files(Vec<(FileName, PathBuf)>),
 }
 
+/// A submodule whose commit is available locally.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Submodule {
+    /// The submodule's path, relative to the root of the release's tree.
+    pub path: String,
+    /// The local repository that contains the submodule's commit.
+    pub repository: Repository,
+    /// The commit that the parent repository pins the submodule to.
+    pub commit: String,
+}
+
 /// A commit or source archive whose files have been written to a directory.
 #[derive(Clone, Debug)]
 pub struct LaidOut<M> {
@@ -157,7 +168,7 @@ pub enum ResolveError {
     None(String),
     /// None of the repositories has the source. The value lists the reason for each repository.
     #[error(transparent)]
-    Missing(crate::git::Misses),
+    Missing(miss::Misses),
     /// The source could not be downloaded.
     #[error("cannot download the source")]
     Registry(#[from] RegistryError),
@@ -209,6 +220,36 @@ impl ResolveError {
     pub fn or(self, other: Self) -> Self {
         if other.is_temporary() && !self.is_temporary() { other } else { self }
     }
+}
+
+/// Why the manifest of a Python package cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub enum ManifestError {
+    /// A manifest could not be read.
+    #[error("cannot read {0} of the source")]
+    Io(&'static str, #[source] std::io::Error),
+    /// `pyproject.toml` is not valid TOML, or has values of a wrong type.
+    #[error("pyproject.toml is not valid: {0}")]
+    Malformed(String),
+    /// The source belongs to another package.
+    #[error("the source belongs to package {got}, not {expected}")]
+    OtherPackage {
+        /// The name in the source.
+        got: String,
+        /// The name that was asked for.
+        expected: String,
+    },
+    /// The source's manifest states a different version than the release.
+    #[error("the source has version {got}, not {expected}")]
+    OtherVersion {
+        /// The version in the source.
+        got: String,
+        /// The version that was asked for.
+        expected: pep440_rs::Version,
+    },
+    /// The source has no Python package.
+    #[error("the source contains no Python package")]
+    NoPackage,
 }
 
 /// Reasons why Debian's archive cannot be used.

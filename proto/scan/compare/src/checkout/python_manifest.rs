@@ -4,8 +4,8 @@ use std::path::Path;
 
 use pep440_rs::Version;
 
-use super::tree;
 use crate::registry::pypi::manifest::{Manifest, ManifestError};
+use crate::tree;
 
 const MANIFEST_BYTES_MAX: u64 = 4 << 20;
 

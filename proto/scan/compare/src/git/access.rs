@@ -16,10 +16,10 @@ use quorate_registries::secret::redacted;
 use super::host::{Advice, DENIALS, Failure, FailureKind, Host};
 use super::listing::on_same_host;
 use super::scope;
-use crate::git::repository::GitError;
-use crate::git::repository::exchange::{self, Login};
-use crate::git::repository::remote::{self, Advertised};
 use crate::notes::{Note, now};
+use crate::repository::GitError;
+use crate::repository::exchange::{self, Login};
+use crate::repository::remote::{self, Advertised};
 
 /// How long a repository is assumed to be public after the git host has served it without a token.
 const PUBLIC_FOR: Duration = Duration::from_hours(1);

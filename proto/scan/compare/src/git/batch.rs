@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::SystemTime;
 
-use super::repository::memo::Memo;
 use super::version::VersionRule;
+use crate::repository::memo::Memo;
 
 tokio::task_local! {
     static CURRENT: Arc<Batch>;

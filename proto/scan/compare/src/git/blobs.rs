@@ -6,7 +6,7 @@ use quorate_proto::Digest;
 use quorate_registries::cache::Cache;
 
 use super::access::Access;
-use crate::git::repository::{EntryKind, GitError, Repository};
+use crate::repository::{EntryKind, GitError, Repository};
 
 /// Access to the blobs of one repository.
 #[derive(Clone, Debug)]

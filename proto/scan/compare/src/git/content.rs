@@ -6,7 +6,7 @@
 use super::history::{SEARCH_MAX, bounds, newest};
 use super::inspect::CommitInspector;
 use super::order::Fit;
-use crate::git::repository::GitError;
+use crate::repository::GitError;
 
 /// Maximum number of published files to search for in one round.
 const FILES_MAX: usize = 4;

@@ -21,8 +21,8 @@ use quorate_rules::signals::{Observations, detect};
 
 use super::signature::is_signed;
 use super::upstream::{FILE_BYTES_MAX, Upstream};
-use crate::git::repository::ancestry::{Authored, Identity, Span};
-use crate::git::repository::{GitError, Tag};
+use crate::repository::ancestry::{Authored, Identity, Span};
+use crate::repository::{GitError, Tag};
 use crate::source::ResolveError;
 
 /// Maximum number of commits since the previous release whose authors and committers are read.

@@ -10,7 +10,7 @@ use quorate_registries::secret::redacted;
 use url::Url;
 
 use super::gh;
-use crate::git::repository::exchange::Login;
+use crate::repository::exchange::Login;
 
 const GITHUB: &str = "https://github.com";
 /// The environment variables that can name a GitHub Enterprise host.

@@ -9,9 +9,9 @@ use quorate_proto::Timestamp;
 use super::inspect::{CommitInspector, InspectedCommit};
 use super::package;
 use super::version::VersionRule;
-use crate::git::repository::history::OWN;
-use crate::git::repository::remote::BLOBS_AT_ONCE_MAX;
-use crate::git::repository::{GitError, Logged};
+use crate::repository::history::OWN;
+use crate::repository::remote::BLOBS_AT_ONCE_MAX;
+use crate::repository::{GitError, Logged};
 
 /// Time limit for one `git log` search.
 pub(super) const SEARCH_MAX: Duration = Duration::from_secs(90);

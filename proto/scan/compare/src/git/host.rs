@@ -25,10 +25,10 @@ use quorate_registries::secret::redacted;
 
 use super::pause::{Pauses, Refusal};
 use super::scope;
-use crate::git::repository::GitError;
-use crate::git::repository::exchange::{self, Login};
-use crate::git::repository::remote::{self, is_lacking};
 use crate::notes::now;
+use crate::repository::GitError;
+use crate::repository::exchange::{self, Login};
+use crate::repository::remote::{self, is_lacking};
 use problem::Symptoms;
 
 /// The longest that a job waits for a backoff to end. If more time remains, the job fails and its queue retries it later.

@@ -8,7 +8,7 @@ use super::Wanted;
 use super::blobs::Blobs;
 use super::order::{self, Fit};
 use super::package::{self, Contradiction, Package};
-use crate::git::repository::{Commit, GitError};
+use crate::repository::{Commit, GitError};
 
 /// Time limit for all searches in one repository.
 const SEARCH_MAX: Duration = Duration::from_mins(4);

@@ -4,7 +4,7 @@
 use std::collections::HashSet;
 
 use super::PublishedMember;
-use crate::git::repository::{Entry, EntryKind, GitError, Repository};
+use crate::repository::{Entry, EntryKind, GitError, Repository};
 use crate::source::Lack;
 
 /// The first line of every git-lfs pointer file.

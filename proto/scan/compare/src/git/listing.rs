@@ -11,9 +11,9 @@ use quorate_registries::secret::redacted;
 use serde::{Deserialize, Serialize};
 
 use super::access::Access;
-use super::{miss, target};
-use crate::git::repository::GitError;
-use crate::source::ResolveError;
+use super::target;
+use crate::repository::GitError;
+use crate::source::{ResolveError, miss};
 
 /// A git host's listing of a repository's branches and tags, or the redirect that the host sent instead.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

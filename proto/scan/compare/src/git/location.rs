@@ -10,12 +10,12 @@ use quorate_registries::cache::{Cache, Reuse};
 use super::access::Access;
 use super::listing::{self, ForgeListing};
 pub use super::mirror::{Mirror, MirrorError};
-use super::miss::{self, Miss};
 use super::target::{self, Target};
 use super::{GitAccess, Wanted, scope};
 use crate::git::address::{Forge, repository};
-use crate::git::repository::{GitError, Repository};
+use crate::repository::{GitError, Repository};
 use crate::source::ResolveError;
+use crate::source::miss::{self, Miss};
 
 /// Maximum number of redirects to follow. A renamed project on GitLab needs two.
 const REDIRECTS_MAX: usize = 3;

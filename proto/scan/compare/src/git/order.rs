@@ -10,8 +10,8 @@ use quorate_rules::contents::file_kinds::is_inert;
 use quorate_rules::git::blob::BlobIds;
 pub use quorate_rules::git::blob::blob_id;
 
-use crate::git::repository::Entry;
 use crate::recent::Recent;
+use crate::repository::Entry;
 
 /// A file in the published archive.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -131,7 +131,7 @@ impl Fit {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::git::repository::EntryKind;
+    use crate::repository::EntryKind;
 
     #[test]
     fn contents_are_named_as_git_names_them() {

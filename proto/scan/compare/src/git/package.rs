@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use super::Wanted;
 use super::blobs::Blobs;
-use crate::git::repository::{Entry, EntryKind, GitError};
+use crate::repository::{Entry, EntryKind, GitError};
 
 /// Maximum number of manifests to read in one commit.
 const MANIFESTS_MAX: usize = 1000;

@@ -11,8 +11,8 @@ use super::history::SEARCH_MAX;
 use super::target::Target;
 use super::upstream::{UnreadHistory, Upstream};
 use super::{GitAccess, SourceKeys, signature};
-use crate::git::repository::history::OWN;
-use crate::git::repository::{Commit, GitError, Repository, Tag};
+use crate::repository::history::OWN;
+use crate::repository::{Commit, GitError, Repository, Tag};
 use crate::source::{Candidate, Material, ResolveError};
 
 /// Limits the number of commits that one search returns.

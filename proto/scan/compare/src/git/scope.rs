@@ -14,8 +14,8 @@ use quorate_registries::cache::Cache;
 use super::location::Age;
 use super::target::Target;
 use super::{Forges, GitAccess, MirrorEnd, batch, fetched};
-use crate::git::repository::Repository;
 use crate::notes::{Note, now};
+use crate::repository::Repository;
 use crate::source::ResolveError;
 
 tokio::task_local! {

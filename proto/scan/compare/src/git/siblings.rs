@@ -8,8 +8,8 @@ use serde_json::Value;
 use super::blobs::Blobs;
 use super::ownership::{Component, Components, DeclaredVersion, Ecosystem};
 use super::package::{self, Folder};
-use super::repository::{Entry, GitError};
 use super::{Named, Wanted};
+use crate::repository::{Entry, GitError};
 
 /// The configuration file of release-please, which can give each directory a component name for its tags.
 const RELEASE_PLEASE: &str = "release-please-config.json";

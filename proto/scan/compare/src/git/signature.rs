@@ -14,7 +14,7 @@ use data_encoding::BASE64;
 use quorate_proto::result::{SignatureFormat, SignatureState, SignedObject, SourceSignature};
 use tokio::process::Command;
 
-use crate::git::repository::{GitError, Repository};
+use crate::repository::{GitError, Repository};
 
 /// The keys that the operator trusts to sign tags and commits.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

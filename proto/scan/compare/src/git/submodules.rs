@@ -5,24 +5,13 @@ use quorate_registries::cache::Cache;
 
 use super::{GitAccess, PublishedMember, lacks};
 use crate::git::address::repository;
-use crate::git::repository::Repository;
-use crate::source::{Candidate, Lack, Material, ResolveError};
+use crate::repository::Repository;
+use crate::source::{Candidate, Lack, Material, ResolveError, Submodule};
 
 /// Maximum number of submodules to fetch for one release, including nested submodules.
 const SUBMODULES_MAX: usize = 32;
 /// Maximum nesting depth of submodules.
 const LEVELS_MAX: usize = 3;
-
-/// A submodule whose commit is available locally.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Submodule {
-    /// The submodule's path, relative to the root of the release's tree.
-    pub path: String,
-    /// The local repository that contains the submodule's commit.
-    pub repository: Repository,
-    /// The commit that the parent repository pins the submodule to.
-    pub commit: String,
-}
 
 /// A submodule that has not been fetched yet.
 struct Open {

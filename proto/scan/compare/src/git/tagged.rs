@@ -10,10 +10,10 @@ use quorate_proto::result::FoundBy;
 use super::inspect::InspectedCommit;
 use super::ownership::{Components, Description, Owner};
 use super::package::{Contradiction, Package, Sureness};
-use super::repository::{GitError, Tag};
 use super::tags::TagName;
 use super::target::{TAGS_MAX, named_tags};
 use super::{Miss, Search, siblings};
+use crate::repository::{GitError, Tag};
 
 /// The tags of a repository that have a version. Both lists have the same order.
 struct VersionTags<'a> {

@@ -18,9 +18,9 @@ use super::access::Access;
 use super::blobs::Blobs;
 use super::{VersionRule, Wanted, batch, tags};
 use crate::definition::Field;
-use crate::git::repository::history::OWN;
-use crate::git::repository::remote::{self, Depth};
-use crate::git::repository::{GitError, Repository, Tag};
+use crate::repository::history::OWN;
+use crate::repository::remote::{self, Depth};
+use crate::repository::{GitError, Repository, Tag};
 use crate::source::ResolveError;
 
 /// Maximum length in bytes of a tag name. Longer tags are ignored.

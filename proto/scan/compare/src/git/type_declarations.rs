@@ -17,9 +17,9 @@ use super::history::{SEARCH_MAX, git_date};
 use super::inspect::InspectedCommit;
 use super::order::Fit;
 use super::package::{Contradiction, Package, Sureness};
-use super::repository::GitError;
 use super::upstream::FILE_BYTES_MAX;
 use super::{Search, Wanted};
+use crate::repository::GitError;
 
 /// The commits of this period before the upload are searched first.
 const RECENT: Duration = Duration::from_hours(7 * 24);

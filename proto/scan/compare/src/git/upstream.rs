@@ -8,11 +8,11 @@ use quorate_registries::cache::Cache;
 use super::batch::ExpectedRelease;
 use super::blobs::Blobs;
 use super::target::{self, Target};
-use super::{ChangedFile, GitAccess, VersionRule, miss};
-use crate::git::repository::history::OWN;
-use crate::git::repository::{Entry, EntryKind, GitError, Repository};
+use super::{ChangedFile, GitAccess, VersionRule};
 use crate::notes::{Note, now};
-use crate::source::ResolveError;
+use crate::repository::history::OWN;
+use crate::repository::{Entry, EntryKind, GitError, Repository};
+use crate::source::{ResolveError, miss};
 
 /// Maximum size of a file that is read for comparison or text search.
 pub(super) const FILE_BYTES_MAX: u64 = 1 << 20;

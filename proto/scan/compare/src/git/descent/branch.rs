@@ -8,8 +8,8 @@ use quorate_rules::git::backport::{self, Backport};
 use quorate_rules::signals::commits::Elsewhere;
 
 use super::{Released, Upstream};
-use crate::git::repository::GitError;
-use crate::git::repository::ancestry::{ChangedFile, Edit, Span};
+use crate::repository::GitError;
+use crate::repository::ancestry::{ChangedFile, Edit, Span};
 
 /// Maximum number of commits to read when walking a branch back to a base commit.
 pub(super) const LATER_MAX: usize = 20_000;

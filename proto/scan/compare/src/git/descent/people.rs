@@ -4,8 +4,8 @@ use quorate_rules::git::People;
 use quorate_rules::signals::commits::CommitFacts;
 
 use super::{Released, SINCE_MAX, Upstream};
-use crate::git::repository::GitError;
-use crate::git::repository::ancestry::Span;
+use crate::repository::GitError;
+use crate::repository::ancestry::Span;
 
 /// How many older commits to read to decide whether someone has contributed before. The second limit is used only if someone was not found
 /// within the first.

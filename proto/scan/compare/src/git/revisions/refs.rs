@@ -6,9 +6,9 @@ use quorate_registries::cache::Cache;
 
 use super::Revisions;
 use crate::git::location::Age;
-use crate::git::repository::history::OWN;
-use crate::git::repository::{Commit, GitError, Tag};
 use crate::git::{GitAccess, lacks, scope};
+use crate::repository::history::OWN;
+use crate::repository::{Commit, GitError, Tag};
 use crate::source::{Lack, ResolveError};
 
 /// The directories in which a mirror may keep the refs of pull requests among those of its remote's branches.

@@ -8,7 +8,7 @@ use sha2::{Digest as _, Sha512};
 
 use crate::git::blob_id;
 use crate::git::fixture::{Fixture, Project};
-use crate::git::repository::Repository;
+use crate::repository::Repository;
 use crate::{Inspection, Inspector};
 
 const OTHER_PACKAGE: &str = "export const other: 1;\n";

@@ -14,8 +14,8 @@ use quorate_rules::upgrade::changes::CheckedRelease;
 use super::repository::ActionRepository;
 use super::{ActionRelease, action_name};
 use crate::error::InspectError;
-use crate::git::repository::{Entry, EntryKind};
 use crate::inspector::changes::{ChangeQuery, ReleaseChanges, changed_files};
+use crate::repository::{Entry, EntryKind};
 use crate::{Inspection, Inspector};
 
 /// The most changed files whose contents are fetched. Further files are listed without their lines.

@@ -22,8 +22,8 @@ use super::resolve::Located;
 use super::{ActionCode, action_reference, problem};
 use crate::error::InspectError;
 use crate::git::Reach;
-use crate::git::repository::Entry;
 use crate::notes::now;
+use crate::repository::Entry;
 use crate::source::Candidate;
 use crate::{Inspection, Inspector};
 

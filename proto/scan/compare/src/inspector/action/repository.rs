@@ -10,8 +10,8 @@ use quorate_rules::actions::tags::{KnownTags, Tags};
 use super::{ReferenceKind, problem};
 use crate::Inspector;
 use crate::error::InspectError;
-use crate::git::repository::{Commit, Entry, EntryKind};
 use crate::git::{Miss, Reach, Revisions, batch};
+use crate::repository::{Commit, Entry, EntryKind};
 use crate::source::ResolveError;
 
 /// The repository of an action. Its cached clone stays locked until this value is dropped.

@@ -21,11 +21,11 @@ use super::place::{Place, ToldBy};
 use super::search::{Compared, Search};
 use super::{Facts, Info, Listing, ModuleProxy};
 use crate::definition::Field;
-use crate::git::miss::of_search;
-use crate::git::repository::GitError;
 use crate::git::{Miss, Misses};
 use crate::registry::go::UNREAD_HISTORY;
 use crate::release::Release;
+use crate::repository::GitError;
+use crate::source::miss::of_search;
 use crate::source::{Candidate, ResolveError};
 
 /// The result of comparing a module with its repository.

@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use crate::git::repository::{Entry, EntryKind};
+use crate::repository::{Entry, EntryKind};
 
 pub(super) const MANIFEST: &str = "go.mod";
 const LICENSE: &str = "LICENSE";

@@ -17,8 +17,8 @@ use super::module::{Module, Revision};
 use super::search::{Compared, Search};
 use super::versions::Predecessors;
 use super::{Listing, ModuleProxy};
-use crate::git::repository::GitError;
 use crate::git::{ChangedFile, Descent, Released, Upstream};
+use crate::repository::GitError;
 use crate::source::ResolveError;
 
 /// The maximum size of a file that is read from git for the comparison with the previous version, in bytes.

@@ -7,8 +7,8 @@ use quorate_proto::result::FoundBy;
 use super::archive::{Archive, CONTENTS_BYTES_MAX, File};
 use super::files::{self, MANIFEST};
 use super::module::{Module, Revision};
-use crate::git::repository::{Commit, Entry, GitError, Tag};
 use crate::git::{PublishedMember, Revisions};
+use crate::repository::{Commit, Entry, GitError, Tag};
 
 /// The maximum number of rounds in which `by_content` looks for more commits that contain the module's files.
 const ROUNDS_MAX: usize = 4;

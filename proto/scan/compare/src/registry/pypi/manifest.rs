@@ -2,8 +2,7 @@
 //!
 //! Only static values are read. No code from the source tree is run.
 
-use std::io;
-
+pub use crate::source::ManifestError;
 use pep440_rs::Version;
 use quorate_registries::pypi::project_name::normal_name;
 use serde::Deserialize;
@@ -30,36 +29,6 @@ pub struct BuildSystem {
     pub backend: String,
     /// The `backend-path` key: the directories that contain an in-tree build backend.
     pub backend_path: Vec<String>,
-}
-
-/// Why a manifest cannot be used.
-#[derive(Debug, thiserror::Error)]
-pub enum ManifestError {
-    /// A manifest could not be read.
-    #[error("cannot read {0} of the source")]
-    Io(&'static str, #[source] io::Error),
-    /// `pyproject.toml` is not valid TOML, or has values of a wrong type.
-    #[error("pyproject.toml is not valid: {0}")]
-    Malformed(String),
-    /// The source belongs to another package.
-    #[error("the source belongs to package {got}, not {expected}")]
-    OtherPackage {
-        /// The name in the source.
-        got: String,
-        /// The name that was asked for.
-        expected: String,
-    },
-    /// The source's manifest states a different version than the release.
-    #[error("the source has version {got}, not {expected}")]
-    OtherVersion {
-        /// The version in the source.
-        got: String,
-        /// The version that was asked for.
-        expected: Version,
-    },
-    /// The source has no Python package.
-    #[error("the source contains no Python package")]
-    NoPackage,
 }
 
 #[derive(Default, Deserialize)]

@@ -2,9 +2,9 @@
 
 use quorate_proto::Timestamp;
 
-use crate::git::repository::GitError;
-use crate::git::repository::answer::Answer;
-use crate::source::ResolveError;
+use super::ResolveError;
+use crate::repository::GitError;
+use crate::repository::answer::Answer;
 
 /// The part of an error message that names the settings which disable cloning.
 const SWITCHES: &str = "see `source.git_direct`, `--no-git-direct` and QUORATE_GIT_DIRECT";
@@ -141,7 +141,7 @@ pub struct Misses(pub Vec<Miss>);
 /// Converts a git error from opening a repository into a [`Miss`].
 ///
 /// A temporary error is passed through instead, because it says nothing about the repository.
-pub(super) fn of(address: &str, error: GitError) -> ResolveError {
+pub(crate) fn of(address: &str, error: GitError) -> ResolveError {
     if error.is_temporary() {
         return error.into();
     }

@@ -6,7 +6,7 @@ use std::path::Path;
 use super::command::{Call, words};
 use super::filters::WINDOWS;
 use super::{GitError, Repository, fits};
-use crate::checkout::tree;
+use crate::tree;
 
 impl Repository {
     /// Writes the files of `commit` into the empty directory `into`.
