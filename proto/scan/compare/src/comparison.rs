@@ -6,20 +6,19 @@
 pub mod account;
 mod baselines;
 mod commit;
+pub(crate) mod context;
 pub(crate) mod depth;
 mod history;
 pub mod locate;
 pub mod observe;
 mod source_changes;
 
-use std::path::Path;
 use std::sync::{Arc, Mutex, OnceLock};
 
-use futures::future::BoxFuture;
+use quorate_proto::Digest;
 use quorate_proto::attested::Attested;
 use quorate_proto::result::FoundBy;
-use quorate_proto::{Digest, FileName};
-use quorate_rules::contents::{Contents, PackagingRules};
+use quorate_rules::contents::Contents;
 use quorate_rules::judge::case::{Case, FileForm, Signals, Unexplained};
 use quorate_rules::judge::source_status::{CommitMatch, RepositoryStatus, SourceStatus};
 use quorate_rules::origins::commit_files::CommitFiles;
@@ -28,12 +27,13 @@ use quorate_rules::releases::baseline::Baseline;
 
 use crate::error::InspectError;
 use crate::git::Upstream;
-use crate::inspector::Inspector;
 use crate::memory::PreviousRelease;
 use crate::registry::Artifact;
+pub use crate::registry::{contents_of, read_contents};
 use crate::source::Candidate;
 use baselines::CachedBaseline;
 use commit::{LookBack, Tree};
+use context::Context;
 use depth::Depth;
 use history::{ReleaseHistory, previous_release};
 use locate::{Located, Rewrite};
@@ -45,7 +45,7 @@ const FILE_OVERHEAD_BYTES: usize = 2 << 10;
 /// Everything that is known about a package without building it.
 #[derive(Clone)]
 pub struct SourceComparison {
-    inspector: Inspector,
+    context: Arc<Context>,
     artifact: Artifact,
     history: Arc<ReleaseHistory>,
     /// The files of the package.
@@ -91,7 +91,7 @@ pub struct SourceComparison {
 
 /// The input of [`SourceComparison::read`].
 struct Search {
-    inspector: Inspector,
+    context: Arc<Context>,
     artifact: Artifact,
     history: Arc<ReleaseHistory>,
     published: Arc<Contents>,
@@ -100,40 +100,27 @@ struct Search {
     is_rerelease: bool,
 }
 
-impl Inspector {
-    /// Finds a package's commit, and compares the package with it.
-    pub async fn compare(&self, artifact: Artifact) -> Result<SourceComparison, InspectError> {
-        self.compare_to_depth(artifact, Depth::AllSignals).await
-    }
-
-    /// Works like [`Self::compare`], but reads only what `depth` requires.
-    ///
-    /// The future is boxed as a trait object, because its type would make those of its callers exceed the compiler's recursion limit.
-    pub(crate) fn compare_to_depth(&self, artifact: Artifact, depth: Depth) -> BoxFuture<'_, Result<SourceComparison, InspectError>> {
-        Box::pin(self.find_and_compare(artifact, depth))
-    }
-
-    async fn find_and_compare(&self, artifact: Artifact, depth: Depth) -> Result<SourceComparison, InspectError> {
-        let mut history = ReleaseHistory::of(self, &artifact, depth).await?;
+impl SourceComparison {
+    /// Finds a package's commit, and compares the package with it. Reads only what `depth` requires.
+    pub(crate) async fn of(context: Arc<Context>, artifact: Artifact, depth: Depth) -> Result<Self, InspectError> {
+        let mut history = ReleaseHistory::of(&context, &artifact, depth).await?;
         let (located, repository) = Box::pin(history.locate()).await?;
         // The files are read after the search, so that a package that waits for its repository takes little memory.
         let published = Arc::new(contents_of(&artifact).await?);
         let history = Arc::new(history);
-        let search = Search { inspector: self.clone(), artifact, history, published, located, repository, is_rerelease: false };
+        let search = Search { context, artifact, history, published, located, repository, is_rerelease: false };
         let may_skip_history = depth == Depth::Settled && repository == RepositoryStatus::Established;
         let look_back = if may_skip_history { LookBack::IfDowngradable } else { LookBack::IfUnexplained };
-        let comparison = Box::pin(SourceComparison::read(search, look_back)).await?;
+        let comparison = Box::pin(Self::read(search, look_back)).await?;
         if comparison.may_be_rerelease()
             && let Some(located) = Box::pin(comparison.history.commit_of_original(&comparison.published)).await?
         {
             let search = Search { located, is_rerelease: true, ..comparison.search() };
-            return Box::pin(SourceComparison::read(search, LookBack::Always)).await;
+            return Box::pin(Self::read(search, LookBack::Always)).await;
         }
         Ok(comparison)
     }
-}
 
-impl SourceComparison {
     /// Repeats the comparison and includes the previous releases, even if the commit accounts for every file of the package.
     pub async fn with_previous_releases(&self) -> Result<Self, InspectError> {
         let comparison = Box::pin(Self::read(self.search(), LookBack::Always)).await?;
@@ -142,7 +129,7 @@ impl SourceComparison {
 
     fn search(&self) -> Search {
         Search {
-            inspector: self.inspector.clone(),
+            context: Arc::clone(&self.context),
             artifact: self.artifact.clone(),
             history: Arc::clone(&self.history),
             published: Arc::clone(&self.published),
@@ -168,7 +155,7 @@ impl SourceComparison {
     }
 
     async fn read(search: Search, look_back: LookBack) -> Result<Self, InspectError> {
-        let Search { inspector, artifact, history, published, located, repository, is_rerelease } = search;
+        let Search { context, artifact, history, published, located, repository, is_rerelease } = search;
         let packaging = artifact.packaging;
         let Tree { files: commit_files, is_final } = commit::read_tree(&history, &located, &published, packaging, look_back).await?;
         let is_rollback = commit::is_rollback(&history, &located).await?;
@@ -180,13 +167,13 @@ impl SourceComparison {
             located.candidates.first().filter(|_| is_versioned && is_own_commit && repository == RepositoryStatus::Established)
         {
             let baseline = Baseline::of(&published, &commit_files, packaging);
-            CachedBaseline::of(&inspector.services.cache, &artifact.release, own).write(&baseline)?;
+            CachedBaseline::of(&context.services.cache, &artifact.release, own).write(&baseline)?;
             as_previous = Some(Arc::new(previous_release(&artifact.release, own, CommitMatch::Versioned, baseline)));
         }
 
         let mut dropped_provenance = None;
         if !is_final {
-            dropped_provenance = Box::pin(inspector.dropped_provenance(&artifact, &history.releases, &history.established)).await?;
+            dropped_provenance = Box::pin(context.verifier.dropped_provenance(&artifact, &history.releases, &history.established)).await?;
         }
         let previous = history.known_previous();
         let baselines: Vec<_> = previous.iter().map(|release| &release.baseline).collect();
@@ -202,10 +189,10 @@ impl SourceComparison {
         let is_settled = is_versioned && (is_named || !origins.has_open_code());
         Ok(Self {
             status: status(&located, repository, previous.first(), history.releases.is_prerelease, is_own_commit),
-            obstacle: obstacle(&inspector, &artifact, &located).filter(|_| !is_settled),
+            obstacle: obstacle(&context, &artifact, &located).filter(|_| !is_settled),
             has_looked_back: look_back == LookBack::Always || !previous.is_empty() || !origins.open.is_empty(),
             depth: (!is_final).then_some(history.depth),
-            inspector,
+            context,
             artifact,
             history,
             published,
@@ -266,7 +253,7 @@ impl SourceComparison {
 
     /// Lists the files of an earlier release. Returns `None` if the cache no longer has its package.
     pub async fn contents_before(&self, release: &PreviousRelease) -> Result<Option<Contents>, InspectError> {
-        let Some(path) = self.inspector.services.cache.get(release.digest) else { return Ok(None) };
+        let Some(path) = self.context.services.cache.get(release.digest) else { return Ok(None) };
         read_contents(&path, &release.file, &release.version, self.artifact.packaging).await.map(Some)
     }
 
@@ -319,30 +306,8 @@ fn status(
 }
 
 /// Describes the local setting, such as a missing or outdated mirror, that may have kept the search from finding a better commit.
-fn obstacle(inspector: &Inspector, artifact: &Artifact, located: &Located) -> Option<String> {
+fn obstacle(context: &Context, artifact: &Artifact, located: &Located) -> Option<String> {
     let repository = located.candidates.first().map(|own| &own.source.uri);
-    let ended = repository.filter(|repository| inspector.services.git.ends_before(repository, artifact.release.registry.published_at));
+    let ended = repository.filter(|repository| context.services.git.ends_before(repository, artifact.release.registry.published_at));
     located.obstacle().or(ended.map(|repository| format!("mirror-ends: the mirror of {repository} ends before the release")))
-}
-
-/// Lists the files of a published package, and adds the metadata that only the registry's entry for the package has.
-pub async fn contents_of(artifact: &Artifact) -> Result<Contents, InspectError> {
-    let release = &artifact.release;
-    let contents = read_contents(&release.path, &release.file, release.package.version().unwrap_or_default(), artifact.packaging).await?;
-    let entry = artifact.registry.entry_fields(&contents).await.map_err(InspectError::list(&release.package))?;
-    Ok(contents.with_entry(&entry))
-}
-
-/// Lists the files of the package at `path`.
-pub async fn read_contents(
-    path: &Path,
-    file: &FileName,
-    version: &str,
-    packaging: &'static dyn PackagingRules,
-) -> Result<Contents, InspectError> {
-    let path = path.to_owned();
-    let file = file.clone();
-    let version = version.to_owned();
-    let read = tokio::task::spawn_blocking(move || Ok(Contents::of(&std::fs::read(path)?, file.as_str(), &version, packaging))).await;
-    read.map_err(std::io::Error::other).flatten().map_err(InspectError::disk("listing the files of a package"))
 }

@@ -2,8 +2,9 @@
 
 use quorate_proto::Purl;
 use quorate_registries::RegistryError;
+use quorate_registries::address::AddressError;
 
-use crate::registry::ListError;
+use crate::release::ChoiceError;
 use crate::repository::GitError;
 use crate::source::ResolveError;
 
@@ -79,6 +80,44 @@ impl InspectError {
     pub(crate) fn disk(activity: impl Into<String>) -> impl FnOnce(std::io::Error) -> Self {
         let activity = activity.into();
         move |source| Self::Disk { activity, source }
+    }
+}
+
+/// Why the published file could not be chosen.
+#[derive(Debug, thiserror::Error)]
+pub enum ListError {
+    /// The registry has no such file or version.
+    #[error("cannot choose the published file")]
+    Choice(#[from] ChoiceError),
+    /// The file was not downloaded, and the registry lists no SHA-256 for it. No rebuild attestation can be made, because an attestation
+    /// must identify its file by digest.
+    #[error("no digest of {url} is known, because its index states no SHA-256 and the file was not downloaded: {why}")]
+    NoDigest {
+        /// The file's URL.
+        url: String,
+        /// Why the file was not downloaded.
+        why: String,
+    },
+    /// `GOPRIVATE` or `GONOPROXY` marks the Go module as private, so its name must not be sent to the default proxy.
+    #[error("{0} is private by GOPRIVATE or GONOPROXY, so the proxy is not asked: name its own with `?repository_url=`")]
+    Private(String),
+    /// The registry's URL is not configured or is invalid.
+    #[error("cannot find the registry's address")]
+    Address(#[from] AddressError),
+    /// A request to the registry failed, or the registry does not have the page.
+    #[error(transparent)]
+    Registry(#[from] RegistryError),
+}
+
+impl ListError {
+    /// Returns whether the registry could not be queried, because a request failed or its URL is unknown. A "not found" response does not
+    /// count as a failure.
+    pub fn is_outage(&self) -> bool {
+        match self {
+            Self::Registry(error) => !matches!(error, RegistryError::NotFound { .. }),
+            Self::Address(_) => true,
+            Self::Choice(_) | Self::NoDigest { .. } | Self::Private(_) => false,
+        }
     }
 }
 

@@ -31,7 +31,7 @@ mod content;
 mod descent;
 mod fetched;
 #[cfg(test)]
-pub(crate) mod fixture;
+mod fixture;
 mod forges;
 mod gh;
 pub(crate) mod hints;
@@ -69,12 +69,14 @@ use crate::source::{Candidate, Material, ResolveError};
 use address::Forge;
 pub(crate) use descent::SINCE_MAX;
 pub use descent::{Descent, Released};
+pub use fetched::MirrorEnd;
+#[cfg(test)]
+pub(crate) use fixture::{BO, FORBIDDEN, Fixture, Project};
 pub use forges::{ForgeHost, Forges, ForgesError, PublicRepository, TokenFile};
 use hints::SearchHints;
 use inspect::{CommitInspector, InspectedCommit};
 pub use location::{Direct, Mirror, MirrorError};
 pub use members::{MEMBERS_BYTES_MAX, tar_members};
-pub use mirror::MirrorEnd;
 pub use order::{PublishedMember, blob_id};
 pub use package::{ManifestRule, Named};
 pub use revisions::Revisions;

@@ -3,15 +3,19 @@
 use std::fmt;
 use std::path::PathBuf;
 
+use quorate_lockfile::actions::Definition;
 use quorate_proto::account::Account;
+use quorate_proto::action::{ActionName, CommitId};
 use quorate_proto::comparison::Anomaly;
 use quorate_proto::result::{Outcome, RegistryView, Source};
 use quorate_proto::{ArtifactId, ArtifactSlot};
+use quorate_rules::actions::code::ActionCode;
 use quorate_rules::upgrade::checks::FileChecks;
 
-use crate::inspector::action::ActionRelease;
 use crate::registry::{Artifact, go};
 use crate::release::Release;
+use crate::repository::Entry;
+use crate::source::Candidate;
 
 /// The findings of an inspection of one published file. They are local and unsigned.
 #[derive(Clone)]
@@ -51,6 +55,28 @@ pub(crate) enum Published {
     Package(Artifact),
     /// A Go module, by the path of its zip file and its place on a proxy.
     Module(PathBuf, Box<go::Listing>),
+}
+
+/// An action at a commit of its repository.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct ActionRelease {
+    /// The action.
+    pub name: ActionName,
+    /// The action at this commit, under `version`.
+    pub artifact: ArtifactId,
+    /// A full tag of the commit, or else the commit's ID.
+    pub version: String,
+    /// The commit.
+    pub commit: CommitId,
+    /// The commit as a source. Its blobs may be missing until [`action_source`](crate::Inspector::action_source) has fetched them.
+    pub candidate: Candidate,
+    /// All files of the commit.
+    pub entries: Vec<Entry>,
+    /// The files that run.
+    pub code: ActionCode,
+    /// The parsed manifest or reusable workflow.
+    pub definition: Definition,
 }
 
 impl fmt::Debug for Inspection {

@@ -7,6 +7,7 @@ mod listings;
 pub mod module;
 mod oversized;
 mod package;
+mod provenance;
 pub mod upgrade;
 
 use std::sync::Arc;
@@ -23,7 +24,7 @@ use crate::git::Forges;
 use crate::git::batch::{self, Batch};
 use crate::inspection::Inspection;
 use crate::memory::{Memory, OriginMemory};
-use crate::provenance::TrustedSigners;
+use crate::provenance::Verifier;
 use crate::registry::cargo::CrateRegistry;
 use crate::registry::fetch::{Fetched, release_in};
 use crate::registry::go::{GoEnvSource, ModuleProxy};
@@ -37,15 +38,15 @@ use crate::services::Services;
 /// Inspects releases. Clones of an inspector share the same caches, build definitions and trusted signers.
 #[derive(Clone, Debug)]
 pub struct Inspector {
-    pub(crate) services: Arc<Services>,
-    pub(crate) definitions: Arc<Definitions>,
-    pub(crate) signers: Arc<TrustedSigners>,
+    services: Arc<Services>,
+    definitions: Arc<Definitions>,
+    verifier: Arc<Verifier>,
     /// Whether to remember each trusted release on this machine, so that later releases of the package can be compared with it.
-    pub(crate) remembers: bool,
+    remembers: bool,
     /// The lower version that the user's project had pinned. It proves that the package had an earlier release.
-    pub(crate) pinned: Option<String>,
+    pinned: Option<String>,
     /// A release that was uploaded before this time is older than every cooldown, so none of its risk signals can hold it.
-    pub(crate) settled_before: Option<Timestamp>,
+    settled_before: Option<Timestamp>,
     forges: Arc<Forges>,
     batch: Option<Arc<Batch>>,
     memory_folder: MemoryFolder,
@@ -73,7 +74,7 @@ impl Inspector {
         let services = Arc::new(services);
         Ok(Self {
             definitions: Arc::default(),
-            signers: Arc::default(),
+            verifier: Arc::new(Verifier::new(services.http.clone())),
             remembers: true,
             pinned: None,
             settled_before: None,

@@ -99,6 +99,11 @@ impl<'a> Memory<'a> {
         Self { folder, name: format!("precedent-1-{}", Digest::of(key.as_bytes()).to_hex()) }
     }
 
+    /// Returns a store that does not borrow its folder.
+    pub(crate) fn into_owned(self) -> Memory<'static> {
+        Memory { folder: Cow::Owned(self.folder.into_owned()), name: self.name }
+    }
+
     /// Returns the remembered release, or `None` if no release is remembered or its file is damaged.
     pub fn read(&self) -> io::Result<Option<PreviousRelease>> {
         read(&self.folder, &self.name)

@@ -9,12 +9,12 @@ use data_encoding::HEXLOWER;
 use quorate_proto::attested::{Attested, Signers, Standing};
 use quorate_proto::{Digest, Purl};
 use quorate_provenance::{Claim, Subject, Trust, TrustError, examine_for};
+use quorate_registries::Http;
 use quorate_registries::attestation::Attestation;
 use quorate_rules::releases::ReleaseList;
 use sha2::{Digest as _, Sha512};
 
 use crate::error::{InspectError, describe};
-use crate::inspector::Inspector;
 use crate::registry::{Artifact, ListedFile};
 use crate::release::Release;
 pub use quorate_provenance::TufRepository;
@@ -22,14 +22,21 @@ pub use roots::RootRefresh;
 
 static PINNED: LazyLock<Trust> = LazyLock::new(|| Trust::of(&Signers::default()).expect("the pinned trust roots are valid"));
 
-/// The signers that a policy trusts. Without a policy, the built-in trust roots apply.
-#[derive(Debug, Default)]
-pub(crate) struct TrustedSigners(Mutex<Option<(Signers, Arc<Trust>)>>);
+/// Fetches provenance, and verifies it against the trusted signers.
+#[derive(Debug)]
+pub(crate) struct Verifier {
+    http: Http,
+    /// The signers that a policy trusts. Without a policy, the built-in trust roots apply.
+    signers: Mutex<Option<(Signers, Arc<Trust>)>>,
+}
 
-impl Inspector {
-    /// Sets the signers whose provenance is trusted. If this fails, the previous signers remain in effect.
-    pub fn accept_signers(&self, signers: &Signers) -> Result<(), TrustError> {
-        let mut accepted = self.signers.0.lock().unwrap_or_else(PoisonError::into_inner);
+impl Verifier {
+    pub(crate) fn new(http: Http) -> Self {
+        Self { http, signers: Mutex::default() }
+    }
+
+    pub(crate) fn accept_signers(&self, signers: &Signers) -> Result<(), TrustError> {
+        let mut accepted = self.signers.lock().unwrap_or_else(PoisonError::into_inner);
         if *signers == Signers::default() {
             *accepted = None;
         } else if accepted.as_ref().is_none_or(|(known, _)| known != signers) {
@@ -38,12 +45,8 @@ impl Inspector {
         Ok(())
     }
 
-    /// Verifies the provenance `documents` against the file `subject`, and returns the best result among them. Returns `None` if
-    /// `documents` is empty.
-    ///
-    /// `repository` is the URL of the package's repository, if it is known.
-    pub fn claim_for(&self, documents: &[impl AsRef<[u8]>], subject: Subject<'_>, repository: Option<&str>) -> Option<Claim> {
-        let accepted = self.signers.0.lock().unwrap_or_else(PoisonError::into_inner).as_ref().map(|(_, trust)| Arc::clone(trust));
+    pub(crate) fn claim_for(&self, documents: &[impl AsRef<[u8]>], subject: Subject<'_>, repository: Option<&str>) -> Option<Claim> {
+        let accepted = self.signers.lock().unwrap_or_else(PoisonError::into_inner).as_ref().map(|(_, trust)| Arc::clone(trust));
         documents.first().and_then(|_| examine_for(documents, subject, accepted.as_deref().unwrap_or_else(|| &PINNED), repository))
     }
 
@@ -53,7 +56,7 @@ impl Inspector {
     async fn current_claim(&self, document: &[u8], subject: Subject<'_>, repository: Option<&str>) -> Claim {
         let claim = self.claim_for(&[document], subject, repository).expect("a document always gives a claim");
         let Some(refresh) = RootRefresh::installed().filter(|_| claim.has_unknown_root()) else { return claim };
-        let accepted = self.signers.0.lock().unwrap_or_else(PoisonError::into_inner).as_ref().map(|(signers, _)| signers.clone());
+        let accepted = self.signers.lock().unwrap_or_else(PoisonError::into_inner).as_ref().map(|(signers, _)| signers.clone());
         let signers = accepted.unwrap_or_default();
         if !signers.roots.is_empty() {
             return claim;
@@ -62,8 +65,7 @@ impl Inspector {
         trust.ok().and_then(|trust| examine_for(&[document], subject, &trust, repository)).unwrap_or(claim)
     }
 
-    /// Verifies the provenance that a registry lists for a file.
-    pub async fn provenance_of(
+    pub(crate) async fn provenance_of(
         &self,
         attestation: &Attestation,
         release: &Release<()>,
@@ -83,7 +85,7 @@ impl Inspector {
     ///
     /// The inner error explains why the document is permanently unavailable. The outer error is a temporary failure, so the job is retried.
     async fn listed_document(&self, attestation: &Attestation, package: &Purl) -> Result<Result<Vec<u8>, String>, InspectError> {
-        match attestation.document(&self.services.http).await {
+        match attestation.document(&self.http).await {
             Ok(Some(document)) => Ok(Ok(document.into())),
             Ok(None) => Ok(Err("the registry lists it, but did not serve it".to_owned())),
             Err(source) if source.is_temporary() => Err(InspectError::Registry { package: Box::new(package.clone()), source }),

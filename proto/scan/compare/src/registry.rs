@@ -10,23 +10,24 @@ pub mod go;
 pub mod maven;
 pub mod npm;
 pub mod pypi;
+mod unpublished;
 
 use std::time::Duration;
 
 use quorate_proto::result::{NotAttemptedReason, RegistryView};
 use quorate_proto::{FileName, Purl};
-use quorate_registries::address::AddressError;
 use quorate_registries::attestation::Attestation;
 use quorate_registries::cache::Currency;
 use quorate_registries::{Download, RegistryError};
 use quorate_rules::contents::{Contents, Field, PackagingRules};
 use quorate_rules::releases::{NameAge, ReleaseList};
 
+pub use crate::error::ListError;
 use crate::git::Wanted;
 use crate::release::{ChoiceError, Release};
 use crate::source::{Candidate, ResolveError};
-pub use artifact::Artifact;
 pub(crate) use artifact::ListedFile;
+pub use artifact::{Artifact, contents_of, read_contents};
 
 /// The cache policy for reading a registry page again. It accepts a copy that is up to an hour old, so that an inspection reuses the page
 /// that [`Registry::list`] has just fetched.
@@ -152,44 +153,6 @@ pub struct Listed<L> {
     pub refusal: Option<NotAttemptedReason>,
     /// The ecosystem-specific metadata of the file.
     pub listing: L,
-}
-
-/// Why the published file could not be chosen.
-#[derive(Debug, thiserror::Error)]
-pub enum ListError {
-    /// The registry has no such file or version.
-    #[error("cannot choose the published file")]
-    Choice(#[from] ChoiceError),
-    /// The file was not downloaded, and the registry lists no SHA-256 for it. No rebuild attestation can be made, because an attestation
-    /// must identify its file by digest.
-    #[error("no digest of {url} is known, because its index states no SHA-256 and the file was not downloaded: {why}")]
-    NoDigest {
-        /// The file's URL.
-        url: String,
-        /// Why the file was not downloaded.
-        why: String,
-    },
-    /// `GOPRIVATE` or `GONOPROXY` marks the Go module as private, so its name must not be sent to the default proxy.
-    #[error("{0} is private by GOPRIVATE or GONOPROXY, so the proxy is not asked: name its own with `?repository_url=`")]
-    Private(String),
-    /// The registry's URL is not configured or is invalid.
-    #[error("cannot find the registry's address")]
-    Address(#[from] AddressError),
-    /// A request to the registry failed, or the registry does not have the page.
-    #[error(transparent)]
-    Registry(#[from] RegistryError),
-}
-
-impl ListError {
-    /// Returns whether the registry could not be queried, because a request failed or its URL is unknown. A "not found" response does not
-    /// count as a failure.
-    pub fn is_outage(&self) -> bool {
-        match self {
-            Self::Registry(error) => !matches!(error, RegistryError::NotFound { .. }),
-            Self::Address(_) => true,
-            Self::Choice(_) | Self::NoDigest { .. } | Self::Private(_) => false,
-        }
-    }
 }
 
 /// Returns the error for a package that has no installable version in its registry.

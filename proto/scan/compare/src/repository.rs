@@ -110,7 +110,7 @@ impl Repository {
 
 /// Checks that a git tree stays within the same size limits that apply to unpacked archives.
 pub mod fits {
-    use super::GitError;
+    use crate::repository::GitError;
     use crate::tarball::{ENTRIES_MAX, UNPACKED_BYTES_MAX};
 
     fn too_large(what: &'static str, limit: u64) -> GitError {

@@ -97,10 +97,8 @@ impl SourceComparison {
         // look normal in later releases.
         let has_pending_code = ruled.awaits_rebuild && ruled.origins.has_open_code();
         let is_trusted = !ruled.ruling.conclusion.accuses() && !ruled.ruling.is_downgraded && !has_pending_code;
-        match self.as_previous.as_deref().filter(|_| is_trusted && self.inspector.remembers) {
-            Some(release) => {
-                self.inspector.memory(&self.artifact.release.package).keep(release).map_err(InspectError::disk("remembering the release"))
-            }
+        match self.as_previous.as_deref().filter(|_| is_trusted && self.context.remembers) {
+            Some(release) => self.context.memory.keep(release).map_err(InspectError::disk("remembering the release")),
             None => Ok(()),
         }
     }

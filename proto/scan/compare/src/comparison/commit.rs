@@ -7,12 +7,13 @@ use quorate_rules::contents::{Contents, PackagingRules};
 use quorate_rules::judge::source_status::{CommitMatch, CommitPresence};
 use quorate_rules::origins::commit_files::CommitFiles;
 use quorate_rules::origins::{Evidence, FileOrigins};
+use quorate_rules::signals::settled::{differs_from_commit, may_be_downgraded};
 
-use super::depth::needs_no_history;
 use super::history::ReleaseHistory;
 use super::locate::Located;
 use crate::error::{InspectError, answered};
 use crate::git::Miss;
+use crate::registry::contents_of;
 use crate::source::{Candidate, ResolveError};
 
 /// The condition under which a comparison fetches the previous releases.
@@ -134,4 +135,21 @@ async fn in_other_commits(
     let lacking = published.members.iter().filter(|member| !tree.has_content(member));
     let blobs: Vec<_> = lacking.flat_map(|member| &member.blobs).map(String::as_str).collect();
     Ok(answered(upstream.holding(&blobs).await)?.unwrap_or_default())
+}
+
+/// Returns whether the release matches the tag or `@types` directory of `own`, and has nothing that earlier releases could turn into a
+/// trust downgrade.
+///
+/// This downloads the previous release, but fetches nothing from the git host.
+async fn needs_no_history(
+    history: &ReleaseHistory,
+    own: &Candidate,
+    evidence: &Evidence<'_>,
+    origins: &FileOrigins,
+) -> Result<bool, InspectError> {
+    if !(own.source.reference.is_some() || own.is_one_folder()) || differs_from_commit(evidence, origins) {
+        return Ok(false);
+    }
+    let Some(previous) = history.previous_with_tag(own).await? else { return Ok(false) };
+    Ok(!may_be_downgraded(evidence, &contents_of(&previous).await?))
 }

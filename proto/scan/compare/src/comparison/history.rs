@@ -11,6 +11,7 @@ mod moves;
 mod prefetch;
 mod rerelease;
 
+use std::sync::Arc;
 use std::time::SystemTime;
 
 use quorate_proto::Timestamp;
@@ -22,6 +23,7 @@ use quorate_rules::releases::{ESTABLISHED, ONE_UPLOAD, OtherRelease, ReleaseList
 use tokio::sync::OnceCell;
 
 use super::baselines::CachedBaseline;
+use super::context::Context;
 use super::depth::Depth;
 use super::locate::{Located, Rewrite};
 use crate::comparison::contents_of;
@@ -31,7 +33,6 @@ use crate::error::answered;
 use crate::git::PublishedMember;
 use crate::git::hints::SearchHints;
 use crate::git::{Upstream, Wanted};
-use crate::inspector::Inspector;
 use crate::memory::PreviousRelease;
 use crate::registry::{Artifact, ListedFile};
 use crate::release::release_of;
@@ -48,7 +49,7 @@ type Listing = OtherRelease<Box<dyn ListedFile>>;
 
 /// The releases of a package that came before the release being checked. Each is downloaded only when it is first needed.
 pub(super) struct ReleaseHistory {
-    inspector: Inspector,
+    context: Arc<Context>,
     artifact: Artifact,
     pub(super) depth: Depth,
     pub(super) releases: ReleaseList<Box<dyn ListedFile>>,
@@ -90,21 +91,21 @@ pub(super) struct Predecessor {
 
 impl ReleaseHistory {
     /// Creates the history of `artifact` from the registry's list of releases and the earlier release that this machine has stored, if any.
-    pub(super) async fn of(inspector: &Inspector, artifact: &Artifact, depth: Depth) -> Result<Self, InspectError> {
+    pub(super) async fn of(context: &Arc<Context>, artifact: &Artifact, depth: Depth) -> Result<Self, InspectError> {
         let release = &artifact.release;
         let mut releases = artifact.registry.history().await.map_err(InspectError::list(&release.package))?;
-        if let Some(pinned) = &inspector.pinned {
+        if let Some(pinned) = &context.pinned {
             let order = release.package.version_order();
             releases.note_pin(release.registry.published_at, |version| list_order(order, version, pinned).is_le());
         }
         // A read error must not be ignored, because without the remembered release the package could look as if it had no history.
-        let remembered = inspector.memory(&release.package).read().map_err(InspectError::disk("reading the remembered release"))?;
+        let remembered = context.memory.read().map_err(InspectError::disk("reading the remembered release"))?;
         let remembered = remembered.filter(|known| {
             let is_beside = Some(&*known.version) == release.package.version() && releases.others.iter().any(|other| other.order.is_eq());
             known.file != release.file && !is_beside && known.published_at <= release.registry.published_at
         });
         Ok(Self {
-            inspector: inspector.clone(),
+            context: Arc::clone(context),
             artifact: artifact.clone(),
             depth,
             releases,
@@ -148,7 +149,7 @@ impl ReleaseHistory {
         let named = self.named().first().cloned();
         let named = named.as_ref();
         let has_stood = self.at().is_some_and(|at| at.plus(ESTABLISHED) <= Timestamp::from(SystemTime::now()));
-        let is_accepted = named.is_some_and(|named| self.inspector.definitions.moves.accept(&self.artifact.release.package, named));
+        let is_accepted = named.is_some_and(|named| self.context.definitions.moves.accept(&self.artifact.release.package, named));
         if let Some(named) = named.filter(|named| !has(&self.established, named)) {
             let has_moved = self.has_moved_to(named, &located).await?;
             // Also search a repository that has the same owner as the old one, because an attacker with only a registry token cannot create
@@ -244,7 +245,7 @@ impl ReleaseHistory {
 
     /// Opens the repository at `address` with its history. Returns `None` if the history is too large or the repository does not exist.
     pub(super) async fn upstream(&self, address: &str) -> Result<Option<Upstream>, InspectError> {
-        answered(self.inspector.services.git.upstream(address, self.at(), &self.inspector.services.cache).await)
+        answered(self.context.services.git.upstream(address, self.at(), &self.context.services.cache).await)
     }
 
     pub(super) fn named(&self) -> &[String] {
@@ -271,7 +272,7 @@ impl ReleaseHistory {
     async fn search(&self, addresses: &[String]) -> Result<Located, InspectError> {
         let wanted = self.wanted().await?;
         let hints = SearchHints { previous_upload: self.upload_before(self.at()), accepts_rewritten_tag: self.depth == Depth::Settled };
-        hints.apply(Box::pin(self.inspector.locate(&wanted, self.artifact.registry.attestation(), addresses))).await
+        hints.apply(Box::pin(self.context.services.locate(&wanted, self.artifact.registry.attestation(), addresses))).await
     }
 
     /// Searches for the commit in the repositories that the release itself, its attestation or a later release names.
@@ -342,7 +343,7 @@ impl ReleaseHistory {
             let wanted = artifact.registry.wanted_without_members().await;
             let addresses = places(artifact.registry.repositories());
             let hints = SearchHints { previous_upload: self.upload_before(other.published_at), accepts_rewritten_tag: false };
-            let located = hints.apply(Box::pin(self.inspector.locate(&wanted, artifact.registry.attestation(), &addresses))).await?;
+            let located = hints.apply(Box::pin(self.context.services.locate(&wanted, artifact.registry.attestation(), &addresses))).await?;
             unread += usize::from(located.is_unread());
             has_unversioned_prerelease |= other.is_prerelease && located.commit_match() != Some(CommitMatch::Versioned);
             match (located.commit_match(), located.candidates.into_iter().next()) {
@@ -360,7 +361,7 @@ impl ReleaseHistory {
         }
         let mut found = Vec::new();
         for (artifact, candidate, commit_match) in if versioned.is_empty() { nearest } else { versioned } {
-            let cached = CachedBaseline::of(&self.inspector.services.cache, &artifact.release, &candidate);
+            let cached = CachedBaseline::of(&self.context.services.cache, &artifact.release, &candidate);
             let baseline = if let Some(baseline) = cached.read() {
                 baseline
             } else {

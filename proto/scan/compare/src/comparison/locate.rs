@@ -11,7 +11,7 @@ use crate::definition::Field;
 use crate::error::InspectError;
 use crate::error::describe;
 use crate::git::{ManifestRule, Miss, Misses, Named, Wanted, type_declarations};
-use crate::inspector::Inspector;
+use crate::services::Services;
 use crate::source::{Candidate, ResolveError};
 
 /// The maximum number of repositories that are searched for one release.
@@ -154,9 +154,9 @@ impl Located {
     }
 }
 
-impl Inspector {
+impl Services {
     /// Searches for a release's commit in the repositories at `addresses` only, even if the release or its attestation names others.
-    pub async fn locate(
+    pub(crate) async fn locate(
         &self,
         wanted: &Wanted<'_>,
         attestation: Option<&Attestation>,
@@ -170,7 +170,7 @@ impl Inspector {
             if let Some(located) = Box::pin(self.of_platform_package(&wanted)).await? {
                 return Ok(located);
             }
-            let found = self.services.in_git(wanted.clone(), attestation, async { Vec::new() });
+            let found = self.in_git(wanted.clone(), attestation, async { Vec::new() });
             let mut located = Located::of(Box::pin(found).await)?;
             if located.is_lacking() && !located.is_cut_short() && type_declarations::folder(address, &wanted).is_none() {
                 Box::pin(self.loosen(&wanted, &mut located)).await?;
@@ -199,7 +199,7 @@ impl Inspector {
         };
         let mut settings = wanted.settings.clone();
         settings.extend(candidate.source.commit.clone().map(|commit| (Field::Commit, commit)));
-        let own = self.services.git.candidates(&Wanted { settings: &settings, ..wanted.clone() }, &self.services.cache).await;
+        let own = self.git.candidates(&Wanted { settings: &settings, ..wanted.clone() }, &self.cache).await;
         let is_generated = Located::of(own)?.candidates.is_empty() && candidate.source.found_by != FoundBy::Content;
         Ok(is_generated.then(|| Located { candidates: vec![candidate], manifest: Rewrite::Generated, misses: Vec::new() }))
     }
@@ -227,7 +227,7 @@ impl Inspector {
         let manifest = Rewritten(wanted, rewrite);
         let mut wanted = Wanted { manifest: &manifest, ..wanted.clone() };
         wanted.members.retain(|member| rewrite != Rewrite::Generated && !manifest.files().contains(&member.path.as_str()));
-        let found = Located::of(self.services.git.candidates(&wanted, &self.services.cache).await)?;
+        let found = Located::of(self.git.candidates(&wanted, &self.cache).await)?;
         let Some(mut candidate) = found.candidates.into_iter().next() else { return Ok(None) };
         match rewrite {
             Rewrite::Kept => candidate.source.found_by = FoundBy::ManifestHistory,

@@ -210,7 +210,7 @@ impl<'a> Package<'a> {
     async fn read_commits(&mut self, previous: &[PreviousRelease]) -> Result<(), InspectError> {
         let comparison = self.comparison;
         let Some((own, nearest)) = comparison.located.candidates.first().zip(previous.first()) else { return Ok(()) };
-        let services = &comparison.inspector.services;
+        let services = &comparison.context.services;
         let opened = services.git.open_history(&own.source.uri, comparison.artifact.release.registry.published_at, &services.cache).await;
         let is_oversized = opened.as_ref().is_err_and(|unread| unread.is_oversized);
         self.repository = answered(opened.map_err(|unread| unread.error))?;
@@ -323,14 +323,14 @@ impl<'a> Package<'a> {
 
     /// Reads what has changed in the repository between the commit of `earlier` and that of this release.
     async fn changes_since(&self, earlier: &PreviousRelease) -> Result<SourceChanges, InspectError> {
-        let SourceComparison { inspector, artifact, history, located, published, .. } = self.comparison;
+        let SourceComparison { context, artifact, history, located, published, .. } = self.comparison;
         let Some(own) = located.candidates.first().map(|own| &own.source) else { return Ok(SourceChanges::default()) };
         let Some(commit) = own.commit.as_deref() else { return Ok(SourceChanges::default()) };
         let commits = [earlier.commit.as_str(), commit];
         let repository = match history.depth {
             Depth::AllSignals => self.repository.clone(),
             Depth::Settled => {
-                let services = &inspector.services;
+                let services = &context.services;
                 answered(services.git.open_commits(&own.uri, commits, artifact.release.registry.published_at, &services.cache).await)?
             }
         };
@@ -372,13 +372,13 @@ impl<'a> Package<'a> {
 
     /// Returns whether the previous release had provenance, while this release has no provenance that verifies.
     async fn has_lost_provenance(&self) -> Result<bool, InspectError> {
-        let SourceComparison { inspector, artifact, located, dropped_provenance, .. } = self.comparison;
+        let SourceComparison { context, artifact, located, dropped_provenance, .. } = self.comparison;
         if dropped_provenance.is_none() {
             return Ok(false);
         }
         let Some(attestation) = artifact.registry.attestation() else { return Ok(true) };
         let repository = located.candidates.first().map(|own| own.source.uri.as_str());
-        Ok(inspector.provenance_of(attestation, &artifact.release, repository).await?.state != Standing::Verified)
+        Ok(context.verifier.provenance_of(attestation, &artifact.release, repository).await?.state != Standing::Verified)
     }
 
     /// If `signal` is about an install script, a start-up file or a new dependency, adds the commit that introduced it to the signal.

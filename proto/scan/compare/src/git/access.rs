@@ -14,7 +14,6 @@ use quorate_registries::cache::{Cache, Currency};
 use quorate_registries::secret::redacted;
 
 use super::host::{Advice, DENIALS, Failure, FailureKind, Host};
-use super::listing::on_same_host;
 use super::scope;
 use crate::notes::{Note, now};
 use crate::repository::GitError;
@@ -268,4 +267,12 @@ impl<'a> Access<'a> {
     fn witness_note(self, host: &Host) -> Note<'a> {
         Note::of(self.cache, "witnesses", &host.origin)
     }
+}
+
+/// Returns `to` with the credentials of `url` added, or `None` if the two URLs differ in host or port.
+pub(super) fn on_same_host(url: &str, to: &str) -> Option<String> {
+    let (url, mut to) = (url::Url::parse(url).ok()?, url::Url::parse(to).ok()?);
+    to.set_username(url.username()).ok()?;
+    to.set_password(url.password()).ok()?;
+    ((url.host_str()?, url.port()) == (to.host_str()?, to.port())).then(|| to.into())
 }

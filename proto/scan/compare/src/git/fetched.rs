@@ -7,11 +7,45 @@ use std::io::ErrorKind;
 use std::path::Path;
 
 use quorate_proto::Timestamp;
-
-use super::MirrorEnd;
+use quorate_registries::secret::redacted;
 
 /// The name of the file that records the last fetch. It is in the mirror's directory or in a parent directory.
 const MARK: &str = "quorate-fetched";
+
+/// A mirror cutoff time, written as `[PREFIX=]TIME`. The mirror may be missing commits that were pushed after this time.
+#[derive(Clone, Debug, PartialEq, Eq, serde::Deserialize)]
+#[serde(try_from = "String")]
+pub struct MirrorEnd {
+    /// The URL of the git host, owner or repository that the cutoff applies to, without a trailing slash. Empty for all mirrors.
+    pub(super) prefix: String,
+    pub(super) at: Timestamp,
+}
+
+/// The error for a string that is not a valid [`MirrorEnd`].
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "`{0}` is not a valid end of a mirror: expected [PREFIX=]TIME, such as 2026-07-24 or https://github.com/owner=2026-07-24T15:43:11Z"
+)]
+pub struct MirrorEndError(String);
+
+impl std::str::FromStr for MirrorEnd {
+    type Err = MirrorEndError;
+
+    fn from_str(text: &str) -> Result<Self, MirrorEndError> {
+        let (prefix, time) = text.rsplit_once('=').unwrap_or(("", text));
+        let at = time.parse().or_else(|_| format!("{time}T00:00:00Z").parse()).ok();
+        let at = at.filter(|_| prefix.is_empty() || prefix.contains("://")).ok_or_else(|| MirrorEndError(redacted(text)))?;
+        Ok(Self { prefix: prefix.trim_end_matches('/').to_owned(), at })
+    }
+}
+
+impl TryFrom<String> for MirrorEnd {
+    type Error = MirrorEndError;
+
+    fn try_from(text: String) -> Result<Self, MirrorEndError> {
+        text.parse()
+    }
+}
 
 /// Reads the file in which the operator states when each mirror was last updated. It has one [`MirrorEnd`] per line.
 pub(super) fn in_file(path: &Path) -> Vec<MirrorEnd> {
@@ -21,7 +55,7 @@ pub(super) fn in_file(path: &Path) -> Vec<MirrorEnd> {
         let ends: Vec<_> = lines.map(str::parse::<MirrorEnd>).collect::<Result<_, _>>().map_err(|error| error.to_string())?;
         if ends.is_empty() { Err("it is empty".to_owned()) } else { Ok(ends) }
     });
-    ends.unwrap_or_else(|reason| vec![MirrorEnd::of_all(unusable(path, &reason))])
+    ends.unwrap_or_else(|reason| vec![MirrorEnd { prefix: String::new(), at: unusable(path, &reason) }])
 }
 
 /// Returns the fetch time in the nearest [`MARK`] file, searching from `folder` up to `top`.

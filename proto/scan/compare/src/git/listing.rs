@@ -10,7 +10,7 @@ use quorate_registries::cache::{Cache, Currency};
 use quorate_registries::secret::redacted;
 use serde::{Deserialize, Serialize};
 
-use super::access::Access;
+use super::access::{Access, on_same_host};
 use super::target;
 use crate::repository::GitError;
 use crate::source::{ResolveError, miss};
@@ -99,14 +99,6 @@ impl ForgeListing {
 
 fn file_name(url: &str) -> String {
     format!("forge-{}-{}", quorate_registries::owner::user_id(), Digest::of(redacted(url).as_bytes()).to_hex())
-}
-
-/// Returns `to` with the credentials of `url` added, or `None` if the two URLs differ in host or port.
-pub(super) fn on_same_host(url: &str, to: &str) -> Option<String> {
-    let (url, mut to) = (url::Url::parse(url).ok()?, url::Url::parse(to).ok()?);
-    to.set_username(url.username()).ok()?;
-    to.set_password(url.password()).ok()?;
-    ((url.host_str()?, url.port()) == (to.host_str()?, to.port())).then(|| to.into())
 }
 
 #[cfg(test)]

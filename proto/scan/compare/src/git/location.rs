@@ -2,14 +2,15 @@
 //!
 //! If a mirror rule matches a URL, the repository is read only from that mirror. There is no fallback to the git host.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use quorate_proto::Timestamp;
 use quorate_registries::cache::{Cache, Reuse};
 
-use super::access::Access;
-use super::listing::{self, ForgeListing};
-pub use super::mirror::{Mirror, MirrorError};
+use super::access::{Access, on_same_host};
+use super::listing::ForgeListing;
+use super::mirror::in_any_case;
+pub use super::mirror::{Location, Mirror, MirrorError};
 use super::target::{self, Target};
 use super::{GitAccess, Wanted, scope};
 use crate::git::address::{Forge, repository};
@@ -43,15 +44,6 @@ impl Direct {
     }
 }
 
-/// The place from which a repository is read.
-#[derive(Debug, PartialEq, Eq)]
-pub enum Location {
-    /// A local directory.
-    Folder(PathBuf),
-    /// The URL of a repository on a git host or a remote mirror.
-    Forge(String),
-}
-
 /// How old a cached listing of branches and tags may be.
 #[derive(Clone, Copy)]
 pub(super) enum Age {
@@ -74,9 +66,7 @@ impl GitAccess {
         let Some(mirror) = self.mirror(address) else {
             return (self.direct == Direct::Clone).then(|| Location::Forge(address.to_owned()));
         };
-        let location = mirror.place_of(address)?;
-        let is_address = ["https://", "http://", "file://"].iter().any(|scheme| location.starts_with(scheme));
-        Some(if is_address { Location::Forge(location) } else { Location::Folder(PathBuf::from(location)) })
+        mirror.location_of(address)
     }
 
     /// Opens the repository at `address` to search for the `wanted` release.
@@ -86,11 +76,11 @@ impl GitAccess {
     pub(super) async fn open(&self, address: &str, wanted: &Wanted<'_>, cache: &Cache) -> Result<Target, ResolveError> {
         let target = self.find(address, Age::Serving(wanted.published_at), cache).await?;
         if !target.is_stored || target.has_wanted(wanted).await? {
-            scope::note_use(&target);
+            target.note_use();
             return Ok(target);
         }
         drop(target);
-        self.find(address, Age::OfJob, cache).await.inspect(scope::note_use)
+        self.find(address, Age::OfJob, cache).await.inspect(Target::note_use)
     }
 
     /// Opens the repository at `address` and fetches `commit` if necessary. Returns `None` if the commit is not available.
@@ -104,7 +94,7 @@ impl GitAccess {
             if target.is_stored && !target.has(commit).await? {
                 continue;
             }
-            scope::note_use(&target);
+            target.note_use();
             let copied = async {
                 target.fetch_commit(commit).await?;
                 target.blobs.complete(commit).await?;
@@ -120,7 +110,7 @@ impl GitAccess {
 
     /// Opens the repository at `address`, reusing cached listings that are recent enough for a release published at `published_at`.
     pub(super) async fn locate(&self, address: &str, published_at: Option<Timestamp>, cache: &Cache) -> Result<Target, ResolveError> {
-        self.find(address, Age::Serving(published_at), cache).await.inspect(scope::note_use)
+        self.find(address, Age::Serving(published_at), cache).await.inspect(Target::note_use)
     }
 
     /// Applies the mirror rules to `address`, follows redirects, and opens the resulting repository.
@@ -164,6 +154,18 @@ impl GitAccess {
         Err(Miss::Unreadable { address: address.to_owned(), why: format!("more than {REDIRECTS_MAX} redirects") }.into())
     }
 
+    /// Fetches again each list of branches and tags that was cached before the current job and used by it. Returns whether any has changed.
+    pub(crate) async fn has_outdated_listing(&self, cache: &Cache) -> Result<bool, ResolveError> {
+        for (address, digest) in scope::older_listings() {
+            match self.find(&address, Age::OfJob, cache).await {
+                Ok(target) if target.listing_digest() == digest => {}
+                Ok(_) | Err(ResolveError::Missing(_)) => return Ok(true),
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(false)
+    }
+
     fn may_use(&self, listing: &ForgeListing, age: Age) -> bool {
         let is_kept = self.reuse == Reuse::Kept;
         let serves = match age {
@@ -179,7 +181,7 @@ impl GitAccess {
     /// if the redirect must not be followed because it leads to an unknown host, or from a mirror to a git host.
     fn redirected(&self, address: &str, url: &str, to: &str) -> Option<(String, Location)> {
         let mirror = self.mirror(address);
-        let Some(nearby) = listing::on_same_host(url, to) else {
+        let Some(nearby) = on_same_host(url, to) else {
             let new = repository(to).filter(|new| mirror.is_none() || self.mirror(new).is_some())?;
             return self.location(&new).map(|location| (new, location));
         };
@@ -203,23 +205,6 @@ async fn local(address: &str, current: &str, folder: &Path, cache: &Cache) -> Re
     let mut target = Target::folder(address, repository, cache);
     target.moved = moved.or_else(|| (current != address).then(|| current.to_owned()));
     Ok(target)
-}
-
-/// Resolves `path` case-insensitively, because git hosts ignore case in owner and repository names.
-pub(super) fn in_any_case(path: &Path) -> Option<PathBuf> {
-    let mut found = PathBuf::new();
-    for part in path.components() {
-        let next = found.join(part);
-        if next.symlink_metadata().is_ok() {
-            found = next;
-            continue;
-        }
-        let wanted = part.as_os_str().to_str()?;
-        let beside = if found.as_os_str().is_empty() { Path::new(".") } else { &found };
-        let names = std::fs::read_dir(beside).ok()?.flatten().filter_map(|entry| entry.file_name().into_string().ok());
-        found.push(names.filter(|name| name.eq_ignore_ascii_case(wanted)).min()?);
-    }
-    Some(found)
 }
 
 /// Returns a mirror's `origin` URL, without credentials, if it names a different repository than the requested `address`.

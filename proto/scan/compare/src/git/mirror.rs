@@ -1,11 +1,11 @@
 //! Mirror rules, which map repository URLs to mirrors, and mirror cutoff times, which say how up to date a mirror is.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use quorate_proto::Timestamp;
 use quorate_registries::secret::redacted;
 
-use super::location::{Location, in_any_case};
+pub use super::fetched::{MirrorEnd, MirrorEndError};
 use super::{GitAccess, fetched, scope};
 
 tokio::task_local! {
@@ -20,6 +20,15 @@ pub struct Mirror {
     pub prefix: String,
     /// The mirror's directory or URL, with the placeholders `{owner}` and `{name}`.
     pub template: String,
+}
+
+/// The place from which a repository is read.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Location {
+    /// A local directory.
+    Folder(PathBuf),
+    /// The URL of a repository on a git host or a remote mirror.
+    Forge(String),
 }
 
 /// The error for a string that is not a valid mirror rule.
@@ -50,8 +59,15 @@ impl std::str::FromStr for Mirror {
 }
 
 impl Mirror {
+    /// Returns where this rule reads the repository at `address` from.
+    pub(super) fn location_of(&self, address: &str) -> Option<Location> {
+        let location = self.place_of(address)?;
+        let is_address = ["https://", "http://", "file://"].iter().any(|scheme| location.starts_with(scheme));
+        Some(if is_address { Location::Forge(location) } else { Location::Folder(PathBuf::from(location)) })
+    }
+
     /// Returns the mirror directory or URL for the repository at `address`. `{owner}` includes any GitLab subgroups.
-    pub(super) fn place_of(&self, address: &str) -> Option<String> {
+    fn place_of(&self, address: &str) -> Option<String> {
         let (_, path) = split_origin(address)?;
         let (owner, name) = path.rsplit_once('/').unwrap_or(("", path.trim_end_matches(".git")));
         Some(self.template.replace("{owner}", owner).replace("{name}", name))
@@ -70,48 +86,6 @@ impl Mirror {
             None => (old.rsplit_once('/')?.0, path.strip_prefix(before)?),
         };
         Some(format!("{origin}/{owner}/{name}"))
-    }
-}
-
-/// A mirror cutoff time, written as `[PREFIX=]TIME`. The mirror may be missing commits that were pushed after this time.
-#[derive(Clone, Debug, PartialEq, Eq, serde::Deserialize)]
-#[serde(try_from = "String")]
-pub struct MirrorEnd {
-    /// The URL of the git host, owner or repository that the cutoff applies to, without a trailing slash. Empty for all mirrors.
-    prefix: String,
-    at: Timestamp,
-}
-
-/// The error for a string that is not a valid [`MirrorEnd`].
-#[derive(Debug, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "`{0}` is not a valid end of a mirror: expected [PREFIX=]TIME, such as 2026-07-24 or https://github.com/owner=2026-07-24T15:43:11Z"
-)]
-pub struct MirrorEndError(String);
-
-impl MirrorEnd {
-    /// Creates a cutoff time that applies to all mirrors.
-    pub(super) fn of_all(at: Timestamp) -> Self {
-        Self { prefix: String::new(), at }
-    }
-}
-
-impl std::str::FromStr for MirrorEnd {
-    type Err = MirrorEndError;
-
-    fn from_str(text: &str) -> Result<Self, MirrorEndError> {
-        let (prefix, time) = text.rsplit_once('=').unwrap_or(("", text));
-        let at = time.parse().or_else(|_| format!("{time}T00:00:00Z").parse()).ok();
-        let at = at.filter(|_| prefix.is_empty() || prefix.contains("://")).ok_or_else(|| MirrorEndError(redacted(text)))?;
-        Ok(Self { prefix: prefix.trim_end_matches('/').to_owned(), at })
-    }
-}
-
-impl TryFrom<String> for MirrorEnd {
-    type Error = MirrorEndError;
-
-    fn try_from(text: String) -> Result<Self, MirrorEndError> {
-        text.parse()
     }
 }
 
@@ -147,9 +121,10 @@ impl GitAccess {
     /// Returns when the mirror for `address` was last fetched, according to its `quorate-fetched` file or the operator's file of such
     /// times.
     pub(super) fn stated_end(&self, address: &str) -> Option<Timestamp> {
-        let template = &self.mirror(address)?.template;
+        let mirror = self.mirror(address)?;
+        let template = &mirror.template;
         let of_folder = || {
-            let Location::Folder(folder) = self.location(address)? else { return None };
+            let Location::Folder(folder) = mirror.location_of(address)? else { return None };
             // Search for `quorate-fetched` in parent directories too, up to the deepest one that all repositories of this rule share.
             let top = template.split_once('{').map_or(template.as_str(), |(fixed, _)| fixed.rsplit_once('/').map_or("", |(top, _)| top));
             fetched::of_folder(&in_any_case(&folder).unwrap_or(folder), Path::new(top))
@@ -178,6 +153,23 @@ fn begins_with(address: &str, prefix: &str) -> bool {
 fn split_origin(address: &str) -> Option<(&str, &str)> {
     let (origin, path) = address.split_at(address.match_indices('/').nth(2)?.0);
     Some((origin, path.trim_matches('/')))
+}
+
+/// Resolves `path` case-insensitively, because git hosts ignore case in owner and repository names.
+pub(super) fn in_any_case(path: &Path) -> Option<PathBuf> {
+    let mut found = PathBuf::new();
+    for part in path.components() {
+        let next = found.join(part);
+        if next.symlink_metadata().is_ok() {
+            found = next;
+            continue;
+        }
+        let wanted = part.as_os_str().to_str()?;
+        let beside = if found.as_os_str().is_empty() { Path::new(".") } else { &found };
+        let names = std::fs::read_dir(beside).ok()?.flatten().filter_map(|entry| entry.file_name().into_string().ok());
+        found.push(names.filter(|name| name.eq_ignore_ascii_case(wanted)).min()?);
+    }
+    Some(found)
 }
 
 #[cfg(test)]

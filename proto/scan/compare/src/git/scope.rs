@@ -1,7 +1,7 @@
 //! State that all git searches of one job share: the git host settings, the job's start time, and what the searches have read.
 //!
-//! The state is task-local, because adding a field to the public [`GitAccess`] struct would be a breaking change. A search outside a
-//! job has no token and shares no state.
+//! The state is task-local, because adding a field to the public [`GitAccess`](super::GitAccess) struct would be a breaking change. A
+//! search outside a job has no token and shares no state.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -11,12 +11,10 @@ use std::time::SystemTime;
 use quorate_proto::{Digest, Purl, Timestamp};
 use quorate_registries::cache::Cache;
 
-use super::location::Age;
-use super::target::Target;
-use super::{Forges, GitAccess, MirrorEnd, batch, fetched};
+use super::fetched::{self, MirrorEnd};
+use super::{Forges, batch};
 use crate::notes::{Note, now};
 use crate::repository::Repository;
-use crate::source::ResolveError;
 
 tokio::task_local! {
     static CURRENT: Arc<Scope>;
@@ -110,21 +108,6 @@ impl Scope {
         Err(std::io::Error::other(format!("{} was damaged or replaced; the next try makes a new copy", folder.display())))
     }
 
-    /// Fetches again each list of branches and tags that was cached before this job and used by it. Returns whether any has changed.
-    ///
-    /// Must be called inside [`Self::run`].
-    pub(crate) async fn has_outdated_listing(&self, git: &GitAccess) -> Result<bool, ResolveError> {
-        let older = self.seen().older.clone();
-        for (address, digest) in older {
-            match git.find(&address, Age::OfJob, &self.cache).await {
-                Ok(target) if target.listing_digest() == digest => {}
-                Ok(_) | Err(ResolveError::Missing(_)) => return Ok(true),
-                Err(error) => return Err(error),
-            }
-        }
-        Ok(false)
-    }
-
     fn seen(&self) -> MutexGuard<'_, Seen> {
         self.seen.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -148,15 +131,23 @@ pub(super) fn accounted() -> Option<SystemTime> {
     current()?.accounted
 }
 
-/// Records that the current job's results depend on the cached clone and ref listing of `target`.
-pub(super) fn note_use(target: &Target) {
-    let Some(scope) = current().filter(|_| target.blobs.url.is_some()) else { return };
-    let (mut seen, copy) = (scope.seen(), target.repository());
-    seen.sightings.copies.entry(copy.path().to_owned()).or_insert_with(|| copy.made_at());
-    seen.sightings.listings.entry(target.address.clone()).or_insert_with(|| target.listing_digest());
-    if target.is_stored {
-        seen.older.entry(target.address.clone()).or_insert_with(|| target.listing_digest());
+/// Records that the current job's results depend on the cached clone `copy` of the repository at `address`, and on its ref `listing`.
+pub(super) fn note_use(address: &str, copy: &Repository, listing: Digest) {
+    let Some(scope) = current() else { return };
+    let sightings = &mut scope.seen().sightings;
+    sightings.copies.entry(copy.path().to_owned()).or_insert_with(|| copy.made_at());
+    sightings.listings.entry(address.to_owned()).or_insert(listing);
+}
+
+/// Records that the current job has used a ref `listing` that was cached before the job began.
+pub(super) fn note_older_listing(address: &str, listing: Digest) {
+    if let Some(scope) = current() {
+        scope.seen().older.entry(address.to_owned()).or_insert(listing);
     }
+}
+
+pub(super) fn older_listings() -> BTreeMap<String, Digest> {
+    current().map(|scope| scope.seen().older.clone()).unwrap_or_default()
 }
 
 pub(super) fn denial(url: &str) -> Option<String> {

@@ -16,7 +16,7 @@ use quorate_registries::secret::redacted;
 
 use super::access::Access;
 use super::blobs::Blobs;
-use super::{VersionRule, Wanted, batch, tags};
+use super::{VersionRule, Wanted, batch, scope, tags};
 use crate::definition::Field;
 use crate::repository::history::OWN;
 use crate::repository::remote::{self, Depth};
@@ -79,6 +79,18 @@ impl Target {
     /// Returns a digest of the remote's list of branches and tags, which callers compare to detect a change.
     pub(super) fn listing_digest(&self) -> Digest {
         Digest::of(self.state.as_bytes())
+    }
+
+    /// Records that the current job's results depend on this cached clone and its ref listing.
+    pub(super) fn note_use(&self) {
+        if self.blobs.url.is_none() {
+            return;
+        }
+        let listing = self.listing_digest();
+        scope::note_use(&self.address, self.repository(), listing);
+        if self.is_stored {
+            scope::note_older_listing(&self.address, listing);
+        }
     }
 
     pub(super) fn repository(&self) -> &Repository {

@@ -24,11 +24,13 @@ pub use quorate_rules::actions::tags::TagMove;
 use super::Inspector;
 use crate::error::InspectError;
 use crate::git::{batch, scope};
+pub use crate::inspection::ActionRelease;
 use crate::memory::tags::TagMemory;
 use crate::release::ChoiceError;
-pub use comparison::{ActionComparison, ActionRelease};
+pub use comparison::ActionComparison;
 use repository::ActionRepository;
-pub use resolve::{ReferenceKind, Resolution};
+pub use repository::ReferenceKind;
+pub use resolve::Resolution;
 
 /// The version tags that a repository has now.
 #[derive(Clone, Debug)]

@@ -42,7 +42,9 @@ impl Inspector {
         let mut scope = Scope::begin(Arc::clone(&self.forges), self.services.cache.clone(), package.clone(), shared);
         let mut result = scope.run(Box::pin(job())).await?;
         let is_flagged = account(&result).is_some_and(|account| account.conclusion.accuses());
-        if is_flagged && scope.run(Box::pin(scope.has_outdated_listing(&self.services.git))).await.map_err(InspectError::from)? {
+        if is_flagged
+            && scope.run(Box::pin(self.services.git.has_outdated_listing(&self.services.cache))).await.map_err(InspectError::from)?
+        {
             scope = self.scope(package);
             result = scope.run(Box::pin(job())).await?;
         }

@@ -1,6 +1,10 @@
 //! Reaches a conclusion about a PyPI, npm, cargo or Maven package from its source comparison alone, without a rebuild.
 
+use std::sync::Arc;
+
+use futures::future::BoxFuture;
 use quorate_proto::result::{NotAttemptedReason, Outcome};
+use quorate_registries::attestation::Attestation;
 use quorate_rules::judge::case::{Case, End, RebuildFacts, Signals};
 use quorate_rules::judge::{Judgement, Need, Ruling, judge};
 use quorate_rules::signals::settled::differs_from_commit;
@@ -10,12 +14,13 @@ use quorate_rules::upgrade::checks::FileChecks;
 use super::Inspector;
 use crate::comparison::SourceComparison;
 use crate::comparison::account::Ruled;
+use crate::comparison::context::Context;
 use crate::comparison::depth::Depth;
-use crate::comparison::locate::Rewrite;
+use crate::comparison::locate::{Located, Rewrite};
 use crate::comparison::observe::RiskSignals;
 use crate::error::InspectError;
-use crate::inspection::Inspection;
-use crate::inspection::Published;
+use crate::git::Wanted;
+use crate::inspection::{Inspection, Published};
 use crate::registry::Artifact;
 
 /// The decision about a package, with what led to it.
@@ -44,6 +49,36 @@ impl Judged {
 }
 
 impl Inspector {
+    /// Finds a package's commit, and compares the package with it.
+    pub async fn compare(&self, artifact: Artifact) -> Result<SourceComparison, InspectError> {
+        self.compare_to_depth(artifact, Depth::AllSignals).await
+    }
+
+    /// Searches for a release's commit in the repositories at `addresses` only, even if the release or its attestation names others.
+    pub async fn locate(
+        &self,
+        wanted: &Wanted<'_>,
+        attestation: Option<&Attestation>,
+        addresses: &[String],
+    ) -> Result<Located, InspectError> {
+        self.services.locate(wanted, attestation, addresses).await
+    }
+
+    /// Works like [`Self::compare`], but reads only what `depth` requires.
+    ///
+    /// The future is boxed as a trait object, because its type would make those of its callers exceed the compiler's recursion limit.
+    fn compare_to_depth(&self, artifact: Artifact, depth: Depth) -> BoxFuture<'static, Result<SourceComparison, InspectError>> {
+        let context = Context {
+            services: Arc::clone(&self.services),
+            definitions: Arc::clone(&self.definitions),
+            verifier: Arc::clone(&self.verifier),
+            memory: self.memory(&artifact.release.package).into_owned(),
+            remembers: self.remembers,
+            pinned: self.pinned.clone(),
+        };
+        Box::pin(SourceComparison::of(Arc::new(context), artifact, depth))
+    }
+
     /// Inspects a package. `refusal` is the reason why not even a node could rebuild the package, if there is one.
     pub(super) async fn inspect_package(
         &self,

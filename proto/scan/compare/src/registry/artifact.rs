@@ -2,6 +2,7 @@
 //!
 //! [`Artifact`] erases the registry's type, so that the source comparison is written and compiled once instead of once per ecosystem.
 
+use std::path::Path;
 use std::sync::Arc;
 
 use futures::FutureExt as _;
@@ -15,6 +16,7 @@ use quorate_rules::releases::{NameAge, OtherRelease, ReleaseList};
 
 use super::fetch::release_in;
 use super::{ListError, Listed, PackageRegistry};
+use crate::error::InspectError;
 use crate::git::Wanted;
 use crate::release::Release;
 use crate::source::{Candidate, ResolveError};
@@ -146,4 +148,26 @@ impl<R: PackageRegistry> ListedFile for NotDownloaded<R> {
     fn read(&self, package: Purl, download: Download) -> BoxFuture<'_, Artifact> {
         Box::pin(async move { Artifact::new(&self.registry, release_in(&self.registry, package, self.listed.clone(), download).await) })
     }
+}
+
+/// Lists the files of a published package, and adds the metadata that only the registry's entry for the package has.
+pub async fn contents_of(artifact: &Artifact) -> Result<Contents, InspectError> {
+    let release = &artifact.release;
+    let contents = read_contents(&release.path, &release.file, release.package.version().unwrap_or_default(), artifact.packaging).await?;
+    let entry = artifact.registry.entry_fields(&contents).await.map_err(InspectError::list(&release.package))?;
+    Ok(contents.with_entry(&entry))
+}
+
+/// Lists the files of the package at `path`.
+pub async fn read_contents(
+    path: &Path,
+    file: &FileName,
+    version: &str,
+    packaging: &'static dyn PackagingRules,
+) -> Result<Contents, InspectError> {
+    let path = path.to_owned();
+    let file = file.clone();
+    let version = version.to_owned();
+    let read = tokio::task::spawn_blocking(move || Ok(Contents::of(&std::fs::read(path)?, file.as_str(), &version, packaging))).await;
+    read.map_err(std::io::Error::other).flatten().map_err(InspectError::disk("listing the files of a package"))
 }

@@ -3,19 +3,14 @@
 use std::fs::File;
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
-use std::time::SystemTime;
 
 use flate2::read::GzDecoder;
 use quorate_proto::PackageType;
 use quorate_proto::{Digest, FileName, Purl, Timestamp};
-use quorate_registries::cache::digest_of_file;
 use quorate_registries::{Download, RegistryError};
 
 use super::ARTIFACT_BYTES_MAX;
 use crate::git::{VersionRule, tags};
-use crate::registry::cargo::CrateRegistry;
-use crate::registry::npm::NpmRegistry;
-use crate::registry::pypi::PypiIndex;
 use crate::tarball::meter::Meter;
 use crate::tarball::{entry_name, top_file_name};
 
@@ -67,19 +62,6 @@ pub enum UnpublishedError {
 }
 
 impl Unpublished {
-    /// Reads the package's name and version from the file at `path`. The current time is used as its upload time.
-    pub fn read(path: &Path) -> Result<Self, UnpublishedError> {
-        let identify = match path.extension().and_then(|ending| ending.to_str()) {
-            Some("whl" | "gz") => PypiIndex::identify,
-            Some("tgz") => NpmRegistry::identify,
-            Some("crate") => CrateRegistry::identify,
-            _ => return Err(UnpublishedError::Kind),
-        };
-        let (digest, size_bytes) = digest_of_file(path)?;
-        let Identity { package, file } = identify(path)?;
-        Ok(Self { package, file, path: std::path::absolute(path)?, digest, size_bytes, published_at: SystemTime::now().into() })
-    }
-
     /// Returns the git tag in `all` that a node would choose as this release's tag, if any matches.
     pub fn tag_among<'a>(&self, all: &'a [String]) -> Option<&'a str> {
         let rule = if self.package.kind() == Some(PackageType::Pypi) { VersionRule::Pep440 } else { VersionRule::Semver };

@@ -65,7 +65,7 @@ impl ReleaseHistory {
     /// A release without a tag is skipped, because an attacker could have uploaded it to make a change look normal. An `@types` package
     /// needs no tag, because it has no code that could be removed.
     pub(crate) async fn previous_with_tag(&self, own: &Candidate) -> Result<Option<Artifact>, InspectError> {
-        let services = &self.inspector.services;
+        let services = &self.context.services;
         let wanted = self.artifact.registry.wanted_without_members().await;
         for other in self.releases.predecessors(self.at()) {
             let release = wanted.expecting(&other.version);

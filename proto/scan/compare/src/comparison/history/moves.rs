@@ -67,7 +67,7 @@ impl ReleaseHistory {
         let wanted = self.wanted().await?;
         let folder = located.candidates.first().and_then(|nearest| nearest.directory.clone()).unwrap_or_default();
         // A local mirror represents a redirect as a symbolic link, so both URLs then resolve to the same directory.
-        let mirror = |address: &str| match self.inspector.services.git.location(address)? {
+        let mirror = |address: &str| match self.context.services.git.location(address)? {
             Location::Folder(folder) => folder.canonicalize().ok(),
             Location::Forge(_) => None,
         };

@@ -21,7 +21,7 @@ impl ReleaseHistory {
         for other in self.releases.recent(self.at()) {
             let Some(artifact) = self.download(other).await? else { continue };
             let wanted = artifact.registry.wanted_without_members().await;
-            let mut located = self.inspector.locate(&wanted, artifact.registry.attestation(), &self.established).await?;
+            let mut located = self.context.services.locate(&wanted, artifact.registry.attestation(), &self.established).await?;
             if located.commit_match() != Some(CommitMatch::Versioned) {
                 continue;
             }

@@ -6,7 +6,8 @@ use quorate_registries::cache::Cache;
 
 use super::Revisions;
 use crate::git::location::Age;
-use crate::git::{GitAccess, lacks, scope};
+use crate::git::target::Target;
+use crate::git::{GitAccess, lacks};
 use crate::repository::history::OWN;
 use crate::repository::{Commit, GitError, Tag};
 use crate::source::{Lack, ResolveError};
@@ -27,7 +28,7 @@ pub(crate) enum Reach {
 impl GitAccess {
     /// Opens the repository at `address` with a listing that was fetched since the current job began. An older one could hide a move.
     pub(crate) async fn current_revisions(&self, address: &str, cache: &Cache) -> Result<Revisions, ResolveError> {
-        let target = self.find(address, Age::OfJob, cache).await.inspect(scope::note_use)?;
+        let target = self.find(address, Age::OfJob, cache).await.inspect(Target::note_use)?;
         Ok(Revisions { tags: target.usable_tags().await?, target })
     }
 }

@@ -14,9 +14,10 @@ use quorate_rules::upgrade::changes::CheckedRelease;
 use super::repository::ActionRepository;
 use super::{ActionRelease, action_name};
 use crate::error::InspectError;
+use crate::inspection::Inspection;
+use crate::inspector::Inspector;
 use crate::inspector::changes::{ChangeQuery, ReleaseChanges, changed_files};
 use crate::repository::{Entry, EntryKind};
-use crate::{Inspection, Inspector};
 
 /// The most changed files whose contents are fetched. Further files are listed without their lines.
 const FILES_READ_MAX: usize = 1000;

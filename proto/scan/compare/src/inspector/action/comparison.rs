@@ -3,9 +3,8 @@
 use std::collections::BTreeSet;
 
 use futures::future::BoxFuture;
-use quorate_lockfile::actions::Definition;
 use quorate_proto::account::{Predecessor, Report};
-use quorate_proto::action::{ActionName, ActionRef, CommitId, VersionTag};
+use quorate_proto::action::{ActionRef, CommitId, VersionTag};
 use quorate_proto::result::{FoundBy, NotAttemptedReason, Outcome, RebuiltFile, RegistryView};
 use quorate_proto::{ArtifactId, FileName, Purl};
 use quorate_rules::actions::code::{BranchChanges, CONTENT_BYTES_MAX};
@@ -22,35 +21,13 @@ use super::resolve::Located;
 use super::{ActionCode, action_reference, problem};
 use crate::error::InspectError;
 use crate::git::Reach;
+use crate::inspection::{ActionRelease, Inspection};
+use crate::inspector::Inspector;
 use crate::notes::now;
-use crate::repository::Entry;
 use crate::source::Candidate;
-use crate::{Inspection, Inspector};
 
 /// The most earlier releases that are read in order to find one that has the action.
 const EARLIER_MAX: usize = 3;
-
-/// An action at a commit of its repository.
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct ActionRelease {
-    /// The action.
-    pub name: ActionName,
-    /// The action at this commit, under `version`.
-    pub artifact: ArtifactId,
-    /// A full tag of the commit, or else the commit's ID.
-    pub version: String,
-    /// The commit.
-    pub commit: CommitId,
-    /// The commit as a source. Its blobs may be missing until [`Inspector::action_source`] has fetched them.
-    pub candidate: Candidate,
-    /// All files of the commit.
-    pub entries: Vec<Entry>,
-    /// The files that run.
-    pub code: ActionCode,
-    /// The parsed manifest or reusable workflow.
-    pub definition: Definition,
-}
 
 /// Everything that is known about an action's release before the judge is asked.
 #[derive(Debug)]

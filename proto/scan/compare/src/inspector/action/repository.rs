@@ -7,10 +7,10 @@ use quorate_proto::action::{ActionName, CommitId};
 use quorate_rules::actions::code::{ActionCode, Blobs, CONTENT_BYTES_MAX, CommittedAction};
 use quorate_rules::actions::tags::{KnownTags, Tags};
 
-use super::{ReferenceKind, problem};
-use crate::Inspector;
+use super::problem;
 use crate::error::InspectError;
 use crate::git::{Miss, Reach, Revisions, batch};
+use crate::inspector::Inspector;
 use crate::repository::{Commit, Entry, EntryKind};
 use crate::source::ResolveError;
 
@@ -22,6 +22,18 @@ pub(super) struct ActionRepository<'a> {
     pub(super) tags: Tags,
     pub(super) had_memory: bool,
     branches: BTreeMap<String, String>,
+}
+
+/// What the part of a reference after the `@` names.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ReferenceKind {
+    /// A commit or a tag object, by its full ID.
+    Commit,
+    /// A tag.
+    Tag,
+    /// A branch.
+    Branch,
 }
 
 /// An action at one commit, with its manifest parsed.

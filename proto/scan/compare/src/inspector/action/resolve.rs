@@ -6,23 +6,11 @@ use quorate_lockfile::actions::Use;
 use quorate_proto::ArtifactId;
 use quorate_proto::action::{ActionRef, CommitId, VersionTag};
 
-use super::repository::ActionRepository;
+use super::repository::{ActionRepository, ReferenceKind};
 use super::{ActionKind, CommentStanding, TagMove, problem};
-use crate::Inspector;
 use crate::error::InspectError;
 use crate::git::Reach;
-
-/// What the part of a reference after the `@` names.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum ReferenceKind {
-    /// A commit or a tag object, by its full ID.
-    Commit,
-    /// A tag.
-    Tag,
-    /// A branch.
-    Branch,
-}
+use crate::inspector::Inspector;
 
 /// What a reference to an action means now.
 #[derive(Clone, Debug)]

@@ -3,7 +3,7 @@
 
 use serde_json::json;
 
-use crate::git::fixture::{BO, FORBIDDEN, Fixture, Project};
+use crate::git::{BO, FORBIDDEN, Fixture, Project};
 
 const DEMO: &str = "github.com/keeper/demo";
 const TAGLESS: &str = "github.com/keeper/tagless";

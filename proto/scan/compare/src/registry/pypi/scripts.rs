@@ -11,8 +11,7 @@ use quorate_rules::releases::ONE_UPLOAD;
 
 use super::release::Facts;
 use super::{ASIDE_BYTES_MAX, PypiIndex};
-use crate::comparison::read_contents;
-use crate::registry::{JUST_LISTED, ListError};
+use crate::registry::{JUST_LISTED, ListError, read_contents};
 use crate::release::Release;
 
 /// What runs when a dependency has no wheel.

@@ -10,7 +10,7 @@ use quorate_rules::origins::{Evidence, FileOrigins};
 use quorate_rules::packaging::npm::NpmPackaging;
 
 use crate::definition::Settings;
-use crate::git::fixture::Fixture;
+use crate::git::Fixture;
 use crate::git::{VersionRule, Wanted};
 use crate::registry::npm::search::NpmManifest;
 use crate::source::{Candidate, Material};
