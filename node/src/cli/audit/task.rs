@@ -169,7 +169,7 @@ impl Task {
     /// Returns why the package has no result, if it has none.
     pub(super) fn failure(&self) -> Option<Failure> {
         let error = self.failure.as_ref()?;
-        let of_rebuild = |cause: &RebuildError| Failure::new(format!("{error:#}"), is_outage(cause));
+        let of_rebuild = |cause: &RebuildError| Failure::caused_by(error, is_outage(cause));
         Some(error.downcast_ref().map_or_else(|| Failure::of(error), of_rebuild))
     }
 

@@ -3,6 +3,7 @@
 use quorate_proto::Purl;
 use quorate_registries::RegistryError;
 use quorate_registries::address::AddressError;
+use quorate_registries::http::limiter::HostProblem;
 
 use crate::release::ChoiceError;
 use crate::repository::GitError;
@@ -141,6 +142,18 @@ pub fn answered<T>(answer: Result<T, ResolveError>) -> Result<Option<T>, Inspect
         Err(error) if error.is_temporary() => Err(error.into()),
         answer => Ok(answer.ok()),
     }
+}
+
+/// Returns the problem of a registry or git host that has caused `error` in an interactive command.
+pub fn host_problem(error: &(dyn std::error::Error + 'static)) -> Option<HostProblem> {
+    if let Some(GitError::Forge { message, .. }) = error.downcast_ref() {
+        return HostProblem::filed_under(message);
+    }
+    // This variant is transparent, so its registry error is not among the sources.
+    if let Some(ListError::Registry(error)) = error.downcast_ref() {
+        return error.host_problem();
+    }
+    error.downcast_ref().map_or_else(|| host_problem(error.source()?), RegistryError::host_problem)
 }
 
 /// Formats an error with all of its causes on one line.

@@ -41,7 +41,6 @@ mod inspect;
 mod lacks;
 mod listing;
 mod ownership;
-mod pause;
 mod revisions;
 pub mod scope;
 mod siblings;

@@ -34,7 +34,7 @@ use url::Url;
 
 use crate::cache::{Arrived, Cache, Currency, Reuse};
 use crate::secret::stripped;
-use crate::{RegistryError, apt, interactive, traffic};
+use crate::{RegistryError, apt, traffic};
 use client::{authorized, client, staying, trusting};
 use document::{Copies, Document, Validators};
 pub use retry::try_again;
@@ -47,8 +47,6 @@ const PATIENCE: Duration = Duration::from_secs(5);
 /// Longest time for the answer to a client's question.
 const QUESTION_MAX: Duration = Duration::from_mins(1);
 const NOT_MODIFIED: u16 = 304;
-/// A node's pauses before the second and the third attempt.
-const PAUSES: [Duration; 2] = [Duration::from_millis(200), Duration::from_millis(800)];
 
 /// Clients for the hosts of apt's archives that have their own certificate authority. No other host can use it.
 static OF_ARCHIVES: LazyLock<BTreeMap<String, Client>> = LazyLock::new(|| {
@@ -126,7 +124,7 @@ impl Http {
             return limited(held.clone().answer(url)?, url, limit);
         }
         let validators = held.as_ref().and_then(Document::validators);
-        let request = repeated(url, &PAUSES, || self.request_once(url, accept, validators, limit));
+        let request = repeated(url, || self.request_once(url, accept, validators, limit));
         let reply = match self.copy_in_need(held.as_ref(), currency, now) {
             Some(copy) => match timeout(PATIENCE, request).await {
                 Ok(reply) if !reply.as_ref().is_err_and(RegistryError::is_temporary) => reply,
@@ -160,12 +158,12 @@ impl Http {
 
     /// Begins to download a file, for callers that pass it on while it arrives. They must check it.
     pub async fn open(&self, url: &Url, limit: u64) -> Result<Response, RegistryError> {
-        repeated(url, &[], || self.open_once(url, limit)).await
+        repeated(url, || async { self.open_once(url, limit).await.map_err(FailedAttempt::once_in_node) }).await
     }
 
     /// The `Last-Modified` of a file, without its content.
     pub async fn modified_at(&self, url: &Url) -> Result<Option<Timestamp>, RegistryError> {
-        let response = repeated(url, &[], || self.head_once(url)).await?;
+        let response = repeated(url, || async { self.head_once(url).await.map_err(FailedAttempt::once_in_node) }).await?;
         Ok(response.headers().get(LAST_MODIFIED).and_then(|value| date::rfc2822(value.to_str().ok()?)))
     }
 
@@ -178,13 +176,7 @@ impl Http {
         let request = authorized(client.post(url.clone()).headers(headers), url).body(question);
         traffic::request();
         let response = request.send().await.map_err(unreachable)?;
-        let (status, mut answer) = (response.status(), Vec::new());
-        stream(response, url, limit, |chunk| {
-            answer.extend_from_slice(chunk);
-            Ok(())
-        })
-        .await?;
-        Ok((status, answer.into()))
+        Ok((response.status(), whole(response, url, limit).await?.into()))
     }
 
     /// Deletes the stored copy of a page that is not usable, so that the next request asks the server again.
@@ -224,7 +216,7 @@ impl Http {
         {
             return Download::of(arrived, cache).map_err(disk(url));
         }
-        let arrived = repeated(url, &PAUSES, || self.download_once(url, limit, cache)).await?;
+        let arrived = repeated(url, || self.download_once(url, limit, cache)).await?;
         let digest = arrived.digest;
         if expected != Some(digest) {
             let path = arrived.path().to_owned();
@@ -281,12 +273,7 @@ impl Http {
         }
         let (last, validators) = (stripped(response.url().clone()), Validators::of(response.headers()));
         let encoding = served::encoding(response.headers());
-        let mut bytes = Vec::new();
-        stream(response, url, limit, |chunk| {
-            bytes.extend_from_slice(chunk);
-            Ok(())
-        })
-        .await?;
+        let bytes = whole(response, url, limit).await?;
         let unreadable = |reason: String| RegistryError::Unreadable { url: boxed(url), reason };
         let bytes = served::unpacked(bytes, encoding.as_deref(), limit).map_err(|error| unreadable(error.to_string()))?;
         if served::is_web_page(&bytes) && !accept.contains("html") {
@@ -320,11 +307,6 @@ impl Http {
 }
 
 async fn send(request: RequestBuilder, url: &Url, limit: u64) -> Result<Response, FailedAttempt> {
-    let now = Timestamp::from(SystemTime::now());
-    // In an interactive command, the host's limiter decides about pauses.
-    if let Some(until) = rest::until(url, now).filter(|_| !interactive::is_enabled()) {
-        return Err(RegistryError::Paused { url: boxed(url), until }.into());
-    }
     traffic::request();
     let sent = authorized(request, url).send().await;
     // An error's own address may be that of a redirect, with a signature in it.
@@ -338,7 +320,7 @@ async fn send(request: RequestBuilder, url: &Url, limit: u64) -> Result<Response
             let now = Timestamp::from(SystemTime::now());
             rest::keep(url, &response, now);
             let retry_after = rest::asked_for(response.headers(), now).map(|until| rest::wait_until(until, now));
-            Err(FailedAttempt { error: RegistryError::Status { url: boxed(url), status: status.as_u16() }, retry_after })
+            Err(FailedAttempt::new(RegistryError::Status { url: boxed(url), status: status.as_u16() }, retry_after))
         }
         _ if response.content_length().is_some_and(|length| length > limit) => {
             Err(RegistryError::TooLarge { url: boxed(url), limit }.into())
@@ -357,6 +339,16 @@ fn unpacked(arrived: Arrived, limit: u64, cache: &Cache) -> std::io::Result<Arri
             count => incoming.write(&chunk[..count])?,
         }
     }
+}
+
+async fn whole(response: Response, url: &Url, limit: u64) -> Result<Vec<u8>, RegistryError> {
+    let mut bytes = Vec::new();
+    stream(response, url, limit, |chunk| {
+        bytes.extend_from_slice(chunk);
+        Ok(())
+    })
+    .await?;
+    Ok(bytes)
 }
 
 async fn stream(

@@ -8,8 +8,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use quorate_registries::cache::Currency;
-use quorate_registries::http::limiter::HostProblem;
-use quorate_registries::{Http, interactive};
+use quorate_registries::{Http, RegistryError, interactive};
 use tokio::task::JoinSet;
 
 #[derive(Default)]
@@ -41,8 +40,8 @@ fn serve(head: fn(usize) -> &'static str) -> (String, Arc<Counts>) {
     (url, counts)
 }
 
-/// Requests `pages` different pages, 32 at a time, and returns the error messages.
-async fn errors(registry: &str, pages: usize) -> Vec<String> {
+/// Requests `pages` different pages, 32 at a time, and returns the errors.
+async fn errors(registry: &str, pages: usize) -> Vec<RegistryError> {
     let _ = rustls::crypto::ring::default_provider().install_default();
     interactive::enable();
     let http = Http::new().unwrap();
@@ -53,12 +52,12 @@ async fn errors(registry: &str, pages: usize) -> Vec<String> {
         workers.spawn(async move {
             let mut errors = Vec::new();
             for url in urls {
-                errors.extend(http.bytes(&url, "*/*", Currency::Now, 100).await.err().map(|error| error.to_string()));
+                errors.extend(http.bytes(&url, "*/*", Currency::Now, 100).await.err());
             }
             errors
         });
     }
-    workers.join_all().await.concat()
+    workers.join_all().await.into_iter().flatten().collect()
 }
 
 #[tokio::test]
@@ -66,7 +65,8 @@ async fn an_occasional_rate_limit_repeats_only_the_refused_request() {
     let without_header = serve(|number| if number.is_multiple_of(20) { "429 -" } else { "200 -" });
     let with_header = serve(|number| if number.is_multiple_of(20) { "429 -\r\nRetry-After: 1" } else { "200 -" });
     for (registry, counts) in [without_header, with_header] {
-        assert_eq!(errors(&registry, 200).await, [""; 0]);
+        let errors = errors(&registry, 200).await;
+        assert!(errors.is_empty(), "{errors:?}");
         assert_eq!(counts.requests.load(Ordering::SeqCst), 210);
         assert!(counts.most_running.load(Ordering::SeqCst) <= 16);
     }
@@ -81,7 +81,7 @@ async fn a_long_limit_or_an_outage_fails_all_pages_after_a_few_requests() {
         assert_eq!(errors.len(), 1000);
         assert!(counts.requests.load(Ordering::SeqCst) < 120);
         for error in errors {
-            let found = HostProblem::behind(&error).unwrap();
+            let found = error.host_problem().unwrap();
             assert!(registry.ends_with(&found.host) && found.problem == problem && found.remedy.starts_with(remedy), "{found:?}");
         }
     }

@@ -1,11 +1,7 @@
-//! Runs git commands against one host, and backs off when the host refuses them.
+//! Runs git commands against one host, through the host's [`Limiter`].
 //!
-//! All jobs in the process that use the same cache share the backoff state. Anonymous and authenticated requests back off separately,
-//! because git hosts rate-limit them separately. Each repository that the host refuses to serve also has its own backoff, so that one
-//! blocked or broken repository does not prevent reading the others.
-//!
-//! An interactive command has no queue that could retry a job. It uses the host's [`Limiter`] instead of this backoff, and repeats a
-//! refused command itself.
+//! Anonymous and authenticated requests have separate limiters, because git hosts rate-limit them separately. In a node, each repository
+//! that the host refuses to serve also has its own backoff, so that one blocked or broken repository does not prevent reading the others.
 
 mod problem;
 #[cfg(test)]
@@ -13,17 +9,16 @@ mod tests;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use quorate_proto::{Digest, Timestamp};
 use quorate_registries::cache::Cache;
-use quorate_registries::http::limiter::{Attempts, Cause, Limiter, Service};
-use quorate_registries::http::rest::{is_running, retry_after, wait_until};
+use quorate_registries::http::limiter::{Cause, Failed, Limiter, Mode, Service, Unanswered, is_running};
+use quorate_registries::http::rest::{retry_after, wait_until};
 use quorate_registries::interactive;
 use quorate_registries::secret::redacted;
 
-use super::pause::{Pauses, Refusal};
 use super::scope;
 use crate::notes::now;
 use crate::repository::GitError;
@@ -31,8 +26,6 @@ use crate::repository::exchange::{self, Login};
 use crate::repository::remote::{self, is_lacking};
 use problem::Symptoms;
 
-/// The longest that a job waits for a backoff to end. If more time remains, the job fails and its queue retries it later.
-const WAIT_MAX: Duration = Duration::from_secs(10);
 /// How long to stop sending a token after the git host has rejected it.
 const REJECTED_FOR: Duration = Duration::from_mins(5);
 /// If a host has never answered, it is probed once a command has run for this long, and the probe gets the same time.
@@ -42,13 +35,11 @@ const FIRST_ANSWER_MAX: Duration = Duration::from_secs(15);
 /// The HTTP statuses with which a git host says that a repository is private or does not exist.
 pub(super) const DENIALS: [u16; 3] = [401, 404, 410];
 
-/// The state of each host, keyed by cache directory and host origin.
+/// What each host has said about its token, keyed by cache directory and host origin.
 static STATES: Mutex<BTreeMap<(PathBuf, String), State>> = Mutex::new(BTreeMap::new());
 
 #[derive(Default)]
 struct State {
-    anonymous: Pauses,
-    with_token: Pauses,
     /// The digest of a token that the host rejected, and the time of the rejection.
     rejected: Option<(Digest, Timestamp)>,
     /// Whether the user of an interactive command has been told that the host answers the token with 401.
@@ -96,8 +87,10 @@ pub(super) struct Failure {
     pub(super) error: GitError,
     pub(super) kind: FailureKind,
     pub(super) status: Option<u16>,
-    /// The time from the `Retry-After` header.
-    asked: Option<Timestamp>,
+    /// The wait that the `Retry-After` header asks for.
+    retry_after: Option<Duration>,
+    /// Whether this process has stopped waiting for the host.
+    is_silent: bool,
     /// The token that was sent with the request, if any.
     pub(super) login: Option<Login>,
 }
@@ -114,7 +107,7 @@ pub(super) enum FailureKind {
 
 impl From<GitError> for Failure {
     fn from(error: GitError) -> Self {
-        Self { error, kind: FailureKind::Settled, status: None, asked: None, login: None }
+        Self { error, kind: FailureKind::Settled, status: None, retry_after: None, is_silent: false, login: None }
     }
 }
 
@@ -128,13 +121,19 @@ impl Failure {
     }
 
     fn symptoms<'a>(&self, message: &'a str) -> Symptoms<'a> {
-        let retry_after = self.asked.map(|until| wait_until(until, now()));
-        Symptoms { status: self.status, retry_after, has_token: self.login.is_some(), message }
+        Symptoms { status: self.status, retry_after: self.retry_after, is_silent: self.is_silent, has_token: self.login.is_some(), message }
+    }
+}
+
+impl Failed for Failure {
+    fn cause(&self) -> Option<Cause> {
+        // The other failures are answers of the host, or faults of this machine.
+        let is_refusal = self.kind == FailureKind::Settled && matches!(self.error, GitError::Forge { .. }) && !is_lacking(&self.error);
+        is_refusal.then(|| self.symptoms(&self.command_and_message().1).cause())
     }
 
-    /// Returns whether the host has refused or failed the request, as opposed to answering it or to a fault of this machine.
-    fn is_refusal(&self) -> bool {
-        self.kind == FailureKind::Settled && matches!(self.error, GitError::Forge { .. }) && !is_lacking(&self.error)
+    fn is_brief(&self) -> bool {
+        false
     }
 }
 
@@ -150,56 +149,40 @@ impl Host {
         })
     }
 
-    /// Runs a git command once the current backoff has ended, or fails if the backoff lasts longer than [`WAIT_MAX`].
+    /// Runs a git command when the host's limiter admits it, and repeats it for as long as the limiter allows.
     ///
-    /// If the host refuses the request, a new backoff starts, unless the response is a redirect or says "private or not found".
+    /// If the host refuses the request, that is recorded, unless the response is a redirect or says "private or not found".
     pub(super) async fn send<T, F>(&self, login: Option<&Login>, command: impl Fn() -> F) -> Result<T, Failure>
     where
         F: Future<Output = Result<T, GitError>>,
     {
-        if self.is_interactive {
-            return Box::pin(self.send_with_retries(login, command)).await;
-        }
-        self.wait(login).await?;
-        match attempt(login, Box::pin(command())).await {
-            Err(failure) if failure.is_refusal() => Err(Failure { error: self.pause(&failure, Advice::NONE), ..failure }),
-            done => done,
-        }
-    }
-
-    /// Runs a git command when the host's limiter admits it, and repeats it for as long as the limiter allows.
-    async fn send_with_retries<T, F>(&self, login: Option<&Login>, command: impl Fn() -> F) -> Result<T, Failure>
-    where
-        F: Future<Output = Result<T, GitError>>,
-    {
-        let limiter = self.limiter(login);
-        let url = self.url();
-        let mut attempts = Attempts::default();
-        loop {
-            let permit = limiter.admit(&url).await.map_err(|closed| GitError::Forge {
-                command: "fetch".to_owned(),
-                message: format!("{url} was not requested, because its host {}", closed.problem),
-            })?;
-            let done = tokio::select! {
+        let (limiter, url) = (self.limiter(login), self.url());
+        let once = || async {
+            tokio::select! {
                 done = attempt(login, Box::pin(command())) => done,
-                error = Box::pin(self.silence(&limiter)) => Err(Failure { login: login.cloned(), ..Failure::from(error) }),
-            };
-            let failure = match done {
-                Err(failure) if failure.is_refusal() => failure,
-                done => {
-                    limiter.answered();
-                    return done;
+                error = Box::pin(self.silence(&limiter)), if self.is_interactive => {
+                    Err(Failure { login: login.cloned(), is_silent: true, ..Failure::from(error) })
                 }
-            };
-            let (_, message) = failure.command_and_message();
-            let cause = failure.symptoms(&message).cause();
-            let Some(wait) = limiter.retry_in(&url, cause, &mut attempts) else {
-                let advice = if login.is_none() { Box::pin(self.advice_without_token(cause)).await } else { Advice::NONE };
+            }
+        };
+        let sent = Box::pin(limiter.send(&url, once)).await;
+        let message = match sent {
+            Ok(answer) => return answer,
+            Err(Unanswered::Refused(failure, cause, _permit)) => {
+                let advice =
+                    if self.is_interactive && login.is_none() { Box::pin(self.advice_without_token(cause)).await } else { Advice::NONE };
                 return Err(Failure { error: self.pause(&failure, advice), ..failure });
-            };
-            drop(permit);
-            tokio::time::sleep(wait).await;
-        }
+            }
+            Err(Unanswered::Paused(until)) => {
+                format!("{url} is left alone until {}, because the forge has refused a request", until.whole_seconds())
+            }
+            Err(Unanswered::Closed(problem)) => {
+                let message = format!("{url} was not requested, because its host {}", problem.problem);
+                problem.file_under(&message);
+                message
+            }
+        };
+        Err(GitError::Forge { command: "fetch".to_owned(), message }.into())
     }
 
     /// Explains why a refused request was anonymous, if the user has a token for the host.
@@ -242,32 +225,25 @@ impl Host {
     /// Records `failure` and starts a backoff. Returns a temporary error whose message ends with `advice`.
     pub(super) fn pause(&self, failure: &Failure, advice: Advice) -> GitError {
         let (command, said) = failure.command_and_message();
-        let login = failure.login.as_ref();
-        let url = self.url();
-        let backoff = if self.is_interactive {
-            let symptoms = failure.symptoms(&said);
-            self.limiter(login).give_up(&url, symptoms.cause(), symptoms.problem(&self.origin, advice.in_report));
-            String::new()
-        } else {
-            let is_limit = failure.asked.is_some() || failure.status == Some(429);
-            let refusal = if is_limit { Refusal::Limit(failure.asked) } else { Refusal::Other };
-            let until = self.with_pauses(login, |pauses| pauses.begin(&self.repository, refusal, now()));
-            format!(", and is left alone until {}", until.whole_seconds())
-        };
+        let (limiter, url, symptoms) = (self.limiter(failure.login.as_ref()), self.url(), failure.symptoms(&said));
+        let until = (!self.is_interactive).then(|| limiter.back_off(&url, symptoms.cause(), now()));
+        let backoff = until.map(|until| format!(", and is left alone until {}", until.whole_seconds())).unwrap_or_default();
         let status = failure.status.filter(|status| *status != 200).map(|status| format!(" with status {status}")).unwrap_or_default();
         // Put git's message on one line, inside other text, so that `Answer::in_message` cannot mistake it for a definitive answer such
         // as "repository not found".
         let said = said.replace(['\n', '\r'], " ");
-        GitError::Forge { command, message: format!("{url} has failed{status}{backoff} ({said}){}", advice.in_error) }
+        let message = format!("{url} has failed{status}{backoff} ({said}){}", advice.in_error);
+        if self.is_interactive {
+            let problem = symptoms.problem(&self.origin, advice.in_report);
+            limiter.give_up(&url, symptoms.cause(), &problem);
+            problem.file_under(&message);
+        }
+        GitError::Forge { command, message }
     }
 
     /// Resets the backoff after a successful download.
     pub(super) fn relax(&self, login: Option<&Login>) {
-        if self.is_interactive {
-            self.limiter(login).served(&self.url());
-        } else {
-            self.with_pauses(login, |pauses| pauses.relax(&self.repository));
-        }
+        self.limiter(login).served(&self.url());
     }
 
     /// Returns the repository's URL, without credentials.
@@ -275,8 +251,9 @@ impl Host {
         format!("{}{}", self.origin, self.repository)
     }
 
-    fn limiter(&self, login: Option<&Login>) -> Limiter {
-        Limiter::of(&self.origin, if login.is_some() { Service::AuthenticatedGit } else { Service::AnonymousGit })
+    fn limiter(&self, login: Option<&Login>) -> Arc<Limiter> {
+        let mode = if self.is_interactive { Mode::Interactive } else { Mode::Queued(self.cache_dir.clone()) };
+        Limiter::of(&self.origin, if login.is_some() { Service::AuthenticatedGit } else { Service::AnonymousGit }, mode)
     }
 
     /// Stops sending this token for [`REJECTED_FOR`], because git hosts block IP addresses that keep sending an invalid token.
@@ -291,34 +268,7 @@ impl Host {
 
     /// Returns whether the current backoff lasts longer than a job is willing to wait.
     pub(super) fn has_long_pause(&self, login: Option<&Login>) -> bool {
-        self.paused_until(login).is_some_and(|until| until > now().plus(WAIT_MAX))
-    }
-
-    /// Returns when the current backoff ends, or `None` if there is no backoff.
-    fn paused_until(&self, login: Option<&Login>) -> Option<Timestamp> {
-        self.with_pauses(login, |pauses| pauses.until(&self.repository, now()))
-    }
-
-    async fn wait(&self, login: Option<&Login>) -> Result<(), GitError> {
-        let latest = now().plus(WAIT_MAX);
-        // Check again after each sleep, because another job may have extended the backoff.
-        while let Some(until) = self.paused_until(login) {
-            if until > latest {
-                let message = format!(
-                    "{}{} is left alone until {}, because the forge has refused a request",
-                    self.origin,
-                    self.repository,
-                    until.whole_seconds()
-                );
-                return Err(GitError::Forge { command: "fetch".to_owned(), message });
-            }
-            tokio::time::sleep(Duration::from_millis(250)).await;
-        }
-        Ok(())
-    }
-
-    fn with_pauses<T>(&self, login: Option<&Login>, change: impl FnOnce(&mut Pauses) -> T) -> T {
-        self.with_state(|state| change(if login.is_some() { &mut state.with_token } else { &mut state.anonymous }))
+        self.limiter(login).has_long_pause(&self.url())
     }
 
     fn with_state<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
@@ -334,11 +284,12 @@ async fn attempt<T>(login: Option<&Login>, command: impl Future<Output = Result<
         Err(error @ GitError::Forge { .. }) if !is_lacking(&error) => error,
         done => return Ok(done?),
     };
-    let asked = exchange.retry_after.as_deref().and_then(|text| retry_after(text, now()));
+    let now = now();
+    let asked = exchange.retry_after.as_deref().and_then(|text| retry_after(text, now)).map(|until| wait_until(until, now));
     let kind = match exchange.status.filter(|_| !exchange.has_repository && asked.is_none()) {
         Some(status) if DENIALS.contains(&status) => FailureKind::Denied,
         Some(300..400) => FailureKind::Redirected,
         _ => FailureKind::Settled,
     };
-    Err(Failure { error, kind, status: exchange.status, asked, login: login.cloned() })
+    Err(Failure { error, kind, status: exchange.status, retry_after: asked, is_silent: exchange.is_stalled, login: login.cloned() })
 }

@@ -38,6 +38,8 @@ pub(crate) struct Exchange {
     pub(crate) has_repository: bool,
     /// The `Retry-After` header of the last response.
     pub(crate) retry_after: Option<String>,
+    /// Whether the command was stopped because the git host had sent almost nothing within its time limit.
+    pub(crate) is_stalled: bool,
 }
 
 impl Login {
@@ -121,6 +123,11 @@ pub(super) fn note(complaint: &[u8]) -> Vec<u8> {
     text.into_bytes()
 }
 
+/// Records that the last command has stalled. Does nothing outside [`observed`].
+pub(super) fn note_stall() {
+    let _ = OBSERVED.try_with(|(_, exchange)| exchange.borrow_mut().is_stalled = true);
+}
+
 /// Returns whether a line of git's standard error is trace output. Trace lines begin with a time, such as `05:25:02.312008`.
 pub(super) fn is_trace(line: &str) -> bool {
     let time = line.split(' ').next().unwrap_or_default();
@@ -140,7 +147,7 @@ mod tests {
     fn a_refused_download_is_told_from_a_refused_listing() {
         let shown = format!("content-type: {ADVERTISEMENT}");
         let download = exchange(&["HTTP/1.1 200 Connection established", "HTTP/2 200", &shown, "HTTP/2 401", "Retry-After: 7"]);
-        assert_eq!(download, Exchange { status: Some(401), has_repository: true, retry_after: Some("7".to_owned()) });
+        assert_eq!(download, Exchange { status: Some(401), has_repository: true, retry_after: Some("7".to_owned()), is_stalled: false });
         assert_eq!(exchange(&["HTTP/2 404", &shown]), Exchange { status: Some(404), ..Exchange::default() });
         assert!(!exchange(&["HTTP/2 200", "content-type: text/html"]).has_repository);
         assert_eq!(Exchange::in_trace("remote: x <= Recv header: HTTP/2 200"), Exchange::default());

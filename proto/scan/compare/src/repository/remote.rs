@@ -244,6 +244,7 @@ impl Repository {
         };
         let fetched = match fetched {
             Err(GitError::TooLong { command, .. }) if self.size_bytes().await < before + STALLED_BYTES_MAX => {
+                exchange::note_stall();
                 Err(GitError::Forge { command, message: "the forge has sent almost nothing within the time limit".to_owned() })
             }
             fetched => fetched,

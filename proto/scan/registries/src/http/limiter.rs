@@ -1,23 +1,46 @@
-//! Limits the concurrent requests of an [interactive](crate::interactive) command to each host, and decides when to repeat a refused one.
+//! The retry policy for all requests to registries and git hosts. [`Limiter::send`] decides when a request is sent or repeated.
 //!
-//! An isolated refusal delays only the refused request. Several rate limits in a row pause all requests to the host. If the host keeps
-//! failing, or asks for a long wait, it is *closed*: the remaining requests fail at once, until [`reopen_hosts`] is called. Registries and
-//! git hosts share these rules. See "Rate limits and outages" in `docs/reference/git-hosts.md`.
+//! The policy depends on who waits for the answer, which [`Mode`] says:
+//!
+//! - In an [interactive](crate::interactive) command, an isolated refusal delays only the refused request. Several rate limits in a row
+//!   pause all requests to the host. If the host keeps failing, or asks for a long wait, it is *closed*: the remaining requests fail at
+//!   once, until [`reopen_hosts`] is called.
+//! - A node has a queue that retries jobs. A refusal starts a backoff, and a job fails instead of waiting long for the backoff to end.
+//!
+//! See "Pauses" and "Rate limits and outages" in `docs/reference/git-hosts.md`.
 
+mod backoff;
 mod health;
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use quorate_proto::Timestamp;
+use tokio::sync::{Semaphore, SemaphorePermit};
 
-use health::Health;
-pub use health::{Attempts, Cause};
+use backoff::Pauses;
+pub use backoff::is_running;
+pub use health::Cause;
+use health::{Attempts, Health};
 
-static LIMITERS: Mutex<BTreeMap<(String, Service), Limiter>> = Mutex::new(BTreeMap::new());
-/// The URLs whose last request has failed, each with the reason.
+/// The longest that a node's job waits for the backoff of a git host to end. If more time remains, its queue retries the job later.
+const GIT_WAIT_MAX: Duration = Duration::from_secs(10);
+
+static LIMITERS: Mutex<BTreeMap<(String, Service, Mode), Arc<Limiter>>> = Mutex::new(BTreeMap::new());
+/// The problems behind the failed requests of an interactive command, by the keys that [`HostProblem::file_under`] was given.
 static PROBLEMS: Mutex<BTreeMap<String, HostProblem>> = Mutex::new(BTreeMap::new());
+
+/// Who waits for a request.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Mode {
+    /// A person or a CI job.
+    Interactive,
+    /// A job of a node. The jobs that name the same cache directory share their backoff.
+    Queued(PathBuf),
+}
 
 /// The kinds of requests that a host limits separately.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -43,11 +66,34 @@ pub struct HostProblem {
     pub remedy: String,
 }
 
-/// The limiter of one service of one host. All clones share their state.
-#[derive(Clone, Debug)]
+/// The limiter of one service of one host.
+#[derive(Debug)]
 pub struct Limiter {
-    slots: Arc<Semaphore>,
-    health: Arc<Mutex<Health>>,
+    service: Service,
+    is_interactive: bool,
+    slots: Semaphore,
+    health: Mutex<Health>,
+    pauses: Mutex<Pauses>,
+}
+
+/// A failed attempt at a request.
+pub trait Failed {
+    /// Returns how the host has failed, or `None` if the error is not the host's fault, such as a page that does not exist.
+    fn cause(&self) -> Option<Cause>;
+
+    /// Returns whether a node repeats the attempt within a second, which costs less than a new try of the whole job.
+    fn is_brief(&self) -> bool;
+}
+
+/// Why a host has not answered a request.
+#[derive(Debug)]
+pub enum Unanswered<'a, E> {
+    /// The request was not sent, because an interactive command has given up on the host.
+    Closed(HostProblem),
+    /// The request was not sent, because a node backs off from the host until this time.
+    Paused(Timestamp),
+    /// The last attempt has failed. The caller keeps the permit until it has recorded that, because the failure may close the host.
+    Refused(E, Cause, Option<SemaphorePermit<'a>>),
 }
 
 impl Service {
@@ -57,6 +103,11 @@ impl Service {
             Self::Registry => 16,
             Self::AnonymousGit | Self::AuthenticatedGit => 12,
         }
+    }
+
+    /// Returns the longest that a node's job waits for a backoff to end.
+    const fn wait_max(self) -> Duration {
+        if matches!(self, Self::Registry) { Duration::ZERO } else { GIT_WAIT_MAX }
     }
 }
 
@@ -73,13 +124,16 @@ impl HostProblem {
         Self::new(origin, problem, format!("Check the user name and password in {settings}."))
     }
 
-    /// Returns the problem behind an error message, if the message names a URL whose last request has failed.
+    /// Remembers this problem as the reason for an error. `key` is the field that identifies the error, such as its URL.
     ///
-    /// The message is searched because several layers between a request and its package keep only the text of an error.
-    pub fn behind(message: &str) -> Option<Self> {
-        let problems = locked(&PROBLEMS);
-        let named = problems.iter().filter(|(url, _)| message.contains(url.as_str()));
-        named.max_by_key(|(url, _)| url.len()).map(|(_, problem)| problem.clone())
+    /// The errors of registries and of git are public types that cannot gain a field for the problem.
+    pub fn file_under(self, key: &str) {
+        locked(&PROBLEMS).insert(key.to_owned(), self);
+    }
+
+    /// Returns the problem that was [filed](Self::file_under) under exactly this key.
+    pub fn filed_under(key: &str) -> Option<Self> {
+        locked(&PROBLEMS).get(key).cloned()
     }
 
     /// Returns whether the host is closed, and [`reopen_hosts`] would still leave it closed after `wait`.
@@ -93,52 +147,102 @@ impl HostProblem {
 
 impl Limiter {
     /// Returns the limiter for `service` at `origin`, such as `https://registry.example`.
-    pub fn of(origin: &str, service: Service) -> Self {
-        let new = || Self { slots: Arc::new(Semaphore::new(service.concurrency())), health: Arc::default() };
-        locked(&LIMITERS).entry((origin.to_owned(), service)).or_insert_with(new).clone()
+    pub fn of(origin: &str, service: Service, mode: Mode) -> Arc<Self> {
+        let is_interactive = mode == Mode::Interactive;
+        let new = || Self {
+            service,
+            is_interactive,
+            slots: Semaphore::new(service.concurrency()),
+            health: Mutex::default(),
+            pauses: Mutex::default(),
+        };
+        Arc::clone(locked(&LIMITERS).entry((origin.to_owned(), service, mode)).or_insert_with(|| Arc::new(new())))
     }
 
-    /// Waits until a request for `url` may be sent. Hold the permit until the response has been read. Fails if the host is closed.
-    pub async fn admit(&self, url: &str) -> Result<OwnedSemaphorePermit, HostProblem> {
-        let permit = Arc::clone(&self.slots).acquire_owned().await.expect("the semaphore is never closed");
+    /// Runs `attempt` once the host may be asked for `url`, and repeats it for as long as the policy allows.
+    ///
+    /// The inner result is the host's answer, which may be an error such as "not found".
+    pub async fn send<T, E: Failed, F>(&self, url: &str, attempt: impl Fn() -> F) -> Result<Result<T, E>, Unanswered<'_, E>>
+    where
+        F: Future<Output = Result<T, E>>,
+    {
+        let mut attempts = Attempts::default();
         loop {
-            let admission = locked(&self.health).pause(Instant::now());
-            match admission {
-                Ok(None) => return Ok(permit),
-                Ok(Some(pause)) => tokio::time::sleep(pause).await,
-                Err(problem) => {
-                    locked(&PROBLEMS).insert(url.to_owned(), problem.clone());
-                    return Err(problem);
+            let permit = self.admit(url).await?;
+            let (cause, failed) = match attempt().await {
+                Err(failed) if let Some(cause) = failed.cause() => (cause, failed),
+                answer => {
+                    locked(&self.health).answered();
+                    return Ok(answer);
                 }
-            }
+            };
+            let wait = if self.is_interactive {
+                locked(&self.health).retry_in(url, cause, &mut attempts, Instant::now())
+            } else {
+                attempts.next_wait(Cause::Temporary).filter(|_| failed.is_brief())
+            };
+            let Some(wait) = wait else { return Err(Unanswered::Refused(failed, cause, permit)) };
+            drop(permit);
+            tokio::time::sleep(wait).await;
         }
     }
 
-    /// Records that the host has answered a request without refusing it.
-    pub fn answered(&self) {
-        locked(&self.health).answered();
+    /// Waits until a request for `url` may be sent. Only an interactive command limits its concurrent requests, and so gets a permit.
+    async fn admit<E>(&self, url: &str) -> Result<Option<SemaphorePermit<'_>>, Unanswered<'_, E>> {
+        // Both loops check again after each sleep, because another request may have extended the pause.
+        if self.is_interactive {
+            let permit = self.slots.acquire().await.expect("the semaphore is never closed");
+            loop {
+                let pause = locked(&self.health).pause(Instant::now()).map_err(Unanswered::Closed)?;
+                let Some(pause) = pause else { return Ok(Some(permit)) };
+                tokio::time::sleep(pause).await;
+            }
+        }
+        let latest = now().plus(self.service.wait_max());
+        while let Some(until) = self.paused_until(url, now()) {
+            if until > latest {
+                return Err(Unanswered::Paused(until));
+            }
+            tokio::time::sleep(Duration::from_millis(250)).await;
+        }
+        Ok(None)
+    }
+
+    /// Returns when a node's backoff for `url` ends, or `None` if there is no backoff.
+    pub(super) fn paused_until(&self, url: &str, now: Timestamp) -> Option<Timestamp> {
+        locked(&self.pauses).until(url, now)
+    }
+
+    /// Returns whether a node's backoff for `url` lasts longer than a job is willing to wait.
+    pub fn has_long_pause(&self, url: &str) -> bool {
+        self.paused_until(url, now()).is_some_and(|until| until > now().plus(self.service.wait_max()))
+    }
+
+    /// Starts a node's backoff after the host has refused `url`, and returns when the backoff ends.
+    pub fn back_off(&self, url: &str, cause: Cause, now: Timestamp) -> Timestamp {
+        locked(&self.pauses).begin(url, cause, now)
     }
 
     /// Records that the host has served `url` completely, which shows that the host works.
     pub fn served(&self, url: &str) {
         locked(&self.health).served(url, Instant::now());
+        locked(&self.pauses).relax(url);
         locked(&PROBLEMS).remove(url);
     }
 
-    /// Records a failed attempt. Returns how long to wait before the next one, or `None` if the caller must [give up](Self::give_up).
-    pub fn retry_in(&self, url: &str, cause: Cause, attempts: &mut Attempts) -> Option<Duration> {
-        locked(&self.health).retry_in(url, cause, attempts, Instant::now())
-    }
-
-    /// Records that a request for `url` has failed and will not be repeated. This may close the host.
-    pub fn give_up(&self, url: &str, cause: Cause, problem: HostProblem) {
-        locked(&self.health).give_up(url, cause, &problem, Instant::now());
-        locked(&PROBLEMS).insert(url.to_owned(), problem);
+    /// Records that an interactive command's request for `url` has failed and will not be repeated. This may close the host.
+    pub fn give_up(&self, url: &str, cause: Cause, problem: &HostProblem) {
+        locked(&self.health).give_up(url, cause, problem, Instant::now());
     }
 
     /// Returns whether the host has answered any request.
     pub fn has_answered(&self) -> bool {
         locked(&self.health).has_answered()
+    }
+
+    /// Returns whether a new limiter would behave in the same way. A node only remembers the current pause of a registry.
+    fn is_idle(&self, now: Timestamp) -> bool {
+        !self.is_interactive && self.service == Service::Registry && self.paused_until("", now).is_none()
     }
 }
 
@@ -149,6 +253,15 @@ pub fn reopen_hosts() {
     }
 }
 
+/// Drops the limiters that know nothing, because a node runs for months and packages can name any number of web hosts.
+pub(super) fn forget_idle(now: Timestamp) {
+    locked(&LIMITERS).retain(|_, limiter| Arc::strong_count(limiter) > 1 || !limiter.is_idle(now));
+}
+
 fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn now() -> Timestamp {
+    SystemTime::now().into()
 }

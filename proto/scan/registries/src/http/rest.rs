@@ -1,8 +1,7 @@
-//! Remembers pauses that servers asked for, with `Retry-After` or status 429. All clients of a process share them.
+//! Reads the pauses that servers ask for, with `Retry-After` or status 429, and passes them to a node's [`Limiter`].
 
-use std::collections::BTreeMap;
-use std::ops::Range;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_proto::Timestamp;
@@ -11,6 +10,7 @@ use reqwest::{Response, StatusCode};
 use url::Url;
 
 use super::date::rfc2822;
+use super::limiter::{Cause, Limiter, Mode, Service};
 
 /// Longest pause that a server can ask for.
 pub const RETRY_AFTER_MAX: Duration = Duration::from_hours(24);
@@ -18,12 +18,6 @@ pub const RETRY_AFTER_MAX: Duration = Duration::from_hours(24);
 const OVERLOADED_REST: Duration = Duration::from_mins(1);
 /// Shortest pause after status 429.
 const OVERLOADED_REST_MIN: Duration = Duration::from_secs(1);
-
-/// How far the clock may go back before the start of a pause. Concurrent requests read it in any order.
-const SET_BACK_MAX: Duration = Duration::from_secs(5);
-
-/// The start and the end of each pause, by host and port. Servers count requests by the sender's address, so a pause is for the whole process.
-static PAUSES: Mutex<BTreeMap<String, Range<Timestamp>>> = Mutex::new(BTreeMap::new());
 
 /// Remembers the pause that a refused request for `url` asks for, if any, and returns its end.
 pub fn keep(url: &Url, refusal: &Response, now: Timestamp) -> Option<Timestamp> {
@@ -37,12 +31,17 @@ pub fn keep(url: &Url, refusal: &Response, now: Timestamp) -> Option<Timestamp> 
 
 /// The end of the pause of an address's host, if it is not over.
 pub fn until(url: &Url, now: Timestamp) -> Option<Timestamp> {
-    pauses().get(&host(url)).filter(|pause| is_running(pause.start, pause.end, now)).map(|pause| pause.end)
+    limiter(url).paused_until("", now)
 }
 
-/// Whether a pause is running at `now`. One that starts in the future is over, because the clock was set back since it began.
-pub fn is_running(start: Timestamp, end: Timestamp, now: Timestamp) -> bool {
-    start <= now.plus(SET_BACK_MAX) && now < end
+/// Returns a node's limiter for the host of `url`. Servers count requests by the sender's address, so it is for the whole process.
+pub(super) fn limiter(url: &Url) -> Arc<Limiter> {
+    Limiter::of(&url.origin().ascii_serialization(), Service::Registry, Mode::Queued(PathBuf::new()))
+}
+
+/// Starts a pause. One that ends later stays.
+fn extend(url: &Url, until: Timestamp, now: Timestamp) {
+    limiter(url).back_off("", Cause::RateLimit(Some(wait_until(until, now))), now);
 }
 
 fn pause(status: StatusCode, headers: &HeaderMap, now: Timestamp) -> Option<Timestamp> {
@@ -51,22 +50,6 @@ fn pause(status: StatusCode, headers: &HeaderMap, now: Timestamp) -> Option<Time
         return asked;
     }
     Some(asked.map_or(now.plus(OVERLOADED_REST), |asked| asked.max(now.plus(OVERLOADED_REST_MIN))))
-}
-
-/// Starts a pause. One that ends later stays.
-fn extend(url: &Url, until: Timestamp, now: Timestamp) {
-    let mut all = pauses();
-    all.retain(|_, pause| is_running(pause.start, pause.end, now));
-    let pause = all.entry(host(url)).or_insert(now..until);
-    pause.end = until.max(pause.end);
-}
-
-fn pauses() -> MutexGuard<'static, BTreeMap<String, Range<Timestamp>>> {
-    PAUSES.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-fn host(url: &Url) -> String {
-    format!("{}:{}", url.host_str().unwrap_or_default(), url.port_or_known_default().unwrap_or_default())
 }
 
 /// The time until which an answer asks for no further requests.

@@ -1,4 +1,4 @@
-//! Repeats a failed request to a registry: briefly in a node, and as the host's [`Limiter`] allows in an interactive command.
+//! Sends a request to a registry through the host's [`Limiter`], and describes the host's problem if the request fails.
 
 use std::error::Error;
 use std::time::{Duration, SystemTime};
@@ -6,67 +6,75 @@ use std::time::{Duration, SystemTime};
 use quorate_proto::Timestamp;
 use url::Url;
 
-use super::boxed;
-use super::limiter::{Attempts, Cause, HostProblem, Limiter, Service};
+use super::limiter::{Cause, Failed, HostProblem, Limiter, Mode, Service, Unanswered, forget_idle};
+use super::{boxed, rest};
 use crate::{RegistryError, interactive};
 
 /// A failed attempt at a request.
 pub(super) struct FailedAttempt {
     pub(super) error: RegistryError,
     /// The wait that the response's `Retry-After` header asks for.
-    pub(super) retry_after: Option<Duration>,
+    retry_after: Option<Duration>,
+    /// Whether a node may repeat the request at once.
+    is_repeatable: bool,
 }
 
 impl From<RegistryError> for FailedAttempt {
     fn from(error: RegistryError) -> Self {
-        Self { error, retry_after: None }
+        Self::new(error, None)
     }
 }
 
-/// Runs `attempt` until it succeeds or no retry is left. `node_waits` has the waits before a node's retries after a brief error.
-pub(super) async fn repeated<T, F>(url: &Url, node_waits: &[Duration], attempt: impl Fn() -> F) -> Result<T, RegistryError>
+/// Runs `attempt` until it succeeds or no retry is left.
+pub(super) async fn repeated<T, F>(url: &Url, attempt: impl Fn() -> F) -> Result<T, RegistryError>
 where
     F: Future<Output = Result<T, FailedAttempt>>,
 {
-    if interactive::is_enabled() {
-        return Box::pin(limited(url, attempt)).await;
-    }
-    let mut waits = node_waits.iter();
-    loop {
-        match (attempt().await.map_err(|failed| failed.error), waits.next()) {
-            (Err(error), Some(wait)) if error.is_brief() => tokio::time::sleep(*wait).await,
-            (answer, _) => return answer,
+    let (url, now) = (boxed(url), Timestamp::from(SystemTime::now()));
+    let origin = url.origin().ascii_serialization();
+    forget_idle(now);
+    let limiter = if interactive::is_enabled() { Limiter::of(&origin, Service::Registry, Mode::Interactive) } else { rest::limiter(&url) };
+    let sent = Box::pin(limiter.send(url.as_str(), attempt)).await;
+    match sent {
+        Ok(answer) => {
+            limiter.served(url.as_str());
+            answer.map_err(|failed| failed.error)
+        }
+        Err(Unanswered::Paused(until)) => Err(RegistryError::Paused { url, until }),
+        Err(Unanswered::Closed(problem)) => {
+            problem.file_under(url.as_str());
+            Err(RegistryError::Paused { url, until: Timestamp::from(SystemTime::now()).whole_seconds() })
+        }
+        Err(Unanswered::Refused(failed, cause, _permit)) => {
+            if interactive::is_enabled() {
+                let problem = failed.problem(&origin, cause);
+                limiter.give_up(url.as_str(), cause, &problem);
+                problem.file_under(url.as_str());
+            }
+            Err(failed.error)
         }
     }
 }
 
-async fn limited<T, F: Future<Output = Result<T, FailedAttempt>>>(url: &Url, attempt: impl Fn() -> F) -> Result<T, RegistryError> {
-    let url = boxed(url);
-    let origin = url.origin().ascii_serialization();
-    let limiter = Limiter::of(&origin, Service::Registry);
-    let mut attempts = Attempts::default();
-    loop {
-        let Ok(permit) = limiter.admit(url.as_str()).await else {
-            return Err(RegistryError::Paused { url, until: Timestamp::from(SystemTime::now()).whole_seconds() });
-        };
-        let (cause, failed) = match attempt().await {
-            Err(failed) if let Some(cause) = failed.cause() => (cause, failed),
-            answer => {
-                limiter.served(url.as_str());
-                return answer.map_err(|failed| failed.error);
-            }
-        };
-        let Some(wait) = limiter.retry_in(url.as_str(), cause, &mut attempts) else {
-            limiter.give_up(url.as_str(), cause, failed.problem(&origin, cause));
-            return Err(failed.error);
-        };
-        drop(permit);
-        tokio::time::sleep(wait).await;
+impl RegistryError {
+    /// Returns the problem of the host that has caused this error in an interactive command.
+    pub fn host_problem(&self) -> Option<HostProblem> {
+        match self {
+            Self::Status { url, .. }
+            | Self::Paused { url, .. }
+            | Self::Unreachable { url, .. }
+            | Self::Truncated { url, .. }
+            | Self::Unreadable { url, .. } => HostProblem::filed_under(url.as_str()),
+            _ => None,
+        }
     }
 }
 
-impl FailedAttempt {
-    /// Returns how the host has failed, or `None` if the error is not the host's fault, such as a page that does not exist.
+impl Failed for FailedAttempt {
+    fn is_brief(&self) -> bool {
+        self.is_repeatable && self.error.is_brief()
+    }
+
     fn cause(&self) -> Option<Cause> {
         match &self.error {
             RegistryError::Status { status, .. } if *status == 429 || self.retry_after.is_some() => {
@@ -77,6 +85,17 @@ impl FailedAttempt {
             RegistryError::Status { .. } => Some(Cause::Denied),
             _ => None,
         }
+    }
+}
+
+impl FailedAttempt {
+    pub(super) fn new(error: RegistryError, retry_after: Option<Duration>) -> Self {
+        Self { error, retry_after, is_repeatable: true }
+    }
+
+    /// Leaves the next attempt to the caller if this process is a node.
+    pub(super) fn once_in_node(self) -> Self {
+        Self { is_repeatable: false, ..self }
     }
 
     fn problem(&self, origin: &str, cause: Cause) -> HostProblem {

@@ -56,10 +56,15 @@ struct OutOfTime(Duration);
 pub struct PackageProblem(pub String);
 
 impl Failure {
-    /// Describes a failure with this error message.
-    pub fn new(text: String, is_outage: bool) -> Self {
-        let host = is_outage.then(|| HostProblem::behind(&text)).flatten();
-        Self { text, is_outage, host, cause: Cause::Other }
+    /// Describes a failure of which only the error message is known.
+    pub const fn new(text: String, is_outage: bool) -> Self {
+        Self { text, is_outage, host: None, cause: Cause::Other }
+    }
+
+    /// Describes an error that the caller has classified, and finds the failing host among its causes.
+    pub fn caused_by(error: &anyhow::Error, is_outage: bool) -> Self {
+        let host = quorate_inspect::error::host_problem(error.as_ref()).filter(|_| is_outage);
+        Self { host, ..Self::new(format!("{error:#}"), is_outage) }
     }
 
     /// Classifies an error. Every error is treated as an outage unless it is known to be caused by the package.
@@ -71,7 +76,7 @@ impl Failure {
             Some(InspectError::List { .. }) if is_about_package => Cause::Unlisted,
             _ => Cause::Other,
         };
-        Self { cause, ..Self::new(format!("{error:#}"), !is_about_package) }
+        Self { cause, ..Self::caused_by(error, !is_about_package) }
     }
 
     /// Returns whether the error message says what to do, and merely scanning again would not help.

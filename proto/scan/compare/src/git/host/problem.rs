@@ -9,8 +9,8 @@ use crate::git::forges::token_advice;
 
 /// The most characters of git's message that a problem quotes.
 const DETAIL_CHARS_MAX: usize = 120;
-/// Phrases with which git, or this crate, reports that a host did not answer in time.
-const TIMEOUT_WORDS: [&str; 3] = ["timed out", "Timeout was reached", "within the time limit"];
+/// Phrases with which git reports that a host did not answer in time.
+const TIMEOUT_WORDS: [&str; 2] = ["timed out", "Timeout was reached"];
 
 /// What is known about a failed request.
 #[derive(Clone, Copy)]
@@ -18,6 +18,8 @@ pub(super) struct Symptoms<'a> {
     /// The HTTP status of the last response.
     pub(super) status: Option<u16>,
     pub(super) retry_after: Option<Duration>,
+    /// Whether this process has stopped waiting for the host.
+    pub(super) is_silent: bool,
     pub(super) has_token: bool,
     /// Git's error message.
     pub(super) message: &'a str,
@@ -31,7 +33,7 @@ impl Symptoms<'_> {
             Some(403) if self.has_token => Cause::Denied,
             Some(451) => Cause::Denied,
             Some(status @ 300..500) if status != 408 => Cause::Blocked,
-            _ if TIMEOUT_WORDS.iter().any(|words| self.message.contains(words)) => Cause::Timeout,
+            _ if self.is_silent || TIMEOUT_WORDS.iter().any(|words| self.message.contains(words)) => Cause::Timeout,
             _ => Cause::Temporary,
         }
     }
@@ -102,7 +104,7 @@ mod tests {
             (Some(200), false, untrusted, Cause::Temporary, "http.sslCAInfo"),
             (None, false, silent, Cause::Timeout, "cannot be reached (Connection timed out). Check your network."),
         ] {
-            let symptoms = Symptoms { status, retry_after: None, has_token, message };
+            let symptoms = Symptoms { status, retry_after: None, is_silent: false, has_token, message };
             let HostProblem { problem, remedy, .. } = symptoms.problem("https://github.com", None);
             assert_eq!(symptoms.cause(), cause, "{status:?} {message}");
             assert!(format!("{problem}. {remedy}").contains(words), "{problem}. {remedy}");

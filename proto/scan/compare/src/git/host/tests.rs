@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use crate::error::{InspectError, host_problem};
 use axum::http::StatusCode;
 use quorate_registries::http::limiter::HostProblem;
 
@@ -24,17 +25,17 @@ async fn serve(refusals: usize, retry_after: &'static str) -> (String, Arc<Atomi
     (url, requests)
 }
 
-async fn greet(url: &str) -> Result<(), String> {
+async fn greet(url: &str) -> Result<(), GitError> {
     let dir = tempfile::tempdir().unwrap();
     let host = Host { is_interactive: true, ..Host::of(url, &Cache::open(dir.path()).unwrap()).unwrap() };
-    host.send(None, || remote::greet(url)).await.map_err(|failure| failure.error.to_string())
+    host.send(None, || remote::greet(url)).await.map_err(|failure| failure.error)
 }
 
 #[tokio::test]
 async fn a_short_rate_limit_is_waited_out() {
     for retry_after in ["", "1"] {
         let (url, requests) = serve(2, retry_after).await;
-        assert_eq!(greet(&format!("{url}/owner/name")).await, Ok(()));
+        greet(&format!("{url}/owner/name")).await.unwrap();
         assert_eq!(requests.load(Ordering::SeqCst), 3);
     }
 }
@@ -44,7 +45,7 @@ async fn a_long_rate_limit_fails_other_repositories_without_a_request() {
     let (url, requests) = serve(1, "3600").await;
     for name in ["first", "second"] {
         let error = greet(&format!("{url}/owner/{name}")).await.unwrap_err();
-        let problem = HostProblem::behind(&error).unwrap();
+        let problem = host_problem(&InspectError::from(error)).unwrap();
         assert_eq!(problem, HostProblem::new(&url, "limits anonymous requests (HTTP 429)", "Try again in 60 minutes."));
     }
     assert_eq!(requests.load(Ordering::SeqCst), 1);

@@ -1,4 +1,4 @@
-//! Decides, from a host's recent responses, whether to repeat a request, pause the host or close it. Does no I/O.
+//! Decides, from a host's recent responses, whether an interactive command repeats a request, pauses the host or closes it. Does no I/O.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -39,8 +39,7 @@ pub enum Cause {
 
 /// The retries that one request has used.
 #[derive(Clone, Copy, Debug, Default)]
-#[non_exhaustive]
-pub struct Attempts {
+pub(super) struct Attempts {
     rate_limits: u32,
     temporary_errors: usize,
     waited: Duration,
@@ -133,7 +132,7 @@ impl Health {
 }
 
 impl Attempts {
-    fn next_wait(&mut self, cause: Cause) -> Option<Duration> {
+    pub(super) fn next_wait(&mut self, cause: Cause) -> Option<Duration> {
         let wait = match cause {
             Cause::RateLimit(asked) if self.rate_limits < RATE_LIMIT_RETRIES_MAX => {
                 let backoff = FIRST_BACKOFF * 2_u32.pow(self.rate_limits);

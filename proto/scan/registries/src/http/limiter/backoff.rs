@@ -1,19 +1,22 @@
-//! Computes how long to back off from a git host that has refused a request. Does no I/O.
+//! Computes how long the jobs of a node back off from a host that has refused a request. Does no I/O.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use quorate_proto::Timestamp;
-use quorate_registries::http::rest::is_running;
+
+use super::Cause;
 
 /// The initial backoff. It is short because the problem may affect only one repository.
 const FIRST: Duration = Duration::from_secs(2);
-/// The maximum backoff, unless the git host asks for a longer one with `Retry-After`.
+/// The maximum backoff, unless the host asks for a longer one with `Retry-After`.
 const LONGEST: Duration = Duration::from_mins(15);
-/// A backoff doubles only if the git host refuses again soon after the last one ended: within that backoff's length plus this time.
+/// A backoff doubles only if the host refuses again soon after the last one ended: within that backoff's length plus this time.
 const CALM: Duration = Duration::from_mins(1);
 /// How long to remember that the git host refused to serve a repository, counted from the end of that repository's backoff.
 const REMEMBERED: Duration = Duration::from_hours(24);
+/// How far the clock may go back before the start of a pause. Concurrent requests read it in any order.
+const SET_BACK_MAX: Duration = Duration::from_secs(5);
 
 /// The backoff state of one host and of its repositories.
 #[derive(Debug, Default)]
@@ -21,15 +24,6 @@ pub(super) struct Pauses {
     host: Pause,
     /// The backoff of each repository that the git host has refused to serve since the repository was last downloaded.
     refused: BTreeMap<String, Pause>,
-}
-
-/// The way in which a git host refused a request.
-#[derive(Clone, Copy, Debug)]
-pub(super) enum Refusal {
-    /// The host reported a rate limit. Holds the time from the `Retry-After` header, if there was one.
-    Limit(Option<Timestamp>),
-    /// Any other refusal, which may affect only one repository.
-    Other,
 }
 
 impl Pauses {
@@ -42,11 +36,11 @@ impl Pauses {
     ///
     /// If the host reports a rate limit, or refuses this repository for the first time, all requests to the host are paused. If it refuses
     /// the same repository again, only requests for that repository are paused.
-    pub(super) fn begin(&mut self, repository: &str, refusal: Refusal, now: Timestamp) -> Timestamp {
+    pub(super) fn begin(&mut self, repository: &str, cause: Cause, now: Timestamp) -> Timestamp {
         self.refused.retain(|_, pause| pause.until.is_some_and(|until| now < until.plus(REMEMBERED)));
-        match refusal {
-            Refusal::Limit(asked) => self.host.begin(asked, now),
-            Refusal::Other => {
+        match cause {
+            Cause::RateLimit(asked) => self.host.begin(asked.map(|wait| now.plus(wait)), now),
+            Cause::Temporary | Cause::Timeout | Cause::Blocked | Cause::Denied => {
                 let of_host = (!self.refused.contains_key(repository)).then(|| self.host.begin(None, now));
                 let own = self.refused.entry(repository.to_owned()).or_default().begin(None, now);
                 of_host.map_or(own, |of_host| of_host.max(own))
@@ -58,7 +52,7 @@ impl Pauses {
     ///
     /// A successful ref listing is not enough to reset it, because git hosts throttle downloads before they throttle listings.
     pub(super) fn relax(&mut self, repository: &str) {
-        self.host.relax();
+        self.host.length = Duration::ZERO;
         self.refused.remove(repository);
     }
 }
@@ -93,10 +87,11 @@ impl Pause {
         self.began = Some(now);
         *self.until.insert(until)
     }
+}
 
-    fn relax(&mut self) {
-        self.length = Duration::ZERO;
-    }
+/// Whether a pause is running at `now`. One that starts in the future is over, because the clock was set back since it began.
+pub fn is_running(start: Timestamp, end: Timestamp, now: Timestamp) -> bool {
+    start <= now.plus(SET_BACK_MAX) && now < end
 }
 
 #[cfg(test)]
@@ -107,22 +102,22 @@ mod tests {
     fn a_backoff_ends_when_the_clock_is_set_back() {
         let at = Timestamp::from_unix_seconds;
         let mut pauses = Pauses::default();
-        pauses.begin("a", Refusal::Other, at(10_000));
+        pauses.begin("a", Cause::Temporary, at(10_000));
         assert_eq!([10_001, 2_800].map(|now| pauses.until("a", at(now))), [Some(at(10_002)), None]);
     }
 
     #[test]
     fn only_limits_and_refusals_of_further_repositories_prolong_the_pause_of_a_host() {
-        let after = |refusals: &[(&str, Refusal)]| {
+        let after = |refusals: &[(&str, Cause)]| {
             let (mut pauses, mut now, mut began) = (Pauses::default(), Timestamp::from_unix_seconds(0), Timestamp::from_unix_seconds(0));
             for (repository, refusal) in refusals {
                 (began, now) = (now, pauses.begin(repository, *refusal, now));
             }
             ["a", "healthy"].map(|name| pauses.until(name, began).map_or(0, |until| until.unix_seconds() - began.unix_seconds()))
         };
-        assert_eq!(after(&[("a", Refusal::Other); 4]), [16, 0]);
-        assert_eq!(after(&["b", "c", "d", "a"].map(|name| (name, Refusal::Other))), [16, 16]);
-        assert_eq!(after(&[("a", Refusal::Limit(None)); 4]), [16, 16]);
+        assert_eq!(after(&[("a", Cause::Temporary); 4]), [16, 0]);
+        assert_eq!(after(&["b", "c", "d", "a"].map(|name| (name, Cause::Temporary))), [16, 16]);
+        assert_eq!(after(&[("a", Cause::RateLimit(None)); 4]), [16, 16]);
     }
 
     #[test]
@@ -137,7 +132,7 @@ mod tests {
         }
         assert_eq!(lengths, [2, 4, 8, 16, 32, 64, 128, 256, 512, 900, 900]);
         assert_eq!({ pause }.begin(None, at(now + 3600)), at(now + 3602));
-        pause.relax();
+        pause.length = Duration::ZERO;
         assert_eq!(pause.begin(None, at(now)), at(now + 2));
         assert_eq!(pause.begin(Some(at(now + 7200)), at(now)), at(now + 7200));
     }
