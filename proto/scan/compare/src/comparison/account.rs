@@ -123,3 +123,10 @@ impl SourceComparison {
         }
     }
 }
+
+/// Returns whether `outcome` says that the registry's entry installs or runs more than the package's own manifest declares.
+///
+/// The signed format has only the summary for this fact.
+pub fn is_only_indexed(outcome: &Outcome) -> bool {
+    matches!(outcome, Outcome::SourceUnavailable { summary } if summary == ONLY_INDEXED)
+}

@@ -167,7 +167,7 @@ impl Observed<'_> {
             None => detect(Observations::FirstRelease),
         };
         for signal in &mut record.departures {
-            Box::pin(package.name_commit(signal)).await?;
+            Box::pin(package.name_commit(signal, history.as_ref())).await?;
         }
         let has_no_source = package.comparison.status.commit_match().is_none() && package.files.rebuilt.is_none();
         let previous_upload = match history.map(|history| history.earlier) {
@@ -382,7 +382,7 @@ impl<'a> Package<'a> {
     }
 
     /// If `signal` is about an install script, a start-up file or a new dependency, adds the commit that introduced it to the signal.
-    async fn name_commit(&self, signal: &mut Departure) -> Result<(), InspectError> {
+    async fn name_commit(&self, signal: &mut Departure, history: Option<&PackageHistory>) -> Result<(), InspectError> {
         let is_addition =
             signal.kind.runs_unasked() || matches!(signal.kind, DepartureKind::YoungDependency | DepartureKind::DependencyScript);
         let Some((repository, descent)) = self.repository.as_ref().zip(self.descent.as_ref()).filter(|_| is_addition) else {
@@ -392,7 +392,9 @@ impl<'a> Package<'a> {
         let places: Vec<(&str, Option<&str>)> = if self.comparison.published.members.iter().any(|file| file.path == subject) {
             vec![(&subject, None)]
         } else {
-            let name = subject.split(" (").next().and_then(|name| name.rsplit(':').next());
+            let name = history.and_then(|history| dependency_with_script(signal, history)).unwrap_or(&subject);
+            // A manifest states the parts of a qualified name, such as Maven's `group:artifact`, separately.
+            let name = name.rsplit(':').next();
             self.comparison.commit_files.manifests.own.keys().map(|path| (path.as_str(), name)).collect()
         };
         for (path, text) in places {
@@ -403,4 +405,11 @@ impl<'a> Package<'a> {
         }
         Ok(())
     }
+}
+
+/// Returns the name of the new dependency whose install script has caused `signal`, if that is its cause.
+fn dependency_with_script<'h>(signal: &Departure, history: &'h PackageHistory) -> Option<&'h str> {
+    let is_cause = |name: &str, script: &str| signal.clone().about(&format!("{name} ({script})")) == *signal;
+    let mut dependencies = history.dependencies.iter().filter(|_| signal.kind == DepartureKind::DependencyScript);
+    dependencies.find(|(name, facts)| facts.install_scripts.iter().any(|script| is_cause(name, script))).map(|(name, _)| name.as_str())
 }

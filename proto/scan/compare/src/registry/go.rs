@@ -35,11 +35,9 @@ use crate::registry::{ListError, Listed};
 use crate::release::ChoiceError;
 use crate::services::Services;
 use archive::Archive;
+pub use comparison::{UNREAD_HISTORY, has_unread_history};
 pub(crate) use database::Recorded;
 use module::Module;
-
-/// The note that is added to the `evidence` field, which explains how a commit was found, if the git history could not be read.
-pub const UNREAD_HISTORY: &str = "the history could not be read, so the commit's branch and people are not checked";
 
 /// The maximum size of a metadata response, such as a version list or an `.info` file, in bytes.
 pub const PAGE_BYTES_MAX: u64 = 1 << 20;

@@ -3,7 +3,7 @@
 use quorate_normalize::published_diff;
 use quorate_proto::Timestamp;
 use quorate_proto::account::{Change, Effect, MemberDiff, Origins, Report};
-use quorate_proto::result::FoundBy;
+use quorate_proto::result::{FoundBy, Source};
 use quorate_proto::track_record::DepartureKind;
 use quorate_proto::track_record::TrackRecord;
 use quorate_registries::RegistryError;
@@ -22,11 +22,13 @@ use super::search::{Compared, Search};
 use super::{Facts, Info, Listing, ModuleProxy};
 use crate::definition::Field;
 use crate::git::{Miss, Misses};
-use crate::registry::go::UNREAD_HISTORY;
 use crate::release::Release;
 use crate::repository::GitError;
 use crate::source::miss::of_search;
 use crate::source::{Candidate, ResolveError};
+
+/// The note that is added to the `evidence` field, which explains how a commit was found, if the git history could not be read.
+pub const UNREAD_HISTORY: &str = "the history could not be read, so the commit's branch and people are not checked";
 
 /// The result of comparing a module with its repository.
 pub(crate) struct ModuleComparison {
@@ -184,6 +186,13 @@ impl ModuleProxy {
         let reason = if own.is_equal() && case.source_status.address == RepositoryStatus::New { told_by } else { reason };
         Ok(ModuleComparison { case, draft, rebuilt: Some((candidate, zip_of(search, own).await?)), reason, obstacle: None })
     }
+}
+
+/// Returns whether the evidence of a module's `source` says that the git history could not be read.
+///
+/// The signed format has only the text for this fact.
+pub fn has_unread_history(source: &Source) -> bool {
+    source.evidence.as_ref().is_some_and(|evidence| evidence.contains(UNREAD_HISTORY))
 }
 
 /// Collects the input to the rules that decide a module's verdict. `own` is the commit whose files match the module or, if none matches,
