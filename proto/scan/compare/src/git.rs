@@ -54,7 +54,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use quorate_proto::Timestamp;
-use quorate_proto::result::{FoundBy, SOURCE_EVIDENCE_CHARS_MAX, Source, SourceKind, is_commit};
+use quorate_proto::result::{FoundBy, SOURCE_EVIDENCE_CHARS_MAX, is_commit};
 use quorate_registries::cache::{Cache, Reuse};
 
 use crate::definition::{Field, Settings};
@@ -64,7 +64,7 @@ use crate::repository::history::OWN;
 use crate::repository::{GitError, Tag};
 pub use crate::source::Submodule;
 pub use crate::source::miss::{self, Miss, Misses};
-use crate::source::{Candidate, Material, ResolveError};
+use crate::source::{Candidate, ResolveError};
 use address::Forge;
 pub(crate) use descent::SINCE_MAX;
 pub use descent::{Descent, Released};
@@ -456,27 +456,14 @@ impl Search<'_> {
     }
 
     async fn candidate(&self, found: &Found, is_younger: bool, keys: &SourceKeys) -> Result<Candidate, GitError> {
-        let (repository, commit) = (self.target.repository(), &found.inspection.commit);
+        let commit = &found.inspection.commit;
         self.target.blobs.complete(&commit.id).await?;
-        let tag_object = found.tag.as_ref().filter(|tag| tag.object != commit.id).map(|tag| tag.object.as_str());
-        let signature = signature::of(repository, tag_object, &commit.id, keys).await?;
+        let mut candidate = self.target.candidate(commit, found.by, found.tag.as_ref(), keys).await?;
         let directory = found.inspection.package.as_ref().map(|package| package.directory.clone()).ok();
-        let source = Source {
-            kind: SourceKind::Git,
-            uri: self.target.address.clone(),
-            commit: Some(commit.id.clone()),
-            tree: Some(commit.tree.clone()),
-            reference: found.tag.as_ref().map(|tag| format!("refs/tags/{}", tag.name)),
-            directory: directory.clone().filter(|directory| !directory.is_empty()),
-            digest: None,
-            found_by: found.by,
-            evidence: self.evidence(found, is_younger, tag_object),
-            signature,
-        };
-        let material = Material::Commit { repository: repository.clone(), commit: commit.id.clone(), submodules: Vec::new() };
-        let lacks = lacks::of(repository, &commit.id, &self.inspector.wanted.members).await?;
-        let directory = directory.map(PathBuf::from);
-        Ok(Candidate { source, material, time: Some(commit.committed_at), fetched_from: None, directory, lacks })
+        candidate.source.directory = directory.clone().filter(|directory| !directory.is_empty());
+        candidate.source.evidence = self.evidence(found, is_younger);
+        let lacks = lacks::of(self.target.repository(), &commit.id, &self.inspector.wanted.members).await?;
+        Ok(Candidate { directory: directory.map(PathBuf::from), lacks, ..candidate })
     }
 
     /// Returns whether the URL of this repository came from a later release, rather than from this release or its build definition.
@@ -485,7 +472,8 @@ impl Search<'_> {
         !wanted.repositories.contains(&self.target.address) && !wanted.settings.contains_key(&Field::Repository)
     }
 
-    fn evidence(&self, found: &Found, is_younger: bool, tag_object: Option<&str>) -> Option<String> {
+    fn evidence(&self, found: &Found, is_younger: bool) -> Option<String> {
+        let tag_object = found.tag.as_ref().map(|tag| &tag.object).filter(|object| **object != found.inspection.commit.id);
         let is_found_otherwise = !matches!(found.by, FoundBy::PublisherCommit | FoundBy::Tag);
         let is_warning = |miss: &Miss| matches!(miss, Miss::ForeignCommit { .. } | Miss::TooLong { .. });
         let against = self.misses.iter().filter(|miss| is_found_otherwise || is_warning(miss)).map(ToString::to_string);

@@ -11,7 +11,9 @@ pub mod maven;
 pub mod npm;
 pub mod pypi;
 mod unpublished;
+mod zip_time;
 
+use std::path::Path;
 use std::time::Duration;
 
 use quorate_proto::result::{NotAttemptedReason, RegistryView};
@@ -158,4 +160,12 @@ pub struct Listed<L> {
 /// Returns the error for a package that has no installable version in its registry.
 fn no_release(package: &Purl) -> ListError {
     ChoiceError::NoVersion(Box::new(package.clone())).into()
+}
+
+/// Reads the hints in a downloaded file with the blocking function `read`.
+///
+/// An unreadable file gives the default: a rebuild then has no hints about how the file was packed, but can still be tried.
+async fn hints<T: Default + Send + 'static, E>(path: &Path, read: impl FnOnce(&Path) -> Result<T, E> + Send + 'static) -> T {
+    let path = path.to_owned();
+    tokio::task::spawn_blocking(move || read(&path).unwrap_or_default()).await.unwrap_or_default()
 }

@@ -5,6 +5,7 @@ pub mod meter;
 
 use std::fs::File;
 use std::io::{self, BufReader, Read};
+use std::ops::ControlFlow;
 use std::path::Path;
 
 use flate2::read::MultiGzDecoder;
@@ -165,6 +166,35 @@ pub fn walk_tar(
         io::copy(&mut entry, &mut io::sink())?;
     }
     Ok(())
+}
+
+/// Calls `take` for the entries of the uncompressed stream `tar`, until it breaks. Reads at most `bytes_max` bytes.
+///
+/// This is for readers that only collect hints. Unlike [`walk_tar`], it limits neither the number of entries nor the size of a pax header.
+pub(crate) fn read_entries(
+    tar: impl Read,
+    bytes_max: u64,
+    mut take: impl FnMut(&mut Entry<'_, &mut dyn Read>) -> io::Result<ControlFlow<()>>,
+) -> io::Result<()> {
+    let (mut reader, meter) = Meter::before(tar.take(bytes_max), bytes_max);
+    let mut archive = tar::Archive::new(&mut reader as &mut dyn Read);
+    for entry in archive.entries()? {
+        let mut entry = entry?;
+        meter.content(entry.size())?;
+        if take(&mut entry)?.is_break() {
+            break;
+        }
+        io::copy(&mut entry, &mut io::sink())?;
+        meter.headers();
+    }
+    Ok(())
+}
+
+/// Reads at most the first `limit` bytes of an archive's entry.
+pub(crate) fn content(entry: impl Read, limit: u64) -> io::Result<Vec<u8>> {
+    let mut content = Vec::new();
+    entry.take(limit).read_to_end(&mut content)?;
+    Ok(content)
 }
 
 /// Returns the path of an entry as text. Invalid UTF-8 is replaced with U+FFFD.

@@ -35,8 +35,7 @@ use crate::git::hints::SearchHints;
 use crate::git::{Upstream, Wanted};
 use crate::memory::PreviousRelease;
 use crate::registry::{Artifact, ListedFile};
-use crate::release::release_of;
-use crate::release::{ARTIFACT_BYTES_MAX, Release};
+use crate::release::{Release, release_of};
 use crate::source::Candidate;
 use crate::source::ResolveError;
 use moves::Lead;
@@ -382,11 +381,7 @@ impl ReleaseHistory {
     /// Downloads another release. Returns `None` if the registry no longer serves it.
     async fn download(&self, other: &Listing) -> Result<Option<Artifact>, InspectError> {
         let Some(package) = release_of(&self.artifact.release.package, &other.version) else { return Ok(None) };
-        match other.file.download(ARTIFACT_BYTES_MAX).await {
-            Ok(download) => Ok(Some(other.file.read(package, download).await)),
-            Err(error) if error.is_temporary() && !error.is_contradiction() => Err(InspectError::registry(&package)(error)),
-            Err(_) => Ok(None),
-        }
+        other.file.download(package).await
     }
 }
 

@@ -1,6 +1,5 @@
 //! Reads the files in a published tarball, so that the search can compare them with commits.
 
-use std::io::Read as _;
 use std::path::Path;
 
 use super::{MEMBERS_MAX, PublishedMember};
@@ -20,8 +19,7 @@ pub fn tar_members(path: &Path, name: &str) -> Vec<PublishedMember> {
         let fits = members.len() < MEMBERS_MAX && entry.size() <= MEMBER_BYTES_MAX.min(left);
         if let Some(inside) = tarball::below_top(&tarball::entry_name(entry)).filter(|_| fits && entry.header().entry_type().is_file()) {
             left -= entry.size();
-            let mut content = Vec::new();
-            entry.take(MEMBER_BYTES_MAX).read_to_end(&mut content)?;
+            let content = tarball::content(&mut *entry, MEMBER_BYTES_MAX)?;
             let executable = entry.header().mode().is_ok_and(|mode| mode & 0o100 != 0);
             members.push(PublishedMember::of(inside, &content, executable));
         }

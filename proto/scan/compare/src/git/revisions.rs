@@ -4,16 +4,16 @@ pub(super) mod refs;
 
 use std::collections::BTreeSet;
 
-use quorate_proto::result::{FoundBy, Source, SourceKind};
+use quorate_proto::result::FoundBy;
 use quorate_registries::cache::Cache;
 
 use super::history::SEARCH_MAX;
 use super::target::Target;
 use super::upstream::{UnreadHistory, Upstream};
-use super::{GitAccess, SourceKeys, signature};
+use super::{GitAccess, SourceKeys};
 use crate::repository::history::OWN;
 use crate::repository::{Commit, GitError, Repository, Tag};
-use crate::source::{Candidate, Material, ResolveError};
+use crate::source::{Candidate, ResolveError};
 
 /// Limits the number of commits that one search returns.
 const COMMITS_MAX: &str = "--max-count=12";
@@ -118,21 +118,7 @@ impl Revisions {
 
     /// Describes `commit` as a possible source of a release, and checks the signature of its tag or commit against `keys`.
     pub async fn candidate(&self, commit: &Commit, by: FoundBy, tag: Option<&Tag>, keys: &SourceKeys) -> Result<Candidate, GitError> {
-        let tag_object = tag.filter(|tag| tag.object != commit.id).map(|tag| tag.object.as_str());
-        let source = Source {
-            kind: SourceKind::Git,
-            uri: self.target.address.clone(),
-            commit: Some(commit.id.clone()),
-            tree: Some(commit.tree.clone()),
-            reference: tag.map(|tag| format!("refs/tags/{}", tag.name)),
-            directory: None,
-            digest: None,
-            found_by: by,
-            evidence: self.target.moved.as_ref().map(|to| format!("the repository is now {to}")),
-            signature: signature::of(self.repository(), tag_object, &commit.id, keys).await?,
-        };
-        let material = Material::Commit { repository: self.repository().clone(), commit: commit.id.clone(), submodules: Vec::new() };
-        Ok(Candidate { source, material, time: Some(commit.committed_at), fetched_from: None, directory: None, lacks: Vec::new() })
+        self.target.candidate(commit, by, tag, keys).await
     }
 }
 

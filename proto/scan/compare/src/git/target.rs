@@ -8,9 +8,10 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
+use super::signature::{self, SourceKeys};
 use data_encoding::HEXLOWER;
 use quorate_proto::Digest;
-use quorate_proto::result::is_commit;
+use quorate_proto::result::{FoundBy, Source, SourceKind, is_commit};
 use quorate_registries::cache::{Cache, CacheLock};
 use quorate_registries::secret::redacted;
 
@@ -20,8 +21,8 @@ use super::{VersionRule, Wanted, batch, scope, tags};
 use crate::definition::Field;
 use crate::repository::history::OWN;
 use crate::repository::remote::{self, Depth};
-use crate::repository::{GitError, Repository, Tag};
-use crate::source::ResolveError;
+use crate::repository::{Commit, GitError, Repository, Tag};
+use crate::source::{Candidate, Material, ResolveError};
 
 /// Maximum length in bytes of a tag name. Longer tags are ignored.
 const TAG_BYTES_MAX: usize = 255;
@@ -95,6 +96,31 @@ impl Target {
 
     pub(super) fn repository(&self) -> &Repository {
         &self.blobs.repository
+    }
+
+    /// Describes `commit` as a possible source of a release, and checks the signature of its tag or commit against `keys`.
+    pub(super) async fn candidate(
+        &self,
+        commit: &Commit,
+        by: FoundBy,
+        tag: Option<&Tag>,
+        keys: &SourceKeys,
+    ) -> Result<Candidate, GitError> {
+        let tag_object = tag.filter(|tag| tag.object != commit.id).map(|tag| tag.object.as_str());
+        let source = Source {
+            kind: SourceKind::Git,
+            uri: self.address.clone(),
+            commit: Some(commit.id.clone()),
+            tree: Some(commit.tree.clone()),
+            reference: tag.map(|tag| format!("refs/tags/{}", tag.name)),
+            directory: None,
+            digest: None,
+            found_by: by,
+            evidence: self.moved.as_ref().map(|to| format!("the repository is now {to}")),
+            signature: signature::of(self.repository(), tag_object, &commit.id, keys).await?,
+        };
+        let material = Material::Commit { repository: self.repository().clone(), commit: commit.id.clone(), submodules: Vec::new() };
+        Ok(Candidate { source, material, time: Some(commit.committed_at), fetched_from: None, directory: None, lacks: Vec::new() })
     }
 
     /// Lists the refs, each on a line that begins with its object ID.

@@ -10,7 +10,6 @@ use futures::future::BoxFuture;
 use quorate_proto::{FileName, Purl};
 use quorate_registries::attestation::Attestation;
 use quorate_registries::private::is_hidden_from;
-use quorate_registries::{Download, RegistryError};
 use quorate_rules::contents::{Contents, Field, PackagingRules};
 use quorate_rules::releases::{NameAge, OtherRelease, ReleaseList};
 
@@ -18,7 +17,7 @@ use super::fetch::release_in;
 use super::{ListError, Listed, PackageRegistry};
 use crate::error::InspectError;
 use crate::git::Wanted;
-use crate::release::Release;
+use crate::release::{ARTIFACT_BYTES_MAX, Release};
 use crate::source::{Candidate, ResolveError};
 
 /// A downloaded package, together with the registry that it came from. Cloning it is cheap.
@@ -50,9 +49,8 @@ pub(crate) trait ListedFile: Send + Sync {
     fn name(&self) -> &FileName;
     fn is_attested(&self) -> bool;
     fn attestation(&self) -> Option<Attestation>;
-    fn download(&self, limit: u64) -> BoxFuture<'_, Result<Download, RegistryError>>;
-    /// Turns `download`, the downloaded copy of this file, into an [`Artifact`] for the release `package`.
-    fn read(&self, package: Purl, download: Download) -> BoxFuture<'_, Artifact>;
+    /// Downloads this file as the release `package`. Returns `None` if the registry no longer serves it.
+    fn download(&self, package: Purl) -> BoxFuture<'_, Result<Option<Artifact>, InspectError>>;
 }
 
 impl Artifact {
@@ -141,12 +139,15 @@ impl<R: PackageRegistry> ListedFile for NotDownloaded<R> {
         R::listed_attestation(&self.listed.listing)
     }
 
-    fn download(&self, limit: u64) -> BoxFuture<'_, Result<Download, RegistryError>> {
-        self.registry.download(&self.listed, limit).boxed()
-    }
-
-    fn read(&self, package: Purl, download: Download) -> BoxFuture<'_, Artifact> {
-        Box::pin(async move { Artifact::new(&self.registry, release_in(&self.registry, package, self.listed.clone(), download).await) })
+    fn download(&self, package: Purl) -> BoxFuture<'_, Result<Option<Artifact>, InspectError>> {
+        let Self { registry, listed } = self;
+        Box::pin(async move {
+            match registry.download(listed, ARTIFACT_BYTES_MAX).await {
+                Ok(download) => Ok(Some(Artifact::new(registry, release_in(registry, package, listed.clone(), download).await))),
+                Err(error) if error.is_temporary() && !error.is_contradiction() => Err(InspectError::registry(&package)(error)),
+                Err(_) => Ok(None),
+            }
+        })
     }
 }
 

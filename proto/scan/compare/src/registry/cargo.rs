@@ -18,8 +18,7 @@ use quorate_registries::{Download, RegistryError, address};
 use tokio::sync::OnceCell;
 use url::Url;
 
-use super::no_release;
-use super::{ListError, Listed, Registry};
+use super::{ListError, Listed, Registry, hints, no_release};
 use crate::release::unpublished::Unpublished;
 use crate::release::{ChoiceError, Release};
 use crate::services::Services;
@@ -102,8 +101,7 @@ impl CrateRegistry {
         let Some(line) = &release.facts.newest else { return Vec::new() };
         let Ok(registry) = self.client_for(&release.package).await else { return Vec::new() };
         let Ok(download) = registry.download(line, NEWEST_BYTES_MAX, &self.services.cache).await else { return Vec::new() };
-        let read = tokio::task::spawn_blocking(move || archive::read(&download.path)).await;
-        read.ok().and_then(Result::ok).unwrap_or_default().repositories
+        hints(&download.path, archive::read).await.repositories
     }
 }
 
@@ -139,10 +137,7 @@ impl Registry for CrateRegistry {
 
     async fn facts(&self, listed: Listed<Listing>, download: &Download) -> Facts {
         let Listing { line, newest, .. } = listed.listing;
-        let path = download.path.clone();
-        let read = tokio::task::spawn_blocking(move || archive::read(&path)).await;
-        // Ignore an unreadable archive: the rebuild then has no hints about how the crate was packed, but can still be tried.
-        let published = read.ok().and_then(Result::ok).unwrap_or_default();
+        let published = hints(&download.path, archive::read).await;
         Facts { name: line.name, version: line.version, published, cargos: Vec::new(), held: BTreeSet::new(), newest }
     }
 }

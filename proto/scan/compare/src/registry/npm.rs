@@ -19,8 +19,7 @@ use quorate_registries::{Download, RegistryError};
 use tokio::sync::OnceCell;
 use url::Url;
 
-use super::no_release;
-use super::{ListError, Listed, Registry};
+use super::{ListError, Listed, Registry, hints, no_release};
 use crate::release::unpublished::Unpublished;
 use crate::services::Services;
 use release::{Facts, Published};
@@ -93,9 +92,7 @@ impl Registry for NpmRegistry {
     }
 
     async fn facts(&self, listed: Listed<Published>, download: &Download) -> Facts {
-        let path = download.path.clone();
-        let archive = tokio::task::spawn_blocking(move || release::read_archive(&path)).await;
-        let archive = archive.ok().and_then(Result::ok).unwrap_or_default();
+        let archive = hints(&download.path, release::read_archive).await;
         let name = listed.listing.name.clone();
         release::facts(name, &listed.listing, archive)
     }

@@ -22,8 +22,7 @@ use quorate_registries::pypi::{Indexes, default_index};
 use quorate_registries::{Download, RegistryError, address};
 use tokio::sync::OnceCell;
 
-use super::no_release;
-use super::{ListError, Listed, Registry};
+use super::{ListError, Listed, Registry, hints, no_release};
 use crate::release::unpublished::Unpublished;
 use crate::release::{ARTIFACT_BYTES_MAX, Release};
 use crate::services::Services;
@@ -183,6 +182,5 @@ fn is_too_large(file: &PublishedFile) -> bool {
 }
 
 async fn metadata(path: PathBuf, target: Target) -> Metadata {
-    let read = tokio::task::spawn_blocking(move || release::read_facts(&path, target));
-    read.await.ok().and_then(Result::ok).unwrap_or_default()
+    hints(&path, move |path| release::read_facts(path, target)).await
 }

@@ -1,7 +1,8 @@
 //! A local package file that its maintainer wants to check before publishing it.
 
 use std::fs::File;
-use std::io::{self, Read as _};
+use std::io;
+use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
 use flate2::read::GzDecoder;
@@ -11,8 +12,7 @@ use quorate_registries::{Download, RegistryError};
 
 use super::ARTIFACT_BYTES_MAX;
 use crate::git::{VersionRule, tags};
-use crate::tarball::meter::Meter;
-use crate::tarball::{entry_name, top_file_name};
+use crate::tarball::{content, entry_name, read_entries, top_file_name};
 
 /// The maximum number of decompressed bytes to read while searching an archive for its manifest.
 const ARCHIVE_BYTES_MAX: u64 = 4 * ARTIFACT_BYTES_MAX;
@@ -93,18 +93,13 @@ pub(crate) fn page_or<T>(page: Result<T, RegistryError>, empty: Option<T>) -> Re
 /// Reads the file `name` from the top-level directory of a gzipped tar archive, for example `demo-1.0/PKG-INFO`. Returns `None` if the
 /// archive has no such file.
 pub(crate) fn top_member(path: &Path, name: &str) -> io::Result<Option<String>> {
-    let (reader, meter) = Meter::before(GzDecoder::new(File::open(path)?).take(ARCHIVE_BYTES_MAX), ARCHIVE_BYTES_MAX);
-    let mut archive = tar::Archive::new(reader);
-    let mut entries = archive.entries()?;
-    loop {
-        meter.headers();
-        let Some(mut entry) = entries.next().transpose()? else { return Ok(None) };
-        meter.content(entry.size())?;
-        if top_file_name(&entry_name(&entry)) == Some(name) {
-            let mut bytes = Vec::new();
-            entry.take(MANIFEST_BYTES_MAX).read_to_end(&mut bytes)?;
-            return Ok(Some(String::from_utf8_lossy(&bytes).into_owned()));
+    let mut found = None;
+    read_entries(GzDecoder::new(File::open(path)?), ARCHIVE_BYTES_MAX, |entry| {
+        if top_file_name(&entry_name(entry)) != Some(name) {
+            return Ok(ControlFlow::Continue(()));
         }
-        io::copy(&mut entry, &mut io::sink())?;
-    }
+        found = Some(String::from_utf8_lossy(&content(entry, MANIFEST_BYTES_MAX)?).into_owned());
+        Ok(ControlFlow::Break(()))
+    })?;
+    Ok(found)
 }

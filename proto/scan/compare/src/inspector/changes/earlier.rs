@@ -12,7 +12,7 @@ use crate::inspection::{Inspection, Published};
 use crate::inspector::module::module_contents;
 use crate::inspector::{Found, Inspector};
 use crate::registry::ListedFile;
-use crate::release::{ARTIFACT_BYTES_MAX, release_of};
+use crate::release::release_of;
 
 /// The other releases of an inspected package.
 pub(super) struct OtherReleases<'a> {
@@ -99,11 +99,8 @@ impl<'a> OtherReleases<'a> {
             };
         }
         let Some(other) = self.find(version) else { return Ok(None) };
-        match other.file.download(ARTIFACT_BYTES_MAX).await {
-            Ok(download) => contents_of(&other.file.read(package, download).await).await.map(Some),
-            Err(error) if error.is_temporary() && !error.is_contradiction() => Err(InspectError::registry(&package)(error)),
-            Err(_) => Ok(None),
-        }
+        let Some(artifact) = other.file.download(package).await? else { return Ok(None) };
+        contents_of(&artifact).await.map(Some)
     }
 
     fn package(&self) -> &Purl {

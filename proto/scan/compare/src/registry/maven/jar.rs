@@ -17,6 +17,7 @@ use zip::{ExtraField, ZipArchive};
 
 use super::Part;
 use crate::git::{MEMBERS_BYTES_MAX, MEMBERS_MAX, PublishedMember};
+use crate::registry::zip_time::unix_seconds;
 
 /// The largest offset of a time zone from UTC, in seconds.
 const ZONE_SECONDS_MAX: i64 = 14 * 3600;
@@ -69,7 +70,7 @@ impl Published {
                 let exact = member
                     .extra_data_fields()
                     .find_map(|field| if let ExtraField::ExtendedTimestamp(it) = field { it.mod_time() } else { None });
-                let local = member.last_modified().and_then(seconds);
+                let local = member.last_modified().and_then(unix_seconds);
                 own.zone = own.zone.or(exact.map(i64::from).into_iter().chain(stamp).find_map(|utc| zone(local? - utc)));
                 if extension(&name) == "class" || SOURCES.contains(&extension(&name)) {
                     own.umask = own.umask.or(member.unix_mode().map(|mode| !mode & 0o066));
@@ -107,12 +108,6 @@ impl Published {
 /// Converts a legacy JDK version such as `1.8.0_281` to the modern form, `8.0.281`.
 pub fn jdk_version(text: &str) -> String {
     text.strip_prefix("1.").unwrap_or(text).replace('_', ".")
-}
-
-fn seconds(time: zip::DateTime) -> Option<i64> {
-    let [month, day, hour, minute, second] = [time.month(), time.day(), time.hour(), time.minute(), time.second()].map(u8::cast_signed);
-    let time = jiff::civil::DateTime::new(time.year().cast_signed(), month, day, hour, minute, second, 0).ok()?;
-    Some(jiff::tz::Offset::UTC.to_timestamp(time).ok()?.as_second())
 }
 
 fn zone(ahead: i64) -> Option<i64> {

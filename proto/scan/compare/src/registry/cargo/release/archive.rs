@@ -4,6 +4,7 @@
 
 use std::fs;
 use std::io::{self, Read};
+use std::ops::ControlFlow;
 use std::path::Path;
 
 use flate2::read::GzDecoder;
@@ -12,8 +13,7 @@ use serde::Deserialize;
 
 use super::fingerprint::{Fingerprint, Stamp};
 use crate::git::address::repository;
-use crate::tarball::meter::Meter;
-use crate::tarball::{components, entry_name, top_file_name};
+use crate::tarball::{components, content, entry_name, read_entries, top_file_name};
 
 /// The maximum number of decompressed bytes to read from a crate.
 const ARCHIVE_BYTES_MAX: u64 = 1 << 30;
@@ -85,27 +85,19 @@ pub fn read(path: &Path) -> io::Result<Published> {
 
 /// Reads the facts from the already decompressed tar stream of a `.crate` file.
 pub fn read_from(tar: impl Read) -> io::Result<Published> {
-    let (reader, meter) = Meter::before(tar.take(ARCHIVE_BYTES_MAX), ARCHIVE_BYTES_MAX);
-    let mut archive = tar::Archive::new(reader);
-    let mut published = Published::default();
-    let mut entries = archive.entries()?;
-    for _ in 0..ENTRIES_MAX {
-        meter.headers();
-        let Some(entry) = entries.next() else { break };
-        let mut entry = entry?;
-        meter.content(entry.size())?;
+    let (mut published, mut count) = (Published::default(), 0);
+    read_entries(tar, ARCHIVE_BYTES_MAX, |entry| {
         let header = entry.header();
         // Treat an unreadable time as 0, because cargo before 1.45 leaves the time field of the generated manifest empty.
         let stamp = Stamp { time: header.mtime().unwrap_or(0), is_gnu: header.as_gnu().is_some() };
-        let name = top_file_name(&entry_name(&entry)).unwrap_or_default().to_owned();
+        let name = top_file_name(&entry_name(entry)).unwrap_or_default().to_owned();
         published.fingerprint.see(&name, stamp);
         if matches!(name.as_str(), "Cargo.toml" | "Cargo.toml.orig" | "Cargo.lock" | ".cargo_vcs_info.json") {
-            let mut bytes = Vec::new();
-            (&mut entry).take(FILE_BYTES_MAX).read_to_end(&mut bytes)?;
-            published.take(&name, bytes);
+            published.take(&name, content(entry, FILE_BYTES_MAX)?);
         }
-        io::copy(&mut entry, &mut io::sink())?;
-    }
+        count += 1;
+        Ok(if count < ENTRIES_MAX { ControlFlow::Continue(()) } else { ControlFlow::Break(()) })
+    })?;
     Ok(published)
 }
 

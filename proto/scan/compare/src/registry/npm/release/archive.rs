@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{self, Read};
+use std::ops::ControlFlow;
 use std::path::Path;
 
 use flate2::read::MultiGzDecoder;
@@ -13,7 +14,7 @@ use serde_json::Value;
 
 use crate::git::address::repository;
 use crate::tarball::commit_id::commit_in;
-use crate::tarball::meter::Meter;
+use crate::tarball::{content, entry_name, read_entries};
 
 /// The maximum number of decompressed bytes to read from a tarball.
 const ARCHIVE_BYTES_MAX: u64 = 512 << 20;
@@ -98,28 +99,20 @@ pub fn read_archive(path: &Path) -> io::Result<Archive> {
 
 /// Reads the facts from an already decompressed tar stream. The `gzip` field of the result keeps its default value.
 pub fn read_members(tar: impl Read) -> io::Result<Archive> {
-    let (reader, meter) = Meter::before(tar.take(ARCHIVE_BYTES_MAX), ARCHIVE_BYTES_MAX);
-    let mut tar = tar::Archive::new(reader);
     let mut archive = Archive::default();
     let mut times = BTreeSet::new();
-    let mut entries = tar.entries()?;
-    loop {
-        meter.headers();
-        let Some(entry) = entries.next() else { break };
-        let mut entry = entry?;
-        meter.content(entry.size())?;
+    read_entries(tar, ARCHIVE_BYTES_MAX, |entry| {
         if entry.header().entry_type().is_pax_global_extensions() && entry.size() <= GLOBAL_BYTES_MAX {
-            let mut records = Vec::new();
-            entry.read_to_end(&mut records)?;
-            archive.commit = archive.commit.or(commit_in(&records));
-            continue;
+            let commit = commit_in(&content(entry, GLOBAL_BYTES_MAX)?);
+            archive.commit = archive.commit.take().or(commit);
+            return Ok(ControlFlow::Continue(()));
         }
         // Collect at most two distinct modification times, because two already prove that the files do not all have npm's or yarn's fixed
         // time.
         if times.len() < 2 {
             times.insert(entry.header().mtime().unwrap_or_default());
         }
-        let name = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
+        let name = entry_name(entry);
         archive.has_top_entry |= name == "package";
         // Strip the top-level directory whatever its name is: npm names it `package`, but other tools use other names.
         let inside = name.split_once('/').map(|(_, inside)| inside).filter(|inside| !inside.is_empty() && !inside.ends_with('/'));
@@ -129,19 +122,19 @@ pub fn read_members(tar: impl Read) -> io::Result<Archive> {
         if let Some(inside) = inside.filter(|_| entry.header().entry_type().is_file() && archive.members.len() < MEMBERS_MAX) {
             let mut text = Vec::new();
             if inside == "package.json" {
-                (&mut entry).take(MANIFEST_BYTES_MAX).read_to_end(&mut text)?;
+                text = content(&mut *entry, MANIFEST_BYTES_MAX)?;
                 archive.manifest = manifest(&text);
                 archive.manifest_text.clone_from(&text);
             } else if inside.eq_ignore_ascii_case("readme.md") {
-                (&mut entry).take(MANIFEST_BYTES_MAX).read_to_end(&mut text)?;
+                text = content(&mut *entry, MANIFEST_BYTES_MAX)?;
                 archive.linked = linked(&String::from_utf8_lossy(&text));
             }
             archive.has_executables |= entry.header().mode().is_ok_and(|mode| mode & 0o111 != 0);
-            let (digest, size_bytes) = digest_of(text.as_slice().chain(&mut entry))?;
+            let (digest, size_bytes) = digest_of(text.as_slice().chain(entry))?;
             archive.members.insert(inside.to_owned(), Member { size_bytes, digest });
         }
-        io::copy(&mut entry, &mut io::sink())?;
-    }
+        Ok(ControlFlow::Continue(()))
+    })?;
     archive.has_npm_times = times.len() == 1 && times.contains(&NPM_TIME);
     archive.has_yarn_times = times.len() == 1 && times.contains(&YARN_TIME);
     Ok(archive)

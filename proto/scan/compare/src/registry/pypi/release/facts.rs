@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::io::{Cursor, Read};
+use std::ops::ControlFlow;
 use std::path::Path;
 
 use flate2::read::GzDecoder;
@@ -12,8 +13,8 @@ use super::names::Names;
 use super::scm::ScmNotes;
 use super::setuptools::{self, Traces};
 use crate::git::address::repository;
-use crate::tarball::meter::Meter;
-use crate::tarball::{entry_name, top_file_name};
+use crate::registry::zip_time::unix_seconds;
+use crate::tarball::{self, entry_name, top_file_name};
 
 /// The maximum number of bytes to read from an archive.
 const ARCHIVE_BYTES_MAX: u64 = 512 << 20;
@@ -61,17 +62,12 @@ pub enum FactsError {
 
 /// Reads the facts of a published file.
 pub fn read_facts(path: &Path, target: Target) -> Result<Metadata, FactsError> {
+    let file = fs::File::open(path).map_err(FactsError::Disk)?;
     match target {
         Target::Wheel => {
-            let mut bytes = Vec::new();
-            let file = fs::File::open(path).map_err(FactsError::Disk)?;
-            file.take(ARCHIVE_BYTES_MAX).read_to_end(&mut bytes).map_err(FactsError::Disk)?;
-            wheel_facts(&bytes).ok_or(FactsError::Malformed("wheel"))
+            wheel_facts(&tarball::content(file, ARCHIVE_BYTES_MAX).map_err(FactsError::Disk)?).ok_or(FactsError::Malformed("wheel"))
         }
-        Target::SourceDistribution => {
-            let file = fs::File::open(path).map_err(FactsError::Disk)?;
-            sdist_facts(GzDecoder::new(file)).ok_or(FactsError::Malformed("source distribution"))
-        }
+        Target::SourceDistribution => sdist_facts(GzDecoder::new(file)).ok_or(FactsError::Malformed("source distribution")),
     }
 }
 
@@ -79,9 +75,7 @@ pub fn read_facts(path: &Path, target: Target) -> Result<Metadata, FactsError> {
 ///
 /// Reading stops at `count_max` files or at `bytes_max` bytes in total. Files that cannot be decompressed are skipped.
 pub fn wheel_members(path: &Path, count_max: usize, bytes_max: u64) -> Option<Vec<(String, Vec<u8>)>> {
-    let mut bytes = Vec::new();
-    fs::File::open(path).ok()?.take(ARCHIVE_BYTES_MAX).read_to_end(&mut bytes).ok()?;
-    members_of(&bytes, count_max, bytes_max)
+    members_of(&tarball::content(fs::File::open(path).ok()?, ARCHIVE_BYTES_MAX).ok()?, count_max, bytes_max)
 }
 
 /// Returns the names and contents of the files in an in-memory wheel, with the limits that [`wheel_members`] describes.
@@ -171,43 +165,32 @@ fn open_wheel(bytes: &[u8]) -> Option<(Wheel<'_>, Vec<String>)> {
 }
 
 fn content(zip: &mut Wheel<'_>, index: usize) -> Option<Vec<u8>> {
-    let mut content = Vec::new();
-    zip.by_index(index).ok()?.take(MEMBER_BYTES_MAX).read_to_end(&mut content).ok()?;
-    Some(content)
+    tarball::content(zip.by_index(index).ok()?, MEMBER_BYTES_MAX).ok()
 }
 
 /// Reads the facts of a source distribution from its uncompressed tar.
 pub fn sdist_facts(tar: impl Read) -> Option<Metadata> {
-    let (reader, meter) = Meter::before(tar.take(ARCHIVE_BYTES_MAX), ARCHIVE_BYTES_MAX);
-    let mut archive = tar::Archive::new(reader);
     let mut metadata = Metadata::default();
     let mut times = std::collections::BTreeSet::new();
-    let mut entries = archive.entries().ok()?;
+
     let (mut has_licence, mut own) = (false, None);
-    loop {
-        meter.headers();
-        let Some(entry) = entries.next() else { break };
-        let mut entry = entry.ok()?;
-        meter.content(entry.size()).ok()?;
+    let walked = tarball::read_entries(tar, ARCHIVE_BYTES_MAX, |entry| {
         if times.len() < 2 {
-            times.insert(entry.header().mtime().ok()?);
+            times.insert(entry.header().mtime()?);
         }
-        let path = entry_name(&entry);
+        let path = entry_name(entry);
         metadata.names.see_in_source_distribution(&path);
         if top_file_name(&path) == Some("PKG-INFO") {
-            let mut text = Vec::new();
-            (&mut entry).take(MEMBER_BYTES_MAX).read_to_end(&mut text).ok()?;
-            let text = String::from_utf8_lossy(&text).into_owned();
+            let text = String::from_utf8_lossy(&tarball::content(entry, MEMBER_BYTES_MAX)?).into_owned();
             metadata.repositories = repositories(&text);
             own = Some(text);
         } else if ScmNotes::may_be_in(&path) {
-            let mut content = Vec::new();
-            (&mut entry).take(MEMBER_BYTES_MAX).read_to_end(&mut content).ok()?;
-            metadata.scm.see(&path, &content);
+            metadata.scm.see(&path, &tarball::content(entry, MEMBER_BYTES_MAX)?);
         }
         has_licence |= top_file_name(&path).is_some_and(setuptools::is_licence);
-        std::io::copy(&mut entry, &mut std::io::sink()).ok()?;
-    }
+        Ok(ControlFlow::Continue(()))
+    });
+    walked.ok()?;
     let own = own.unwrap_or_default();
     metadata.requires_python = requires_python(&own);
     // Entry points are not used here, because a source distribution keeps them in a directory whose name differs from tool to tool.
@@ -245,14 +228,6 @@ fn repositories(metadata: &str) -> Vec<String> {
     ranked.sort_by_key(|(rank, _)| *rank);
     let mut seen = std::collections::BTreeSet::new();
     ranked.into_iter().filter_map(|(_, url)| repository(&url)).filter(|url| seen.insert(url.to_lowercase())).collect()
-}
-
-/// Converts a zip timestamp, which has no time zone, to Unix seconds. UTC is assumed, because builds that set `SOURCE_DATE_EPOCH` write
-/// UTC.
-fn unix_seconds(time: zip::DateTime) -> Option<i64> {
-    let [month, day, hour, minute, second] = [time.month(), time.day(), time.hour(), time.minute(), time.second()].map(u8::cast_signed);
-    let civil = jiff::civil::DateTime::new(time.year().cast_signed(), month, day, hour, minute, second, 0).ok()?;
-    Some(jiff::tz::Offset::UTC.to_timestamp(civil).ok()?.as_second())
 }
 
 #[cfg(test)]
