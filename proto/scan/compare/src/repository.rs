@@ -139,6 +139,14 @@ pub mod fits {
     }
 }
 
+/// Turns a permanent failure of git, such as a missing commit, into an empty answer. A temporary failure stays an error.
+pub(crate) fn or_nothing<T: Default>(answer: Result<T, GitError>) -> Result<T, GitError> {
+    match answer {
+        Err(error) if !error.is_temporary() => Ok(T::default()),
+        answer => answer,
+    }
+}
+
 /// Parses the output of `for-each-ref --format='%(refname) %(objectname) %(*objectname)'`.
 pub fn tags_in(text: &str) -> Vec<Tag> {
     text.lines().filter_map(tag_of_line).collect()

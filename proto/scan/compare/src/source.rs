@@ -16,7 +16,7 @@ use quorate_registries::RegistryError;
 use quorate_rules::git::attributes::Checkouts;
 use quorate_rules::origins::commit_files::{CommitListing, CommitReader};
 
-use crate::repository::{GitError, Repository};
+use crate::repository::{GitError, Repository, or_nothing};
 use crate::tarball::{self, UnpackError};
 
 /// The maximum size of a source archive, in bytes.
@@ -282,20 +282,13 @@ impl CommitReader for Candidate {
 
     async fn checkouts(&self, paths: &[&str]) -> Result<Checkouts, GitError> {
         let Material::Commit { repository, commit, .. } = &self.material else { return Ok(Checkouts::default()) };
+        // If git refuses to check out the commit, the empty answer excuses no file.
         or_nothing(repository.checkouts(commit, paths).await)
     }
 
     async fn export_ignored(&self, paths: &[&str]) -> Result<BTreeSet<String>, GitError> {
         let Material::Commit { repository, commit, .. } = &self.material else { return Ok(BTreeSet::new()) };
         or_nothing(repository.export_ignored(commit, paths).await)
-    }
-}
-
-/// Turns git's refusal to check out a commit, for example because of a forbidden path, into an empty answer, which excuses no file.
-fn or_nothing<T: Default>(answer: Result<T, GitError>) -> Result<T, GitError> {
-    match answer {
-        Err(error) if !error.is_temporary() => Ok(T::default()),
-        answer => answer,
     }
 }
 

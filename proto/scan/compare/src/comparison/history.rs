@@ -28,16 +28,14 @@ use super::depth::Depth;
 use super::locate::{Located, Rewrite};
 use crate::comparison::contents_of;
 use crate::definition::Field;
-use crate::error::InspectError;
-use crate::error::answered;
+use crate::error::{InspectError, answered};
 use crate::git::PublishedMember;
 use crate::git::hints::SearchHints;
 use crate::git::{Upstream, Wanted};
 use crate::memory::PreviousRelease;
 use crate::registry::{Artifact, ListedFile};
 use crate::release::{Release, release_of};
-use crate::source::Candidate;
-use crate::source::ResolveError;
+use crate::source::{Candidate, ResolveError};
 use moves::Lead;
 
 /// The maximum number of previous releases that a release is compared with.

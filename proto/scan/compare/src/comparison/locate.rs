@@ -8,8 +8,7 @@ use quorate_rules::contents::file_kinds::names_a_platform;
 use quorate_rules::judge::source_status::CommitMatch;
 
 use crate::definition::Field;
-use crate::error::InspectError;
-use crate::error::describe;
+use crate::error::{InspectError, describe};
 use crate::git::{ManifestRule, Miss, Misses, Named, Wanted, type_declarations};
 use crate::services::Services;
 use crate::source::{Candidate, ResolveError};

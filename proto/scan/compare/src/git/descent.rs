@@ -13,10 +13,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use quorate_proto::result::{SignedObject, is_commit};
-use quorate_proto::track_record::TrackRecord;
-use quorate_proto::track_record::{Departure, Person};
-use quorate_rules::signals::commits::merge_among;
-use quorate_rules::signals::commits::{CommitFacts, SIGNED_RELEASES, Signing};
+use quorate_proto::track_record::{Departure, Person, TrackRecord};
+use quorate_rules::signals::commits::{CommitFacts, SIGNED_RELEASES, Signing, merge_among};
 use quorate_rules::signals::{Observations, detect};
 
 use super::signature::is_signed;

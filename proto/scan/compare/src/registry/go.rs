@@ -30,8 +30,7 @@ use tokio::sync::OnceCell;
 use url::Url;
 
 use super::no_release;
-use crate::registry::Registry;
-use crate::registry::{ListError, Listed};
+use crate::registry::{ListError, Listed, Registry};
 use crate::release::ChoiceError;
 use crate::services::Services;
 use archive::Archive;

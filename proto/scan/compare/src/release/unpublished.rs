@@ -6,8 +6,7 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
 use flate2::read::GzDecoder;
-use quorate_proto::PackageType;
-use quorate_proto::{Digest, FileName, Purl, Timestamp};
+use quorate_proto::{Digest, FileName, PackageType, Purl, Timestamp};
 use quorate_registries::{Download, RegistryError};
 
 use super::ARTIFACT_BYTES_MAX;

@@ -9,7 +9,7 @@ pub use quorate_rules::git::{Authored, ChangedFile, Identity};
 
 use super::command::{Call, words};
 use super::history::OWN;
-use super::{GitError, Repository};
+use super::{GitError, Repository, or_nothing};
 use crate::recent::Recent;
 
 /// The `git log` format for [`Authored`], one line per commit. Fields are truncated so that a single commit cannot flood the output.
@@ -96,11 +96,7 @@ impl Repository {
 
     /// Returns the merge base of two commits, or `None` if they are unrelated or one of them does not exist.
     pub async fn merge_base(&self, one: &str, other: &str) -> Result<Option<String>, GitError> {
-        match self.git(&["merge-base", "--end-of-options", one, other]).await {
-            Ok(text) => Ok(Some(text.trim().to_owned())),
-            Err(error) if error.is_temporary() => Err(error),
-            Err(_) => Ok(None),
-        }
+        or_nothing(self.git(&["merge-base", "--end-of-options", one, other]).await.map(|text| Some(text.trim().to_owned())))
     }
 
     /// Returns whether `ancestor` is `commit` itself or one of its ancestors.

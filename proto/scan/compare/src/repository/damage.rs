@@ -3,10 +3,9 @@
 //! After each fetch, the names and sizes of the clone's pack files are written to a *seal* file, which later reveals deleted or
 //! truncated packs. Other corruption is detected from git's error messages.
 
-use std::fs;
-use std::io;
 use std::path::Path;
 use std::time::SystemTime;
+use std::{fs, io};
 
 use super::Repository;
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::{Commit, GitError, Repository};
+use super::{Commit, GitError, Repository, or_nothing};
 
 /// Revision arguments that select the project's own branches and tags.
 ///
@@ -78,9 +78,6 @@ impl Repository {
 
     /// Reads a commit's metadata. Returns `None` if `revision` does not resolve to a commit.
     pub async fn find_commit(&self, revision: &str) -> Result<Option<Commit>, GitError> {
-        match self.commit(revision).await {
-            Err(error) if !error.is_temporary() => Ok(None),
-            commit => commit.map(Some),
-        }
+        or_nothing(self.commit(revision).await.map(Some))
     }
 }

@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::command::{Call, words};
-use super::{EntryKind, GitError, Repository};
+use super::{EntryKind, GitError, Repository, or_nothing};
 
 /// A submodule as recorded in a commit's tree and `.gitmodules` file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,11 +25,8 @@ impl Repository {
         }
         let blob = format!("--blob={commit}:.gitmodules");
         let args = ["config", "--null", &blob, "--get-regexp", r"^submodule\..*\.(path|url)$"];
-        let listing = match Call::new(&words(&args)).within(self.path()).text().await {
-            Err(error) if error.is_temporary() => return Err(error),
-            // `git config` also fails if the commit has no `.gitmodules` file. The submodules then have no URLs.
-            listing => listing.unwrap_or_default(),
-        };
+        // `git config` also fails if the commit has no `.gitmodules` file. The submodules then have no URLs.
+        let listing = or_nothing(self.git(&args).await)?;
         let mut urls = urls_in(&listing);
         let named = |entry: super::Entry| NamedSubmodule { url: urls.remove(&entry.path), path: entry.path, commit: entry.id };
         Ok(pinned.map(named).collect())

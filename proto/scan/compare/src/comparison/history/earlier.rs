@@ -5,8 +5,7 @@ use quorate_rules::origins::commit_files::CommitFiles;
 use quorate_rules::releases::baseline::Baseline;
 use quorate_rules::signals::package::source::Prereleases;
 
-use super::Listing;
-use super::{ReleaseHistory, has};
+use super::{Listing, ReleaseHistory, has};
 use crate::comparison::contents_of;
 use crate::error::{InspectError, answered};
 use crate::memory::PreviousRelease;

@@ -6,8 +6,7 @@ use quorate_proto::Timestamp;
 use quorate_proto::track_record::{Departure, DepartureKind, TrackRecord};
 use quorate_rules::contents::file_kinds::{extension, is_inert};
 use quorate_rules::releases::SETTLED;
-use quorate_rules::signals::capability::Capability;
-use quorate_rules::signals::capability::used_by;
+use quorate_rules::signals::capability::{Capability, used_by};
 use quorate_rules::signals::go::{Additions, GoModule, ModuleCommit, ModuleHistory, ModuleManifests, ModuleTag};
 use quorate_rules::signals::{Observations, detect};
 

@@ -10,9 +10,7 @@ use quorate_normalize::jar_manifest;
 use quorate_rules::contents::file_kinds::{extension, file_name};
 use quorate_rules::packaging::maven::class::Class;
 use quorate_rules::packaging::maven::pom::{POM, POM_BYTES_MAX};
-use quorate_rules::packaging::maven::stated_jdk;
-use quorate_rules::packaging::maven::version_at;
-use quorate_rules::packaging::maven::{MANIFEST, SOURCES};
+use quorate_rules::packaging::maven::{MANIFEST, SOURCES, stated_jdk, version_at};
 use zip::{ExtraField, ZipArchive};
 
 use super::Part;
